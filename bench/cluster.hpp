@@ -1,5 +1,5 @@
 #pragma once
-#include "app/embedded_postgres.hpp"
+#include "app/embedded/embedded_postgres.hpp"
 #include "process_figures.hpp"
 #include "support/broker_process.hpp"
 #include "support/temp_directory.hpp"

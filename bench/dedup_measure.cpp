@@ -1,16 +1,17 @@
 // dedup_measure: pushes of 100 into large dedup windows, cache off against on, and what the set of
-// fingerprints costs. Prints; judges nothing. Its figures stand in core/broker/dedup_cache.hpp.
+// fingerprints costs. Prints; judges nothing. Its figures stand in
+// core/broker/push/dedup_cache.hpp.
 #include "base/ticker.hpp"
-#include "broker/announce.hpp"
-#include "broker/dedup_cache.hpp"
-#include "broker/parking.hpp"
-#include "broker/push.hpp"
-#include "broker/sources.hpp"
+#include "broker/candidates/sources.hpp"
+#include "broker/cluster/announce.hpp"
+#include "broker/pop/parking.hpp"
+#include "broker/push/dedup_cache.hpp"
+#include "broker/push/push.hpp"
 #include "model/names.hpp"
-#include "store/conninfo.hpp"
-#include "store/installer.hpp"
-#include "store/pg_session.hpp"
-#include "store/pg_store.hpp"
+#include "store/pg/pg_store.hpp"
+#include "store/pool/conninfo.hpp"
+#include "store/pool/pg_session.hpp"
+#include "store/schema/installer.hpp"
 #include "support/postgres.hpp"
 #include "support/recording_source.hpp"
 

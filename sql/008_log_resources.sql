@@ -29,7 +29,7 @@
 -- leased, all behind and all written to in the last minutes, which is the worst (2026-11-29,
 -- PostgreSQL 15, 2 busy cores, warm): depth of a group 0.37 s, of the queue 0.48 s, the same with a
 -- delay 0.9 s, detail 0.8 s, sizes 0.03 s, list and labels 0.5 s, overview 1.5 s for each 100,000.
--- Two of them at a time are the most that a broker asks for (broker/figure_reads.hpp).
+-- Two of them at a time are the most that a broker asks for (broker/stats/figure_reads.hpp).
 
 -- The last offset of (p_low, p_high] that was stored at p_at or before, p_low when there is none.
 -- A search by halves over the primary key, since stamps grow with offsets (ORD-1): 20 steps for a

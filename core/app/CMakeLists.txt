@@ -5,18 +5,18 @@ queen_library(app
     broker_metrics.cpp
     broker_parts.cpp
     candidates_report.cpp
-    child_process.cpp
     collect.cpp
-    data_directory.cpp
-    embedded_postgres.cpp
+    embedded/child_process.cpp
+    embedded/data_directory.cpp
+    embedded/embedded_postgres.cpp
+    embedded/postgres_log.cpp
+    embedded/postgres_settings.cpp
+    embedded/server_package.cpp
+    embedded/socket_folder.cpp
     logging.cpp
     mesh_report.cpp
     part_options.cpp
     plugin_services.cpp
-    postgres_log.cpp
-    postgres_settings.cpp
-    server_package.cpp
-    socket_folder.cpp
     stop_signal.cpp
   DEPENDS queen::base queen::settings queen::pluginhost queen::broker queen::broker_maintenance queen::metrics queen::store Threads::Threads
   PRIVATE_DEPENDS queen::auth queen::http queen::http_front Poco::Foundation PostgreSQL::PostgreSQL)

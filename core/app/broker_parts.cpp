@@ -10,10 +10,10 @@
 #include "model/uuid7.hpp"
 #include "pluginhost/plugin_check.hpp"
 #include "settings/environment.hpp"
-#include "store/canceller.hpp"
-#include "store/conninfo.hpp"
-#include "store/installer.hpp"
-#include "store/pg_session.hpp"
+#include "store/pool/canceller.hpp"
+#include "store/pool/conninfo.hpp"
+#include "store/pool/pg_session.hpp"
+#include "store/schema/installer.hpp"
 
 #include <Poco/Logger.h>
 

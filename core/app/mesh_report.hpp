@@ -1,7 +1,7 @@
 #pragma once
 #include "base/json.hpp"
-#include "broker/meshes.hpp"
-#include "broker/peer_hints.hpp"
+#include "broker/cluster/meshes.hpp"
+#include "broker/cluster/peer_hints.hpp"
 #include "pluginhost/plugin_host.hpp"
 
 #include <vector>

@@ -1,6 +1,6 @@
 #pragma once
-#include "broker/parking.hpp"
-#include "http/front.hpp"
+#include "broker/pop/parking.hpp"
+#include "http/server/front.hpp"
 #include "pluginhost/plugin_host.hpp"
 #include "settings/settings.hpp"
 

@@ -1,8 +1,8 @@
 #pragma once
 #include "base/workers.hpp"
-#include "broker/parking.hpp"
-#include "broker/peer_hints.hpp"
-#include "broker/reseed.hpp"
+#include "broker/candidates/reseed.hpp"
+#include "broker/cluster/peer_hints.hpp"
+#include "broker/pop/parking.hpp"
 #include "pluginhost/plugin_host.hpp"
 #include "pluginhost/tick_driver.hpp"
 

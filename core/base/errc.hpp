@@ -3,8 +3,8 @@
 namespace queen {
 
 /// What went wrong, as the core sees it. Numbers are explicit and only ever added to. The HTTP
-/// status of each stands in http/error_map.cpp, the SQLSTATE that leads to it in
-/// store/sqlstate.cpp.
+/// status of each stands in http/routing/error_map.cpp, the SQLSTATE that leads to it in
+/// store/pool/sqlstate.cpp.
 enum class Errc {
     invalid_argument = 1, ///< the caller's input; `message` names field and limit
     name_too_long = 2,    ///< a name over its byte limit

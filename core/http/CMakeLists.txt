@@ -1,51 +1,49 @@
-# The routes. The network itself is the folder front/, a target of its own.
-set(openapi_json "${CMAKE_CURRENT_SOURCE_DIR}/openapi.json")
+# The routes. The network itself is the folder server/, a target of its own.
+set(openapi_json "${CMAKE_CURRENT_SOURCE_DIR}/system/openapi.json")
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS "${openapi_json}")
 file(READ "${openapi_json}" QUEEN_OPENAPI)
-configure_file(openapi.cpp.in "${CMAKE_CURRENT_BINARY_DIR}/openapi.cpp" @ONLY)
+configure_file(system/openapi.cpp.in "${CMAKE_CURRENT_BINARY_DIR}/openapi.cpp" @ONLY)
 
 queen_library(http
   SOURCES
-    ack_fields.cpp
-    access.cpp
-    ack_handler.cpp
-    ack_reader.cpp
-    call.cpp
-    configure_reader.cpp
-    dlq_handler.cpp
-    error_map.cpp
-    groups_handler.cpp
-    groups_reader.cpp
-    health_handler.cpp
-    identity_handler.cpp
-    lease_handler.cpp
-    messages_handler.cpp
-    levels.cpp
-    metrics_handler.cpp
-    page_reader.cpp
-    openapi_handler.cpp
+    admin/configure_reader.cpp
+    admin/dlq_handler.cpp
+    admin/groups_handler.cpp
+    admin/groups_reader.cpp
+    admin/messages_handler.cpp
+    messaging/ack_fields.cpp
+    messaging/ack_handler.cpp
+    messaging/ack_reader.cpp
+    messaging/lease_handler.cpp
+    parsing/page_reader.cpp
+    routing/access.cpp
+    routing/call.cpp
+    routing/error_map.cpp
+    routing/levels.cpp
+    system/health_handler.cpp
+    system/identity_handler.cpp
+    system/metrics_handler.cpp
+    system/openapi_handler.cpp
     "${CMAKE_CURRENT_BINARY_DIR}/openapi.cpp"
-    path.cpp
-    pop_handler.cpp
-    pop_reader.cpp
-    pop_writer.cpp
-    push_handler.cpp
-    push_reader.cpp
-    query.cpp
-    replay_writer.cpp
-    request_names.cpp
-    resources_handler.cpp
-    route_table.cpp
-    router.cpp
-    system_handler.cpp
-    timer_reader.cpp
-    timer_writer.cpp
-    timers_handler.cpp
-    transaction_handler.cpp
-    transaction_reader.cpp
+    admin/replay_writer.cpp
+    admin/resources_handler.cpp
+    messaging/pop_handler.cpp
+    messaging/pop_reader.cpp
+    messaging/pop_writer.cpp
+    messaging/push_handler.cpp
+    messaging/push_reader.cpp
+    messaging/timer_reader.cpp
+    messaging/timer_writer.cpp
+    messaging/timers_handler.cpp
+    messaging/transaction_handler.cpp
+    messaging/transaction_reader.cpp
+    parsing/path.cpp
+    parsing/query.cpp
+    parsing/request_names.cpp
+    routing/route_table.cpp
+    routing/router.cpp
+    system/system_handler.cpp
   DEPENDS queen::auth queen::broker queen::model queen::base
   PRIVATE_DEPENDS Poco::Foundation)
 
-if(EXISTS "${CMAKE_CURRENT_SOURCE_DIR}/front/CMakeLists.txt")
-  add_subdirectory(front)
-endif()
+add_subdirectory(server)

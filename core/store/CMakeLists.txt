@@ -12,38 +12,38 @@ set(queen_sql_source "${CMAKE_CURRENT_BINARY_DIR}/embedded_sql.cpp")
 add_custom_command(
   OUTPUT "${queen_sql_source}"
   COMMAND "${CMAKE_COMMAND}" "-DOUTPUT=${queen_sql_source}" "-DFILES=${queen_sql_list}"
-          -P "${CMAKE_CURRENT_SOURCE_DIR}/embed_sql.cmake"
-  DEPENDS ${queen_sql_files} embed_sql.cmake
+          -P "${CMAKE_CURRENT_SOURCE_DIR}/schema/embed_sql.cmake"
+  DEPENDS ${queen_sql_files} schema/embed_sql.cmake
   COMMENT "Embedding sql/*.sql"
   VERBATIM)
 
 queen_library(store
   SOURCES
-    answers.cpp
-    canceller.cpp
-    conninfo.cpp
-    executor.cpp
-    installer.cpp
-    parameters.cpp
-    pg_form_store.cpp
-    pg_retention_store.cpp
-    pg_group_store.cpp
-    pg_letter_store.cpp
-    pg_message_store.cpp
-    pg_session.cpp
-    pg_store.cpp
-    pg_store_admin.cpp
-    pg_system_store.cpp
-    pg_task_store.cpp
-    pg_timer_store.cpp
-    pg_transaction_store.cpp
-    push_arrays.cpp
-    rows.cpp
-    sql_script.cpp
-    sqlstate.cpp
-    statement_counters.cpp
-    statements.cpp
-    timer_arrays.cpp
+    pg/answers.cpp
+    pg/pg_form_store.cpp
+    pg/pg_group_store.cpp
+    pg/pg_letter_store.cpp
+    pg/pg_message_store.cpp
+    pg/pg_retention_store.cpp
+    pg/pg_store.cpp
+    pg/pg_store_admin.cpp
+    pg/pg_system_store.cpp
+    pg/pg_task_store.cpp
+    pg/pg_timer_store.cpp
+    pg/pg_transaction_store.cpp
+    pg/push_arrays.cpp
+    pg/timer_arrays.cpp
+    pool/canceller.cpp
+    pool/conninfo.cpp
+    pool/executor.cpp
+    pool/parameters.cpp
+    pool/pg_session.cpp
+    pool/rows.cpp
+    pool/sqlstate.cpp
+    pool/statement_counters.cpp
+    pool/statements.cpp
+    schema/installer.cpp
+    schema/sql_script.cpp
     "${queen_sql_source}"
   DEPENDS queen::ports queen::model
   PRIVATE_DEPENDS Poco::DataPostgreSQL PostgreSQL::PostgreSQL)

@@ -1,6 +1,6 @@
 // Two brokers on two machines, as far as their network goes: a network namespace each and a cable
 // between them that can be pulled. Reported as skipped where namespaces are not permitted.
-#include "app/child_process.hpp"
+#include "app/embedded/child_process.hpp"
 #include "support/api.hpp"
 #include "support/broker_process.hpp"
 #include "support/exposition.hpp"

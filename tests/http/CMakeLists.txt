@@ -1,4 +1,4 @@
-add_subdirectory(front)
+add_subdirectory(server)
 add_subdirectory(routes)
 add_subdirectory(broker)
 add_subdirectory(conformance)

@@ -20,7 +20,7 @@ TEST(ProjectChecks, AnIncludeUpwardsIsFound) {
                 ElementsAre(HasSubstr("core/base/a.cpp:2: core/base may not include model/")));
     EXPECT_THAT(include_arrows({{"core/broker/a.hpp", "#include <store/store.hpp>\n"}}),
                 ElementsAre(HasSubstr("core/broker may not include store/store.hpp")));
-    EXPECT_THAT(include_arrows({{"core/http/a.hpp", "#include \"broker/push.hpp\"\n"},
+    EXPECT_THAT(include_arrows({{"core/http/a.hpp", "#include \"broker/push/push.hpp\"\n"},
                                 {"core/app/main.cpp", "#include \"store/store.hpp\"\n"}}),
                 IsEmpty());
 }

@@ -1,7 +1,7 @@
-// The property of tests/core/broker/dedup_property_test.cpp over the procedures themselves, and
-// over broken ones: QUEEN_BREAK names a condition of the vouch that is left out of `_append`.
+// The property of tests/core/broker/push/dedup_property_test.cpp over the procedures themselves,
+// and over broken ones: QUEEN_BREAK names a condition of the vouch that is left out of `_append`.
 #include "base/text.hpp"
-#include "core/broker/dedup_world.hpp"
+#include "core/broker/push/dedup_world.hpp"
 #include "sql/property_session.hpp"
 
 #include <sstream>

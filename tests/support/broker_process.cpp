@@ -1,6 +1,6 @@
 #include "support/broker_process.hpp"
 
-#include "app/data_directory.hpp"
+#include "app/embedded/data_directory.hpp"
 
 #include <fcntl.h>
 #include <sys/wait.h>

@@ -1,5 +1,5 @@
 #pragma once
-#include "app/child_process.hpp"
+#include "app/embedded/child_process.hpp"
 
 #include <chrono>
 #include <condition_variable>

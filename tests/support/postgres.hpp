@@ -1,5 +1,5 @@
 #pragma once
-#include "app/embedded_postgres.hpp"
+#include "app/embedded/embedded_postgres.hpp"
 #include "support/temp_directory.hpp"
 
 #include <atomic>

@@ -1,6 +1,6 @@
 // From filled components to the page: every family has a producer, with the right value.
 #include "app/collect.hpp"
-#include "core/store/fake_session.hpp"
+#include "core/store/pool/fake_session.hpp"
 #include "support/exposition.hpp"
 #include "support/idle_source.hpp"
 #include "support/manual_ticker.hpp"

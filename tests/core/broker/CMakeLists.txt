@@ -1,4 +1,4 @@
-queen_property(broker_waiting_property SOURCES waiting_property_test.cpp DEPENDS queen::broker RUNS "max_success=60000 max_size=60")
+queen_property(broker_waiting_property SOURCES pop/waiting_property_test.cpp DEPENDS queen::broker RUNS "max_success=60000 max_size=60")
 
 # Each way in which the protocol could be wrong, and the property that sees it.
 function(broken_waiting name source from to)
@@ -7,28 +7,28 @@ function(broken_waiting name source from to)
     ENVIRONMENT "RC_PARAMS=max_success=60000 max_size=60")
 endfunction()
 
-broken_waiting(ticket_after_the_look broker/pop_turn.cpp
+broken_waiting(ticket_after_the_look broker/pop/pop_turn.cpp
   "if (!parking_.park(*place_, shared_from_this(), next_due)) {"
   "parking_.ticket(*place_);
     if (!parking_.park(*place_, shared_from_this(), next_due)) {")
-broken_waiting(park_ignores_the_ticket broker/parking.cpp
+broken_waiting(park_ignores_the_ticket broker/pop/parking.cpp
   "closed() || scope.version != place.ticket_" "closed()")
-broken_waiting(hold_ignores_the_ticket broker/parking.cpp
+broken_waiting(hold_ignores_the_ticket broker/pop/parking.cpp
   "closed() || place.scope_.version != place.ticket_" "closed()")
-broken_waiting(who_is_held_keeps_its_wake broker/pop_turn.cpp
+broken_waiting(who_is_held_keeps_its_wake broker/pop/pop_turn.cpp
   "parking_.pass_on(*place_); // what is there may be enough for another" "")
-broken_waiting(held_first_in_line broker/parking.cpp
+broken_waiting(held_first_in_line broker/pop/parking.cpp
   "const auto parked = take_waiters(scope.waiters, count, out);
     return parked + take_waiters(scope.held, count - parked, out);"
   "const auto parked = take_waiters(scope.held, count, out);
     return parked + take_waiters(scope.waiters, count - parked, out);")
-queen_broken_copy(held_by_seat_alone TEST_OBJECTS queen_broker_waiting_property SOURCE broker/parking.cpp
+queen_broken_copy(held_by_seat_alone TEST_OBJECTS queen_broker_waiting_property SOURCE broker/pop/parking.cpp
   FROM "place.need_ = need;" TO "place.need_ = 0 * need;"
   FAILS WaitingSteps.WhoNeedsLeastOfThoseWhoAreHeldComesFirst
   DEPENDS queen::broker rapidcheck LABELS property)
-broken_waiting(nobody_is_held_twice broker/parking.cpp
+broken_waiting(nobody_is_held_twice broker/pop/parking.cpp
   "return parked + take_waiters(scope.held, count - parked, out);" "return parked;")
-broken_waiting(a_hold_never_ends broker/pop_turn.cpp
+broken_waiting(a_hold_never_ends broker/pop/pop_turn.cpp
   "if (parking_.leave(*place_)) {
         resume();
     }
@@ -37,13 +37,13 @@ broken_waiting(a_hold_never_ends broker/pop_turn.cpp
 void PopTurn::resume" "}
 
 void PopTurn::resume")
-broken_waiting(a_deadline_forgets_what_was_held broker/pop_turn.cpp
+broken_waiting(a_deadline_forgets_what_was_held broker/pop/pop_turn.cpp
   "if (held_.load()) {
         resume();" "if (false) {
         resume();")
-broken_waiting(no_chained_wake broker/pop_turn.cpp
+broken_waiting(no_chained_wake broker/pop/pop_turn.cpp
   "parking_.pass_on(*place_); // chained wake" "")
-broken_waiting(dead_waiter_keeps_its_wake broker/pop_turn.cpp
+broken_waiting(dead_waiter_keeps_its_wake broker/pop/pop_turn.cpp
   "if (gone_.load()) {
         parking_.pass_on(*place_);
         finish(End::abandoned);
@@ -54,18 +54,18 @@ broken_waiting(dead_waiter_keeps_its_wake broker/pop_turn.cpp
         return;
     }
     begin_look(true);")
-broken_waiting(coalesced_wake_is_dropped broker/parking.cpp
+broken_waiting(coalesced_wake_is_dropped broker/pop/parking.cpp
   "if (!gate->pending) {" "if (false) {")
-broken_waiting(no_floor_timer broker/parking.cpp
+broken_waiting(no_floor_timer broker/pop/parking.cpp
   "++scope.attempt;" "return;")
 
 queen_test_objects(queen_encryption_tests
-  SOURCES letters_encryption_test.cpp push_encryption_test.cpp transaction_encryption_test.cpp
+  SOURCES ack/letters_encryption_test.cpp push/push_encryption_test.cpp push/transaction_encryption_test.cpp
   DEPENDS queen::broker)
 
 # Their objects are linked with broken copies as well.
 queen_test_objects(queen_letters_tests
-  SOURCES dead_letters_test.cpp message_browser_test.cpp
+  SOURCES ack/dead_letters_test.cpp admin/message_browser_test.cpp
   DEPENDS queen::broker)
 
 function(broken_letters name source from to fails)
@@ -73,35 +73,35 @@ function(broken_letters name source from to fails)
     FAILS ${fails} DEPENDS queen::broker LABELS unit)
 endfunction()
 
-broken_letters(letter_moved_in_silence broker/dead_letters.cpp
+broken_letters(letter_moved_in_silence broker/ack/dead_letters.cpp
   "announcer_.arrived(move->tenant, replay.queue, plugin::Origin::transaction, arrivals);" "(void)arrivals;"
   DeadLettersTest.WhatWasMovedIsAnnouncedBeforeTheAnswer)
-broken_letters(letter_announced_after_the_answer broker/dead_letters.cpp
+broken_letters(letter_announced_after_the_answer broker/ack/dead_letters.cpp
   "announcer_.arrived(move->tenant, replay.queue, plugin::Origin::transaction, arrivals);
         move->end(Replay::Result::moved);"
   "const std::string queue = replay.queue;
         move->end(Replay::Result::moved);
         announcer_.arrived(move->tenant, queue, plugin::Origin::transaction, arrivals);"
   DeadLettersTest.WhatWasMovedIsAnnouncedBeforeTheAnswer)
-broken_letters(letter_of_an_open_end_called_kept broker/dead_letters.cpp
+broken_letters(letter_of_an_open_end_called_kept broker/ack/dead_letters.cpp
   "replay.unknown = open_end(error);" "" DeadLettersTest.ABrokenLinkLeavesItOpenWhetherItWasMoved)
-broken_letters(letter_loses_its_seal broker/dead_letters.cpp
+broken_letters(letter_loses_its_seal broker/ack/dead_letters.cpp
   ".encrypted = letter.encrypted" ".encrypted = false" DeadLettersTest.AReplayIsANewFrameOfTheSameMessage)
-broken_letters(letter_pages_only_counted broker/dead_letters.cpp
+broken_letters(letter_pages_only_counted broker/ack/dead_letters.cpp
   "query.after = marks_.begin(question, query.offset);" ""
   DeadLettersTest.K41_APageByOffsetGoesOnWhereTheOneBeforeEnded)
-broken_letters(message_pages_only_counted broker/message_browser.cpp
+broken_letters(message_pages_only_counted broker/admin/message_browser.cpp
   "query.filter.after = marks_.begin(question, query.offset);" ""
   MessageBrowserTest.K41_APageByOffsetGoesOnWhereTheOneBeforeEnded)
-broken_letters(message_by_its_hash_alone broker/message_browser.cpp
+broken_letters(message_by_its_hash_alone broker/admin/message_browser.cpp
   " && frames[index].transaction_id == transaction_id" ""
   MessageBrowserTest.AHashThatAnotherMessageHasFindsNothing)
-broken_letters(message_done_for_one_group broker/message_status.cpp
+broken_letters(message_done_for_one_group broker/admin/message_status.cpp
   "standing.consumed_by == standing.named_groups" "standing.consumed_by > 0"
   MessageStatusTest.ADeadLetterGoesBeforeCompletedBeforeProcessing)
 
-queen_test_objects(queen_timer_firing_tests SOURCES timer_firing_test.cpp DEPENDS queen::broker)
-queen_broken_copy(timer_fired_in_silence TEST_OBJECTS queen_timer_firing_tests SOURCE broker/timer_firing.cpp
+queen_test_objects(queen_timer_firing_tests SOURCES timers/timer_firing_test.cpp DEPENDS queen::broker)
+queen_broken_copy(timer_fired_in_silence TEST_OBJECTS queen_timer_firing_tests SOURCE broker/timers/timer_firing.cpp
   FROM "announcer_.arrived(queue.first, queue.second, plugin::Origin::timer, list);" TO ""
   FAILS TimerFiringTest.SW10_WhatWasFiredIsAnnouncedAsAPushBeforeTheDriverHears
   DEPENDS queen::broker LABELS unit)
@@ -111,38 +111,38 @@ queen_test(broker_test LABELS unit
     $<TARGET_OBJECTS:queen_encryption_tests>
     $<TARGET_OBJECTS:queen_letters_tests>
     $<TARGET_OBJECTS:queen_peer_tests>
-    ack_registry_test.cpp
-    ack_test.cpp
-    ack_whole_test.cpp
-    admin_test.cpp
-    counting_test.cpp
-    dedup_cache_test.cpp
-    fill_wait_test.cpp
-    groups_test.cpp
-    letters_test.cpp
-    pop_conflation_test.cpp
-    pop_fill_test.cpp
-    pop_hints_test.cpp
-    pop_size_test.cpp
-    pop_test.cpp
-    push_test.cpp
-    queue_configs_test.cpp
-    queue_holders_test.cpp
-    reseed_test.cpp
-    segment_packer_test.cpp
-    statistics_test.cpp
-    switches_test.cpp
+    ack/ack_registry_test.cpp
+    ack/ack_test.cpp
+    ack/ack_whole_test.cpp
+    ack/letters_test.cpp
+    admin/admin_test.cpp
+    admin/groups_test.cpp
+    candidates/reseed_test.cpp
+    cluster/queue_holders_test.cpp
+    cluster/switches_test.cpp
+    pop/fill_wait_test.cpp
+    pop/pop_conflation_test.cpp
+    pop/pop_fill_test.cpp
+    pop/pop_hints_test.cpp
+    pop/pop_size_test.cpp
+    pop/pop_test.cpp
+    pop/queue_configs_test.cpp
+    push/dedup_cache_test.cpp
+    push/push_test.cpp
+    push/segment_packer_test.cpp
+    stats/counting_test.cpp
+    stats/statistics_test.cpp
     $<TARGET_OBJECTS:queen_timer_firing_tests>
     $<TARGET_OBJECTS:queen_transaction_tests>
   DEPENDS queen::broker)
 
 # A program of its own: it replaces operator new.
-queen_test(broker_memory_test LABELS unit SOURCES dedup_memory_test.cpp DEPENDS queen::broker)
+queen_test(broker_memory_test LABELS unit SOURCES push/dedup_memory_test.cpp DEPENDS queen::broker)
 
-queen_property(broker_reseed_property SOURCES reseed_property_test.cpp DEPENDS queen::broker RUNS "max_success=20000 max_size=60")
+queen_property(broker_reseed_property SOURCES candidates/reseed_property_test.cpp DEPENDS queen::broker RUNS "max_success=20000 max_size=60")
 
 function(broken_reseed name from to)
-  queen_broken_copy(${name} TEST_OBJECTS queen_broker_reseed_property SOURCE broker/reseed.cpp FROM "${from}" TO "${to}"
+  queen_broken_copy(${name} TEST_OBJECTS queen_broker_reseed_property SOURCE broker/candidates/reseed.cpp FROM "${from}" TO "${to}"
     DEPENDS queen::broker rapidcheck LABELS property
     ENVIRONMENT "RC_PARAMS=max_success=20000 max_size=60")
 endfunction()
@@ -175,10 +175,10 @@ broken_reseed(read_time_is_that_of_the_answer "walk->read_at});" "clock_.now()})
 broken_reseed(page_before_the_settings "if (page->exists) {" "if (!page->exists) {")
 
 # Questions that are shared, and what sees them shared wrongly.
-queen_property(figure_reads_property SOURCES figure_reads_property_test.cpp DEPENDS queen::broker RUNS "max_success=2000" TIMEOUT 120)
+queen_property(figure_reads_property SOURCES stats/figure_reads_property_test.cpp DEPENDS queen::broker RUNS "max_success=2000" TIMEOUT 120)
 
 function(broken_figure_reads name from to)
-  queen_broken_copy(${name} TEST_OBJECTS queen_figure_reads_property SOURCE broker/figure_reads.cpp
+  queen_broken_copy(${name} TEST_OBJECTS queen_figure_reads_property SOURCE broker/stats/figure_reads.cpp
     FROM "${from}" TO "${to}" DEPENDS queen::broker rapidcheck LABELS property
     ENVIRONMENT "RC_PARAMS=max_success=2000")
 endfunction()
@@ -193,7 +193,7 @@ broken_figure_reads(figures_forget_who_asked_meanwhile
   "order_.push_back(run->question);" "")
 broken_figure_reads(figures_answer_nobody_late "waiter.done(fail(" "static_cast<void>(fail(")
 
-queen_property(broker_dedup_property SOURCES dedup_property_test.cpp DEPENDS queen::broker RUNS "max_success=10000 max_size=250")
+queen_property(broker_dedup_property SOURCES push/dedup_property_test.cpp DEPENDS queen::broker RUNS "max_success=10000 max_size=250")
 
 function(broken_dedup name source from to)
   queen_broken_copy(dedup_${name} TEST_OBJECTS queen_broker_dedup_property SOURCE ${source} FROM "${from}" TO "${to}"
@@ -201,26 +201,26 @@ function(broken_dedup name source from to)
     ENVIRONMENT "RC_PARAMS=max_success=20000 max_size=250;GTEST_FILTER=Dedup.F13*")
 endfunction()
 
-broken_dedup(vouch_without_from broker/dedup_cache.cpp
+broken_dedup(vouch_without_from broker/push/dedup_cache.cpp
   "Vouch{entry.id, span.from(), " "Vouch{entry.id, Offset{-1}, ")
-broken_dedup(vouch_though_found broker/dedup_cache.cpp
+broken_dedup(vouch_though_found broker/push/dedup_cache.cpp
   "++suspects_;
         return std::nullopt;" "++suspects_;")
-broken_dedup(append_across_a_gap broker/dedup_span.cpp
+broken_dedup(append_across_a_gap broker/push/dedup_span.cpp
   "        hold(segment, after);
         return Told::fits;"
   "        upto_ = Offset{segment.base.value() - 1};
         newest_at_ = after;")
-broken_dedup(held_merged_out_of_order broker/dedup_span.cpp
+broken_dedup(held_merged_out_of_order broker/push/dedup_span.cpp
   "while (!held_.empty() && held_.begin()->first <= upto_.value() + 1) {"
   "while (!held_.empty()) {
         upto_ = Offset{held_.begin()->first - 1};
         newest_at_ = held_.begin()->second.after;")
-broken_dedup(another_history broker/dedup_span.cpp
+broken_dedup(another_history broker/push/dedup_span.cpp
   "if (after != newest_at_) {" "if (false) {")
-broken_dedup(expiry_keeps_the_lower_end broker/dedup_span.cpp
+broken_dedup(expiry_keeps_the_lower_end broker/push/dedup_span.cpp
   "from_ = Offset{kept->end};" "")
-broken_dedup(expired_hides_its_repeat broker/fingerprints.cpp
+broken_dedup(expired_hides_its_repeat broker/push/fingerprints.cpp
   "if ((word & ~kTagMask) == wanted && live(word)) {
             return true;"
   "if ((word & ~kTagMask) == wanted) {
@@ -231,36 +231,36 @@ function(broken_encryption name source from to fails)
     FROM "${from}" TO "${to}" FAILS ${fails} DEPENDS queen::broker LABELS unit)
 endfunction()
 
-broken_encryption(believes_its_hint encryption.cpp "learn(tenant, queue, wanted);" ""
+broken_encryption(believes_its_hint push/encryption.cpp "learn(tenant, queue, wanted);" ""
   "PushEncryption.ENC5_AnEncryptedQueueGetsSealedFramesAtTheSecondTryAndThenAtTheFirst;TransactionEncryption.ENC5_EverySegmentIsPackedAsItsQueueWantsItAndAllIsRunAgain")
-broken_encryption(tries_without_end encryption.cpp "form.changes++ >= kFormChanges" "form.changes++ >= 100"
+broken_encryption(tries_without_end push/encryption.cpp "form.changes++ >= kFormChanges" "form.changes++ >= 100"
   "PushEncryption.ENC5_AQueueThatChangesBetweenTheTriesIsGivenUpAfterAFewAndNothingIsStored;TransactionEncryption.ENC5_AQueueThatChangesBetweenTheTriesIsGivenUpAfterAFew;LettersEncryption.ENC5_AQueueThatChangesBetweenTheTriesIsGivenUpAfterAFew")
-broken_encryption(push_forgets_the_subject push.cpp "item.producer_sub = request.producer_sub;" "(void)item;"
+broken_encryption(push_forgets_the_subject push/push.cpp "item.producer_sub = request.producer_sub;" "(void)item;"
   PushEncryption.PUSH6_TheSubjectOfTheTokenIsInEveryFrame)
-broken_encryption(transaction_forgets_the_subject transaction.cpp "item.producer_sub = request.producer_sub;" "(void)item;"
+broken_encryption(transaction_forgets_the_subject push/transaction.cpp "item.producer_sub = request.producer_sub;" "(void)item;"
   TransactionEncryption.PUSH6_TheSubjectOfTheTokenIsInEveryFrame)
-broken_encryption(transaction_packs_in_one_form transaction.cpp "layout, forms[g].encrypted" "layout, forms[0].encrypted"
+broken_encryption(transaction_packs_in_one_form push/transaction.cpp "layout, forms[g].encrypted" "layout, forms[0].encrypted"
   TransactionEncryption.ENC5_EverySegmentIsPackedAsItsQueueWantsItAndAllIsRunAgain)
-broken_encryption(letter_is_marked_but_not_sealed dead_letters.cpp
+broken_encryption(letter_is_marked_but_not_sealed ack/dead_letters.cpp
   "letter.payload = encryption_->cipher()->seal(letter.payload);" ""
   LettersEncryption.ENC5_ClearTextIsSealedForAQueueThatIsEncryptedByNow)
-broken_encryption(letter_goes_as_an_envelope dead_letters.cpp "if (shown.sealed) {" "if (false) {"
+broken_encryption(letter_goes_as_an_envelope ack/dead_letters.cpp "if (shown.sealed) {" "if (false) {"
   LettersEncryption.ENC5_WhatCannotBeOpenedOrSealedIsRefusedAndNothingIsMoved)
-broken_encryption(view_opens_whatever_looks_sealed message_view.cpp
+broken_encryption(view_opens_whatever_looks_sealed admin/message_view.cpp
   "render_payload(stored, encrypted, cipher" "render_payload(stored, true, cipher"
   "LettersEncryption.ENC3_AListShowsWhatTheKeyOpensAndTheEnvelopeOtherwise;BrowserEncryption.ENC3_MessagesAreShownOpenedWithTheKeyAndAsEnvelopesWithout")
 
-queen_test_objects(queen_transaction_tests SOURCES transaction_test.cpp DEPENDS queen::broker)
+queen_test_objects(queen_transaction_tests SOURCES push/transaction_test.cpp DEPENDS queen::broker)
 
-queen_broken_copy(transaction_counts_no_letters TEST_OBJECTS queen_transaction_tests SOURCE broker/transaction.cpp
+queen_broken_copy(transaction_counts_no_letters TEST_OBJECTS queen_transaction_tests SOURCE broker/push/transaction.cpp
   FROM "owner.activity_->ack.dead_letters.add(settled.filed.size());" TO ""
   FAILS TransactionTest.DeadLettersAndAcksCountAsThoseOfAckRequests DEPENDS queen::broker LABELS unit)
 
 # Switches, and what sees them known wrongly.
-queen_property(broker_switches_property SOURCES switches_property_test.cpp DEPENDS queen::broker RUNS "max_success=20000 max_size=60")
+queen_property(broker_switches_property SOURCES cluster/switches_property_test.cpp DEPENDS queen::broker RUNS "max_success=20000 max_size=60")
 
 function(broken_switches name from to)
-  queen_broken_copy(${name} TEST_OBJECTS queen_broker_switches_property SOURCE broker/switches.cpp
+  queen_broken_copy(${name} TEST_OBJECTS queen_broker_switches_property SOURCE broker/cluster/switches.cpp
     FROM "${from}" TO "${to}" DEPENDS queen::broker rapidcheck LABELS property
     ENVIRONMENT "RC_PARAMS=max_success=20000 max_size=60")
 endfunction()
@@ -287,10 +287,10 @@ broken_switches(switch_is_told_before_it_holds "of(states, key) = enabled;" "")
 broken_switches(switch_sets_the_one_beside_it "        return states.timers_schedule;" "        return states.timers_fire;")
 
 # Counts that are told, and what sees them told twice or not at all.
-queen_property(broker_cluster_counts_property SOURCES cluster_counts_property_test.cpp DEPENDS queen::broker RUNS "max_success=20000 max_size=60")
+queen_property(broker_cluster_counts_property SOURCES stats/cluster_counts_property_test.cpp DEPENDS queen::broker RUNS "max_success=20000 max_size=60")
 
 function(broken_counts name from to)
-  queen_broken_copy(${name} TEST_OBJECTS queen_broker_cluster_counts_property SOURCE broker/cluster_counts.cpp
+  queen_broken_copy(${name} TEST_OBJECTS queen_broker_cluster_counts_property SOURCE broker/stats/cluster_counts.cpp
     FROM "${from}" TO "${to}" DEPENDS queen::broker rapidcheck LABELS property
     ENVIRONMENT "RC_PARAMS=max_success=20000 max_size=60;GTEST_FILTER=*WhatWasCounted*")
 endfunction()
@@ -305,10 +305,10 @@ broken_counts(counts_are_told_side_by_side "if (flushing_) {" "if (false) {")
 add_subdirectory(maintenance)
 
 # Repairs that commit in any order, and what loses one.
-queen_property(repairs_property SOURCES repairs_property_test.cpp DEPENDS queen::broker RUNS "max_success=5000")
+queen_property(repairs_property SOURCES cluster/repairs_property_test.cpp DEPENDS queen::broker RUNS "max_success=5000")
 
 function(broken_repairs name from to)
-  queen_broken_copy(repairs_${name} TEST_OBJECTS queen_repairs_property SOURCE broker/repairs.cpp
+  queen_broken_copy(repairs_${name} TEST_OBJECTS queen_repairs_property SOURCE broker/cluster/repairs.cpp
     FROM "${from}" TO "${to}" DEPENDS queen::broker rapidcheck LABELS property
     ENVIRONMENT "RC_PARAMS=max_success=5000")
 endfunction()
@@ -345,7 +345,7 @@ broken_repairs(late_timer_reads "turn != turn_) {" "false) {")
 
 # What is told to other brokers and heard of them, and what tells or believes too much.
 queen_test_objects(queen_peer_tests
-  SOURCES announce_test.cpp missed_hints_test.cpp peer_hints_test.cpp
+  SOURCES cluster/announce_test.cpp cluster/missed_hints_test.cpp cluster/peer_hints_test.cpp
   DEPENDS queen::broker)
 
 function(broken_peers name source from to fails)
@@ -353,29 +353,29 @@ function(broken_peers name source from to fails)
     FROM "${from}" TO "${to}" FAILS ${fails} DEPENDS queen::broker LABELS unit)
 endfunction()
 
-broken_peers(pass_on announce.cpp "origin == plugin::Origin::peer || " ""
+broken_peers(pass_on cluster/announce.cpp "origin == plugin::Origin::peer || " ""
   "AnnounceTest.WhatAPeerSaidMarksAndWakesAndGoesNoFurther;PeerHintsTest.StoredMarksEverySourceAndWakesAtOnceOnAWorker")
-broken_peers(without_a_bound peer_hints.cpp "waiting_hints_ >= options_.waiting" "false"
+broken_peers(without_a_bound cluster/peer_hints.cpp "waiting_hints_ >= options_.waiting" "false"
   PeerHintsTest.MoreThanMayWaitIsDroppedAndCounted)
-broken_peers(another_tenant_is_the_default_one peer_hints.cpp
+broken_peers(another_tenant_is_the_default_one cluster/peer_hints.cpp
   "if (!step.tenant.empty() && step.tenant != kDefaultTenant) {" "if (false) {"
   PeerHintsTest.F42_WithoutTenancyWhatNamesNoneIsTheDefaultTenantsAndAnothersIsNobodys)
-broken_peers(no_tenant_is_the_default_one peer_hints.cpp
+broken_peers(no_tenant_is_the_default_one cluster/peer_hints.cpp
   "step.holders = &work->holders.find(hint.queue)->second;"
   "static const std::set<std::string> kOnly{std::string(kDefaultTenant)};
             step.holders = &kOnly;"
   PeerHintsTest.F42_WithTenancyWhatNamesNoneIsEveryHoldersAndNeverTheDefaultTenants)
-broken_peers(task_for_each_frame peer_hints.cpp "post = !working_ && !waiting_.empty();" "post = !waiting_.empty();"
+broken_peers(task_for_each_frame cluster/peer_hints.cpp "post = !working_ && !waiting_.empty();" "post = !waiting_.empty();"
   PeerHintsTest.OneTaskWorksHoweverManyFramesCome)
-broken_peers(fan_out_without_a_bound peer_hints.cpp "step.holders->size() > options_.fan_out" "0 > options_.fan_out"
+broken_peers(fan_out_without_a_bound cluster/peer_hints.cpp "step.holders->size() > options_.fan_out" "0 > options_.fan_out"
   PeerHintsTest.ME13_AFrameForThousandsOfTenantsIsNotMultipliedAndHoldsAWorkerForAPartOnly)
-broken_peers(fan_out_at_a_stretch peer_hints.cpp "if (told >= kBatch) {" "if (false) {"
+broken_peers(fan_out_at_a_stretch cluster/peer_hints.cpp "if (told >= kBatch) {" "if (false) {"
   PeerHintsTest.ME13_AFrameForThousandsOfTenantsIsNotMultipliedAndHoldsAWorkerForAPartOnly)
-broken_peers(one_who_throws_ends_it peer_hints.cpp "const OnExit next([this]() noexcept { go_on(); });" ""
+broken_peers(one_who_throws_ends_it cluster/peer_hints.cpp "const OnExit next([this]() noexcept { go_on(); });" ""
   PeerHintsTest.ASourceThatThrowsCostsItsOwnHintAndNothingAfterIt)
-broken_peers(settings_read_side_by_side peer_hints.cpp "if (reading_config_) {" "if (false) {"
+broken_peers(settings_read_side_by_side cluster/peer_hints.cpp "if (reading_config_) {" "if (false) {"
   PeerHintsTest.ConfiguredReadsTheSettingsAndSourcesHearThem)
-broken_peers(looks_without_rest missed_hints.cpp "std::max(now, not_before_)" "now"
+broken_peers(looks_without_rest cluster/missed_hints.cpp "std::max(now, not_before_)" "now"
   "MissedHintsTest.ALinkThatComesAndGoesCostsOneLookASecondAndThenNoMoreThanFloorsDo;MissedHintsTest.TheLastCallIsNotLost")
-broken_peers(loses_what_comes_during_a_look missed_hints.cpp "state_ = State::looking_again;" ""
+broken_peers(loses_what_comes_during_a_look cluster/missed_hints.cpp "state_ = State::looking_again;" ""
   MissedHintsTest.WhatIsMissedDuringALookIsLookedAtAfterIt)

@@ -1,7 +1,7 @@
 #pragma once
-#include "broker/announce.hpp"
-#include "broker/parking.hpp"
-#include "broker/sources.hpp"
+#include "broker/candidates/sources.hpp"
+#include "broker/cluster/announce.hpp"
+#include "broker/pop/parking.hpp"
 #include "support/manual_clock.hpp"
 #include "support/manual_ticker.hpp"
 #include "support/recording_source.hpp"

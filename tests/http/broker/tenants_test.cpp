@@ -1,6 +1,6 @@
 // What one tenant learnt, tried by another on every route of a real broker.
 #include "http/broker/security_fixture.hpp"
-#include "http/route_table.hpp"
+#include "http/routing/route_table.hpp"
 
 #include <map>
 

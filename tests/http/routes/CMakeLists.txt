@@ -35,17 +35,17 @@ function(broken_access name source from to fails)
     DEPENDS queen::http queen::auth queen::broker queen::settings queen::model queen::base OpenSSL::Crypto)
 endfunction()
 
-broken_access(roles_are_not_asked access.cpp "!identity->roles.may(level_of(*route))" "false"
+broken_access(roles_are_not_asked routing/access.cpp "!identity->roles.may(level_of(*route))" "false"
   Access.K39_EachRoleMeetsEachRouteAsTheMatrixSays)
-broken_access(unknown_paths_are_open access.cpp "if (skipped(segments) || (route != nullptr &&" "if (route == nullptr || skipped(segments) || (route != nullptr &&"
+broken_access(unknown_paths_are_open routing/access.cpp "if (skipped(segments) || (route != nullptr &&" "if (route == nullptr || skipped(segments) || (route != nullptr &&"
   Access.WhatDoesNotExistIsToldToThoseAloneWhoHaveAToken)
-broken_access(first_of_two_headers access.cpp "            if (found) {
+broken_access(first_of_two_headers routing/access.cpp "            if (found) {
                 return std::nullopt;
             }" "            if (found) {
                 continue;
             }"
   Access.TheHeaderIsFoundInAnyCaseAndStandsOnce)
-broken_access(a_route_lost_its_level levels.cpp "{\"*\", \"/api/v1/system\", Level::admin}" "{\"*\", \"/api/v1/systems\", Level::admin}"
+broken_access(a_route_lost_its_level routing/levels.cpp "{\"*\", \"/api/v1/system\", Level::admin}" "{\"*\", \"/api/v1/systems\", Level::admin}"
   Access.K39_EveryRouteHasItsLevelInTheDocumentedMatrix)
-broken_access(pages_never_ask access.cpp "level_of(*route) == auth::Level::open" "level_of(*route) <= auth::Level::page"
+broken_access(pages_never_ask routing/access.cpp "level_of(*route) == auth::Level::open" "level_of(*route) <= auth::Level::page"
   Access.PagesThatAreNotSkippedAskForATokenLikeAnyRead)

@@ -1,8 +1,8 @@
 // Who may pass. Each route of the table is asked with each role; a route that the list below does
 // not know fails the test, so that nobody adds one without saying who may use it.
 #include "auth/verifier.hpp"
-#include "http/levels.hpp"
 #include "http/routes/api.hpp"
+#include "http/routing/levels.hpp"
 #include "model/frame.hpp"
 #include "model/segment.hpp"
 #include "support/tokens.hpp"

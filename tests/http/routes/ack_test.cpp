@@ -1,5 +1,5 @@
 #include "base/text.hpp"
-#include "http/ack_reader.hpp"
+#include "http/messaging/ack_reader.hpp"
 #include "http/routes/api.hpp"
 
 namespace queen::test {

@@ -1,6 +1,6 @@
 #include "http/routes/api.hpp"
 
-#include "broker/sources.hpp"
+#include "broker/candidates/sources.hpp"
 
 namespace queen::test {
 namespace {

@@ -1,10 +1,10 @@
 #pragma once
 #include "auth/verifier.hpp"
 #include "base/json.hpp"
-#include "broker/announce.hpp"
-#include "http/router.hpp"
+#include "broker/cluster/announce.hpp"
 #include "http/routes/fake_group_store.hpp"
 #include "http/routes/fake_store.hpp"
+#include "http/routing/router.hpp"
 #include "support/manual_clock.hpp"
 #include "support/manual_ticker.hpp"
 #include "support/manual_workers.hpp"

@@ -1,4 +1,4 @@
-#include "http/configure_reader.hpp"
+#include "http/admin/configure_reader.hpp"
 #include "http/routes/api.hpp"
 #include "model/queue_options.hpp"
 

@@ -1,5 +1,5 @@
-#include "http/error_map.hpp"
 #include "http/routes/api.hpp"
+#include "http/routing/error_map.hpp"
 
 #include <set>
 

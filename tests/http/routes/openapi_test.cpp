@@ -1,8 +1,8 @@
 // GET /openapi.json against the route table: neither knows what the other does not.
-#include "http/levels.hpp"
-#include "http/openapi.hpp"
-#include "http/route_table.hpp"
 #include "http/routes/api.hpp"
+#include "http/routing/levels.hpp"
+#include "http/routing/route_table.hpp"
+#include "http/system/openapi.hpp"
 
 #include <algorithm>
 #include <cctype>

@@ -1,4 +1,4 @@
-#include "http/push_reader.hpp"
+#include "http/messaging/push_reader.hpp"
 #include "http/routes/api.hpp"
 #include "model/frame.hpp"
 #include "model/segment.hpp"

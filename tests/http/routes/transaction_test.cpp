@@ -1,6 +1,6 @@
 #include "base/text.hpp"
+#include "http/messaging/transaction_reader.hpp"
 #include "http/routes/api.hpp"
-#include "http/transaction_reader.hpp"
 #include "model/frame.hpp"
 #include "model/segment.hpp"
 

@@ -1,6 +1,6 @@
 // Partitions that come and go: the names of those that are gone are given back at the floor. The
 // hot-list with the broker's walks over it, over a store that only counts.
-#include "broker/reseed.hpp"
+#include "broker/candidates/reseed.hpp"
 #include "hotlist_fixture.hpp"
 #include "support/manual_workers.hpp"
 #include "support/scripted_store.hpp"

@@ -1,7 +1,7 @@
 // The database of the first release under brokers of this version: its schema becomes that of a
 // fresh one, its data is still what it was, and its own brokers go on working meanwhile.
 #include "sql/sql_fixture.hpp"
-#include "store/installer.hpp"
+#include "store/schema/installer.hpp"
 #include "support/api.hpp"
 #include "support/broker_process.hpp"
 #include "support/postgres.hpp"
