@@ -2,11 +2,8 @@
 // list.
 #include "app/broker_parts.hpp"
 
-#include "app/candidates_report.hpp"
-#include "app/mesh_report.hpp"
 #include "app/part_options.hpp"
 #include "auth/authenticator.hpp"
-#include "base/json.hpp"
 #include "model/uuid7.hpp"
 #include "pluginhost/plugin_check.hpp"
 #include "settings/environment.hpp"
@@ -18,7 +15,6 @@
 #include <Poco/Logger.h>
 
 #include <future>
-#include <random>
 #include <set>
 
 namespace queen::app {
@@ -301,158 +297,17 @@ Result<void> BrokerApp::Parts::plan_maintenance(const std::stop_token&) {
 }
 
 Result<void> BrokerApp::Parts::open_network(const std::stop_token&) {
-    const auto wait = settings.database.statement_timeout;
     activity = std::make_shared<metrics::Activity>(clock);
     announcer = std::make_unique<broker::Announcer>(*sources, *parking, meshes.get());
-    if (settings.dedup.cache) {
-        dedup = std::make_unique<broker::DedupCache>(
-            *store, *ticker, clock,
-            broker::DedupCache::Options{.bytes =
-                                            static_cast<std::size_t>(settings.dedup.cache_bytes),
-                                        .wait = wait,
-                                        .reads = background_reads(session_count(settings)),
-                                        .warn = [](const std::string& text) {
-                                            Poco::Logger::get("queend").warning(text);
-                                        }});
-    }
-    encryption = std::make_shared<broker::Encryption>(cipher);
-    push = std::make_unique<broker::Push>(
-        *store, *announcer, clock,
-        broker::Push::Options{.zstd_level = static_cast<int>(settings.zstd_level),
-                              .wait = wait,
-                              .activity = activity,
-                              .encryption = encryption},
-        dedup.get());
-    switches = std::make_unique<broker::Switches>(
-        *system_store, *parking, *ticker, clock,
-        broker::Switches::Options{
-            .wait = wait,
-            .every = settings.system.switches_refresh,
-            .log = [](const std::string& line) { Poco::Logger::get("queend").warning(line); },
-            .was_set =
-                [this](SwitchKey key, bool enabled) {
-                    plugin::Hint hint{.kind = plugin::HintKind::switched, .enabled = enabled};
-                    hint.subject = broker::subject_of(key);
-                    announcer->tell_peers(hint);
-                }});
-    pop = std::make_unique<broker::Pop>(
-        *store, *sources, *announcer, *parking, *executor, *ticker, clock,
-        broker::Pop::Options{.wait = wait,
-                             .pending_gate = settings.pop.pending_gate,
-                             .parked = static_cast<std::size_t>(settings.limits.parked),
-                             .paused = [this] { return switches->pops_paused(); },
-                             .activity = activity});
-    if (settings.ack.registry) {
-        ack_registry = std::make_unique<broker::AckRegistry>(
-            clock, broker::AckRegistry::Options{
-                       .bytes = static_cast<std::size_t>(settings.ack.registry_bytes)});
-    }
-    acks = std::make_unique<broker::Acks>(*store, *announcer, clock, wait, activity,
-                                          ack_registry.get());
-    const auto wake_driver = [this](SteadyTime earliest) {
-        if (timer_driver) {
-            timer_driver->scheduled(earliest);
-        }
-    };
-    transactions = std::make_unique<broker::Transactions>(
-        *transaction_store, *store, *announcer, clock,
-        broker::Transactions::Options{.zstd_level = static_cast<int>(settings.zstd_level),
-                                      .wait = wait,
-                                      .activity = activity,
-                                      .encryption = encryption,
-                                      .scheduled = wake_driver},
-        dedup.get(), ack_registry.get());
-    timers = std::make_unique<broker::Timers>(
-        *timer_store, *form_store, clock,
-        broker::Timers::Options{.wait = wait,
-                                .activity = activity,
-                                .encryption = encryption,
-                                .taken = [this] { return switches->timers_schedule(); },
-                                .scheduled = wake_driver});
-    admin = std::make_unique<broker::Admin>(*store, *pop, *announcer, clock, wait);
+    make_switches();
+    make_push();
+    make_pop_and_ack();
+    make_transactions_and_timers();
+    make_admin();
     open_system();
-    moved_cursors = std::make_unique<broker::MovedCursors>(*pop, *announcer);
-    groups = std::make_unique<broker::Groups>(*group_store, *moved_cursors, admin->figures(), clock,
-                                              wait);
-    repairs = broker::RepairReader::make(
-        *group_store, *ticker, *executor, clock,
-        [this](const Repair& repair) { moved_cursors->tell(repair); },
-        {.interval = settings.groups.repair_interval,
-         .wait = wait,
-         .jitter = [random = std::minstd_rand(std::random_device{}())]() mutable {
-             return std::uniform_real_distribution<double>()(random);
-         }});
     open_mesh();
-    browsing = std::make_unique<broker::FigureReads>(clock, wait);
-    letters = std::make_unique<broker::DeadLetters>(
-        *letter_store, *announcer, *browsing, clock,
-        broker::DeadLetters::Options{.zstd_level = static_cast<int>(settings.zstd_level),
-                                     .wait = wait,
-                                     .encryption = encryption});
-    messages = std::make_unique<broker::MessageBrowser>(*message_store, *letter_store, *browsing,
-                                                        clock, cipher.get());
-    metrics = std::make_unique<BrokerMetrics>(
-        BrokerMetrics::Parts{.activity = activity,
-                             .parking = *parking,
-                             .switches = *switches,
-                             .ack_registry = ack_registry.get(),
-                             .dedup = dedup.get(),
-                             .sources = counted_sources,
-                             .meshes = *meshes,
-                             .peer_hints = *peer_hints,
-                             .reseeds = [this] { return plugin_services->reseeds(); },
-                             .plugins = [this] { return plugins->status(); },
-                             .tasks = [this] { return scheduler->stats(); },
-                             .retention = [this] { return retention->stats(); },
-                             .timers =
-                                 [this](metrics::Page& page) {
-                                     if (timer_firing) {
-                                         collect_timers(page, timer_firing->stats(), *timer_driver);
-                                     }
-                                 },
-                             .executor = [this] { return executor->statistics(); },
-                             .statements = asker->statements(),
-                             .front = [this] { return front->statistics(); }},
-        *ticker, *executor, clock,
-        [](const std::string& line) { Poco::Logger::get("metrics").information(line); });
-    routes = std::make_unique<http::Routes>(http::Services{
-        .push = *push,
-        .pop = *pop,
-        .acks = *acks,
-        .transactions = *transactions,
-        .timers = *timers,
-        .admin = *admin,
-        .statistics = *statistics,
-        .switches = *switches,
-        .groups = *groups,
-        .letters = *letters,
-        .messages = *messages,
-        .workers = *executor,
-        .settings = settings,
-        .version = QUEEN_VERSION,
-        .plugins = [this](json::Writer& writer) { write_status(writer, plugins->status()); },
-        .candidates =
-            [this](json::Writer& writer) {
-                write_candidates(writer, settings.default_source, *plugins);
-            },
-        .mesh =
-            [this](json::Writer& writer) {
-                write_mesh(writer, *meshes, peer_hints->stats(), peer_hints->waiting(),
-                           plugins->status());
-            },
-        .timers_fired = [this] { return timer_driver && switches->timers_fire(); },
-        .metrics = [this](json::Writer& writer) { metrics->write_json(writer); },
-        .prometheus =
-            [this](std::function<void(http::Reply)> reply) {
-                cluster_figures->ask([this, reply = std::move(reply)](
-                                         const broker::ClusterFigureReads::Figures& figures) {
-                    reply({.body = metrics->prometheus(figures.get()),
-                           .content_type = std::string(metrics::Page::kContentType),
-                           .headers = {}});
-                });
-            },
-        .cipher = cipher.get(),
-        .verifier = verifier.get()});
+    make_metrics();
+    make_routes();
     read_switches();
     open_timers();
     auto listening = http::Front::listen(settings.listen_address, settings.port,

@@ -63,6 +63,13 @@ struct BrokerApp::Parts {
     Result<void> load_plugins(const std::stop_token& stop);
     Result<void> plan_maintenance(const std::stop_token& stop);
     Result<void> open_network(const std::stop_token& stop);
+    void make_switches();
+    void make_push();
+    void make_pop_and_ack();
+    void make_transactions_and_timers();
+    void make_admin();
+    void make_metrics();
+    void make_routes();
     void open_system();
     void open_mesh();
     void open_timers();

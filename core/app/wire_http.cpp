@@ -1,0 +1,80 @@
+// Connects the metrics and the HTTP routes to the parts that serve them.
+#include "app/broker_parts.hpp"
+#include "app/candidates_report.hpp"
+#include "app/mesh_report.hpp"
+#include "app/part_options.hpp"
+#include "base/json.hpp"
+
+#include <Poco/Logger.h>
+
+namespace queen::app {
+
+void BrokerApp::Parts::make_metrics() {
+    metrics = std::make_unique<BrokerMetrics>(
+        BrokerMetrics::Parts{.activity = activity,
+                             .parking = *parking,
+                             .switches = *switches,
+                             .ack_registry = ack_registry.get(),
+                             .dedup = dedup.get(),
+                             .sources = counted_sources,
+                             .meshes = *meshes,
+                             .peer_hints = *peer_hints,
+                             .reseeds = [this] { return plugin_services->reseeds(); },
+                             .plugins = [this] { return plugins->status(); },
+                             .tasks = [this] { return scheduler->stats(); },
+                             .retention = [this] { return retention->stats(); },
+                             .timers =
+                                 [this](metrics::Page& page) {
+                                     if (timer_firing) {
+                                         collect_timers(page, timer_firing->stats(), *timer_driver);
+                                     }
+                                 },
+                             .executor = [this] { return executor->statistics(); },
+                             .statements = asker->statements(),
+                             .front = [this] { return front->statistics(); }},
+        *ticker, *executor, clock,
+        [](const std::string& line) { Poco::Logger::get("metrics").information(line); });
+}
+
+void BrokerApp::Parts::make_routes() {
+    routes = std::make_unique<http::Routes>(http::Services{
+        .push = *push,
+        .pop = *pop,
+        .acks = *acks,
+        .transactions = *transactions,
+        .timers = *timers,
+        .admin = *admin,
+        .statistics = *statistics,
+        .switches = *switches,
+        .groups = *groups,
+        .letters = *letters,
+        .messages = *messages,
+        .workers = *executor,
+        .settings = settings,
+        .version = QUEEN_VERSION,
+        .plugins = [this](json::Writer& writer) { write_status(writer, plugins->status()); },
+        .candidates =
+            [this](json::Writer& writer) {
+                write_candidates(writer, settings.default_source, *plugins);
+            },
+        .mesh =
+            [this](json::Writer& writer) {
+                write_mesh(writer, *meshes, peer_hints->stats(), peer_hints->waiting(),
+                           plugins->status());
+            },
+        .timers_fired = [this] { return timer_driver && switches->timers_fire(); },
+        .metrics = [this](json::Writer& writer) { metrics->write_json(writer); },
+        .prometheus =
+            [this](std::function<void(http::Reply)> reply) {
+                cluster_figures->ask([this, reply = std::move(reply)](
+                                         const broker::ClusterFigureReads::Figures& figures) {
+                    reply({.body = metrics->prometheus(figures.get()),
+                           .content_type = std::string(metrics::Page::kContentType),
+                           .headers = {}});
+                });
+            },
+        .cipher = cipher.get(),
+        .verifier = verifier.get()});
+}
+
+} // namespace queen::app

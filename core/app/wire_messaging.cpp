@@ -1,0 +1,74 @@
+// Constructs the parts that move messages: push, pop, ack, transactions and timers.
+#include "app/broker_parts.hpp"
+#include "app/part_options.hpp"
+
+#include <Poco/Logger.h>
+
+namespace queen::app {
+
+void BrokerApp::Parts::make_push() {
+    const auto wait = settings.database.statement_timeout;
+    if (settings.dedup.cache) {
+        dedup = std::make_unique<broker::DedupCache>(
+            *store, *ticker, clock,
+            broker::DedupCache::Options{.bytes =
+                                            static_cast<std::size_t>(settings.dedup.cache_bytes),
+                                        .wait = wait,
+                                        .reads = background_reads(session_count(settings)),
+                                        .warn = [](const std::string& text) {
+                                            Poco::Logger::get("queend").warning(text);
+                                        }});
+    }
+    encryption = std::make_shared<broker::Encryption>(cipher);
+    push = std::make_unique<broker::Push>(
+        *store, *announcer, clock,
+        broker::Push::Options{.zstd_level = static_cast<int>(settings.zstd_level),
+                              .wait = wait,
+                              .activity = activity,
+                              .encryption = encryption},
+        dedup.get());
+}
+
+void BrokerApp::Parts::make_pop_and_ack() {
+    const auto wait = settings.database.statement_timeout;
+    pop = std::make_unique<broker::Pop>(
+        *store, *sources, *announcer, *parking, *executor, *ticker, clock,
+        broker::Pop::Options{.wait = wait,
+                             .pending_gate = settings.pop.pending_gate,
+                             .parked = static_cast<std::size_t>(settings.limits.parked),
+                             .paused = [this] { return switches->pops_paused(); },
+                             .activity = activity});
+    if (settings.ack.registry) {
+        ack_registry = std::make_unique<broker::AckRegistry>(
+            clock, broker::AckRegistry::Options{
+                       .bytes = static_cast<std::size_t>(settings.ack.registry_bytes)});
+    }
+    acks = std::make_unique<broker::Acks>(*store, *announcer, clock, wait, activity,
+                                          ack_registry.get());
+}
+
+void BrokerApp::Parts::make_transactions_and_timers() {
+    const auto wait = settings.database.statement_timeout;
+    const auto wake_driver = [this](SteadyTime earliest) {
+        if (timer_driver) {
+            timer_driver->scheduled(earliest);
+        }
+    };
+    transactions = std::make_unique<broker::Transactions>(
+        *transaction_store, *store, *announcer, clock,
+        broker::Transactions::Options{.zstd_level = static_cast<int>(settings.zstd_level),
+                                      .wait = wait,
+                                      .activity = activity,
+                                      .encryption = encryption,
+                                      .scheduled = wake_driver},
+        dedup.get(), ack_registry.get());
+    timers = std::make_unique<broker::Timers>(
+        *timer_store, *form_store, clock,
+        broker::Timers::Options{.wait = wait,
+                                .activity = activity,
+                                .encryption = encryption,
+                                .taken = [this] { return switches->timers_schedule(); },
+                                .scheduled = wake_driver});
+}
+
+} // namespace queen::app
