@@ -13,8 +13,7 @@ add_executable(queen-bench
   subject.cpp
   timed.cpp
   timer_client.cpp
-  vacuumed.cpp
-  ../tests/support/sql_session.cpp)
+  vacuumed.cpp)
 target_include_directories(queen-bench PRIVATE "${CMAKE_CURRENT_SOURCE_DIR}" "${PROJECT_SOURCE_DIR}/tests")
 target_link_libraries(queen-bench PRIVATE queen_warnings queen::ctl queen_test_support)
 add_dependencies(queen-bench queend hotlist sqlscan mesh meshpg timers)

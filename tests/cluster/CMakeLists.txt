@@ -35,14 +35,14 @@ add_dependencies(cluster_delays_test queend mesh hotlist sqlscan)
 
 # Timers, with pops of both brokers.
 queen_test(cluster_timers_test EACH_SOURCE LABELS cluster
-  SOURCES timers_test.cpp ../support/sql_session.cpp
+  SOURCES timers_test.cpp
   DEPENDS queen_cluster_support)
 add_dependencies(cluster_timers_test queend mesh timers)
 
 # What comes out: all of it once, as the answers said, in which order.
 foreach(what IN ITEMS drain race order)
   queen_test(cluster_timers_${what}_test WHOLE LABELS cluster
-    SOURCES timers_${what}_test.cpp ../support/sql_session.cpp
+    SOURCES timers_${what}_test.cpp
     DEPENDS queen_cluster_support)
   add_dependencies(cluster_timers_${what}_test queend mesh timers hotlist sqlscan)
 endforeach()
@@ -58,6 +58,6 @@ add_dependencies(cluster_namespaces_test queend mesh hotlist sqlscan)
 
 # Brokers with clocks of their own.
 queen_test(cluster_clocks_test LABELS cluster
-  SOURCES clocks_test.cpp ../support/sql_session.cpp
+  SOURCES clocks_test.cpp
   DEPENDS queen_cluster_support)
 add_dependencies(cluster_clocks_test queend mesh timers hotlist sqlscan)

@@ -9,8 +9,8 @@ target_sources(timers_conformance PRIVATE scripted_timers.cpp)
 queen_test(candidates_conformance_test
   PATHS
   LABELS plugin
-  SOURCES candidates_test.cpp "${PROJECT_SOURCE_DIR}/plugins/sqlscan/sqlscan.cpp"
-  DEPENDS candidates_conformance hotlist_class queen::pluginhost)
+  SOURCES candidates_test.cpp
+  DEPENDS candidates_conformance hotlist_class sqlscan_class queen::pluginhost)
 add_dependencies(candidates_conformance_test hotlist sqlscan fixture_plain_c)
 
 queen_test(mesh_conformance_test

@@ -1,7 +1,6 @@
 # A session and the SQL files for tests; the private cluster comes from tests/support.
 add_library(queen_sql_test_support STATIC
   ../support/sql_files.cpp
-  ../support/sql_session.cpp
   property_session.cpp
   sql_fixture.cpp)
 target_compile_definitions(queen_sql_test_support PRIVATE QUEEN_SQL_DIR="${PROJECT_SOURCE_DIR}/sql")

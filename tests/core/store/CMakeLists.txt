@@ -27,5 +27,4 @@ queen_test(store_sql_test
     pool/pg_session_test.cpp
     pool/relay.cpp
     schema/installer_test.cpp
-    ../../support/sql_session.cpp
   DEPENDS queen::store queen_test_support)

@@ -23,17 +23,17 @@ add_dependencies(http_retry_delay_test queend sqlscan hotlist timers)
 
 # Brokers of their own, on one server.
 queen_test(http_metrics_test WHOLE LABELS http
-  SOURCES metrics_test.cpp ../../support/sql_session.cpp
+  SOURCES metrics_test.cpp
   DEPENDS queen_test_support queen::model)
 add_dependencies(http_metrics_test queend sqlscan hotlist timers)
 
 queen_test(http_system_test WHOLE LABELS http
-  SOURCES system_test.cpp ../../support/sql_session.cpp
+  SOURCES system_test.cpp
   DEPENDS queen_test_support queen::model)
 add_dependencies(http_system_test queend sqlscan hotlist timers)
 
 queen_test(http_retention_test EACH_SOURCE LABELS http
-  SOURCES retention_test.cpp ../../support/sql_session.cpp
+  SOURCES retention_test.cpp
   DEPENDS queen_test_support queen::model)
 add_dependencies(http_retention_test queend)
 # Pairs of brokers on one database.
@@ -43,7 +43,7 @@ queen_test(http_groups_test EACH_SOURCE LABELS http
 add_dependencies(http_groups_test queend sqlscan hotlist timers)
 # A broker on a server that the tests reach as well.
 queen_test(http_letters_test EACH_SOURCE LABELS http
-  SOURCES letters_test.cpp ../../support/sql_session.cpp
+  SOURCES letters_test.cpp
   DEPENDS queen_test_support queen::model)
 add_dependencies(http_letters_test queend)
 
@@ -53,7 +53,6 @@ queen_test(http_security_test WHOLE LABELS http
     encryption_test.cpp
     security_test.cpp
     tenants_test.cpp
-    ../../support/sql_session.cpp
     ../../support/tokens.cpp
   DEPENDS queen_test_support queen::http queen::model OpenSSL::Crypto)
 add_dependencies(http_security_test queend sqlscan hotlist timers)

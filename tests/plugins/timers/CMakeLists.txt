@@ -40,5 +40,5 @@ broken_sweeps(never_begins_when_slow "if (lane.got_on && half" "if (half" Sweepe
 
 # Over the real store.
 queen_test(timers_sql_test WHOLE LABELS sql
-  SOURCES fire_sql_test.cpp "${PROJECT_SOURCE_DIR}/tests/support/sql_session.cpp"
+  SOURCES fire_sql_test.cpp
   DEPENDS timers_class queen::broker queen::store queen_test_support)

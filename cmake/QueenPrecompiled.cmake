@@ -1,0 +1,62 @@
+# Precompiled headers and optimization levels, assigned to every C++ target by its kind.
+#
+#   kind      targets                                   optimization
+#   product   programs, libraries and plugins           that of the build type
+#   test      test code and broken copies               -O0: it runs once, so compiling costs more
+#   property  property tests that need no database      -O1: it runs thousands of times
+#
+# The headers hold no code of ours, so an edit never rebuilds them. clang-tidy runs without them
+# and therefore reports a missing #include.
+set(queen_product_headers
+  <algorithm> <array> <atomic> <charconv> <chrono> <condition_variable> <deque> <filesystem>
+  <functional> <list> <map> <memory> <mutex> <optional> <set> <span> <sstream> <string>
+  <string_view> <thread> <unordered_map> <unordered_set> <variant> <vector> <tl/expected.hpp>)
+set(queen_test_headers ${queen_product_headers} <fstream> <future> <random> <gtest/gtest.h> <gmock/gmock.h>)
+set(queen_property_headers ${queen_test_headers} <rapidcheck.h>)
+set(queen_test_version ${GTest_VERSION})
+set(queen_property_version ${GTest_VERSION})
+set(queen_test_options -O0)
+set(queen_property_options -O1)
+
+function(queen_use_precompiled target kind)
+  if(NOT TARGET queen_pch_${kind})
+    set(source "${CMAKE_BINARY_DIR}/pch_${kind}.cpp")
+    file(CONFIGURE OUTPUT "${source}" CONTENT "")
+    # ccache hashes this file instead of the compiled header, which is large and not reproducible.
+    file(CONFIGURE OUTPUT "${CMAKE_BINARY_DIR}/CMakeFiles/queen_pch_${kind}.dir/cmake_pch.hxx.gch.sum"
+      CONTENT "${queen_${kind}_headers} ${tl-expected_VERSION} ${queen_${kind}_version}")
+    add_library(queen_pch_${kind} OBJECT EXCLUDE_FROM_ALL "${source}")
+    target_precompile_headers(queen_pch_${kind} PRIVATE ${queen_${kind}_headers})
+    target_compile_options(queen_pch_${kind} PRIVATE ${queen_${kind}_options})
+    target_link_libraries(queen_pch_${kind} PRIVATE queen_warnings)
+    if(NOT kind STREQUAL "product")
+      target_link_libraries(queen_pch_${kind} PRIVATE GTest::gmock)
+    endif()
+  endif()
+  target_precompile_headers(${target} REUSE_FROM queen_pch_${kind})
+  # -Wpedantic changes a predefined macro, so it has to match the precompiled header.
+  target_compile_options(${target} PRIVATE -Wpedantic ${queen_${kind}_options})
+endfunction()
+
+# Assigns a kind to each target in `folder` and below. Call it after the last add_subdirectory().
+function(queen_precompile folder)
+  get_directory_property(targets DIRECTORY "${folder}" BUILDSYSTEM_TARGETS)
+  foreach(target IN LISTS targets)
+    get_target_property(type ${target} TYPE)
+    get_target_property(sources ${target} SOURCES)
+    get_target_property(libraries ${target} LINK_LIBRARIES)
+    if(type MATCHES "UTILITY|INTERFACE" OR NOT sources MATCHES "\\.cpp" OR target MATCHES "^fixture_")
+      continue()
+    elseif(sources MATCHES "property_test\\.cpp" AND libraries MATCHES "rapidcheck" AND NOT target MATCHES "^sql_")
+      queen_use_precompiled(${target} property)
+    elseif(libraries MATCHES "GTest::")
+      queen_use_precompiled(${target} test)
+    else()
+      queen_use_precompiled(${target} product)
+    endif()
+  endforeach()
+  get_directory_property(children DIRECTORY "${folder}" SUBDIRECTORIES)
+  foreach(child IN LISTS children)
+    queen_precompile("${child}")
+  endforeach()
+endfunction()
