@@ -18,6 +18,9 @@ set(queen_property_version ${GTest_VERSION})
 set(queen_test_options -O0)
 set(queen_property_options -O1)
 
+# Poco's targets define feature macros that the C library reads, so every target needs the same ones.
+set(queen_poco_macros $<TARGET_PROPERTY:Poco::Foundation,INTERFACE_COMPILE_DEFINITIONS>)
+
 function(queen_use_precompiled target kind)
   if(NOT TARGET queen_pch_${kind})
     set(source "${CMAKE_BINARY_DIR}/pch_${kind}.cpp")
@@ -29,11 +32,13 @@ function(queen_use_precompiled target kind)
     target_precompile_headers(queen_pch_${kind} PRIVATE ${queen_${kind}_headers})
     target_compile_options(queen_pch_${kind} PRIVATE ${queen_${kind}_options})
     target_link_libraries(queen_pch_${kind} PRIVATE queen_warnings)
+    target_compile_definitions(queen_pch_${kind} PRIVATE ${queen_poco_macros})
     if(NOT kind STREQUAL "product")
       target_link_libraries(queen_pch_${kind} PRIVATE GTest::gmock)
     endif()
   endif()
   target_precompile_headers(${target} REUSE_FROM queen_pch_${kind})
+  target_compile_definitions(${target} PRIVATE ${queen_poco_macros})
   # -Wpedantic changes a predefined macro, so it has to match the precompiled header.
   target_compile_options(${target} PRIVATE -Wpedantic ${queen_${kind}_options})
 endfunction()
