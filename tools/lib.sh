@@ -16,6 +16,10 @@ QUEEN_TEST_PACKAGES=(
     curl jq libfaketime
 )
 
+# The targets needed to start and operate a broker, and all targets except the tests.
+QUEEN_RUN_TARGETS=(queend queenctl shipped_plugins)
+QUEEN_PRODUCT_TARGETS=({core,plugins,tools,examples,bench}/all)
+
 # Node and npm for tests/sdk; a Node that did not come from Debian is as good, and brings its npm.
 ensure_node() {
     local missing=()
@@ -52,7 +56,7 @@ missing_packages() {
 # ensure_packages NAME... : installs what is missing; says and does nothing when nothing is.
 ensure_packages() {
     if ! command -v dpkg-query >/dev/null; then
-        say "this is not Debian; make sure that these are here: $*"
+        say "this is not Debian; install the equivalents of these packages: $*"
         return
     fi
     local missing
@@ -70,7 +74,7 @@ ensure_packages() {
         echo 'create_main_cluster = false' | as_root tee "$drop_in" >/dev/null
     fi
     local status=0
-    as_root apt-get update -qq || say "apt-get update failed; trying with the lists that are here"
+    as_root apt-get update -qq || say "apt-get update failed; using the existing package lists"
     as_root env DEBIAN_FRONTEND=noninteractive \
         apt-get install -y -qq --no-install-recommends "${missing[@]}" >&2 || status=$?
     if [[ $server -eq 1 ]]; then
@@ -109,14 +113,4 @@ build() {
         { grep --line-buffered -v -e '^ninja: Entering directory' -e '^ninja: no work to do' \
             -e 'Re-checking globbed directories' >&2 || true; } || status=$?
     [[ $status -eq 0 ]] || die "the build failed"
-}
-
-# product_targets : everything but tests, as far as this tree has it.
-product_targets() {
-    local folder
-    for folder in core plugins tools examples bench; do
-        if grep -q "add_subdirectory($folder)" "$QUEEN_ROOT/CMakeLists.txt"; then
-            echo "$folder/all"
-        fi
-    done
 }

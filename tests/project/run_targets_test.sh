@@ -7,7 +7,8 @@ cmake -S "$root" -B "$build" -G Ninja -DQUEEN_BUILD_TESTS=OFF >"$build.log" 2>&1
     cat "$build.log"
     exit 1
 }
-mapfile -t targets < <(bash -c 'source "$1/tools/lib.sh" && product_targets' _ "$root")
+source "$root/tools/lib.sh"
+targets=("${QUEEN_RUN_TARGETS[@]}" "${QUEEN_PRODUCT_TARGETS[@]}")
 [[ ${#targets[@]} -gt 3 ]] || { echo "only ${#targets[@]} targets"; exit 1; }
 ninja -C "$build" -n "${targets[@]}" >/dev/null
 echo "known: ${targets[*]}"
