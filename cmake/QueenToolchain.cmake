@@ -40,7 +40,7 @@ endif()
 add_library(queen_warnings INTERFACE)
 target_compile_options(queen_warnings INTERFACE -Wall -Wextra -Wpedantic -Werror -Wno-missing-field-initializers)
 # With precompiled headers, GCC 12 reports false overflows inside std::string concatenation.
-target_compile_options(queen_warnings INTERFACE -Wno-array-bounds)
+target_compile_options(queen_warnings INTERFACE -Wno-array-bounds -Wno-stringop-overflow -Wno-stringop-overread)
 if(QUEEN_SANITIZE)
   # GCC sees through a sanitizer's checks worse and calls what is initialised uninitialised (its manual says
   # so of -fsanitize). The release build, with the same sources and more optimisation, keeps the warning.
