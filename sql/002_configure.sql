@@ -59,7 +59,7 @@ $$;
 
 -- @
 -- The options that are kept and shown while nothing acts on them (OPT-3, and
--- core/docs/decisions/0006-stored-options.md).
+-- docs/internals/decisions.md).
 CREATE OR REPLACE FUNCTION queen._stored_only() RETURNS text[]
 LANGUAGE sql IMMUTABLE AS $$
     SELECT ARRAY['maxSize', 'priority', 'retentionSinkHold', 'retentionSinkHoldMaxSeconds']

@@ -170,8 +170,8 @@ Findings readmes(const Tree& tree) {
     for (const std::string& folder : folders) {
         const auto readme = tree.find(folder + "/README.md");
         if (readme == tree.end() || readme->second.find_first_not_of(" \n") == std::string::npos) {
-            findings.push_back(folder + "/README.md:1: is missing: purpose, main classes, what it "
-                                        "must never do");
+            findings.push_back(folder +
+                               "/README.md:1: is missing; state the purpose and boundaries");
         } else if (line_of(readme->second, readme->second.size()) > kPage) {
             findings.push_back(readme->first + ":1: is longer than a page of " +
                                std::to_string(kPage) + " lines");
@@ -251,20 +251,24 @@ Findings silent_catches(const Tree& tree) {
 Findings rule_citations(const Tree& tree) {
     static const std::regex id(R"(\b([A-Z]{1,5})-(\d{1,3})\b|\bK\d{1,3}\b)");
     static const std::regex source(R"(@source\s+([A-Z]{1,5}-\d{1,3}|K\d{1,3})\b)");
-    if (!tree.contains("docs/rules.md")) {
-        return {};
-    }
+    const std::string index = "docs/internals/rules";
+    Findings findings;
     std::set<std::string> known;
     std::set<std::string> prefixes{"K"};
-    for (const auto& [path, text] : tree) {
-        if (path.starts_with("docs/rules")) {
-            for (std::sregex_iterator it(text.begin(), text.end(), id), end; it != end; ++it) {
-                known.insert(it->str());
-                prefixes.insert((*it)[1]);
+    for (const std::string& path : files(tree, index, {".md"})) {
+        const std::string& text = tree.at(path);
+        for (std::sregex_iterator it(text.begin(), text.end(), id), end; it != end; ++it) {
+            const auto at = static_cast<std::size_t>(it->position());
+            const std::size_t line_start = text.rfind('\n', at) + 1;
+            if (text.rfind('|', at) != line_start) {
+                continue; // only the first column defines ids
+            }
+            prefixes.insert((*it)[1]);
+            if (!known.insert(it->str()).second) {
+                findings.push_back(place(tree, path, at) + it->str() + " is listed twice");
             }
         }
     }
-    Findings findings;
     std::vector<std::string> paths = files(tree, "", kSources);
     for (const std::string& path : files(tree, "sql", {".sql"})) {
         paths.push_back(path);
@@ -278,7 +282,7 @@ Findings rule_citations(const Tree& tree) {
         const auto cite = [&](const std::string& cited, std::ptrdiff_t at) {
             if (!known.contains(cited) && complained.insert(cited).second) {
                 findings.push_back(place(tree, path, static_cast<std::size_t>(at)) + cited +
-                                   " does not stand in docs/rules.md");
+                                   " is not listed in " + index);
             }
         };
         for (std::sregex_iterator it(text.begin(), text.end(), id), end; it != end; ++it) {
@@ -317,7 +321,7 @@ Findings proofs(const Tree& tree) {
                            ((*it)[3].length() > 0 ? found->starts_with(name) : *found == name);
         if (!there) {
             findings.push_back(place(tree, kPage, static_cast<std::size_t>(it->position())) +
-                               it->str() + " is no test of this tree");
+                               it->str() + " matches no test");
         }
     }
     return findings;

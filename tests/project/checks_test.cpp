@@ -139,16 +139,17 @@ TEST(ProjectChecks, ASilentCatchIsFoundEvenWithACommentInIt) {
 
 TEST(ProjectChecks, ARuleThatStandsNowhereIsFound) {
     const std::string page = "| CL-12 | skipped rows | \n| F-36 | x |\n| K25 | y |\n";
-    EXPECT_THAT(rule_citations({{"core/a/a.cpp", "/// @source XY-9\n"}}), IsEmpty())
-        << "there is no page yet";
-    EXPECT_THAT(rule_citations({{"docs/rules.md", page},
+    const std::string index = "docs/internals/rules/pop.md";
+    EXPECT_THAT(rule_citations({{index, page + "| F-1, K25 | see CL-12 |\n"}}),
+                ElementsAre(index + ":4: K25 is listed twice"));
+    EXPECT_THAT(rule_citations({{index, page},
                                 {"core/a/a.cpp", "/// @source CL-12\n// K25, UTF-8, SHA-256\n"}}),
                 IsEmpty());
-    EXPECT_THAT(rule_citations({{"docs/rules.md", page}, {"core/a/a.cpp", "\n// keeps CL-13\n"}}),
-                ElementsAre("core/a/a.cpp:2: CL-13 does not stand in docs/rules.md"));
-    EXPECT_THAT(rule_citations({{"docs/rules.md", page}, {"core/a/a.cpp", "/// @source XY-9\n"}}),
+    EXPECT_THAT(rule_citations({{index, page}, {"core/a/a.cpp", "\n// keeps CL-13\n"}}),
+                ElementsAre("core/a/a.cpp:2: CL-13 is not listed in docs/internals/rules"));
+    EXPECT_THAT(rule_citations({{index, page}, {"core/a/a.cpp", "/// @source XY-9\n"}}),
                 ElementsAre(HasSubstr("XY-9")));
-    EXPECT_THAT(rule_citations({{"docs/rules.md", page}, {"tests/a/b_test.cpp", "TEST(F, K26)\n"}}),
+    EXPECT_THAT(rule_citations({{index, page}, {"tests/a/b_test.cpp", "TEST(F, K26)\n"}}),
                 ElementsAre(HasSubstr("K26")));
 }
 
@@ -161,7 +162,7 @@ TEST(ProjectChecks, AProofThatIsNoTestIsFound) {
                 SizeIs(3));
     EXPECT_THAT(proofs({{"docs/semantics.md", "`Push.Stores`\n"},
                         {"tests/a_test.cpp", "TEST(Push, StoresMore) {}"}}),
-                ElementsAre("docs/semantics.md:1: `Push.Stores` is no test of this tree"));
+                ElementsAre("docs/semantics.md:1: `Push.Stores` matches no test"));
 }
 
 TEST(ProjectChecks, LiteralsAndCommentsAreToldFromCode) {
