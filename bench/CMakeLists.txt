@@ -1,7 +1,33 @@
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS workloads.yaml)
+file(READ workloads.yaml workloads)
+configure_file(load/built_in.cpp.in built_in.cpp @ONLY)
+
+# The load generator is a library so that the tests can link it.
+add_library(queen_load STATIC
+  load/clients.cpp
+  load/event_loop.cpp
+  load/http_connection.cpp
+  load/latency.cpp
+  load/messages.cpp
+  load/traffic.cpp
+  load/verifier.cpp
+  load/workload.cpp
+  "${CMAKE_CURRENT_BINARY_DIR}/built_in.cpp")
+target_include_directories(queen_load PUBLIC "${CMAKE_CURRENT_SOURCE_DIR}")
+target_link_libraries(queen_load PUBLIC queen::ctl queen::app PRIVATE queen_warnings Poco::Net)
+
 # Starts brokers and talks HTTP as the tests do, so it shares their support code.
 add_executable(queen-bench
   acked.cpp
   cluster.cpp
+  commands.cpp
+  load/deployment.cpp
+  load/measurement.cpp
+  load/ratios.cpp
+  load/report.cpp
+  load/sql_baseline.cpp
+  load/sql_driver.cpp
+  load/suite.cpp
   main.cpp
   meshed.cpp
   parked.cpp
@@ -14,11 +40,5 @@ add_executable(queen-bench
   timed.cpp
   timer_client.cpp
   vacuumed.cpp)
-target_include_directories(queen-bench PRIVATE "${CMAKE_CURRENT_SOURCE_DIR}" "${PROJECT_SOURCE_DIR}/tests")
-target_link_libraries(queen-bench PRIVATE queen_warnings queen::ctl queen_test_support)
+target_link_libraries(queen-bench PRIVATE queen_warnings queen_load queen_test_support yaml-cpp)
 add_dependencies(queen-bench queend hotlist sqlscan mesh meshpg timers)
-
-# The cost of the dedup probe with and without its cache, below HTTP.
-add_executable(dedup_measure EXCLUDE_FROM_ALL dedup_measure.cpp)
-target_include_directories(dedup_measure PRIVATE "${PROJECT_SOURCE_DIR}/tests")
-target_link_libraries(dedup_measure PRIVATE queen_warnings queen::broker queen::store queen_test_support)

@@ -47,9 +47,9 @@ void run(const Acked& acked, std::ostream& out) {
                           {"messages/s", true},
                           {"acks by hash", true},
                           {"by position", true},
-                          {"of an ack us/msg", true},
+                          {"ack SQL us/msg", true},
                           {"cpu us/msg", true},
-                          {"of it PostgreSQL", true}});
+                          {"PostgreSQL part", true}});
     std::vector<double> of_acks, cpu;
     for (const bool registry : {false, true}) {
         Subject subject("hotlist", registry ? "" : "ack: {registry: false}\n");
@@ -77,10 +77,10 @@ void run(const Acked& acked, std::ostream& out) {
                    fixed(of_acks.back(), 2), fixed(cpu.back(), 2), fixed(postgres, 2)});
     }
     out << acked.messages << " messages in batches of " << acked.batch
-        << ", popped and acked one batch after the other\n\n";
+        << ", popped and acked one batch at a time\n\n";
     table.print(out);
-    out << "\nby hash / by position: statements of an ack " << fixed(of_acks[0] / of_acks[1], 1)
-        << " x, cpu in all " << fixed(cpu[0] / cpu[1], 2) << " x\n";
+    out << "\nby hash / by position: ack SQL time " << fixed(of_acks[0] / of_acks[1], 1)
+        << " x, total CPU " << fixed(cpu[0] / cpu[1], 2) << " x\n";
 }
 
 } // namespace queen::bench

@@ -1,51 +1,41 @@
-// queen-bench: measures a broker it starts itself, with one candidate source after the other, and
-// prints them side by side.
-#include "queenctl/arguments.hpp"
+// queen-bench: the benchmark and fault-injection tool.
+#include "commands.hpp"
 #include "scenario.hpp"
 #include "settings/values.hpp"
 
 #include <sys/resource.h>
 
+#include <algorithm>
 #include <iomanip>
 #include <iostream>
-#include <sstream>
 
 namespace {
 
-using queen::Result;
+using queen::bench::Command;
+using queen::bench::split;
 using queen::ctl::Arguments;
 using queen::ctl::Flag;
 
-constexpr Flag kFlags[] = {
-    {"sources", "A,B", "candidate sources to compare (hotlist,sqlscan)"},
-    {"partitions", "N,M", "sparse: sizes of the queue (1000,100000)"},
-    {"busy", "N", "sparse: partitions that get messages (10)"},
-    {"messages", "N", "sparse, ack: messages delivered while measured (20000; 60000)"},
-    {"batch", "N", "ack: messages of a batch (500)"},
-    {"consumers", "N", "sparse: waiting consumers (4)"},
-    {"pops", "N", "parked: pops that wait (5000)"},
-    {"seconds", "N",
-     "parked: length of the quiet stretch (35); mesh: of pushes in a turn (1);\n        timers: "
-     "over which they fall due (8); vacuum: at each rate (90)"},
-    {"rounds", "N", "mesh: turns that each kind has (12)"},
-    {"connections", "N", "mesh, timers: connections that push (2)"},
-    {"wakes", "N", "mesh: pops woken, at rest and again under load (100)"},
-    {"timers", "N", "timers: in each measurement of lateness (500)"},
-    {"alone", "N", "timers: set one after the other, on each of two brokers (15)"},
-    {"heap", "N", "timers: due at once (100000)"},
-    {"rates", "N,M", "vacuum: timers a second (50,200,800)"},
-    {"pending", "N", "vacuum: timers that stay (10000)"},
-    {"help", "", "this text"},
+/// The scenarios in this file share one list of options.
+const std::vector<Flag> kScenarioFlags{
+    {"sources", "A,B", "sparse, parked: candidate sources to compare (hotlist,sqlscan)"},
+    {"partitions", "N,M", "sparse: partition counts to compare (1000,100000)"},
+    {"busy", "N", "sparse: partitions that receive messages (10)"},
+    {"messages", "N", "sparse, ack: messages to deliver (sparse 20000, ack 60000)"},
+    {"batch", "N", "ack: messages per batch (500)"},
+    {"consumers", "N", "sparse: long-polling consumers (4)"},
+    {"pops", "N", "parked: number of parked pops (5000)"},
+    {"seconds", "N", "length of each timed phase (parked 35, mesh 1, timers 8, vacuum 90)"},
+    {"rounds", "N", "mesh: rounds per transport (12)"},
+    {"connections", "N", "mesh, timers: producer connections (2)"},
+    {"wakes", "N", "mesh: wake-ups to time, both when idle and under load (100)"},
+    {"timers", "N", "timers: timers per lateness measurement (500)"},
+    {"alone", "N", "timers: timers scheduled one at a time on each broker (15)"},
+    {"heap", "N", "timers: timers that are due at the same time (100000)"},
+    {"rates", "N,M", "vacuum: timers per second (50,200,800)"},
+    {"pending", "N", "vacuum: timers that remain pending throughout (10000)"},
+    {"help", "", "show this help"},
 };
-
-std::vector<std::string> split(const std::string& list) {
-    std::vector<std::string> parts;
-    std::istringstream in(list);
-    for (std::string part; std::getline(in, part, ',');) {
-        parts.push_back(part);
-    }
-    return parts;
-}
 
 /// Thousands of connections of our own beside the broker's.
 void raise_descriptor_limit() {
@@ -56,7 +46,7 @@ void raise_descriptor_limit() {
     }
 }
 
-int refuse(const queen::Error& error) {
+int usage_error(const queen::Error& error) {
     std::cerr << "queen-bench: " << error.message << "\n";
     return 2;
 }
@@ -67,7 +57,7 @@ int sparse(const Arguments& arguments) {
     const auto messages = arguments.whole("messages", sparse.messages, 100, 10'000'000);
     const auto consumers = arguments.whole("consumers", sparse.consumers, 1, 64);
     if (const auto* error = queen::ctl::first_error(busy, messages, consumers)) {
-        return refuse(*error);
+        return usage_error(*error);
     }
     sparse.busy = *busy;
     sparse.messages = *messages;
@@ -77,11 +67,10 @@ int sparse(const Arguments& arguments) {
     for (const auto& size : split(arguments.text("partitions", "1000,100000"))) {
         const auto partitions = queen::settings::parse_whole(size);
         if (!partitions || *partitions < *busy || *partitions > 10'000'000) {
-            return refuse(queen::Error{queen::Errc::invalid_argument,
-                                       "--partitions " + size +
-                                           ": allowed are whole numbers from " +
-                                           std::to_string(*busy) + " (--busy) to 10000000",
-                                       {}});
+            return usage_error(queen::Error{queen::Errc::invalid_argument,
+                                            "--partitions " + size + ": must be an integer from " +
+                                                std::to_string(*busy) + " (--busy) to 10000000",
+                                            {}});
         }
         sparse.partitions.push_back(*partitions);
     }
@@ -94,7 +83,7 @@ int parked(const Arguments& arguments) {
     const auto pops = arguments.whole("pops", parked.pops, 1, 100'000);
     const auto seconds = arguments.whole("seconds", parked.seconds, 1, 40);
     if (const auto* error = queen::ctl::first_error(pops, seconds)) {
-        return refuse(*error);
+        return usage_error(*error);
     }
     parked.pops = *pops;
     parked.seconds = *seconds;
@@ -108,7 +97,7 @@ int acked(const Arguments& arguments) {
     const auto messages = arguments.whole("messages", acked.messages, 1'000, 10'000'000);
     const auto batch = arguments.whole("batch", acked.batch, 1, 1'000);
     if (const auto* error = queen::ctl::first_error(messages, batch)) {
-        return refuse(*error);
+        return usage_error(*error);
     }
     acked.messages = *messages;
     acked.batch = *batch;
@@ -123,7 +112,7 @@ int meshed(const Arguments& arguments) {
     const auto connections = arguments.whole("connections", meshed.connections, 1, 64);
     const auto wakes = arguments.whole("wakes", meshed.wakes, 1, 1'000);
     if (const auto* error = queen::ctl::first_error(rounds, seconds, connections, wakes)) {
-        return refuse(*error);
+        return usage_error(*error);
     }
     meshed = {*rounds, *seconds, *connections, *wakes};
     run(meshed, std::cout);
@@ -138,7 +127,7 @@ int timed(const Arguments& arguments) {
     const auto heap = arguments.whole("heap", timed.heap, 1, 1'000'000);
     const auto connections = arguments.whole("connections", timed.connections, 1, 64);
     if (const auto* error = queen::ctl::first_error(timers, seconds, alone, heap, connections)) {
-        return refuse(*error);
+        return usage_error(*error);
     }
     timed = {*timers, *seconds, *alone, *heap, *connections};
     run(timed, std::cout);
@@ -150,7 +139,7 @@ int vacuumed(const Arguments& arguments) {
     const auto seconds = arguments.whole("seconds", vacuumed.seconds, 1, 3'600);
     const auto pending = arguments.whole("pending", vacuumed.pending, 0, 10'000'000);
     if (const auto* error = queen::ctl::first_error(seconds, pending)) {
-        return refuse(*error);
+        return usage_error(*error);
     }
     vacuumed.seconds = *seconds;
     vacuumed.pending = *pending;
@@ -159,10 +148,10 @@ int vacuumed(const Arguments& arguments) {
         for (const auto& text : split(arguments.text("rates"))) {
             const auto rate = queen::settings::parse_whole(text);
             if (!rate || *rate < 10 || *rate > 100'000) {
-                return refuse(queen::Error{queen::Errc::invalid_argument,
-                                           "--rates " + text +
-                                               ": allowed are whole numbers from 10 to 100000",
-                                           {}});
+                return usage_error(
+                    queen::Error{queen::Errc::invalid_argument,
+                                 "--rates " + text + ": must be an integer from 10 to 100000",
+                                 {}});
             }
             vacuumed.rates.push_back(*rate);
         }
@@ -171,54 +160,73 @@ int vacuumed(const Arguments& arguments) {
     return 0;
 }
 
-struct Scenario {
-    std::string_view name, meaning;
-    int (*run)(const Arguments& arguments);
-};
-constexpr Scenario kScenarios[] = {
-    {"ack", "whole batches: acks by their hashes and by position", acked},
-    {"mesh", "two brokers: hints not at all, over TCP, over LISTEN/NOTIFY", meshed},
-    {"sparse", "a few busy partitions of a large queue: cost of a delivered message", sparse},
-    {"parked", "pops that wait: memory, threads, statements, and who is woken", parked},
-    {"timers", "how late they are, and 100,000 due at once, beside pushes", timed},
-    {"vacuum", "a steady flow of timers: autovacuum and fillfactor of their table", vacuumed},
-};
+std::vector<Command> all_commands() {
+    std::vector<Command> commands = queen::bench::load_commands();
+    const auto add = [&](std::string_view name, std::string_view summary, auto run) {
+        commands.push_back({name, summary, kScenarioFlags, run});
+    };
+    add("ack", "compare batch acks with and without the ack registry", acked);
+    add("mesh", "compare two brokers with no mesh, a TCP mesh and LISTEN/NOTIFY", meshed);
+    add("sparse", "measure delivery cost when few of many partitions are active", sparse);
+    add("parked", "measure the memory, statements and wake-ups of parked pops", parked);
+    add("timers", "measure timer lateness and a burst of due timers", timed);
+    add("vacuum", "measure autovacuum on the timer table under a steady load", vacuumed);
+    return commands;
+}
 
-void usage(std::ostream& out) {
-    out << "queen-bench SCENARIO [options]\n\n" << std::left;
-    for (const auto& scenario : kScenarios) {
-        out << "  " << std::setw(9) << scenario.name << scenario.meaning << "\n";
+void print_overview(std::ostream& out, const std::vector<Command>& commands) {
+    out << "Usage: queen-bench COMMAND [options]\n\n" << std::left;
+    for (const Command& command : commands) {
+        out << "  " << std::setw(9) << command.name << command.summary << "\n";
     }
-    out << "\n";
-    for (const auto& flag : kFlags) {
-        out << "  --" << flag.name << (flag.value.empty() ? "" : " ") << flag.value << "\n        "
-            << flag.meaning << "\n";
+    out << "\nRun queen-bench COMMAND --help to list the options of a command.\n";
+}
+
+void print_help(const Command& command) {
+    std::cout << "queen-bench " << command.name << ": " << command.summary
+              << "\n\nOptions, with defaults in parentheses:\n"
+              << std::left;
+    for (const Flag& flag : command.flags) {
+        std::cout << "  --" << std::setw(20)
+                  << std::string(flag.name).append(" ").append(flag.value) << flag.meaning << "\n";
     }
+}
+
+int run(const Command& command, const std::vector<std::string>& words) {
+    const auto arguments = Arguments::parse(words, command.flags);
+    if (!arguments) {
+        return usage_error(arguments.error());
+    }
+    if (arguments->has("help")) {
+        print_help(command);
+        return 0;
+    }
+    if (arguments->words() != std::vector{std::string(command.name)}) {
+        throw std::invalid_argument("expected one command followed by options; see --help");
+    }
+    raise_descriptor_limit();
+    return command.run(*arguments);
 }
 
 } // namespace
 
 int main(int argc, char** argv) {
     const std::vector<std::string> words(argv + 1, argv + argc);
-    const auto arguments = Arguments::parse(words, kFlags);
-    if (!arguments) {
-        return refuse(arguments.error());
-    }
-    if (arguments->has("help") || arguments->words().size() != 1) {
-        usage(arguments->has("help") ? std::cout : std::cerr);
-        return arguments->has("help") ? 0 : 2;
-    }
-    raise_descriptor_limit();
+    const std::vector<Command> commands = all_commands();
     try {
-        for (const auto& scenario : kScenarios) {
-            if (arguments->words().front() == scenario.name) {
-                return scenario.run(*arguments);
+        for (const std::string_view word : words) { // options may precede the command
+            if (const auto found = std::ranges::find(commands, word, &Command::name);
+                found != commands.end()) {
+                return run(*found, words);
             }
         }
-    } catch (const std::exception& e) {
-        std::cerr << "queen-bench: " << e.what() << "\n";
+    } catch (const std::invalid_argument& error) {
+        return usage_error({.message = error.what()});
+    } catch (const std::exception& error) {
+        std::cerr << "queen-bench: " << error.what() << "\n";
         return 1;
     }
-    usage(std::cerr);
-    return 2;
+    const bool help = std::ranges::count(words, "--help") > 0;
+    print_overview(help ? std::cout : std::cerr, commands);
+    return help ? 0 : 2;
 }

@@ -122,7 +122,7 @@ public:
         for (std::size_t i = 0; i < pops_.size(); ++i) {
             const auto popped = test::Api::read_pop(pops_[i].read());
             if (popped.messages.size() != 1) {
-                throw std::runtime_error("a pop that waited was answered " + popped.body);
+                throw std::runtime_error("unexpected response to a parked pop: " + popped.body);
             }
             into.add(answered_[i] - pushed_[i]);
         }
@@ -227,7 +227,7 @@ void print(Pairs& pairs, std::ostream& out) {
     ctl::TextTable cost({{"mesh", false},
                          {"pushes", true},
                          {"pushes/s", true},
-                         {"to none", true},
+                         {"vs no mesh", true},
                          {"cpu us/push: A", true},
                          {"B", true},
                          {"PostgreSQL", true},
@@ -236,10 +236,10 @@ void print(Pairs& pairs, std::ostream& out) {
                          {"B", true},
                          {"PostgreSQL", true},
                          {"together", true},
-                         {"to none", true}});
+                         {"vs no mesh", true}});
     ctl::TextTable wakes({{"mesh", false},
                           {"pushes", true},
-                          {"at rest: median ms", true},
+                          {"idle: median ms", true},
                           {"p99", true},
                           {"under load: median ms", true},
                           {"p99", true}});
@@ -272,7 +272,7 @@ void print(Pairs& pairs, std::ostream& out) {
                    pair == pairs.front() ? "-" : fixed(pair->loaded.milliseconds(0.99), 2)});
     }
     cost.print(out);
-    out << "\nfrom a push's answer on A to that of the pop that waits at B\n\n";
+    out << "\ntime from a push response on A to the response of a parked pop on B\n\n";
     wakes.print(out);
 }
 
@@ -293,7 +293,7 @@ void run(const Meshed& meshed, std::ostream& out) {
     for (std::size_t k = 1; k < pairs.size(); ++k) {
         under_load(*pairs[k], meshed);
     }
-    out << "two brokers, " << meshed.rounds << " turns of " << meshed.seconds << " s of pushes on "
+    out << "two brokers, " << meshed.rounds << " rounds of " << meshed.seconds << " s of pushes on "
         << meshed.connections << " connections to A, one message each\n\n";
     print(pairs, out);
 }

@@ -87,7 +87,7 @@ Row measure(const std::string& source, const Layout& layout, const Parked& parke
 } // namespace
 
 void run(const Parked& parked, std::ostream& out) {
-    const Layout layouts[] = {{"a queue each", false, 1},
+    const Layout layouts[] = {{"one queue per pop", false, 1},
                               {"one queue, one group", true, 1},
                               {"one queue, four groups", true, 4}};
     ctl::TextTable table({{"source", false},
@@ -98,7 +98,7 @@ void run(const Parked& parked, std::ostream& out) {
                           {"floor/s", true},
                           {"broker cpu %", true},
                           {"PostgreSQL cpu %", true},
-                          {"answered by one push", false}});
+                          {"woken by one push", false}});
     for (const auto& source : parked.sources) {
         for (const auto& layout : layouts) {
             const auto row = measure(source, layout, parked);
@@ -123,10 +123,10 @@ void run(const Parked& parked, std::ostream& out) {
                        fixed(row.idle.floor_statements() / seconds, 1),
                        percent(row.idle.broker_cpu), percent(row.idle.postgres_cpu),
                        std::to_string(row.woken.size()) + " of " + std::to_string(parked.pops) +
-                           (right ? ", the right ones" : ", WRONG")});
+                           (right ? ", as expected" : ", WRONG")});
         }
     }
-    out << parked.pops << " parked pops, " << parked.seconds << " s without an event\n\n";
+    out << parked.pops << " parked pops, " << parked.seconds << " s idle\n\n";
     table.print(out);
 }
 

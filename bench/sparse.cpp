@@ -174,11 +174,11 @@ void run(const Sparse& sparse, std::ostream& out) {
                           {"claims/msg", true},
                           {"scans/msg", true},
                           {"probes/msg", true},
-                          {"of a pop us/msg", true},
+                          {"pop SQL us/msg", true},
                           {"floor/s", true},
                           {"empty claims", true},
                           {"cpu us/msg", true},
-                          {"of it PostgreSQL", true}});
+                          {"PostgreSQL part", true}});
     ctl::TextTable ratios(
         {{"source", false}, {"from", true}, {"to", true}, {"cpu per message", true}});
     for (const auto& source : sparse.sources) {

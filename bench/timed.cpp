@@ -54,7 +54,7 @@ Arrivals consume(std::uint16_t port, const std::string& queue, std::int64_t coun
         }
         empty = popped.messages.empty() ? empty + 1 : 0;
         if (empty == 2) {
-            throw std::runtime_error("of " + std::to_string(count) + " timers came " +
+            throw std::runtime_error("expected " + std::to_string(count) + " timers, got " +
                                      std::to_string(arrivals.by_txn.size()));
         }
     }
@@ -150,13 +150,13 @@ std::array<Quantiles, 2> alone(const Cluster& cluster, const Timed& timed) {
         const auto at = clients[set_on].send().front();
         const auto popped = api.pop(queue, pop);
         if (popped.messages.size() != 1) {
-            throw std::runtime_error("a timer alone did not come: " + popped.body);
+            throw std::runtime_error("a single timer was not delivered: " + popped.body);
         }
         due[popped.messages.front().offset] = {set_on, at};
     }
     for (const auto& [offset, at] : stored(cluster, queue)) {
         if (at < due.at(offset).second) {
-            throw std::runtime_error("a timer alone was stored EARLY");
+            throw std::runtime_error("a single timer was stored EARLY");
         }
         late[due.at(offset).first].add(at - due.at(offset).second);
     }
@@ -164,8 +164,8 @@ std::array<Quantiles, 2> alone(const Cluster& cluster, const Timed& timed) {
 }
 
 void print(std::vector<std::pair<bool, Lateness>>& measured, std::ostream& out) {
-    ctl::TextTable table({{"set on", false},
-                          {"meanwhile", false},
+    ctl::TextTable table({{"scheduled on", false},
+                          {"other load", false},
                           {"timers", true},
                           {"stored: p50 ms", true},
                           {"p90", true},
@@ -176,7 +176,7 @@ void print(std::vector<std::pair<bool, Lateness>>& measured, std::ostream& out) 
                           {"p99", true},
                           {"max", true}});
     constexpr std::array kBounds{1, 2, 5, 10, 20, 50, 100, 250, 500, 1'000, 2'000};
-    std::vector<ctl::TextTable::Column> columns{{"set on", false}, {"meanwhile", false}};
+    std::vector<ctl::TextTable::Column> columns{{"scheduled on", false}, {"other load", false}};
     for (const auto bound : kBounds) {
         columns.push_back({"<= " + std::to_string(bound) + " ms", true});
     }
@@ -206,7 +206,7 @@ void print(std::vector<std::pair<bool, Lateness>>& measured, std::ostream& out) 
         histogram.add(row);
     }
     table.print(out);
-    out << "\nnone was early; how many were stored how late\n\n";
+    out << "\nno timer fired early; number of timers by lateness\n\n";
     histogram.print(out);
 }
 
@@ -222,7 +222,7 @@ Drain drain(const Cluster& cluster, const std::string& queue, bool load, const T
         const auto answer = api.http.post(
             "/api/v1/system/kv-timers", on ? R"({"timersFire":true})" : R"({"timersFire":false})");
         if (answer.status != 200) {
-            throw std::runtime_error("the switch: " + answer.body);
+            throw std::runtime_error("cannot set timersFire: " + answer.body);
         }
     };
     fire(false);
@@ -246,7 +246,7 @@ Drain drain(const Cluster& cluster, const std::string& queue, bool load, const T
     do {
         pause(100ms);
         if (SystemClock::instance().now() - started > std::chrono::minutes(5)) {
-            throw std::runtime_error("the timers were not worked off in 5 minutes");
+            throw std::runtime_error("the timers did not all fire within 5 minutes");
         }
     } while (sql.yes("SELECT EXISTS (SELECT 1 FROM queen.log_timers)"));
     const std::chrono::duration<double> took = SystemClock::instance().now() - started;
@@ -257,7 +257,7 @@ Drain drain(const Cluster& cluster, const std::string& queue, bool load, const T
                                       "ON q.id = p.queue_id WHERE q.name = $1",
                                       {queue});
         came != timed.heap) {
-        throw std::runtime_error("of " + std::to_string(timed.heap) + " timers came " +
+        throw std::runtime_error("expected " + std::to_string(timed.heap) + " timers, got " +
                                  std::to_string(came));
     }
     return {static_cast<double>(timed.heap) / took.count(),
@@ -286,12 +286,12 @@ void run(const Timed& timed, std::ostream& out) {
         }
     }
     out << timed.timers << " timers due over " << timed.seconds
-        << " s, each set at least 1 s before; "
-        << "meanwhile nothing, or pushes on " << timed.connections << " connections\n\n";
+        << " s, each scheduled at least 1 s ahead; "
+        << "idle, or with pushes on " << timed.connections << " connections\n\n";
     print(measured, out);
 
     auto lone = alone(cluster, timed);
-    ctl::TextTable few({{"set on", false},
+    ctl::TextTable few({{"scheduled on", false},
                         {"timers", true},
                         {"stored: p50 ms", true},
                         {"p90", true},
@@ -302,8 +302,8 @@ void run(const Timed& timed, std::ostream& out) {
                  fixed(lone[set_on].milliseconds(0.9), 1),
                  fixed(lone[set_on].milliseconds(1.0), 1)});
     }
-    out << "\none timer after the other, due " << kSoon.count()
-        << " ms after it was set, 1 s to 2 s between them\n\n";
+    out << "\none timer at a time, due " << kSoon.count()
+        << " ms after scheduling, 1 s to 2 s between them\n\n";
     few.print(out);
 
     const auto before = pushes_alone(cluster, timed);

@@ -24,19 +24,19 @@ std::vector<WallTime> TimerClient::send() {
     const auto answer = http_.post("/api/v1/timers", body_);
     const auto document = json::Document::parse(answer.body);
     if (answer.status != 200 || !document) {
-        throw std::runtime_error("setting timers: " + answer.body);
+        throw std::runtime_error("cannot schedule timers: " + answer.body);
     }
     std::vector<WallTime> due;
     const auto results = document->root()["results"];
     for (std::size_t i = 0; i < results.size(); ++i) {
         const auto at = parse_time(results.at(i)["deliverAt"].string());
         if (!at) {
-            throw std::runtime_error("setting timers: " + answer.body);
+            throw std::runtime_error("cannot schedule timers: " + answer.body);
         }
         due.push_back(*at);
     }
     if (static_cast<std::int64_t>(due.size()) != waiting_) {
-        throw std::runtime_error("setting timers: " + answer.body);
+        throw std::runtime_error("cannot schedule timers: " + answer.body);
     }
     body_.clear();
     waiting_ = 0;

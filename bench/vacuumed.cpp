@@ -191,14 +191,14 @@ void run(const Vacuumed& vacuumed, std::ostream& out) {
                          {"fired/s", true},
                          {"vacuums", true},
                          {"analyzes", true},
-                         {"worker on it %", true},
-                         {"s each", true},
+                         {"worker time %", true},
+                         {"s per run", true},
                          {"cpu s", true},
-                         {"of PostgreSQL's cpu %", true},
+                         {"% of PostgreSQL cpu", true},
                          {"PostgreSQL cpu us/timer", true},
-                         {"seen on it %", true},
-                         {"seen at all %", true},
-                         {"most at once", true}});
+                         {"% samples on table", true},
+                         {"% samples active", true},
+                         {"max workers", true}});
     ctl::TextTable room({{"timers/s", true},
                          {"fillfactor", true},
                          {"updates", true},
@@ -207,7 +207,7 @@ void run(const Vacuumed& vacuumed, std::ostream& out) {
                          {"largest", true},
                          {"indexes MiB", true},
                          {"largest", true},
-                         {"dead at the end", true}});
+                         {"final dead rows", true}});
     for (const auto rate : vacuumed.rates) {
         Arm roomy(rate, 70), full(rate, 100);
         std::thread beside([&] { full.run(vacuumed.pending, vacuumed.seconds); });
@@ -237,8 +237,8 @@ void run(const Vacuumed& vacuumed, std::ostream& out) {
                       std::to_string(flow.dead)});
         }
     }
-    out << vacuumed.seconds << " s at each rate, timers due after 0.5 s to 3 s, beside "
-        << vacuumed.pending << " that stay; both fillfactors at the same time\n\n";
+    out << vacuumed.seconds << " s at each rate, timers due after 0.5 s to 3 s, plus "
+        << vacuumed.pending << " that remain pending; both fillfactors at the same time\n\n";
     cost.print(out);
     out << "\n";
     room.print(out);

@@ -1,0 +1,184 @@
+#include "load/clients.hpp"
+
+#include <stdexcept>
+
+namespace queen::bench {
+namespace {
+
+// Much shorter than any Retry-After, so that an overloaded broker stays under pressure.
+constexpr std::chrono::milliseconds kRetryDelay{25};
+
+} // namespace
+
+Client::Client(ClientContext& context, const Endpoint& endpoint)
+    : context_(context), connection_(context.loop, endpoint) {}
+
+bool Client::succeeded(const Response& response, bool all_items) {
+    ++context_.statistics.requests;
+    if (response.ok() && all_items) {
+        return true;
+    }
+    if (response.status >= 300 && response.status < 500 && response.status != 429) {
+        throw std::runtime_error("the broker rejected a request: " + response.describe());
+    }
+    count_error(response);
+    context_.loop.at(now() + kRetryDelay, [this] { connection_.resend(); });
+    return false;
+}
+
+bool Client::push_succeeded(const Response& response) {
+    const PushOutcome outcome = read_push(response.body);
+    context_.statistics.buffered += static_cast<std::int64_t>(outcome.buffered);
+    return succeeded(response, outcome.accepted() == messages_.size());
+}
+
+void Client::count_error(const Response& response) {
+    ++context_.statistics.errors;
+    context_.statistics.last_error = response.describe();
+}
+
+Producer::Producer(ClientContext& context, const Endpoint& endpoint, Options options)
+    : Client(context, endpoint), options_(std::move(options)),
+      id_(static_cast<std::uint32_t>(context.producers.size())) {
+    context.producers.emplace_back();
+    context.push_times.push_back({.batch = static_cast<std::size_t>(options_.batch)});
+    push();
+}
+
+void Producer::stop() {
+    if (stopping_ || finished_) {
+        return;
+    }
+    Client::stop();
+    context_.statistics.unsent += options_.schedule.abandon(now(), context_.statistics.push);
+    finished_ = messages_.empty(); // it was only waiting for the next due time
+}
+
+void Producer::push() {
+    std::uint32_t& sent = context_.producers[id_].sent;
+    if (stopping_ || sent == options_.limit) {
+        finished_ = true;
+        return;
+    }
+    const SteadyTime time = now();
+    if (const SteadyTime due = options_.schedule.due(time); due > time) {
+        context_.loop.at(due, [this] { push(); });
+        return;
+    }
+    due_ = options_.schedule.take(time);
+    if (options_.timed) {
+        context_.push_times[id_].due.push_back(due_);
+    }
+    for (; std::ssize(messages_) < options_.batch && sent < options_.limit; ++sent) {
+        if (sent % options_.segment == 0) {
+            partition_ = options_.next_partition();
+        }
+        messages_.push_back({id_, sent, partition_});
+    }
+    write_push(body_, options_.queue, messages_);
+    connection_.send("POST", "/api/v1/push", body_, [this](const Response& r) { pushed(r); });
+}
+
+void Producer::pushed(const Response& response) {
+    if (!push_succeeded(response)) {
+        return;
+    }
+    context_.producers[id_].confirmed = context_.producers[id_].sent;
+    context_.statistics.pushed += std::ssize(messages_);
+    context_.statistics.push.add(now() - due_);
+    messages_.clear();
+    push();
+}
+
+Consumer::Consumer(ClientContext& context, const Endpoint& endpoint, Group& group, Options options)
+    : Client(context, endpoint), group_(group), options_(std::move(options)),
+      pop_target_("/api/v1/pop/queue/" + group.queue + "?consumerGroup=" + group.name +
+                  "&subscriptionMode=all&batch=" + std::to_string(options_.batch) +
+                  "&partitions=" + std::to_string(options_.partitions) +
+                  "&wait=true&timeout=" + std::to_string(options_.wait.count())) {
+    pop();
+}
+
+void Consumer::pop() {
+    if (stopping_) {
+        finished_ = true;
+        return;
+    }
+    sent_ = now();
+    connection_.send("GET", pop_target_, {}, [this](const Response& r) { popped(r); });
+}
+
+void Consumer::popped(const Response& response) {
+    if (!succeeded(response)) {
+        return;
+    }
+    const SteadyTime received = now();
+    read_pop(response.body, deliveries_);
+    if (deliveries_.empty()) {
+        ++context_.statistics.empty_pops;
+        stopping_ = stopping_ || options_.done();
+        pop();
+        return;
+    }
+    context_.statistics.pop.add(received - sent_);
+    verify(received);
+    // The ack is written now because the deliveries point into the response.
+    ack_items_ = write_ack(ack_body_, group_.name, deliveries_, options_.ack_last_only);
+    if (group_.forward_to.empty()) {
+        ack();
+    } else {
+        forward();
+    }
+}
+
+void Consumer::verify(SteadyTime received) {
+    for (const Delivery& delivery : deliveries_) {
+        if (!group_.verifier.delivered(delivery, sent_) || !group_.last_stage) {
+            continue;
+        }
+        const PushTimes& times = context_.push_times[delivery.message.producer];
+        if (!times.due.empty()) {
+            const SteadyTime due = times.due[delivery.message.sequence / times.batch];
+            context_.statistics.end_to_end.add(received - due);
+        }
+    }
+}
+
+/// The messages keep their transaction ids, so the next queue deduplicates a redelivered batch.
+void Consumer::forward() {
+    messages_.clear();
+    for (const Delivery& delivery : deliveries_) {
+        messages_.push_back(delivery.message);
+    }
+    write_push(body_, group_.forward_to, messages_);
+    connection_.send("POST", "/api/v1/push", body_, [this](const Response& response) {
+        if (push_succeeded(response)) {
+            ack();
+        }
+    });
+}
+
+void Consumer::ack() {
+    sent_ = now();
+    connection_.send("POST", "/api/v1/ack/batch", ack_body_,
+                     [this](const Response& r) { acked(r); });
+}
+
+void Consumer::acked(const Response& response) {
+    if (!succeeded(response)) {
+        return;
+    }
+    if (read_ack(response.body) == ack_items_) {
+        const SteadyTime time = now();
+        for (const Delivery& delivery : deliveries_) {
+            group_.verifier.acknowledged(delivery, time);
+        }
+        context_.statistics.delivered += std::ssize(deliveries_);
+        context_.statistics.ack.add(time - sent_);
+    } else {
+        count_error(response); // the lease has ended, so a retry cannot succeed
+    }
+    pop();
+}
+
+} // namespace queen::bench

@@ -1,0 +1,128 @@
+// The producers and consumers of a run. Each is a state machine on one HTTP connection.
+#pragma once
+#include "load/http_connection.hpp"
+#include "load/latency.hpp"
+#include "load/verifier.hpp"
+
+#include <deque>
+#include <limits>
+
+namespace queen::bench {
+
+struct Statistics {
+    std::int64_t pushed = 0;    ///< messages confirmed to producers
+    std::int64_t delivered = 0; ///< messages popped and acknowledged, over all groups and stages
+    std::int64_t buffered = 0;  ///< messages that the broker accepted into its disk spool
+    std::int64_t requests = 0;
+    std::int64_t empty_pops = 0;
+    std::int64_t errors = 0; ///< failed requests
+    std::int64_t unsent = 0; ///< fixed-rate pushes that were overdue when the run ended
+    std::string last_error;
+    Latencies push, pop, ack;
+    Latencies end_to_end; ///< from when a push was due until the last stage received it
+};
+
+/// When each push of a producer was due.
+struct PushTimes {
+    std::size_t batch = 1;
+    std::deque<SteadyTime> due;
+};
+
+/// The state that all clients of a run share.
+struct ClientContext {
+    EventLoop loop;
+    Statistics statistics;
+    std::vector<ProducerProgress> producers;
+    std::vector<PushTimes> push_times; ///< by producer
+};
+
+/// A consumer group on one queue.
+struct Group {
+    std::string queue;
+    std::string name;
+    std::string forward_to; ///< the queue of the next pipeline stage, if this group feeds it
+    bool last_stage = true;
+    Verifier verifier;
+};
+
+class Client {
+public:
+    virtual ~Client() = default;
+
+    /// Lets the client finish its current batch and start no other.
+    virtual void stop() { stopping_ = true; }
+    bool finished() const noexcept { return finished_; }
+
+protected:
+    Client(ClientContext& context, const Endpoint& endpoint);
+
+    /// Counts a response. After a temporary failure, schedules the same request again.
+    /// @return whether the request succeeded @throws std::runtime_error for a permanent failure
+    bool succeeded(const Response& response, bool all_items = true);
+    bool push_succeeded(const Response& response);
+    void count_error(const Response& response);
+
+    ClientContext& context_;
+    HttpConnection connection_;
+    std::vector<Message> messages_; ///< of the push in flight
+    std::string body_;
+    bool stopping_ = false;
+    bool finished_ = false;
+};
+
+class Producer final : public Client {
+public:
+    struct Options {
+        std::string queue;
+        std::int64_t batch = 1;
+        std::int64_t segment = 1; ///< consecutive messages that go to the same partition
+        std::function<std::uint32_t()> next_partition;
+        std::int64_t limit = std::numeric_limits<std::uint32_t>::max(); ///< messages in all
+        Schedule schedule;
+        bool timed = false; ///< its messages count towards the end-to-end latency
+    };
+
+    Producer(ClientContext& context, const Endpoint& endpoint, Options options);
+    void stop() override;
+
+private:
+    void push();
+    void pushed(const Response& response);
+
+    Options options_;
+    const std::uint32_t id_;
+    std::uint32_t partition_ = 0;
+    SteadyTime due_{};
+};
+
+class Consumer final : public Client {
+public:
+    struct Options {
+        std::int64_t batch = 1;
+        std::int64_t partitions = 1;
+        bool ack_last_only = false;
+        std::chrono::milliseconds wait{};
+        /// Asked after an empty pop; the consumer finishes if it returns true.
+        std::function<bool()> done = [] { return false; };
+    };
+
+    Consumer(ClientContext& context, const Endpoint& endpoint, Group& group, Options options);
+
+private:
+    void pop();
+    void popped(const Response& response);
+    void verify(SteadyTime received);
+    void forward();
+    void ack();
+    void acked(const Response& response);
+
+    Group& group_;
+    const Options options_;
+    const std::string pop_target_;
+    std::vector<Delivery> deliveries_;
+    std::string ack_body_;
+    std::size_t ack_items_ = 0;
+    SteadyTime sent_{};
+};
+
+} // namespace queen::bench

@@ -1,0 +1,209 @@
+#include "load/traffic.hpp"
+
+#include <algorithm>
+#include <cmath>
+#include <stdexcept>
+
+namespace queen::bench {
+namespace {
+
+using namespace std::chrono_literals;
+
+// The untimed phases use a few connections with large requests.
+constexpr std::int64_t kBulkConnections = 3;
+constexpr std::int64_t kBulkPush = 500;
+constexpr std::int64_t kBulkPop = 5'000;
+constexpr std::int64_t kBulkPartitions = 200;
+
+std::int64_t active_partitions(const Workload& workload) {
+    return workload.active_partitions > 0 ? workload.active_partitions : workload.partitions;
+}
+
+std::function<std::uint32_t()> partition_chooser(const Workload& workload,
+                                                 std::mt19937_64& random) {
+    std::vector<double> weights;
+    for (std::int64_t rank = 1; rank <= active_partitions(workload); ++rank) {
+        weights.push_back(std::pow(static_cast<double>(rank), -workload.zipf));
+    }
+    const auto distribution =
+        std::make_shared<std::discrete_distribution<std::uint32_t>>(weights.begin(), weights.end());
+    return [distribution, &random] { return (*distribution)(random); };
+}
+
+} // namespace
+
+std::string unique_name() {
+    return "bench_" + std::to_string(std::random_device()());
+}
+
+Traffic::Traffic(Workload workload, std::vector<Endpoint> brokers, std::uint64_t seed,
+                 Nanoseconds stall_timeout)
+    : workload_(std::move(workload)), brokers_(std::move(brokers)), stall_timeout_(stall_timeout),
+      random_(seed), queues_(static_cast<std::size_t>(workload_.stages)) {
+    std::ranges::generate(queues_, unique_name);
+    for (std::size_t stage = 0; stage < queues_.size(); ++stage) {
+        for (std::int64_t group = 0; group < workload_.groups; ++group) {
+            add_group(stage, "group" + std::to_string(group), group == 0);
+        }
+    }
+}
+
+void Traffic::add_group(std::size_t stage, std::string name, bool forwards) {
+    const bool last = stage + 1 == queues_.size();
+    groups_.push_back(
+        {queues_[stage], std::move(name), forwards && !last ? queues_[stage + 1] : "", last,
+         Verifier(context_.producers, static_cast<std::size_t>(workload_.partitions))});
+}
+
+void Traffic::add_audit_groups() {
+    for (std::size_t stage = 0; stage < queues_.size(); ++stage) {
+        add_group(stage, "audit", false);
+    }
+}
+
+void Traffic::prepare() {
+    BlockingClient client(brokers_.front());
+    client.call("GET", "/health"); // a wrong address fails here instead of being retried
+    if (!workload_.queue_options.empty()) {
+        for (const std::string& queue : queues_) {
+            client.call("POST", "/api/v1/configure",
+                        R"({"queue":")" + queue + R"(","options":)" + workload_.queue_options +
+                            "}");
+        }
+    }
+    store(workload_.partitions, 1, workload_.partitions);
+    start_drain();
+    require_clients();
+    store(std::llround(static_cast<double>(workload_.backlog_per_second) *
+                       to_seconds(workload_.duration)),
+          workload_.backlog_segment, active_partitions(workload_));
+}
+
+/// Pushes segments to the partitions in rotation.
+void Traffic::store(std::int64_t messages, std::int64_t segment, std::int64_t partitions) {
+    const auto next = std::make_shared<std::int64_t>(0);
+    const std::int64_t segments = (messages + segment - 1) / segment;
+    for (std::int64_t i = 0; i < kBulkConnections; ++i) {
+        Producer::Options options{
+            .queue = queues_.front(),
+            // One push must not reach a partition twice, or its segments would be merged.
+            .batch = segment * std::clamp<std::int64_t>(kBulkPush / segment, 1, partitions),
+            .segment = segment,
+            .next_partition = [=] { return static_cast<std::uint32_t>((*next)++ % partitions); },
+            .limit = (segments + i) / kBulkConnections * segment};
+        clients_.push_back(std::make_unique<Producer>(context_, next_broker(), std::move(options)));
+    }
+    require_clients();
+}
+
+void Traffic::start() {
+    context_.statistics = {};
+    const Consumer::Options options{workload_.pop_batch, workload_.pop_partitions,
+                                    workload_.ack_last_only, 500ms};
+    for (Group& group : groups_) {
+        for (std::int64_t i = 0; i < workload_.consumers; ++i) {
+            clients_.push_back(std::make_unique<Consumer>(context_, next_broker(), group, options));
+        }
+    }
+    start_producers();
+}
+
+void Traffic::start_producers() {
+    Producer::Options options{.queue = queues_.front(),
+                              .batch = workload_.push_batch,
+                              .segment = workload_.scatter ? 1 : workload_.push_batch,
+                              .next_partition = partition_chooser(workload_, random_),
+                              .timed = workload_.consumers > 0};
+    const SteadyTime start = now();
+    for (std::int64_t i = 0; i < workload_.producers; ++i) {
+        if (workload_.rate > 0) {
+            const Nanoseconds gap = Nanoseconds(1s) * workload_.push_batch / workload_.rate;
+            options.schedule = Schedule(start + gap * i, gap * workload_.producers);
+        }
+        clients_.push_back(std::make_unique<Producer>(context_, next_broker(), options));
+    }
+}
+
+void Traffic::request_stop() {
+    for (const auto& client : clients_) {
+        client->stop();
+    }
+}
+
+void Traffic::stop() {
+    request_stop();
+    require_clients();
+}
+
+/// The consumers continue until a pop is empty, so they also find a duplicate at the very end.
+void Traffic::start_drain() {
+    const Consumer::Options options{kBulkPop, kBulkPartitions, true, 50ms,
+                                    [this] { return drained(); }};
+    for (Group& group : groups_) {
+        for (std::int64_t i = 0; i < kBulkConnections; ++i) {
+            clients_.push_back(std::make_unique<Consumer>(context_, next_broker(), group, options));
+        }
+    }
+}
+
+Verification Traffic::verify() {
+    start_drain();
+    if (!await_clients()) {
+        stop(); // if the broker still responds, the missing messages are lost
+    }
+    Verification total;
+    for (const Group& group : groups_) {
+        Verification result = group.verifier.result();
+        if (!result.clean()) {
+            result.first_violation += " (queue " + group.queue + ", group " + group.name + ")";
+        }
+        total += result;
+    }
+    return total;
+}
+
+void Traffic::delete_queues() {
+    BlockingClient client(brokers_.front());
+    for (const std::string& queue : queues_) {
+        client.call("DELETE", "/api/v1/resources/queues/" + queue);
+    }
+}
+
+bool Traffic::drained() const {
+    std::int64_t sent = 0;
+    for (const ProducerProgress& producer : context_.producers) {
+        sent += producer.sent;
+    }
+    return std::ranges::all_of(
+        groups_, [&](const Group& group) { return group.verifier.verified() == sent; });
+}
+
+std::int64_t Traffic::progress() const {
+    std::int64_t messages = context_.statistics.pushed;
+    for (const Group& group : groups_) {
+        messages += group.verifier.verified();
+    }
+    return messages;
+}
+
+/// Runs until every client has finished. @return false if they stall first
+bool Traffic::await_clients() {
+    const auto finished = [this] { return std::ranges::all_of(clients_, &Client::finished); };
+    while (!finished()) {
+        const std::int64_t before = progress();
+        if (!run_until(now() + stall_timeout_, [&] { return finished() || progress() > before; })) {
+            return false;
+        }
+    }
+    return true;
+}
+
+void Traffic::require_clients() {
+    if (!await_clients()) {
+        const std::string& error = context_.statistics.last_error;
+        throw std::runtime_error("the broker made no progress within the stall timeout" +
+                                 (error.empty() ? "" : "; last error: " + error));
+    }
+}
+
+} // namespace queen::bench

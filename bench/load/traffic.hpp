@@ -1,0 +1,64 @@
+#pragma once
+#include "load/clients.hpp"
+#include "load/workload.hpp"
+
+#include <memory>
+#include <random>
+
+namespace queen::bench {
+
+/// A name for a queue or schema that no other run uses.
+std::string unique_name();
+
+/// Drives one workload on queues of its own. The phases are prepare(), start(), any number of
+/// run_until(), stop() and verify(). Each throws std::runtime_error if the broker stops working.
+class Traffic {
+public:
+    /// @param brokers connections are spread evenly over them
+    /// @param stall_timeout how long an untimed phase may go without progress
+    Traffic(Workload workload, std::vector<Endpoint> brokers, std::uint64_t seed,
+            Nanoseconds stall_timeout);
+
+    /// Creates the queues, partitions and consumer groups, and stores the backlog.
+    void prepare();
+    /// Resets the statistics and starts the workload's producers and consumers.
+    void start();
+    bool run_until(SteadyTime deadline, const std::function<bool()>& done) {
+        return context_.loop.run_until(deadline, done);
+    }
+    /// Starts no further batches.
+    void request_stop();
+    /// Requests a stop and waits for the batches in flight.
+    void stop();
+    /// Adds a group to each queue, so that verify() also reads every queue from its beginning.
+    void add_audit_groups();
+    /// Consumes the remaining messages with large pops and checks all groups.
+    Verification verify();
+    void delete_queues();
+
+    /// Whether every group has received every message that was sent.
+    bool drained() const;
+    const Statistics& statistics() const noexcept { return context_.statistics; }
+
+private:
+    void add_group(std::size_t stage, std::string name, bool forwards);
+    void store(std::int64_t messages, std::int64_t segment, std::int64_t partitions);
+    void start_producers();
+    void start_drain();
+    bool await_clients();
+    void require_clients();
+    std::int64_t progress() const;
+    const Endpoint& next_broker() const { return brokers_[clients_.size() % brokers_.size()]; }
+
+    const Workload workload_;
+    const std::vector<Endpoint> brokers_;
+    const Nanoseconds stall_timeout_;
+    std::mt19937_64 random_;
+    std::vector<std::string> queues_; ///< by stage
+    ClientContext context_;
+    std::deque<Group> groups_;
+    /// Finished clients stay here because a timer may still refer to them.
+    std::vector<std::unique_ptr<Client>> clients_;
+};
+
+} // namespace queen::bench

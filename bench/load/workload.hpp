@@ -1,0 +1,53 @@
+#pragma once
+#include "base/result.hpp"
+
+#include <queen/plugin/types.hpp>
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace queen::bench {
+
+/// One entry of a workload file. bench/workloads.yaml documents the fields.
+struct Workload {
+    std::string name;
+    std::string description;
+    Nanoseconds duration = std::chrono::seconds(8);
+    double target = 0;
+
+    std::int64_t partitions = 1;
+    std::int64_t active_partitions = 0;
+    double zipf = 0;
+    std::string queue_options; ///< a JSON object, or empty for the defaults
+    bool hold_snapshot = false;
+
+    std::int64_t producers = 0;
+    std::int64_t push_batch = 1;
+    bool scatter = false;
+    std::int64_t rate = 0;
+    std::int64_t backlog_per_second = 0;
+    std::int64_t backlog_segment = 100;
+
+    std::int64_t consumers = 0;
+    std::int64_t pop_batch = 1;
+    std::int64_t pop_partitions = 1;
+    bool ack_last_only = false;
+    std::int64_t groups = 1;
+    std::int64_t stages = 1;
+};
+
+/// @param file the name to show in error messages
+/// @errors invalid_argument, as `file:line:column: reason`
+Result<std::vector<Workload>> read_workloads(const std::string& file, const std::string& text);
+
+/// Sets one field from its YAML spelling. @errors invalid_argument
+Result<void> set_option(Workload& workload, std::string_view key, const std::string& value);
+
+/// Checks the rules that involve several fields. @errors invalid_argument
+Result<void> validate(const Workload& workload);
+
+/// The text of bench/workloads.yaml.
+std::string_view built_in_workloads();
+
+} // namespace queen::bench

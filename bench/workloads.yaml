@@ -1,0 +1,166 @@
+# The built-in workloads of `queen-bench load` and `queen-bench suite`. Use --file to run your own.
+# Every message has a unique transaction id and a 256-byte JSON payload with 96 random hex digits.
+#
+#   option              default  meaning
+#   description                  Shown in the report.
+#   duration            8s       Length of the timed phase.
+#   target              0        Puts the workload in the suite. The unit is U, or delivered/pushed
+#                                if the workload has both producers and consumers.
+#   partitions          1        Partitions per queue. They are created before the timed phase.
+#   active_partitions   0        Partitions that receive messages; 0 means all.
+#   zipf                0        Zipf exponent for choosing a partition; 0 means uniform.
+#   queue_options                A map that is sent to POST /api/v1/configure.
+#   hold_snapshot       false    Holds a database snapshot open after the first tenth of the run.
+#   producers           0        Connections that push.
+#   push_batch          1        Messages per push.
+#   scatter             false    Chooses a partition for each message instead of each push.
+#   rate                0        Messages per second over all producers; 0 means a closed loop.
+#   backlog_per_second  0        Messages stored in advance, per second of duration. A run without
+#                                producers ends early if they run out.
+#   backlog_segment     100      Messages per segment of that backlog.
+#   consumers           0        Connections that pop and acknowledge, per group and stage.
+#   pop_batch           1        Maximum messages per pop.
+#   pop_partitions      1        Maximum partitions per pop.
+#   ack_last_only       false    Acknowledges only the last message of each partition in a batch.
+#   groups              1        Consumer groups. Each receives every message.
+#   stages              1        Queues in a chain. The first group of a stage pushes each batch to
+#                                the next queue and then acknowledges it.
+
+push-1:
+  description: push 1, 64 connections, 100 partitions
+  target: 0.6
+  partitions: 100
+  producers: 64
+
+push-1-hot:
+  description: push 1, 64 connections, one partition
+  target: 0.8
+  producers: 64
+
+push-100:
+  description: push 100 to one of 1,000 partitions, 16 connections
+  target: 10
+  partitions: 1000
+  producers: 16
+  push_batch: 100
+
+push-scatter:
+  description: push 100, each item to a random one of 1,000 partitions
+  target: 1.5
+  partitions: 1000
+  producers: 16
+  push_batch: 100
+  scatter: true
+
+pop-1:
+  description: pop 1 and ack, 64 connections
+  target: 0.3
+  partitions: 1000
+  backlog_per_second: 20000
+  backlog_segment: 10
+  consumers: 64
+
+pop-100:
+  description: pop 100 and ack, 16 connections
+  target: 8
+  partitions: 1000
+  backlog_per_second: 250000
+  consumers: 16
+  pop_batch: 100
+
+mixed:
+  description: 32 producers and 32 consumers, batch 1
+  target: 0.4
+  partitions: 100
+  producers: 32
+  consumers: 32
+
+latency-push:
+  description: push 1, one connection
+  producers: 1
+
+latency-pop:
+  description: pop 1 and ack, one connection
+  partitions: 10
+  backlog_per_second: 5000
+  backlog_segment: 10
+  consumers: 1
+
+latency-delivery:
+  description: 200 messages per second to one waiting consumer
+  producers: 1
+  rate: 200
+  consumers: 1
+
+backlog:
+  description: consumers catch up on a backlog while producers continue
+  partitions: 1000
+  backlog_per_second: 250000
+  producers: 4
+  push_batch: 10
+  rate: 5000
+  consumers: 8
+  pop_batch: 500
+  pop_partitions: 10
+
+sparse:
+  description: 10 active partitions out of 100,000
+  partitions: 100000
+  active_partitions: 10
+  producers: 4
+  rate: 500
+  consumers: 4
+  pop_batch: 100
+
+zipf:
+  description: 10,000 partitions with Zipf-distributed traffic
+  partitions: 10000
+  zipf: 1.1
+  producers: 16
+  push_batch: 10
+  consumers: 16
+  pop_batch: 200
+  pop_partitions: 10
+
+fan-out:
+  description: 8 consumer groups read the same queue
+  partitions: 100
+  producers: 4
+  push_batch: 100
+  rate: 10000
+  groups: 8
+  consumers: 4
+  pop_batch: 200
+
+pipeline:
+  description: four stages over 1,000 partitions at 25,000 events per second
+  partitions: 1000
+  queue_options: {dedupWindowSeconds: 300}
+  producers: 4
+  push_batch: 100
+  rate: 25000
+  stages: 4
+  consumers: 4
+  pop_batch: 1000
+  pop_partitions: 10
+
+soak:
+  description: a fixed rate for 20 minutes with retention on
+  duration: 20m
+  partitions: 1000
+  queue_options: {retentionEnabled: true, completedRetentionSeconds: 30, dedupWindowSeconds: 60}
+  producers: 8
+  push_batch: 10
+  rate: 2000
+  consumers: 8
+  pop_batch: 100
+  pop_partitions: 10
+
+snapshot:
+  description: 10 hot partitions while another connection holds a snapshot for two minutes
+  duration: 135s
+  partitions: 10
+  hold_snapshot: true
+  producers: 16
+  consumers: 10
+  pop_batch: 100
