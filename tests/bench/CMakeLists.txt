@@ -1,0 +1,9 @@
+queen_test(bench_test WHOLE LABELS unit
+  SOURCES latency_test.cpp messages_test.cpp verifier_test.cpp workload_test.cpp
+  DEPENDS queen_load)
+
+# Short runs against real brokers. They check counts and verification, never speed.
+queen_test(bench_run_test PATHS LABELS http
+  SOURCES run_test.cpp
+  DEPENDS queen_load queen_test_support)
+add_dependencies(bench_run_test queen-bench)

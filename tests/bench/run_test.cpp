@@ -1,0 +1,84 @@
+#include "bench/program.hpp"
+#include "load/traffic.hpp"
+#include "support/broker_process.hpp"
+#include "support/postgres.hpp"
+
+#include <gmock/gmock.h>
+#include <sys/wait.h>
+
+namespace queen::bench {
+namespace {
+
+using namespace std::chrono_literals;
+
+double number(json::Value value) {
+    return std::stod(std::string(value.raw_number()));
+}
+
+class RunningBroker : public testing::Test {
+protected:
+    std::string sql(const std::string& text) const { return postgres.execute(database, text); }
+
+    test::TestPostgres& postgres = test::TestPostgres::shared();
+    const std::string database = postgres.create_database();
+    test::TempDirectory directory;
+    test::BrokerProcess broker{
+        {.config = "database: {url: \"" + postgres.conninfo(database) + "\"}",
+         .data_directory = directory.path()}};
+};
+
+TEST(BenchProgram, TheSuiteVerifiesEveryRowAndMeasuresItsBaselines) {
+    const auto report = bench_report({"suite", "--duration", "50ms", "--set", "partitions=20"});
+    EXPECT_GT(number(report.root()["unit"]), 0);
+    const json::Value rows = report.root()["rows"];
+    ASSERT_EQ(rows.size(), 7U);
+    for (std::size_t i = 0; i < rows.size(); ++i) {
+        const json::Value measurement = rows.at(i)["measurement"];
+        EXPECT_EQ(measurement["clean"].boolean(), true);
+        EXPECT_GT(number(measurement["verification"]["verified"]), 20);
+        if (measurement["name"].string() != "mixed") {
+            EXPECT_GT(number(rows.at(i)["sqlLimitPerSecond"]), 0);
+        }
+    }
+}
+
+TEST(BenchProgram, RatiosRunsEveryDeduplicationCase) {
+    const auto report = bench_report(
+        {"ratios", "--rows", "dedup", "--window", "1000", "--pushes", "4", "--duration", "1m"});
+    const json::Value cases = report.root().at(0)["cases"];
+    ASSERT_EQ(cases.size(), 4U);
+    for (std::size_t i = 0; i < cases.size(); ++i) {
+        EXPECT_EQ(cases.at(i)["count"].integer(), 4);
+    }
+}
+
+TEST(BenchProgram, AUsageErrorExitsWithStatus2) {
+    const auto finished = run_bench({"load", "--rows", "push-2"});
+    EXPECT_EQ(WEXITSTATUS(finished.status), 2);
+    EXPECT_THAT(finished.output, testing::HasSubstr("unknown workload"));
+}
+
+TEST_F(RunningBroker, EveryGroupOfEveryStageIsVerifiedAndTheQueuesAreDeleted) {
+    const auto report = bench_report(
+        {"load", "--url", "http://127.0.0.1:" + std::to_string(broker.port()), "--rows", "pipeline",
+         "--duration", "200ms", "--set", "partitions=10,groups=2,rate=2000,zipf=1"});
+    const json::Value result = report.root().at(0);
+    const double due = number(result["latencyMs"]["push"]["count"]);
+    EXPECT_GE(due, 4); // every scheduled push has a latency, however slow the machine is
+    const double pushed = 100 * (due - number(result["unsentPushes"]));
+    EXPECT_EQ(number(result["verification"]["verified"]), (10 + pushed) * 4 * 2);
+    EXPECT_EQ(sql("SELECT count(*) FROM queen.queues"), "0");
+}
+
+TEST_F(RunningBroker, MessagesThatAGroupSkipsAreReportedAsLost) {
+    Traffic traffic({.duration = 1s, .backlog_per_second = 30, .backlog_segment = 10},
+                    {Endpoint::loopback(broker.port())}, 1, 5s);
+    traffic.prepare();
+    sql("UPDATE queen.log_consumers SET committed = committed + 7");
+    const Verification verification = traffic.verify();
+    EXPECT_EQ(verification.lost, 7);
+    EXPECT_EQ(verification.verified, 1 + 30 - 7);
+}
+
+} // namespace
+} // namespace queen::bench
