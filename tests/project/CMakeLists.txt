@@ -1,8 +1,7 @@
+queen_test_objects(queen_source_tree SOURCES pattern.cpp tree.cpp DEPENDS Poco::Foundation)
 queen_test(project_test PATHS LABELS unit
-  SOURCES checks.cpp checks_test.cpp project_test.cpp tree.cpp
-  DEPENDS)
-# g++ 12 takes <regex>'s own code for uninitialized under a sanitizer.
-target_compile_options(project_test PRIVATE $<$<CXX_COMPILER_ID:GNU>:-Wno-maybe-uninitialized>)
+  SOURCES checks.cpp checks_test.cpp project_test.cpp
+  DEPENDS queen_source_tree)
 
 # Formatting and lint, each with a proof that it can fail.
 add_test(NAME project.tree_is_formatted COMMAND "${PROJECT_SOURCE_DIR}/tools/format" --check)

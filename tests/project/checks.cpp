@@ -1,8 +1,9 @@
 #include "project/checks.hpp"
 
+#include "project/pattern.hpp"
+
 #include <algorithm>
 #include <map>
-#include <regex>
 #include <set>
 
 namespace queen::project {
@@ -52,11 +53,11 @@ struct Include {
 };
 
 std::vector<Include> includes(const std::string& text) {
-    static const std::regex pattern(R"(#\s*include\s*(["<])([^">]+)[">])");
+    static const std::string pattern(R"(#\s*include\s*(["<])([^">]+)[">])");
     const std::string code = without_comments(text);
     std::vector<Include> found;
-    for (std::sregex_iterator it(code.begin(), code.end(), pattern), end; it != end; ++it) {
-        found.push_back({(*it)[2], (*it)[1] == "\"", static_cast<std::size_t>(it->position())});
+    for (const Match& match : matches(code, pattern)) {
+        found.push_back({match[2], match[1] == "\"", match.position});
     }
     return found;
 }
@@ -74,10 +75,9 @@ std::set<std::string> plugin_names(const Tree& tree) {
 
 /// Everything in `path` that matches, unless `exempt` says otherwise.
 void find_all(const Tree& tree, const std::string& path, const std::string& code,
-              const std::regex& pattern, const std::string& complaint, Findings& findings) {
-    for (std::sregex_iterator it(code.begin(), code.end(), pattern), end; it != end; ++it) {
-        findings.push_back(place(tree, path, static_cast<std::size_t>(it->position())) + complaint +
-                           " (" + it->str() + ")");
+              const std::string& pattern, const std::string& complaint, Findings& findings) {
+    for (const Match& match : matches(code, pattern)) {
+        findings.push_back(place(tree, path, match.position) + complaint + " (" + match[0] + ")");
     }
 }
 
@@ -142,9 +142,9 @@ Findings core_names_no_plugin(const Tree& tree) {
     const std::set<std::string> words{"mesh", "timers"};
     Findings findings;
     for (const std::string& plugin : plugin_names(tree)) {
-        const std::regex pattern(words.contains(plugin)
-                                     ? "\\b" + plugin + "\\.so\\b"
-                                     : "\\b" + plugin + "\\.so\\b|\"" + plugin + "\"");
+        const std::string pattern(words.contains(plugin)
+                                      ? "\\b" + plugin + "\\.so\\b"
+                                      : "\\b" + plugin + "\\.so\\b|\"" + plugin + "\"");
         for (const std::string& path : files(tree, "core", kSources)) {
             if (path.starts_with("core/settings/")) {
                 continue; // the defaults of the file that names them, and QUEEN_HOTLIST
@@ -203,13 +203,13 @@ Findings file_sizes(const Tree& tree) {
 }
 
 Findings clocks(const Tree& tree) {
-    static const std::regex reads(R"((steady_clock|system_clock|high_resolution_clock|file_clock))"
-                                  R"(\s*::\s*now\b|\bgettimeofday\s*\(|\bclock_gettime\s*\()"
-                                  R"(|\bstd::time\s*\(|\bpg_sleep\b)");
-    static const std::regex waits(R"(\bsleep_(for|until)\b|\b(u|nano|clock_nano)?sleep\s*\()"
-                                  R"(|\bpoll\s*\(\s*(nullptr|NULL|0)\s*,\s*0\b)");
+    static const std::string reads(R"((steady_clock|system_clock|high_resolution_clock|file_clock))"
+                                   R"(\s*::\s*now\b|\bgettimeofday\s*\(|\bclock_gettime\s*\()"
+                                   R"(|\bstd::time\s*\(|\bpg_sleep\b)");
+    static const std::string waits(R"(\bsleep_(for|until)\b|\b(u|nano|clock_nano)?sleep\s*\()"
+                                   R"(|\bpoll\s*\(\s*(nullptr|NULL|0)\s*,\s*0\b)");
     // Suites against real processes need deadlines of real time; others have a ManualClock.
-    static const std::regex may_read(R"(^(examples|tests/(http|crash|cluster|sdk|support))/.*)");
+    static const std::string may_read(R"(^(examples|tests/(http|crash|cluster|sdk|support))/.*)");
     // Each with its reason in the source.
     const std::set<std::string> may_wait{"bench/pause.cpp", "core/app/embedded/data_directory.cpp"};
     Findings findings;
@@ -218,7 +218,7 @@ Findings clocks(const Tree& tree) {
             continue;
         }
         const std::string code = code_only(tree.at(path));
-        if (!std::regex_match(path, may_read)) {
+        if (matches(path, may_read).empty()) {
             find_all(tree, path, code, reads, "a clock is read; take a Clock&", findings);
         }
         if (!may_wait.contains(path)) {
@@ -226,16 +226,16 @@ Findings clocks(const Tree& tree) {
         }
     }
     for (const std::string& path : files(tree, "sql", {".sql"})) {
-        find_all(tree, path, tree.at(path), std::regex(R"(\bpg_sleep\s*\()"),
-                 "sleeps inside the database", findings);
+        find_all(tree, path, tree.at(path), R"(\bpg_sleep\s*\()", "sleeps inside the database",
+                 findings);
     }
     return findings;
 }
 
 Findings silent_catches(const Tree& tree) {
     // A known type may be let go with a comment that says why; `...` may not.
-    static const std::regex anything(R"(\bcatch\s*\(\s*\.\.\.\s*\)\s*\{\s*\})");
-    static const std::regex known(R"(\bcatch\s*\([^.)]+\)\s*\{\s*\})");
+    static const std::string anything(R"(\bcatch\s*\(\s*\.\.\.\s*\)\s*\{\s*\})");
+    static const std::string known(R"(\bcatch\s*\([^.)]+\)\s*\{\s*\})");
     const std::string complaint = "caught and forgotten; say what is lost, or let it pass";
     Findings findings;
     for (const std::string& path : files(tree, "", kSources)) {
@@ -249,23 +249,23 @@ Findings silent_catches(const Tree& tree) {
 }
 
 Findings rule_citations(const Tree& tree) {
-    static const std::regex id(R"(\b([A-Z]{1,5})-(\d{1,3})\b|\bK\d{1,3}\b)");
-    static const std::regex source(R"(@source\s+([A-Z]{1,5}-\d{1,3}|K\d{1,3})\b)");
+    static const std::string id(R"(\b([A-Z]{1,5})-(\d{1,3})\b|\bK\d{1,3}\b)");
+    static const std::string source(R"(@source\s+([A-Z]{1,5}-\d{1,3}|K\d{1,3})\b)");
     const std::string index = "docs/internals/rules";
     Findings findings;
     std::set<std::string> known;
     std::set<std::string> prefixes{"K"};
     for (const std::string& path : files(tree, index, {".md"})) {
         const std::string& text = tree.at(path);
-        for (std::sregex_iterator it(text.begin(), text.end(), id), end; it != end; ++it) {
-            const auto at = static_cast<std::size_t>(it->position());
+        for (const Match& match : matches(text, id)) {
+            const auto at = match.position;
             const std::size_t line_start = text.rfind('\n', at) + 1;
             if (text.rfind('|', at) != line_start) {
                 continue; // only the first column defines ids
             }
-            prefixes.insert((*it)[1]);
-            if (!known.insert(it->str()).second) {
-                findings.push_back(place(tree, path, at) + it->str() + " is listed twice");
+            prefixes.insert(match[1]);
+            if (!known.insert(match[0]).second) {
+                findings.push_back(place(tree, path, at) + match[0] + " is listed twice");
             }
         }
     }
@@ -279,28 +279,27 @@ Findings rule_citations(const Tree& tree) {
         }
         const std::string& text = tree.at(path);
         std::set<std::string> complained;
-        const auto cite = [&](const std::string& cited, std::ptrdiff_t at) {
+        const auto cite = [&](const std::string& cited, std::size_t at) {
             if (!known.contains(cited) && complained.insert(cited).second) {
-                findings.push_back(place(tree, path, static_cast<std::size_t>(at)) + cited +
-                                   " is not listed in " + index);
+                findings.push_back(place(tree, path, at) + cited + " is not listed in " + index);
             }
         };
-        for (std::sregex_iterator it(text.begin(), text.end(), id), end; it != end; ++it) {
+        for (const Match& match : matches(text, id)) {
             // UTF-8 and the like are no rules: a prefix has to be one of the page's.
-            if (prefixes.contains((*it)[1].matched ? (*it)[1].str() : "K")) {
-                cite(it->str(), it->position());
+            if (prefixes.contains(match[1].empty() ? "K" : match[1])) {
+                cite(match[0], match.position);
             }
         }
-        for (std::sregex_iterator it(text.begin(), text.end(), source), end; it != end; ++it) {
-            cite((*it)[1], it->position());
+        for (const Match& match : matches(text, source)) {
+            cite(match[1], match.position);
         }
     }
     return findings;
 }
 
 Findings proofs(const Tree& tree) {
-    static const std::regex test(R"(\bTEST(?:_F|_P)?\(\s*(\w+)\s*,\s*(\w+))");
-    static const std::regex cited(R"(`([A-Z]\w*)\.(\w*)(\*?)`)");
+    static const std::string test(R"(\bTEST(?:_F|_P)?\(\s*(\w+)\s*,\s*(\w+))");
+    static const std::string cited(R"(`([A-Z]\w*)\.(\w*)(\*?)`)");
     constexpr const char* kPage = "docs/semantics.md";
     if (!tree.contains(kPage)) {
         return {};
@@ -308,20 +307,19 @@ Findings proofs(const Tree& tree) {
     std::set<std::string> known;
     for (const std::string& path : files(tree, "tests", {".cpp"})) {
         const std::string& text = tree.at(path);
-        for (std::sregex_iterator it(text.begin(), text.end(), test), end; it != end; ++it) {
-            known.insert((*it)[1].str() + "." + (*it)[2].str());
+        for (const Match& match : matches(text, test)) {
+            known.insert(match[1] + "." + match[2]);
         }
     }
     Findings findings;
     const std::string& page = tree.at(kPage);
-    for (std::sregex_iterator it(page.begin(), page.end(), cited), end; it != end; ++it) {
-        const std::string name = (*it)[1].str() + "." + (*it)[2].str();
+    for (const Match& match : matches(page, cited)) {
+        const std::string name = match[1] + "." + match[2];
         const auto found = known.lower_bound(name);
         const bool there = found != known.end() &&
-                           ((*it)[3].length() > 0 ? found->starts_with(name) : *found == name);
+                           (match[3].length() > 0 ? found->starts_with(name) : *found == name);
         if (!there) {
-            findings.push_back(place(tree, kPage, static_cast<std::size_t>(it->position())) +
-                               it->str() + " matches no test");
+            findings.push_back(place(tree, kPage, match.position) + match[0] + " matches no test");
         }
     }
     return findings;
