@@ -1,0 +1,102 @@
+// Runs the manual's shell commands and checks its configuration examples.
+#include "docs/manual.hpp"
+#include "support/broker_process.hpp"
+#include "support/temp_directory.hpp"
+
+#include <Poco/String.h>
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <fstream>
+#include <numeric>
+
+namespace queen::docs {
+namespace {
+
+using testing::HasSubstr;
+
+std::string concatenate(const std::vector<std::string>& blocks) {
+    return std::accumulate(blocks.begin(), blocks.end(), std::string());
+}
+
+class ManualExamples : public testing::Test {
+protected:
+    /// Runs a script in the test's directory. The first failing command ends it.
+    app::Finished shell(const std::string& script) const {
+        return app::run({.arguments = {"/bin/bash", "-euo", "pipefail", "-c",
+                                       "cd \"$0\"\nPATH=\"$1:$PATH\"\n" + script, directory_.path(),
+                                       QUEEN_BIN_DIR}})
+            .value();
+    }
+
+    void write(const std::string& name, const std::string& text) const {
+        std::ofstream(directory_.path() + "/" + name) << text;
+    }
+
+    /// Starts a broker and expects the page's `sh` blocks to print its `text` blocks.
+    void follow(const std::string& page, const std::string& config) const {
+        const test::BrokerProcess broker(
+            {.config = config, .data_directory = directory_.path() + "/data"});
+        const std::string address = "127.0.0.1:" + std::to_string(broker.port());
+        const std::string commands = concatenate(code_blocks(page, "sh"));
+        ASSERT_THAT(commands, HasSubstr("curl"));
+
+        const auto result = shell("export QUEEN_URL=http://" + address + "\n" +
+                                  Poco::replace(commands, "127.0.0.1:6632", address.c_str()));
+        EXPECT_TRUE(result.succeeded());
+        EXPECT_EQ(result.output, concatenate(code_blocks(page, "text")));
+    }
+
+private:
+    test::TempDirectory directory_;
+};
+
+TEST_F(ManualExamples, ReadmeCommandsPrintTheOutputShown) {
+    follow(pages().at("README.md"), "");
+}
+
+TEST_F(ManualExamples, TutorialWorksBeforeAndAfterSwappingTheStrategy) {
+    const std::string& tutorial = pages().at("docs/tutorial.md");
+    follow(tutorial, "");
+    SCOPED_TRACE("after the restart");
+    follow(tutorial, code_blocks(tutorial, "yaml").at(0));
+}
+
+TEST_F(ManualExamples, YamlExamplesPassConfigCheckAndKeepTheTimerDriver) {
+    // The files that the examples refer to. Checking a configuration opens no connection.
+    write("database-url", "host=localhost dbname=queen\n");
+    write("payload.key", std::string(64, 'a') + "\n");
+    int checked = 0;
+    for (const auto& [path, page] : pages()) {
+        if (path != "README.md" && !path.starts_with("docs/")) {
+            continue;
+        }
+        for (const std::string& yaml : code_blocks(page, "yaml")) {
+            SCOPED_TRACE(path + "\n" + yaml);
+            write("example.yaml", yaml);
+            const auto result = shell("queenctl config check example.yaml");
+            EXPECT_TRUE(result.succeeded()) << result.output;
+            if (!matches(yaml, "^plugins:").empty()) {
+                EXPECT_THAT(yaml, HasSubstr("timers.so"));
+            }
+            ++checked;
+        }
+    }
+    EXPECT_GT(checked, 0);
+}
+
+TEST_F(ManualExamples, InspectFindsShippedPluginsByFileName) {
+    for (const std::string name : {"hotlist", "sqlscan", "timers", "mesh", "meshpg"}) {
+        EXPECT_EQ(shell("queenctl plugin inspect " + name + ".so --json | jq -r .id").output,
+                  "queen." + name + "\n");
+    }
+}
+
+TEST_F(ManualExamples, InspectNeverSubstitutesAShippedPluginForALocalFile) {
+    EXPECT_EQ(shell("queenctl plugin inspect ./mesh.so --json | jq .fits").output, "false\n");
+    write("mesh.so", "not a library");
+    EXPECT_EQ(shell("queenctl plugin inspect mesh.so --json | jq .fits").output, "false\n");
+}
+
+} // namespace
+} // namespace queen::docs

@@ -1,0 +1,136 @@
+// Compares the manual's tables, links and paths with the code. The metrics page is checked by
+// tests/core/metrics/families_test.cpp.
+#include "docs/manual.hpp"
+#include "http/routing/route_table.hpp"
+#include "model/queue_options.hpp"
+#include "pluginhost/library.hpp"
+#include "settings/table.hpp"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <cctype>
+#include <filesystem>
+#include <set>
+
+namespace queen::docs {
+namespace {
+
+namespace fs = std::filesystem;
+using testing::ContainerEq;
+using Defaults = std::map<std::string, std::string>;
+
+/// The rows of a page's tables whose first columns are "Option" and "Default".
+Defaults documented_defaults(const std::string& path) {
+    Defaults defaults;
+    for (const Match& table : matches(pages().at(path), R"(^\| Option \| Default .*\n(\|.*\n)+)")) {
+        for (const Match& row : matches(table[0], R"(^\| `([\w.]+)` \| `?([^`| ]*))")) {
+            defaults[row[1]] = row[2];
+        }
+    }
+    return defaults;
+}
+
+std::string default_of(const QueueOption& option) {
+    switch (option.type) {
+    case QueueOption::Type::integer:
+        return std::to_string(option.fallback);
+    case QueueOption::Type::boolean:
+        return option.fallback != 0 ? "true" : "false";
+    case QueueOption::Type::text:
+        break;
+    }
+    return "empty";
+}
+
+/// The link targets that a page's headings define.
+std::set<std::string> anchors(const std::string& page) {
+    std::set<std::string> result;
+    for (const Match& heading : matches(page, "^#+ (.+)")) {
+        std::string anchor;
+        for (const char c : heading[1]) {
+            const auto byte = static_cast<unsigned char>(c);
+            if (c == ' ' || c == '-') {
+                anchor += '-';
+            } else if (std::isalnum(byte) != 0 || c == '_') {
+                anchor += static_cast<char>(std::tolower(byte));
+            }
+        }
+        result.insert(anchor);
+    }
+    return result;
+}
+
+TEST(ManualReference, ListsExactlyTheServedRoutes) {
+    std::set<std::string> served;
+    for (const http::Route& route : http::all_routes()) {
+        if (route.handle != nullptr) {
+            served.insert(std::string(route.method) + " " + std::string(route.pattern));
+        }
+    }
+    std::set<std::string> documented;
+    for (const auto& [path, page] : pages()) {
+        if (path == "docs/http-api.md" || path.starts_with("docs/api/")) {
+            for (const Match& route : matches(page, "`([A-Z]+ /[^`?]*)")) {
+                documented.insert(route[1]);
+            }
+        }
+    }
+    EXPECT_THAT(documented, ContainerEq(served));
+}
+
+TEST(ManualReference, ListsEveryQueueOptionWithItsDefault) {
+    Defaults actual;
+    for (const QueueOption& option : queue_options()) {
+        actual.emplace(option.name, default_of(option));
+    }
+    EXPECT_THAT(documented_defaults("docs/api/admin.md"), ContainerEq(actual));
+}
+
+TEST(ManualReference, ListsEveryCandidateSourceOptionWithItsDefault) {
+    Defaults actual;
+    for (const char* file : {QUEEN_PLUGIN_DIR "/hotlist.so", QUEEN_PLUGIN_DIR "/sqlscan.so"}) {
+        for (const auto& option : pluginhost::inspect(file).options) {
+            actual.emplace(option.name, option.fallback.value_or("required"));
+        }
+    }
+    EXPECT_THAT(documented_defaults("docs/hotlist.md"), ContainerEq(actual));
+}
+
+TEST(ManualReference, HttpLimitsMatchTheSettings) {
+    const Defaults documented = documented_defaults("docs/http-api.md");
+    ASSERT_FALSE(documented.empty());
+    for (const auto& [name, value] : documented) {
+        const settings::Option* option = settings::find_option(name);
+        ASSERT_NE(option, nullptr) << name;
+        EXPECT_EQ(value, option->fallback) << name;
+    }
+}
+
+TEST(ManualReference, LinksResolve) {
+    for (const auto& [path, page] : pages()) {
+        for (const Match& link : matches(page, R"(\]\(([^):#]*)#?([\w-]*)\))")) {
+            SCOPED_TRACE(path + ": " + link[0]);
+            const fs::path source(path);
+            const fs::path target =
+                link[1].empty() ? source : (source.parent_path() / link[1]).lexically_normal();
+            ASSERT_TRUE(fs::exists(QUEEN_SOURCE_DIR / target));
+            if (!link[2].empty()) {
+                EXPECT_THAT(anchors(pages().at(target)), testing::Contains(link[2]));
+            }
+        }
+    }
+}
+
+TEST(ManualReference, SourcePathsExist) {
+    const std::string quoted_path = R"(`((?:core|plugins|sql|tests|tools|bench|config)/[\w./-]+)`)";
+    for (const auto& [path, page] : pages()) {
+        for (const Match& file : matches(page, quoted_path)) {
+            EXPECT_TRUE(fs::exists(fs::path(QUEEN_SOURCE_DIR) / file[1]))
+                << path << ": " << file[1];
+        }
+    }
+}
+
+} // namespace
+} // namespace queen::docs
