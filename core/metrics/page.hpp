@@ -19,15 +19,12 @@ using LabelValues = std::vector<std::string_view>;
 struct FigureKind {
     std::string_view prefix, label, help;
 };
-inline constexpr FigureKind kSourceFigures{"queen_candidates_", "source",
-                                           "A figure that the candidate source gives of itself; "
-                                           "the README of its plugin says what it is."};
-inline constexpr FigureKind kSweeperFigures{"queen_sweeper_", "kind",
-                                            "A figure that the driver of timers gives of itself; "
-                                            "the README of its plugin says what it is."};
-inline constexpr FigureKind kMeshFigures{
-    "queen_mesh_", "plugin",
-    "A figure that the mesh gives of itself; the README of its plugin says what it is."};
+inline constexpr FigureKind kSourceFigures{
+    "queen_candidates_", "source", "Reported by the candidate source. See the plugin's README."};
+inline constexpr FigureKind kSweeperFigures{
+    "queen_sweeper_", "kind", "Reported by the timer driver. See the plugin's README."};
+inline constexpr FigureKind kMeshFigures{"queen_mesh_", "plugin",
+                                         "Reported by the mesh plugin. See the plugin's README."};
 
 /// One scrape on its way: every family of families.hpp with what was added to it, then the figures
 /// of plugins. Model and text are prometheus-cpp's, which nothing outside of page.cpp

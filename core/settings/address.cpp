@@ -34,7 +34,8 @@ Result<Address> parse_address(std::string_view text) {
                                     [](char c) { return c >= '0' && c <= '9'; });
     const auto port = digits ? parse_int(port_text) : std::nullopt;
     if (!port || *port > 65535) {
-        return fail(Errc::invalid_argument, shown(text) + " has no port from 0 to 65535");
+        return fail(Errc::invalid_argument,
+                    shown(text) + " does not have a valid port (0 to 65535)");
     }
     Address address;
     address.port = static_cast<std::uint16_t>(*port);
@@ -46,7 +47,7 @@ Result<Address> parse_address(std::string_view text) {
                               : address.host == "localhost" ||
                                     inet_pton(AF_INET, address.host.c_str(), &v4) == 1;
     if (!ok) {
-        return fail(Errc::invalid_argument, shown(text) + " names no IP address");
+        return fail(Errc::invalid_argument, shown(text) + " does not contain a valid IP address");
     }
     return address;
 }

@@ -9,11 +9,11 @@ namespace {
 constexpr std::size_t kColumns = 100;
 
 constexpr std::string_view kHead =
-    R"(# Queen broker: every option with its default. This file is built into the programs, so an empty
-# file, or none, means the same: yours needs only what it changes. Environment variables win over
-# the file, the command line over both.
+    R"(# Queen broker configuration: every option with its default value. The defaults are built in,
+# so your file needs only the options that you change. Environment variables override the file,
+# and the command line overrides both.
 #
-# Times carry a unit (250ms, 30s, 5m, 1h), sizes too (512B, 16KiB, 64MiB, 1GiB).
+# Durations (250ms, 30s, 5m, 1h) and sizes (512B, 16KiB, 64MiB, 1GiB) require a unit.
 # Check a file:      queenctl config check FILE
 # Effective values:  queenctl config show FILE
 # For editors:       queenctl config schema

@@ -83,12 +83,12 @@ void check_plugin_variables(const Environment& env, const std::set<std::string>&
         }
         if (variable.asks_for.empty()) {
             warnings.push_back("environment " + found->first +
-                               ": no plugin of this broker takes it, and it has no effect");
+                               ": has no effect because no configured plugin uses it");
         } else {
-            problems.push_back("environment " + found->first + ": asks for " +
+            problems.push_back("environment " + found->first + ": requests " +
                                std::string(variable.asks_for) +
-                               ", and no plugin of this broker takes it; name one under plugins, "
-                               "or unset the variable, so that nobody relies on what is not there");
+                               ", but no configured plugin uses this variable; add the plugin to "
+                               "plugins or unset the variable");
         }
     }
 }

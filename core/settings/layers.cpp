@@ -151,8 +151,8 @@ void Layers::read_member(const Node& member, const std::string& name, const std:
     for (const Later& later : kLater) {
         if (name == later.name) {
             complain(member.key_place, name,
-                     "is not offered by this version (" + std::string(later.meaning) +
-                         "); allowed: candidates.default alone");
+                     "is not supported by this version (" + std::string(later.meaning) +
+                         "); allowed: only candidates.default");
             return;
         }
     }
@@ -281,7 +281,7 @@ std::vector<PluginSettings> Layers::read_plugins(const Node& list) {
         if (twin != plugins.end()) {
             complain(plugin.place, "plugins",
                      "the name " + shown(plugin.name) + " is repeated, first at line " +
-                         std::to_string(twin->place.line) + "; allowed: one name once");
+                         std::to_string(twin->place.line) + "; give each plugin a unique name");
         }
         plugins.push_back(std::move(plugin));
     }
@@ -321,12 +321,13 @@ PluginSettings Layers::read_plugin(const Node& map) {
             complain(member.place, name,
                      (member.is(Node::Kind::null) ? "has " : "is ") +
                          std::string(member.is(Node::Kind::scalar) ? "empty" : describe(member)) +
-                         "; allowed: text");
+                         "; allowed: a string");
         } else if (member.key == "name") {
             if (!plugin_name_ok(member.text)) {
-                complain(member.place, name,
-                         shown(member.text) +
-                             " is no name; allowed: 1 to 64 letters, digits, '_', '-', '.'");
+                complain(
+                    member.place, name,
+                    shown(member.text) +
+                        " is not a valid name; allowed: 1 to 64 letters, digits, '_', '-', '.'");
             }
             plugin.name = member.text;
             plugin.place = member.place;
@@ -363,7 +364,7 @@ void Layers::add_overrides(const std::map<std::string, std::string>& overrides) 
             Problems faults;
             node = yaml::read("command line", text, faults);
             if (!faults.empty()) {
-                complain(place, option->name, "is not YAML; allowed: " + allowed(*option));
+                complain(place, option->name, "is not valid YAML; allowed: " + allowed(*option));
                 continue;
             }
         } else { // as it is: a colon or a bracket of an address means nothing here
@@ -391,8 +392,8 @@ void Layers::add_environment(const Environment& env) {
                 read_variable(option, variable, found->second);
             } else if (found->second != used_text) {
                 warnings_.push_back("environment " + std::string(variable) + ": " +
-                                    std::string(option.name) + ": is not used, " +
-                                    std::string(used) + " wins");
+                                    std::string(option.name) + ": is ignored because " +
+                                    std::string(used) + " takes precedence");
             }
         }
     }
@@ -439,7 +440,7 @@ void Layers::read_variable(const Option& option, std::string_view variable,
 void Layers::read_port(const Option& option, const Place& place, const std::string& text) {
     const auto port = parse_whole(text);
     if (!port || *port < option.min || *port > option.max) {
-        complain(place, option.name, shown(text) + " is no port; allowed: 0 to 65535");
+        complain(place, option.name, shown(text) + " is not a valid port; allowed: 0 to 65535");
         return;
     }
     Value value = held(option.name).value;
@@ -456,12 +457,12 @@ void Layers::read_database_variables(const Environment& env) {
     if (!written.built_in && written.value.text == "embedded") {
         complain(written.place, kDatabaseUrl,
                  "is embedded, but environment " + connection->variable +
-                     " selects an external database; allowed: one of the two");
+                     " selects an external database; remove one of the two settings");
         return;
     }
     const Place place{"environment " + connection->variable, 0, 0};
     if (!written.built_in) {
-        warnings_.push_back(to_string(place) + ": database.url: replaces the one at " +
+        warnings_.push_back(to_string(place) + ": database.url: overrides the value at " +
                             to_string(written.place));
     }
     Value value;

@@ -46,10 +46,11 @@ void check_order(Layers& layers, std::string_view small, std::string_view large)
     const Held& more = layers.held(large);
     if (less.value.number > more.value.number) {
         const bool blame_small = !less.built_in;
-        layers.complain(written_place(less, more), blame_small ? small : large,
-                        blame_small
-                            ? "is above " + std::string(large) + "; allowed: at most that"
-                            : "is below " + std::string(small) + "; allowed: at least that");
+        layers.complain(
+            written_place(less, more), blame_small ? small : large,
+            blame_small
+                ? "is above " + std::string(large) + "; lower this value or raise that one"
+                : "is below " + std::string(small) + "; raise this value or lower that one");
     }
 }
 
@@ -67,7 +68,7 @@ void check_source(Layers& layers) {
         names += (names.empty() ? "" : ", ") + plugin.name;
     }
     layers.complain(written_place(source, plugins), "candidates.default",
-                    source.value.text + " is no plugin of this configuration; allowed: " +
+                    source.value.text + " is not a configured plugin; allowed: " +
                         (names.empty() ? "the name of a plugin under plugins" : names));
 }
 
@@ -104,7 +105,7 @@ void resolve_server_id(Layers& layers, const Environment& env) {
     if (id != kAuto) {
         if (const auto sound = check_name("it", id); !sound) {
             layers.complain(held.place, "server_id",
-                            shown(id) + " cannot be told to others: " + sound.error().message +
+                            shown(id) + " is not a valid server id: " + sound.error().message +
                                 "; allowed: 1 to 255 bytes of UTF-8 without control characters");
         }
         return;
@@ -221,8 +222,8 @@ tl::expected<Loaded, Problems> finish(Layers& layers, const Environment& env) {
     if (!address.loopback() && !layers.held("auth.enabled").value.flag) {
         layers.warnings().push_back(
             to_string(listen.place) + ": listen: " + format_address(address) +
-            " is reachable from other machines, and this broker asks nobody who they are; switch "
-            "auth.enabled on, or put a proxy or a firewall before it");
+            " is reachable from other machines and authentication is disabled; set auth.enabled to "
+            "true, or put the broker behind a proxy or firewall");
     }
     loaded.settings.default_source_place = layers.held("candidates.default").place;
     for (const Option& option : options()) {

@@ -13,7 +13,7 @@ using std::chrono::milliseconds;
 Result<Value> in_bounds(const Option& option, Value value, std::int64_t number,
                         std::string_view text) {
     if (number < option.min || number > option.max) {
-        return fail(Errc::invalid_argument, shown(text) + " is out of bounds");
+        return fail(Errc::invalid_argument, shown(text) + " is out of range");
     }
     value.number = number;
     return value;
@@ -37,7 +37,7 @@ Result<Value> read_choice(const Option& option, std::string_view text) {
         return value;
     }
     const std::string near = nearest(text, choices);
-    return fail(Errc::invalid_argument, shown(text) + " is not known" +
+    return fail(Errc::invalid_argument, shown(text) + " is not a valid choice" +
                                             (near.empty() ? "" : "; did you mean " + near + "?"));
 }
 
@@ -93,7 +93,7 @@ Result<Value> check(const Option& option, std::string_view text) {
         value.real = *number;
         if (*number < static_cast<double>(option.min) ||
             *number > static_cast<double>(option.max)) {
-            return fail(Errc::invalid_argument, shown(text) + " is out of bounds");
+            return fail(Errc::invalid_argument, shown(text) + " is out of range");
         }
         return value;
     }
@@ -112,7 +112,8 @@ Result<Value> check(const Option& option, std::string_view text) {
         }
         const auto whole = std::chrono::duration_cast<milliseconds>(*time);
         if (whole != *time) {
-            return fail(Errc::invalid_argument, shown(text) + " is not in whole milliseconds");
+            return fail(Errc::invalid_argument,
+                        shown(text) + " is not a whole number of milliseconds");
         }
         return in_bounds(option, value, whole.count(), text);
     }
@@ -196,15 +197,15 @@ std::string allowed(const Option& option) {
         return out;
     }
     case Type::address:
-        return "ADDRESS:PORT as 127.0.0.1:6632 or [::1]:6632, port 0 to 65535";
+        return "ADDRESS:PORT such as 127.0.0.1:6632 or [::1]:6632, port 0 to 65535";
     case Type::connection:
         return "embedded, postgresql://..., host=... dbname=..., or file:PATH";
     case Type::secret:
-        return "text, or file:PATH";
+        return "a string, or file:PATH";
     case Type::text:
-        return "text without control characters";
+        return "a string without control characters";
     case Type::texts:
-        return "a list of texts";
+        return "a list of strings";
     case Type::plugins:
         return "a list of {name: NAME, path: FILE.so, options: {...}}";
     }
@@ -218,7 +219,7 @@ std::string_view env_unit(const Option& option) {
     case Type::size:
         return in_mebibytes(option) ? "MiB" : "bytes";
     case Type::address:
-        return "the port alone";
+        return "port only";
     case Type::text:
     case Type::whole:
     case Type::real:

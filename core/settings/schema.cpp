@@ -38,15 +38,15 @@ void write_plugins(json::Writer& out) {
     out.key("properties").begin_object();
     out.key("name").begin_object();
     write_text_type(out, "^[A-Za-z0-9_.-]{1,64}$");
-    out.key("description").string("The plugin's name in this file.").end_object();
+    out.key("description").string("Name by which other settings refer to the plugin.").end_object();
     out.key("path").begin_object();
     write_text_type(out);
     out.key("description")
-        .string("The library; a relative path is looked up in plugin_folders.")
+        .string("Path of the shared library. A relative path is resolved against plugin_folders.")
         .end_object();
     out.key("options").begin_object();
     out.key("type").begin_array().string("object").string("null").end_array();
-    out.key("description").string("As `queenctl plugin inspect FILE` lists them.");
+    out.key("description").string("Plugin options. `queenctl plugin inspect FILE` lists them.");
     out.end_object().end_object().end_object();
 }
 

@@ -31,8 +31,7 @@ constexpr std::array kSecurity{
            0,
            0,
            "",
-           "Key that payloads of encrypted queues are stored under: 64 hex digits (256 bits), or "
-           "file:PATH.",
+           "Key for the payloads of encrypted queues: 64 hex digits (256 bits), or file:PATH.",
            {"QUEEN_ENCRYPTION_KEY"},
            [](Settings& s, Value v) { s.encryption.key = if_any(std::move(v.text)); }},
 
@@ -43,7 +42,7 @@ constexpr std::array kSecurity{
            0,
            0,
            "",
-           "Ask every request for a token (JWT); needs a key below.",
+           "Require a JSON Web Token (JWT) on requests. Also set secret, public_key or jwks_url.",
            {"JWT_ENABLED"},
            [](Settings& s, Value v) { s.auth.enabled = v.flag; }},
     Option{"auth.algorithm",
@@ -53,7 +52,8 @@ constexpr std::array kSecurity{
            0,
            0,
            "HS256|HS384|HS512|RS256|RS384|RS512|EdDSA|auto",
-           "How tokens are signed; auto: whatever of these there is a key for.",
+           "Token signature algorithm. With auto, the broker accepts every algorithm for which it "
+           "has a key.",
            {"JWT_ALGORITHM"},
            [](Settings& s, Value v) { s.auth.algorithm = std::move(v.text); }},
     Option{"auth.secret",
@@ -63,7 +63,7 @@ constexpr std::array kSecurity{
            0,
            0,
            "",
-           "Secret of HS256, HS384 and HS512, or file:PATH.",
+           "Shared secret for HS256, HS384 and HS512, or file:PATH.",
            {"JWT_SECRET"},
            [](Settings& s, Value v) { s.auth.secret = if_any(std::move(v.text)); }},
     Option{"auth.public_key",
@@ -73,7 +73,7 @@ constexpr std::array kSecurity{
            0,
            0,
            "",
-           "Public key of RS256, RS384, RS512 or EdDSA as PEM text, or file:PATH.",
+           "PEM public key for RS256, RS384, RS512 or EdDSA, or file:PATH.",
            {"JWT_PUBLIC_KEY"},
            [](Settings& s, Value v) {
                s.auth.public_key = with_line_breaks(if_any(std::move(v.text)));
@@ -85,8 +85,7 @@ constexpr std::array kSecurity{
            0,
            0,
            "",
-           "Where the public keys are published (JWKS), https://... in any network that is not "
-           "yours alone.",
+           "URL of the JSON Web Key Set (JWKS). Use https:// unless the network is private.",
            {"JWT_JWKS_URL"},
            [](Settings& s, Value v) { s.auth.jwks_url = if_any(std::move(v.text)); }},
     Option{"auth.jwks_refresh",
@@ -96,8 +95,8 @@ constexpr std::array kSecurity{
            10 * kSecond,
            7 * 24 * kHour,
            "",
-           "How often published keys are read again; an unknown key id reads them at once, at most "
-           "once a minute.",
+           "Interval between JWKS downloads. An unknown key id triggers an immediate download, at "
+           "most once a minute.",
            {"JWT_JWKS_REFRESH_INTERVAL"},
            [](Settings& s, Value v) { s.auth.jwks_refresh = milliseconds(v.number); }},
     Option{"auth.jwks_timeout",
@@ -107,7 +106,7 @@ constexpr std::array kSecurity{
            100,
            kMinute,
            "",
-           "How long one reading of them may take.",
+           "Timeout for one JWKS download.",
            {"JWT_JWKS_TIMEOUT_MS"},
            [](Settings& s, Value v) { s.auth.jwks_timeout = milliseconds(v.number); }},
     Option{"auth.issuer",
@@ -117,7 +116,7 @@ constexpr std::array kSecurity{
            0,
            0,
            "",
-           "Issuer that a token must name; none: any.",
+           "Required token issuer. With none, any issuer is accepted.",
            {"JWT_ISSUER"},
            [](Settings& s, Value v) { s.auth.issuer = if_any(std::move(v.text)); }},
     Option{"auth.audience",
@@ -127,7 +126,7 @@ constexpr std::array kSecurity{
            0,
            0,
            "",
-           "Audience that a token must name; none: any.",
+           "Required token audience. With none, any audience is accepted.",
            {"JWT_AUDIENCE"},
            [](Settings& s, Value v) { s.auth.audience = if_any(std::move(v.text)); }},
     Option{"auth.clock_skew",
@@ -137,7 +136,7 @@ constexpr std::array kSecurity{
            0,
            kHour,
            "",
-           "How far the clocks of this broker and of the issuer may be apart.",
+           "Allowed clock difference between this broker and the token issuer.",
            {"JWT_CLOCK_SKEW"},
            [](Settings& s, Value v) { s.auth.clock_skew = milliseconds(v.number); }},
     Option{"auth.skip_paths",
@@ -147,7 +146,7 @@ constexpr std::array kSecurity{
            0,
            0,
            "",
-           "Paths that are served without a token, each exactly as written.",
+           "Paths that are served without a token. Each must match exactly.",
            {"JWT_SKIP_PATHS"},
            [](Settings& s, Value v) { s.auth.skip_paths = std::move(v.texts); }},
     Option{"auth.role_claim",
@@ -157,7 +156,7 @@ constexpr std::array kSecurity{
            0,
            0,
            "",
-           "Claim that names one role.",
+           "Token claim that contains a single role.",
            {"JWT_ROLES_CLAIM"},
            [](Settings& s, Value v) { s.auth.role_claim = std::move(v.text); }},
     Option{"auth.roles_claim",
@@ -167,7 +166,7 @@ constexpr std::array kSecurity{
            0,
            0,
            "",
-           "Claim that lists roles.",
+           "Token claim that contains a list of roles.",
            {"JWT_ROLES_ARRAY_CLAIM"},
            [](Settings& s, Value v) { s.auth.roles_claim = std::move(v.text); }},
     Option{"auth.role_admin",
@@ -177,7 +176,7 @@ constexpr std::array kSecurity{
            0,
            0,
            "",
-           "What tokens call the role that may do everything.",
+           "Name of the role that has full access.",
            {"JWT_ROLE_ADMIN"},
            [](Settings& s, Value v) { s.auth.role_admin = std::move(v.text); }},
     Option{"auth.role_read_write",
@@ -187,7 +186,7 @@ constexpr std::array kSecurity{
            0,
            0,
            "",
-           "The role of producers and consumers.",
+           "Name of the role that can produce and consume messages.",
            {"JWT_ROLE_READ_WRITE"},
            [](Settings& s, Value v) { s.auth.role_read_write = std::move(v.text); }},
     Option{"auth.role_read_only",
@@ -197,7 +196,7 @@ constexpr std::array kSecurity{
            0,
            0,
            "",
-           "The role that looks and changes nothing.",
+           "Name of the role that has read-only access.",
            {"JWT_ROLE_READ_ONLY"},
            [](Settings& s, Value v) { s.auth.role_read_only = std::move(v.text); }},
     Option{"auth.role_write_only",
@@ -207,7 +206,7 @@ constexpr std::array kSecurity{
            0,
            0,
            "",
-           "The role that pushes and sees nothing.",
+           "Name of the role that can push messages but cannot read them.",
            {"JWT_ROLE_WRITE_ONLY"},
            [](Settings& s, Value v) { s.auth.role_write_only = std::move(v.text); }},
 
@@ -218,19 +217,20 @@ constexpr std::array kSecurity{
            0,
            0,
            "",
-           "Take the tenant of a request from its header x-queen-tenant; needs trusted_proxy.",
+           "Read the tenant from the x-queen-tenant request header. Requires trusted_proxy.",
            {"QUEEN_TENANCY_HEADER"},
            [](Settings& s, Value v) { s.tenancy.header = v.flag; }},
-    Option{"tenancy.trusted_proxy",
-           Type::boolean,
-           "",
-           "false",
-           0,
-           0,
-           "",
-           "Clients reach this broker only through a proxy that sets x-queen-tenant itself.",
-           {"QUEEN_KV_TRUSTED_PROXY"},
-           [](Settings& s, Value v) { s.tenancy.trusted_proxy = v.flag; }},
+    Option{
+        "tenancy.trusted_proxy",
+        Type::boolean,
+        "",
+        "false",
+        0,
+        0,
+        "",
+        "Confirm that clients can reach this broker only through a proxy that sets x-queen-tenant.",
+        {"QUEEN_KV_TRUSTED_PROXY"},
+        [](Settings& s, Value v) { s.tenancy.trusted_proxy = v.flag; }},
 };
 
 bool is_hex_key(std::string_view text) {
@@ -254,37 +254,36 @@ void check_keys(Layers& layers) {
     if (!enabled.value.flag) {
         for (const std::string_view option : {"auth.secret", "auth.public_key", "auth.jwks_url"}) {
             if (given(option)) {
-                layers.warnings().push_back(
-                    to_string(layers.held(option).place) + ": " + std::string(option) +
-                    ": has no effect while auth.enabled is false; nobody is "
-                    "asked for a token");
+                layers.warnings().push_back(to_string(layers.held(option).place) + ": " +
+                                            std::string(option) +
+                                            ": has no effect while auth.enabled is false; set it "
+                                            "to true to require tokens");
             }
         }
         return;
     }
     if (!shared && !asymmetric) {
         layers.complain(enabled.place, "auth.enabled",
-                        "is true and there is no key to check tokens with; allowed: with "
-                        "auth.secret, auth.public_key or auth.jwks_url");
+                        "is true but no verification key is configured; set auth.secret, "
+                        "auth.public_key or auth.jwks_url");
         return;
     }
     const std::string_view name = algorithm.value.text;
     const Place& place = algorithm.built_in ? enabled.place : algorithm.place;
     if (name.starts_with("HS") && !shared) {
         layers.complain(place, "auth.algorithm",
-                        std::string(name) + " needs auth.secret; allowed with the key there is: "
+                        std::string(name) + " needs auth.secret; allowed with the configured key: "
                                             "RS256, RS384, RS512, EdDSA, auto");
     } else if ((name.starts_with("RS") || name == "EdDSA") && !asymmetric) {
         layers.complain(place, "auth.algorithm",
-                        std::string(name) +
-                            " needs auth.public_key or auth.jwks_url; allowed with the key there "
-                            "is: HS256, HS384, HS512, auto");
+                        std::string(name) + " needs auth.public_key or auth.jwks_url; allowed with "
+                                            "the configured key: HS256, HS384, HS512, auto");
     }
     constexpr std::size_t kShortSecret = 32; // RFC 7518, 3.2: as long as the hash's output
     if (shared && layers.held("auth.secret").value.text.size() < kShortSecret) {
         layers.warnings().push_back(to_string(layers.held("auth.secret").place) +
-                                    ": auth.secret: is shorter than 32 bytes; a secret that can be "
-                                    "guessed lets anybody sign tokens");
+                                    ": auth.secret: is shorter than 32 bytes; use a longer one, "
+                                    "because anyone who guesses it can sign tokens");
     }
 }
 
@@ -297,7 +296,7 @@ void check_url(Layers& layers) {
     constexpr std::string_view kPlain = "http://";
     if (!text.starts_with("https://") && !text.starts_with(kPlain)) {
         layers.complain(url.place, "auth.jwks_url",
-                        "is no address of the web; allowed: https://... or http://...");
+                        "is not a valid URL; allowed: https://... or http://...");
         return;
     }
     if (text.starts_with(kPlain)) {
@@ -305,8 +304,8 @@ void check_url(Layers& layers) {
             text.substr(kPlain.size(), text.find_first_of(":/", kPlain.size()) - kPlain.size());
         if (host != "localhost" && !host.starts_with("127.")) {
             layers.warnings().push_back(to_string(url.place) +
-                                        ": auth.jwks_url: comes without TLS; whoever is on the way "
-                                        "can put in a key of his own");
+                                        ": auth.jwks_url: does not use TLS, so an attacker on the "
+                                        "network can replace the keys; use https://");
         }
     }
 }
@@ -315,9 +314,10 @@ void check_paths(Layers& layers) {
     const Held& paths = layers.held("auth.skip_paths");
     for (const std::string& path : paths.value.texts) {
         if (!path.starts_with('/') || path.find_first_of("?#%* ") != std::string::npos) {
-            layers.complain(paths.place, "auth.skip_paths",
-                            shown(path) + " is no path; allowed: /path, without query, escapes and "
-                                          "wildcards");
+            layers.complain(
+                paths.place, "auth.skip_paths",
+                shown(path) +
+                    " is not a valid path; allowed: /path, without a query, escapes or wildcards");
         }
     }
 }
@@ -329,8 +329,8 @@ void check_roles(Layers& layers) {
         for (std::size_t j = 0; j < i; ++j) {
             if (layers.held(kRoles[i]).value.text == layers.held(kRoles[j]).value.text) {
                 layers.complain(layers.held(kRoles[i]).place, kRoles[i],
-                                "is the name of " + std::string(kRoles[j]) +
-                                    " too; allowed: a name of its own");
+                                "has the same value as " + std::string(kRoles[j]) +
+                                    "; give each role a unique name");
             }
         }
     }
@@ -347,7 +347,7 @@ void check_security(Layers& layers) {
     if (!layers.faulty("encryption.key") && key.value.text != kNone &&
         !is_hex_key(key.value.text)) {
         layers.complain(key.place, "encryption.key",
-                        "is no key; allowed: 64 hex digits (256 bits), or file:PATH");
+                        "is not a valid key; allowed: 64 hex digits (256 bits), or file:PATH");
     }
     check_keys(layers);
     check_url(layers);
@@ -357,9 +357,8 @@ void check_security(Layers& layers) {
     if (header.value.flag && !layers.faulty("tenancy.trusted_proxy") &&
         !layers.held("tenancy.trusted_proxy").value.flag) {
         layers.complain(header.place, "tenancy.header",
-                        "lets every client name any tenant unless a proxy sets x-queen-tenant; "
-                        "allowed: together with tenancy.trusted_proxy "
-                        "(QUEEN_KV_TRUSTED_PROXY=1)");
+                        "lets any client act as any tenant unless a proxy sets x-queen-tenant; if "
+                        "a proxy does, also set tenancy.trusted_proxy (QUEEN_KV_TRUSTED_PROXY=1)");
     }
 }
 

@@ -19,7 +19,7 @@ constexpr std::array kTimers{
            kKiB,
            64 * kMiB,
            "",
-           "The message of a timer, as it is given and when it is unpacked.",
+           "Maximum size of a timer payload, both as sent and after decompression.",
            {"QUEEN_TIMERS_MAX_PAYLOAD_BYTES"},
            [](Settings& s, Value v) { s.timers.max_payload = v.number; }},
     Option{"timers.max_horizon",
@@ -29,7 +29,7 @@ constexpr std::array kTimers{
            kSecond,
            3'650 * kDay,
            "",
-           "How far ahead a timer may be set.",
+           "Maximum delay of a timer.",
            {"QUEEN_TIMERS_MAX_HORIZON_S"},
            [](Settings& s, Value v) { s.timers.max_horizon = milliseconds(v.number); }},
     Option{"timers.max_ops",
@@ -39,7 +39,8 @@ constexpr std::array kTimers{
            1,
            10'000,
            "",
-           "Operations on timers in one request or transaction, which has their locks to its end.",
+           "Maximum number of timer operations in one request or transaction. Their locks are held "
+           "until it ends.",
            {"QUEEN_TIMERS_MAX_OPS_PER_CALL"},
            [](Settings& s, Value v) { s.timers.max_ops = v.number; }}};
 

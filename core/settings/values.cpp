@@ -30,9 +30,9 @@ constexpr std::array kSizeUnits{Unit{"TiB", 1LL << 40}, Unit{"GiB", 1LL << 30},
                                 Unit{"MiB", 1LL << 20}, Unit{"KiB", 1LL << 10}, Unit{"B", 1}};
 
 constexpr std::string_view kTimeExample =
-    "write a whole number with its unit, as 250ms, 30s, 5m or 1h";
+    "write a whole number with its unit, such as 250ms, 30s, 5m or 1h";
 constexpr std::string_view kSizeExample =
-    "write a whole number with its unit, as 512B, 16KiB, 64MiB or 1GiB";
+    "write a whole number with its unit, such as 512B, 16KiB, 64MiB or 1GiB";
 
 Result<std::int64_t> with_unit(std::string_view text, const auto& units, std::string_view example) {
     std::size_t digits = 0;
@@ -47,8 +47,7 @@ Result<std::int64_t> with_unit(std::string_view text, const auto& units, std::st
     const auto unit = std::find_if(units.begin(), units.end(),
                                    [&](const Unit& known) { return known.name == name; });
     if (digits == 0 || unit == units.end()) {
-        return fail(Errc::invalid_argument,
-                    shown(text) + " is not readable; " + std::string(example));
+        return fail(Errc::invalid_argument, shown(text) + " is not valid; " + std::string(example));
     }
     if (!number || *number > std::numeric_limits<std::int64_t>::max() / unit->factor) {
         return fail(Errc::invalid_argument, shown(text) + " is too large");

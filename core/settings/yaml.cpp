@@ -63,7 +63,7 @@ public:
 
     void OnDocumentStart(const YAML::Mark& mark) override {
         if (++documents_ > 1) {
-            throw Refused{place(mark), "a second document begins here, one is allowed"};
+            throw Refused{place(mark), "a second document begins here; only one is allowed"};
         }
     }
     void OnDocumentEnd() override {}
@@ -71,7 +71,7 @@ public:
     void OnNull(const YAML::Mark& mark, YAML::anchor_t anchor) override {
         refuse_anchor(mark, anchor);
         if (expects_key()) {
-            throw Refused{place(mark), "a key is empty, keys are names"};
+            throw Refused{place(mark), "a key is empty; write an option name"};
         }
         add(Node::Kind::null, mark);
     }
@@ -163,8 +163,9 @@ private:
             throw Refused{place(mark), "tags (!name) are not allowed"};
         }
         if (expects_key()) {
-            throw Refused{place(mark),
-                          "a key is a list or a map, or a bracket is not closed; keys are names"};
+            throw Refused{
+                place(mark),
+                "a key is a list or a map; write an option name, or check for an unclosed bracket"};
         }
         std::size_t child = 0;
         if (!open_.empty()) {
@@ -189,7 +190,7 @@ private:
 Node read(const std::string& file, const std::string& text, Problems& problems) {
     // yaml-cpp replaces what is not UTF-8 by U+FFFD without a word.
     if (!valid_utf8(text)) {
-        problems.push_back(file + ": is not UTF-8");
+        problems.push_back(file + ": is not valid UTF-8");
         return {};
     }
     Builder builder(file, text);
@@ -202,9 +203,9 @@ Node read(const std::string& file, const std::string& text, Problems& problems) 
     } catch (const Refused& refused) {
         problems.push_back(to_string(refused.place) + ": " + refused.why);
     } catch (const YAML::Exception& e) {
-        problems.push_back(to_string(builder.place(e.mark)) + ": not YAML: " + e.msg);
+        problems.push_back(to_string(builder.place(e.mark)) + ": invalid YAML: " + e.msg);
     } catch (const std::exception& e) {
-        problems.push_back(file + ": not YAML: " + e.what());
+        problems.push_back(file + ": invalid YAML: " + e.what());
     }
     return {};
 }

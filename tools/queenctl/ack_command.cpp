@@ -10,10 +10,10 @@ namespace queen::ctl {
 namespace {
 
 constexpr std::array kFlags{
-    Flag{"lease", "ID", "The lease the messages came with; without it none is checked."},
-    Flag{"group", "NAME", "Consumer group; without it the queue's own cursor."},
+    Flag{"lease", "ID", "Lease id returned by the pop. If omitted, the lease is not checked."},
+    Flag{"group", "NAME", "Consumer group (default: queue mode)."},
     Flag{"status", "WORD", "completed (the default), failed, retry or dlq."},
-    Flag{"error", "TEXT", "Why a message failed; kept with a dead letter."},
+    Flag{"error", "TEXT", "Reason for the failure, stored with the dead letter."},
 };
 
 constexpr std::array<std::string_view, 4> kStatuses{"completed", "failed", "retry", "dlq"};
@@ -31,7 +31,7 @@ Result<Exit> ack(Session& session) {
     const std::string status = arguments.text("status", "completed");
     if (std::find(kStatuses.begin(), kStatuses.end(), status) == kStatuses.end()) {
         return fail(Errc::invalid_argument,
-                    "--status " + status + ": allowed is completed, failed, retry or dlq");
+                    "--status " + status + ": must be completed, failed, retry or dlq");
     }
     std::string body;
     json::Writer out(body);
@@ -68,7 +68,7 @@ Result<Exit> ack(Session& session) {
         table.add({to_plain(r["transactionId"]),
                    !success                      ? "refused"
                    : r["dlq"].boolean() == true  ? "dead letter"
-                   : r["noop"].boolean() == true ? "was settled"
+                   : r["noop"].boolean() == true ? "already acked"
                                                  : "accepted",
                    r["leaseReleased"].boolean() == true ? "released" : "", to_plain(r["error"])});
     }

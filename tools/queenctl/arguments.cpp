@@ -81,7 +81,7 @@ Result<std::int64_t> Arguments::whole(std::string_view name, std::int64_t fallba
     const auto number = settings::parse_whole(found->second);
     if (!number || *number < min || *number > max) {
         return usage("--" + std::string(name) + " " + settings::shown(found->second) +
-                     ": allowed is a whole number from " + std::to_string(min) + " to " +
+                     ": must be a whole number from " + std::to_string(min) + " to " +
                      std::to_string(max));
     }
     return *number;
@@ -104,7 +104,7 @@ Result<void> Arguments::expect(std::size_t min, std::size_t max, std::string_vie
         return usage(std::string(what) + " is missing");
     }
     if (words_.size() > max) {
-        return usage("one word too many: " + settings::shown(words_[max]));
+        return usage("unexpected argument: " + settings::shown(words_[max]));
     }
     return {};
 }
@@ -116,7 +116,7 @@ Result<void> Arguments::exclusive(std::initializer_list<std::string_view> names)
             continue;
         }
         if (!first.empty()) {
-            return usage("--" + first + " and --" + std::string(name) + " exclude each other");
+            return usage("--" + first + " and --" + std::string(name) + " cannot be used together");
         }
         first = name;
     }

@@ -19,8 +19,8 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr std::array kFlags{
-    Flag{"watch", "", "Look again and again, with rates, until Ctrl-C."},
-    Flag{"every", "TIME", "Time between two looks of --watch; 2s."},
+    Flag{"watch", "", "Refresh and show rates until Ctrl-C."},
+    Flag{"every", "TIME", "Refresh interval for --watch (default: 2s)."},
 };
 constexpr std::chrono::nanoseconds kEvery = 2s;
 constexpr std::chrono::nanoseconds kShortest = 100ms;

@@ -54,7 +54,7 @@ Result<Client> Client::open(const std::string& url, std::chrono::milliseconds ti
         if (uri.getScheme() != "http" || uri.getHost().empty() || !uri.getQuery().empty() ||
             !uri.getFragment().empty() || !uri.getUserInfo().empty()) {
             return fail(Errc::invalid_argument,
-                        "--url " + settings::shown(url) + ": allowed is http://HOST:PORT[/PATH]");
+                        "--url " + settings::shown(url) + ": expected http://HOST:PORT[/PATH]");
         }
         impl->prefix = uri.getPath();
         while (impl->prefix.ends_with('/')) {
@@ -101,7 +101,7 @@ Result<Answer> Client::call(const std::string& method, const std::string& path, 
         if (response.hasContentLength() &&
             static_cast<std::size_t>(response.getContentLength64()) != answer.body.size()) {
             session.reset();
-            return fail(Errc::unavailable, impl_->url + ": the answer is cut");
+            return fail(Errc::unavailable, impl_->url + ": the response is truncated");
         }
         const auto seconds = parse_int(response.get("Retry-After", "0"));
         answer.retry_after = std::chrono::seconds(seconds.value_or(0));
@@ -117,7 +117,7 @@ std::string segment(const std::string& name) {
 }
 
 std::string refusal(const Answer& answer) {
-    std::string text = "the broker answered " + std::to_string(answer.status);
+    std::string text = "the broker returned " + std::to_string(answer.status);
     const auto document = json::Document::parse(answer.body);
     const std::string_view error =
         document ? document->root()["error"].string() : std::string_view();

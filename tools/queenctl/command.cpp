@@ -13,12 +13,11 @@ namespace {
 constexpr std::string_view kDefaultUrl = "http://127.0.0.1:6632";
 
 constexpr std::array kGlobalFlags{
-    Flag{"url", "URL", "The broker; else QUEEN_URL, else http://127.0.0.1:6632."},
-    Flag{"token-file", "FILE", "Holds the token to send; else QUEEN_TOKEN is the token."},
-    Flag{"tenant", "UUID", "The tenant, for a broker that takes it from a header."},
+    Flag{"url", "URL", "Broker URL (default: QUEEN_URL or http://127.0.0.1:6632)."},
+    Flag{"token-file", "FILE", "Read the bearer token from FILE instead of QUEEN_TOKEN."},
+    Flag{"tenant", "UUID", "Tenant to send in the x-queen-tenant header."},
     Flag{"json", "", "Print the broker's JSON instead of a table."},
-    Flag{"request-timeout", "TIME",
-         "Longest wait for an answer; 30s. A pop's --timeout comes on top."},
+    Flag{"request-timeout", "TIME", "Response timeout, added to a pop's --timeout (default: 30s)."},
 };
 
 constexpr std::size_t kMostTokenBytes = 8192; ///< what a broker takes
@@ -44,9 +43,8 @@ Result<std::string> token_of(const Session& session) {
     // Else it could end the field and begin another one.
     if (token.size() > kMostTokenBytes ||
         std::any_of(token.begin(), token.end(), [](char c) { return c <= ' ' || c > '~'; })) {
-        return fail(Errc::invalid_argument,
-                    "the token holds what no token does; allowed: one line of letters, digits, "
-                    "'.', '-', '_'");
+        return fail(Errc::invalid_argument, "the token contains invalid characters; allowed: one "
+                                            "line of letters, digits, '.', '-', '_'");
     }
     return token;
 }
@@ -55,85 +53,88 @@ Result<std::string> token_of(const Session& session) {
 
 std::span<const Command> commands() {
     static const std::array all{
-        Command{
-            "push", "QUEUE [FILE|-]", "Push one message per line.",
-            "A line that is JSON is the payload as it is, any other becomes a JSON string; empty\n"
-            "lines are skipped. Messages keep the order of the input within each partition. 429, "
-            "5xx\n"
-            "and broken connections are tried again with the same transaction ids, so nothing is\n"
-            "stored twice. An expression is Perl-like and its first (group) is taken.\n"
-            "Exit: 0 all stored, 1 some failed, 2 usage, 3 no broker.",
-            kPushFlags, push},
-        Command{"pop", "[QUEUE]", "Take messages and print them.",
-                "Without QUEUE, --namespace or --task say which queues to look at.\n"
-                "Exit: 0 with messages, 4 without, 1 refused, 2 usage, 3 no broker.",
+        Command{"push", "QUEUE [FILE|-]", "Push one message per line.",
+                "A line of valid JSON is sent unchanged. Any other line becomes a JSON string, and "
+                "empty\n"
+                "lines are skipped. Messages keep their input order within each partition. After "
+                "status\n"
+                "429, 5xx or a connection failure, the push is retried with the same transaction "
+                "ids so\n"
+                "that the broker can drop duplicates. Regular expressions use Perl syntax, and the "
+                "first\n"
+                "capture group supplies the value.\n"
+                "Exit status: 0 all stored, 1 some failed, 2 usage error, 3 broker unreachable.",
+                kPushFlags, push},
+        Command{"pop", "[QUEUE]", "Consume messages and print them.",
+                "If QUEUE is omitted, --namespace or --task selects the queues.\n"
+                "Exit status: 0 messages, 1 rejected, 2 usage error, 3 broker unreachable, 4 no "
+                "messages.",
                 kPopFlags, pop},
-        Command{"ack", "PARTITION_ID TRANSACTION...", "Settle messages of one partition.",
-                "Exit: 0 all accepted, 1 some not, 2 usage, 3 no broker.", kAckFlags, ack},
+        Command{
+            "ack", "PARTITION_ID TRANSACTION...", "Acknowledge messages of one partition.",
+            "Exit status: 0 all accepted, 1 some rejected, 2 usage error, 3 broker unreachable.",
+            kAckFlags, ack},
         Command{"queues", "", "List the queues.", "", {}, queues},
         Command{"queue", "QUEUE", "Show one queue and its partitions.", "", kPageFlags, queue},
-        Command{"depth", "QUEUE", "Show how much waits in a queue.",
-                "PENDING nobody has taken, PROCESSING is under a lease, READY is what a pop gets "
-                "now.\n"
-                "Without --group the figures are those of the queue: of its slowest named group, "
-                "or of\n"
-                "the queue's own cursor when no group is named.",
-                kDepthFlags, depth},
-        Command{"overview", "", "Show all queues at one glance.",
-                "The figures are counted now, which takes the database a second for each 100,000\n"
-                "partitions; with --cached they are those of the last refresh.",
+        Command{
+            "depth", "QUEUE", "Show the backlog of a queue.",
+            "PENDING messages are not yet delivered, PROCESSING messages are leased, and READY\n"
+            "messages can be popped now. Without --group, the counts are those of the slowest\n"
+            "consumer group, or of queue mode if the queue has no groups.",
+            kDepthFlags, depth},
+        Command{"overview", "", "Show a summary of all queues.",
+                "Computing the statistics takes about one second per 100,000 partitions. Use "
+                "--cached to\n"
+                "show the result of the last refresh instead.",
                 kOverviewFlags, overview},
         Command{"namespaces", "", "List the namespaces in use.", "", {}, namespaces},
         Command{"tasks", "", "List the tasks in use.", "", {}, tasks},
         Command{"groups",
                 "[GROUP]",
                 "List consumer groups, or show one.",
-                "A row for each group and queue: positions, partitions that are behind, messages "
-                "it is behind\n"
-                "and for how long the oldest has been stored. BEGINS is where it begins in "
-                "partitions that it\n"
-                "has no position in yet. __QUEUE_MODE__ are consumers that name no group.",
+                "Prints one row per group and queue: cursors, lagging partitions, lag in messages "
+                "and the\n"
+                "age of the oldest unconsumed message. BEGINS is the starting point in partitions "
+                "where\n"
+                "the group has no cursor yet. __QUEUE_MODE__ stands for consumers without a group.",
                 {},
                 groups},
         Command{"groups delete", "GROUP [QUEUE]",
-                "Delete a consumer group, everywhere or in one queue.",
-                "Its next pop begins as if there had never been one. Leases it holds are void.",
+                "Delete a consumer group from one queue or from all.",
+                "The group's leases are revoked. Its next pop registers it as a new group.",
                 kDeleteGroupFlags, delete_group},
-        Command{"lagging", "", "List the partitions that a consumer group is long behind in.", "",
+        Command{"lagging", "", "List the partitions in which a consumer group lags.", "",
                 kLaggingFlags, lagging},
         Command{"seek", "GROUP QUEUE", "Move a consumer group to a time or to the end.",
-                "Leases it holds are void, and its retries begin anew. Consumers that wait are "
-                "woken.\n"
-                "Say either --to-end or --time TIME, for example 2026-11-03T09:15:27Z.",
+                "Revokes the group's leases, resets its retry counts and wakes waiting consumers.\n"
+                "Specify either --to-end or --time TIME, for example 2026-11-03T09:15:27Z.",
                 kSeekFlags, seek},
         Command{"subscription",
                 "GROUP TIME",
-                "Set where a consumer group begins in partitions it has not been in.",
-                "Its positions stay; seek moves them.",
+                "Set a group's starting point in unread partitions.",
+                "Existing cursors do not change. Use seek to move them.",
                 {},
                 subscription},
-        Command{"candidates", "", "Show what each candidate source does, side by side.",
-                "Figures that end in _total count since the broker's start; with --watch the "
-                "column /s is\n"
-                "their rate since the last look. --watch goes on until Ctrl-C; with --json each "
-                "look is one\n"
-                "line.",
+        Command{"candidates", "", "Compare the metrics of the candidate sources.",
+                "Metrics that end in _total count from broker startup. --watch runs until Ctrl-C "
+                "and adds\n"
+                "the /s column, the rate since the previous sample. With --json, each sample is "
+                "one line.",
                 kCandidatesFlags, candidates},
-        Command{
-            "mesh",
-            "",
-            "Show the brokers that share the database, and what they tell each other.",
-            "Figures are those of the broker that is asked, since its start. SENT, RECEIVED and "
-            "DROPPED are\n"
-            "frames. A hint that is lost costs the time until a broker looks for itself.",
-            {},
-            mesh},
+        Command{"mesh",
+                "",
+                "Show the mesh peers and their traffic.",
+                "The counters cover the queried broker since its startup. SENT, RECEIVED and "
+                "DROPPED count\n"
+                "frames. A lost hint delays delivery until the peer next polls the database.",
+                {},
+                mesh},
         Command{"maintenance",
                 "[push|pop on|off]",
-                "Show or set the switches of all brokers.",
-                "While pop maintenance is on, pops are answered with nothing. The broker that is "
-                "asked\n"
-                "does so at once, the others within switches.refresh (60s).",
+                "Show or set maintenance mode for all brokers.",
+                "While pop maintenance is on, pops return no messages. A change takes effect "
+                "immediately\n"
+                "on the queried broker and within switches.refresh (default: 60s) on the others.",
                 {},
                 maintenance},
         Command{"stats refresh",
@@ -142,58 +143,55 @@ std::span<const Command> commands() {
                 "",
                 {},
                 stats_refresh},
-        Command{"messages", "QUEUE", "Show messages, newest first, without taking them.",
-                "Of the last hour, unless --from or --to say otherwise.", kMessagesFlags, messages},
-        Command{"tail", "QUEUE", "Print messages as they come, without taking them.",
-                "Goes on until Ctrl-C; with --json each message is one line.", kTailFlags, tail},
+        Command{"messages", "QUEUE", "List messages, newest first, without consuming them.",
+                "Lists the last hour unless --from or --to is given.", kMessagesFlags, messages},
+        Command{"tail", "QUEUE", "Print messages as they arrive, without consuming them.",
+                "Runs until Ctrl-C. With --json, each message is one line.", kTailFlags, tail},
         Command{"dlq list", "[QUEUE]", "List dead letters, newest first.", "", kDlqListFlags,
                 dlq_list},
-        Command{"dlq replay", "ID...", "Put dead letters back into their queue.",
-                "Each becomes a new message there, for every consumer group.\n"
-                "Exit: 0 all moved, 1 some not, 2 usage, 3 no broker.",
+        Command{"dlq replay", "ID...", "Requeue dead letters.",
+                "Each dead letter becomes a new message that every consumer group receives.\n"
+                "Exit status: 0 all moved, 1 some not moved, 2 usage error, 3 broker unreachable.",
                 kDlqReplayFlags, dlq_replay},
         Command{"dlq delete",
                 "PARTITION_ID TRANSACTION",
                 "Delete the dead letters of one message.",
-                "Those of all consumer groups.",
+                "Applies to all consumer groups.",
                 {},
                 dlq_delete},
         Command{"dlq purge", "QUEUE", "Delete the dead letters of a queue.", "", kDlqPurgeFlags,
                 dlq_purge},
-        Command{"timers schedule", "QUEUE KEY [MESSAGE|-]", "Set a message for later.",
-                "A message that is JSON is the payload as it is, any other becomes a JSON string.\n"
-                "A key that waits already is replaced.",
+        Command{"timers schedule", "QUEUE KEY [MESSAGE|-]",
+                "Schedule a message for later delivery.",
+                "Valid JSON is sent unchanged. Any other message becomes a JSON string.\n"
+                "A pending timer with the same key is replaced.",
                 kScheduleFlags, timers_schedule},
-        Command{"timers cancel", "QUEUE KEY", "Cancel a message that waits for its time.",
-                "Exit: 0 cancelled, 1 nothing waits (it may have been delivered) or it is being "
-                "fired.",
+        Command{"timers cancel", "QUEUE KEY", "Cancel a pending timer.",
+                "Exit status: 0 cancelled, 1 the timer is firing or does not exist (it may have "
+                "fired).",
                 kCancelFlags, timers_cancel},
-        Command{"timers get",
-                "QUEUE KEY",
-                "Show a message that waits for its time.",
-                "",
-                {},
-                timers_get},
-        Command{"timers list", "QUEUE", "List messages that wait for their time, by key.", "",
-                kTimersFlags, timers_list},
+        Command{"timers get", "QUEUE KEY", "Show a pending timer.", "", {}, timers_get},
+        Command{"timers list", "QUEUE", "List pending timers in key order.", "", kTimersFlags,
+                timers_list},
         Command{"timers count",
                 "QUEUE PREFIX",
-                "Count those whose key begins so.",
+                "Count pending timers whose key starts with PREFIX.",
                 "",
                 {},
                 timers_count},
-        Command{"timers switch",
-                "[schedule|fire on|off]",
-                "Show or set whether timers are taken, and fired.",
-                "Of all brokers: the one that is asked does so at once, the others within\n"
-                "switches.refresh (60s). A cancel is never held back.",
-                {},
-                timers_switch},
         Command{
-            "configure", "QUEUE [OPTION=VALUE...]", "Create a queue or set its options.",
-            "Options that are not named go back to their defaults; with --merge they stay. Also\n"
-            "namespace=TEXT and task=TEXT. See docs for the options, or name a wrong one.",
-            kConfigureFlags, configure},
+            "timers switch",
+            "[schedule|fire on|off]",
+            "Show or set whether timers are accepted and fired.",
+            "A change takes effect immediately on the queried broker and within switches.refresh\n"
+            "(default: 60s) on the others. Timers can always be cancelled.",
+            {},
+            timers_switch},
+        Command{"configure", "QUEUE [OPTION=VALUE...]", "Create a queue or set its options.",
+                "Omitted options are reset to their defaults unless --merge is given. "
+                "namespace=TEXT and\n"
+                "task=TEXT set the queue's labels. See docs/http-api.md for the options.",
+                kConfigureFlags, configure},
         Command{"delete",
                 "QUEUE",
                 "Delete a queue with all its messages, cursors and settings.",
@@ -202,43 +200,48 @@ std::span<const Command> commands() {
                 delete_queue},
         Command{"health",
                 "",
-                "Ask whether broker and database work.",
-                "Exit: 0 healthy, 1 not, 3 no broker.",
+                "Check the health of the broker and its database.",
+                "Exit status: 0 healthy, 1 unhealthy, 3 broker unreachable.",
                 {},
                 health},
         Command{
             "config check",
             "FILE",
-            "Report every fault of a settings file.",
-            "Each as FILE:LINE:COLUMN: OPTION: what is wrong, what is allowed. Plugins and their\n"
-            "options are checked as far as the libraries are on this machine. The environment is\n"
-            "left out.",
+            "Validate a configuration file.",
+            "Prints every error as FILE:LINE:COLUMN: OPTION: MESSAGE. A plugin and its options "
+            "are\n"
+            "checked only if its library is on this machine. Environment variables are ignored.",
             {},
             config_check},
         Command{
             "config show",
             "[FILE]",
-            "Print effective settings and where each comes from.",
-            "As a broker with this file and this environment would see them; secrets are masked.",
+            "Print the effective settings and their sources.",
+            "Applies the file and the current environment as the broker does. Secrets are masked.",
             {},
             config_show},
         Command{"config schema",
                 "",
-                "Print the JSON Schema of the settings file.",
+                "Print the JSON Schema of the configuration file.",
                 "",
                 {},
                 config_schema},
-        Command{"config default", "", "Print the documented default file.", "", {}, config_default},
+        Command{"config default",
+                "",
+                "Print the default configuration with comments.",
+                "",
+                {},
+                config_default},
         Command{"plugin inspect",
                 "FILE",
-                "Say what a plugin's file is and which options it takes.",
-                "Exit: 0 it fits this version, 1 it does not.",
+                "Show a plugin's metadata and options.",
+                "Exit status: 0 compatible with this version, 1 incompatible.",
                 {},
                 plugin_inspect},
         Command{"plugin list",
                 "[FILE]",
-                "List the plugins of a settings file and what is in them.",
-                "Exit: 0 all fit this version, 1 some do not.",
+                "List the plugins of a configuration file.",
+                "Exit status: 0 all compatible with this version, 1 some incompatible.",
                 {},
                 plugin_list},
     };
@@ -293,7 +296,8 @@ Result<Reply> ask(Session& session, const std::string& method, const std::string
     }
     auto document = json::Document::parse(answer->body);
     if (!document) {
-        return fail(Errc::store_failed, "the answer is not JSON; is this a broker?");
+        return fail(Errc::store_failed,
+                    "the response is not JSON; check that the URL points to a broker");
     }
     if (session.json()) {
         session.terminal.out << answer->body << "\n";

@@ -53,7 +53,7 @@ Result<Exit> config_check(Session& session) {
     if (!problems.empty()) {
         return print_problems(session, problems);
     }
-    session.terminal.out << printable(session.arguments.words()[0]) << ": no faults\n";
+    session.terminal.out << printable(session.arguments.words()[0]) << ": no errors\n";
     return Exit::ok;
 }
 

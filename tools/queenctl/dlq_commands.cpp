@@ -11,20 +11,20 @@ namespace {
 constexpr std::size_t kErrorColumns = 60; ///< of an error in the table, without --full
 
 constexpr std::array kList{
-    Flag{"group", "NAME", "Letters of this consumer group."},
-    Flag{"partition", "NAME", "Letters of this partition."},
-    Flag{"from", "TIME", "Failed at this time or later, as 2026-01-31T12:00:00Z."},
-    Flag{"to", "TIME", "Failed up to the end of this minute."},
-    Flag{"limit", "N", "Most letters to list, 1 to 1000; 100."},
-    Flag{"after", "CURSOR", "Go on behind an earlier page, as it says at its end."},
-    Flag{"full", "", "Print long error texts whole."},
+    Flag{"group", "NAME", "Filter by consumer group."},
+    Flag{"partition", "NAME", "Filter by partition."},
+    Flag{"from", "TIME", "Earliest failure time, such as 2026-01-31T12:00:00Z."},
+    Flag{"to", "TIME", "Latest failure time, rounded up to the end of the minute."},
+    Flag{"limit", "N", "Page size, 1 to 1000 (default: 100)."},
+    Flag{"after", "CURSOR", "Continue from the cursor printed after the previous page."},
+    Flag{"full", "", "Do not truncate error messages."},
 };
 constexpr std::array kReplay{
-    Flag{"queue", "NAME", "Another queue than the letter's; made when it is new."},
-    Flag{"partition", "NAME", "Another partition than the letter's."},
+    Flag{"queue", "NAME", "Replay into this queue instead, creating it if necessary."},
+    Flag{"partition", "NAME", "Replay into this partition instead."},
 };
 constexpr std::array kPurge{
-    Flag{"group", "NAME", "Only the letters of this consumer group."},
+    Flag{"group", "NAME", "Delete only the dead letters of this consumer group."},
 };
 
 std::string replay_body(const Arguments& arguments) {
@@ -45,7 +45,7 @@ std::string told(json::Value root) {
     const std::string result = to_plain(root["result"]);
     const std::string place = to_plain(root["queue"]) + "/" + to_plain(root["partition"]) +
                               " at offset " + to_plain(root["replayedAs"]["offset"]);
-    return result == "duplicate" ? "was there already, " + place + "; the letter stays"
+    return result == "duplicate" ? "already exists in " + place + "; the dead letter was kept"
                                  : "moved to " + place;
 }
 
@@ -114,7 +114,7 @@ Result<Exit> dlq_list(Session& session) {
     std::ostream& out = session.terminal.out;
     table.print(out);
     const std::string next = to_plain(root["pagination"]["next"]);
-    out << to_plain(root["total"]) << " in all"
+    out << to_plain(root["total"]) << " in total"
         << (next.empty() ? "" : "; more with --after " + printable(next)) << "\n";
     return Exit::ok;
 }

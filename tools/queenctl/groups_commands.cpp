@@ -11,18 +11,19 @@ namespace queen::ctl {
 namespace {
 
 constexpr std::array kLagging{
-    Flag{"min", "TIME", "Only what is older than this; 1h."},
-    Flag{"limit", "N", "Most to list, 1 to 10000; the worst come first."},
+    Flag{"min", "TIME", "Minimum lag (default: 1h)."},
+    Flag{"limit", "N", "Maximum number of rows, 1 to 10000. The largest lag comes first."},
 };
 
 constexpr std::array kSeek{
     Flag{"partition", "NAME", "Move this partition only."},
-    Flag{"to-end", "", "Skip whatever is stored."},
-    Flag{"time", "TIME", "Go before the first messages stored at TIME or later."},
+    Flag{"to-end", "", "Skip all stored messages."},
+    Flag{"time", "TIME", "Resume from the first message stored at or after TIME."},
 };
 
 constexpr std::array kDelete{
-    Flag{"keep-subscription", "", "Delete positions only: it begins again where it once began."},
+    Flag{"keep-subscription", "",
+         "Delete only the cursors. The group restarts at its original starting point."},
 };
 
 constexpr std::int64_t kMostLagging = 10'000;
@@ -174,7 +175,7 @@ Result<Exit> seek(Session& session) {
         return fail(*error);
     }
     if (!arguments.has("to-end") && !arguments.has("time")) {
-        return fail(Errc::invalid_argument, "--to-end or --time TIME says where to");
+        return fail(Errc::invalid_argument, "specify --to-end or --time TIME");
     }
     std::string body;
     json::Writer writer(body);
@@ -230,7 +231,7 @@ Result<Exit> subscription(Session& session) {
     return told(session, "POST", path_of(arguments.words()[0]) + "/subscription", {}, body,
                 [](json::Value said) {
                     return "begins at " + printable(to_plain(said["newTimestamp"])) +
-                           " where it has no position yet; subscriptions changed: " +
+                           " in partitions without a cursor; subscriptions changed: " +
                            printable(to_plain(said["rowsUpdated"]));
                 });
 }

@@ -13,7 +13,7 @@ std::string state_of(json::Value peer) {
     if (peer["connected"].boolean() == true) {
         return alive ? "connected" : "connected, silent";
     }
-    return alive ? "heard only" : "dead";
+    return alive ? "inbound only" : "dead";
 }
 
 std::string silence_of(json::Value peer) {
@@ -21,7 +21,7 @@ std::string silence_of(json::Value peer) {
 }
 
 void print_hints(std::ostream& out, json::Value hints) {
-    TextTable table({{"HINT"}, {"PUBLISHED", true}, {"HEARD", true}});
+    TextTable table({{"HINT"}, {"PUBLISHED", true}, {"RECEIVED", true}});
     const json::Value published = hints["published"];
     for (std::size_t i = 0; i < published.size(); ++i) {
         const std::string kind(published.key_at(i));
@@ -31,7 +31,7 @@ void print_hints(std::ostream& out, json::Value hints) {
     const json::Value refused = hints["refused"];
     for (std::size_t i = 0; i < refused.size(); ++i) {
         if (to_plain(refused.value_at(i)) != "0") {
-            out << "left out, " << printable(refused.key_at(i)) << ": "
+            out << "rejected, " << printable(refused.key_at(i)) << ": "
                 << to_plain(refused.value_at(i)) << "\n";
         }
     }
@@ -54,7 +54,8 @@ Result<Exit> mesh(Session& session) {
     const json::Value root = reply->document.root();
     const json::Value meshes = root["meshes"];
     if (meshes.size() == 0) {
-        out << "this broker has no mesh: others hear of what it does when they look\n";
+        out << "no mesh plugin is configured; other brokers detect changes by polling the "
+               "database\n";
         return Exit::ok;
     }
     TextTable loaded({{"MESH"}, {"PLUGIN"}, {"VERSION"}, {"STATE"}});
@@ -88,7 +89,7 @@ Result<Exit> mesh(Session& session) {
     out << "\n";
     print_hints(out, root["hints"]);
     if (to_plain(root["handshake_failures"]) != "0") {
-        out << "handshakes that failed: " << to_plain(root["handshake_failures"]) << "\n";
+        out << "failed handshakes: " << to_plain(root["handshake_failures"]) << "\n";
     }
     return Exit::ok;
 }

@@ -18,19 +18,19 @@ using namespace std::chrono_literals;
 constexpr std::size_t kDataColumns = 60; ///< of a payload in the table, without --full
 
 constexpr std::array kList{
-    Flag{"partition", "NAME", "Messages of this partition."},
+    Flag{"partition", "NAME", "Filter by partition."},
     Flag{"status", "STATUS", "pending, processing, completed or dead_letter."},
-    Flag{"from", "TIME", "Stored at this time or later; else in the last hour."},
-    Flag{"to", "TIME", "Stored up to the end of this minute."},
-    Flag{"limit", "N", "Most messages to list, 1 to 1000; 200."},
-    Flag{"after", "CURSOR", "Go on behind an earlier page, as it says at its end."},
-    Flag{"full", "", "Print long payloads whole."},
+    Flag{"from", "TIME", "Earliest creation time (default: one hour ago)."},
+    Flag{"to", "TIME", "Latest creation time, rounded up to the end of the minute."},
+    Flag{"limit", "N", "Page size, 1 to 1000 (default: 200)."},
+    Flag{"after", "CURSOR", "Continue from the cursor printed after the previous page."},
+    Flag{"full", "", "Do not truncate payloads."},
 };
 constexpr std::array kFollow{
-    Flag{"partition", "NAME", "Messages of this partition."},
-    Flag{"lines", "N", "How many of those that are there to begin with; 10."},
-    Flag{"every", "TIME", "Time between two looks; 1s."},
-    Flag{"full", "", "Print long payloads whole."},
+    Flag{"partition", "NAME", "Filter by partition."},
+    Flag{"lines", "N", "Number of existing messages to print first (default: 10)."},
+    Flag{"every", "TIME", "Polling interval (default: 1s)."},
+    Flag{"full", "", "Do not truncate payloads."},
 };
 
 constexpr std::int64_t kPage = 1'000;
@@ -43,7 +43,7 @@ constexpr auto kOverlap = 5s;
 
 std::string data_of(json::Value row, bool full) {
     const std::string data = row["payloadAvailable"].boolean() == false
-                                 ? "(not shown: too much for one page)"
+                                 ? "(not shown: page size limit reached)"
                                  : printable(to_json(row["data"]));
     return full ? data : cut_to(data, kDataColumns);
 }
@@ -93,8 +93,8 @@ public:
                 break;
             }
             if (page + 1 == kPages) {
-                session_.terminal.err << "queenctl tail: messages come faster than they are "
-                                         "printed; some are left out\n";
+                session_.terminal.err << "queenctl tail: messages arrive faster than they can be "
+                                         "printed; some were skipped\n";
                 break;
             }
         }
@@ -117,7 +117,9 @@ private:
         }
         const auto document = json::Document::parse(answer->body);
         if (!document || !document->root()["messages"].is(json::Kind::array)) {
-            return fail(Errc::store_failed, "the answer holds no messages; is this a broker?");
+            return fail(
+                Errc::store_failed,
+                "the response has no messages array; check that the URL points to a broker");
         }
         const json::Value rows = document->root()["messages"];
         std::vector<Line> lines;
@@ -126,8 +128,8 @@ private:
             const auto at = parse_time(row["createdAt"].string());
             const auto offset = row["offset"].integer();
             if (!at || !offset) {
-                return fail(Errc::store_failed, "a message without createdAt or offset; is this a "
-                                                "broker that knows them?");
+                return fail(Errc::store_failed, "a message has no createdAt or offset; check that "
+                                                "the URL points to a compatible broker");
             }
             lines.push_back({text_of(row), to_plain(row["partitionId"]), *offset, *at});
         }
@@ -199,7 +201,8 @@ Result<Exit> messages(Session& session) {
         out << "more with --after " << printable(next) << "\n";
     }
     if (root["complete"].boolean() == false) {
-        out << "not complete: too much to look through; name a partition or a shorter time\n";
+        out << "incomplete: the scan limit was reached; specify a partition or a shorter time "
+               "range\n";
     }
     return Exit::ok;
 }

@@ -36,7 +36,8 @@ Result<GroupRegex> GroupRegex::compile(const std::string& pattern) {
             Poco::RegularExpression probe(pattern + "|(?:\\1)", Poco::RegularExpression::RE_UTF8);
         } catch (const Poco::Exception&) {
             return fail(Errc::invalid_argument,
-                        "the expression " + settings::shown(pattern) + " has no (group)");
+                        "the expression " + settings::shown(pattern) +
+                            " has no capture group; put parentheses around the part to extract");
         }
         return regex;
     } catch (const Poco::Exception& e) {
@@ -90,7 +91,7 @@ Result<std::string> name_at(json::Value value, const std::string& path) {
     case json::Kind::object:
         break;
     }
-    return fail(Errc::invalid_argument, "field " + path + " is neither a text nor a number");
+    return fail(Errc::invalid_argument, "field " + path + " is neither a string nor a number");
 }
 
 Result<std::string> matched(const GroupRegex& regex, const std::string& text) {

@@ -13,20 +13,20 @@ using namespace std::chrono_literals;
 constexpr std::size_t kDataColumns = 60; ///< of a payload in the table, without --full
 
 constexpr std::array kFlags{
-    Flag{"group", "NAME", "Consumer group; without it the queue's own cursor."},
-    Flag{"partition", "NAME", "Look at this partition alone."},
-    Flag{"namespace", "NAME", "Look at all queues of a namespace (without QUEUE)."},
-    Flag{"task", "NAME", "Look at all queues of a task (without QUEUE)."},
-    Flag{"batch", "N", "Most messages to take."},
-    Flag{"partitions", "N", "Most partitions to take from."},
-    Flag{"wait", "", "Wait until there is a message."},
-    Flag{"timeout", "TIME", "How long --wait waits, as 20s; the broker's default without."},
-    Flag{"auto-ack", "", "Settle while taking: what is lost on the way is lost."},
-    Flag{"lease", "TIME", "How long the messages are ours, in whole seconds, as 30s."},
-    Flag{"mode", "all|new", "Where a new group begins."},
-    Flag{"from", "now|TIME", "Where a new group begins, as 2026-01-31T12:00:00Z."},
-    Flag{"ack", "", "Settle the messages as completed once they are printed."},
-    Flag{"full", "", "Print long payloads whole."},
+    Flag{"group", "NAME", "Consumer group (default: queue mode)."},
+    Flag{"partition", "NAME", "Pop from this partition only."},
+    Flag{"namespace", "NAME", "Pop from all queues in this namespace (omit QUEUE)."},
+    Flag{"task", "NAME", "Pop from all queues with this task (omit QUEUE)."},
+    Flag{"batch", "N", "Maximum number of messages."},
+    Flag{"partitions", "N", "Maximum number of partitions."},
+    Flag{"wait", "", "Wait until a message is available."},
+    Flag{"timeout", "TIME", "Timeout for --wait, such as 20s (default: set by the broker)."},
+    Flag{"auto-ack", "", "Acknowledge on delivery. Messages lost in transit are not redelivered."},
+    Flag{"lease", "TIME", "Lease duration in whole seconds, such as 30s."},
+    Flag{"mode", "all|new", "Starting point of a new group."},
+    Flag{"from", "now|TIME", "Starting time of a new group, such as 2026-01-31T12:00:00Z."},
+    Flag{"ack", "", "Acknowledge the messages as completed after printing them."},
+    Flag{"full", "", "Do not truncate payloads."},
 };
 
 struct Request {
@@ -44,7 +44,7 @@ Result<std::string> path_of(const Arguments& arguments) {
         return fail(Errc::invalid_argument, "--partition needs a QUEUE");
     }
     if (!discovery && (arguments.has("namespace") || arguments.has("task"))) {
-        return fail(Errc::invalid_argument, "--namespace and --task go without a QUEUE");
+        return fail(Errc::invalid_argument, "--namespace and --task cannot be used with a QUEUE");
     }
     std::string path = "/api/v1/pop";
     if (!discovery) {
@@ -103,7 +103,7 @@ Result<Request> request_of(const Arguments& arguments) {
     if (*lease) {
         const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(**lease);
         if (seconds != **lease || seconds < 1s) {
-            return fail(Errc::invalid_argument, "--lease is not in whole seconds, at least 1s");
+            return fail(Errc::invalid_argument, "--lease must be in whole seconds, at least 1s");
         }
         request.query.emplace_back("leaseSeconds", std::to_string(seconds.count()));
     }
@@ -161,7 +161,7 @@ Result<Exit> acknowledge(Session& session, Client& client, json::Value root) {
         return fail(answer.error());
     }
     if (answer->status != 200) {
-        return fail(Errc::store_failed, "not settled: " + refusal(*answer));
+        return fail(Errc::store_failed, "not acknowledged: " + refusal(*answer));
     }
     const auto document = json::Document::parse(answer->body);
     std::size_t settled = 0;
@@ -175,7 +175,7 @@ Result<Exit> acknowledge(Session& session, Client& client, json::Value root) {
         }
     }
     if (settled < messages.size()) {
-        return fail(Errc::store_failed, "settled " + std::to_string(settled) + " of " +
+        return fail(Errc::store_failed, "acknowledged " + std::to_string(settled) + " of " +
                                             std::to_string(messages.size()) + ": " +
                                             printable(why));
     }
@@ -207,7 +207,8 @@ Result<Exit> pop(Session& session) {
     }
     const auto document = json::Document::parse(answer->body);
     if (!document || !document->root()["messages"].is(json::Kind::array)) {
-        return fail(Errc::store_failed, "the answer holds no messages; is this a broker?");
+        return fail(Errc::store_failed,
+                    "the response has no messages array; check that the URL points to a broker");
     }
     const json::Value root = document->root();
     std::ostream& out = session.terminal.out;
@@ -225,7 +226,7 @@ Result<Exit> pop(Session& session) {
     }
     out.flush();
     if (!out) { // nobody saw them, so nobody may settle them
-        return fail(Errc::internal, "the messages could not be printed and are not settled");
+        return fail(Errc::internal, "the messages could not be printed and were not acknowledged");
     }
     return acknowledge(session, *client, root);
 }

@@ -14,19 +14,20 @@ constexpr std::size_t kBatchBytes = 4u << 20; ///< of payload: well below a brok
 constexpr std::chrono::seconds kProgressEvery{1};
 
 constexpr std::array kFlags{
-    Flag{"partition", "NAME", "Partition of every message; the broker's default without."},
-    Flag{"partition-field", "A.B", "Take the partition from a field of the JSON line."},
-    Flag{"partition-regex", "RE", "Take the partition from the line by an expression."},
-    Flag{"partition-default", "NAME", "For lines without that field or match; else they fail."},
-    Flag{"txn-field", "A.B", "Take the transaction id from a field of the JSON line."},
-    Flag{"txn-regex", "RE", "Take the transaction id from the line by an expression."},
-    Flag{"txn-line", "", "Use the line's number, after --txn-prefix, as transaction id."},
-    Flag{"txn-prefix", "TEXT", "Before the line's number; the file's name and a colon without."},
-    Flag{"batch", "N", "Messages in a request; 100."},
-    Flag{"raw", "", "Every line is a string, even when it is JSON."},
-    Flag{"retries", "N", "Tries after the first one; 5."},
-    Flag{"keep-going", "", "Go on after a batch that failed whole."},
-    Flag{"progress", "", "Report progress even when standard error is no terminal."},
+    Flag{"partition", "NAME", "Partition for all messages (default: set by the broker)."},
+    Flag{"partition-field", "A.B", "Read the partition from this field of the JSON line."},
+    Flag{"partition-regex", "RE", "Extract the partition with a regular expression."},
+    Flag{"partition-default", "NAME",
+         "Partition for lines without that field or match, which otherwise fail."},
+    Flag{"txn-field", "A.B", "Read the transaction id from this field of the JSON line."},
+    Flag{"txn-regex", "RE", "Extract the transaction id with a regular expression."},
+    Flag{"txn-line", "", "Use --txn-prefix plus the line number as the transaction id."},
+    Flag{"txn-prefix", "TEXT", "Prefix for --txn-line (default: the file name and a colon)."},
+    Flag{"batch", "N", "Messages per request (default: 100)."},
+    Flag{"raw", "", "Send every line as a string, even if it is valid JSON."},
+    Flag{"retries", "N", "Maximum retries per request (default: 5)."},
+    Flag{"keep-going", "", "Continue after a whole batch fails."},
+    Flag{"progress", "", "Report progress even if standard error is not a terminal."},
 };
 
 Result<MessageRules> rules_of(const Arguments& arguments, const std::string& file) {
@@ -160,7 +161,7 @@ Result<void> push_lines(std::istream& in, MessageMaker& maker, Pusher& pusher,
         }
     }
     if (in.bad()) {
-        return fail(Errc::internal, "the input cannot be read to its end");
+        return fail(Errc::internal, "a read error occurred before the end of the input");
     }
     return flush();
 }

@@ -25,7 +25,7 @@ void Pusher::count_failed(std::int64_t line, const std::string& why) {
     if (++reported_ <= kReportedLines) {
         terminal_.err << "line " << line << ": " << printable(why) << "\n";
     } else if (reported_ == kReportedLines + 1) {
-        terminal_.err << "more lines failed; they are in the totals\n";
+        terminal_.err << "more lines failed; they are counted in the totals\n";
     }
 }
 
@@ -110,8 +110,8 @@ Result<Pusher::Batch> Pusher::read_results(const Batch& batch, bool again, const
     const auto document = json::Document::parse(body);
     if (!document || !document->root().is(json::Kind::array) ||
         document->root().size() != batch.size()) {
-        return fail(Errc::store_failed,
-                    "the answer to the push is not one result for each message; is this a broker?");
+        return fail(Errc::store_failed, "the push response does not have one result per message; "
+                                        "check that the URL points to a broker");
     }
     Batch rest;
     for (std::size_t i = 0; i < batch.size(); ++i) {
@@ -125,7 +125,7 @@ Result<Pusher::Batch> Pusher::read_results(const Batch& batch, bool again, const
             ++totals_.buffered;
         } else {
             const std::string_view error = result["error"].string();
-            why = error.empty() ? "the broker answered " + std::string(status) : std::string(error);
+            why = error.empty() ? "the broker returned " + std::string(status) : std::string(error);
             rest.push_back(batch[i]);
         }
     }

@@ -41,11 +41,11 @@ void print_overview(std::ostream& out) {
         const std::string start = left(command);
         out << start << std::string(width - start.size() + 2, ' ') << command.summary << "\n";
     }
-    out << "\nOptions of every command:\n";
+    out << "\nGlobal options:\n";
     print_flags(out, global_flags());
-    out << "\nqueenctl help COMMAND tells more. Exit: 0 ok, 1 failed, 2 usage, 3 no broker, 4 "
-           "empty "
-           "pop.\n";
+    out << "\n"
+           "Run queenctl help COMMAND for details.\n"
+           "Exit status: 0 success, 1 failure, 2 usage error, 3 broker unreachable, 4 empty pop.\n";
 }
 
 void print_help(std::ostream& out, const Command& command) {
@@ -59,7 +59,7 @@ void print_help(std::ostream& out, const Command& command) {
         out << "\nOptions:\n";
         print_flags(out, command.flags);
     }
-    out << "\nOptions of every command:\n";
+    out << "\nGlobal options:\n";
     print_flags(out, global_flags());
 }
 
@@ -124,7 +124,7 @@ std::string unknown_command(const std::string& asked) {
         }
     }
     if (!members.empty()) {
-        return asked + " needs one more word: " + members;
+        return asked + " needs a subcommand: " + members;
     }
     const std::string meant = settings::nearest(asked, names);
     return "unknown command " + settings::shown(asked) +

@@ -13,7 +13,7 @@ namespace queen::ctl {
 namespace {
 
 constexpr std::array kFlags{
-    Flag{"merge", "", "Keep the options that are not named."},
+    Flag{"merge", "", "Keep the current values of omitted options."},
 };
 
 /// Options of a configure request: JSON where the text is JSON, else a string.
@@ -58,7 +58,7 @@ Result<std::string> configure_body(const Arguments& arguments) {
             return fail(
                 Errc::invalid_argument,
                 "unknown option " + name +
-                    (meant.empty() ? "; known are " + list : "; did you mean " + meant + "?"));
+                    (meant.empty() ? "; valid options: " + list : "; did you mean " + meant + "?"));
         }
         inner.key(name).raw(option_json(option, value));
     }

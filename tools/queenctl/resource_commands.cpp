@@ -9,18 +9,18 @@ namespace queen::ctl {
 namespace {
 
 constexpr std::array kPage{
-    Flag{"limit", "N", "Most partitions to list, 1 to 10000; sums are over all."},
-    Flag{"after", "NAME", "List the partitions behind this name."},
+    Flag{"limit", "N", "Page size, 1 to 10000. Totals always cover all partitions."},
+    Flag{"after", "NAME", "List the partitions after this name."},
 };
 
 constexpr std::array kDepth{
-    Flag{"group", "NAME", "Figures of this consumer group; \"\" for the queue's own cursor."},
+    Flag{"group", "NAME", "Consumer group to report on. Use \"\" for queue mode."},
     kPage[0],
     kPage[1],
 };
 
 constexpr std::array kOverview{
-    Flag{"cached", "", "Show what the last refresh found, instead of counting now."},
+    Flag{"cached", "", "Use the statistics from the last refresh."},
 };
 
 /// When figures were counted.
@@ -91,7 +91,7 @@ void print_rest(Session& session, json::Value answer) {
     if (const json::Value next = answer["next"]; next.is(json::Kind::string)) {
         session.terminal.out << answer["partitions"].size() << " of "
                              << printable(to_plain(answer["partitionCount"]))
-                             << " partitions are listed; go on with --after "
+                             << " partitions are listed; continue with --after "
                              << printable(next.string()) << "\n";
     }
 }
@@ -130,8 +130,9 @@ Result<Exit> depth(Session& session) {
     table.print(session.terminal.out);
     session.terminal.out << "partitions: " << printable(to_plain(root["partitionCount"]))
                          << ", with pending messages "
-                         << printable(to_plain(root["partitionsPending"])) << ", with ready ones "
-                         << printable(to_plain(root["partitionsReady"])) << "\n";
+                         << printable(to_plain(root["partitionsPending"]))
+                         << ", with ready messages " << printable(to_plain(root["partitionsReady"]))
+                         << "\n";
     print_rest(session, root);
     return Exit::ok;
 }
@@ -152,7 +153,7 @@ Result<Exit> overview(Session& session) {
         return Exit::ok;
     }
     const json::Value root = reply->document.root();
-    TextTable counts({{"THERE ARE"}, {"", true}});
+    TextTable counts({{"TOTALS"}, {"", true}});
     for (const char* name : {"queues", "partitions", "namespaces", "tasks"}) {
         counts.add({name, figure(root[name])});
     }
@@ -165,11 +166,11 @@ Result<Exit> overview(Session& session) {
     }
     counts.add({"in, per second", figure(root["throughput"]["ingestedPerSecond"])});
     counts.add({"out, per second", figure(root["throughput"]["processedPerSecond"])});
-    counts.add({"figures", age_of(root["statsAge"])});
+    counts.add({"statistics", age_of(root["statsAge"])});
     counts.print(session.terminal.out);
     session.terminal.out << "\n";
     TextTable lag(
-        {{"PARTITIONS BEHIND BY"}, {"AVG", true}, {"MEDIAN", true}, {"MIN", true}, {"MAX", true}});
+        {{"PARTITION LAG"}, {"AVG", true}, {"MEDIAN", true}, {"MIN", true}, {"MAX", true}});
     for (const auto& [title, name] :
          {std::pair{"messages", "offset"}, std::pair{"seconds", "time"}}) {
         const json::Value spread = root["lag"][name];

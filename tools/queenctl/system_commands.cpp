@@ -35,7 +35,8 @@ Result<Exit> maintenance(Session& session) {
     }
     if (words.size() != 2 || (words[0] != "push" && words[0] != "pop") ||
         (words[1] != "on" && words[1] != "off")) {
-        return fail(Errc::invalid_argument, "give nothing, or push or pop and then on or off");
+        return fail(Errc::invalid_argument,
+                    "expected no arguments, or push|pop followed by on|off");
     }
     const auto reply =
         ask(session, "POST",
@@ -62,7 +63,7 @@ Result<Exit> stats_refresh(Session& session) {
         const json::Value root = reply->document.root();
         session.terminal.out << "queues: " << printable(to_plain(root["queues"]))
                              << ", partitions: " << printable(to_plain(root["partitions"]))
-                             << ", rows that had changed: " << printable(to_plain(root["written"]))
+                             << ", rows changed: " << printable(to_plain(root["written"]))
                              << ", milliseconds: " << printable(to_plain(root["tookMs"])) << "\n";
     }
     return Exit::ok;

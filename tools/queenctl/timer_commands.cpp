@@ -18,18 +18,18 @@ namespace queen::ctl {
 namespace {
 
 constexpr std::array kSchedule{
-    Flag{"in", "TIME", "When: this long from now, as 5m; required."},
-    Flag{"file", "FILE", "Take the message from a file, or - for standard input."},
-    Flag{"partition", "NAME", "Partition of the message; the broker's default without."},
-    Flag{"txn", "ID", "Transaction id of the message; a new one without."},
-    Flag{"raw", "", "The message is a string, even when it is JSON."},
+    Flag{"in", "TIME", "Delay before delivery, such as 5m (required)."},
+    Flag{"file", "FILE", "Read the message from FILE, or from standard input if FILE is -."},
+    Flag{"partition", "NAME", "Partition of the message (default: set by the broker)."},
+    Flag{"txn", "ID", "Transaction id of the message (default: generated)."},
+    Flag{"raw", "", "Send the message as a string, even if it is valid JSON."},
 };
 constexpr std::array kCancel{
-    Flag{"txn", "ID", "Told back when nothing waits."},
+    Flag{"txn", "ID", "Transaction id to echo if the timer does not exist."},
 };
 constexpr std::array kList{
-    Flag{"limit", "N", "Most timers to list, 1 to 1000; 100."},
-    Flag{"after", "KEY", "Go on behind a key."},
+    Flag{"limit", "N", "Page size, 1 to 1000 (default: 100)."},
+    Flag{"after", "KEY", "List the timers after this key."},
 };
 
 std::string path_of(const std::string& queue) {
@@ -41,7 +41,8 @@ Result<std::string> read_message(Session& session) {
     const auto& words = session.arguments.words();
     std::string file = session.arguments.text("file");
     if (session.arguments.has("file") == (words.size() > 2)) {
-        return fail(Errc::invalid_argument, "give the message as a word or by --file, one of both");
+        return fail(Errc::invalid_argument,
+                    "specify the message either as an argument or with --file");
     }
     if (words.size() > 2 && words[2] != "-") {
         return words[2];
@@ -98,7 +99,7 @@ std::string shown_payload(json::Value timer) {
         return "(encrypted)";
     }
     if (timer["payloadZstd"].boolean() == true) {
-        return "(packed: zstd)";
+        return "(compressed: zstd)";
     }
     const auto bytes = from_base64(timer["payload"].string());
     return bytes ? printable(*bytes) : "(unreadable)";
@@ -118,7 +119,7 @@ Result<Exit> timers_schedule(Session& session) {
         return fail(*error);
     }
     if (!*in) {
-        return fail(Errc::invalid_argument, "--in is missing: how long from now, as 5m");
+        return fail(Errc::invalid_argument, "--in is missing: specify a delay, such as 5m");
     }
     auto payload = payload_of(session);
     if (!payload) {
@@ -173,7 +174,7 @@ Result<Exit> timers_get(Session& session) {
     const json::Value root = reply->document.root();
     const bool found = root["found"].boolean() == true;
     if (!session.json() && !found) {
-        session.terminal.out << "nothing waits under that key\n";
+        session.terminal.out << "no pending timer has that key\n";
     } else if (!session.json()) {
         TextTable table({{"TIMER"}, {""}});
         for (const auto& [name, member] : {std::pair{"key", "timerKey"},
@@ -254,7 +255,7 @@ Result<Exit> timers_switch(Session& session) {
         if (words.size() != 2 || (words[0] != "schedule" && words[0] != "fire") ||
             (words[1] != "on" && words[1] != "off")) {
             return fail(Errc::invalid_argument,
-                        "give nothing, or schedule or fire and then on or off");
+                        "expected no arguments, or schedule|fire followed by on|off");
         }
         json::Writer(body)
             .begin_object()

@@ -188,9 +188,10 @@ TEST(OptionTable, BrokenTablesAreNamed) {
               "has a broken option table: row 5 (new) has a minimum above its maximum");
     EXPECT_EQ(broken({"eager", QUEEN_OPTION_BOOL, 0, "", "true", 0, 0, "", nullptr, nullptr}),
               "has a broken option table: row 5 repeats the name eager");
-    EXPECT_EQ(broken({"new", QUEEN_OPTION_DURATION, 0, "", "5", 0, 9, "", nullptr, nullptr}),
-              "has a broken option table: row 5 (new) refuses its own default: \"5\" has no unit; "
-              "write a whole number with its unit, as 250ms, 30s, 5m or 1h, allowed is 0s to 9ns");
+    EXPECT_EQ(
+        broken({"new", QUEEN_OPTION_DURATION, 0, "", "5", 0, 9, "", nullptr, nullptr}),
+        "has a broken option table: row 5 (new) refuses its own default: \"5\" has no unit; write "
+        "a whole number with its unit, such as 250ms, 30s, 5m or 1h, allowed is 0s to 9ns");
     EXPECT_EQ(read_option_table(nullptr, 3).error().message,
               "has a broken option table: it says it has 3 rows, and has none");
     EXPECT_EQ(read_option_table(nullptr, 5'000'000).error().message,

@@ -73,23 +73,22 @@ TEST(Environment, AnEmptyValueIsTheDefault) {
 
 TEST(Environment, WhatDoesNotParseIsFatalAndNamesTheVariable) {
     EXPECT_EQ(faults("", with({{"PORT", "66000"}})),
-              "environment PORT: listen: \"66000\" is no port; allowed: 0 to 65535\n");
+              "environment PORT: listen: \"66000\" is not a valid port; allowed: 0 to 65535\n");
     EXPECT_EQ(
         faults("", with({{"DB_POOL_SIZE", "1e3"}})),
         "environment DB_POOL_SIZE: database.sessions: \"1e3\" is not a whole number; allowed: "
-        "0 to 1000 sessions\n");
+        "0 to 1000 connections\n");
     EXPECT_EQ(
         faults("", with({{"QUEEN_STMT_TIMEOUT_MS", "30s"}})),
         "environment QUEEN_STMT_TIMEOUT_MS: database.statement_timeout: \"30s\" is not a whole "
         "number; allowed: 10 to 3600000 ms\n");
-    EXPECT_EQ(
-        faults("", with({{"QUEEN_MAX_BODY_BYTES", "-1"}})),
-        "environment QUEEN_MAX_BODY_BYTES: limits.body: \"-1\" is out of bounds; allowed: 1024 "
-        "to 1073741824 bytes\n");
+    EXPECT_EQ(faults("", with({{"QUEEN_MAX_BODY_BYTES", "-1"}})),
+              "environment QUEEN_MAX_BODY_BYTES: limits.body: \"-1\" is out of range; allowed: "
+              "1024 to 1073741824 bytes\n");
     for (const std::string text : {"0", "9223372036854775807"}) {
         EXPECT_EQ(faults("", with({{"QUEEN_DEDUP_CACHE_MB", text}})),
                   "environment QUEEN_DEDUP_CACHE_MB: dedup.cache_size: \"" + text +
-                      "\" is out of bounds; allowed: 1 to 1048576 MiB\n");
+                      "\" is out of range; allowed: 1 to 1048576 MiB\n");
     }
     EXPECT_EQ(
         faults("", with({{"QUEEN_LOG_JSON", "maybe"}})),
@@ -97,7 +96,7 @@ TEST(Environment, WhatDoesNotParseIsFatalAndNamesTheVariable) {
         "on or false, 0, no, off\n");
     EXPECT_EQ(faults("", with({{"DEFAULT_SUBSCRIPTION_MODE", "latest"}})),
               "environment DEFAULT_SUBSCRIPTION_MODE: pop.default_subscription: \"latest\" is not "
-              "known; allowed: all, new\n");
+              "a valid choice; allowed: all, new\n");
     EXPECT_EQ(
         faults("", with({{"QUEEN_HOTLIST", "2"}})),
         "environment QUEEN_HOTLIST: candidates.default: \"2\" is not a boolean; write true, 1, "
@@ -109,8 +108,8 @@ TEST(Environment, OfTwoNamesForOneOptionTheFirstWinsAndTheOtherIsMentioned) {
         accepted("", with({{"DEFAULT_TIMEOUT", "1000"}, {"POP_DEFAULT_TIMEOUT_MS", "2000"}}));
     EXPECT_EQ(loaded.settings.pop.default_timeout, 1s);
     EXPECT_THAT(loaded.warnings,
-                ElementsAre("environment POP_DEFAULT_TIMEOUT_MS: pop.default_timeout: is not used, "
-                            "DEFAULT_TIMEOUT wins"));
+                ElementsAre("environment POP_DEFAULT_TIMEOUT_MS: pop.default_timeout: is ignored "
+                            "because DEFAULT_TIMEOUT takes precedence"));
     EXPECT_THAT(
         accepted("", with({{"DEFAULT_TIMEOUT", "1000"}, {"POP_DEFAULT_TIMEOUT_MS", "1000"}}))
             .warnings,
@@ -126,12 +125,15 @@ TEST(Environment, WhatOnlyAPluginCanDoStopsTheBootWhereNoneTakesIt) {
     Problems problems;
     std::vector<std::string> warnings;
     check_plugin_variables(env, {"QUEEN_MESH_PORT"}, problems, warnings);
-    EXPECT_THAT(problems,
-                ElementsAre("environment QUEEN_MESH_PEERS: asks for a mesh with other brokers, and "
-                            "no plugin of this broker takes it; name one under plugins, or unset "
-                            "the variable, so that nobody relies on what is not there"));
-    EXPECT_THAT(warnings, ElementsAre("environment QUEEN_SYNC_ENABLED: no plugin of this broker "
-                                      "takes it, and it has no effect"));
+    EXPECT_THAT(
+        problems,
+        ElementsAre(
+            "environment QUEEN_MESH_PEERS: requests a mesh with other brokers, but no configured "
+            "plugin uses this variable; add the plugin to plugins or unset the variable"));
+    EXPECT_THAT(
+        warnings,
+        ElementsAre(
+            "environment QUEEN_SYNC_ENABLED: has no effect because no configured plugin uses it"));
     problems.clear();
     warnings.clear();
     check_plugin_variables(env, {"QUEEN_MESH_PEERS", "QUEEN_MESH_PORT", "QUEEN_SYNC_ENABLED"},
@@ -152,35 +154,35 @@ TEST(Environment, ProtectionThisVersionCannotGiveStopsTheBoot) {
 
 TEST(Environment, CFG10_AProtectionThatCannotTakeEffectStopsTheBoot) {
     EXPECT_EQ(faults("", with({{"JWT_ENABLED", "True"}})),
-              "environment JWT_ENABLED: auth.enabled: is true and there is no key to check tokens "
-              "with; allowed: with auth.secret, auth.public_key or auth.jwks_url\n");
+              "environment JWT_ENABLED: auth.enabled: is true but no verification key is "
+              "configured; set auth.secret, auth.public_key or auth.jwks_url\n");
     EXPECT_EQ(faults("", with({{"JWT_ENABLED", "1"}, {"JWT_PUBLIC_KEY", "x"}})),
               "environment JWT_ENABLED: auth.algorithm: HS256 needs auth.secret; allowed with the "
-              "key there is: RS256, RS384, RS512, EdDSA, auto\n")
+              "configured key: RS256, RS384, RS512, EdDSA, auto\n")
         << "the default algorithm is said to be at fault where authentication was asked for";
     EXPECT_EQ(faults("", with({{"JWT_ENABLED", "1"},
                                {"JWT_SECRET", std::string(32, 's')},
                                {"JWT_ALGORITHM", "EdDSA"}})),
               "environment JWT_ALGORITHM: auth.algorithm: EdDSA needs auth.public_key or "
-              "auth.jwks_url; allowed with the key there is: HS256, HS384, HS512, auto\n");
+              "auth.jwks_url; allowed with the configured key: HS256, HS384, HS512, auto\n");
     EXPECT_THAT(faults("", with({{"JWT_ENABLED", "1"}, {"JWT_ALGORITHM", "none"}})),
-                HasSubstr("auth.algorithm: \"none\" is not known"));
+                HasSubstr("auth.algorithm: \"none\" is not a valid choice"));
     EXPECT_THAT(faults("", with({{"JWT_JWKS_URL", "ftp://keys"}})),
-                HasSubstr("auth.jwks_url: is no address of the web"));
-    EXPECT_THAT(
-        faults("", with({{"QUEEN_TENANCY_HEADER", "1"}})),
-        HasSubstr("environment QUEEN_TENANCY_HEADER: tenancy.header: lets every client name "
-                  "any tenant unless a proxy sets x-queen-tenant"));
+                HasSubstr("auth.jwks_url: is not a valid URL"));
+    EXPECT_THAT(faults("", with({{"QUEEN_TENANCY_HEADER", "1"}})),
+                HasSubstr("environment QUEEN_TENANCY_HEADER: tenancy.header: lets any client act "
+                          "as any tenant unless a proxy sets x-queen-tenant"));
     EXPECT_TRUE(accepted("", with({{"QUEEN_TENANCY_HEADER", "1"}, {"QUEEN_KV_TRUSTED_PROXY", "1"}}))
                     .settings.tenancy.header);
     for (const std::string key : {"00ff", "secret-in-the-log"}) {
         EXPECT_EQ(faults("", with({{"QUEEN_ENCRYPTION_KEY", key}})),
-                  "environment QUEEN_ENCRYPTION_KEY: encryption.key: is no key; allowed: 64 hex "
-                  "digits (256 bits), or file:PATH\n");
+                  "environment QUEEN_ENCRYPTION_KEY: encryption.key: is not a valid key; allowed: "
+                  "64 hex digits (256 bits), or file:PATH\n");
     }
-    EXPECT_THAT(faults("auth: {skip_paths: [health]}"), HasSubstr("\"health\" is no path"));
+    EXPECT_THAT(faults("auth: {skip_paths: [health]}"),
+                HasSubstr("\"health\" is not a valid path"));
     EXPECT_THAT(faults("auth: {role_read_only: admin}"),
-                HasSubstr("auth.role_read_only: is the name of auth.role_admin too"));
+                HasSubstr("auth.role_read_only: has the same value as auth.role_admin;"));
 }
 
 TEST(Environment, VariablesOfSecurityReachTheirOptions) {
@@ -233,14 +235,14 @@ TEST(Environment, VariablesOfSecurityReachTheirOptions) {
 TEST(Environment, WhatIsWeakOrPreparedAndSwitchedOffIsWarnedAbout) {
     EXPECT_THAT(accepted("", with({{"JWT_SECRET", "s3"}})).warnings,
                 ElementsAre("environment JWT_SECRET: auth.secret: has no effect while auth.enabled "
-                            "is false; nobody is asked for a token"));
+                            "is false; set it to true to require tokens"));
     EXPECT_THAT(accepted("", with({{"JWT_ENABLED", "1"}, {"JWT_SECRET", "s3"}})).warnings,
                 ElementsAre(HasSubstr("auth.secret: is shorter than 32 bytes")));
     EXPECT_THAT(accepted("", with({{"JWT_ENABLED", "1"},
                                    {"JWT_ALGORITHM", "auto"},
                                    {"JWT_JWKS_URL", "http://keys.example/x"}}))
                     .warnings,
-                ElementsAre(HasSubstr("auth.jwks_url: comes without TLS")));
+                ElementsAre(HasSubstr("auth.jwks_url: does not use TLS")));
     EXPECT_THAT(accepted("", with({{"JWT_ENABLED", "1"},
                                    {"JWT_ALGORITHM", "auto"},
                                    {"JWT_JWKS_URL", "http://127.0.0.1:9/x"}}))
@@ -270,8 +272,8 @@ TEST(Environment, HotlistOffRoutesEveryQueueToTheScan) {
     EXPECT_EQ(accepted(two, with({{"QUEEN_HOTLIST", "1"}})).settings.default_source, "ring");
     EXPECT_EQ(faults("plugins: [{name: ring, path: r.so}]\ncandidates: {default: ring}\n",
                      with({{"QUEEN_HOTLIST", "false"}})),
-              "environment QUEEN_HOTLIST: candidates.default: sqlscan is no plugin of this "
-              "configuration; allowed: ring\n");
+              "environment QUEEN_HOTLIST: candidates.default: sqlscan is not a configured plugin; "
+              "allowed: ring\n");
 }
 
 TEST(Environment, PgVariablesSelectAnExternalDatabase) {
@@ -292,15 +294,15 @@ TEST(Environment, PgVariablesSelectAnExternalDatabase) {
 
 TEST(Environment, PgVariablesAndAWrittenEmbeddedContradictEachOther) {
     const std::string conflict = "database.url: is embedded, but environment PG_USER selects an "
-                                 "external database; allowed: one of the two\n";
+                                 "external database; remove one of the two settings\n";
     EXPECT_EQ(faults("database: embedded\n", with({{"PG_USER", "x"}})), "q.yaml:1:11: " + conflict);
     EXPECT_EQ(faults("database:\n  url: embedded\n", with({{"PG_USER", "x"}})),
               "q.yaml:2:8: " + conflict);
     const Loaded replaced = accepted("database: {url: host=a}\n", with({{"PG_HOST", "b"}}));
     EXPECT_THAT(replaced.settings.database.url, HasSubstr("host='b'"));
-    EXPECT_THAT(replaced.warnings,
-                ElementsAre("environment PG_HOST: database.url: replaces the one "
-                            "at q.yaml:1:17"));
+    EXPECT_THAT(
+        replaced.warnings,
+        ElementsAre("environment PG_HOST: database.url: overrides the value at q.yaml:1:17"));
     // The command line is above both.
     EXPECT_TRUE(accepted("", with({{"PG_HOST", "b"}}), {{"database", "embedded"}})
                     .settings.database.embedded);

@@ -86,39 +86,39 @@ data:
 )";
     EXPECT_EQ(
         faults(yaml),
-        R"(q.yaml:1:9: listen: "127.0.0.1" has no port; allowed: ADDRESS:PORT as 127.0.0.1:6632 or [::1]:6632, port 0 to 65535
+        R"(q.yaml:1:9: listen: "127.0.0.1" has no port; allowed: ADDRESS:PORT such as 127.0.0.1:6632 or [::1]:6632, port 0 to 65535
 q.yaml:2:1: lissten: is unknown; did you mean listen?
-q.yaml:4:9: limits.body: "64" has no unit; write a whole number with its unit, as 512B, 16KiB, 64MiB or 1GiB; allowed: 1KiB to 1GiB
-q.yaml:5:9: limits.head: "16 KiB" is not readable; write a whole number with its unit, as 512B, 16KiB, 64MiB or 1GiB; allowed: 1KiB to 1MiB
+q.yaml:4:9: limits.body: "64" has no unit; write a whole number with its unit, such as 512B, 16KiB, 64MiB or 1GiB; allowed: 1KiB to 1GiB
+q.yaml:5:9: limits.head: "16 KiB" is not valid; write a whole number with its unit, such as 512B, 16KiB, 64MiB or 1GiB; allowed: 1KiB to 1MiB
 q.yaml:6:11: limits.fields: "many" is not a whole number; allowed: 8 to 10000 fields
 q.yaml:8:3: limits.uri: is repeated, first at line 7; allowed: once
-q.yaml:9:15: limits.write_time: "10" has no unit; write a whole number with its unit, as 250ms, 30s, 5m or 1h; allowed: 10ms to 1h
-q.yaml:10:14: limits.idle_time: "1500us" is not in whole milliseconds; allowed: 10ms to 1d
+q.yaml:9:15: limits.write_time: "10" has no unit; write a whole number with its unit, such as 250ms, 30s, 5m or 1h; allowed: 10ms to 1h
+q.yaml:10:14: limits.idle_time: "1500us" is not a whole number of milliseconds; allowed: 10ms to 1d
 q.yaml:11:3: limits.heads: is unknown; did you mean head?
-q.yaml:12:13: limits.max_wait: "2h" is out of bounds; allowed: 1ms to 1h
-q.yaml:14:25: pop.default_subscription: "nwe" is not known; did you mean new?; allowed: all, new
+q.yaml:12:13: limits.max_wait: "2h" is out of range; allowed: 1ms to 1h
+q.yaml:14:25: pop.default_subscription: "nwe" is not a valid choice; did you mean new?; allowed: all, new
 q.yaml:15:17: pop.pending_gate: "yes" is not a boolean; allowed: true or false
 q.yaml:16:23: pop.backoff_multiplier: ".nan" is not a number; allowed: 1 to 100
 q.yaml:17:1: zstd_level: is unknown; did you mean segments.zstd_level?
 q.yaml:18:11: database: is a list; allowed: a map of url, sessions, statement_timeout, apply_schema
 q.yaml:20:5: plugins: an entry has no path
-q.yaml:21:12: plugins.name: "a b" is no name; allowed: 1 to 64 letters, digits, '_', '-', '.'
+q.yaml:21:12: plugins.name: "a b" is not a valid name; allowed: 1 to 64 letters, digits, '_', '-', '.'
 q.yaml:21:31: plugins.opts: is unknown; allowed here: name, path, options
 q.yaml:22:5: plugins: an entry is a single value; allowed: {name: NAME, path: FILE.so, options: {...}}
 q.yaml:23:27: plugins.path: is repeated, first at line 23; allowed: once
 q.yaml:23:48: plugins.options: is a single value; allowed: a map of the plugin's options
-q.yaml:23:12: plugins: the name "x" is repeated, first at line 20; allowed: one name once
-q.yaml:26:3: candidates.routes: is not offered by this version (sources by queue name); allowed: candidates.default alone
-q.yaml:27:3: candidates.split: is not offered by this version (two sources side by side); allowed: candidates.default alone
+q.yaml:23:12: plugins: the name "x" is repeated, first at line 20; give each plugin a unique name
+q.yaml:26:3: candidates.routes: is not supported by this version (sources by queue name); allowed: only candidates.default
+q.yaml:27:3: candidates.split: is not supported by this version (two sources side by side); allowed: only candidates.default
 q.yaml:28:6: log: is a single value; allowed: a map of level, json
-q.yaml:29:1: data: has no value; allowed: text without control characters
+q.yaml:29:1: data: has no value; allowed: a string without control characters
 )");
 }
 
 TEST(Load, WhatIsNotYamlNamesTheLine) {
     EXPECT_EQ(faults("log: {level: debug\nlisten: x"),
-              "q.yaml:2:7: not YAML: end of map flow not found\n");
-    EXPECT_EQ(faults("listen: [::1]:6632\n"), "q.yaml:1:14: not YAML: end of map not found\n");
+              "q.yaml:2:7: invalid YAML: end of map flow not found\n");
+    EXPECT_EQ(faults("listen: [::1]:6632\n"), "q.yaml:1:14: invalid YAML: end of map not found\n");
     EXPECT_EQ(faults("- a\n"),
               "q.yaml:1:1: is a list; allowed: a map of listen, data, server_id, database, limits, "
               "pop, groups, segments, ack, dedup, statistics, metrics, switches, maintenance, "
@@ -127,32 +127,33 @@ TEST(Load, WhatIsNotYamlNamesTheLine) {
 }
 
 TEST(Load, ValuesThatContradictEachOtherAreFoundWhereSomebodyWroteOne) {
-    EXPECT_EQ(
-        faults("limits: {body: 600MiB}\n"),
-        "q.yaml:1:16: limits.body: is above limits.bodies_in_flight; allowed: at most that\n");
+    EXPECT_EQ(faults("limits: {body: 600MiB}\n"),
+              "q.yaml:1:16: limits.body: is above limits.bodies_in_flight; lower this value or "
+              "raise that one\n");
     EXPECT_EQ(faults("limits: {bodies_in_flight: 1MiB}\n"),
-              "q.yaml:1:28: limits.bodies_in_flight: is below limits.body; allowed: at least "
-              "that\n");
+              "q.yaml:1:28: limits.bodies_in_flight: is below limits.body; raise this value or "
+              "lower that one\n");
     EXPECT_EQ(faults("pop: {default_timeout: 2m}\n"),
-              "q.yaml:1:24: pop.default_timeout: is above limits.max_wait; allowed: at most "
-              "that\n");
+              "q.yaml:1:24: pop.default_timeout: is above limits.max_wait; lower this value or "
+              "raise that one\n");
+    EXPECT_EQ(faults("pop: {backoff_initial: 2s}\n"),
+              "q.yaml:1:24: pop.backoff_initial: is above pop.backoff_max; lower this value or "
+              "raise that one\n");
     EXPECT_EQ(
-        faults("pop: {backoff_initial: 2s}\n"),
-        "q.yaml:1:24: pop.backoff_initial: is above pop.backoff_max; allowed: at most that\n");
-    EXPECT_EQ(faults("limits: {uri: 20KiB}\n"),
-              "q.yaml:1:15: limits.uri: is above limits.head; allowed: at most that\n");
+        faults("limits: {uri: 20KiB}\n"),
+        "q.yaml:1:15: limits.uri: is above limits.head; lower this value or raise that one\n");
 }
 
 TEST(Load, TheDefaultSourceMustBeALoadedPlugin) {
     EXPECT_EQ(faults("candidates:\n  default: ring\n"),
-              "q.yaml:2:12: candidates.default: ring is no plugin of this configuration; "
-              "allowed: hotlist, sqlscan, timers\n");
-    EXPECT_EQ(faults("plugins:\n  - {name: ring, path: ring.so}\n"),
-              "q.yaml:2:3: candidates.default: hotlist is no plugin of this configuration; "
-              "allowed: ring\n");
+              "q.yaml:2:12: candidates.default: ring is not a configured plugin; allowed: hotlist, "
+              "sqlscan, timers\n");
+    EXPECT_EQ(
+        faults("plugins:\n  - {name: ring, path: ring.so}\n"),
+        "q.yaml:2:3: candidates.default: hotlist is not a configured plugin; allowed: ring\n");
     EXPECT_EQ(faults("plugins: []\n"),
-              "q.yaml:1:10: candidates.default: hotlist is no plugin of this configuration; "
-              "allowed: the name of a plugin under plugins\n");
+              "q.yaml:1:10: candidates.default: hotlist is not a configured plugin; allowed: the "
+              "name of a plugin under plugins\n");
     const Loaded loaded =
         accepted("plugins: [{name: ring, path: ring.so}]\ncandidates: {default: ring}\n");
     EXPECT_EQ(loaded.settings.default_source, "ring");
@@ -213,9 +214,9 @@ TEST(Load, OverridesAreCheckedLikeTheFile) {
               "command line: log.levl: is unknown; did you mean log.level?\n");
     EXPECT_EQ(faults("", quiet(), {{"limits.idle_time", "5"}}),
               "command line: limits.idle_time: \"5\" has no unit; write a whole number with its "
-              "unit, as 250ms, 30s, 5m or 1h; allowed: 10ms to 1d\n");
+              "unit, such as 250ms, 30s, 5m or 1h; allowed: 10ms to 1d\n");
     EXPECT_EQ(faults("", quiet(), {{"data", ""}}),
-              "command line: data: has no value; allowed: text without control characters\n");
+              "command line: data: has no value; allowed: a string without control characters\n");
     const Loaded loaded = accepted("", quiet(),
                                    {{"listen", "[::1]:0"},
                                     {"database", "host=db"},
@@ -228,13 +229,13 @@ TEST(Load, OverridesAreCheckedLikeTheFile) {
     EXPECT_THAT(loaded.settings.plugin_folders, ElementsAre("/a", "/b"));
     EXPECT_EQ(loaded.settings.plugins.at(0).name, "p");
     EXPECT_EQ(faults("", quiet(), {{"port", "66000"}}),
-              "command line: listen: \"66000\" is no port; allowed: 0 to 65535\n");
+              "command line: listen: \"66000\" is not a valid port; allowed: 0 to 65535\n");
     const Loaded port =
         accepted("listen: 127.0.0.2:80\n", with({{"PORT", "81"}}), {{"port", "82"}});
     EXPECT_EQ(port.settings.listen_address, "127.0.0.2");
     EXPECT_EQ(port.settings.port, 82);
     EXPECT_THAT(faults("", quiet(), {{"plugins", "[{name: p"}}),
-                HasSubstr("command line: plugins: is not YAML; allowed: a list of {name"));
+                HasSubstr("command line: plugins: is not valid YAML; allowed: a list of {name"));
 }
 
 TEST(Load, AnAddressThatOthersReachIsWarnedAbout) {
@@ -280,7 +281,7 @@ TEST(Load, TheServerIsNamedAfterItsHostElseByChance) {
 TEST(Load, AServerIdThatOthersCannotBeToldIsRefusedWhereItStands) {
     const std::string allowed = "; allowed: 1 to 255 bytes of UTF-8 without control characters\n";
     EXPECT_EQ(faults("server_id: \"\"\n"),
-              "q.yaml:1:12: server_id: is empty; allowed: text without control characters\n");
+              "q.yaml:1:12: server_id: is empty; allowed: a string without control characters\n");
     const std::string most(255, 'x');
     EXPECT_EQ(accepted("server_id: " + most + "\n").settings.server_id, most);
     EXPECT_THAT(faults("\nserver_id: " + most + "y\n"),
@@ -300,7 +301,7 @@ TEST(Load, PluginFoldersLieBesideTheProgramUnlessNamed) {
     EXPECT_THAT(accepted("plugin_folders: [/opt/p]\n").settings.plugin_folders,
                 ElementsAre("/opt/p"));
     EXPECT_EQ(faults("plugin_folders: [/opt/p, [x]]\n"),
-              "q.yaml:1:26: plugin_folders: is a list; allowed: a list of texts\n");
+              "q.yaml:1:26: plugin_folders: is a list; allowed: a list of strings\n");
 }
 
 TEST(Load, FilesThatCannotBeReadAreNamed) {

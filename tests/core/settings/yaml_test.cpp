@@ -59,12 +59,13 @@ TEST(Yaml, RefusesWhatASettingsFileHasNoUseFor) {
     EXPECT_EQ(problem("a: &x {b: 1}\n"), "f:1:4: anchors (&name) are not allowed");
     EXPECT_EQ(problem("a: !!str 1\n"), "f:1:4: tags (!name) are not allowed");
     EXPECT_EQ(problem("a: !t [1]\n"), "f:1:4: tags (!name) are not allowed");
-    EXPECT_EQ(problem("a: 1\n---\nb: 2\n"), "f:2:1: a second document begins here, one is allowed");
+    EXPECT_EQ(problem("a: 1\n---\nb: 2\n"),
+              "f:2:1: a second document begins here; only one is allowed");
     EXPECT_THAT(problem("? [1]\n: 2\n"), HasSubstr("f:1:3: a key is a list or a map"));
     EXPECT_THAT(problem("? {a: 1}\n: 2\n"), HasSubstr("f:1:3: a key is a list or a map"));
-    EXPECT_EQ(problem("~: 2\n"), "f:1:1: a key is empty, keys are names");
-    EXPECT_EQ(problem("a: *x\n"), "f:1:4: not YAML: the referenced anchor is not defined");
-    EXPECT_EQ(problem("a: \xff\n"), "f: is not UTF-8");
+    EXPECT_EQ(problem("~: 2\n"), "f:1:1: a key is empty; write an option name");
+    EXPECT_EQ(problem("a: *x\n"), "f:1:4: invalid YAML: the referenced anchor is not defined");
+    EXPECT_EQ(problem("a: \xff\n"), "f: is not valid UTF-8");
 }
 
 TEST(Yaml, DeepNestingIsRefusedAndNotFollowed) {

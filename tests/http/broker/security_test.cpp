@@ -50,7 +50,7 @@ TEST_F(SecurityTest, K39_ARealBrokerAsksForTokens) {
 }
 
 TEST_F(SecurityTest, CFG10_AProtectionThatCannotTakeEffectStopsTheStart) {
-    EXPECT_THAT(refusal({"JWT_ENABLED=true"}), HasSubstr("no key to check tokens with"));
+    EXPECT_THAT(refusal({"JWT_ENABLED=true"}), HasSubstr("no verification key is configured"));
     EXPECT_THAT(refusal({"JWT_ENABLED=true", "JWT_ALGORITHM=RS256", "JWT_PUBLIC_KEY=nonsense"}),
                 HasSubstr("auth.public_key: invalid"));
     // Nobody listens on the port of discard.

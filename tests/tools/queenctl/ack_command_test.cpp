@@ -24,10 +24,10 @@ TEST(AckCommand, SendsOneRequestForAllTransactions) {
     const Outcome outcome = ack_at(server, {"id-1", "t1", "t2", "t3", "--lease", "l", "--group",
                                             "g", "--status", "failed", "--error", "no \"ink\""});
     EXPECT_EQ(outcome.exit, Exit::ok) << outcome.err;
-    EXPECT_EQ(outcome.out, "TRANSACTION  RESULT       LEASE     ERROR\n"
+    EXPECT_EQ(outcome.out, "TRANSACTION  RESULT         LEASE     ERROR\n"
                            "t1           accepted\n"
-                           "t2           dead letter  released\n"
-                           "t3           was settled\n");
+                           "t2           dead letter    released\n"
+                           "t3           already acked\n");
     EXPECT_EQ(server.seen().at(0).target, "/api/v1/ack/batch");
     EXPECT_EQ(
         server.seen().at(0).body,
@@ -52,7 +52,7 @@ TEST(AckCommand, ChecksItsWords) {
     ScriptedServer server(in_order({{200, "[]", {}, false}}));
     EXPECT_EQ(ack_at(server, {"id"}).exit, Exit::usage);
     EXPECT_EQ(ack_at(server, {"id", "t", "--status", "done"}).err,
-              "queenctl ack: --status done: allowed is completed, failed, retry or dlq\n");
+              "queenctl ack: --status done: must be completed, failed, retry or dlq\n");
     EXPECT_TRUE(server.seen().empty());
 }
 

@@ -51,9 +51,9 @@ TEST(Arguments, NumbersTimesAndCountsAreChecked) {
     EXPECT_EQ(arguments->duration("absent").value(), std::nullopt);
     EXPECT_TRUE(arguments->expect(2, 2, "A").has_value());
     EXPECT_EQ(arguments->expect(3, 3, "A FILE").error().message, "A FILE is missing");
-    EXPECT_EQ(arguments->expect(0, 1, "").error().message, "one word too many: \"b\"");
+    EXPECT_EQ(arguments->expect(0, 1, "").error().message, "unexpected argument: \"b\"");
     EXPECT_EQ(arguments->exclusive({"batch", "absent", "name"}).error().message,
-              "--batch and --name exclude each other");
+              "--batch and --name cannot be used together");
     EXPECT_TRUE(arguments->exclusive({"batch", "absent"}).has_value());
 }
 

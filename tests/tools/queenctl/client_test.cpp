@@ -78,9 +78,9 @@ TEST(Client, ATokenAndATenantGoWithEveryRequest) {
 }
 
 TEST(Client, ARefusalIsOneSafeSentence) {
-    EXPECT_EQ(refusal({500, "", 0s}), "the broker answered 500");
-    EXPECT_EQ(refusal({500, "<html>", 0s}), "the broker answered 500");
-    EXPECT_EQ(refusal({400, R"({"error":"a\nb"})", 0s}), "the broker answered 400: a\\x0ab");
+    EXPECT_EQ(refusal({500, "", 0s}), "the broker returned 500");
+    EXPECT_EQ(refusal({500, "<html>", 0s}), "the broker returned 500");
+    EXPECT_EQ(refusal({400, R"({"error":"a\nb"})", 0s}), "the broker returned 400: a\\x0ab");
 }
 
 } // namespace

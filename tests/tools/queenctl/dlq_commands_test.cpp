@@ -52,8 +52,8 @@ TEST(DlqCommands, ReplayTellsOfEachLetter) {
     const Outcome outcome = at(server, {"dlq", "replay", "a", "b", "c", "--queue", "r"});
     EXPECT_EQ(outcome.exit, Exit::failed);
     EXPECT_EQ(outcome.out, "a moved to q/p at offset 7\n"
-                           "b not moved: the broker answered 404: Message not found\n"
-                           "c was there already, q/p at offset 7; the letter stays\n");
+                           "b not moved: the broker returned 404: Message not found\n"
+                           "c already exists in q/p at offset 7; the dead letter was kept\n");
     EXPECT_EQ(server.seen().at(0).method, "POST");
     EXPECT_EQ(server.seen().at(0).target, "/api/v1/dlq/a/replay");
     EXPECT_EQ(server.seen().at(0).body, R"({"queue":"r"})");
@@ -76,7 +76,7 @@ TEST(DlqCommands, DeleteAndPurgeSayHowMany) {
     EXPECT_EQ(server.seen().at(0).method, "DELETE");
     EXPECT_EQ(server.seen().at(0).target, "/api/v1/messages/pid/a%2Fb");
     EXPECT_EQ(at(server, {"dlq", "delete", "pid", "x"}).err,
-              "queenctl dlq delete: the broker answered 404: Message not found\n");
+              "queenctl dlq delete: the broker returned 404: Message not found\n");
     EXPECT_EQ(at(server, {"dlq", "purge", "q", "--group", "g"}).out, "5 dead letters deleted\n");
     EXPECT_EQ(server.seen().at(2).target, "/api/v1/dlq?queue=q&consumerGroup=g");
     EXPECT_EQ(at(server, {"dlq", "purge"}).exit, Exit::usage);

@@ -57,7 +57,7 @@ TEST(GroupsCommands, OneGroupIsShownByPartition) {
     EXPECT_EQ(server.seen().at(0).target, "/api/v1/consumer-groups/bil%2Fling");
     const Outcome missing = at(server, {"groups", "nobody"});
     EXPECT_EQ(missing.exit, Exit::failed);
-    EXPECT_EQ(missing.err, "queenctl groups: the broker answered 404: Consumer group not found\n");
+    EXPECT_EQ(missing.err, "queenctl groups: the broker returned 404: Consumer group not found\n");
 }
 
 TEST(GroupsCommands, LaggingOnesAreListed) {
@@ -102,7 +102,7 @@ TEST(GroupsCommands, SeekSaysWhereItWent) {
               "/api/v1/consumer-groups/g/queues/a%20b/partitions/p%2F1/seek");
     EXPECT_EQ(server.seen().at(1).body, R"({"timestamp":"2026-11-03T09:15:27"})");
     EXPECT_EQ(at(server, {"seek", "g", "q", "--partition", "x", "--to-end"}).err,
-              "queenctl seek: the broker answered 404: Partition not found\n");
+              "queenctl seek: the broker returned 404: Partition not found\n");
 }
 
 TEST(GroupsCommands, DeleteAndSubscriptionSayWhatTheyDid) {
@@ -118,7 +118,7 @@ TEST(GroupsCommands, DeleteAndSubscriptionSayWhatTheyDid) {
     EXPECT_EQ(two_words(server, {"groups", "delete", "g", "q", "--keep-subscription"}).out,
               "deleted in 1 partition\n");
     EXPECT_EQ(at(server, {"subscription", "g", "2026-11-03"}).out,
-              "begins at 2026-11-03T00:00:00.000000Z where it has no position yet; subscriptions "
+              "begins at 2026-11-03T00:00:00.000000Z in partitions without a cursor; subscriptions "
               "changed: 2\n");
     const auto seen = server.seen();
     EXPECT_EQ(seen.at(0).method + " " + seen.at(0).target, "DELETE /api/v1/consumer-groups/g");
@@ -132,7 +132,7 @@ TEST(GroupsCommands, UsageIsSaid) {
         EXPECT_EQ(outcome.exit, Exit::usage);
         return outcome.err;
     };
-    EXPECT_EQ(err({"seek", "g", "q"}), "queenctl seek: --to-end or --time TIME says where to\n");
+    EXPECT_EQ(err({"seek", "g", "q"}), "queenctl seek: specify --to-end or --time TIME\n");
     EXPECT_THAT(err({"seek", "g", "q", "--to-end", "--time", "2026-11-03"}), HasSubstr("--time"));
     EXPECT_THAT(err({"seek", "g"}), HasSubstr("QUEUE"));
     EXPECT_THAT(err({"groups", "delete"}), HasSubstr("GROUP"));

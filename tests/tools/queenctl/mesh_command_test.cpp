@@ -30,17 +30,15 @@ TEST(MeshCommand, ShowsPeersAndWhatWasToldAndHeard) {
     EXPECT_EQ(outcome.exit, Exit::ok) << outcome.err;
     EXPECT_EQ(outcome.out,
               "MESH  PLUGIN      VERSION  STATE\n"
-              "mesh  queen.mesh  1.0.0    loaded\n"
-              "\n"
+              "mesh  queen.mesh  1.0.0    loaded\n\n"
               "PEER        SERVER  STATE      SILENT  SENT  RECEIVED  DROPPED  QUEUED\n"
               "b:6633      b       connected  120 ms    12         9        0       0\n"
-              "c\\x1b:6633          dead        never     0         0        1       0\n"
-              "\n"
-              "HINT    PUBLISHED  HEARD\n"
-              "stored          7      5\n"
-              "moved           1      0\n"
-              "left out, malformed: 3\n"
-              "handshakes that failed: 2\n");
+              "c\\x1b:6633          dead        never     0         0        1       0\n\n"
+              "HINT    PUBLISHED  RECEIVED\n"
+              "stored          7         5\n"
+              "moved           1         0\n"
+              "rejected, malformed: 3\n"
+              "failed handshakes: 2\n");
     EXPECT_EQ(server.seen().at(0).target, "/internal/api/inter-instance/stats");
 }
 
@@ -54,8 +52,9 @@ TEST(MeshCommand, SaysSoWhenThereIsNone) {
         {{200, R"({"peers":[],"hints":{},"meshes":[]})", {}, false},
          {200, R"({"peers":[],"hints":{},"meshes":[{"name":"m","paused":true}]})", {}, false},
          {403, R"({"error":"Insufficient permissions"})", {}, false}}));
-    EXPECT_EQ(at(server, {"mesh"}).out,
-              "this broker has no mesh: others hear of what it does when they look\n");
+    EXPECT_EQ(
+        at(server, {"mesh"}).out,
+        "no mesh plugin is configured; other brokers detect changes by polling the database\n");
     EXPECT_THAT(at(server, {"mesh"}).out, HasSubstr("no peers\n"));
     EXPECT_EQ(at(server, {"mesh"}).exit, Exit::failed);
     EXPECT_EQ(at(server, {"mesh", "x"}).exit, Exit::usage);

@@ -100,7 +100,7 @@ TEST(MessageCommands, TailSaysWhenItCannotKeepUp) {
         return n++ < 11 ? page({{"p", 100 - n, 1}}, "\"c\"") : drop_connection();
     });
     const Outcome outcome = at(server, {"tail", "q"});
-    EXPECT_THAT(outcome.err, HasSubstr("some are left out"));
+    EXPECT_THAT(outcome.err, HasSubstr("some were skipped"));
 }
 
 TEST(MessageCommands, TailRefusesWhatItCannotUse) {

@@ -55,7 +55,7 @@ TEST(Messages, PartitionsComeFromOnePlace) {
     EXPECT_EQ(fault(field, R"({"a":{}})"), "no partition: has no field a.b");
     EXPECT_EQ(fault(field, R"({"a":{"b":null}})"), "no partition: has no field a.b");
     EXPECT_EQ(fault(field, R"({"a":{"b":[1]}})"),
-              "no partition: field a.b is neither a text nor a number");
+              "no partition: field a.b is neither a string nor a number");
     EXPECT_EQ(fault(field, "plain"), "is not JSON, so it has no fields");
     const MessageRules with_default{.partition_field = "a.b", .partition_default = "d"};
     EXPECT_EQ(message(with_default, R"({"a":1})").partition, "d");
@@ -88,8 +88,10 @@ TEST(Messages, ExpressionsMustCompileAndHaveAGroup) {
     };
     EXPECT_THAT(why("("), HasSubstr("does not compile"));
     EXPECT_THAT(why("[a"), HasSubstr("does not compile"));
-    EXPECT_THAT(why("abc"), HasSubstr("has no (group)"));
-    EXPECT_THAT(why("(?:abc)"), HasSubstr("has no (group)"));
+    EXPECT_THAT(why("abc"),
+                HasSubstr("has no capture group; put parentheses around the part to extract"));
+    EXPECT_THAT(why("(?:abc)"),
+                HasSubstr("has no capture group; put parentheses around the part to extract"));
     EXPECT_EQ(why("(?<n>a)"), "(accepted)");
 }
 

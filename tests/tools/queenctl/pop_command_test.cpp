@@ -117,7 +117,7 @@ TEST(PopCommand, MessagesThatNobodyCouldReadAreNotSettled) {
     Terminal terminal{in, nowhere, err, false, false, clock, [](auto) {}, {}};
     const std::vector<std::string> words{"pop", "--url", server.url(), "q", "--ack"};
     EXPECT_EQ(run(words, terminal), Exit::failed);
-    EXPECT_THAT(err.str(), HasSubstr("could not be printed and are not settled"));
+    EXPECT_THAT(err.str(), HasSubstr("could not be printed and were not acknowledged"));
     EXPECT_EQ(server.seen().size(), 1u);
 }
 
@@ -127,7 +127,7 @@ TEST(PopCommand, RefusalsAndStrangersAreToldApart) {
                                     drop_connection()}));
     const Outcome refused = pop_from(server, {"q"});
     EXPECT_EQ(refused.exit, Exit::failed);
-    EXPECT_EQ(refused.err, "queenctl pop: the broker answered 400: batch must be a number\n");
+    EXPECT_EQ(refused.err, "queenctl pop: the broker returned 400: batch must be a number\n");
     EXPECT_EQ(pop_from(server, {"q"}).exit, Exit::failed);
     EXPECT_EQ(pop_from(server, {"q"}).exit, Exit::unreachable);
 }
@@ -137,15 +137,15 @@ TEST(PopCommand, UsageIsCheckedBeforeAnythingIsAsked) {
     const std::vector<std::pair<std::vector<std::string>, std::string>> cases{
         {{}, "QUEUE, --namespace or --task is missing"},
         {{"--namespace", "n", "--partition", "p"}, "--partition needs a QUEUE"},
-        {{"q", "--task", "t"}, "--namespace and --task go without a QUEUE"},
+        {{"q", "--task", "t"}, "--namespace and --task cannot be used with a QUEUE"},
         {{"q", "--timeout", "5s"}, "--timeout needs --wait"},
         {{"q", "--wait", "--timeout", "5"}, "has no unit"},
-        {{"q", "--lease", "1500ms"}, "--lease is not in whole seconds"},
-        {{"q", "--lease", "0s"}, "--lease is not in whole seconds, at least 1s"},
-        {{"q", "--ack", "--auto-ack"}, "--auto-ack and --ack exclude each other"},
-        {{"q", "--batch", "x"}, "--batch \"x\": allowed is a whole number"},
-        {{"q", "--batch", "10001"}, "allowed is a whole number from 1 to 10000"},
-        {{"q", "r"}, "one word too many: \"r\""},
+        {{"q", "--lease", "1500ms"}, "--lease must be in whole seconds"},
+        {{"q", "--lease", "0s"}, "--lease must be in whole seconds, at least 1s"},
+        {{"q", "--ack", "--auto-ack"}, "--auto-ack and --ack cannot be used together"},
+        {{"q", "--batch", "x"}, "--batch \"x\": must be a whole number"},
+        {{"q", "--batch", "10001"}, "must be a whole number from 1 to 10000"},
+        {{"q", "r"}, "unexpected argument: \"r\""},
     };
     for (const auto& [words, message] : cases) {
         const Outcome outcome = pop_from(server, words);

@@ -153,7 +153,7 @@ TEST(PushCommand, ItemsThatKeepFailingAreCountedAndNamedByTheirLine) {
     const Outcome outcome = push_to(server, {"--retries", "1"}, "\n1\n2\n");
     EXPECT_EQ(outcome.exit, Exit::failed);
     EXPECT_EQ(outcome.out, "queued 1, duplicate 0, failed 1\n");
-    EXPECT_EQ(outcome.err, "line 3: the broker answered error\n");
+    EXPECT_EQ(outcome.err, "line 3: the broker returned error\n");
 }
 
 TEST(PushCommand, ABrokerThatKeepsFailingStopsTheInput) {
@@ -164,8 +164,8 @@ TEST(PushCommand, ABrokerThatKeepsFailingStopsTheInput) {
     EXPECT_EQ(outcome.out, "queued 0, duplicate 0, failed 1\n");
     // Text from the network does not reach the terminal raw.
     EXPECT_EQ(outcome.err,
-              "line 1: the broker answered 500: pop\\x1b[2Jped\n"
-              "queenctl push: stopped at line 1: the broker answered 500: pop\\x1b[2Jped\n");
+              "line 1: the broker returned 500: pop\\x1b[2Jped\n"
+              "queenctl push: stopped at line 1: the broker returned 500: pop\\x1b[2Jped\n");
     const Outcome going =
         push_to(server, {"--batch", "1", "--retries", "0", "--keep-going"}, "1\n2\n");
     EXPECT_EQ(going.out, "queued 0, duplicate 0, failed 2\n");
@@ -182,7 +182,7 @@ TEST(PushCommand, ABatchRefusedForOneMessageIsHalvedUntilItStandsAlone) {
     const Outcome outcome = push_to(server, {}, "1\n2\n\"bad\"\n4\n5\n");
     EXPECT_EQ(outcome.exit, Exit::failed);
     EXPECT_EQ(outcome.out, "queued 4, duplicate 0, failed 1\n");
-    EXPECT_EQ(outcome.err, "line 3: the broker answered 400: bad body: control characters\n");
+    EXPECT_EQ(outcome.err, "line 3: the broker returned 400: bad body: control characters\n");
     std::vector<std::string> stored;
     for (const auto& batch : batches(server)) {
         const bool refused = std::any_of(batch.begin(), batch.end(), [](const std::string& m) {
@@ -200,7 +200,7 @@ TEST(PushCommand, ARefusalThatIsNotAboutAMessageStopsAtOnce) {
     const Outcome outcome = push_to(server, {}, "1\n2\n");
     EXPECT_EQ(outcome.exit, Exit::failed);
     EXPECT_EQ(server.seen().size(), 1u);
-    EXPECT_THAT(outcome.err, HasSubstr("stopped at line 1: the broker answered 404"));
+    EXPECT_THAT(outcome.err, HasSubstr("stopped at line 1: the broker returned 404"));
 }
 
 TEST(PushCommand, AnAnswerThatIsNoPushResultStops) {
@@ -208,7 +208,7 @@ TEST(PushCommand, AnAnswerThatIsNoPushResultStops) {
         ScriptedServer server(in_order({{201, body, {}, false}}));
         const Outcome outcome = push_to(server, {}, "1\n");
         EXPECT_EQ(outcome.exit, Exit::failed) << body;
-        EXPECT_THAT(outcome.err, HasSubstr("is this a broker?"));
+        EXPECT_THAT(outcome.err, HasSubstr("check that the URL points to a broker"));
     }
 }
 
@@ -315,17 +315,18 @@ TEST(PushCommand, ManyBadLinesAreNotAllListed) {
 TEST(PushCommand, UsageIsCheckedBeforeAnythingIsSent) {
     ScriptedServer server([](const Seen& seen) { return all_messages(seen); });
     const std::vector<std::pair<std::vector<std::string>, std::string>> cases{
-        {{"--batch", "0"}, "--batch \"0\": allowed is a whole number from 1 to 10000"},
+        {{"--batch", "0"}, "--batch \"0\": must be a whole number from 1 to 10000"},
         {{"--partition", "a", "--partition-regex", "(a)"},
-         "--partition and --partition-regex exclude each other"},
-        {{"--txn-line", "--txn-field", "x"}, "--txn-field and --txn-line exclude each other"},
+         "--partition and --partition-regex cannot be used together"},
+        {{"--txn-line", "--txn-field", "x"}, "--txn-field and --txn-line cannot be used together"},
         {{"--partition-default", "x"},
          "--partition-default needs --partition-field or --partition-regex"},
         {{"--txn-prefix", "x"}, "--txn-prefix needs --txn-line"},
-        {{"--partition-regex", "a"}, "the expression \"a\" has no (group)"},
+        {{"--partition-regex", "a"},
+         "the expression \"a\" has no capture group; put parentheses around the part to extract"},
         {{"--partition-regex", "("}, "the expression \"(\" does not compile"},
         {{"--partition-field", ""}, "--partition-field is empty"},
-        {{"-", "more"}, "one word too many: \"more\""},
+        {{"-", "more"}, "unexpected argument: \"more\""},
         {{"--request-timeout", "5"}, "has no unit"},
     };
     for (const auto& [words, message] : cases) {

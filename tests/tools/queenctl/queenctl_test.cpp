@@ -58,14 +58,14 @@ TEST(Queenctl, WhatIsUnknownIsOneLineAndExitTwo) {
         {{"psuh"}, "queenctl: unknown command \"psuh\"; did you mean push?\n"},
         {{"frobnicate"}, "queenctl: unknown command \"frobnicate\"; see queenctl help\n"},
         {{"config"},
-         "queenctl: config needs one more word: config check, config show, config "
-         "schema, config default\n"},
-        {{"plugin", "nope"}, "queenctl: plugin needs one more word: plugin inspect, plugin list\n"},
+         "queenctl: config needs a subcommand: config check, config show, config schema, config "
+         "default\n"},
+        {{"plugin", "nope"}, "queenctl: plugin needs a subcommand: plugin inspect, plugin list\n"},
         {{"health", "--jsno"}, "queenctl health: unknown option --jsno; did you mean --json?\n"},
-        {{"health", "x"}, "queenctl health: one word too many: \"x\"\n"},
+        {{"health", "x"}, "queenctl health: unexpected argument: \"x\"\n"},
         {{"queue"}, "queenctl queue: QUEUE is missing\n"},
         {{"health", "--url", "nonsense"},
-         "queenctl health: --url \"nonsense\": allowed is http://HOST:PORT[/PATH]\n"},
+         "queenctl health: --url \"nonsense\": expected http://HOST:PORT[/PATH]\n"},
         {{"health", "--request-timeout", "0s"},
          "queenctl health: --request-timeout must be at least 1ms\n"},
         {{"help", "psuh"}, "queenctl help: unknown command \"psuh\"; did you mean push?\n"},
@@ -81,7 +81,7 @@ TEST(Queenctl, WhatIsUnknownIsOneLineAndExitTwo) {
 TEST(Queenctl, OptionsMayStandBeforeTheCommand) {
     // The value of --url is not taken for the command.
     const Outcome outcome = command_line({"--url", "push", "--json", "health", "x"});
-    EXPECT_EQ(outcome.err, "queenctl health: one word too many: \"x\"\n");
+    EXPECT_EQ(outcome.err, "queenctl health: unexpected argument: \"x\"\n");
 }
 
 } // namespace

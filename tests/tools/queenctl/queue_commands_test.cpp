@@ -60,7 +60,7 @@ TEST(QueueCommands, QueueShowsFactsOptionsAndPartitions) {
     EXPECT_EQ(server.seen().at(0).target, "/api/v1/resources/queues/orders%2Feu");
     const Outcome missing = at(server, {"queue", "x"});
     EXPECT_EQ(missing.exit, Exit::failed);
-    EXPECT_EQ(missing.err, "queenctl queue: the broker answered 404: Queue not found\n");
+    EXPECT_EQ(missing.err, "queenctl queue: the broker returned 404: Queue not found\n");
 }
 
 TEST(QueueCommands, ConfigureSendsTypedValuesAndItsMode) {
@@ -86,7 +86,7 @@ TEST(QueueCommands, ConfigureKnowsTheOptions) {
     EXPECT_EQ(at(server, {"configure", "q", "leasetime=60"}).err,
               "queenctl configure: unknown option leasetime; did you mean leaseTime?\n");
     EXPECT_THAT(at(server, {"configure", "q", "x=60"}).err,
-                HasSubstr("unknown option x; known are namespace, task, "));
+                HasSubstr("unknown option x; valid options: namespace, task, "));
     EXPECT_EQ(at(server, {"configure", "q", "leaseTime"}).err,
               "queenctl configure: \"leaseTime\" is not OPTION=VALUE\n");
     EXPECT_EQ(at(server, {"configure", "q", "task=a", "task=b"}).err,

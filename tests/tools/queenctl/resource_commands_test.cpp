@@ -29,7 +29,7 @@ TEST(ResourceCommands, DepthShowsPartitionsAndSums) {
                            "p               30          30      0\n"
                            "r\\x0a           40           0     40\n"
                            "(all)           70          30     40\n"
-                           "partitions: 2, with pending messages 2, with ready ones 1\n");
+                           "partitions: 2, with pending messages 2, with ready messages 1\n");
     EXPECT_EQ(server.seen().at(0).target,
               "/api/v1/resources/queues/orders%2Feu/depth?group=bil%20ling");
     EXPECT_THAT(at(server, {"depth", "orders", "--json"}).out, HasSubstr("{\"queue\":\"orders\""));
@@ -52,10 +52,10 @@ TEST(ResourceCommands, DepthAndQueueSayWhereTheListGoesOn) {
           {},
           false}}));
     const Outcome depth = at(server, {"depth", "q", "--limit", "1", "--after", "a"});
-    EXPECT_THAT(depth.out, HasSubstr("\n1 of 3 partitions are listed; go on with --after b\n"));
+    EXPECT_THAT(depth.out, HasSubstr("\n1 of 3 partitions are listed; continue with --after b\n"));
     EXPECT_EQ(server.seen().at(0).target, "/api/v1/resources/queues/q/depth?limit=1&after=a");
     const Outcome queue = at(server, {"queue", "q", "--limit", "1", "--after", "a"});
-    EXPECT_THAT(queue.out, HasSubstr("\n1 of 3 partitions are listed; go on with --after b\n"));
+    EXPECT_THAT(queue.out, HasSubstr("\n1 of 3 partitions are listed; continue with --after b\n"));
     EXPECT_EQ(server.seen().at(1).target, "/api/v1/resources/queues/q?limit=1&after=a");
     for (const char* limit : {"0", "10001", "x"}) {
         EXPECT_EQ(at(server, {"depth", "q", "--limit", limit}).exit, Exit::usage) << limit;
@@ -75,7 +75,7 @@ TEST(ResourceCommands, OverviewShowsCountsAndLag) {
           false}}));
     const Outcome outcome = at(server, {"overview"});
     EXPECT_EQ(outcome.exit, Exit::ok) << outcome.err;
-    EXPECT_EQ(outcome.out, "THERE ARE\n"
+    EXPECT_EQ(outcome.out, "TOTALS\n"
                            "queues                     3\n"
                            "partitions                12\n"
                            "namespaces                 2\n"
@@ -87,11 +87,10 @@ TEST(ResourceCommands, OverviewShowsCountsAndLag) {
                            "dead letters               0\n"
                            "in, per second         0.333\n"
                            "out, per second            -\n"
-                           "figures          counted now\n"
-                           "\n"
-                           "PARTITIONS BEHIND BY  AVG  MEDIAN   MIN  MAX\n"
-                           "messages                4       4     1    7\n"
-                           "seconds               1.5       1  0.25    3\n");
+                           "statistics       counted now\n\n"
+                           "PARTITION LAG  AVG  MEDIAN   MIN  MAX\n"
+                           "messages         4       4     1    7\n"
+                           "seconds        1.5       1  0.25    3\n");
     EXPECT_EQ(server.seen().at(0).target, "/api/v1/resources/overview");
     EXPECT_THAT(at(server, {"overview", "--json"}).out, HasSubstr("{\"queues\":3,"));
 }
@@ -127,7 +126,7 @@ TEST(ResourceCommands, LabelsAreListed) {
     EXPECT_EQ(at(server, {"tasks", "--json"}).out, "{\"tasks\":[],\"taskCount\":0}\n");
     const Outcome refused = at(server, {"namespaces"});
     EXPECT_EQ(refused.exit, Exit::failed);
-    EXPECT_EQ(refused.err, "queenctl namespaces: the broker answered 500: pool\n");
+    EXPECT_EQ(refused.err, "queenctl namespaces: the broker returned 500: pool\n");
 }
 
 TEST(ResourceCommands, WordsAndQueuesThatAreNotThereAreToldApart) {
@@ -135,7 +134,7 @@ TEST(ResourceCommands, WordsAndQueuesThatAreNotThereAreToldApart) {
         in_order({{404, R"({"error":"Queue not found","code":"not_found"})", {}, false}}));
     const Outcome missing = at(server, {"depth", "nope"});
     EXPECT_EQ(missing.exit, Exit::failed);
-    EXPECT_EQ(missing.err, "queenctl depth: the broker answered 404: Queue not found\n");
+    EXPECT_EQ(missing.err, "queenctl depth: the broker returned 404: Queue not found\n");
     EXPECT_EQ(at(server, {"depth"}).err, "queenctl depth: QUEUE is missing\n");
     for (const char* command : {"overview", "namespaces", "tasks", "candidates"}) {
         EXPECT_EQ(at(server, {command, "x"}).exit, Exit::usage) << command;

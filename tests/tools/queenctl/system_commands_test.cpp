@@ -38,7 +38,7 @@ TEST(SystemCommands, MaintenanceSwitches) {
     EXPECT_EQ(server.seen().at(1).body, R"({"enabled":false})");
     const Outcome refused = at(server, {"maintenance", "push", "on"});
     EXPECT_EQ(refused.exit, Exit::failed);
-    EXPECT_EQ(refused.err, "queenctl maintenance: the broker answered 501: needs a disk spool\n");
+    EXPECT_EQ(refused.err, "queenctl maintenance: the broker returned 501: needs a disk spool\n");
     EXPECT_EQ(server.seen().at(2).target, "/api/v1/system/maintenance");
 }
 
@@ -63,8 +63,7 @@ TEST(SystemCommands, ARefreshSaysWhatItDid) {
                                      false}}));
     const Outcome outcome = at(server, {"stats", "refresh"});
     EXPECT_EQ(outcome.exit, Exit::ok) << outcome.err;
-    EXPECT_EQ(outcome.out,
-              "queues: 3, partitions: 12, rows that had changed: 2, milliseconds: 41\n");
+    EXPECT_EQ(outcome.out, "queues: 3, partitions: 12, rows changed: 2, milliseconds: 41\n");
     EXPECT_EQ(server.seen().at(0).method, "POST");
     EXPECT_EQ(server.seen().at(0).target, "/api/v1/stats/refresh");
 }

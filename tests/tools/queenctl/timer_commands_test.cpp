@@ -109,8 +109,8 @@ TEST(TimerCommands, ACancelSaysWhatItMet) {
     EXPECT_EQ(outcome.out, "absent\n");
     outcome = at(server, {"timers", "cancel", "q", "k"});
     EXPECT_EQ(outcome.exit, Exit::failed);
-    EXPECT_EQ(outcome.err, "queenctl timers cancel: the broker answered 503: timers_unavailable "
-                           "(connection)\n");
+    EXPECT_EQ(outcome.err,
+              "queenctl timers cancel: the broker returned 503: timers_unavailable (connection)\n");
 }
 
 TEST(TimerCommands, ATimerIsShownWithItsMessage) {
@@ -134,7 +134,7 @@ TEST(TimerCommands, ATimerIsShownWithItsMessage) {
     EXPECT_THAT(at(server, {"timers", "get", "q", "k"}).out, HasSubstr("zstd"));
     const Outcome gone = at(server, {"timers", "get", "q", "k"});
     EXPECT_EQ(gone.exit, Exit::failed);
-    EXPECT_EQ(gone.out, "nothing waits under that key\n");
+    EXPECT_EQ(gone.out, "no pending timer has that key\n");
 }
 
 TEST(TimerCommands, ListsAndCounts) {
