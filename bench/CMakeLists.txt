@@ -19,6 +19,13 @@ target_link_libraries(queen_load PUBLIC queen::ctl queen::app PRIVATE queen_warn
 # Starts brokers and talks HTTP as the tests do, so it shares their support code.
 add_executable(queen-bench
   acked.cpp
+  chaos/background_traffic.cpp
+  chaos/chaos.cpp
+  chaos/faults.cpp
+  chaos/link.cpp
+  chaos/replicated_postgres.cpp
+  chaos/small_disk.cpp
+  chaos/testbed.cpp
   cluster.cpp
   commands.cpp
   load/deployment.cpp
@@ -40,5 +47,5 @@ add_executable(queen-bench
   timed.cpp
   timer_client.cpp
   vacuumed.cpp)
-target_link_libraries(queen-bench PRIVATE queen_warnings queen_load queen_test_support yaml-cpp)
+target_link_libraries(queen-bench PRIVATE queen_warnings queen_load queen_test_support yaml-cpp Poco::Net)
 add_dependencies(queen-bench queend hotlist sqlscan mesh meshpg timers)

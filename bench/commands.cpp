@@ -1,5 +1,6 @@
 #include "commands.hpp"
 
+#include "chaos/chaos.hpp"
 #include "load/report.hpp"
 #include "queenctl/text_table.hpp"
 #include "settings/values.hpp"
@@ -48,6 +49,12 @@ constexpr Flag kRatioFlags[] = {
     {"batch", "N", "dedup: messages per push (100)"},
     {"pushes", "N", "dedup: pushes per case (500)"},
     {"duration", "TIME", "dedup: time limit per case (5s)"},
+};
+constexpr Flag kChaosFlags[] = {
+    {"faults", "N", "number of faults to inject (100)"},
+    {"kinds", "A,B", "kinds of fault to choose from (all)"},
+    {"list", "", "list the kinds of fault and exit"},
+    {"rate", "N", "messages pushed per second (150)"},
 };
 
 std::vector<Flag> join(std::initializer_list<std::span<const Flag>> lists) {
@@ -223,6 +230,33 @@ int ratios(const Arguments& arguments) {
     return 0;
 }
 
+int chaos(const Arguments& arguments) {
+    const auto all = fault_kinds();
+    if (arguments.has("list")) {
+        ctl::TextTable table({{"fault", false}, {"description", false}});
+        for (const FaultKind& kind : all) {
+            table.add({std::string(kind.name), std::string(kind.description)});
+        }
+        table.print(std::cout);
+        return 0;
+    }
+    ChaosOptions options{.run = run_options(arguments),
+                         .faults = valid(arguments.whole("faults", 100, 1, 1'000'000)),
+                         .rate = valid(arguments.whole("rate", 150, 10, 100'000)),
+                         .queend = queend_path(arguments)};
+    for (const std::string& name : split(arguments.text("kinds"))) {
+        const auto found = std::ranges::find(all, name, &FaultKind::name);
+        check_usage(found != all.end(), "unknown fault " + settings::shown(name) + "; see --list");
+        options.kinds.push_back(*found);
+    }
+    if (options.kinds.empty()) {
+        options.kinds.assign(all.begin(), all.end());
+    }
+    const ChaosResult result = run_chaos(options, progress(arguments));
+    report(arguments, result);
+    return result.verification.clean() ? 0 : 1;
+}
+
 } // namespace
 
 std::vector<Command> load_commands() {
@@ -233,6 +267,8 @@ std::vector<Command> load_commands() {
          join({kSuiteFlags, kWorkloadFlags, kRunFlags, kDeploymentFlags, kCommonFlags}), suite},
         {"ratios", "measure the relative cost of deduplication cases and partition creation",
          join({kRatioFlags, kDeploymentFlags, kCommonFlags}), ratios},
+        {"chaos", "inject faults under load and verify every message",
+         join({kChaosFlags, kRunFlags, kCommonFlags}), chaos},
     };
 }
 

@@ -29,11 +29,13 @@ bool Client::succeeded(const Response& response, bool all_items) {
 bool Client::push_succeeded(const Response& response) {
     const PushOutcome outcome = read_push(response.body);
     context_.statistics.buffered += static_cast<std::int64_t>(outcome.buffered);
+    context_.statistics.deduplicated += static_cast<std::int64_t>(outcome.duplicate);
     return succeeded(response, outcome.accepted() == messages_.size());
 }
 
 void Client::count_error(const Response& response) {
     ++context_.statistics.errors;
+    context_.statistics.throttled += response.status == 429;
     context_.statistics.last_error = response.describe();
 }
 

@@ -10,13 +10,15 @@
 namespace queen::bench {
 
 struct Statistics {
-    std::int64_t pushed = 0;    ///< messages confirmed to producers
-    std::int64_t delivered = 0; ///< messages popped and acknowledged, over all groups and stages
-    std::int64_t buffered = 0;  ///< messages that the broker accepted into its disk spool
+    std::int64_t pushed = 0;       ///< messages confirmed to producers
+    std::int64_t delivered = 0;    ///< messages popped and acknowledged, over all groups and stages
+    std::int64_t buffered = 0;     ///< messages that the broker accepted into its disk spool
+    std::int64_t deduplicated = 0; ///< resent messages that the broker had already stored
     std::int64_t requests = 0;
     std::int64_t empty_pops = 0;
-    std::int64_t errors = 0; ///< failed requests
-    std::int64_t unsent = 0; ///< fixed-rate pushes that were overdue when the run ended
+    std::int64_t errors = 0;    ///< failed requests
+    std::int64_t throttled = 0; ///< those of them with status 429
+    std::int64_t unsent = 0;    ///< fixed-rate pushes that were overdue when the run ended
     std::string last_error;
     Latencies push, pop, ack;
     Latencies end_to_end; ///< from when a push was due until the last stage received it
@@ -51,6 +53,7 @@ public:
 
     /// Lets the client finish its current batch and start no other.
     virtual void stop() { stopping_ = true; }
+    void disconnect() { connection_.close("closed by the client"); }
     bool finished() const noexcept { return finished_; }
 
 protected:

@@ -25,6 +25,13 @@ Deployment::Deployment(Options options) : options_(std::move(options)) {
     }
 }
 
+Deployment::~Deployment() {
+    brokers_.clear();
+    if (postgres_) { // the data is about to be deleted, so skip the checkpoint
+        static_cast<void>(postgres_->stop(app::EmbeddedPostgres::Shutdown::immediate));
+    }
+}
+
 void Deployment::reset() {
     if (postgres_ && !brokers_.empty()) {
         stop_brokers();

@@ -41,6 +41,7 @@ public:
     };
 
     explicit Deployment(Options options);
+    ~Deployment();
 
     /// Starts a new broker on an empty database, as far as this object owns them.
     void reset();

@@ -43,13 +43,14 @@ public:
     void send(std::string_view method, std::string_view target, std::string_view body,
               Handler handler);
     void resend();
+    /// Closes the socket. A request in flight fails with this reason.
+    void close(std::string reason);
 
 private:
     bool connect();
     void write();
     void read();
     bool parse_head();
-    void close(std::string reason);
     void complete(const Response& response);
 
     EventLoop& loop_;

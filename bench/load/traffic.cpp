@@ -124,6 +124,10 @@ void Traffic::start_producers() {
     }
 }
 
+void Traffic::disconnect_clients() {
+    std::ranges::for_each(clients_, &Client::disconnect);
+}
+
 void Traffic::request_stop() {
     for (const auto& client : clients_) {
         client->stop();

@@ -26,6 +26,8 @@ public:
     bool run_until(SteadyTime deadline, const std::function<bool()>& done) {
         return context_.loop.run_until(deadline, done);
     }
+    /// Closes every connection. The clients reconnect and repeat their requests.
+    void disconnect_clients();
     /// Starts no further batches.
     void request_stop();
     /// Requests a stop and waits for the batches in flight.

@@ -7,3 +7,8 @@ queen_test(bench_run_test PATHS LABELS http
   SOURCES run_test.cpp
   DEPENDS queen_load queen_test_support)
 add_dependencies(bench_run_test queen-bench)
+
+queen_test(bench_chaos_test PATHS LABELS crash
+  SOURCES chaos_test.cpp
+  DEPENDS queen::app)
+add_dependencies(bench_chaos_test queen-bench)

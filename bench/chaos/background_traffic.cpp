@@ -1,0 +1,37 @@
+#include "chaos/background_traffic.hpp"
+
+#include "pause.hpp"
+
+namespace queen::bench {
+
+using namespace std::chrono_literals;
+
+BackgroundTraffic::BackgroundTraffic(Traffic& traffic)
+    : thread_(std::async(std::launch::async, [this, &traffic] { run(traffic); })) {}
+
+void BackgroundTraffic::run(Traffic& traffic) {
+    while (!stopping_) {
+        traffic.run_until(now() + 5ms, [] { return false; });
+        if (disconnect_.exchange(false)) {
+            traffic.disconnect_clients();
+        }
+        pushed_ = traffic.statistics().pushed;
+        delivered_ = traffic.statistics().delivered;
+        throttled_ = traffic.statistics().throttled;
+    }
+}
+
+bool BackgroundTraffic::await_progress(Nanoseconds timeout) {
+    return poll_until(timeout, [this, pushed = pushed_.load(), delivered = delivered_.load()] {
+        if (thread_.wait_for(0s) == std::future_status::ready) {
+            thread_.get();
+        }
+        return pushed_ > pushed && delivered_ > delivered;
+    });
+}
+
+bool BackgroundTraffic::await_throttling(Nanoseconds timeout) const {
+    return poll_until(timeout, [this, before = throttled_.load()] { return throttled_ > before; });
+}
+
+} // namespace queen::bench

@@ -1,0 +1,154 @@
+#include "chaos/chaos.hpp"
+
+#include "load/report.hpp"
+#include "pause.hpp"
+#include "queenctl/text_table.hpp"
+#include "subject.hpp"
+
+#include <algorithm>
+
+namespace queen::bench {
+namespace {
+
+constexpr int kMaxFaultMilliseconds = 100;
+constexpr std::size_t kLogTailBytes = 4'000;
+
+Workload chaos_workload(std::int64_t rate) {
+    return {.partitions = 32,
+            .queue_options = R"({"leaseTime":1})", // a lost pop response blocks a partition briefly
+            .producers = 6,
+            .push_batch = 3,
+            .scatter = true,
+            .rate = rate,
+            .consumers = 4,
+            .pop_batch = 50,
+            .pop_partitions = 4};
+}
+
+std::vector<FaultKind> plan(const std::vector<FaultKind>& kinds, std::int64_t faults,
+                            std::mt19937_64& random) {
+    std::vector<int> weights;
+    std::ranges::transform(kinds, std::back_inserter(weights), &FaultKind::weight);
+    std::discrete_distribution<std::size_t> choose(weights.begin(), weights.end());
+    std::vector<FaultKind> sequence = kinds;
+    std::ranges::shuffle(sequence, random);
+    while (std::ssize(sequence) < faults) {
+        sequence.push_back(kinds[choose(random)]);
+    }
+    sequence.resize(static_cast<std::size_t>(faults));
+    return sequence;
+}
+
+void inject_faults(const ChaosOptions& options, Testbed& testbed, Traffic& traffic,
+                   ChaosResult& result, std::ostream& progress) {
+    std::vector<FaultKind> kinds;
+    for (const FaultKind& kind : options.kinds) {
+        if (kind.needs_mount && !testbed.spool_disk.mounted()) {
+            result.skipped.push_back(kind.name);
+        } else {
+            kinds.push_back(kind);
+        }
+    }
+    if (kinds.empty()) {
+        throw std::runtime_error("the chosen faults require permission to mount a tmpfs");
+    }
+
+    std::mt19937_64 random(options.run.seed);
+    const auto any_length = [&] {
+        return std::chrono::milliseconds(random() % kMaxFaultMilliseconds);
+    };
+    BackgroundTraffic background(traffic);
+    std::int64_t number = 0;
+    for (const FaultKind& kind : plan(kinds, options.faults, random)) {
+        pause(any_length());
+        testbed.check_brokers();
+        progress << "fault " << ++number << "/" << options.faults << ": " << kind.name << "\n";
+        const SteadyTime start = now();
+        kind.inject({testbed, background, testbed.brokers[random() % testbed.brokers.size()],
+                     any_length()});
+        testbed.restore_links();
+        if (!background.await_progress(options.run.stall_timeout)) {
+            throw std::runtime_error("messages stopped flowing after " + std::string(kind.name));
+        }
+        ++result.faults[kind.name].count;
+        result.faults[kind.name].seconds += to_seconds(now() - start);
+    }
+}
+
+std::string log_tails(Testbed& testbed) {
+    std::string tails;
+    for (LinkedBroker& broker : testbed.brokers) {
+        const std::string log = broker.process().output();
+        tails += "\nLast output of the broker at " + broker.endpoint().authority + ":\n";
+        tails += log.substr(log.size() - std::min(log.size(), kLogTailBytes));
+    }
+    return tails;
+}
+
+} // namespace
+
+ChaosResult run_chaos(const ChaosOptions& options, std::ostream& progress) {
+    progress << "starting a primary, a standby and two brokers\n";
+    Testbed testbed(options.queend);
+    Traffic traffic(chaos_workload(options.rate),
+                    {testbed.brokers[0].endpoint(), testbed.brokers[1].endpoint()},
+                    options.run.seed, options.run.stall_timeout);
+    ChaosResult result{.seed = options.run.seed};
+    try {
+        traffic.prepare();
+        traffic.start();
+        inject_faults(options, testbed, traffic, result, progress);
+        traffic.stop();
+        result.statistics = traffic.statistics();
+        progress << "verifying\n";
+        traffic.add_audit_groups();
+        result.verification = traffic.verify();
+    } catch (const std::runtime_error& error) {
+        throw std::runtime_error(error.what() + log_tails(testbed));
+    }
+    for (LinkedBroker& broker : testbed.brokers) {
+        stop_broker(broker.process());
+    }
+    return result;
+}
+
+void print(std::ostream& out, const ChaosResult& result) {
+    ctl::TextTable table({{"fault"}, {"count", true}, {"seconds each", true}});
+    for (const auto& [name, tally] : result.faults) {
+        table.add({std::string(name), std::to_string(tally.count),
+                   fixed(tally.seconds / static_cast<double>(tally.count), 2)});
+    }
+    table.print(out);
+    for (const std::string_view name : result.skipped) {
+        out << name << " was skipped: it requires permission to mount a tmpfs\n";
+    }
+    const Statistics& statistics = result.statistics;
+    out << "\nseed " << result.seed << ": " << statistics.pushed << " messages pushed, "
+        << statistics.buffered << " spooled, " << statistics.delivered
+        << " acknowledged during the faults\n  " << statistics.errors << " requests failed, "
+        << statistics.throttled << " of them with status 429; the brokers deduplicated "
+        << statistics.deduplicated << " resent messages\n";
+    print(out, result.verification);
+}
+
+void write(json::Writer& json, const ChaosResult& result) {
+    json.begin_object().key("seed").integer(static_cast<std::int64_t>(result.seed));
+    json.key("faults").begin_object();
+    for (const auto& [name, tally] : result.faults) {
+        json.key(name).integer(tally.count);
+    }
+    json.end_object().key("skipped").begin_array();
+    for (const std::string_view name : result.skipped) {
+        json.string(name);
+    }
+    json.end_array();
+    json.key("pushed").integer(result.statistics.pushed);
+    json.key("spooled").integer(result.statistics.buffered);
+    json.key("deduplicated").integer(result.statistics.deduplicated);
+    json.key("errors").integer(result.statistics.errors);
+    json.key("throttled").integer(result.statistics.throttled);
+    write(json.key("verification"), result.verification);
+    json.end_object();
+}
+
+} // namespace queen::bench

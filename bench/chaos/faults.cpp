@@ -1,0 +1,100 @@
+#include "chaos/faults.hpp"
+
+#include "pause.hpp"
+
+namespace queen::bench {
+namespace {
+
+using namespace std::chrono_literals;
+
+// Under a light load, a fault at a random moment would rarely hit a write. Most faults therefore
+// begin by stalling a link, which collects commits whose outcome the broker does not know.
+void stall(Link& link, const Injection& fault) {
+    link.stall();
+    pause(fault.length);
+}
+
+void signal_backends(const Injection& fault, const std::string& function) {
+    fault.testbed.postgres.connect().script(
+        "SELECT " + function +
+        "(pid) FROM pg_stat_activity "
+        "WHERE backend_type = 'client backend' AND pid <> pg_backend_pid()");
+}
+
+void kill_broker(const Injection& fault) {
+    stall(fault.broker.link(), fault);
+    fault.broker.process().kill9();
+    fault.testbed.restore_links();
+    fault.broker.start();
+}
+
+void kill_postgres(const Injection& fault) {
+    stall(fault.testbed.postgres.replication(), fault);
+    fault.testbed.postgres.crash();
+}
+
+void kill_backend(const Injection& fault) {
+    stall(fault.broker.link(), fault);
+    fault.testbed.postgres.crash_backend();
+}
+
+void terminate_backends(const Injection& fault) {
+    stall(fault.testbed.postgres.replication(), fault);
+    signal_backends(fault, "pg_terminate_backend");
+}
+
+void cut_database(const Injection& fault) {
+    stall(fault.broker.link(), fault);
+    fault.broker.link().cut();
+    pause(fault.length);
+}
+
+/// The retries reach the broker while it is still working on the original requests.
+void cut_clients(const Injection& fault) {
+    stall(fault.broker.link(), fault);
+    fault.traffic.disconnect_clients();
+    pause(fault.length);
+}
+
+/// PostgreSQL reports success for a commit whose wait for the standby is cancelled. The second
+/// pause lets clients retry such a commit and find it as a duplicate.
+void cut_standby(const Injection& fault) {
+    fault.testbed.postgres.replication().cut();
+    pause(fault.length);
+    signal_backends(fault, "pg_cancel_backend");
+    pause(fault.length);
+}
+
+void promote_standby(const Injection& fault) {
+    cut_standby(fault);
+    fault.testbed.postgres.fail_over();
+}
+
+void fill_spool(const Injection& fault) {
+    stall(fault.testbed.spooling_broker().link(), fault);
+    fault.testbed.spooling_broker().link().cut();
+    pause(fault.length);
+    fault.testbed.spool_disk.fill();
+    fault.traffic.await_throttling(1s);
+    fault.testbed.spool_disk.free_space();
+}
+
+constexpr FaultKind kKinds[] = {
+    {"kill-broker", "SIGKILL a broker and restart it", 5, kill_broker},
+    {"kill-postgres", "SIGKILL every process of the primary and restart it", 2, kill_postgres},
+    {"kill-backend", "SIGKILL a backend, which forces crash recovery", 2, kill_backend},
+    {"terminate-backends", "terminate the brokers' database connections", 4, terminate_backends},
+    {"cut-database", "cut the link between a broker and the primary", 4, cut_database},
+    {"cut-clients", "close the clients' connections in mid-request", 3, cut_clients},
+    {"cut-standby", "cut replication and cancel the waiting commits", 2, cut_standby},
+    {"promote-standby", "as cut-standby, then fail over to the standby", 1, promote_standby},
+    {"fill-spool", "fill the spool's disk during an outage", 2, fill_spool, true},
+};
+
+} // namespace
+
+std::span<const FaultKind> fault_kinds() {
+    return kKinds;
+}
+
+} // namespace queen::bench

@@ -1,0 +1,23 @@
+#include "bench/program.hpp"
+
+#include <gtest/gtest.h>
+
+namespace queen::bench {
+namespace {
+
+TEST(Chaos, NoFaultLosesDuplicatesOrReordersAMessage) {
+    const auto document = bench_report({"chaos", "--faults", "15", "--kinds",
+                                        "kill-broker,kill-postgres,kill-backend,terminate-backends,"
+                                        "cut-database,cut-clients,cut-standby"});
+    const json::Value report = document.root();
+    EXPECT_EQ(report["faults"].size() + report["skipped"].size(), 7U);
+    EXPECT_GT(report["errors"].integer(), 0) << "the faults did not affect any request";
+
+    // Two groups read what was pushed, including the message that created each of 32 partitions.
+    const json::Value verification = report["verification"];
+    EXPECT_EQ(verification["verified"].integer(), 2 * (32 + report["pushed"].integer().value()));
+    EXPECT_EQ(verification["firstViolation"].string(), "");
+}
+
+} // namespace
+} // namespace queen::bench
