@@ -1,4 +1,4 @@
-// The database of the first release under brokers of this version: its schema becomes that of a
+// The database of an earlier release under brokers of this version: its schema becomes that of a
 // fresh one, its data is still what it was, and its own brokers go on working meanwhile.
 #include "sql/sql_fixture.hpp"
 #include "store/schema/installer.hpp"
@@ -26,6 +26,8 @@ namespace queen::test {
 namespace {
 
 using testing::ElementsAre;
+using testing::HasSubstr;
+using testing::UnorderedElementsAre;
 
 // What is in the dump.
 constexpr const char* kPartitionA = "357ff118-0340-43dd-afb8-49aa3833e9c0"; ///< orders: a1 a2 a3
@@ -81,19 +83,13 @@ private:
     std::function<void()> run_;
 };
 
-class Upgrade : public testing::Test {
+/// A database restored from the dump of a release.
+class RestoredDump : public testing::Test {
 protected:
-    Upgrade() : database(server().create_database()), sql(server().conninfo(database)) {
-        sql.script(text_of("release_1.sql"));
+    explicit RestoredDump(const std::string& dump)
+        : database(server().create_database()), sql(server().conninfo(database)) {
+        sql.script(text_of(dump));
         sql.script("reset all");
-        // As if its brokers had run a moment ago: the lease is open, the ids are in the window.
-        sql.script(
-            "update queen.log_consumers set lease_expires_at = now() + interval '1 hour' where "
-            "worker_id is not null; "
-            "update queen.log_segments set created_at = now() - interval '1 minute'; "
-            "update queen.log_txns set created_at = now() - interval '1 minute'; "
-            "update queen.log_partitions set newest_at = now() - interval '1 minute', "
-            "last_write_at = now() - interval '1 minute'");
     }
     static TestPostgres& server() {
         static TestPostgres postgres(
@@ -110,6 +106,20 @@ protected:
 
     const std::string database;
     SqlSession sql;
+};
+
+class Upgrade : public RestoredDump {
+protected:
+    Upgrade() : RestoredDump("release_1.sql") {
+        // As if its brokers had run a moment ago: the lease is open, the ids are in the window.
+        sql.script(
+            "update queen.log_consumers set lease_expires_at = now() + interval '1 hour' where "
+            "worker_id is not null; "
+            "update queen.log_segments set created_at = now() - interval '1 minute'; "
+            "update queen.log_txns set created_at = now() - interval '1 minute'; "
+            "update queen.log_partitions set newest_at = now() - interval '1 minute', "
+            "last_write_at = now() - interval '1 minute'");
+    }
 };
 
 TEST_F(Upgrade, TheDumpIsThatOfAnOlderSchema) {
@@ -315,6 +325,136 @@ TEST_F(Upgrade, K35ALongReadHoldsUpTheBootAndNobodyElse) {
     ASSERT_TRUE(report) << report.error().message;
     EXPECT_GE(report->retries, kRounds - 1) << "it gave way";
     EXPECT_EQ(schema(sql), fresh_schema());
+}
+
+class UpgradeFromSchema2 : public RestoredDump {
+protected:
+    UpgradeFromSchema2() : RestoredDump("release_2.sql") {
+        // Move every timestamp as if the dump had just been taken, and keep the leases open.
+        const auto age = sql.one("select now() - max(created_at) from queen.log_segments");
+        sql.script(sql.one(
+            "select string_agg(format('update queen.%I set %2$I = %2$I + %3$L::interval where "
+            "%2$I > ''epoch''', table_name, column_name, $1::text), ';') from "
+            "information_schema.columns where table_schema = 'queen' and udt_name = 'timestamptz' "
+            "and is_generated = 'NEVER'",
+            {age}));
+        sql.script("update queen.log_consumers set lease_expires_at = now() + interval '1 hour' "
+                   "where batch_end is not null");
+    }
+
+    /// A connection with the prepared statements of a schema 2 broker.
+    SqlSession old_broker() const {
+        SqlSession session(server().conninfo(database));
+        session.script("set jit = off");
+        session.script(text_of("release_2_statements.sql"));
+        return session;
+    }
+
+    /// Runs the recorded calls and rolls them back. @return a summary of the data they left
+    static std::string replay(SqlSession& session) {
+        session.script("begin");
+        session.script(text_of("release_2_calls.sql"));
+        auto summary = session.one(R"sql(
+            select string_agg(x, e'\n' order by x) from (
+                select concat_ws(' ', q.name, p.name, p.last_offset, c.consumer_group, c.committed,
+                                 c.batch_end, c.total_consumed)
+                from queen.queues q
+                left join queen.log_partitions p on p.queue_id = q.id
+                left join queen.log_consumers c on c.partition_id = p.id
+                union all select 'dead letter ' || transaction_id from queen.log_dlq
+                union all select 'timer ' || timer_key from queen.log_timers) t (x))sql");
+        session.script("rollback");
+        return summary;
+    }
+};
+
+TEST_F(UpgradeFromSchema2, StoredDataSurvives) {
+    TempDirectory folder;
+    BrokerProcess broker(
+        {.config = "database: {url: \"" + server().conninfo(database) + "\", sessions: 4}\n",
+         .data_directory = folder.path(),
+         .environment = {"QUEEN_ENCRYPTION_KEY="
+                         "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"}});
+    EXPECT_EQ(schema(sql), fresh_schema());
+    Api api(broker.port());
+    const auto pop = [&](const std::string& queue, const std::string& group) {
+        return api.pop(queue, "partitions=5&batch=100&consumerGroup=" + group);
+    };
+    const auto ack_open_lease = [&](const std::string& group, const std::string& id) {
+        const auto row = sql.query("select partition_id, worker_id from queen.log_consumers where "
+                                   "consumer_group = $1 and batch_end is not null "
+                                   "order by lease_acquired_at limit 1",
+                                   {group});
+        Message leased;
+        leased.transaction_id = id;
+        leased.partition_id = row.get(0, 0);
+        leased.lease_id = row.get(0, 1);
+        return api.ack(leased, "completed", group);
+    };
+
+    // Deduplication, also of a message that retention removed.
+    EXPECT_THAT(column(api.push_ids("orders", "a", {"a1", "a4"}), "status"),
+                ElementsAre("duplicate", "queued"));
+    EXPECT_THAT(column(api.push_ids("trimmed", "p", {"r1"}), "status"), ElementsAre("duplicate"));
+    EXPECT_THAT(pop("trimmed", "g").ids(), ElementsAre("r3"));
+
+    // Cursors, subscriptions and leases.
+    EXPECT_THAT(pop("orders", "billing").ids(), UnorderedElementsAre("a2", "a3", "a4", "b1"));
+    EXPECT_THAT(pop("orders", "audit").ids(), ElementsAre("a1", "a2", "a3", "a4"));
+    EXPECT_THAT(pop("payments", "ledger").ids(), UnorderedElementsAre("e2", "e3", "z1"));
+    EXPECT_EQ(pop("payments", "late").status, 204);
+    EXPECT_EQ(pop("mail.send", "archive").status, 204);
+    EXPECT_EQ(ack_open_lease("audit", "b1"), "true");
+    EXPECT_EQ(ack_open_lease("ledger", "u2"), "true");
+    EXPECT_EQ(ack_open_lease("ticker", "p3"), "true");
+
+    // Payloads.
+    EXPECT_THAT(pop("payments", "g").body, HasSubstr(R"({"text":"grüße 世界"})"));
+    EXPECT_EQ(pop("secrets", "vault").messages.at(0).data, R"({"n":2})");
+    const auto large = pop("large", "g");
+    EXPECT_THAT(large.ids(), ElementsAre("l1", "l2", "l3", "l4"));
+    for (const auto& message : large.messages) {
+        EXPECT_TRUE(message.data == '"' + std::string(2 << 20, 'x') + '"');
+    }
+
+    // Dead letters.
+    EXPECT_THAT(api.http.get("/api/v1/dlq?queue=payments").body, HasSubstr("card declined"));
+    EXPECT_THAT(api.http.get("/api/v1/dlq?queue=secrets").body, HasSubstr(R"({"n":1})"));
+    EXPECT_THAT(api.http.get("/api/v1/dlq?queue=reminders").body, HasSubstr("broken"));
+
+    // Timers.
+    sql.script("update queen.log_timers set deliver_at = deliver_at - interval '3 days'");
+    sql.wait_for("not exists (select from queen.log_timers)");
+    EXPECT_THAT(pop("reminders", "g").ids(), ElementsAre("t1", "t2"));
+    EXPECT_THAT(pop("unborn", "g").ids(), ElementsAre("t4"));
+    EXPECT_EQ(pop("secrets", "g").messages.at(2).data, R"({"timer":"t3"})");
+}
+
+// Each installer statement commits by itself, so running brokers see every intermediate schema.
+// A changed result type fails on the old connection, an ambiguous name on a new one.
+TEST_F(UpgradeFromSchema2, OldBrokersGetTheSameResultsAfterEveryStatement) {
+    auto broker = old_broker();
+    const auto expected = replay(broker);
+    EXPECT_EQ(broker.one("select string_agg(name, ' ') from pg_prepared_statements "
+                         "where generic_plans + custom_plans = 0"),
+              "")
+        << "never called";
+    auto checked = schema(sql);
+    for (const auto& file : read_sql_files()) {
+        for (const auto& statement : file.statements) {
+            sql.script(statement);
+            if (auto current = schema(sql); current != checked) {
+                checked = std::move(current);
+                SCOPED_TRACE(file.name + " after '" + statement.substr(0, 200) + "'");
+                ASSERT_NO_THROW(old_broker());
+                std::string summary;
+                ASSERT_NO_THROW(summary = replay(broker));
+                ASSERT_EQ(summary, expected);
+            }
+        }
+    }
+    auto reconnected = old_broker();
+    EXPECT_EQ(replay(reconnected), expected);
 }
 
 } // namespace
