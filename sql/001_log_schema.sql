@@ -37,6 +37,27 @@ CREATE OR REPLACE FUNCTION queen._clock() RETURNS timestamptz
 LANGUAGE sql VOLATILE PARALLEL SAFE AS $$ SELECT clock_timestamp() $$;
 
 -- @
+-- Its value means nothing. Every role that may use the schema may set it.
+DO $$
+BEGIN
+    IF to_regclass('queen.replication_barrier') IS NULL THEN
+        CREATE SEQUENCE queen.replication_barrier;
+        GRANT UPDATE ON SEQUENCE queen.replication_barrier TO PUBLIC;
+    END IF;
+END $$;
+
+-- @
+-- Makes the commit of this transaction wait for the synchronous standby even if it changes no row.
+-- After a cancelled replication wait, a row is visible that the standby does not have. A retry that
+-- finds such a row calls this before it reports success. setval() writes WAL and assigns a
+-- transaction id, and leaves no dead row. Always returns true.
+CREATE OR REPLACE FUNCTION queen._await_replication() RETURNS boolean
+LANGUAGE sql VOLATILE AS $$
+    SELECT CASE WHEN current_setting('synchronous_standby_names') = '' THEN true
+                ELSE setval('queen.replication_barrier', 1) = 1 END
+$$;
+
+-- @
 -- Identity and settings of a queue. The column defaults are those of a queue that a push or a pop
 -- created: lease 60 s, where configure writes 300 s (PROV-5). retry_delay and ttl are null until
 -- somebody sets them, so that whoever enforces them can tell a wish from a default.
