@@ -27,11 +27,6 @@ std::size_t index_of(Lane lane) {
     return static_cast<std::size_t>(lane);
 }
 
-/// One session for each other lane; a lane alone never gets less than one.
-std::size_t lane_cap(std::size_t sessions) {
-    return sessions > kLanes - 1 ? sessions - (kLanes - 1) : 1;
-}
-
 /// What the worker on this thread is doing. Set while it runs a task or a continuation.
 struct Current {
     const Executor* owner = nullptr;
@@ -53,22 +48,26 @@ private:
 } // namespace
 
 Executor::Executor(Options options, const SessionFactory& make, const Clock& clock)
-    : options_(options), clock_(clock), lane_cap_(lane_cap(options.sessions)) {
+    : options_(options), clock_(clock),
+      cores_(options.spare_threads > 0 ? options.spare_threads
+                                       : std::max(1u, std::thread::hardware_concurrency())),
+      sleepers_(options.sessions + cores_) {
     QUEEN_ASSERT(options_.sessions > 0, "an executor needs a session");
     slots_.resize(options_.sessions);
     for (Slot& slot : slots_) {
         slot.session = make();
         idle_.push_back(&slot);
     }
-    const std::size_t spare = options_.spare_threads > 0
-                                  ? options_.spare_threads
-                                  : std::max(1u, std::thread::hardware_concurrency());
-    for (std::size_t i = 0; i < options_.sessions + spare; ++i) {
-        threads_.emplace_back([this] {
+    for (std::size_t i = 0; i < options_.sessions + cores_; ++i) {
+        threads_.emplace_back([this, i] {
             ::pthread_setname_np(::pthread_self(), "queen-worker");
-            work();
+            work(i);
         });
     }
+    threads_.emplace_back([this] {
+        ::pthread_setname_np(::pthread_self(), "queen-monitor");
+        monitor();
+    });
 }
 
 Executor::~Executor() {
@@ -76,81 +75,105 @@ Executor::~Executor() {
 }
 
 void Executor::post(std::function<void()> task) {
-    {
-        const std::lock_guard lock(mutex_);
-        if (closed_) {
-            logger().debug("task dropped reason=stopped");
-            return;
-        }
-        tasks_.push_back(std::move(task));
-    }
-    wake_one();
-}
-
-/// The usual request is one task that submits one statement and is through. Its own worker then
-/// runs that statement, which saves two switches between threads: 7 us of CPU a round trip against
-/// 16 us (2026-11-29, 2 busy cores, unix socket, "select 1" submitted by the continuation of the
-/// one before). So the first piece of work that a worker hands in wakes nobody; each further one
-/// does.
-void Executor::wake_one() {
-    if (current.owner == this && !current.took_on) {
-        current.took_on = true;
+    std::unique_lock lock(mutex_);
+    if (closed_) {
+        logger().debug("task dropped reason=stopped");
         return;
     }
-    work_.notify_one();
+    tasks_.push_back(std::move(task));
+    unlock_after_adding_work(lock);
 }
 
 void Executor::enqueue(std::unique_ptr<Job> job) {
     const SteadyTime now = clock_.now();
-    std::unique_ptr<Job> refused;
-    {
-        const std::lock_guard lock(mutex_);
-        if (closed_) {
-            refused = std::move(job);
-        } else {
-            LaneState& lane = lanes_[index_of(job->lane_)];
-            const SteadyTime deadline = job->deadline_;
-            const auto place =
-                lane.queue.insert(lane.queue.end(), Waiting{std::move(job), deadlines_.end(), now});
-            if (deadline != SteadyTime::max()) {
-                place->timer = deadlines_.emplace(deadline, place);
-            }
-        }
-    }
-    if (refused) { // the workers have left
-        refused->fail(Error{Errc::shutting_down, "the broker stops", {}});
-        finish(*refused);
+    std::unique_lock lock(mutex_);
+    if (closed_) { // the workers have left
+        lock.unlock();
+        job->fail(Error{Errc::shutting_down, "the broker stops", {}});
+        finish(*job);
         return;
     }
-    wake_one();
+    Queue& queue = lanes_[index_of(job->lane_)].queue;
+    const SteadyTime deadline = job->deadline_;
+    const auto place = queue.insert(queue.end(), Waiting{std::move(job), deadlines_.end(), now});
+    if (deadline != SteadyTime::max()) {
+        place->timer = deadlines_.emplace(deadline, place);
+    }
+    if (deadline < alarm_) {
+        alarm_ = deadline;
+        monitor_.notify_one();
+    }
+    unlock_after_adding_work(lock);
+}
+
+/// The usual task submits one statement and returns. Its own worker then runs that statement, which
+/// saves two thread switches. So the first piece of work that a worker adds wakes no thread.
+void Executor::unlock_after_adding_work(std::unique_lock<std::mutex>& lock) {
+    if (current.owner == this && !std::exchange(current.took_on, true)) {
+        lock.unlock();
+    } else if (stopping_) {
+        sleepers_.unlock_and_wake_one(lock);
+    } else {
+        unlock_and_share_work(lock);
+    }
+}
+
+/// Every worker calls this when it starts something, so one waking thread is enough: it wakes the
+/// next if work is left.
+void Executor::unlock_and_share_work(std::unique_lock<std::mutex>& lock) {
+    if (!sleepers_.waking() && has_work()) {
+        if (busy_ - in_use() < cores_) {
+            sleepers_.unlock_and_wake_one(lock);
+            return;
+        }
+        if (!std::exchange(backlog_, true)) {
+            monitor_.notify_one();
+        }
+    }
+    lock.unlock();
+}
+
+/// Wakes a worker when a deadline passes or when queued work stands still.
+void Executor::monitor() {
+    std::unique_lock lock(mutex_);
+    while (!closed_) {
+        bool needed = false;
+        if (backlog_) {
+            const std::uint64_t before = dequeued_;
+            monitor_.wait_for(lock, options_.stall, [this] { return closed_; });
+            backlog_ = has_work();
+            needed = backlog_ && dequeued_ == before;
+        } else if (const SteadyTime now = clock_.now(); alarm_ > now) {
+            monitor_.wait_for(lock, std::min<SteadyTime::duration>(alarm_ - now, kLongestSleep));
+        }
+        if (const SteadyTime now = clock_.now(); alarm_ <= now) {
+            const auto next = deadlines_.upper_bound(now);
+            alarm_ = next == deadlines_.end() ? SteadyTime::max() : next->first;
+            needed = needed || next != deadlines_.begin();
+        }
+        if (needed) {
+            sleepers_.unlock_and_wake_one(lock);
+            lock.lock();
+        }
+    }
 }
 
 std::optional<std::size_t> Executor::entitled() const {
-    if (idle_.empty()) {
-        return std::nullopt;
-    }
-    std::optional<std::size_t> sure; // of the lanes that run none, the one not served for longest
-    std::size_t without = 0;         // lanes that run none
+    const auto runs_nothing = [](const LaneState& lane) { return lane.statistics.running == 0; };
+    const auto rank = [&](const LaneState& lane) {
+        return std::pair(!runs_nothing(lane), lane.last_served);
+    };
+    const auto reserved =
+        static_cast<std::size_t>(std::count_if(lanes_.begin(), lanes_.end(), runs_nothing));
+    std::optional<std::size_t> next;
     for (std::size_t i = 0; i < kLanes; ++i) {
-        if (lanes_[i].statistics.running > 0) {
-            continue;
-        }
-        ++without;
-        if (!lanes_[i].queue.empty() &&
-            (!sure || lanes_[i].last_served < lanes_[*sure].last_served)) {
-            sure = i;
+        const LaneState& lane = lanes_[i];
+        if (!lane.queue.empty() && idle_.size() > (runs_nothing(lane) ? 0 : reserved) &&
+            (!next || rank(lane) < rank(lanes_[*next]))) {
+            next = i;
         }
     }
-    if (sure) {
-        return sure;
-    }
-    for (std::size_t i = 0; i < kLanes; ++i) {
-        if (!lanes_[i].queue.empty() && lanes_[i].statistics.running < lane_cap_ &&
-            idle_.size() > without) {
-            return i;
-        }
-    }
-    return std::nullopt;
+    return next;
 }
 
 std::unique_ptr<Executor::Job> Executor::take(Queue::iterator waiting) {
@@ -159,6 +182,7 @@ std::unique_ptr<Executor::Job> Executor::take(Queue::iterator waiting) {
         deadlines_.erase(waiting->timer);
     }
     lanes_[index_of(job->lane_)].queue.erase(waiting);
+    ++dequeued_;
     return job;
 }
 
@@ -182,18 +206,15 @@ void Executor::check_in(Slot& slot) {
 template <class Work>
 void Executor::outside(std::unique_lock<std::mutex>& lock, Work&& work) {
     ++busy_;
-    const bool more = has_work();
-    lock.unlock();
-    if (more) {
-        work_.notify_one();
-    }
+    unlock_and_share_work(lock);
     work();
     lock.lock();
     --busy_;
 }
 
-void Executor::work() {
+void Executor::work(std::size_t thread) {
     std::unique_lock lock(mutex_);
+    bool ran_task = false;
     for (;;) {
         if (!deadlines_.empty() && deadlines_.begin()->first <= clock_.now()) {
             auto job = take(deadlines_.begin()->second);
@@ -202,18 +223,17 @@ void Executor::work() {
             finish_unrun(lock, std::move(job), Error{Errc::unavailable, "pool", {}});
             continue;
         }
+        // A statement starts first, to keep the database busy, unless that would leave the tasks
+        // without a thread. In that case tasks and statements alternate.
+        if (const auto lane = entitled();
+            lane && !stopping_ && (tasks_.empty() || !sleepers_.empty() || ran_task)) {
+            ran_task = false;
+            run_one(lock, *lane);
+            continue;
+        }
         if (!tasks_.empty()) {
-            auto task = std::move(tasks_.front());
-            tasks_.pop_front();
-            outside(lock, [&] {
-                const Duty duty(this);
-                try {
-                    task();
-                } catch (const std::exception& thrown) {
-                    logger().error("task failed error=\"" + std::string(thrown.what()) + "\"");
-                }
-                task = nullptr; // what it captured goes without the lock
-            });
+            ran_task = true;
+            run_task(lock);
             continue;
         }
         if (stopping_) {
@@ -227,23 +247,28 @@ void Executor::work() {
             }
             if (busy_ == 0) {
                 closed_ = true;
-                work_.notify_all();
+                sleepers_.wake_all();
+                monitor_.notify_one();
                 return;
             }
-        } else if (const auto lane = entitled()) {
-            run_one(lock, *lane);
-            continue;
         }
-        if (closed_) {
-            return;
-        }
-        if (deadlines_.empty()) {
-            work_.wait(lock);
-        } else {
-            const auto left = deadlines_.begin()->first - clock_.now();
-            work_.wait_for(lock, std::min<SteadyTime::duration>(left, kLongestSleep));
-        }
+        sleepers_.wait(lock, thread);
     }
+}
+
+void Executor::run_task(std::unique_lock<std::mutex>& lock) {
+    auto task = std::move(tasks_.front());
+    tasks_.pop_front();
+    ++dequeued_;
+    outside(lock, [&] {
+        const Duty duty(this);
+        try {
+            task();
+        } catch (const std::exception& thrown) {
+            logger().error("task failed error=\"" + std::string(thrown.what()) + "\"");
+        }
+        task = nullptr; // its captures are destroyed outside the lock
+    });
 }
 
 void Executor::finish_unrun(std::unique_lock<std::mutex>& lock, std::unique_ptr<Job> job,
@@ -367,8 +392,7 @@ void Executor::warn_saturated(const Job& job) {
     saturation_logged_ = now;
     std::string text = "no session in time lane=";
     text += kLaneNames[index_of(job.lane_)];
-    text += " sessions=" + std::to_string(slots_.size()) +
-            " in_use=" + std::to_string(slots_.size() - idle_.size());
+    text += " sessions=" + std::to_string(slots_.size()) + " in_use=" + std::to_string(in_use());
     for (std::size_t i = 0; i < kLanes; ++i) {
         text += ' ';
         text += kLaneNames[i];
@@ -382,7 +406,7 @@ void Executor::stop(milliseconds grace) {
     {
         std::unique_lock lock(mutex_);
         stopping_ = true;
-        work_.notify_all();
+        sleepers_.wake_all();
         const auto quiet = [this] { return idle_.size() == slots_.size(); };
         if (!quiet_.wait_for(lock, grace, quiet)) {
             for (Slot& slot : slots_) {
@@ -400,7 +424,7 @@ void Executor::stop(milliseconds grace) {
 
 void Executor::wake() {
     const std::lock_guard lock(mutex_);
-    work_.notify_all();
+    sleepers_.wake_all();
 }
 
 Executor::Statistics Executor::statistics() const {
@@ -413,7 +437,7 @@ Executor::Statistics Executor::statistics() const {
     }
     out.tasks_waiting = tasks_.size();
     out.sessions = slots_.size();
-    out.in_use = slots_.size() - idle_.size();
+    out.in_use = in_use();
     for (const Slot& slot : slots_) {
         out.open += slot.open ? 1 : 0;
         out.broken += slot.ever_open && !slot.open ? 1 : 0;

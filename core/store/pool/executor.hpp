@@ -8,10 +8,12 @@
 //   done
 //                    \-> deadline passes: done(unavailable "pool") without running
 //
-// Who is entitled. Lanes are served ack > push > pop > admin, and each lane that has work is sure
-// of one session. With S >= 4 one session stays reserved for every lane that runs none, so a lane
-// takes at most S - 3. With fewer sessions than lanes a lane takes at most one, and lanes that run
-// none go first in the order in which they were last served, so that none starves.
+// Lanes with waiting jobs take turns. A lane that runs nothing goes first, and one session stays
+// reserved for each such lane, so a busy lane cannot block the others.
+//
+// Waking a thread costs more than a short task. New work therefore wakes a thread only while fewer
+// than one per core are running tasks; threads that wait for the database do not count. A monitor
+// thread wakes one more when the queue stops moving, so a slow task cannot hold up the rest.
 //
 // The database is away. The first failed connect opens an outage: until its backoff is over (250
 // ms, doubling to 2 s, one for the whole executor) jobs fail at once with unavailable; then one job
@@ -23,6 +25,7 @@
 #include "base/result.hpp"
 #include "base/workers.hpp"
 #include "ports/store.hpp"
+#include "store/pool/idle_workers.hpp"
 #include "store/pool/session.hpp"
 
 #include <array>
@@ -59,6 +62,8 @@ public:
         std::size_t spare_threads = 0; ///< beside one per session; 0: one per core
         std::chrono::milliseconds backoff_first{250};
         std::chrono::milliseconds backoff_longest{2'000};
+        /// How long queued work may stand still before one more thread is woken (guess).
+        std::chrono::milliseconds stall{2};
     };
     using SessionFactory = std::function<std::unique_ptr<Session>()>;
 
@@ -170,7 +175,7 @@ private:
 
     struct LaneState {
         Queue queue;
-        std::uint64_t last_served = 0; ///< a count of grants, for lanes that share too few sessions
+        std::uint64_t last_served = 0; ///< value of `grants_` when it last got a session
         LaneStatistics statistics;     ///< waiting and running are kept here as well
     };
 
@@ -184,14 +189,17 @@ private:
     };
 
     void enqueue(std::unique_ptr<Job> job);
-    void work();
+    void work(std::size_t thread);
+    void monitor();
+    void run_task(std::unique_lock<std::mutex>& lock);
     void run_one(std::unique_lock<std::mutex>& lock, std::size_t lane);
     /// Opens the link when it has to be.
     Result<void> make_ready(Slot& slot);
     void run_job(Job& job, Slot& slot);
     void call(Job& job, Session& session);
     void finish(Job& job);
-    void wake_one(); ///< of the workers, unless this one will look itself
+    void unlock_after_adding_work(std::unique_lock<std::mutex>& lock);
+    void unlock_and_share_work(std::unique_lock<std::mutex>& lock);
     void finish_unrun(std::unique_lock<std::mutex>& lock, std::unique_ptr<Job> job, Error error);
     template <class Work>
     void outside(std::unique_lock<std::mutex>& lock, Work&& work);
@@ -203,15 +211,20 @@ private:
     void check_in(Slot& slot);
     void note_connect(Slot& slot, const Result<void>& connected);
     void warn_saturated(const Job& job);
+    std::size_t in_use() const { return slots_.size() - idle_.size(); }
     bool has_work() const { return !tasks_.empty() || entitled().has_value(); }
 
     const Options options_;
     const Clock& clock_;
-    const std::size_t lane_cap_; ///< most sessions one lane may use
+    const std::size_t cores_; ///< threads that may run tasks before new work has to wait
 
     mutable std::mutex mutex_;
-    std::condition_variable work_;  ///< something to do, or deadlines changed
-    std::condition_variable quiet_; ///< no session is in use
+    IdleWorkers sleepers_;
+    std::condition_variable monitor_;
+    SteadyTime alarm_ = SteadyTime::max(); ///< when the monitor next checks the deadlines
+    bool backlog_ = false;                 ///< work was left queued: the monitor watches it
+    std::uint64_t dequeued_ = 0;           ///< tasks and jobs; the monitor's measure of progress
+    std::condition_variable quiet_;        ///< no session is in use
     std::deque<std::function<void()>> tasks_;
     std::array<LaneState, kLanes> lanes_;
     std::array<LatencyHistogram, kLanes> waits_; ///< by Lane

@@ -119,7 +119,7 @@ TEST_F(ExecutorTest, TheWaitForASessionIsMeasuredByLane) {
     EXPECT_EQ(statistics.lanes[at(Lane::ack)].waited.count(), 0u);
 }
 
-TEST_F(ExecutorTest, LanesAreServedInOrderOfPreference) {
+TEST_F(ExecutorTest, LanesWithWaitingJobsTakeTurns) {
     auto executor = this->executor(5); // a lane may use two
     Blocker ack1(*executor, Lane::ack), push(*executor, Lane::push), pop(*executor, Lane::pop),
         admin(*executor, Lane::admin);
@@ -131,21 +131,17 @@ TEST_F(ExecutorTest, LanesAreServedInOrderOfPreference) {
 
     Journal journal;
     std::vector<std::future<Result<int>>> queued;
-    for (const auto& entry : std::vector<std::pair<Lane, std::string>>{{Lane::admin, "admin"},
-                                                                       {Lane::pop, "pop"},
-                                                                       {Lane::push, "push"},
-                                                                       {Lane::ack, "ack"}}) {
-        queued.push_back(
-            ask(*executor, entry.first, [&journal, name = entry.second](Session&) -> Result<int> {
-                journal.say(name);
-                return 0;
-            }));
+    for (const Lane lane : {Lane::push, Lane::push, Lane::push, Lane::pop, Lane::pop, Lane::pop}) {
+        queued.push_back(ask(*executor, lane, [&journal, lane](Session&) -> Result<int> {
+            journal.say(lane == Lane::push ? "push" : "pop");
+            return 0;
+        }));
     }
     ack2.let_go.open();
     for (auto& outcome : queued) {
         outcome.wait();
     }
-    EXPECT_THAT(journal.words(), ElementsAre("ack", "push", "pop", "admin"));
+    EXPECT_THAT(journal.words(), ElementsAre("push", "pop", "push", "pop", "push", "pop"));
     for (Blocker* blocker : {&ack1, &push, &pop, &admin}) {
         blocker->let_go.open();
     }
@@ -279,7 +275,7 @@ TEST_F(ExecutorTest, DeadlinesAreSeenWithoutAWakeByAnyone) {
     blocker.let_go.open();
 }
 
-TEST_F(ExecutorTest, TasksGoBeforeStatements) {
+TEST_F(ExecutorTest, TheLastFreeThreadRunsTasksBeforeStatements) {
     auto executor = this->executor(1, 1);
     Gate busy, let_go;
     executor->post([&] {
@@ -320,6 +316,48 @@ TEST_F(ExecutorTest, WorkHandedInByAWorkerIsSharedFromTheSecondOn) {
         end.set_value();
     });
     end.get_future().wait();
+}
+
+TEST_F(ExecutorTest, TasksRunWhileEveryCoreIsHeldByASlowTask) {
+    Gate let_go, ran;
+    auto executor = this->executor(4, 2);
+    for (int i = 0; i < 4; ++i) {
+        executor->post([&] { let_go.wait(); });
+    }
+    executor->post([&] { ran.open(); });
+    ran.wait();
+    EXPECT_EQ(ask(*executor, Lane::push, one).get(), 1);
+    let_go.open();
+}
+
+TEST_F(ExecutorTest, ThreadsThatWaitForTheDatabaseDoNotDelayTasks) {
+    Executor executor({.sessions = 4, .spare_threads = 1, .stall = 1h},
+                      test::fake_sessions(database));
+    Blocker push(executor, Lane::push), pop(executor, Lane::pop);
+    push.started.wait();
+    pop.started.wait();
+    executor.post([&] {
+        push.let_go.open();
+        pop.let_go.open();
+    });
+    EXPECT_EQ(push.outcome.get(), 0);
+    EXPECT_EQ(pop.outcome.get(), 0);
+}
+
+TEST_F(ExecutorTest, AnEndlessStreamOfTasksDoesNotStarveStatements) {
+    auto executor = this->executor(4, 1);
+    std::atomic<bool> flood{true};
+    std::function<void()> again = [&] {
+        if (flood) {
+            executor->post(again);
+        }
+    };
+    for (int i = 0; i < 100; ++i) {
+        again();
+    }
+    EXPECT_EQ(ask(*executor, Lane::push, one).get(), 1);
+    flood = false;
+    executor->stop(1h);
 }
 
 TEST_F(ExecutorTest, StopFailsWhatWaitsAndFinishesWhatRuns) {
