@@ -1,5 +1,7 @@
 #include "pluginhost/library.hpp"
 
+#include "base/descriptor.hpp"
+
 #include <boost/dll/shared_library.hpp>
 #include <fcntl.h>
 #include <sys/stat.h>
@@ -17,24 +19,6 @@
 
 namespace queen::pluginhost {
 namespace {
-
-/// Owns a descriptor until it is handed over.
-class Descriptor {
-public:
-    explicit Descriptor(int value) noexcept : value_(value) {}
-    Descriptor(const Descriptor&) = delete;
-    Descriptor& operator=(const Descriptor&) = delete;
-    ~Descriptor() {
-        if (value_ >= 0) {
-            ::close(value_);
-        }
-    }
-    int get() const noexcept { return value_; }
-    void keep() noexcept { value_ = -1; }
-
-private:
-    int value_;
-};
 
 struct FileIdentity {
     std::uint64_t device = 0, inode = 0;
@@ -84,7 +68,7 @@ Result<const void*> map_entry(const std::string& path, Descriptor& file,
                                                boost::dll::load_mode::rtld_now |
                                                    boost::dll::load_mode::rtld_local);
             found = all.libraries.emplace(identity, std::move(library)).first;
-            file.keep();
+            file.release();
         } catch (const std::exception& e) {
             return refuse(Errc::corrupt, path,
                           "cannot be loaded: " + loader_text(e.what(), by_descriptor, path));

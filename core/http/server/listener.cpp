@@ -94,23 +94,6 @@ Descriptor listen_on(const addrinfo& info, std::uint16_t port, bool only_v6, int
 
 } // namespace
 
-Descriptor::Descriptor(Descriptor&& other) noexcept : value_(std::exchange(other.value_, -1)) {}
-
-Descriptor& Descriptor::operator=(Descriptor&& other) noexcept {
-    if (this != &other) {
-        reset();
-        value_ = std::exchange(other.value_, -1);
-    }
-    return *this;
-}
-
-void Descriptor::reset() noexcept {
-    if (value_ >= 0) {
-        ::close(value_);
-        value_ = -1;
-    }
-}
-
 Result<Listeners> open_listeners(const std::string& address, std::uint16_t port) {
     std::string host = address;
     if (host.size() > 2 && host.front() == '[' && host.back() == ']') {

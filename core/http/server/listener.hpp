@@ -1,5 +1,6 @@
 // http/server/listener.hpp - addresses to listening sockets, with one clear line when it fails.
 #pragma once
+#include "base/descriptor.hpp"
 #include "base/result.hpp"
 
 #include <cstdint>
@@ -7,22 +8,6 @@
 #include <vector>
 
 namespace queen::http {
-
-/// A descriptor that closes itself.
-class Descriptor {
-public:
-    Descriptor() = default;
-    explicit Descriptor(int value) noexcept : value_(value) {}
-    Descriptor(Descriptor&& other) noexcept;
-    Descriptor& operator=(Descriptor&& other) noexcept;
-    ~Descriptor() { reset(); }
-    int get() const noexcept { return value_; }
-    explicit operator bool() const noexcept { return value_ >= 0; }
-    void reset() noexcept;
-
-private:
-    int value_ = -1;
-};
 
 struct Listeners {
     std::vector<Descriptor> sockets;
