@@ -14,6 +14,7 @@ queen_library(settings
     load.cpp
     option_value.cpp
     schema.cpp
+    secrets.cpp
     security_options.cpp
     table.cpp
     timer_options.cpp

@@ -4,6 +4,7 @@
 #include "settings/builtin.hpp"
 #include "settings/connection.hpp"
 #include "settings/environment.hpp"
+#include "settings/secrets.hpp"
 #include "settings/values.hpp"
 
 #include <algorithm>
@@ -229,7 +230,7 @@ void Layers::read_secret(const Option& option, const Place& place, const std::st
     value.text = text;
     const bool reference = text.starts_with("file:");
     if (reference) {
-        auto content = read_reference(text, folder_);
+        auto content = read_secret_file(text, folder_);
         if (!content) {
             complain(place, option.name, content.error().message);
             return;
@@ -244,12 +245,16 @@ void Layers::read_connection(const Node& node, std::string text) {
     std::string reference;
     if (text.starts_with("file:")) {
         reference = text;
-        auto content = read_reference(text, folder_);
+        auto content = read_secret_file(text, folder_);
         if (!content) {
             complain(node.place, kDatabaseUrl, content.error().message);
             return;
         }
         text = std::move(*content);
+    }
+    if (const auto checked = check_uri_password(text); !checked) {
+        complain(node.place, kDatabaseUrl, checked.error().message);
+        return;
     }
     if (text != "embedded") {
         if (const auto checked = check_connection(text); !checked) {

@@ -1,3 +1,4 @@
+#include "base/text_input.hpp"
 #include "model/names.hpp"
 #include "settings/address.hpp"
 #include "settings/connection.hpp"
@@ -9,12 +10,8 @@
 
 #include <algorithm>
 #include <array>
-#include <cerrno>
-#include <cstring>
 #include <filesystem>
-#include <fstream>
 #include <random>
-#include <sstream>
 
 namespace queen::settings {
 namespace {
@@ -257,23 +254,11 @@ tl::expected<Loaded, Problems> load(const std::optional<std::string>& file, cons
     if (!file) {
         return load_layers(std::nullopt, {}, env, overrides);
     }
-    std::error_code failed;
-    const auto status = std::filesystem::status(*file, failed);
-    if (std::filesystem::is_directory(status)) {
-        return tl::unexpected(Problems{*file + ": cannot be read: it is a directory"});
+    const auto bytes = read_input(*file, kLargestFile);
+    if (!bytes) {
+        return tl::unexpected(Problems{*file + ": " + bytes.error().message});
     }
-    errno = 0;
-    std::ifstream in(*file, std::ios::binary);
-    if (!in) {
-        return tl::unexpected(Problems{*file + ": cannot be read: " + std::strerror(errno)});
-    }
-    if (std::filesystem::is_regular_file(status) &&
-        std::filesystem::file_size(*file, failed) > kLargestFile) {
-        return tl::unexpected(Problems{*file + ": cannot be read: it is larger than 4 MiB"});
-    }
-    std::ostringstream text;
-    text << in.rdbuf();
-    return load_layers(*file, std::move(text).str(), env, overrides);
+    return load_layers(*file, *bytes, env, overrides);
 }
 
 tl::expected<Loaded, Problems> load_text(const std::string& name, const std::string& yaml,

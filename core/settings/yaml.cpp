@@ -1,6 +1,7 @@
 #include "settings/yaml.hpp"
 
 #include "base/text.hpp"
+#include "base/text_input.hpp"
 
 #include <yaml-cpp/eventhandler.h>
 #include <yaml-cpp/exceptions.h>
@@ -8,6 +9,7 @@
 #include <yaml-cpp/parser.h>
 
 #include <algorithm>
+#include <array>
 #include <exception>
 #include <sstream>
 
@@ -34,9 +36,6 @@ class Builder final : public YAML::EventHandler {
 public:
     Builder(const std::string& file, const std::string& text) : file_(file) {
         std::string_view rest = text;
-        if (rest.starts_with("\xef\xbb\xbf")) { // a byte order mark takes no column
-            rest.remove_prefix(3);
-        }
         for (std::size_t end = rest.find('\n'); end != std::string_view::npos;
              end = rest.find('\n')) {
             lines_.push_back(rest.substr(0, end));
@@ -59,6 +58,20 @@ public:
                                                      [](char c) { return (c & 0xc0) == 0x80; }));
         }
         return {file_, mark.line + 1, column + 1};
+    }
+
+    /// Names an invisible character that is the likely cause of a syntax error at `mark`.
+    std::string hint(const YAML::Mark& mark) const {
+        const auto last = static_cast<std::size_t>(mark.line);
+        // The parser often fails one line after the cause.
+        for (auto i = last - (last > 0 ? 1 : 0); i <= last && i < lines_.size(); ++i) {
+            const bool tab = lines_[i].find('\t') < lines_[i].find_first_not_of(" \t");
+            if (tab || lines_[i].find("\u00a0") != std::string_view::npos) {
+                return "; line " + std::to_string(i + 1) +
+                       (tab ? " is indented with a tab" : " contains a no-break space");
+            }
+        }
+        return {};
     }
 
     void OnDocumentStart(const YAML::Mark& mark) override {
@@ -185,17 +198,46 @@ private:
     int documents_ = 0;
 };
 
+/// An editor may show these as line breaks, but yaml-cpp does not end a comment there. At U+0004 it
+/// stops reading. Either would silently drop the options that follow.
+constexpr std::array<std::pair<std::string_view, std::string_view>, 5> kForbidden{{
+    {{"\0", 1}, "U+0000"},
+    {"\x04", "U+0004"},
+    {"\xc2\x85", "U+0085"},
+    {"\u2028", "U+2028"},
+    {"\u2029", "U+2029"},
+}};
+
+Result<std::string> decode(const std::string& file, const std::string& bytes) {
+    auto text = decode_text(bytes);
+    if (!text) {
+        return fail(Errc::invalid_argument, file + ": " + text.error().message);
+    }
+    if (!valid_utf8(*text)) { // yaml-cpp would silently substitute U+FFFD
+        return fail(Errc::invalid_argument, file + ": is not valid UTF-8");
+    }
+    for (const auto& [character, name] : kForbidden) {
+        if (const auto at = text->find(character); at != std::string::npos) {
+            const auto line = 1 + std::count(text->data(), text->data() + at, '\n');
+            return fail(Errc::invalid_argument,
+                        file + ":" + std::to_string(line) + ": contains the character " +
+                            std::string(name) + "; remove it or replace it with a line break");
+        }
+    }
+    return text;
+}
+
 } // namespace
 
 Node read(const std::string& file, const std::string& text, Problems& problems) {
-    // yaml-cpp replaces what is not UTF-8 by U+FFFD without a word.
-    if (!valid_utf8(text)) {
-        problems.push_back(file + ": is not valid UTF-8");
+    const auto decoded = decode(file, text);
+    if (!decoded) {
+        problems.push_back(decoded.error().message);
         return {};
     }
-    Builder builder(file, text);
+    Builder builder(file, *decoded);
     try {
-        std::istringstream in(text);
+        std::istringstream in(*decoded);
         YAML::Parser parser(in);
         while (parser.HandleNextDocument(builder)) {
         }
@@ -203,7 +245,8 @@ Node read(const std::string& file, const std::string& text, Problems& problems) 
     } catch (const Refused& refused) {
         problems.push_back(to_string(refused.place) + ": " + refused.why);
     } catch (const YAML::Exception& e) {
-        problems.push_back(to_string(builder.place(e.mark)) + ": invalid YAML: " + e.msg);
+        problems.push_back(to_string(builder.place(e.mark)) + ": invalid YAML: " + e.msg +
+                           builder.hint(e.mark));
     } catch (const std::exception& e) {
         problems.push_back(file + ": invalid YAML: " + e.what());
     }

@@ -186,6 +186,12 @@ std::string read_secret(std::string_view text) {
     }
     std::ifstream in(path, std::ios::binary);
     std::string content((std::istreambuf_iterator<char>(in)), std::istreambuf_iterator<char>());
+    if (content.starts_with("\xff\xfe") || content.starts_with("\xfe\xff")) {
+        throw ConfigError("secret", "the file '" + path + "' is UTF-16; save it as UTF-8");
+    }
+    if (constexpr std::string_view kBom = "\uFEFF"; content.starts_with(kBom)) {
+        content.erase(0, kBom.size());
+    }
     content.erase(content.find_last_not_of(kBlanks) + 1);
     if (!in.is_open() || content.empty()) {
         throw ConfigError("secret", "the file '" + path + "' cannot be read, or is empty");

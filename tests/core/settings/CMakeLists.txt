@@ -7,7 +7,9 @@ queen_test(settings_test
     environment_test.cpp
     load_test.cpp
     schema_test.cpp
+    secrets_test.cpp
     table_test.cpp
     values_test.cpp
     yaml_test.cpp
+    ../../support/temp_directory.cpp
   DEPENDS queen::settings)

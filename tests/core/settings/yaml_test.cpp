@@ -83,5 +83,13 @@ TEST(Yaml, ColumnsCountCharactersAndLinesMayEndEitherWay) {
     EXPECT_EQ(to_string(root.members[1].place), "f:3:7");
 }
 
+TEST(Yaml, ASyntaxErrorNamesAnInvisibleCause) {
+    Problems problems;
+    yaml::read("f", "a:\n\tb: 1\n", problems);
+    yaml::read("f", "a:\u00a01\nb: 2\n", problems);
+    EXPECT_TRUE(problems.at(0).ends_with("line 2 is indented with a tab")) << problems[0];
+    EXPECT_TRUE(problems.at(1).ends_with("line 1 contains a no-break space")) << problems[1];
+}
+
 } // namespace
 } // namespace queen::settings::yaml

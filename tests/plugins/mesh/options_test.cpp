@@ -74,6 +74,10 @@ TEST(MeshOptions, ASecretMayStandInAFile) {
     const std::string path = testing::TempDir() + "mesh_secret_" + std::to_string(::getpid());
     std::ofstream(path) << "from a file\n\n";
     EXPECT_EQ(read_secret("file:" + path), "from a file");
+    std::ofstream(path) << "\uFEFFfrom a file\r\n";
+    EXPECT_EQ(read_secret("file:" + path), "from a file");
+    std::ofstream(path) << "\xff\xfes" << '\0';
+    EXPECT_THROW(read_secret("file:" + path), ConfigError);
     std::remove(path.c_str());
     EXPECT_THROW(read_secret("file:" + path), ConfigError);
     EXPECT_THROW(read_secret("file:relative"), ConfigError);
