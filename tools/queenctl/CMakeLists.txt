@@ -9,6 +9,7 @@ add_library(queen_ctl STATIC
   groups_commands.cpp
   dlq_commands.cpp
   json_text.cpp
+  line_reader.cpp
   mesh_command.cpp
   message_commands.cpp
   messages.cpp

@@ -1,10 +1,10 @@
 #include "queenctl/command.hpp"
 
+#include "base/text_input.hpp"
 #include "settings/values.hpp"
 
 #include <algorithm>
 #include <array>
-#include <fstream>
 #include <ostream>
 
 namespace queen::ctl {
@@ -20,6 +20,8 @@ constexpr std::array kGlobalFlags{
     Flag{"request-timeout", "TIME", "Response timeout, added to a pop's --timeout (default: 30s)."},
 };
 
+constexpr std::string_view kBlanks = " \t\r\n";
+constexpr std::size_t kMaxTokenFileBytes = 1 << 20;
 constexpr std::size_t kMostTokenBytes = 8192; ///< what a broker takes
 
 /// "": none.
@@ -30,16 +32,15 @@ Result<std::string> token_of(const Session& session) {
         const auto found = session.terminal.environment.find("QUEEN_TOKEN");
         token = found == session.terminal.environment.end() ? std::string() : found->second;
     } else {
-        std::ifstream in(file, std::ios::binary);
-        std::getline(in, token);
-        if (!in && token.empty()) {
-            return fail(Errc::invalid_argument,
-                        "--token-file " + settings::shown(file) + " is empty or cannot be read");
+        const auto text = read_input(file, kMaxTokenFileBytes).and_then(decode_text);
+        const auto begin = text ? text->find_first_not_of(kBlanks) : std::string::npos;
+        if (begin == std::string::npos) {
+            return fail(Errc::invalid_argument, "--token-file " + settings::shown(file) + " " +
+                                                    (text ? "is empty" : text.error().message));
         }
+        token = text->substr(begin, text->find('\n', begin) - begin);
     }
-    while (!token.empty() && (token.back() == '\r' || token.back() == ' ')) {
-        token.pop_back();
-    }
+    token.erase(token.find_last_not_of(kBlanks) + 1);
     // Else it could end the field and begin another one.
     if (token.size() > kMostTokenBytes ||
         std::any_of(token.begin(), token.end(), [](char c) { return c <= ' ' || c > '~'; })) {
@@ -63,7 +64,8 @@ std::span<const Command> commands() {
                 "that the broker can drop duplicates. Regular expressions use Perl syntax, and the "
                 "first\n"
                 "capture group supplies the value.\n"
-                "Exit status: 0 all stored, 1 some failed, 2 usage error, 3 broker unreachable.",
+                "Exit status: 0 all stored, 1 some failed, 2 usage error, 3 broker unreachable,\n"
+                "130 interrupted after sending the lines read so far.",
                 kPushFlags, push},
         Command{"pop", "[QUEUE]", "Consume messages and print them.",
                 "If QUEUE is omitted, --namespace or --task selects the queues.\n"

@@ -18,6 +18,8 @@ struct Session {
     Terminal& terminal;
 
     bool json() const { return arguments.has("json"); }
+    /// Long values are truncated only for a person at a terminal.
+    bool full() const { return arguments.has("full") || !terminal.out_is_terminal; }
     /// @errors invalid_argument
     Result<Client> client() const;
 };

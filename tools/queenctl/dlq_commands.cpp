@@ -108,8 +108,7 @@ Result<Exit> dlq_list(Session& session) {
         table.add({to_plain(row["failedAt"]), to_plain(row["queue"]), to_plain(row["partition"]),
                    to_plain(row["consumerGroup"]), to_plain(row["retryCount"]),
                    to_plain(row["transactionId"]),
-                   arguments.has("full") ? error : cut_to(error, kErrorColumns),
-                   to_plain(row["id"])});
+                   session.full() ? error : cut_to(error, kErrorColumns), to_plain(row["id"])});
     }
     std::ostream& out = session.terminal.out;
     table.print(out);

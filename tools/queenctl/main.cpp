@@ -23,7 +23,7 @@ int main(int argc, char** argv) {
                 SIG_IGN); // `queenctl ... | head`: a failed write is noticed where it matters
     std::ios::sync_with_stdio(false);
     const std::vector<std::string> words(argv + 1, argv + argc);
-    queen::ctl::Terminal terminal{std::cin,
+    queen::ctl::Terminal terminal{STDIN_FILENO,
                                   std::cout,
                                   std::cerr,
                                   isatty(STDOUT_FILENO) != 0,

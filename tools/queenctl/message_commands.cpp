@@ -192,7 +192,7 @@ Result<Exit> messages(Session& session) {
         const json::Value row = rows.at(i);
         table.add({to_plain(row["createdAt"]), to_plain(row["partition"]), to_plain(row["offset"]),
                    to_plain(row["status"]), to_plain(row["transactionId"]),
-                   data_of(row, arguments.has("full")), to_plain(row["partitionId"])});
+                   data_of(row, session.full()), to_plain(row["partitionId"])});
     }
     std::ostream& out = session.terminal.out;
     table.print(out);
@@ -227,7 +227,7 @@ Result<Exit> tail(Session& session) {
     if (arguments.has("partition")) {
         query.emplace_back("partition", arguments.text("partition"));
     }
-    Follower follower(session, std::move(*client), std::move(query), arguments.has("full"));
+    Follower follower(session, std::move(*client), std::move(query), session.full());
     Terminal& terminal = session.terminal;
     for (bool first = true;; first = false) {
         const auto fresh = follower.look();

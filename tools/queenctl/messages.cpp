@@ -15,13 +15,16 @@ namespace {
 /// PCRE searches by recursion, and Poco's copy has no other bound. 6000 levels took under 6 MiB of
 /// the usual 8 MiB stack with nested groups (2026-11-29, PCRE 8.39, x86-64); 16000 overflowed it.
 constexpr std::string_view kLimits = "(*LIMIT_MATCH=1000000)(*LIMIT_RECURSION=6000)";
+/// Makes \w, \d, \s and \b follow Unicode instead of ASCII.
+constexpr const char* kUnicode = "(*UCP)";
 
 } // namespace
 
 struct GroupRegex::Impl {
     explicit Impl(const std::string& pattern)
-        : regex(std::string(kLimits) + pattern, Poco::RegularExpression::RE_UTF8) {}
+        : regex(std::string(kLimits) + kUnicode + pattern, Poco::RegularExpression::RE_UTF8) {}
     mutable Poco::RegularExpression regex;
+    Poco::RegularExpression combining_mark{"\\G\\p{M}", Poco::RegularExpression::RE_UTF8};
 };
 
 GroupRegex::GroupRegex(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
@@ -54,6 +57,12 @@ Result<std::optional<std::string>> GroupRegex::first_group(const std::string& te
         }
         if (groups.size() < 2 || groups[1].offset == std::string::npos) {
             return std::nullopt;
+        }
+        // \w stops at a separately encoded accent, which could give two names the same id.
+        Poco::RegularExpression::Match mark{};
+        if (impl_->combining_mark.match(text, groups[1].offset + groups[1].length, mark) > 0) {
+            return fail(Errc::invalid_argument,
+                        R"(the group ends before a combining mark; use [\w\p{M}] instead of \w)");
         }
         return text.substr(groups[1].offset, groups[1].length);
     } catch (const Poco::Exception& e) {

@@ -219,7 +219,10 @@ Result<Exit> pop(Session& session) {
         return Exit::empty;
     }
     if (!session.json()) {
-        print_messages(out, root, session.arguments.has("full"));
+        // An acknowledged message is not delivered again, so this is the only chance to read it.
+        print_messages(out, root,
+                       session.full() || session.arguments.has("ack") ||
+                           session.arguments.has("auto-ack"));
     }
     if (!session.arguments.has("ack")) {
         return Exit::ok;

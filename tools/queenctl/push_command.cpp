@@ -1,16 +1,17 @@
 #include "queenctl/command.hpp"
+#include "queenctl/line_reader.hpp"
 #include "queenctl/pusher.hpp"
 
 #include <array>
 #include <filesystem>
-#include <fstream>
-#include <istream>
 #include <ostream>
 
 namespace queen::ctl {
 namespace {
 
 constexpr std::size_t kBatchBytes = 4u << 20; ///< of payload: well below a broker's body limit
+constexpr std::chrono::milliseconds kLinger{
+    200}; ///< a partial batch waits this long for more lines
 constexpr std::chrono::seconds kProgressEvery{1};
 
 constexpr std::array kFlags{
@@ -22,7 +23,8 @@ constexpr std::array kFlags{
     Flag{"txn-field", "A.B", "Read the transaction id from this field of the JSON line."},
     Flag{"txn-regex", "RE", "Extract the transaction id with a regular expression."},
     Flag{"txn-line", "", "Use --txn-prefix plus the line number as the transaction id."},
-    Flag{"txn-prefix", "TEXT", "Prefix for --txn-line (default: the file name and a colon)."},
+    Flag{"txn-prefix", "TEXT",
+         "Prefix for --txn-line (default: FILE and a colon; required for a pipe)."},
     Flag{"batch", "N", "Messages per request (default: 100)."},
     Flag{"raw", "", "Send every line as a string, even if it is valid JSON."},
     Flag{"retries", "N", "Maximum retries per request (default: 5)."},
@@ -59,8 +61,14 @@ Result<MessageRules> rules_of(const Arguments& arguments, const std::string& fil
     if (arguments.has("txn-prefix") && !rules.transaction_line) {
         return fail(Errc::invalid_argument, "--txn-prefix needs --txn-line");
     }
-    const std::string name =
-        file == "-" ? "" : std::filesystem::path(file).filename().string() + ":";
+    const bool unnamed = file == "-" || file == "/dev/stdin" || file.starts_with("/dev/fd/") ||
+                         file.starts_with("/proc/self/fd/");
+    if (rules.transaction_line && unnamed && !arguments.has("txn-prefix")) {
+        return fail(Errc::invalid_argument,
+                    "--txn-line needs --txn-prefix when the input has no file name; otherwise "
+                    "lines of different inputs would count as duplicates");
+    }
+    const std::string name = std::filesystem::path(file).filename().string() + ":";
     rules.transaction_prefix = arguments.text("txn-prefix", name);
     return rules;
 }
@@ -122,49 +130,123 @@ void print_totals(Session& session, const PushTotals& totals, std::int64_t lines
     out << ", failed " << totals.failed << "\n";
 }
 
-/// Reads all lines and sends them.
-Result<void> push_lines(std::istream& in, MessageMaker& maker, Pusher& pusher,
-                        std::size_t batch_size, Progress& progress, std::int64_t& line) {
-    std::vector<Message> batch;
-    std::size_t bytes = 0;
-    const auto flush = [&]() -> Result<void> {
-        if (batch.empty()) {
-            return {};
+/// Warns once if lines that were probably meant as JSON become strings.
+class FormatCheck {
+public:
+    FormatCheck(std::ostream& err, bool enabled) : err_(err), enabled_(enabled) {}
+
+    /// @param line not blank
+    void check(std::string_view line, const Message& message) {
+        if (!enabled_) {
+            return;
         }
-        auto sent = pusher.send(batch);
-        if (!sent) {
-            sent.error().message = "stopped at line " + std::to_string(batch.front().line) + ": " +
-                                   sent.error().message;
-        }
-        batch.clear();
-        bytes = 0;
-        progress.report(line);
-        return sent;
-    };
-    std::string text;
-    while (std::getline(in, text)) {
-        ++line;
-        auto message = maker.read(line, text);
-        if (!message) {
-            pusher.count_failed(line, message.error().message);
-            continue;
-        }
-        if (!*message) {
-            continue;
-        }
-        bytes += (*message)->payload.size();
-        batch.push_back(std::move(**message));
-        if (batch.size() >= batch_size || bytes >= kBatchBytes) {
-            if (auto sent = flush(); !sent) {
-                return sent;
+        const char first = line[line.find_first_not_of(" \t")];
+        const char last = line[line.find_last_not_of(" \t")];
+        if (message.payload == line) {
+            has_object_ = has_object_ || first == '{';
+        } else if (first_string_ == 0) {
+            first_string_ = message.line;
+            if ((first == '{' || first == '[') && (last == '{' || last == '[' || last == ',')) {
+                warn("seems to start one JSON document, but each line becomes a message; convert "
+                     "the input with `jq -c .`");
+                return;
             }
         }
+        if (has_object_ && first_string_ != 0) {
+            warn("is not valid JSON, unlike other lines; such lines are sent as strings");
+        }
     }
-    if (in.bad()) {
-        return fail(Errc::internal, "a read error occurred before the end of the input");
+
+private:
+    void warn(std::string_view text) {
+        err_ << "warning: line " << first_string_ << " " << text << "\n";
+        enabled_ = false;
     }
-    return flush();
-}
+
+    std::ostream& err_;
+    bool enabled_;
+    bool has_object_ = false;
+    std::int64_t first_string_ = 0; ///< line number; 0: none
+};
+
+/// Turns lines into batches. A batch is sent when it is full, or soon if the input is slow.
+class Batcher {
+public:
+    Batcher(Session& session, MessageMaker& maker, Pusher& pusher, std::size_t batch_size)
+        : terminal_(session.terminal), maker_(maker), pusher_(pusher), batch_size_(batch_size),
+          progress_(terminal_, terminal_.err_is_terminal || session.arguments.has("progress")),
+          format_(terminal_.err, !session.arguments.has("raw")) {}
+
+    Result<void> send_all(LineReader& reader) {
+        Result<void> sent;
+        while (sent && !reader.ended()) {
+            sent = send_available(reader);
+        }
+        progress_.end();
+        return sent;
+    }
+    std::int64_t lines() const { return line_; }
+
+private:
+    Result<void> send_available(LineReader& reader) {
+        const auto arrived = reader.fill(kLinger);
+        if (!arrived) {
+            const auto unsent = batch_.empty() ? line_ + 1 : batch_.front().line;
+            return fail(arrived.error().code, "stopped at line " + std::to_string(unsent) +
+                                                  ": the input " + arrived.error().message);
+        }
+        while (const auto text = reader.next()) {
+            add(*text);
+            if (batch_.size() >= batch_size_ || bytes_ >= kBatchBytes) {
+                if (auto sent = flush(); !sent) {
+                    return sent;
+                }
+            }
+        }
+        const bool due = !*arrived || reader.ended() || terminal_.clock.now() >= send_at_;
+        return due && !batch_.empty() ? flush() : Result<void>();
+    }
+
+    void add(std::string_view text) {
+        auto message = maker_.read(++line_, text);
+        if (!message) {
+            pusher_.count_failed(line_, message.error().message);
+            return;
+        }
+        if (!*message) {
+            return;
+        }
+        format_.check(text, **message);
+        if (batch_.empty()) {
+            send_at_ = terminal_.clock.now() + kLinger;
+        }
+        bytes_ += (*message)->payload.size();
+        batch_.push_back(std::move(**message));
+    }
+
+    Result<void> flush() {
+        auto sent = pusher_.send(batch_);
+        if (!sent) {
+            sent.error().message = "stopped at line " + std::to_string(batch_.front().line) + ": " +
+                                   sent.error().message;
+        }
+        batch_.clear();
+        bytes_ = 0;
+        progress_.report(line_);
+        return sent;
+    }
+
+    Terminal& terminal_;
+    MessageMaker& maker_;
+    Pusher& pusher_;
+    const std::size_t batch_size_;
+    Progress progress_;
+    FormatCheck format_;
+    std::int64_t line_ = 0;
+    std::vector<Message> batch_;
+    std::size_t bytes_ = 0;
+    SteadyTime send_at_{};
+};
 
 } // namespace
 
@@ -192,25 +274,24 @@ Result<Exit> push(Session& session) {
     if (!client) {
         return fail(client.error());
     }
-    std::ifstream opened;
-    if (file != "-") {
-        std::error_code ignored;
-        opened.open(file, std::ios::binary);
-        if (!opened || std::filesystem::is_directory(file, ignored)) {
-            return fail(Errc::invalid_argument, file + " cannot be read");
-        }
+    const auto opened = file == "-" ? Result<Descriptor>() : open_input(file);
+    if (!opened) {
+        return fail(Errc::invalid_argument, file + " " + opened.error().message);
     }
     Terminal& terminal = session.terminal;
     Pusher pusher(*client, terminal,
                   {arguments.words()[0], *retries, own_ids, arguments.has("keep-going")});
-    Progress progress(terminal, terminal.err_is_terminal || arguments.has("progress"));
-    std::int64_t line = 0;
-    const auto done = push_lines(file == "-" ? terminal.in : opened, *maker, pusher,
-                                 static_cast<std::size_t>(*batch), progress, line);
-    progress.end();
-    print_totals(session, pusher.totals(), line);
+    LineReader reader(file == "-" ? terminal.in : opened->get());
+    Batcher batcher(session, *maker, pusher, static_cast<std::size_t>(*batch));
+    const auto done = batcher.send_all(reader);
+    print_totals(session, pusher.totals(), batcher.lines());
     if (!done) {
         return fail(done.error());
+    }
+    if (reader.interrupted()) {
+        terminal.err << "interrupted after line " << batcher.lines()
+                     << (reader.has_partial_line() ? "; an incomplete line was not sent\n" : "\n");
+        return Exit::interrupted;
     }
     return pusher.totals().failed > 0 ? Exit::failed : Exit::ok;
 }

@@ -10,7 +10,7 @@
 namespace queen::ctl {
 
 struct Terminal {
-    std::istream& in;
+    int in; ///< file descriptor of standard input
     std::ostream& out;
     std::ostream& err;
     bool out_is_terminal = false;
@@ -23,10 +23,11 @@ struct Terminal {
 /// What queenctl's end means to a script.
 enum class Exit : int {
     ok = 0,
-    failed = 1,      ///< the broker refused, or some messages failed
-    usage = 2,       ///< the command line, or a file it names, cannot be used
-    unreachable = 3, ///< no broker answered
-    empty = 4        ///< pop: nothing to deliver
+    failed = 1,       ///< the broker refused, or some messages failed
+    usage = 2,        ///< the command line, or a file it names, cannot be used
+    unreachable = 3,  ///< no broker answered
+    empty = 4,        ///< pop: nothing to deliver
+    interrupted = 130 ///< push: a signal ended the input
 };
 
 } // namespace queen::ctl

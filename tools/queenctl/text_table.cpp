@@ -53,11 +53,9 @@ char32_t decode(std::string_view bytes) {
     return c;
 }
 
-/// C1 controls (U+0080 to U+009F) and changes of writing direction act on terminals too.
-bool acts_on_terminal(char32_t c) {
-    return c < 0x20 || (c >= 0x7f && c < 0xa0) || (c >= 0x202a && c <= 0x202e) ||
-           (c >= 0x2066 && c <= 0x2069);
-}
+/// Control characters, line and paragraph separators, and Unicode's Bidi_Control characters.
+constexpr std::array kEscaped{Range{0x00, 0x1f},     Range{0x7f, 0x9f},     Range{0x061c, 0x061c},
+                              Range{0x200e, 0x200f}, Range{0x2028, 0x202e}, Range{0x2066, 0x2069}};
 
 } // namespace
 
@@ -70,7 +68,7 @@ std::string printable(std::string_view text) {
         if (!valid_utf8(bytes)) {
             out += "\xef\xbf\xbd";
             length = 1;
-        } else if (acts_on_terminal(decode(bytes))) {
+        } else if (in(decode(bytes), kEscaped)) {
             for (const char c : bytes) {
                 const auto byte = static_cast<unsigned char>(c);
                 out += {'\\', 'x', kHex[byte >> 4], kHex[byte & 15]};

@@ -1,6 +1,7 @@
 // Messages that wait for their time.
 #include "base/base64.hpp"
 #include "base/text.hpp"
+#include "base/text_input.hpp"
 #include "model/uuid7.hpp"
 #include "queenctl/command.hpp"
 #include "queenctl/json_text.hpp"
@@ -8,10 +9,6 @@
 #include "settings/values.hpp"
 
 #include <array>
-#include <filesystem>
-#include <fstream>
-#include <istream>
-#include <iterator>
 #include <ostream>
 
 namespace queen::ctl {
@@ -47,20 +44,17 @@ Result<std::string> read_message(Session& session) {
     if (words.size() > 2 && words[2] != "-") {
         return words[2];
     }
-    std::string text;
-    if (words.size() > 2 || file == "-") {
-        text.assign(std::istreambuf_iterator<char>(session.terminal.in), {});
-    } else {
-        std::error_code ignored;
-        std::ifstream in(file, std::ios::binary);
-        if (!in || std::filesystem::is_directory(file, ignored)) {
-            return fail(Errc::invalid_argument,
-                        "--file " + settings::shown(file) + " cannot be read");
-        }
-        text.assign(std::istreambuf_iterator<char>(in), {});
+    constexpr std::size_t kMaxBytes = 1 << 30; // no broker accepts a larger body
+    const bool piped = words.size() > 2 || file == "-";
+    auto text = (piped ? read_input(session.terminal.in, kMaxBytes) : read_input(file, kMaxBytes))
+                    .and_then(decode_text);
+    if (!text) {
+        return fail(Errc::invalid_argument,
+                    (piped ? "the input" : "--file " + settings::shown(file)) + " " +
+                        text.error().message);
     }
-    if (text.ends_with('\n')) {
-        text.pop_back();
+    if (text->ends_with('\n')) {
+        text->pop_back();
     }
     return text;
 }

@@ -1,8 +1,10 @@
 #pragma once
+#include "base/descriptor.hpp"
 #include "queenctl/queenctl.hpp"
 #include "support/manual_clock.hpp"
 
 #include <gtest/gtest.h>
+#include <sys/mman.h>
 
 #include <chrono>
 #include <sstream>
@@ -25,14 +27,13 @@ struct Outcome {
 };
 
 /// Runs a command line in this process. Pauses are noted, not waited for; each moves the clock.
-inline Outcome command_line(const std::vector<std::string>& words, const std::string& input = {},
-                            const settings::Environment& env = {{"HOME", "/home/ada"}},
-                            bool out_is_terminal = false) {
+inline Outcome command_line_from(const std::vector<std::string>& words, const Descriptor& in,
+                                 const settings::Environment& env = {{"HOME", "/home/ada"}},
+                                 bool out_is_terminal = false) {
     Outcome outcome;
-    std::istringstream in(input);
     std::ostringstream out, err;
     queen::test::ManualClock clock;
-    Terminal terminal{in,
+    Terminal terminal{in.get(),
                       out,
                       err,
                       out_is_terminal,
@@ -47,6 +48,14 @@ inline Outcome command_line(const std::vector<std::string>& words, const std::st
     outcome.out = out.str();
     outcome.err = err.str();
     return outcome;
+}
+
+inline Outcome command_line(const std::vector<std::string>& words, const std::string& input = {},
+                            const settings::Environment& env = {{"HOME", "/home/ada"}},
+                            bool out_is_terminal = false) {
+    const Descriptor in(::memfd_create("input", MFD_CLOEXEC));
+    EXPECT_EQ(::pwrite(in.get(), input.data(), input.size(), 0), std::ssize(input));
+    return command_line_from(words, in, env, out_is_terminal);
 }
 
 } // namespace testing

@@ -72,12 +72,19 @@ TEST(PopCommand, JsonIsWhatTheBrokerSaid) {
     EXPECT_EQ(outcome.out, std::string(kTwo) + "\n");
 }
 
-TEST(PopCommand, LongPayloadsAreCutUnlessFull) {
+TEST(PopCommand, LongPayloadsAreCutOnlyOnATerminalAndIfNotAcknowledged) {
     const std::string body = R"({"messages":[{"partitionId":"i","transactionId":"t","data":")" +
                              std::string(100, 'x') + R"("}]})";
     ScriptedServer server(in_order({{200, body, {}, false}}));
-    EXPECT_THAT(pop_from(server, {"q"}).out, HasSubstr(std::string(58, 'x') + "…\n"));
-    EXPECT_THAT(pop_from(server, {"q", "--full"}).out, HasSubstr(std::string(100, 'x') + "\"\n"));
+    const auto on_terminal = [&](const char* flag) {
+        return command_line({"pop", "--url", server.url(), "q", flag}, "", {}, true).out;
+    };
+    const auto whole = HasSubstr(std::string(100, 'x') + "\"\n");
+    EXPECT_THAT(on_terminal("--wait"), HasSubstr(std::string(58, 'x') + "…\n"));
+    for (const char* flag : {"--full", "--ack", "--auto-ack"}) {
+        EXPECT_THAT(on_terminal(flag), whole) << flag;
+    }
+    EXPECT_THAT(pop_from(server, {"q"}).out, whole);
 }
 
 TEST(PopCommand, AckSettlesWhatWasPrinted) {
@@ -110,11 +117,10 @@ TEST(PopCommand, AnAckThatIsRefusedFails) {
 
 TEST(PopCommand, MessagesThatNobodyCouldReadAreNotSettled) {
     ScriptedServer server(in_order({{200, kTwo, {}, false}, {200, "[]", {}, false}}));
-    std::istringstream in;
     std::ostream nowhere(nullptr); // every write fails, as to a full disk or a closed pipe
     std::ostringstream err;
     queen::test::ManualClock clock;
-    Terminal terminal{in, nowhere, err, false, false, clock, [](auto) {}, {}};
+    Terminal terminal{-1, nowhere, err, false, false, clock, [](auto) {}, {}};
     const std::vector<std::string> words{"pop", "--url", server.url(), "q", "--ack"};
     EXPECT_EQ(run(words, terminal), Exit::failed);
     EXPECT_THAT(err.str(), HasSubstr("could not be printed and were not acknowledged"));

@@ -5,6 +5,8 @@
 
 #include <gmock/gmock.h>
 
+#include <array>
+#include <csignal>
 #include <filesystem>
 #include <fstream>
 
@@ -55,7 +57,7 @@ TEST(PushCommand, SendsLinesInOrderInBatchesOverOneConnection) {
                                     "{\"n\": 1}\nplain\n\n3\r\n\"4\"\n[5]");
     EXPECT_EQ(outcome.exit, Exit::ok) << outcome.err;
     EXPECT_EQ(outcome.out, "queued 5, duplicate 0, failed 0\n");
-    EXPECT_EQ(outcome.err, "");
+    EXPECT_THAT(outcome.err, HasSubstr("warning: line 2 is not valid JSON"));
     EXPECT_THAT(batches(server), ElementsAre(ElementsAre("p/{\"n\":1}", "p/\"plain\""),
                                              ElementsAre("p/3", "p/\"4\""), ElementsAre("p/[5]")));
     const auto seen = server.seen();
@@ -116,7 +118,7 @@ TEST(PushCommand, AFirstTryThatWasStoredAfterAllIsNotCountedAsADuplicateOfOthers
     {
         // Ids of the caller's may have been there before.
         ScriptedServer server(script);
-        EXPECT_EQ(push_to(server, {"--txn-line"}, "1\n2\n").out,
+        EXPECT_EQ(push_to(server, {"--txn-line", "--txn-prefix", ""}, "1\n2\n").out,
                   "queued 0, duplicate 2, failed 0\n");
     }
 }
@@ -321,6 +323,8 @@ TEST(PushCommand, UsageIsCheckedBeforeAnythingIsSent) {
         {{"--txn-line", "--txn-field", "x"}, "--txn-field and --txn-line cannot be used together"},
         {{"--partition-default", "x"},
          "--partition-default needs --partition-field or --partition-regex"},
+        {{"--txn-line"}, "--txn-line needs --txn-prefix"},
+        {{"--txn-line", "/dev/stdin"}, "--txn-line needs --txn-prefix"},
         {{"--txn-prefix", "x"}, "--txn-prefix needs --txn-line"},
         {{"--partition-regex", "a"},
          "the expression \"a\" has no capture group; put parentheses around the part to extract"},
@@ -337,6 +341,65 @@ TEST(PushCommand, UsageIsCheckedBeforeAnythingIsSent) {
         EXPECT_EQ(std::count(outcome.err.begin(), outcome.err.end(), '\n'), 1) << outcome.err;
     }
     EXPECT_THAT(server.seen(), IsEmpty());
+}
+
+TEST(PushCommand, EncodingsAndLineEndingsDoNotChangeTheMessages) {
+    using namespace std::string_literals;
+    for (const std::string& input : {"\uFEFF{}\r\n[]\r\n"s, "{}\r[]\r"s, "\uFEFF{}\n\uFEFF[]"s,
+                                     "\xff\xfe{\0}\0\r\0\n\0[\0]\0"s}) {
+        ScriptedServer server([](const Seen& seen) { return all_messages(seen); });
+        EXPECT_EQ(push_to(server, {}, input).err, "");
+        EXPECT_THAT(batches(server), ElementsAre(ElementsAre("/{}", "/[]")));
+    }
+}
+
+TEST(PushCommand, ATokenFileMayHaveAByteOrderMark) {
+    ScriptedServer server([](const Seen& seen) { return all_messages(seen); });
+    const std::string path = ::testing::TempDir() + "queenctl-token-" + std::to_string(getpid());
+    std::ofstream(path) << "\uFEFFa.b.c\r\n";
+    EXPECT_EQ(push_to(server, {"--token-file", path}, "1").err, "");
+    std::filesystem::remove(path);
+    EXPECT_EQ(server.seen().at(0).authorization, "Bearer a.b.c");
+}
+
+TEST(PushCommand, WarnsAboutPrettyPrintedJson) {
+    ScriptedServer server([](const Seen& seen) { return all_messages(seen); });
+    EXPECT_THAT(push_to(server, {}, "\n{\n \"a\": 1\n}\n").err, HasSubstr("one JSON document"));
+    EXPECT_EQ(push_to(server, {"--raw"}, "{\n}\n").err, "");
+    EXPECT_EQ(push_to(server, {}, "[info] started\n{\n").err, "");
+}
+
+TEST(PushCommand, ARegularExpressionDoesNotCutAWordAtAnAccent) {
+    ScriptedServer server([](const Seen& seen) { return all_messages(seen); });
+    const Outcome outcome = push_to(server, {"--txn-regex", "user=(\\w+)"},
+                                    "user=Jörg a\nuser=Jürgen\nuser=Jo\u0308rn\n");
+    EXPECT_THAT(transactions(server.seen().at(0).body), ElementsAre("Jörg", "Jürgen"));
+    EXPECT_THAT(outcome.err, HasSubstr("combining mark"));
+    EXPECT_EQ(outcome.exit, Exit::failed);
+}
+
+TEST(PushCommand, AnIdlePipeIsFlushedAndASignalSendsWhatIsInIt) {
+    std::array<int, 2> ends{};
+    ASSERT_EQ(::pipe(ends.data()), 0);
+    const Descriptor read_end(ends[0]), write_end(ends[1]);
+    const auto write = [&](std::string_view text) {
+        EXPECT_EQ(::write(write_end.get(), text.data(), text.size()), std::ssize(text));
+    };
+    write("1\n");
+    const auto command_thread = ::pthread_self();
+    bool first = true;
+    ScriptedServer server([&](const Seen& seen) {
+        if (std::exchange(first, false)) {
+            write("2\n3\n4");
+            ::pthread_kill(command_thread, SIGTERM); // the server's threads block it
+        }
+        return all_messages(seen);
+    });
+    const Outcome outcome = command_line_from({"push", "--url", server.url(), "q"}, read_end);
+    EXPECT_THAT(batches(server), ElementsAre(ElementsAre("/1"), ElementsAre("/2", "/3")));
+    EXPECT_EQ(outcome.out, "queued 3, duplicate 0, failed 0\n");
+    EXPECT_EQ(outcome.err, "interrupted after line 3; an incomplete line was not sent\n");
+    EXPECT_EQ(outcome.exit, Exit::interrupted);
 }
 
 } // namespace

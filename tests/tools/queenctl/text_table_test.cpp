@@ -45,5 +45,10 @@ TEST(TextTable, AlignsTextLeftAndNumbersRight) {
                          "a\\x0ab  12345\n");
 }
 
+TEST(TextTable, EscapesDirectionMarksAndLineSeparators) {
+    EXPECT_EQ(printable("\u061c \u200e \u200f \u2028 \u2029"),
+              R"(\xd8\x9c \xe2\x80\x8e \xe2\x80\x8f \xe2\x80\xa8 \xe2\x80\xa9)");
+}
+
 } // namespace
 } // namespace queen::ctl
