@@ -17,11 +17,15 @@ CpuTimes CpuTimes::operator-(const CpuTimes& earlier) const {
 
 Deployment::Deployment(Options options) : options_(std::move(options)) {
     if (options_.url.empty() && options_.database.empty()) {
-        postgres_ =
-            require(app::EmbeddedPostgres::start({.data_directory = directory_.path() + "/database",
-                                                  .max_connections = 200,
-                                                  .supervise = false,
-                                                  .die_with_parent = true}));
+        // Commits are durable. Only initdb skips its fsync of a thousand files.
+        const app::EmbeddedPostgres::Options server{
+            .data_directory = directory_.path() + "/database",
+            .max_connections = 200,
+            .durable = false,
+            .supervise = false,
+            .die_with_parent = true,
+            .settings = {{"fsync", "on"}, {"full_page_writes", "on"}}};
+        postgres_ = require(app::EmbeddedPostgres::start(server));
     }
 }
 
