@@ -77,10 +77,9 @@ Result<void> BrokerApp::Parts::prepare_security(const std::stop_token&) {
         }
         cipher = std::make_shared<const Cipher>(std::move(*made));
     }
-    logger.information(cipher ? "encryption on: payloads of encrypted queues are stored under "
-                                "AES-256-GCM"
-                              : "encryption off: there is no encryption.key, and encrypted queues "
-                                "take no messages");
+    logger.information(
+        cipher ? "encryption on: encrypted queues use AES-256-GCM"
+               : "encryption off: encrypted queues reject messages until encryption.key is set");
     if (settings.auth.enabled) {
         key_reader = std::make_unique<TickerThread>(clock);
         auto made =
@@ -93,9 +92,9 @@ Result<void> BrokerApp::Parts::prepare_security(const std::stop_token&) {
         verifier = std::move(*made);
     }
     logger.information(verifier ? "authentication on: algorithm " + settings.auth.algorithm
-                                : std::string("authentication off: nobody is asked for a token"));
+                                : std::string("authentication off: requests need no token"));
     if (settings.tenancy.header) {
-        logger.information("tenants come in the header x-queen-tenant");
+        logger.information("tenancy on: the x-queen-tenant header selects the tenant");
     }
     return {};
 }
@@ -174,10 +173,11 @@ Result<void> BrokerApp::Parts::load_plugins(const std::stop_token&) {
     }
     if (!plugins->source(settings.default_source)) {
         const auto& place = settings.default_source_place;
-        return fail(Errc::invalid_argument,
-                    place.file + ":" + std::to_string(place.line) + ":" +
-                        std::to_string(place.column) + ": candidates.default: plugin '" +
-                        settings.default_source + "' is no candidate source");
+        return fail(
+            Errc::invalid_argument,
+            place.file + ":" + std::to_string(place.line) + ":" + std::to_string(place.column) +
+                ": candidates.default: plugin '" + settings.default_source +
+                "' is not a candidate source; run queenctl plugin list to see each plugin's kind");
     }
     sources = std::make_unique<broker::Sources>(std::move(entries), settings.default_source);
     std::vector<broker::Meshes::Entry> links;
@@ -211,7 +211,8 @@ void BrokerApp::Parts::open_timers() {
     timer_driver = plugins->timer_driver();
     if (!timer_driver) {
         Poco::Logger::get("queend").warning(
-            "no plugin fires timers: they are taken and wait until another broker fires them");
+            "no timer plugin is loaded: this broker accepts timers "
+            "but does not fire them; add a timer plugin to the plugins setting");
         return;
     }
     timer_firing = std::make_shared<broker::TimerFiring>(

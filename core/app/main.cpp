@@ -42,11 +42,13 @@ struct CommandLine {
 Poco::Util::OptionSet option_set() {
     using Poco::Util::Option;
     Poco::Util::OptionSet set;
-    set.addOption(Option("config", "c", "settings file (YAML)").argument("FILE"));
-    set.addOption(Option("port", "p", "port to listen on, over the settings").argument("N"));
-    set.addOption(Option("data", "d", "data directory, over the settings").argument("DIR"));
-    set.addOption(Option("help", "h", "this text"));
-    set.addOption(Option("version", "V", "the version"));
+    set.addOption(Option("config", "c", "configuration file (YAML)").argument("FILE"));
+    set.addOption(
+        Option("port", "p", "port to listen on (overrides the configuration)").argument("N"));
+    set.addOption(
+        Option("data", "d", "data directory (overrides the configuration)").argument("DIR"));
+    set.addOption(Option("help", "h", "print this help and exit"));
+    set.addOption(Option("version", "V", "print the version and exit"));
     return set;
 }
 

@@ -47,8 +47,9 @@ Result<std::shared_ptr<const Verifier>> make_verifier(const settings::AuthSettin
         const auto algorithm = algorithm_of(settings.algorithm);
         if (algorithm && settings.jwks_url.empty() && family_of(*algorithm) != Family::hmac &&
             family_of(*algorithm) != key->family()) {
-            return fail(Errc::invalid_argument, "auth.public_key: is of another kind than " +
-                                                    settings.algorithm + " (auth.algorithm) uses");
+            return fail(Errc::invalid_argument,
+                        "auth.public_key: the key type does not match " + settings.algorithm +
+                            " (auth.algorithm); change the key or the algorithm");
         }
         keys.push_back(std::move(*key));
     }

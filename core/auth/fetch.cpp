@@ -60,8 +60,8 @@ Result<std::string> get(const std::string& url, std::chrono::milliseconds timeou
     Poco::Net::HTTPResponse response;
     std::istream& body = session->receiveResponse(response);
     if (response.getStatus() != Poco::Net::HTTPResponse::HTTP_OK) {
-        return fail(Errc::unavailable,
-                    url + " answered " + std::to_string(static_cast<int>(response.getStatus())));
+        return fail(Errc::unavailable, url + " returned status " +
+                                           std::to_string(static_cast<int>(response.getStatus())));
     }
     const Clock& clock = SystemClock::instance();
     const SteadyTime end = clock.now() + 2 * timeout;
@@ -70,10 +70,10 @@ Result<std::string> get(const std::string& url, std::chrono::milliseconds timeou
     while (body.read(piece.data(), piece.size()), body.gcount() > 0) {
         text.append(piece.data(), static_cast<std::size_t>(body.gcount()));
         if (text.size() > kMostBytes) {
-            return fail(Errc::unavailable, url + " answered more than 1 MiB");
+            return fail(Errc::unavailable, url + " returned more than 1 MiB");
         }
         if (clock.now() > end) {
-            return fail(Errc::unavailable, url + " did not end its answer in time");
+            return fail(Errc::unavailable, url + " did not finish its response in time");
         }
     }
     return text;

@@ -181,10 +181,11 @@ Result<Key> Key::from_pem(std::string_view pem) {
     const auto no_passphrase = [](char*, int, int, void*) { return -1; };
     const auto key = shared(PEM_read_bio_PUBKEY(bio.get(), nullptr, no_passphrase, nullptr));
     if (!key) {
-        return unfit(pem.find("PRIVATE KEY") != std::string_view::npos
-                         ? "this is a private key; allowed: the public one, PEM text of PUBLIC KEY"
-                     : pem.size() < 200 ? "invalid Ed public key PEM" // one has about 110 bytes
-                                        : "invalid RSA public key PEM");
+        return unfit(
+            pem.find("PRIVATE KEY") != std::string_view::npos
+                ? "this is a private key; provide the public key in PEM format (BEGIN PUBLIC KEY)"
+            : pem.size() < 200 ? "invalid Ed public key PEM" // one has about 110 bytes
+                               : "invalid RSA public key PEM");
     }
     if (EVP_PKEY_is_a(key.get(), "RSA")) {
         return big_enough(key.get()) ? Result<Key>(Key(Family::rsa, key))
@@ -193,7 +194,7 @@ Result<Key> Key::from_pem(std::string_view pem) {
     if (EVP_PKEY_is_a(key.get(), "ED25519")) {
         return Key(Family::ed25519, key);
     }
-    return unfit("the public key is of a kind that no algorithm here uses; allowed: RSA, Ed25519");
+    return unfit("the public key type is not supported; allowed: RSA, Ed25519");
 }
 
 Result<Key> Key::rsa(std::string_view modulus, std::string_view exponent) {
@@ -218,7 +219,7 @@ Result<Key> Key::rsa(std::string_view modulus, std::string_view exponent) {
 
 Result<Key> Key::ed25519(std::string_view raw) {
     if (raw.size() != kEd25519Bytes) {
-        return unfit("an Ed25519 key has 32 bytes");
+        return unfit("an Ed25519 key must have 32 bytes");
     }
     const auto key =
         shared(EVP_PKEY_new_raw_public_key(EVP_PKEY_ED25519, nullptr, bytes_of(raw), raw.size()));
@@ -237,7 +238,7 @@ Result<std::vector<NamedKey>> read_key_set(std::string_view json) {
     const auto document = json::Document::parse(json);
     const json::Value list = document ? document->root()["keys"] : json::Value();
     if (!list.is(json::Kind::array)) {
-        return fail(Errc::invalid_argument, "what is published there is no JSON Web Key Set");
+        return fail(Errc::invalid_argument, "the response is not a JSON Web Key Set");
     }
     std::vector<NamedKey> keys;
     for (std::size_t i = 0; i < list.size() && keys.size() < kMaxSetKeys; ++i) {
@@ -255,8 +256,7 @@ Result<std::vector<NamedKey>> read_key_set(std::string_view json) {
     }
     if (keys.empty()) {
         return fail(Errc::invalid_argument,
-                    "none of the published keys is of use; allowed: RSA of 2048 bits or more, "
-                    "Ed25519");
+                    "the key set has no usable key; allowed: RSA of 2048 bits or more, Ed25519");
     }
     return keys;
 }

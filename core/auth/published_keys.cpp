@@ -55,7 +55,7 @@ void PublishedKeys::look() {
     }
     const auto done = read();
     if (!done && options_.warn) {
-        options_.warn("auth: published keys could not be read again, those known stay: " +
+        options_.warn("auth: JWKS refresh failed, keeping the current keys: " +
                       done.error().message);
     }
     const std::lock_guard lock(mutex_);

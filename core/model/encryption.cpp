@@ -66,9 +66,9 @@ Result<Cipher> Cipher::from_hex(std::string_view key) {
         OPENSSL_cleanse(bytes->data(), bytes->size());
     }
     if (!fits) {
-        return fail(Errc::invalid_argument, "a key has 64 hex digits (256 bits), this one has " +
-                                                std::to_string(key.size()) +
-                                                " characters or others than hex digits");
+        return fail(Errc::invalid_argument,
+                    "the key must be exactly 64 hex digits (256 bits); got " +
+                        std::to_string(key.size()) + " characters");
     }
     return cipher;
 }
@@ -122,7 +122,7 @@ Result<std::string> Cipher::open(std::string_view envelope) const {
     auto tag = member("authTag");
     if (!document->root()["encrypted"].is(json::Kind::string) || !sealed || !iv ||
         iv->size() != kIvBytes || !tag || tag->size() != kTagBytes) {
-        return not_opened("it is no envelope");
+        return not_opened("it is not a valid encryption envelope");
     }
     EVP_CIPHER_CTX& with = context();
     std::string payload(sealed->size(), '\0');
@@ -136,7 +136,7 @@ Result<std::string> Cipher::open(std::string_view envelope) const {
     // Nothing of what was decrypted may be shown before the tag was compared.
     if (!read || EVP_DecryptFinal_ex(&with, bytes_of(payload) + written, &rest) != 1) {
         OPENSSL_cleanse(payload.data(), payload.size());
-        return not_opened("it was made with another key, or changed since");
+        return not_opened("it was encrypted with another key or has been modified");
     }
     return payload;
 }

@@ -37,7 +37,7 @@ std::string Instance::problem_of(const queen_error& error, std::string_view sile
 }
 
 std::optional<std::string> Instance::begin(Create create) {
-    return refusal_of("made no instance and gave no reason", [&](queen_error* error) {
+    return refusal_of("create() failed without an error message", [&](queen_error* error) {
         self_ = create(&host_, error);
         return self_ != nullptr;
     });

@@ -77,7 +77,7 @@ Result<const void*> map_entry(const std::string& path, Descriptor& file,
     boost::dll::shared_library& library = found->second;
     if (!library.has(QUEEN_ENTRY_SYMBOL)) {
         return refuse(Errc::corrupt, path,
-                      "has a build stamp, but does not export the symbol " QUEEN_ENTRY_SYMBOL);
+                      "has ABI metadata but does not export the symbol " QUEEN_ENTRY_SYMBOL);
     }
     return static_cast<const void*>(&library.get<const queen_plugin_entry>(QUEEN_ENTRY_SYMBOL));
 }
@@ -108,7 +108,7 @@ Result<std::string> find_library(const std::vector<std::string>& folders, const 
         }
         looked += (looked.empty() ? "" : ", ") + folder;
     }
-    return fail(Errc::not_found, path + " is in none of the plugin folders (" + looked + ")");
+    return fail(Errc::not_found, path + " was not found in plugin_folders (" + looked + ")");
 }
 
 const std::vector<std::string>& known_kinds() {
@@ -178,13 +178,15 @@ Result<void> Library::read_entry(const void* symbol) {
             continue;
         }
         if (!kind_.empty()) {
-            return fail(Errc::unsupported, "offers " + kind_ + " and " + kind +
-                                               ", this broker takes one kind from a library");
+            return fail(Errc::unsupported,
+                        "offers " + kind_ + " and " + kind +
+                            ", but a library must implement exactly one plugin kind");
         }
         kind_ = kind;
     }
     if (kind_.empty()) {
-        return fail(Errc::unsupported, "offers no kind that this broker knows (" + known + ")");
+        return fail(Errc::unsupported,
+                    "implements none of the supported plugin kinds (" + known + ")");
     }
     return {};
 }
@@ -316,7 +318,7 @@ Inspection inspect(const std::string& path, const HostBuild& host) {
         return found;
     }
     found.fits = true;
-    found.verdict = path + " fits this broker";
+    found.verdict = path + " is compatible with this broker";
     return found;
 }
 

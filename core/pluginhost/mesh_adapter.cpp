@@ -40,9 +40,9 @@ MeshInstance::~MeshInstance() {
 void MeshInstance::start() {
     QUEEN_ASSERT(!running_, "a mesh starts once");
     open_ = true; // a peer may be quicker than the return
-    const auto refused = refusal_of("cannot start and gave no reason", [&](queen_error* error) {
-        return table_.start(self(), error) == 0;
-    });
+    const auto refused =
+        refusal_of("start() failed without an error message",
+                   [&](queen_error* error) { return table_.start(self(), error) == 0; });
     if (refused) {
         open_ = false;
         throw std::runtime_error(*refused);
@@ -135,7 +135,7 @@ void MeshInstance::hear(const queen_hint* hints, std::size_t count) {
         return;
     }
     if (hints == nullptr) {
-        guard().count(Fault::bad_hint, "heard: no hints where some are promised");
+        guard().count(Fault::bad_hint, "heard: hints is null but count is not zero");
         return;
     }
     std::vector<plugin::Hint> sound;

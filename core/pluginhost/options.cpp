@@ -25,12 +25,12 @@ Result<OptionValue> read_value(const OptionSpec& option, const std::string& text
     value.type = option.type;
     value.text = text;
     const auto wrong = [&](const std::string& why) {
-        return fail(Errc::invalid_argument, why + ", allowed is " + allowed(option));
+        return fail(Errc::invalid_argument, why + "; allowed: " + allowed(option));
     };
     switch (option.type) {
     case QUEEN_OPTION_STRING:
         if (text.find('\0') != std::string::npos) {
-            return wrong("a text with a NUL byte");
+            return wrong("contains a NUL byte");
         }
         return value;
     case QUEEN_OPTION_BOOL: {
@@ -81,14 +81,14 @@ std::string text_or_empty(const char* text) {
 }
 
 tl::unexpected<Error> bad_table(const std::string& why) {
-    return fail(Errc::corrupt, "has a broken option table: " + why);
+    return fail(Errc::corrupt, "has an invalid option table: " + why);
 }
 
 std::string known_names(const std::vector<OptionSpec>& table) {
     if (table.empty()) {
         return "the plugin takes no options";
     }
-    std::string names = "the plugin knows ";
+    std::string names = "valid options are ";
     for (std::size_t i = 0; i < table.size(); ++i) {
         names += (i == 0 ? "" : i + 1 == table.size() ? " and " : ", ") + table[i].name;
     }
@@ -106,7 +106,7 @@ usable(const settings::PluginSettings& plugin, const std::vector<OptionSpec>& ta
                          [&key = name](const OptionSpec& row) { return row.name == key; });
         if (option == table.end()) {
             problems.push_back(problem(value.key_place, plugin.name, name,
-                                       "is not an option, " + known_names(table)));
+                                       "is not an option; " + known_names(table)));
             continue;
         }
         if (const auto seen = first.find(name); seen != first.end()) {
@@ -118,7 +118,7 @@ usable(const settings::PluginSettings& plugin, const std::vector<OptionSpec>& ta
         first.emplace(name, &value);
         if (!value.scalar) {
             problems.push_back(problem(value.place, plugin.name, name,
-                                       "is a list or a map, allowed is " + allowed(*option)));
+                                       "is a list or a map; allowed: " + allowed(*option)));
         }
     }
     return first;
@@ -149,7 +149,7 @@ std::string problem(const settings::Place& place, std::string_view plugin, std::
 std::string allowed(const OptionSpec& option) {
     switch (option.type) {
     case QUEEN_OPTION_STRING:
-        return "a text";
+        return "a string";
     case QUEEN_OPTION_BOOL:
         return "true or false";
     case QUEEN_OPTION_INT:
@@ -167,8 +167,8 @@ std::string allowed(const OptionSpec& option) {
 Result<std::vector<OptionSpec>> read_option_table(const queen_option* rows, std::size_t count) {
     constexpr std::size_t kMost = 1000; // more is a count that was never set
     if (count > kMost || (count > 0 && rows == nullptr)) {
-        return bad_table("it says it has " + std::to_string(count) + " rows" +
-                         (count > kMost ? "" : ", and has none"));
+        return bad_table("it declares " + std::to_string(count) + " rows" +
+                         (count > kMost ? "" : " but provides none"));
     }
     std::vector<OptionSpec> table;
     for (std::size_t i = 0; i < count; ++i) {
@@ -179,7 +179,7 @@ Result<std::vector<OptionSpec>> read_option_table(const queen_option* rows, std:
         }
         if (row.type < QUEEN_OPTION_INT || row.type > QUEEN_OPTION_BOOL) {
             return bad_table(at + " (" + row.name + ") has type " + std::to_string(row.type) +
-                             ", this broker knows 1 to 4");
+                             "; valid types are 1 to 4");
         }
         OptionSpec option;
         option.name = row.name;
@@ -205,7 +205,7 @@ Result<std::vector<OptionSpec>> read_option_table(const queen_option* rows, std:
         if (option.fallback) {
             if (const auto value = read_value(option, *option.fallback, Written::yaml); !value) {
                 return bad_table(at + " (" + option.name +
-                                 ") refuses its own default: " + value.error().message);
+                                 ") has an invalid default: " + value.error().message);
             }
         }
         table.push_back(std::move(option));
@@ -252,7 +252,7 @@ check_options(const settings::PluginSettings& plugin, const std::vector<OptionSp
             take(option, *option.fallback, Written::yaml, {"the plugin's default", 0, 0});
         } else {
             problems.push_back(problem(plugin.place, plugin.name, option.name,
-                                       "is required and not given, allowed is " + allowed(option)));
+                                       "is required; allowed: " + allowed(option)));
         }
     }
     if (!problems.empty()) {

@@ -19,8 +19,8 @@ std::string joined(const settings::Problems& problems) {
 } // namespace
 
 std::string second_driver(std::string_view first, const settings::Place& place) {
-    return "is a second timer driver, '" + std::string(first) + "' (" + to_string(place) +
-           ") is one already and a broker has one";
+    return "is a second timer driver after '" + std::string(first) + "' (" + to_string(place) +
+           "); remove one of them";
 }
 
 PluginHost::PluginHost(Config config, HostServices services)
@@ -37,7 +37,7 @@ PluginHost::load_one(const settings::PluginSettings& settings, std::string& foun
     };
     for (const Plugin& other : plugins_) {
         if (other.name == settings.name) {
-            return refused("the name is taken, by " + to_string(other.place));
+            return refused("the name is already used at " + to_string(other.place));
         }
     }
     const auto path = find_library(config_.folders, settings.path);
@@ -102,7 +102,7 @@ std::string PluginHost::clash_of(const Library& library) const {
         if (!loaded.same_file(library) && loaded.stamp().plugin_id == stamp.plugin_id) {
             return library.path() + " has the plugin id '" + stamp.plugin_id + "' (version " +
                    stamp.plugin_version + "), which " + loaded.path() + " (version " +
-                   loaded.stamp().plugin_version + ") has already";
+                   loaded.stamp().plugin_version + ") already uses";
         }
         if (library.kind() == QUEEN_TIMERS && loaded.kind() == QUEEN_TIMERS) {
             return second_driver(other.name, other.place);

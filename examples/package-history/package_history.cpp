@@ -153,7 +153,7 @@ std::size_t push_file(const Options& options) {
             const auto status =
                 answer->getObject(static_cast<unsigned>(i))->getValue<std::string>("status");
             if (status != "queued") {
-                throw std::runtime_error("a line was answered '" + status + "'");
+                throw std::runtime_error("a pushed line returned status '" + status + "'");
             }
         }
         items = new Array;
@@ -256,7 +256,7 @@ void drain(const Options& options, Ledger& ledger) {
         for (std::size_t i = 0; i < results->size(); ++i) {
             const auto result = results->getObject(static_cast<unsigned>(i));
             if (!result->getValue<bool>("success")) {
-                throw std::runtime_error("an ack was refused: " + as_text(*result));
+                throw std::runtime_error("an ack was rejected: " + as_text(*result));
             }
         }
     }
@@ -265,7 +265,7 @@ void drain(const Options& options, Ledger& ledger) {
 int count_of(const std::string& option, const std::string& value) {
     int count = 0;
     if (!Poco::NumberParser::tryParse(value, count) || count < 1) {
-        throw std::runtime_error(option + " " + value + ": allowed is a whole number from 1");
+        throw std::runtime_error(option + " " + value + ": must be a positive whole number");
     }
     return count;
 }
@@ -358,7 +358,7 @@ int run(const Options& options) {
     for (const auto& failure : failures) {
         std::fprintf(stderr, "package-history: %s\n", failure.c_str());
     }
-    std::puts(kept ? "every line once per group, in order per package" : "PROMISES BROKEN");
+    std::puts(kept ? "every line once per group, in order per package" : "DELIVERY CHECK FAILED");
     return kept ? 0 : 1;
 }
 

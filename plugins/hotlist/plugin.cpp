@@ -12,34 +12,37 @@ constexpr queen_option kOptions[] = {
     plugin::integer(
         "shards",
         {.unit = "sub-rings", .fallback = "8", .min = 1, .max = 256, .env = "QUEEN_HOTLIST_SHARDS"},
-        "Parts of a ring with a lock of their own; more help one queue on many cores."),
-    plugin::duration(
-        "pad", {.fallback = "300ms", .max = 10s, .env = "QUEEN_HOTLIST_PAD_MS"},
-        "Added to delays and lease ends before a partition is tried again: clocks differ."),
+        "Number of separately locked shards per ring. More shards help a busy queue on many "
+        "cores."),
+    plugin::duration("pad", {.fallback = "300ms", .max = 10s, .env = "QUEEN_HOTLIST_PAD_MS"},
+                     "Allowance for clock skew, added to delays and lease expiries before a "
+                     "partition is retried."),
     plugin::integer("window_batch",
                     {.unit = "messages",
                      .fallback = "100",
                      .min = 1,
                      .max = 1'000'000,
                      .env = "QUEEN_HOTLIST_WINDOW_BATCH"},
-                    "Messages of a partition that end its windowBuffer early."),
+                    "Number of messages in a partition that ends its windowBuffer early."),
     plugin::duration("reseed",
                      {.fallback = "30s", .min = 1s, .max = 1h, .env = "QUEEN_HOTLIST_RESEED_MS"},
-                     "Between two walks of a ring's partitions in the store."),
+                     "Interval between database scans that resynchronize a ring."),
+    plugin::duration("reseed_full",
+                     {.fallback = "300s", .max = 24h, .env = "QUEEN_HOTLIST_RESEED_FULL_MS"},
+                     "Interval between full scans of a queue that spans several pages. With 0, "
+                     "every scan is full."),
     plugin::duration(
-        "reseed_full", {.fallback = "300s", .max = 24h, .env = "QUEEN_HOTLIST_RESEED_FULL_MS"},
-        "Between walks of all partitions of a queue that needs several pages; 0: every walk."),
-    plugin::duration("reseed_window",
-                     {.fallback = "0s", .max = 168h, .env = "QUEEN_HOTLIST_RESEED_WINDOW_MS"},
-                     "What the other walks look back at; 0: four times reseed, at least 120 s."),
-    plugin::duration("idle_sweep",
-                     {.fallback = "300s", .max = 24h, .env = "QUEEN_HOTLIST_IDLE_SWEEP_MS"},
-                     "A queue nobody touches for one to two of these is dropped; 0: never."),
+        "reseed_window", {.fallback = "0s", .max = 168h, .env = "QUEEN_HOTLIST_RESEED_WINDOW_MS"},
+        "How far back a partial scan checks for writes. With 0, it is 4 * reseed, at least 120 s."),
+    plugin::duration(
+        "idle_sweep", {.fallback = "300s", .max = 24h, .env = "QUEEN_HOTLIST_IDLE_SWEEP_MS"},
+        "Evict a queue that is unused for one to two of these intervals. 0 disables eviction."),
     plugin::duration("unserved_trim",
                      {.fallback = "30s", .max = 24h, .env = "QUEEN_HOTLIST_UNSERVED_TRIM_MS"},
-                     "A ring that no pop came to for this long is dropped; 0: never."),
-    plugin::text("trace", {.fallback = "", .env = "QUEEN_HOTLIST_TRACE"},
-                 "Queues whose name begins so leave breadcrumbs in the log; empty: none."),
+                     "Evict a ring that has served no pop for this long. 0 disables eviction."),
+    plugin::text(
+        "trace", {.fallback = "", .env = "QUEEN_HOTLIST_TRACE"},
+        "Log trace events for queues with this name prefix. An empty value disables tracing."),
 };
 
 std::unique_ptr<plugin::CandidateSource> make(plugin::Host& host) {

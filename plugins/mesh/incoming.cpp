@@ -54,7 +54,7 @@ bool Incoming::tick(SteadyTime now) {
     if (state_ == State::ourselves) {
         return false;
     }
-    return reject(context_.figures.failed_late, "did not say who it is in time", now);
+    return reject(context_.figures.failed_late, "did not complete the handshake in time", now);
 }
 
 bool Incoming::event(SteadyTime now) {
@@ -100,7 +100,7 @@ bool Incoming::cut(SteadyTime now) {
             tell_of_namesakes(rival_instance_,
                               "the brokers at " + from_ + " and at " + rival_ +
                                   " both have the server id " + server_id_ +
-                                  ": each needs one of its own",
+                                  ": give each broker a unique server_id",
                               now);
             rival_.clear();
         }
@@ -108,7 +108,7 @@ bool Incoming::cut(SteadyTime now) {
     if (state == FrameReader::State::empty_frame || state == FrameReader::State::too_long) {
         return reject(context_.figures.frames_bad,
                       state == FrameReader::State::empty_frame ? "sent a frame without a type"
-                                                               : "announced a frame too long",
+                                                               : "announced an oversized frame",
                       now);
     }
     return keep;
@@ -139,7 +139,7 @@ bool Incoming::handle(const FrameReader::Frame& frame, SteadyTime now) {
         context_.host.missed();
     }
     if (!hints(frame)) {
-        return reject(context_.figures.frames_bad, "sent a frame that is no JSON object", now);
+        return reject(context_.figures.frames_bad, "sent a frame that is not a JSON object", now);
     }
     const std::size_t count = hints_.hints().size();
     if (count > 0) {
@@ -166,12 +166,12 @@ bool Incoming::hello(std::string_view json, SteadyTime now) {
     const bool open = options.secret.empty();
     if (!open && (!is_nonce(reading_.nonce()) ||
                   !same_mac(reading_.mac(), hello_mac(options.secret, reading_.nonce())))) {
-        return reject(context_.figures.failed_mac, "has another secret", now);
+        return reject(context_.figures.failed_mac, "uses a different secret", now);
     }
     const bool knows_challenges = reading_.challenge();
     if (!open && options.require_challenge && !knows_challenges) {
         return reject(context_.figures.failed_hello,
-                      "speaks the old protocol, which require_challenge refuses", now);
+                      "uses the old protocol; upgrade the peer or disable require_challenge", now);
     }
     server_id_ = reading_.server_id();
     instance_ = reading_.instance();
@@ -216,7 +216,7 @@ bool Incoming::answered(std::string_view json, SteadyTime now) {
                             challenge_nonce_, instance_,         options.instance};
     if (!reading_.read(json) || !same_mac(reading_.mac(), answer_mac(options.secret, exchange))) {
         return reject(context_.figures.failed_mac,
-                      "answered the challenge wrongly: its hello may have been recorded", now);
+                      "failed the challenge: its hello may be a replay", now);
     }
     become_proven(now);
     return true;
@@ -231,9 +231,9 @@ void Incoming::become_proven(SteadyTime now) {
     reader_.set_limit(kMaxFrame);
     if (server_id_ == context_.options.server_id) {
         tell_of_namesakes(instance_,
-                          "the broker at " + from_ + " has our own server id " + server_id_ +
-                              ", and we are another one, at " + context_.options.listen.text() +
-                              ": each needs one of its own; its hints are heard all the same",
+                          "the broker at " + from_ + " has the same server id " + server_id_ +
+                              " as this broker at " + context_.options.listen.text() +
+                              ": give each broker a unique server_id; its hints are still accepted",
                           now);
     }
 }

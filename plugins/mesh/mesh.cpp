@@ -47,26 +47,25 @@ Mesh::~Mesh() {
 void Mesh::warn() const {
     const std::string where = options_.listen.text();
     if (options_.secret.empty() && !is_loopback(options_.listen.host)) {
-        log_(plugin::LogLevel::warning,
-             "no secret is set and the port " + where +
-                 " can be reached from other machines: whoever does can send "
-                 "hints (set secret, or QUEEN_SYNC_SECRET)");
+        log_(plugin::LogLevel::warning, "no secret is set and the port " + where +
+                                            " is reachable from other machines, so anyone can send "
+                                            "hints; set secret or QUEEN_SYNC_SECRET");
     }
     if (!options_.secret.empty() && options_.secret.size() < kShortSecret) {
         log_(plugin::LogLevel::warning,
              "the secret is shorter than " + std::to_string(kShortSecret) +
-                 " bytes, so that it can be guessed from what goes over the "
-                 "line");
+                 " bytes and could be guessed from captured traffic; use a longer one");
     }
     if (!options_.secret.empty() && !options_.require_challenge) {
-        log_(plugin::LogLevel::warning, "require_challenge is off: who recorded a hello can repeat "
-                                        "it");
+        log_(plugin::LogLevel::warning,
+             "require_challenge is off, so a captured handshake can be replayed");
     }
 }
 
 void Mesh::start() {
     if (network_ == nullptr) {
-        log_(plugin::LogLevel::info, options_.enabled ? "no peers, so it is off" : "it is off");
+        log_(plugin::LogLevel::info, options_.enabled ? "mesh disabled: no peers are configured"
+                                                      : "mesh disabled (enabled: false)");
         return;
     }
     warn();
@@ -94,7 +93,7 @@ void Mesh::run() noexcept {
         } catch (const std::exception& e) {
             network_->figures().faults.add();
             log_(plugin::LogLevel::warning,
-                 std::string("all connections are ended and begun anew: ") + e.what());
+                 std::string("restarting all connections after an error: ") + e.what());
             network_->close_all();
             // Whatever it was may last: then the broker's log and a core are to stay usable.
             std::unique_lock lock(stop_mutex_);
@@ -104,7 +103,8 @@ void Mesh::run() noexcept {
     try {
         network_->drain(kLastWords);
     } catch (const std::exception& e) {
-        log_(plugin::LogLevel::warning, std::string("the last hints are not sent: ") + e.what());
+        log_(plugin::LogLevel::warning,
+             std::string("could not send the remaining hints: ") + e.what());
     }
 }
 

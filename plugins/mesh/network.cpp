@@ -22,7 +22,7 @@ bool Complaints::add(SteadyTime now, const std::string& line) {
     next_ = now + kComplainEvery;
     log_(plugin::LogLevel::warning,
          withheld_ == 0 ? line
-                        : line + " (" + std::to_string(withheld_) + " lines like it withheld)");
+                        : line + " (" + std::to_string(withheld_) + " similar lines suppressed)");
     withheld_ = 0;
     return true;
 }
@@ -63,7 +63,8 @@ void Network::listen() {
     if (!listener_) {
         figures_.listen_failed.add();
         log_(plugin::LogLevel::warning, "cannot listen at " + options_.listen.text() + ": " +
-                                            error + "; hints of other brokers are not heard");
+                                            error +
+                                            "; this broker cannot receive hints from its peers");
         return;
     }
     listener_key_ = poller_.add(listener_, Poller::kRead);
@@ -109,7 +110,7 @@ void Network::tick(SteadyTime now) {
         for (const Roster::Change& change : roster_.monitor(now)) {
             log_(change.alive ? plugin::LogLevel::info : plugin::LogLevel::warning,
                  "broker " + change.server_id +
-                     (change.alive ? " is heard from" : " is not heard from any more"));
+                     (change.alive ? " is alive" : " has stopped responding"));
         }
     }
 }
@@ -176,8 +177,8 @@ void Network::drop_largest(SteadyTime now) {
         });
     figures_.crowded.add();
     complaints_.add(now, "the connection from " + largest->second->from() +
-                             " was ended because it holds most of the unread bytes, and all "
-                             "together hold more than they may");
+                             " was closed: the receive buffers exceeded their limit and it had the "
+                             "most unread data");
     drop(largest->first);
 }
 
@@ -223,7 +224,7 @@ bool Network::make_room(SteadyTime now) {
     }
     figures_.refused.add();
     complaints_.add(now, std::to_string(options_.connections) +
-                             " connections are open; one more is not kept");
+                             " connections are open, which is the limit; closing one");
     auto oldest = incoming_.end();
     for (auto at = incoming_.begin(); at != incoming_.end(); ++at) {
         if (!at->second->proven() &&
@@ -320,7 +321,7 @@ void Network::close_all() {
     memory_ = 0;
     figures_.accepted.store(0, std::memory_order_relaxed);
     for (const auto& peer : outgoing_) {
-        peer->lose("a fault of our own", now);
+        peer->lose("internal error", now);
     }
 }
 

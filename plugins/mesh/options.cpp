@@ -74,7 +74,7 @@ public:
 private:
     [[noreturn]] void fail(const std::string& why) const {
         throw ConfigError("peers", "'" + std::string(text_) + "' " + why +
-                                       "; allowed is host, host:port or [IPv6]:port");
+                                       "; allowed: host, host:port or [IPv6]:port");
     }
     Address bracketed(std::string_view rest) const {
         const std::size_t end = rest.find(']');
@@ -83,7 +83,7 @@ private:
         }
         const std::string_view after = rest.substr(end + 1);
         if (!after.empty() && !after.starts_with(':')) {
-            fail("has something else than a port behind its bracket");
+            fail("has unexpected text after the closing bracket");
         }
         return numeric_v6(rest.substr(1, end - 1),
                           after.empty() ? port_ : port_of(after.substr(1)));
@@ -91,13 +91,13 @@ private:
     Address numeric_v6(std::string_view host, std::uint16_t port) const {
         std::string text(host);
         if (!is_ipv6(text)) {
-            fail("is no IPv6 address");
+            fail("is not a valid IPv6 address");
         }
         return {std::move(text), port};
     }
     Address named(std::string_view host, std::uint16_t port) const {
         if (!is_host_name(host)) {
-            fail(host.empty() ? "has no host" : "has a host that cannot be a name");
+            fail(host.empty() ? "has no host" : "has an invalid host name");
         }
         return {std::string(host), port};
     }
@@ -105,7 +105,7 @@ private:
         std::uint16_t port = 0;
         const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), port);
         if (error != std::errc{} || end != text.data() + text.size() || port == 0) {
-            fail("has a port that is not 1 to 65535");
+            fail("has an invalid port (expected 1 to 65535)");
         }
         return port;
     }
@@ -132,7 +132,7 @@ std::vector<Address> parse_peers(std::string_view list, std::uint16_t default_po
         }
         Address address = Entry(entry, default_port).address();
         if (std::find(out.begin(), out.end(), address) != out.end()) {
-            throw ConfigError("peers", "'" + std::string(entry) + "' is named twice");
+            throw ConfigError("peers", "'" + std::string(entry) + "' is listed twice");
         }
         out.push_back(std::move(address));
     }
@@ -142,7 +142,7 @@ std::vector<Address> parse_peers(std::string_view list, std::uint16_t default_po
 std::string older_peers(std::string_view peers, std::string_view older) {
     if (!peers.empty() && !older.empty() && peers != older) {
         throw ConfigError("udp_peers",
-                          "is the older name of peers, which is set to something else");
+                          "is an alias of peers, which has a different value; set only one");
     }
     return std::string(peers.empty() ? older : peers);
 }
@@ -150,7 +150,7 @@ std::string older_peers(std::string_view peers, std::string_view older) {
 std::size_t older_port(std::size_t port, std::size_t older) {
     if (older != 0 && port != kDefaultPort && port != older) {
         throw ConfigError("udp_notify_port",
-                          "is the older name of port, which is set to something else");
+                          "is an alias of port, which has a different value; set only one");
     }
     return older != 0 ? older : port;
 }
@@ -168,9 +168,8 @@ std::string parse_listen(std::string_view text) {
     }
     if (!is_ipv4(host) && !is_ipv6(host)) {
         throw ConfigError("listen", "'" + host +
-                                        "' is no numeric address; allowed are those, localhost and "
-                                        "* for all of this machine (the port is an option of its "
-                                        "own)");
+                                        "' is not a valid address; allowed: an IP address without "
+                                        "a port, localhost, or * for all interfaces");
     }
     return host;
 }
@@ -182,7 +181,7 @@ std::string read_secret(std::string_view text) {
     }
     const std::string path(text.substr(kFile.size()));
     if (!path.starts_with('/')) {
-        throw ConfigError("secret", "'file:" + path + "' is no absolute path");
+        throw ConfigError("secret", "'file:" + path + "' is not an absolute path");
     }
     std::ifstream in(path, std::ios::binary);
     std::string content((std::istreambuf_iterator<char>(in)), std::istreambuf_iterator<char>());
@@ -201,8 +200,9 @@ std::string read_secret(std::string_view text) {
 
 void check(const Options& options) {
     if (options.dead_threshold < 2 * options.heartbeat) {
-        throw ConfigError("dead_threshold", "is less than two heartbeats, so that one late "
-                                            "heartbeat would end a connection");
+        throw ConfigError(
+            "dead_threshold",
+            "must be at least two heartbeats, or one late heartbeat would close a connection");
     }
     if (!hint_json::is_server_id(options.server_id)) {
         throw ConfigError("server_id", std::string(hint_json::kNoServerId));

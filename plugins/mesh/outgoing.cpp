@@ -40,13 +40,13 @@ void Outgoing::tick(SteadyTime now) {
     case State::resolving:
         return; // the resolver answers each question
     case State::connecting:
-        last_error_ = "no answer in time";
+        last_error_ = "connection timed out";
         connect_next(now);
         return;
     case State::greeting:
         if (context_.options.require_challenge) {
             context_.figures.failed_late.add();
-            lose("no challenge came; is it an older broker, or has it no secret?", now);
+            lose("no challenge received; check that the peer is up to date and has a secret", now);
         } else {
             become_ready(now);
         }
@@ -54,7 +54,7 @@ void Outgoing::tick(SteadyTime now) {
     case State::ready:
         if (!writing_.empty() && now - progress_ >= context_.options.dead_threshold) {
             context_.figures.stalled.add();
-            lose("it reads nothing", now);
+            lose("it stopped reading", now);
             return;
         }
         if (now >= due_) {
@@ -182,7 +182,7 @@ void Outgoing::read(SteadyTime now) {
     }
     if (state != FrameReader::State::more) {
         context_.figures.frames_bad.add();
-        lose("it sends what no peer sends", now);
+        lose("it sent an invalid frame", now);
     }
 }
 
@@ -192,7 +192,7 @@ bool Outgoing::challenged(std::string_view json, SteadyTime now) {
     if (!reading.read(json) || !hint_json::is_name(reading.server_id()) ||
         reading.nonce().size() > hint_json::kMaxName) {
         context_.figures.frames_bad.add();
-        lose("its challenge cannot be read", now);
+        lose("its challenge is malformed", now);
         return false;
     }
     const Exchange exchange{options.server_id, reading.server_id(), nonce_,
@@ -201,7 +201,7 @@ bool Outgoing::challenged(std::string_view json, SteadyTime now) {
         (!hint_json::is_name(reading.nonce()) ||
          !same_mac(reading.mac(), challenge_mac(options.secret, exchange)))) {
         context_.figures.failed_mac.add();
-        lose("its challenge was made with another secret", now);
+        lose("its challenge uses a different secret", now);
         return false;
     }
     switch (kin_of(reading, options)) {
@@ -212,9 +212,9 @@ bool Outgoing::challenged(std::string_view json, SteadyTime now) {
         if (!context_.namesakes.told(reading.instance())) {
             context_.namesakes.add(reading.instance());
             context_.log(plugin::LogLevel::warning,
-                         "peer " + address_.text() + " has our own server id " + options.server_id +
-                             ", and we are another broker, at " + options.listen.text() +
-                             ": each broker needs one of its own; it is told hints all the same");
+                         "peer " + address_.text() + " has the same server id " +
+                             options.server_id + " as this broker at " + options.listen.text() +
+                             ": give each broker a unique server_id; hints are still sent to it");
         }
         break;
     case Kin::other:
@@ -238,11 +238,11 @@ void Outgoing::leave_alone(bool by_id, SteadyTime now) {
     if (told_error_ != "ourselves") {
         told_error_ = "ourselves";
         context_.log(plugin::LogLevel::info,
-                     "peer " + address_.text() + " has our own server id " +
+                     "peer " + address_.text() + " has the same server id " +
                          context_.options.server_id +
                          (by_id ? ": it is this broker, or one with a copy of its data directory"
                                 : ": it is this broker") +
-                         "; it is left alone");
+                         "; ignoring this peer");
     }
     close();
     state_ = State::ourselves;
@@ -343,8 +343,9 @@ void Outgoing::lose(const std::string& why, SteadyTime now) {
     if (was_ready || why != told_error_) {
         told_error_ = why;
         context_.log(plugin::LogLevel::warning,
-                     "peer " + address_.text() + (was_ready ? " is lost: " : " is not reached: ") +
-                         why + "; it is tried again for as long as it takes");
+                     "peer " + address_.text() +
+                         (was_ready ? " disconnected: " : " is unreachable: ") + why +
+                         "; retrying until it connects");
     }
     wait_longer(now);
 }

@@ -13,41 +13,43 @@ using namespace std::chrono_literals;
 
 constexpr queen_option kOptions[] = {
     plugin::boolean("enabled", {.fallback = "true", .env = "QUEEN_SYNC_ENABLED"},
-                    "Whether hints go to peers and are heard from them."),
-    plugin::text("peers", {.fallback = "", .env = "QUEEN_MESH_PEERS"},
-                 "The other brokers: host[:port], separated by commas; without any it is off."),
+                    "Exchange hints with peers."),
+    plugin::text(
+        "peers", {.fallback = "", .env = "QUEEN_MESH_PEERS"},
+        "Comma-separated host[:port] list of the other brokers. An empty list disables the mesh."),
     plugin::text("listen", {.fallback = "127.0.0.1"},
-                 "Address to be reached at: a number, localhost, or * for all of the machine."),
+                 "Address to listen on: an IP address, localhost, or * for all interfaces."),
     plugin::integer(
         "port", {.unit = "", .fallback = "6633", .min = 1, .max = 65'535, .env = "QUEEN_MESH_PORT"},
-        "Port to be reached at, and that of peers that name none."),
+        "Port to listen on, and the default port of peers."),
     plugin::text("secret", {.fallback = "", .env = "QUEEN_SYNC_SECRET"},
-                 "What brokers prove to know, or file:/path of it; empty: nobody is asked."),
-    plugin::boolean(
-        "require_challenge", {.fallback = "true"},
-        "Refuse brokers of the old protocol, whose proof can be recorded and repeated."),
+                 "Shared secret for peer authentication, or file:PATH. An empty value disables "
+                 "authentication."),
+    plugin::boolean("require_challenge", {.fallback = "true"},
+                    "Reject peers that use the old handshake, which can be replayed."),
     plugin::duration("heartbeat",
                      {.fallback = "1s", .min = 100ms, .max = 60s, .env = "QUEEN_SYNC_HEARTBEAT_MS"},
-                     "Between signs of life to each peer."),
+                     "Interval between heartbeats to each peer."),
     plugin::duration(
         "dead_threshold",
         {.fallback = "5s", .min = 200ms, .max = 300s, .env = "QUEEN_SYNC_DEAD_THRESHOLD_MS"},
-        "Silence after which a peer counts as dead, and its connection is ended."),
+        "Time without traffic after which a peer is considered dead and disconnected."),
     plugin::integer("connections",
                     {.unit = "connections", .fallback = "256", .min = 1, .max = 10'000},
-                    "Accepted at once; beyond it, who has not said who it is makes room."),
+                    "Maximum number of inbound connections. At the limit, unidentified connections "
+                    "are closed first."),
     plugin::integer("hints_per_second",
                     {.unit = "hints", .fallback = "200000", .min = 1'000, .max = 100'000'000},
-                    "Taken from one peer; what is beyond waits on its side."),
+                    "Maximum rate of hints read from one peer. The excess waits at the sender."),
     plugin::integer("bytes_per_second",
                     {.unit = "bytes", .fallback = "67108864", .min = 65'536, .max = 10'000'000'000},
-                    "Taken from one peer; what is beyond waits on its side."),
+                    "Maximum rate of bytes read from one peer. The excess waits at the sender."),
     plugin::text("server_id", {.inherits = "server_id"},
-                 "What this broker is called by its peers; each needs a name of its own."),
-    plugin::text("udp_peers", {.fallback = "", .env = "QUEEN_UDP_PEERS"}, "Older name of peers."),
+                 "Unique name that identifies this broker to its peers."),
+    plugin::text("udp_peers", {.fallback = "", .env = "QUEEN_UDP_PEERS"}, "Legacy alias of peers."),
     plugin::integer("udp_notify_port",
                     {.unit = "", .fallback = "0", .max = 65'535, .env = "QUEEN_UDP_NOTIFY_PORT"},
-                    "Older name of port; 0: not used."),
+                    "Legacy alias of port. 0 means unset."),
 };
 
 std::unique_ptr<plugin::MeshLink> make(plugin::MeshPluginHost& host) {

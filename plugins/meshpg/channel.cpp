@@ -104,7 +104,7 @@ void Channel::lose(const std::string& why, SteadyTime now) {
     figures_.dropped_stale.add(outbox_.set_listened(false));
     if (told_error_ != why) { // a database that stays away costs one line
         told_error_ = why;
-        log_(plugin::LogLevel::warning, "hints neither go out nor come in: " + why);
+        log_(plugin::LogLevel::warning, "cannot send or receive hints: " + why);
     }
     retry_at_ = now + retry_;
     retry_ = std::min(2 * retry_, options_.last_retry);
@@ -121,7 +121,7 @@ void Channel::serve(SteadyTime now) {
     }
     if (session_.state() != Session::State::idle) {
         if (now >= patience_until_) {
-            lose("the database does not answer", now);
+            lose("the database is not responding", now);
         }
         return;
     }
@@ -187,17 +187,17 @@ void Channel::hear(std::string_view payload, int sender, SteadyTime now) {
 void Channel::tell_of_namesake(const std::string& who, std::string_view instance, int sender) {
     if (!namesakes_.told(instance)) {
         namesakes_.add(instance);
-        log_(plugin::LogLevel::warning,
-             who + " by the session of process " + std::to_string(sender) +
-                 " of the database: each broker needs a server id of its own");
+        log_(plugin::LogLevel::warning, who + " (database backend process " +
+                                            std::to_string(sender) +
+                                            "): give each broker a unique server_id");
     }
 }
 
 bool Channel::meet(std::string_view server_id, std::string_view instance, int sender,
                    SteadyTime now) {
     if (server_id == options_.server_id && !instance.empty()) {
-        tell_of_namesake("another broker says our own server id " + options_.server_id, instance,
-                         sender);
+        tell_of_namesake("another broker uses this broker's server id " + options_.server_id,
+                         instance, sender);
     }
     const std::lock_guard lock(servers_mutex_);
     const auto [row, added] = servers_.heard(server_id);
@@ -211,14 +211,13 @@ bool Channel::meet(std::string_view server_id, std::string_view instance, int se
     server.new_here = news;
     if (server.instance != instance) { // a new process of it, or one of two that take turns
         if (!server.former.empty() && server.former == instance) {
-            tell_of_namesake("two brokers have the server id " + id + ", one of them is heard",
-                             instance, sender);
+            tell_of_namesake("two brokers have the server id " + id, instance, sender);
         }
         server.former = std::exchange(server.instance, instance);
     }
     if (news) {
         heartbeat_at_ = now; // it may not know of us
-        log_(plugin::LogLevel::info, "broker " + id + " is heard from");
+        log_(plugin::LogLevel::info, "broker " + id + " is alive");
     }
     return missed;
 }

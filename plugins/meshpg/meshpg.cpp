@@ -41,11 +41,11 @@ MeshPg::~MeshPg() {
 
 void MeshPg::start() {
     if (!options_.enabled) {
-        log_(plugin::LogLevel::info, "it is off");
+        log_(plugin::LogLevel::info, "mesh disabled (enabled: false)");
         return;
     }
-    log_(plugin::LogLevel::info, "whoever may connect to this database can read the channel " +
-                                     options_.channel + ", and send hints on it");
+    log_(plugin::LogLevel::info, "any user of this database can read the channel " +
+                                     options_.channel + " and send hints on it");
     thread_ = std::thread([this] { run(); });
 }
 

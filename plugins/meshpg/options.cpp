@@ -18,18 +18,21 @@ void check(const Options& options) {
     };
     if (channel.empty() || channel.size() > kLongest ||
         !std::all_of(channel.begin(), channel.end(), plain)) {
-        throw ConfigError("channel",
-                          "'" + channel + "' is no channel; allowed are 1 to 63 of a-z, 0-9 and _");
+        throw ConfigError(
+            "channel",
+            "'" + channel +
+                "' is not a valid channel name; allowed: 1 to 63 characters from a-z, 0-9 and _");
     }
     if (options.dead_threshold < 2 * options.heartbeat) {
-        throw ConfigError("dead_threshold", "is less than two heartbeats, so that one late "
-                                            "heartbeat would make a broker count as dead");
+        throw ConfigError(
+            "dead_threshold",
+            "must be at least two heartbeats, or one late heartbeat would mark a broker as dead");
     }
     if (!hint_json::is_server_id(options.server_id)) {
         throw ConfigError("server_id", std::string(hint_json::kNoServerId));
     }
     if (options.conninfo.empty()) {
-        throw ConfigError("", "this broker does not let plugins into its database");
+        throw ConfigError("", "this broker does not provide database access to plugins");
     }
 }
 

@@ -13,19 +13,20 @@ using namespace std::chrono_literals;
 
 constexpr queen_option kOptions[] = {
     plugin::boolean("enabled", {.fallback = "true", .env = "QUEEN_SYNC_ENABLED"},
-                    "Whether hints go to other brokers and are heard from them."),
+                    "Exchange hints with other brokers."),
     plugin::text("channel", {.fallback = "queen_mesh"},
-                 "Channel of the database that all brokers notify and listen to."),
+                 "LISTEN/NOTIFY channel that all brokers share."),
     plugin::duration("heartbeat", {.fallback = "5s", .min = 500ms, .max = 60s},
-                     "Between signs of life; each is a small transaction."),
-    plugin::duration(
-        "dead_threshold", {.fallback = "15s", .min = 1s, .max = 300s},
-        "Silence after which a broker counts as dead; without others nothing is sent."),
-    plugin::integer("hints_per_second",
-                    {.unit = "hints", .fallback = "200000", .min = 1'000, .max = 100'000'000},
-                    "Taken from one session of the database; what is beyond is dropped."),
+                     "Interval between heartbeats. Each is a small transaction."),
+    plugin::duration("dead_threshold", {.fallback = "15s", .min = 1s, .max = 300s},
+                     "Time without traffic after which a peer is considered dead. Hints are sent "
+                     "only while a peer is alive."),
+    plugin::integer(
+        "hints_per_second",
+        {.unit = "hints", .fallback = "200000", .min = 1'000, .max = 100'000'000},
+        "Maximum rate of hints accepted from one database connection. The excess is dropped."),
     plugin::text("server_id", {.inherits = "server_id"},
-                 "What this broker is called by the others."),
+                 "Unique name that identifies this broker to its peers."),
 };
 
 std::unique_ptr<plugin::MeshLink> make(plugin::MeshPluginHost& host) {

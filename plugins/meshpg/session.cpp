@@ -71,7 +71,7 @@ bool Session::open(const std::string& conninfo, const std::string& channel) {
     if (attempt_ != nullptr) {
         const std::lock_guard lock(attempt_->mutex);
         if (!attempt_->done) {
-            error_ = "an earlier attempt to connect has not come back yet";
+            error_ = "an earlier connection attempt is still in progress";
             return false;
         }
     }

@@ -71,8 +71,7 @@ bool is_name(std::string_view text) noexcept;
 /// A name that comes back as it was from the JSON in which brokers say it: a server id.
 bool is_server_id(std::string_view text);
 inline constexpr std::string_view kNoServerId =
-    "is no name that brokers can tell each other; allowed: 1 to 255 bytes of UTF-8 without control "
-    "characters";
+    "is not a valid server id; allowed: 1 to 255 bytes of UTF-8 without control characters";
 
 /// A tenant as the broker writes it, or empty for what is no UUID: then every tenant's queue of
 /// that name is meant. @source ME-13

@@ -10,11 +10,11 @@ using namespace std::chrono_literals;
 
 constexpr queen_option kOptions[] = {
     plugin::integer("hints", {.unit = "partitions", .fallback = "64", .min = 1, .max = 256},
-                    "Partitions just pushed to that are remembered per queue."),
+                    "Number of recently written partitions cached per queue."),
     plugin::integer("queues", {.unit = "queues", .fallback = "1024", .min = 1, .max = 100'000},
-                    "Queues with remembered partitions; beyond it the one used least lately goes."),
+                    "Maximum number of cached queues. The least recently used one is evicted."),
     plugin::duration("scan_every", {.fallback = "1s", .min = 10ms, .max = 60s},
-                     "Time between scans of the store for a group that keeps getting hints."),
+                     "Interval between database scans for a group that keeps receiving hints."),
 };
 
 std::unique_ptr<plugin::CandidateSource> make(plugin::Host& host) {

@@ -22,7 +22,7 @@ void Sweeper::end_cycle(End end) {
     counts_.cycle_took = now - cycle_.began;
     if (outage_ && end != End::transient && end != End::stopping) {
         outage_ = false;
-        say(LogLevel::info, "the database answers again");
+        say(LogLevel::info, "the database is available again");
     }
     const Nanoseconds sleep = sleep_after(end);
     const bool patient = end == End::paused || end == End::transient || end == End::refused;

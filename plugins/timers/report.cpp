@@ -52,7 +52,7 @@ void Sweeper::complain(TimerOutcome outcome, std::string_view what, std::string_
         return;
     case TimerOutcome::config:
         if (!std::exchange(cycle_.complained_config, true)) {
-            say(LogLevel::error, line + "; the database's schema does not fit this broker");
+            say(LogLevel::error, line + "; the database schema is not compatible with this broker");
         }
         return;
     }

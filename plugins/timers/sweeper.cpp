@@ -163,8 +163,8 @@ void Sweeper::begin_cycle(SteadyTime now) {
 /// what is released.
 void Sweeper::give_up() {
     ++counts_.given_up;
-    say(LogLevel::warning, broken_ ? "a cycle failed in the middle; the next one begins anew"
-                                   : "the broker does not answer; the next cycle begins anew");
+    say(LogLevel::warning, broken_ ? "a timer cycle failed; starting a new cycle"
+                                   : "a call to the broker timed out; starting a new cycle");
     probe_ = 0;
     for (Lane& lane : lanes_) {
         if (lane.batch != 0) {
@@ -179,7 +179,7 @@ void Sweeper::give_up() {
 void Sweeper::probed(const TimerAnswer& answer) {
     if (answer.outcome != TimerOutcome::ok) {
         count_failure(answer.outcome);
-        complain(answer.outcome, "asking what is due", answer.error);
+        complain(answer.outcome, "checking for due timers", answer.error);
         end_cycle(end_after(answer.outcome));
         return;
     }
@@ -322,13 +322,13 @@ void Sweeper::fire_next(Lane& lane) {
         return;
     }
     if (cycle_.cut) {
-        hand_back(lane, Nanoseconds{0}, "handed back: the cycle ended early");
+        hand_back(lane, Nanoseconds{0}, "requeued: the cycle ended early");
         return;
     }
     // Something goes, or fails alone, however long the claim took and whatever was in the way: else
     // a slow store, or a lock, would keep a batch from ever getting any further.
     if (lane.got_on && half_a_lease_since(lane.claimed_at)) {
-        hand_back(lane, Nanoseconds{0}, "handed back: half the lease was spent");
+        hand_back(lane, Nanoseconds{0}, "requeued: half of the lease elapsed");
         return;
     }
     lane.firing = std::move(lane.groups.front());
@@ -357,7 +357,7 @@ void Sweeper::fired(Lane& lane, const TimerAnswer& answer) {
     case TimerOutcome::paused:
         cut_cycle(End::paused);
         lane.groups.push_front(std::move(lane.firing));
-        hand_back(lane, Nanoseconds{0}, "handed back: firing is switched off");
+        hand_back(lane, Nanoseconds{0}, "requeued: timer firing is disabled");
         return;
     case TimerOutcome::contended:
     case TimerOutcome::permanent:
@@ -463,7 +463,7 @@ void Sweeper::fail(Lane& lane, Segments segments, Nanoseconds backoff, std::stri
 void Sweeper::failed(Lane& lane, const TimerAnswer& answer) {
     if (answer.outcome != TimerOutcome::ok) { // the host tries once more when it is released
         count_failure(answer.outcome);
-        complain(answer.outcome, "handing back", answer.error);
+        complain(answer.outcome, "requeuing timers", answer.error);
         if (answer.outcome == TimerOutcome::transient) {
             cut_cycle(End::transient);
             release(lane);
@@ -490,7 +490,7 @@ void Sweeper::filed(Lane& lane, const TimerAnswer& answer) {
         counts_.dead_letters += answer.rows;
     } else {
         count_failure(answer.outcome);
-        complain(answer.outcome, "filing dead letters", answer.error);
+        complain(answer.outcome, "storing dead letters", answer.error);
         if (answer.outcome == TimerOutcome::transient) {
             cut_cycle(End::transient);
         }

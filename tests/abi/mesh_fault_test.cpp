@@ -262,13 +262,13 @@ TEST_F(MeshFault, TablesThatAreNotWholeAreRefused) {
 }
 
 TEST_F(MeshFault, ALibraryOfTwoKindsIsRefused) {
-    EXPECT_EQ(refusal_of("bad_two_kinds"), "offers queen.candidates/1 and queen.mesh/1, this "
-                                           "broker takes one kind from a library");
+    EXPECT_EQ(refusal_of("bad_two_kinds"), "offers queen.candidates/1 and queen.mesh/1, but a "
+                                           "library must implement exactly one plugin kind");
 }
 
 TEST_F(MeshFault, AnOlderBrokerRefusesItsMinor) {
     config_.build.abi_minor = 0;
-    EXPECT_EQ(refusal_of("mesh_throws"), "needs plugin ABI 1.1 or newer, this broker has 1.0");
+    EXPECT_EQ(refusal_of("mesh_throws"), "needs plugin ABI 1.1 or newer, but this broker has 1.0");
     EXPECT_NE(load("good_cookies"), nullptr) << "a source made by entry.hpp needs no more than 1.0";
 }
 

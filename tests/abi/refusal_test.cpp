@@ -88,46 +88,47 @@ TEST_F(Refusal, AGoodPluginLoadsAndItsConstructorRuns) {
 
 TEST_F(Refusal, AnotherMagicNumber) {
     EXPECT_EQ(refusal_of("bad_magic"),
-              "is no plugin of this broker (its build stamp has another magic number)");
+              "is not a Queen plugin (its ABI metadata has the wrong magic number)");
     EXPECT_FALSE(ran());
 }
 
 TEST_F(Refusal, AStampShorterThanItsLayout) {
     EXPECT_EQ(refusal_of("bad_stamp_size"),
-              "is damaged: its build stamp says it has 16 bytes, this broker reads 144");
+              "is damaged: its ABI metadata declares 16 bytes, but this broker needs 144");
     EXPECT_FALSE(ran());
 }
 
 TEST_F(Refusal, ANewerMajor) {
-    EXPECT_EQ(refusal_of("bad_major"), "is built for plugin ABI 2.0, this broker has 1.1");
+    EXPECT_EQ(refusal_of("bad_major"), "is built for plugin ABI 2.0, but this broker has 1.1");
     EXPECT_FALSE(ran());
 }
 
 TEST_F(Refusal, AnOlderMajor) {
-    EXPECT_EQ(refusal_of("bad_older_major"), "is built for plugin ABI 0.0, this broker has 1.1");
+    EXPECT_EQ(refusal_of("bad_older_major"),
+              "is built for plugin ABI 0.0, but this broker has 1.1");
     EXPECT_FALSE(ran());
 }
 
 TEST_F(Refusal, ANewerMinor) {
-    EXPECT_EQ(refusal_of("bad_minor"), "needs plugin ABI 1.10 or newer, this broker has 1.1");
+    EXPECT_EQ(refusal_of("bad_minor"), "needs plugin ABI 1.10 or newer, but this broker has 1.1");
     EXPECT_FALSE(ran());
 }
 
 TEST_F(Refusal, AnotherPlatform) {
     EXPECT_EQ(refusal_of("bad_platform"),
-              "is built for platform 'linux-riscv64', this broker for 'linux-x86_64'");
+              "is built for platform 'linux-riscv64', but this broker requires 'linux-x86_64'");
     EXPECT_FALSE(ran());
 }
 
 TEST_F(Refusal, OtherSanitizers) {
-    EXPECT_EQ(refusal_of("bad_sanitizer"),
-              "is built with " + kFlippedSanitizers + ", this broker with " + kSanitizers);
+    EXPECT_EQ(refusal_of("bad_sanitizer"), "is built with " + kFlippedSanitizers +
+                                               ", but this broker is built with " + kSanitizers);
     EXPECT_FALSE(ran());
 }
 
 TEST_F(Refusal, AnotherExactHost) {
     EXPECT_EQ(refusal_of("bad_exact_host"),
-              "is built for broker 0.0.7 only, this broker is " + this_build().version);
+              "is built for broker 0.0.7 only, but this broker is " + this_build().version);
     EXPECT_FALSE(ran());
 }
 
@@ -137,26 +138,26 @@ TEST_F(Refusal, TheExactHostItWasBuiltForLoadsIt) {
 }
 
 TEST_F(Refusal, NoPluginId) {
-    EXPECT_EQ(refusal_of("bad_no_id"), "is damaged: its build stamp names no plugin");
+    EXPECT_EQ(refusal_of("bad_no_id"), "is damaged: its ABI metadata has no plugin id");
     EXPECT_FALSE(ran());
 }
 
 TEST_F(Refusal, ALibraryWithoutAStamp) {
     const std::string library = std::filesystem::canonical("/lib/x86_64-linux-gnu/libz.so.1");
-    EXPECT_EQ(refusal(library), "is no plugin of this broker (it has no .queen.stamp section)");
+    EXPECT_EQ(refusal(library), "is not a Queen plugin (it has no .queen.stamp section)");
 }
 
 TEST_F(Refusal, AnEmptyFile) {
-    EXPECT_EQ(refusal(TempFile("").path()), "is an empty file, a plugin is a shared library");
+    EXPECT_EQ(refusal(TempFile("").path()), "is an empty file, not a shared library");
 }
 
 TEST_F(Refusal, ATextFile) {
     EXPECT_EQ(refusal(TempFile("#!/bin/sh\necho I am not a plugin\n").path()),
-              "is not a shared library (it does not begin as an ELF file)");
+              "is not a shared library (it has no ELF header)");
 }
 
 TEST_F(Refusal, ADirectory) {
-    EXPECT_EQ(refusal("/tmp"), "is a directory, a plugin is a shared library");
+    EXPECT_EQ(refusal("/tmp"), "is a directory, not a shared library");
 }
 
 TEST_F(Refusal, APipe) {
@@ -174,15 +175,16 @@ TEST_F(Refusal, ANameThatIsInNoPluginFolder) {
     config_.folders = {"/nowhere", "/tmp"};
     const auto problems = host().load({named("acme", "acme.so")});
     ASSERT_EQ(problems.size(), 1u);
-    EXPECT_EQ(problems[0], "queen.yaml:3:5: plugin 'acme': acme.so is in none of the plugin "
-                           "folders (/nowhere, /tmp)");
+    EXPECT_EQ(
+        problems[0],
+        "queen.yaml:3:5: plugin 'acme': acme.so was not found in plugin_folders (/nowhere, /tmp)");
 }
 
 TEST_F(Refusal, AnotherArchitecture) {
     const Elf64_Half machine = EM_AARCH64;
     EXPECT_EQ(refusal_of_patched(offsetof(Elf64_Ehdr, e_machine),
                                  {reinterpret_cast<const char*>(&machine), sizeof machine}),
-              "is built for AArch64, this broker for x86-64");
+              "is built for AArch64, but this broker requires x86-64");
     EXPECT_FALSE(ran());
 }
 
@@ -211,8 +213,8 @@ TEST_F(Refusal, ASegmentThatEndsBeyondTheFile) {
             segment.p_filesz = segment.p_memsz = whole.size() + 4096;
             EXPECT_EQ(
                 refusal_of_patched(at, {reinterpret_cast<const char*>(&segment), sizeof segment}),
-                "is cut short: it has " + std::to_string(whole.size()) +
-                    " bytes, and a segment that ends beyond them");
+                "is truncated: it has " + std::to_string(whole.size()) +
+                    " bytes, but an ELF segment extends beyond that");
             EXPECT_FALSE(ran());
             return;
         }
@@ -229,7 +231,7 @@ TEST_F(Refusal, AProgramInsteadOfALibrary) {
 
 TEST_F(Refusal, AMissingEntrySymbol) {
     EXPECT_EQ(refusal_of("bad_symbol"),
-              "has a build stamp, but does not export the symbol queen_plugin");
+              "has ABI metadata but does not export the symbol queen_plugin");
 }
 
 TEST_F(Refusal, AnEntryThatEndsEarly) {
@@ -241,8 +243,8 @@ TEST_F(Refusal, AnEntryWithoutAFactory) {
 }
 
 TEST_F(Refusal, AKindNobodyKnows) {
-    EXPECT_EQ(refusal_of("bad_kind"), "offers no kind that this broker knows (queen.candidates/1, "
-                                      "queen.mesh/1, queen.timers/1)");
+    EXPECT_EQ(refusal_of("bad_kind"), "implements none of the supported plugin kinds "
+                                      "(queen.candidates/1, queen.mesh/1, queen.timers/1)");
 }
 
 TEST_F(Refusal, ATableThatEndsEarly) {
@@ -260,8 +262,8 @@ TEST_F(Refusal, ATableWithoutSettle) {
 
 TEST_F(Refusal, AnOptionTableThatRefusesItsOwnDefault) {
     EXPECT_EQ(refusal_of("bad_options"),
-              "has a broken option table: row 1 (depth) refuses its own default: \"99\" is too "
-              "large, allowed is 1 to 10 levels");
+              "has an invalid option table: row 1 (depth) has an invalid default: \"99\" is too "
+              "large; allowed: 1 to 10 levels");
 }
 
 TEST_F(Refusal, AMissingDependency) {
@@ -285,7 +287,8 @@ TEST_F(Refusal, ACreationThatFailsNamesTheOption) {
 TEST_F(Refusal, ACreationThatFailsWithoutAReason) {
     const auto problems = host().load({named("acme", fixture_path("bad_create_silent"))});
     ASSERT_EQ(problems.size(), 1u);
-    EXPECT_EQ(problems[0], "queen.yaml:3:5: plugin 'acme': made no instance and gave no reason");
+    EXPECT_EQ(problems[0],
+              "queen.yaml:3:5: plugin 'acme': create() failed without an error message");
 }
 
 TEST_F(Refusal, AConstructorThatThrows) {
@@ -298,7 +301,7 @@ TEST_F(Refusal, TwoFilesWithOnePluginId) {
     ASSERT_NE(load("good"), nullptr);
     EXPECT_EQ(refusal_of("bad_duplicate_id"),
               "has the plugin id 'test.fixture' (version 2.0.0), which " + fixture_path("good") +
-                  " (version 1.0.0) has already");
+                  " (version 1.0.0) already uses");
     EXPECT_NE(host().source("good"), nullptr);
 }
 
@@ -306,7 +309,8 @@ TEST_F(Refusal, TwoPluginsWithOneName) {
     ASSERT_TRUE(host().load({named("acme", fixture_path("good"), 3)}).empty());
     const auto problems = host().load({named("acme", fixture_path("plain_c"), 9)});
     ASSERT_EQ(problems.size(), 1u);
-    EXPECT_EQ(problems[0], "queen.yaml:9:5: plugin 'acme': the name is taken, by queen.yaml:3:5");
+    EXPECT_EQ(problems[0],
+              "queen.yaml:9:5: plugin 'acme': the name is already used at queen.yaml:3:5");
 }
 
 TEST_F(Refusal, OneFileUnderTwoNamesIsTwoInstances) {
@@ -329,7 +333,7 @@ TEST_F(Refusal, TheRestIsLoadedAndTheStateIsVisible) {
     ASSERT_EQ(status.size(), 3u);
     EXPECT_FALSE(status[0].loaded);
     EXPECT_EQ(status[0].path, fixture_path("bad_major"));
-    EXPECT_NE(status[0].verdict.find("is built for plugin ABI 2.0, this broker has 1.1"),
+    EXPECT_NE(status[0].verdict.find("is built for plugin ABI 2.0, but this broker has 1.1"),
               std::string::npos);
     EXPECT_TRUE(status[1].loaded);
     EXPECT_EQ(status[1].id, "test.fixture");
@@ -442,9 +446,9 @@ TEST_F(Refusal, AStampWhoseTextHasNoEndOrIsNotText) {
     const std::size_t platform = whole.find(std::string("linux-x86_64\0\0\0\0", 16));
     ASSERT_NE(platform, std::string::npos);
     EXPECT_EQ(refusal_of_patched(platform, std::string(32, 'x')),
-              "is damaged: the platform in its build stamp has no end");
+              "is damaged: the platform in its ABI metadata is not NUL-terminated");
     EXPECT_EQ(refusal_of_patched(platform, "linux\x1b[31m"),
-              "is damaged: the platform in its build stamp is not printable ASCII");
+              "is damaged: the platform in its ABI metadata is not printable ASCII");
 }
 
 // ---- inspection and the built files ------------------------------------------------------------
@@ -468,7 +472,7 @@ TEST_F(Refusal, InspectTellsWhatAFileIs) {
     ASSERT_TRUE(newer.stamp.has_value()) << "its stamp is readable, though it does not fit";
     EXPECT_EQ(newer.stamp->abi_major, QUEEN_ABI_MAJOR + 1);
     EXPECT_EQ(newer.verdict,
-              fixture_path("bad_major") + " is built for plugin ABI 2.0, this broker has 1.1");
+              fixture_path("bad_major") + " is built for plugin ABI 2.0, but this broker has 1.1");
 
     const Inspection none = inspect("/nowhere/acme.so");
     EXPECT_FALSE(none.fits);

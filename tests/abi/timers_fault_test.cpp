@@ -78,8 +78,8 @@ TEST_F(TimersFault, ASecondDriverIsRefusedWithBothNames) {
     ASSERT_TRUE(host().load({named("timers", fixture_path("timers_good"), 3)}).empty());
     const auto problems = host().load({named("acme", fixture_path("timers_second"), 7)});
     ASSERT_EQ(problems.size(), 1u);
-    EXPECT_EQ(problems[0], "queen.yaml:7:5: plugin 'acme': is a second timer driver, 'timers' "
-                           "(queen.yaml:3:5) is one already and a broker has one");
+    EXPECT_EQ(problems[0], "queen.yaml:7:5: plugin 'acme': is a second timer driver after 'timers' "
+                           "(queen.yaml:3:5); remove one of them");
     const auto twice = host().load({named("again", fixture_path("timers_good"), 8)});
     EXPECT_EQ(twice.size(), 1u) << "one file under two names fires twice as well";
     ASSERT_TRUE(host().unload("timers"));
@@ -96,8 +96,8 @@ TEST_F(TimersFault, ASecondDriverIsFoundBeforeAnyIsMade) {
     EXPECT_TRUE(checks[0].inspection.fits && checks[0].problems.empty());
     EXPECT_TRUE(checks[1].inspection.fits && checks[1].problems.empty());
     EXPECT_EQ(checks[2].problems,
-              settings::Problems{"queen.yaml:7:5: plugin 'acme': is a second timer driver, "
-                                 "'timers' (queen.yaml:3:5) is one already and a broker has one"});
+              settings::Problems{"queen.yaml:7:5: plugin 'acme': is a second timer driver after "
+                                 "'timers' (queen.yaml:3:5); remove one of them"});
 }
 
 TEST_F(TimersFault, AfterItsStopNoTickAndNoCall) {
@@ -207,7 +207,7 @@ TEST_F(TimersFault, WhatMakesNoSenseIsRefusedAndCounted) {
     EXPECT_EQ(faults("timers_bad_requests")[Fault::bad_request], 12u) << "and one release";
     ASSERT_EQ(store_->calls().size(), 1u) << "nothing of it reached the store";
     EXPECT_EQ(store_->calls()[0].verb, RecordingTimerHost::Verb::fail);
-    EXPECT_EQ(store_->calls()[0].error, "the driver's words are no text");
+    EXPECT_EQ(store_->calls()[0].error, "the timer driver's error message is not valid text");
     EXPECT_EQ(store_->calls()[0].segments, (std::vector<std::uint32_t>{0, 1}));
     EXPECT_TRUE(store_->released().empty());
 }

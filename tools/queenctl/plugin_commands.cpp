@@ -112,7 +112,7 @@ void print_facts(std::ostream& out, const Inspection& inspection) {
         facts.add({"abi", std::to_string(inspection.stamp->abi_major) + "." +
                               std::to_string(inspection.stamp->abi_minor)});
         facts.add({"platform", inspection.stamp->platform});
-        facts.add({"broker", inspection.stamp->exact_host.empty() ? "any of this ABI"
+        facts.add({"broker", inspection.stamp->exact_host.empty() ? "any with this ABI"
                                                                   : inspection.stamp->exact_host});
     }
     if (!inspection.kinds.empty()) {
@@ -127,7 +127,7 @@ void print_facts(std::ostream& out, const Inspection& inspection) {
     for (const OptionSpec& option : inspection.options) {
         std::string fallback = option.fallback.value_or("(required)");
         if (!option.inherits.empty()) {
-            fallback = "that of " + option.inherits;
+            fallback = "same as " + option.inherits;
         }
         table.add({option.name, type_of(option), fallback, pluginhost::allowed(option), option.env,
                    option.doc});

@@ -142,7 +142,7 @@ Result<pid_t> spawn(const Command& command) {
 
     std::array<int, 2> ends{};
     if (pipe2(ends.data(), O_CLOEXEC) != 0) {
-        return fail(system_error("cannot make a pipe", "", errno));
+        return fail(system_error("cannot create a pipe", "", errno));
     }
     UniqueFd read_end(ends[0]);
     UniqueFd write_end(ends[1]);
@@ -189,7 +189,7 @@ bool Finished::succeeded() const noexcept {
 Result<Finished> run(Command command) {
     std::array<int, 2> ends{};
     if (pipe2(ends.data(), O_CLOEXEC) != 0) {
-        return fail(system_error("cannot make a pipe", "", errno));
+        return fail(system_error("cannot create a pipe", "", errno));
     }
     const UniqueFd read_end(ends[0]);
     UniqueFd write_end(ends[1]);

@@ -49,7 +49,7 @@ Result<void> make_directories(const fs::path& path, const Account& account) {
         if (error != EEXIST && stat(parent.c_str(), &info) != 0) {
             const auto what =
                 path == parent ? path.string() : path.string() + " at " + parent.string();
-            return fail(system_error("cannot make data directory", what, error));
+            return fail(system_error("cannot create data directory", what, error));
         }
     }
     return {};
@@ -103,8 +103,7 @@ Result<std::string> open_data_directory(const std::string& path, const Account& 
             const int number = errno;
             if (number == ENOTDIR) {
                 return fail(Errc::invalid_argument, "data directory " + wanted.string() +
-                                                        " lies below something that is not a "
-                                                        "directory");
+                                                        " has a parent that is not a directory");
             }
             return fail(system_error("cannot open data directory", wanted.string(), number));
         }

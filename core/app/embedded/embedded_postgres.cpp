@@ -107,8 +107,10 @@ Result<void> EmbeddedPostgres::open() {
         version >> number;
         major = number;
     } else if (std::error_code error; fs::exists(cluster_, error)) {
-        return fail(Errc::conflict,
-                    cluster_ + " exists and is no PostgreSQL cluster: move it away");
+        return fail(
+            Errc::conflict,
+            cluster_ +
+                " exists but is not a PostgreSQL cluster; move it or use another data directory");
     }
     auto server = find_server(options_.server_root, major);
     if (!server) {
@@ -147,9 +149,9 @@ Result<void> EmbeddedPostgres::make_cluster() {
     const std::string fresh = data_ + "/postgres.init-" + std::to_string(getpid());
     if (mkdir(fresh.c_str(), 0700) != 0 ||
         (account_.change && chown(fresh.c_str(), account_.uid, account_.gid) != 0)) {
-        return fail(system_error("cannot make", fresh, errno));
+        return fail(system_error("cannot create", fresh, errno));
     }
-    logger().information("making a PostgreSQL " + std::to_string(server_.major) + " cluster in " +
+    logger().information("creating a PostgreSQL " + std::to_string(server_.major) + " cluster in " +
                          cluster_);
     std::vector<std::string> arguments{
         server_.bin + "/initdb", "--pgdata=" + fresh, "--username=queen", "--auth=trust",
@@ -168,13 +170,14 @@ Result<void> EmbeddedPostgres::make_cluster() {
         }
     } else {
         std::ofstream conf(fresh + "/postgresql.conf", std::ios::app);
-        conf << "\n# Written by the broker at each start; local.conf is yours and wins.\n"
+        conf << "\n"
+                "# The broker rewrites queen.conf at startup. Put overrides in local.conf.\n"
              << "include 'queen.conf'\ninclude_if_exists 'local.conf'\n";
         conf.close();
         if (!conf) {
             reason = "cannot write " + fresh + "/postgresql.conf";
         } else if (rename(fresh.c_str(), cluster_.c_str()) != 0) {
-            reason = system_error("cannot make", cluster_, errno).message;
+            reason = system_error("cannot create", cluster_, errno).message;
         }
     }
     if (reason.empty()) {
@@ -211,7 +214,7 @@ Result<void> EmbeddedPostgres::remove_leftovers() {
                 system_error("cannot remove an interrupted cluster in", data_, problem.value()));
         }
         if (pause(kPoll)) {
-            return fail(Errc::shutting_down, "the broker stops");
+            return fail(Errc::shutting_down, "the broker is shutting down");
         }
     }
 }
@@ -280,7 +283,7 @@ Result<bool> EmbeddedPostgres::adopt(pid_t pid, SteadyTime deadline) {
             now >= silent_until && PQping(conninfo("postgres").c_str()) == PQPING_NO_RESPONSE;
         if (silent || now >= deadline) {
             logger().warning("PostgreSQL process " + std::to_string(pid) +
-                             " does not answer; restarting it");
+                             " is not responding; restarting it");
             if (auto ended = end(*process, Shutdown::fast); !ended) {
                 return fail(ended.error());
             }
@@ -320,15 +323,14 @@ Result<void> EmbeddedPostgres::await_predecessor(SteadyTime deadline) {
             break;
         }
         if (clock_.now() >= deadline) {
-            return fail(Errc::unavailable,
-                        "data directory " + data_ + ": PostgreSQL process " +
-                            std::to_string(file->pid) +
-                            " of an earlier run has not gone away; end it, or when that number "
-                            "belongs to another program remove " +
-                            cluster_ + "/postmaster.pid");
+            return fail(Errc::unavailable, "data directory " + data_ + ": PostgreSQL process " +
+                                               std::to_string(file->pid) +
+                                               " from an earlier run still exists; stop it or, if "
+                                               "that id now belongs to another program, remove " +
+                                               cluster_ + "/postmaster.pid");
         }
         if (pause(kPoll)) {
-            return fail(Errc::shutting_down, "the broker stops");
+            return fail(Errc::shutting_down, "the broker is shutting down");
         }
     }
     std::error_code gone;
@@ -353,7 +355,8 @@ Result<void> EmbeddedPostgres::launch() {
         }
         if (clock_.now() >= predecessor_deadline) {
             return fail(Errc::unavailable, "data directory " + data_ +
-                                               ": processes of an earlier run do not let go of it");
+                                               ": still in use by PostgreSQL processes from an "
+                                               "earlier run; stop them and retry");
         }
     }
 }
@@ -395,15 +398,16 @@ Result<bool> EmbeddedPostgres::launch_once(SteadyTime deadline) {
                 return fail(ended.error());
             }
             return stopping
-                       ? fail(Errc::shutting_down, "the broker stops")
-                       : fail(start_failure("it took no connections within " +
+                       ? fail(Errc::shutting_down, "the broker is shutting down")
+                       : fail(start_failure("it did not accept connections within " +
                                             std::to_string(options_.start_time.count()) + " s"));
         }
     }
     std::string reason = log_.reason(log_from);
     if (reason.find("\"postmaster.pid\" already exists") != std::string::npos ||
         reason.find("pre-existing shared memory block") != std::string::npos) {
-        return pause(kPoll) ? fail(Errc::shutting_down, "the broker stops") : Result<bool>(false);
+        return pause(kPoll) ? fail(Errc::shutting_down, "the broker is shutting down")
+                            : Result<bool>(false);
     }
     if (reason.empty()) {
         reason = "it ended with " + describe_status(process->status().value_or(0)) + ", see " +
@@ -417,7 +421,7 @@ Error EmbeddedPostgres::start_failure(std::string reason) const {
         reason = "No space left on device (" + reason + ")";
     }
     return {Errc::unavailable,
-            "data directory " + data_ + ": PostgreSQL does not start: " + reason,
+            "data directory " + data_ + ": PostgreSQL failed to start: " + reason,
             {}};
 }
 
@@ -439,14 +443,14 @@ Result<void> EmbeddedPostgres::end(Process& process, Shutdown mode) {
             return {};
         }
         logger().warning("PostgreSQL process " + std::to_string(process.pid()) +
-                         " does not stop fast; stopping it at once");
+                         " did not complete a fast shutdown; requesting an immediate shutdown");
     }
     process.signal(mode == Shutdown::kill ? SIGKILL : SIGQUIT);
     if (process.wait(kImmediateTime)) {
         return {};
     }
     return fail(Errc::timeout,
-                "PostgreSQL process " + std::to_string(process.pid()) + " does not stop");
+                "PostgreSQL process " + std::to_string(process.pid()) + " did not stop");
 }
 
 Result<void> EmbeddedPostgres::end_current(Shutdown mode) {
@@ -532,7 +536,7 @@ void EmbeddedPostgres::revive() {
         const std::lock_guard lock(mutex_);
         process_->wait(0ms);
         const auto status = process_->status();
-        why = "PostgreSQL process " + std::to_string(process_->pid()) + " ended unasked" +
+        why = "PostgreSQL process " + std::to_string(process_->pid()) + " exited unexpectedly" +
               (status ? " with " + describe_status(*status) : "");
     }
     logger().error(why + "; starting it again");

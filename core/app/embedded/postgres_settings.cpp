@@ -62,7 +62,7 @@ std::string postgres_configuration(int max_connections, bool durable, std::uint6
     for (const auto& [name, value] : extra) {
         settings[name] = value;
     }
-    std::string text = "# Rewritten by the broker at each start; put your own into local.conf.\n";
+    std::string text = "# The broker rewrites this file at startup. Put overrides in local.conf.\n";
     for (const auto& [name, value] : settings) {
         text += name + " = '";
         for (const char c : value) {

@@ -42,7 +42,7 @@ Result<ServerPackage> find_server(const std::string& root, std::optional<int> ma
         return fail(Errc::unavailable, "no PostgreSQL server found in " + root +
                                            ": install the package " +
                                            package(major_of_data.value_or(kOldestPostgres)) +
-                                           ", or set database.url to a server of yours");
+                                           ", or set database.url to an existing server");
     }
     const int newest = majors.back();
     if (newest < kOldestPostgres) {

@@ -44,17 +44,17 @@ std::string socket_folder_for(const std::string& data, const Account& account) {
 Result<void> open_socket_folder(const std::string& folder, const Account& account) {
     if (mkdir(folder.c_str(), 0700) == 0) {
         if (account.change && chown(folder.c_str(), account.uid, account.gid) != 0) {
-            return fail(system_error("cannot give away", folder, errno));
+            return fail(system_error("cannot change the owner of", folder, errno));
         }
         return {};
     }
     if (errno != EEXIST) {
-        return fail(system_error("cannot make socket folder", folder, errno));
+        return fail(system_error("cannot create socket directory", folder, errno));
     }
     struct stat info {};
     if (lstat(folder.c_str(), &info) != 0 || !S_ISDIR(info.st_mode) || info.st_uid != account.uid ||
         (info.st_mode & 077U) != 0) {
-        return fail(Errc::conflict, "socket folder " + folder +
+        return fail(Errc::conflict, "socket directory " + folder +
                                         " exists and is not a private directory of the database's "
                                         "user: remove it");
     }

@@ -134,11 +134,10 @@ void MessageBrowser::list(BrowseQuery query, Done<std::optional<std::string>> do
         if (query.filter.after) {
             query.offset = 0;
         } else if (query.offset > kMostOffset) {
-            done(fail(
-                Errc::invalid_argument,
-                "offset must be a whole number from 0 to " + std::to_string(kMostOffset) +
-                    ", or that at which the page before ended; deeper pages go by after, got " +
-                    std::to_string(query.offset)));
+            done(fail(Errc::invalid_argument,
+                      "offset must be a whole number from 0 to " + std::to_string(kMostOffset) +
+                          ", or the end of the previous page (use after for deeper pages), got " +
+                          std::to_string(query.offset)));
             return;
         }
     }

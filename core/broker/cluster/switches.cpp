@@ -106,7 +106,7 @@ void Switches::read(Done<void> done) {
             }
         }
         if (log && options_.log) {
-            options_.log("switches not read, as known pop_maintenance=" +
+            options_.log("cannot reload the switches, keeping pop_maintenance=" +
                          std::string(pops_paused() ? "on" : "off") + " reason=\"" +
                          states.error().message + "\"");
         }
@@ -156,8 +156,8 @@ Switches::News Switches::know(const SwitchStates& states) {
     };
     news.paused =
         put(pops_paused_, states.pop_maintenance, "pop maintenance") && states.pop_maintenance;
-    put(timers_schedule_, states.timers_schedule, "taking of timers");
-    put(timers_fire_, states.timers_fire, "firing of timers");
+    put(timers_schedule_, states.timers_schedule, "timer scheduling");
+    put(timers_fire_, states.timers_fire, "timer firing");
     return news;
 }
 

@@ -16,7 +16,7 @@ constexpr std::size_t index_of(DueWork work) {
 }
 
 Error cut_short() {
-    return {Errc::shutting_down, "the turn is over", {}};
+    return {Errc::shutting_down, "the task run was interrupted", {}};
 }
 
 } // namespace

@@ -50,7 +50,7 @@ public:
         Turn(std::shared_ptr<Shared> shared, Task& task, std::int64_t fence, SteadyTime claimed)
             : shared_(std::move(shared)), task_(task), fence_(fence), began_(shared_->clock_.now()),
               end_(claimed + lease_of(task.task.period) - kMargin) {}
-        ~Turn() override { finish(fail(Errc::internal, "the task was given up")); }
+        ~Turn() override { finish(fail(Errc::internal, "the task ended without a result")); }
         Turn(const Turn&) = delete;
         Turn& operator=(const Turn&) = delete;
 
@@ -164,7 +164,7 @@ private:
         auto turn = std::make_shared<Turn>(shared_from_this(), task, claimed.fence, asked);
         workers_.post([&task, turn = std::move(turn)]() mutable {
             if (turn->over()) { // stopped meanwhile
-                turn->finish(fail(Errc::shutting_down, "the broker stops"));
+                turn->finish(fail(Errc::shutting_down, "the broker is shutting down"));
                 return;
             }
             task.task.run(std::move(turn));
@@ -183,9 +183,9 @@ private:
             if (cut_short) {
                 // Neither well nor ill.
             } else if (!outcome && !task.failing) {
-                line = "maintenance task=" + task.task.name + " fails: " + outcome.error().message;
+                line = "maintenance task=" + task.task.name + " failed: " + outcome.error().message;
             } else if (outcome && task.failing) {
-                line = "maintenance task=" + task.task.name + " works again";
+                line = "maintenance task=" + task.task.name + " recovered";
             }
             task.failing = cut_short ? task.failing : !outcome;
         }

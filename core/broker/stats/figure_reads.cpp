@@ -36,7 +36,8 @@ void FigureReads::ask(const std::string& question, Ask ask, Done<Answer> done) {
 void FigureReads::start() {
     while (const auto run = next()) {
         for (const Waiter& waiter : run->late) {
-            waiter.done(fail(Errc::unavailable, "other figures were counted for too long"));
+            waiter.done(fail(Errc::unavailable,
+                             "timed out waiting for other statistics queries; try again"));
         }
         if (run->waiters.empty()) {
             continue;

@@ -62,7 +62,7 @@ void Statistics::begin() {
 
 void Statistics::step(const std::shared_ptr<Run>& run, std::optional<Uuid> after) {
     if (run->over()) {
-        finish(run, fail(Errc::shutting_down, "the refresh was ended before its end"));
+        finish(run, fail(Errc::shutting_down, "the statistics refresh was interrupted"));
         return;
     }
     store_.refresh_statistics(

@@ -25,7 +25,7 @@ void TimerHandBack::give(Rows rows, std::chrono::milliseconds backoff, SteadyTim
     }
     TimerFail back{.rows = rows,
                    .backoff = backoff,
-                   .error = "handed back",
+                   .error = "requeued",
                    .counted = false,
                    .attempts = INT32_MAX};
     store_.fail(clock_.now() + wait_, std::move(back),

@@ -94,7 +94,7 @@ Result<void> Timers::pack(TimerOp& op, std::size_t index, bool wanted) {
     op.message_id = ids_.next();
     if (!wanted) {
         if (op.encrypted) {
-            return fail(Errc::conflict, timer_text(index) + "encrypted is true, and queue '" +
+            return fail(Errc::conflict, timer_text(index) + "encrypted is true, but queue '" +
                                             op.queue + "' is not encrypted");
         }
         return {};
@@ -141,7 +141,7 @@ void Timers::send(std::shared_ptr<const TimerCallOps> call, int tries, Done<Verd
                      }
                      if (verdicts && verdicts->size() != call->ops.size()) {
                          verdicts = fail(Errc::internal,
-                                         "the store answered for another number of timers");
+                                         "the database returned the wrong number of timer results");
                      }
                      if (verdicts) {
                          ring(*verdicts, clock_, options_.scheduled);

@@ -95,8 +95,9 @@ tl::expected<void, ConfigurationError> write_option(json::Writer& writer, const 
             return refuse(not_allowed(option.name, "a boolean", echo_of(value)), option.name);
         }
         if (*flag && !has_key && option.name == "encryptionEnabled") {
-            return refuse("encryptionEnabled needs an encryption key, and this broker has none",
-                          option.name);
+            return refuse(
+                "encryptionEnabled needs an encryption key; set encryption.key on the broker",
+                option.name);
         }
         writer.key(option.name).boolean(*flag);
         return {};
@@ -136,7 +137,8 @@ tl::expected<void, ConfigurationError> check_keys(const Sources& from) {
                           name);
         }
         if (from.nested) {
-            return refuse(std::string(name) + " stands beside options; put it into options", name);
+            return refuse(std::string(name) + " must be inside options when options is present",
+                          name);
         }
     }
     for (std::size_t i = 0; from.nested && i < from.options.size(); ++i) {
@@ -220,8 +222,9 @@ tl::expected<Configuration, ConfigurationError>
 read_configuration(std::string_view tenant, std::string_view body, bool merges, bool has_key) {
     if (body.size() > kMaxConfigureBodyBytes) {
         return refuse(Error{Errc::too_large,
-                            "a configure body may have " + std::to_string(kMaxConfigureBodyBytes) +
-                                " bytes, got " + std::to_string(body.size()),
+                            "a configure body must not exceed " +
+                                std::to_string(kMaxConfigureBodyBytes) + " bytes, got " +
+                                std::to_string(body.size()),
                             {}});
     }
     const auto document = json::Document::parse(body);

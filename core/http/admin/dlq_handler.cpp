@@ -38,7 +38,8 @@ Result<LetterQuery> read_list(const Call& call) {
     if (page->after) {
         query.after = broker::read_letter_cursor(*page->after);
         if (!query.after) {
-            return fail(not_allowed("after", "the next of an earlier page", *page->after));
+            return fail(
+                not_allowed("after", "the pagination.next value of a previous page", *page->after));
         }
     }
     return query;
@@ -65,7 +66,7 @@ Result<broker::ReplayTarget> read_target(std::string_view tenant, std::string_vi
     const json::Value root = document->root();
     if (!root.is(json::Kind::object)) {
         return fail(Errc::invalid_argument,
-                    "bad body: an object with queue and partition, both optional");
+                    "bad body: expected an object with optional queue and partition fields");
     }
     for (const auto& [name, field] :
          {std::pair{std::string_view("queue"), &target.queue},
@@ -76,8 +77,7 @@ Result<broker::ReplayTarget> read_target(std::string_view tenant, std::string_vi
         }
         const std::string_view text = trimmed(value.string());
         if (text.empty()) {
-            return fail(Errc::invalid_argument,
-                        std::string(name) + " must be a name that is not empty");
+            return fail(Errc::invalid_argument, std::string(name) + " must be a non-empty string");
         }
         auto read = name == "queue" ? read_queue(text) : read_partition(text);
         if (!read) {
@@ -135,7 +135,7 @@ void purge_letters(const std::shared_ptr<Call>& call) {
     }
     if (!*queue) {
         call->reply(unsuccessful({Errc::invalid_argument, "queue is required", {}},
-                                 "name the queue whose dead letters are to be removed"));
+                                 "specify the queue whose dead letters should be deleted"));
         return;
     }
     call->services().letters.purge(

@@ -29,7 +29,7 @@ bool names_group(const std::shared_ptr<Call>& call) {
         return true;
     }
     call->reply(error_reply({Errc::invalid_argument,
-                             "the path names no consumer group; that of requests without one is " +
+                             "the consumer group in the path is empty; for queue mode, use " +
                                  std::string(kQueueModeGroup),
                              {}}));
     return false;
@@ -240,9 +240,10 @@ void subscribe_group(const std::shared_ptr<Call>& call) {
     }
     const std::string group(call->parameter("group"));
     if (group == kQueueModeGroup) {
-        call->reply(unmoved({Errc::invalid_argument,
-                             "queue mode has no subscription: it begins at the start",
-                             {}}));
+        call->reply(
+            unmoved({Errc::invalid_argument,
+                     "queue mode has no subscription: it always starts at the oldest message",
+                     {}}));
         return;
     }
     call->services().groups.subscribe(

@@ -30,7 +30,7 @@ tl::expected<json::Document, GroupBodyError> read_object(std::string_view body) 
     if (body.size() > kMaxGroupBodyBytes) {
         return tl::unexpected(
             GroupBodyError{{Errc::too_large,
-                            "the body may have " + std::to_string(kMaxGroupBodyBytes) +
+                            "the body must not exceed " + std::to_string(kMaxGroupBodyBytes) +
                                 " bytes, got " + std::to_string(body.size()),
                             {}},
                            true});

@@ -37,7 +37,8 @@ Result<broker::BrowseQuery> read_list(const Call& call) {
     }
     if (alias) {
         if (filter.name_space && *filter.name_space != *alias) {
-            return fail(Errc::invalid_argument, "namespace and ns are the same and differ");
+            return fail(Errc::invalid_argument,
+                        "namespace and its alias ns have different values; specify only one");
         }
         filter.name_space = std::move(alias);
     }
@@ -59,7 +60,8 @@ Result<broker::BrowseQuery> read_list(const Call& call) {
     if (page->after) {
         filter.after = broker::read_message_cursor(*page->after);
         if (!filter.after) {
-            return fail(not_allowed("after", "the next of an earlier page", *page->after));
+            return fail(
+                not_allowed("after", "the pagination.next value of a previous page", *page->after));
         }
     }
     return query;
@@ -105,7 +107,7 @@ Reply render_deleted(const Address& address, std::int64_t gone) {
         writer.key("error").string("Message not found");
         writer.key("code").string(rule_for(Errc::not_found).code);
         writer.key("message").string(
-            "No dead letter has this address; messages in a queue cannot be deleted");
+            "No dead letter matches these ids; messages in a queue cannot be deleted");
     }
     writer.end_object();
     return reply;

@@ -295,7 +295,8 @@ bool TimerOps::end_op() {
     }
     if (!fields_.server_owned.empty()) {
         return refuse("timers_server_owned_field",
-                      "'" + fields_.server_owned + "' is not the client's to give");
+                      "'" + fields_.server_owned +
+                          "' is set by the broker; remove it from the request");
     }
     if (!read_identity(op)) {
         return false;
@@ -305,7 +306,7 @@ bool TimerOps::end_op() {
     }
     if (!keys_.emplace(op.queue, op.key).second) {
         return refuse("timers_duplicate_key",
-                      "queue and timerKey are those of another operation of this request");
+                      "another operation in this request has the same queue and timerKey");
     }
     ops_.push_back(std::move(op));
     return true;
@@ -314,10 +315,10 @@ bool TimerOps::end_op() {
 /// Queue, key and txn.
 bool TimerOps::read_identity(TimerOp& op) {
     if (fields_.queue.text.empty()) {
-        return refuse("timers_queue_required", "queue must be a string that is not empty");
+        return refuse("timers_queue_required", "queue must be a non-empty string");
     }
     if (fields_.key.text.empty()) {
-        return refuse("timers_key_required", "timerKey must be a string that is not empty");
+        return refuse("timers_key_required", "timerKey must be a non-empty string");
     }
     auto queue = read_queue(fields_.queue.text);
     if (!queue) {
@@ -354,7 +355,7 @@ bool TimerOps::read_new(TimerOp& op) {
     }
     op.partition = std::move(*partition);
     if (op.transaction_id.empty()) {
-        return refuse("timers_txn_required", "txn must be a string that is not empty");
+        return refuse("timers_txn_required", "txn must be a non-empty string");
     }
     return read_delay(op) && read_flag(fields_.zstd, "payloadZstd", op.payload_zstd) &&
            read_flag(fields_.encrypted, "encrypted", op.encrypted) && read_payload(op);
@@ -365,7 +366,7 @@ bool TimerOps::read_new(TimerOp& op) {
 bool TimerOps::read_delay(TimerOp& op) {
     if (!fields_.delay.given || !is_number(fields_.delay.bytes)) {
         return refuse("timers_delay_required",
-                      "delayMs must be a number of milliseconds from now, and not a string");
+                      "delayMs must be a JSON number: the delay in milliseconds");
     }
     const auto horizon = static_cast<double>(
         std::chrono::duration_cast<std::chrono::milliseconds>(limits_.max_horizon).count());
@@ -400,12 +401,11 @@ bool TimerOps::read_payload(TimerOp& op) {
     auto& field = fields_.payload;
     if (!field.given || (field.is_string && field.text.empty())) {
         return refuse("timers_payload_required",
-                      "payload is missing: the message's JSON in base64");
+                      "payload is missing; provide the message as base64-encoded JSON");
     }
     auto payload = field.is_string ? from_base64(field.text) : std::nullopt;
     if (!payload) {
-        return refuse("timers_payload_not_base64",
-                      "payload must be base64 with its padding, in a string");
+        return refuse("timers_payload_not_base64", "payload must be a padded base64 string");
     }
     field = {};
     if (payload->size() > most) {
@@ -415,9 +415,9 @@ bool TimerOps::read_payload(TimerOp& op) {
     if (op.payload_zstd) {
         auto bytes = decompress_segment(*payload, most);
         if (!bytes) {
-            return refuse("timers_payload_not_zstd",
-                          "payloadZstd is true, and payload is not one zstd frame of at most " +
-                              limit);
+            return refuse(
+                "timers_payload_not_zstd",
+                "payloadZstd is true, but payload is not a single zstd frame of at most " + limit);
         }
         unpacked = std::move(*bytes);
     }
@@ -438,7 +438,7 @@ read_timers(std::string_view tenant, std::string_view body, const settings::Time
     }
     if (!reader.has_ops) {
         return tl::unexpected(bad_body(
-            "the body must be an array of operations or an object with one as operations"));
+            "the body must be an array of operations or an object with an operations array"));
     }
     return reader.ops.take();
 }

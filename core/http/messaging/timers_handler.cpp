@@ -32,7 +32,8 @@ void refuse_switched_off(const std::shared_ptr<Call>& call, const std::vector<Ti
     const TimerRefusal refusal{.status = 503,
                                .error = "timers_unavailable",
                                .reason = "timers_schedule_disabled",
-                               .detail = "timers are switched off; cancels are not",
+                               .detail =
+                                   "timer scheduling is disabled; timers can still be cancelled",
                                .why = metrics::TimerRefused::disabled,
                                .retry = true};
     call->services().timers.count_refused(refusal.why);
@@ -40,7 +41,7 @@ void refuse_switched_off(const std::shared_ptr<Call>& call, const std::vector<Ti
     if (std::any_of(ops.begin(), ops.end(),
                     [](const TimerOp& op) { return op.kind == TimerOp::Kind::cancel; })) {
         reply.headers.emplace_back("x-queen-timers-hint",
-                                   "send cancels in a request of their own, or by DELETE");
+                                   "send cancellations in a separate request, or use DELETE");
     }
     call->reply(std::move(reply));
 }
@@ -65,7 +66,8 @@ std::string results_of(const std::vector<TimerName>& names,
 std::optional<std::string> key_of(const std::shared_ptr<Call>& call) {
     std::string key(call->parameter("timerKey"));
     if (key.empty()) {
-        refuse(call, {.reason = "timers_key_required", .detail = "the path names no timerKey"});
+        refuse(call,
+               {.reason = "timers_key_required", .detail = "timerKey is missing from the path"});
         return std::nullopt;
     }
     if (auto ok = check_timer_key(key); !ok) {
@@ -85,8 +87,8 @@ tl::expected<std::string, TimerRefusal> read_prefix(const Query& query) {
     for (const char* name : {"after", "limit"}) {
         const auto given = query.text(name);
         if (!given || *given) {
-            return tl::unexpected(
-                bad_query("timers_count_page_parameters", "a count takes no after and no limit"));
+            return tl::unexpected(bad_query("timers_count_page_parameters",
+                                            "after and limit cannot be used with mode=count"));
         }
     }
     const auto prefix = query.text("prefix");
@@ -98,7 +100,8 @@ tl::expected<std::string, TimerRefusal> read_prefix(const Query& query) {
             bad_query("timers_count_prefix_required", "prefix must have 1 to 128 bytes"));
     }
     if ((*prefix)->find('\0') != std::string_view::npos) {
-        return tl::unexpected(bad_query("timers_count_prefix_invalid", "prefix has a NUL"));
+        return tl::unexpected(
+            bad_query("timers_count_prefix_invalid", "prefix must not contain a NUL byte"));
     }
     if ((*prefix)->size() > kMaxPrefixBytes) {
         return tl::unexpected(
@@ -261,7 +264,7 @@ void list_timers(const std::shared_ptr<Call>& call) {
         return;
     }
     const auto after = query.text("after");
-    const auto limit = query.integer("limit", "a whole number, of effect from 1 to 1000");
+    const auto limit = query.integer("limit", "a whole number (clamped to between 1 and 1000)");
     if (!after || !limit) {
         const auto& error = after ? limit.error() : after.error();
         refuse(call, bad_query("timers_list_page_parameters", error.message));
@@ -269,7 +272,7 @@ void list_timers(const std::shared_ptr<Call>& call) {
     }
     std::string behind(after->value_or(std::string_view()));
     if (behind.find('\0') != std::string::npos) {
-        refuse(call, bad_query("timers_list_page_parameters", "after has a NUL"));
+        refuse(call, bad_query("timers_list_page_parameters", "after must not contain a NUL byte"));
         return;
     }
     call->services().timers.list(

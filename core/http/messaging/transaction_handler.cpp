@@ -179,7 +179,7 @@ void transaction(const std::shared_ptr<Call>& call) {
     if (!timers.takes(request.timers)) { // SWI-3
         timers.count_refused(metrics::TimerRefused::disabled);
         call->reply(refused(403, "timers_schedule_disabled",
-                            "timers: they are switched off; cancels are not"));
+                            "timers: scheduling is disabled; timers can still be cancelled"));
         return;
     }
     Names names;

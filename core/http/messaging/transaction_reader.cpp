@@ -279,7 +279,7 @@ private:
             return stop_at(operation_.pushes->size(), "is not an object");
         case Place::leases:
             if (kind == Scalar::other) {
-                return stop("requiredLeases holds something that is not a string");
+                return stop("requiredLeases must contain only strings");
             }
             if (kind == Scalar::string && !text.empty()) {
                 leases_.push_back(read_lease_id(text));
@@ -349,7 +349,7 @@ private:
         case Place::items:
             return stop_at(operation_.pushes->size(), "is not an object");
         case Place::leases:
-            return stop("requiredLeases holds something that is not a string");
+            return stop("requiredLeases must contain only strings");
         case Place::kv:
             ++kv_.elements;
             break;
@@ -385,7 +385,7 @@ private:
         std::string text =
             "segments transaction supports only push and ack operations, got `" + type + "`";
         if (type == "kv" || type == "timer" || type == "timers") {
-            text += "; kv and timers are arrays of their own beside operations";
+            text += "; put kv and timers in their own top-level arrays";
         }
         return stop(std::move(text));
     }

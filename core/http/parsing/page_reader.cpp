@@ -20,7 +20,7 @@ Result<std::optional<WallTime>> read_time(const Query& query, std::string_view n
     }
     const auto time = parse_time(**text);
     if (!time) {
-        return fail(not_allowed(name, "a time as 2026-01-31T12:00:00Z", **text));
+        return fail(not_allowed(name, "a timestamp such as 2026-01-31T12:00:00Z", **text));
     }
     return time;
 }
@@ -28,7 +28,7 @@ Result<std::optional<WallTime>> read_time(const Query& query, std::string_view n
 } // namespace
 
 Result<PageQuery> read_page(const Query& query, std::int32_t default_limit) {
-    const auto limit = query.integer("limit", "a whole number, of effect from 1 to 1000");
+    const auto limit = query.integer("limit", "a whole number (clamped to between 1 and 1000)");
     const std::string offsets = "a whole number from 0 to 2147483647";
     const auto offset = query.integer("offset", offsets);
     const auto from = read_time(query, "from");

@@ -82,7 +82,7 @@ void Call::guard(const std::function<void()>& render) noexcept {
     } catch (const std::exception& exception) {
         Poco::Logger::get("http").error("request failed method=" + request_.method + " path=" +
                                         request_.path + " reason=\"" + exception.what() + "\"");
-        reply(error_reply({Errc::internal, "the request failed inside the broker", {}}));
+        reply(error_reply({Errc::internal, "internal error; see the broker's log", {}}));
     }
 }
 

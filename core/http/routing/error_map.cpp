@@ -102,7 +102,7 @@ Reply json_reply(std::string body, int status) {
 Reply procedure_reply(std::string json) {
     const auto document = json::Document::parse(json);
     if (!document) {
-        return error_reply({Errc::internal, "the store's answer is not JSON", {}});
+        return error_reply({Errc::internal, "the database returned invalid JSON", {}});
     }
     const json::Value error = document->root()["error"];
     int status = 200;

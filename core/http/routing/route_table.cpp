@@ -18,11 +18,9 @@ constexpr std::string_view kStreams = "streams";
 constexpr std::string_view kEphemeral = "ephemeral queues";
 constexpr std::string_view kFetch = "reading the log by offset";
 constexpr std::string_view kLocks = "locks";
-constexpr std::string_view kMesh =
-    "hints over HTTP (brokers tell each other through a mesh plugin)";
+constexpr std::string_view kMesh = "hints over HTTP (use a mesh plugin)";
 constexpr std::string_view kConnectors = "connectors";
-constexpr std::string_view kReplication =
-    "replication inside the broker (PostgreSQL does that here)";
+constexpr std::string_view kReplication = "built-in replication (use PostgreSQL replication)";
 constexpr std::string_view kQuota = "quotas";
 
 // The pop routes refuse HEAD: it would lease, or with autoAck consume, messages nobody is shown.

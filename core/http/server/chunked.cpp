@@ -116,7 +116,7 @@ ChunkedBody::Verdict ChunkedBody::on_extension(char byte) {
     } else if (byte == '\r') {
         state_ = State::size_lf;
     } else if (!text_byte(byte)) {
-        return refuse(400, "a chunk extension holds a control byte");
+        return refuse(400, "a chunk extension contains a control character");
     }
     return Verdict::more;
 }

@@ -65,7 +65,7 @@ Result<Request> parse_head(std::string_view bytes, const Head& head) {
         parsed.setFieldLimit(0); // the gate counted
         parsed.read(in);
         if (parsed.getMethod() != method || parsed.getURI() != target) {
-            return fail(Errc::invalid_argument, "the head of the request can be read in two ways");
+            return fail(Errc::invalid_argument, "the request headers are ambiguous");
         }
         Request request;
         request.method = parsed.getMethod();
@@ -83,12 +83,12 @@ Result<Request> parse_head(std::string_view bytes, const Head& head) {
             at = end + 2;
         }
         if (request.headers.size() != parsed.size()) {
-            return fail(Errc::invalid_argument, "the head of the request can be read in two ways");
+            return fail(Errc::invalid_argument, "the request headers are ambiguous");
         }
         return request;
     } catch (const Poco::Exception& error) {
         return fail(Errc::invalid_argument,
-                    "the head of the request does not parse: " + error.displayText());
+                    "the request headers cannot be parsed: " + error.displayText());
     }
 }
 

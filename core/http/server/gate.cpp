@@ -97,27 +97,27 @@ bool text_byte(char byte) noexcept {
 
 Field split_field(std::string_view line) noexcept {
     if (line.front() == ' ' || line.front() == '\t') {
-        return {.problem = "a field is folded over lines"};
+        return {.problem = "a header is folded over several lines"};
     }
     const std::size_t colon = line.find(':');
     if (colon == std::string_view::npos) {
-        return {.problem = "a field line has no colon"};
+        return {.problem = "a header line has no colon"};
     }
     Field field{.name = line.substr(0, colon), .value = trimmed(line.substr(colon + 1))};
     if (field.name.empty()) {
-        field.problem = "a field has no name";
+        field.problem = "a header has no name";
     } else if (field.name.back() == ' ' || field.name.back() == '\t') {
-        field.problem = "a blank stands before the colon of a field";
+        field.problem = "a header has whitespace before the colon";
     } else if (!all(field.name, kToken)) {
-        field.problem = "a field name holds a byte that is not allowed";
+        field.problem = "a header name contains an invalid character";
     } else if (!all(field.value, kText)) {
-        field.problem = "a field value holds a control byte";
+        field.problem = "a header value contains a control character";
     } else if (field.name.size() > Gate::kNameBytes) {
-        field.problem = "a field name is longer than 256 bytes";
+        field.problem = "a header name is longer than 256 bytes";
         field.status = 431;
     } else if (!field.value.empty() && // with the blanks behind it, as the parser counts
                line.data() + line.size() - field.value.data() > std::ptrdiff_t{Gate::kValueBytes}) {
-        field.problem = "a field value is longer than 8192 bytes";
+        field.problem = "a header value is longer than 8192 bytes";
         field.status = 431;
     }
     return field;
@@ -155,13 +155,13 @@ Gate::Verdict Gate::scan(std::string_view bytes) {
             }
             return limited_by_uri ? refuse(414, "the request target is longer than " +
                                                     std::to_string(uri_limit) + " bytes")
-                                  : refuse(431, "the head of the request is longer than " +
+                                  : refuse(431, "the request line and headers are longer than " +
                                                     std::to_string(limit) + " bytes");
         }
         const auto lf = static_cast<std::size_t>(static_cast<const char*>(found) - bytes.data());
         std::string_view line = bytes.substr(line_begin_, lf - line_begin_);
         if (line.empty() || line.back() != '\r') {
-            return refuse(400, "a line of the head ends in LF without CR");
+            return refuse(400, "the request line or a header ends in LF without CR");
         }
         line.remove_suffix(1);
         const std::size_t begin = line_begin_;
@@ -172,7 +172,7 @@ Gate::Verdict Gate::scan(std::string_view bytes) {
         } else if (!line.empty()) {
             verdict = request_line(line, begin);
         } else if (++empty_lines_ > kEmptyLines) {
-            verdict = refuse(400, "more than 4 empty lines stand before the request");
+            verdict = refuse(400, "more than 4 empty lines precede the request");
         }
         if (verdict != Verdict::more) {
             return verdict;
@@ -196,8 +196,8 @@ Gate::Verdict Gate::request_line(std::string_view line, std::size_t begin) {
     const std::size_t second = rest.find(' ');
     const std::string_view target = rest.substr(0, second);
     if (second == std::string_view::npos || target.empty()) {
-        return refuse(400,
-                      "the request line is not `method target version` with one blank between");
+        return refuse(
+            400, "the request line must be `method target version`, separated by single spaces");
     }
     const std::size_t uri_limit = std::min(limits_->uri_bytes, kUriBytes);
     if (target.size() > uri_limit) {
@@ -205,7 +205,7 @@ Gate::Verdict Gate::request_line(std::string_view line, std::size_t begin) {
                       "the request target is longer than " + std::to_string(uri_limit) + " bytes");
     }
     if (!all(target, kTarget)) {
-        return refuse(400, "the request target holds a byte that is not allowed");
+        return refuse(400, "the request target contains an invalid character; percent-encode it");
     }
     const std::string_view version = rest.substr(second + 1);
     if (version.size() != kVersion.size() || version.substr(0, 5) != kVersion.substr(0, 5) ||
@@ -213,7 +213,7 @@ Gate::Verdict Gate::request_line(std::string_view line, std::size_t begin) {
         return refuse(400, "the request line does not end in an HTTP version");
     }
     if (version[5] != '1') {
-        return refuse(505, "only HTTP/1.1 and HTTP/1.0 are spoken here");
+        return refuse(505, "only HTTP/1.1 and HTTP/1.0 are supported");
     }
     const bool served = target == "*" ? method == "OPTIONS" : origin_form(target).has_value();
     if (!served) {
@@ -235,8 +235,8 @@ Gate::Verdict Gate::field_line(std::string_view line) {
         return refuse(field.status, field.problem);
     }
     if (++fields_ > limits_->fields) {
-        return refuse(431,
-                      "the request has more than " + std::to_string(limits_->fields) + " fields");
+        return refuse(431, "the request has more than " + std::to_string(limits_->fields) +
+                               " header fields");
     }
     switch (field.name.size()) {
     case 4:
@@ -329,7 +329,7 @@ Gate::Verdict Gate::end_of_head() {
         return refuse(400, "Content-Length and Transfer-Encoding are both given");
     }
     if (has_coding_ && head_.version_1_0) {
-        return refuse(400, "Transfer-Encoding is unknown to HTTP/1.0");
+        return refuse(400, "Transfer-Encoding requires HTTP/1.1");
     }
     head_.framing = has_coding_ ? Framing::chunked : has_length_ ? Framing::length : Framing::none;
     head_.keep_alive = !says_close_ && (!head_.version_1_0 || says_keep_alive_);

@@ -28,9 +28,11 @@ Error bind_error(int error, const std::string& address, std::uint16_t port) {
     case EAFNOSUPPORT:
         return {Errc::unavailable, address + " is not an address of this machine"};
     case EACCES:
-        return {Errc::unavailable, where(address, port) + " needs more rights than this user has"};
+        return {Errc::unavailable,
+                where(address, port) +
+                    " requires privileges that this user lacks; choose another port"};
     default:
-        return {Errc::unavailable, where(address, port) + " cannot be listened on: " +
+        return {Errc::unavailable, where(address, port) + " cannot be opened: " +
                                        std::generic_category().message(error)};
     }
 }

@@ -67,7 +67,7 @@ Result<void> Loop::prepare() {
     event.data.u64 = pack({kMailSlot, 0});
     if (::epoll_ctl(epoll_.get(), EPOLL_CTL_ADD, mailbox_->descriptor(), &event) != 0) {
         return fail(Errc::unavailable,
-                    "epoll does not work here: " + std::generic_category().message(errno));
+                    "cannot set up epoll: " + std::generic_category().message(errno));
     }
     arm_listeners(EPOLLIN, EPOLL_CTL_ADD);
     return {};
@@ -207,7 +207,7 @@ void Loop::resume_accepting() {
     // Told after the pause: a log that has to open a file would have failed in it.
     if (now_ >= next_shortage_line_) {
         next_shortage_line_ = now_ + kShortageLines;
-        logger().warning("accepting paused: descriptors or memory had run out open=" +
+        logger().warning("accepting paused: out of file descriptors or memory open=" +
                          std::to_string(open_));
     }
 }
@@ -246,10 +246,10 @@ void Loop::admit(Descriptor socket) {
         ++refused_open_;
         connection.refused = true;
         counters_.refused.fetch_add(1, std::memory_order_relaxed);
-        refuse(connection,
-               {503,
-                "the broker has its limit of " + std::to_string(connection_limit_) + " connections",
-                true});
+        refuse(connection, {503,
+                            "the broker has reached its limit of " +
+                                std::to_string(connection_limit_) + " connections",
+                            true});
         return;
     }
     ++open_;
@@ -314,7 +314,7 @@ void Loop::run_guarded(const std::function<void()>& callback) {
     try {
         callback();
     } catch (const std::exception& error) {
-        logger().error(std::string("a callback of an exchange threw: ") + error.what());
+        logger().error(std::string("exception in a request callback: ") + error.what());
     }
 }
 
@@ -333,11 +333,11 @@ void Loop::expire(Connection& connection) {
         linger(connection);
         return;
     case Wait::head:
-        refuse(connection, {408, "the head of the request did not arrive within " +
-                                     seconds(limits_.head_time)});
+        refuse(connection,
+               {408, "the request headers did not arrive within " + seconds(limits_.head_time)});
         return;
     case Wait::body:
-        refuse(connection, {408, "no byte of the request's body arrived for " +
+        refuse(connection, {408, "the request body made no progress for " +
                                      seconds(limits_.body_progress_time)});
         return;
     case Wait::write:

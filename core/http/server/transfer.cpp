@@ -156,7 +156,8 @@ void Loop::dispatch(Connection& connection) {
         handler_.handle(std::move(whole.request), std::move(exchange));
     } catch (const std::exception& error) {
         // The exchange goes down with the call unless a route kept it: the client gets its 500.
-        Poco::Logger::get("http").error(std::string("a route threw: ") + error.what());
+        Poco::Logger::get("http").error(std::string("exception in a request handler: ") +
+                                        error.what());
     }
 }
 
@@ -189,7 +190,7 @@ void Loop::deliver(Message& message) {
         break;
     case Message::Kind::dropped:
         if (connection != nullptr) {
-            answer(*connection, plain_reply(500, "the request was dropped unanswered"), {});
+            answer(*connection, plain_reply(500, "the request handler sent no response"), {});
         }
         break;
     case Message::Kind::answer:
@@ -214,7 +215,7 @@ void Loop::answer(Connection& connection, Reply reply, std::function<void()> und
     connection.on_gone = nullptr;
     connection.undelivered = std::move(undelivered);
     if (reply.status < 200 || reply.status > 599) {
-        reply = plain_reply(500, "the route gave no valid status");
+        reply = plain_reply(500, "the request handler returned an invalid status");
     }
     counters_.response(reply.status);
     connection.close_after = connection.close_after || reply.close || stop_deadline_.has_value();

@@ -87,16 +87,15 @@ TEST(Options, WrittenValuesKeepTheirPlace) {
 
 TEST(Options, AnUnknownKeyNamesTheKnownOnes) {
     EXPECT_EQ(problems({{"shrads", "4"}}),
-              (settings::Problems{"queen.yaml:7:3: plugin 'hotlist': shrads: is not an option, the "
-                                  "plugin knows shards, reseed, label and eager"}));
+              (settings::Problems{"queen.yaml:7:3: plugin 'hotlist': shrads: is not an option; "
+                                  "valid options are shards, reseed, label and eager"}));
 }
 
 TEST(Options, APluginWithoutOptionsSaysSo) {
     const auto checked = check_options(written({{"depth", "1"}}), {}, {}, {});
     ASSERT_FALSE(checked.has_value());
-    EXPECT_EQ(checked.error(),
-              (settings::Problems{"queen.yaml:7:3: plugin 'hotlist': depth: is not an option, the "
-                                  "plugin takes no options"}));
+    EXPECT_EQ(checked.error(), (settings::Problems{"queen.yaml:7:3: plugin 'hotlist': depth: is "
+                                                   "not an option; the plugin takes no options"}));
 }
 
 TEST(Options, ARepeatedKeyNamesTheFirstPlace) {
@@ -107,37 +106,32 @@ TEST(Options, ARepeatedKeyNamesTheFirstPlace) {
 
 TEST(Options, AListOrMapIsNoValue) {
     EXPECT_EQ(problems({{"eager", "", false}}),
-              (settings::Problems{"queen.yaml:7:14: plugin 'hotlist': eager: is a list or a map, "
-                                  "allowed is true or false"}));
+              (settings::Problems{"queen.yaml:7:14: plugin 'hotlist': eager: is a list or a map; "
+                                  "allowed: true or false"}));
 }
 
 TEST(Options, OutOfRangeNamesTheRange) {
-    EXPECT_EQ(
-        problems({{"shards", "0"}, {"reseed", "9ms"}}),
-        (settings::Problems{
-            "queen.yaml:7:14: plugin 'hotlist': shards: \"0\" is too small, allowed is 1 to 64 "
-            "shards",
-            "queen.yaml:8:14: plugin 'hotlist': reseed: \"9ms\" is too small, allowed is 10ms "
-            "or more"}));
+    EXPECT_EQ(problems({{"shards", "0"}, {"reseed", "9ms"}}),
+              (settings::Problems{"queen.yaml:7:14: plugin 'hotlist': shards: \"0\" is too small; "
+                                  "allowed: 1 to 64 shards",
+                                  "queen.yaml:8:14: plugin 'hotlist': reseed: \"9ms\" is too "
+                                  "small; allowed: 10ms or more"}));
     EXPECT_EQ(problems({{"shards", "1"}, {"reseed", "10ms"}}), settings::Problems{});
     EXPECT_EQ(problems({{"shards", "64"}}), settings::Problems{});
 }
 
 TEST(Options, TheWrongTypeNamesTheRightOne) {
-    EXPECT_EQ(
-        problems({{"shards", "many"}, {"eager", "yes"}}),
-        (settings::Problems{
-            "queen.yaml:7:14: plugin 'hotlist': shards: \"many\" is not a whole number, allowed "
-            "is 1 to 64 shards",
-            "queen.yaml:8:14: plugin 'hotlist': eager: \"yes\" is not a boolean, allowed is "
-            "true or false"}));
+    EXPECT_EQ(problems({{"shards", "many"}, {"eager", "yes"}}),
+              (settings::Problems{"queen.yaml:7:14: plugin 'hotlist': shards: \"many\" is not a "
+                                  "whole number; allowed: 1 to 64 shards",
+                                  "queen.yaml:8:14: plugin 'hotlist': eager: \"yes\" is not a "
+                                  "boolean; allowed: true or false"}));
 }
 
 TEST(Options, AProblemOfTheEnvironmentNamesTheVariable) {
-    EXPECT_EQ(
-        problems({}, {{"QUEEN_SHARDS", "65"}}),
-        (settings::Problems{"environment QUEEN_SHARDS: plugin 'hotlist': shards: \"65\" is too "
-                            "large, allowed is 1 to 64 shards"}));
+    EXPECT_EQ(problems({}, {{"QUEEN_SHARDS", "65"}}),
+              (settings::Problems{"environment QUEEN_SHARDS: plugin 'hotlist': shards: \"65\" is "
+                                  "too large; allowed: 1 to 64 shards"}));
 }
 
 TEST(Options, AWrittenValueIsCheckedThoughTheEnvironmentOverridesIt) {
@@ -166,9 +160,10 @@ TEST(Options, ARequiredOptionMustBeGiven) {
     const auto checked =
         check_options(written({}), read_option_table(all.data(), all.size()).value(), {}, {});
     ASSERT_FALSE(checked.has_value());
-    EXPECT_EQ(checked.error(),
-              (settings::Problems{"queen.yaml:5:7: plugin 'hotlist': shards: is required and not "
-                                  "given, allowed is 1 to 64 shards"}));
+    EXPECT_EQ(
+        checked.error(),
+        (settings::Problems{
+            "queen.yaml:5:7: plugin 'hotlist': shards: is required; allowed: 1 to 64 shards"}));
 }
 
 TEST(OptionTable, BrokenTablesAreNamed) {
@@ -179,23 +174,23 @@ TEST(OptionTable, BrokenTablesAreNamed) {
         return read ? "" : read.error().message;
     };
     EXPECT_EQ(broken({nullptr, QUEEN_OPTION_INT, 0, "", "1", 0, 1, "", nullptr, nullptr}),
-              "has a broken option table: row 5 has no name");
+              "has an invalid option table: row 5 has no name");
     EXPECT_EQ(broken({"", QUEEN_OPTION_INT, 0, "", "1", 0, 1, "", nullptr, nullptr}),
-              "has a broken option table: row 5 has no name");
+              "has an invalid option table: row 5 has no name");
     EXPECT_EQ(broken({"new", 5, 0, "", "1", 0, 1, "", nullptr, nullptr}),
-              "has a broken option table: row 5 (new) has type 5, this broker knows 1 to 4");
+              "has an invalid option table: row 5 (new) has type 5; valid types are 1 to 4");
     EXPECT_EQ(broken({"new", QUEEN_OPTION_INT, 0, "", "1", 2, 1, "", nullptr, nullptr}),
-              "has a broken option table: row 5 (new) has a minimum above its maximum");
+              "has an invalid option table: row 5 (new) has a minimum above its maximum");
     EXPECT_EQ(broken({"eager", QUEEN_OPTION_BOOL, 0, "", "true", 0, 0, "", nullptr, nullptr}),
-              "has a broken option table: row 5 repeats the name eager");
+              "has an invalid option table: row 5 repeats the name eager");
     EXPECT_EQ(
         broken({"new", QUEEN_OPTION_DURATION, 0, "", "5", 0, 9, "", nullptr, nullptr}),
-        "has a broken option table: row 5 (new) refuses its own default: \"5\" has no unit; write "
-        "a whole number with its unit, such as 250ms, 30s, 5m or 1h, allowed is 0s to 9ns");
+        "has an invalid option table: row 5 (new) has an invalid default: \"5\" has no unit; write "
+        "a whole number with its unit, such as 250ms, 30s, 5m or 1h; allowed: 0s to 9ns");
     EXPECT_EQ(read_option_table(nullptr, 3).error().message,
-              "has a broken option table: it says it has 3 rows, and has none");
+              "has an invalid option table: it declares 3 rows but provides none");
     EXPECT_EQ(read_option_table(nullptr, 5'000'000).error().message,
-              "has a broken option table: it says it has 5000000 rows");
+              "has an invalid option table: it declares 5000000 rows");
     EXPECT_TRUE(read_option_table(nullptr, 0).value().empty());
 }
 

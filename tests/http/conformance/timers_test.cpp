@@ -311,7 +311,7 @@ TEST_F(TimersContract, SwitchesHoldNewTimersBackAtTheBrokerThatWasAsked) {
     const auto mixed = call_at(0, "POST", "/api/v1/timers",
                                "[" + schedule("l") + "," + op("cancel", "k", "") + "]");
     EXPECT_EQ(mixed.status(), 503);
-    EXPECT_THAT(mixed.response().header("x-queen-timers-hint"), HasSubstr("cancels"));
+    EXPECT_THAT(mixed.response().header("x-queen-timers-hint"), HasSubstr("cancellations"));
     EXPECT_EQ(call_at(0, "POST", "/api/v1/transaction",
                       R"({"operations":[],"timers":[)" + schedule("l") + "]}")
                   .status(),

@@ -244,7 +244,7 @@ TEST_F(TimerRoutes, TheSwitchHoldsNewTimersBackAndNoCancel) {
     EXPECT_EQ(header(reply, "x-queen-timers-hint"), "");
     reply = post(array({OpText{}, OpText{.op = R"("cancel")", .key = R"("c")"}}));
     EXPECT_EQ(reply.status, 503) << "refused whole";
-    EXPECT_THAT(header(reply, "x-queen-timers-hint"), HasSubstr("cancels"));
+    EXPECT_THAT(header(reply, "x-queen-timers-hint"), HasSubstr("cancellations"));
     EXPECT_THAT(calls, IsEmpty());
     EXPECT_EQ(refused(metrics::TimerRefused::disabled), 2u);
     EXPECT_EQ(post(array({OpText{.op = R"("cancel")"}})).status, 200);

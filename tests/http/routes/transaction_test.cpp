@@ -153,7 +153,7 @@ TEST(TransactionRoute, MalformedBundlesAreRefusedByName) {
     expect_refusal(operations(R"({"type":null,"queue":"q"})"), type);
     expect_refusal(operations(R"({"type":"pop"})"),
                    "segments transaction supports only push and ack operations, got `pop`");
-    expect_refusal(operations(R"({"type":"kv"})"), "arrays of their own beside operations");
+    expect_refusal(operations(R"({"type":"kv"})"), "their own top-level arrays");
     expect_refusal(operations(ack() + R"(,{"type":"push","items":[{"queue":"q"},{}]})"),
                    "operation 1, item 1: queue is missing");
     expect_refusal(operations(R"({"type":"push","payload":1})"), "operation 0: queue is missing");
@@ -180,8 +180,8 @@ TEST(TransactionRoute, MalformedBundlesAreRefusedByName) {
     expect_refusal(operations(ack(R"(,"status":[])")), "operation 0: status must be one of");
     expect_refusal(operations(ack(R"(,"consumerGroup":"..")")), "consumerGroup");
     expect_refusal(operations(ack(), R"(,"requiredLeases":"x")"), "requiredLeases is not an array");
-    expect_refusal(operations(ack(), R"(,"requiredLeases":[7])"), "requiredLeases holds");
-    expect_refusal(operations(ack(), R"(,"requiredLeases":[[]])"), "requiredLeases holds");
+    expect_refusal(operations(ack(), R"(,"requiredLeases":[7])"), "requiredLeases must contain");
+    expect_refusal(operations(ack(), R"(,"requiredLeases":[[]])"), "requiredLeases must contain");
 }
 
 TEST(TransactionRoute, RidersOfLaterVersionsAreRefusedNotDropped) {

@@ -87,8 +87,8 @@ INSTANTIATE_TEST_SUITE_P(
         Bad{"Plus", head_with("Content-Length: +5\r\n"), 400, "Content-Length"},
         Bad{"Minus", head_with("Content-Length: -5\r\n"), 400, "Content-Length"},
         Bad{"InnerBlank", head_with("Content-Length: 5 5\r\n"), 400, "Content-Length"},
-        Bad{"BlankBeforeColon", head_with("Content-Length : 5\r\n"), 400, "blank"},
-        Bad{"TabBeforeColon", head_with("Content-Length\t: 5\r\n"), 400, "blank"},
+        Bad{"BlankBeforeColon", head_with("Content-Length : 5\r\n"), 400, "whitespace"},
+        Bad{"TabBeforeColon", head_with("Content-Length\t: 5\r\n"), 400, "whitespace"},
         Bad{"Hex", head_with("Content-Length: 0x5\r\n"), 400, "Content-Length"},
         Bad{"Fraction", head_with("Content-Length: 5.0\r\n"), 400, "Content-Length"},
         Bad{"Empty", head_with("Content-Length:\r\n"), 400, "Content-Length"},
@@ -115,7 +115,7 @@ INSTANTIATE_TEST_SUITE_P(
             "twice"},
         Bad{"VerticalTab", head_with("Transfer-Encoding: \vchunked\r\n"), 400, "control"},
         Bad{"OldVersion", "POST / HTTP/1.0\r\nTransfer-Encoding: chunked\r\n\r\n", 400,
-            "HTTP/1.0"}),
+            "requires HTTP/1.1"}),
     name_of);
 
 INSTANTIATE_TEST_SUITE_P(
@@ -129,17 +129,17 @@ INSTANTIATE_TEST_SUITE_P(
         Bad{"BareLfInRequestLine", "GET / HTTP/1.1\nHost: h\r\n\r\n", 400, "LF without CR"},
         Bad{"BareLfFirst", "\nGET / HTTP/1.1\r\nHost: h\r\n\r\n", 400, "LF without CR"},
         Bad{"BareCrInValue", head_with("A: b\rc\r\n"), 400, "control"},
-        Bad{"BareCrInName", head_with("A\rB: c\r\n"), 400, "not allowed"},
+        Bad{"BareCrInName", head_with("A\rB: c\r\n"), 400, "invalid character"},
         Bad{"BareCrBeforeRequest", "\rGET / HTTP/1.1\r\nHost: h\r\n\r\n", 400, "token"},
         Bad{"TwoCrs", kGet + "A: b\r\r\n\r\n", 400, "control"},
         Bad{"NulInValue", head_with(std::string("A: b\0c\r\n", 8)), 400, "control"},
-        Bad{"NulInName", head_with(std::string("A\0B: c\r\n", 8)), 400, "not allowed"},
+        Bad{"NulInName", head_with(std::string("A\0B: c\r\n", 8)), 400, "invalid character"},
         Bad{"DeleteInValue", head_with("A: b\x7f\r\n"), 400, "control"},
         Bad{"BellInValue", head_with("A: b\a\r\n"), 400, "control"},
         Bad{"NoColon", head_with("Content-Length 5\r\n"), 400, "colon"},
         Bad{"NoName", head_with(": 5\r\n"), 400, "no name"},
-        Bad{"BadName", head_with("A(b): 5\r\n"), 400, "not allowed"},
-        Bad{"HighByteInName", head_with("\xc3\xa4: 5\r\n"), 400, "not allowed"},
+        Bad{"BadName", head_with("A(b): 5\r\n"), 400, "invalid character"},
+        Bad{"HighByteInName", head_with("\xc3\xa4: 5\r\n"), 400, "invalid character"},
         Bad{"FiveEmptyLines", "\r\n\r\n\r\n\r\n\r\n" + kGet + "\r\n", 400, "4 empty lines"}),
     name_of);
 
@@ -151,7 +151,7 @@ INSTANTIATE_TEST_SUITE_P(
         Bad{"LongMethod", std::string(33, 'A') + " / HTTP/1.1\r\nHost: h\r\n\r\n", 400, "32 bytes"},
         Bad{"NoTarget", "GET\r\nHost: h\r\n\r\n", 400, "target"},
         Bad{"NoVersion", "GET /\r\nHost: h\r\n\r\n", 400, "method target version"},
-        Bad{"TwoBlanks", "GET  / HTTP/1.1\r\nHost: h\r\n\r\n", 400, "one blank"},
+        Bad{"TwoBlanks", "GET  / HTTP/1.1\r\nHost: h\r\n\r\n", 400, "single spaces"},
         Bad{"TwoBlanksBeforeVersion", "GET /  HTTP/1.1\r\nHost: h\r\n\r\n", 400, "version"},
         Bad{"BlankInTarget", "GET /a b HTTP/1.1\r\nHost: h\r\n\r\n", 400, "version"},
         Bad{"TabInTarget", "GET /a\tb HTTP/1.1\r\nHost: h\r\n\r\n", 400, "target"},
@@ -223,7 +223,7 @@ TEST(Gate, RefusesFieldsOverTheLimit) {
     EXPECT_EQ(judge_all_ways(kGet + "A: 1\r\nB: 2\r\n\r\n", limits).verdict, Gate::Verdict::passed);
     const Judged over = judge_all_ways(kGet + "A: 1\r\nB: 2\r\nC: 3\r\n\r\n", limits);
     EXPECT_EQ(over.status, 431);
-    EXPECT_NE(over.text.find("3 fields"), std::string::npos);
+    EXPECT_NE(over.text.find("3 header fields"), std::string::npos);
 }
 
 TEST(Gate, LearnsFramingAndPlaces) {

@@ -64,9 +64,9 @@ TEST_F(Handshake, ME6_AnotherSecretIsRefusedByBothSides) {
     Node& a = add("a", {"b"});
     Node& b = add("b", {"nobody"}, "quite another secret");
     EXPECT_TRUE(until([&] { return b.network.figures().failed_mac.value() == 1; }));
-    EXPECT_TRUE(until([&] { return a.logged("is not reached"); }));
+    EXPECT_TRUE(until([&] { return a.logged("is unreachable"); }));
     EXPECT_FALSE(a.listened());
-    EXPECT_TRUE(b.logged("has another secret"));
+    EXPECT_TRUE(b.logged("uses a different secret"));
     EXPECT_TRUE(b.host.hints().empty());
     for (const std::string& line : b.lines) {
         EXPECT_EQ(line.find("quite another"), line.npos) << "a secret in a log line";
@@ -215,7 +215,7 @@ TEST_F(Handshake, APeerThatIsOurselvesIsNoticedAndLeftAlone) {
         nodes_.clear();
         Node& a = add("a", {"a", "b"}, secret);
         Node& b = add("b", {"a"}, secret);
-        ASSERT_TRUE(until([&] { return a.logged("our own server id"); }));
+        ASSERT_TRUE(until([&] { return a.logged("the same server id"); }));
         ASSERT_TRUE(until([&] { return a.listened() && b.listened(); }));
         const auto dials = a.network.figures().dials.value();
         const Hint hint = stored("q", "p");
@@ -258,7 +258,7 @@ TEST_F(Handshake, TwoBrokersWithOneServerIdAreToldOfAndHearEachOther) {
         for (const Node* node : {&first, &second}) {
             EXPECT_EQ(std::count_if(node->lines.begin(), node->lines.end(),
                                     [](const std::string& line) {
-                                        return line.find("our own server id a") != line.npos &&
+                                        return line.find("the same server id a") != line.npos &&
                                                line.find("127.0.0.1:0") != line.npos;
                                     }),
                       1)
@@ -268,7 +268,7 @@ TEST_F(Handshake, TwoBrokersWithOneServerIdAreToldOfAndHearEachOther) {
         pass(10s);
         EXPECT_EQ(std::count_if(first.lines.begin(), first.lines.end(),
                                 [](const std::string& line) {
-                                    return line.find("our own server id") != line.npos;
+                                    return line.find("the same server id") != line.npos;
                                 }),
                   1)
             << "not for each connection";

@@ -285,7 +285,7 @@ TEST_F(Hostile, ME7_APeerThatFallsSilentIsDroppedAndSaidToBeDead) {
             return a.network.figures().frames_received.value() == static_cast<unsigned>(3 + i);
         }));
     }
-    EXPECT_TRUE(a.logged("broker x is heard from"));
+    EXPECT_TRUE(a.logged("broker x is alive"));
     EXPECT_FALSE(peer->closed());
     advance(4'999ms);
     settle();
@@ -295,7 +295,7 @@ TEST_F(Hostile, ME7_APeerThatFallsSilentIsDroppedAndSaidToBeDead) {
     EXPECT_EQ(a.network.figures().silent.value(), 1u);
     EXPECT_EQ(a.network.roster().counts(clock_.now()).dead, 1u);
     advance(2'500ms);
-    EXPECT_TRUE(until([&] { return a.logged("is not heard from any more"); }));
+    EXPECT_TRUE(until([&] { return a.logged("has stopped responding"); }));
 }
 
 TEST_F(Hostile, ASlowPeerIsDroppedFromAndDroppedAndNobodyWaits) {

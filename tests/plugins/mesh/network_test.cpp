@@ -121,7 +121,7 @@ TEST_F(NetworkTest, ME8_RetriesDoubleUpToFiveSecondsAndTheNameIsAskedEachTime) {
     EXPECT_EQ(a.resolver.asked, 8);
     EXPECT_EQ(std::count_if(
                   a.lines.begin(), a.lines.end(),
-                  [](const std::string& line) { return line.find("not reached") != line.npos; }),
+                  [](const std::string& line) { return line.find("unreachable") != line.npos; }),
               1)
         << "a peer that stays away costs one line";
     add("b", {"a"}); // moved to where its name now points

@@ -369,7 +369,7 @@ TEST_F(ChannelTest, ANameServiceThatHangsHoldsNeitherTurnsNorTheStopUp) {
         [&](plugin::LogLevel, std::string_view line) { lines.emplace_back(line); }, hanging);
     mesh.start();
     EXPECT_EQ(lines.size(), 1u);
-    EXPECT_NE(lines.at(0).find("whoever may connect to this database can read the channel"),
+    EXPECT_NE(lines.at(0).find("any user of this database can read the channel"),
               std::string::npos);
     ASSERT_TRUE(plugin::eventually([&] { return *hanging.calls == 2; }))
         << "one attempt waits at a time";
@@ -451,7 +451,7 @@ TEST_F(ChannelTest, BrokersThatShareAServerIdAreHeardAndToldOfOnce) {
     };
     say("a", "1");
     say("a", "1");
-    EXPECT_EQ(told("our own server id a by the session of process "), 1);
+    EXPECT_EQ(told("this broker's server id a (database backend process "), 1);
     say("x", "2");
     say("x", "3");
     EXPECT_EQ(told("two brokers have the server id x"), 0) << "it may have started anew";

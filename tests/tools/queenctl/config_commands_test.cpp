@@ -62,7 +62,7 @@ TEST_F(ConfigCommands, CheckJudgesThePluginsThatAreThere) {
     const Outcome elsewhere = command_line({"config", "check", path_});
     EXPECT_EQ(elsewhere.exit, Exit::ok);
     EXPECT_THAT(elsewhere.err,
-                HasSubstr("warning: " + path_ + ":3:12: plugin 'mine': mine.so is in none of"));
+                HasSubstr("warning: " + path_ + ":3:12: plugin 'mine': mine.so was not found in"));
 }
 
 TEST_F(ConfigCommands, ShowPrintsValuesAndSourcesAndNoSecret) {

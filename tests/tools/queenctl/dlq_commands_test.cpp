@@ -30,7 +30,7 @@ TEST(DlqCommands, ListShowsLettersTheirNumberAndHowToGoOn) {
               "  ID\n"
               "2026-01-01T00:00:00.000Z  q      p          g          3  t            "
               "bad\\x1b[2J  id-1\n"
-              "12 in all; more with --after 7.id-1\n");
+              "12 in total; more with --after 7.id-1\n");
     EXPECT_EQ(server.seen().at(0).target,
               "/api/v1/dlq?limit=1&queue=a%20b&consumerGroup=g&after=x");
     EXPECT_THAT(at(server, {"dlq", "list", "--json"}).out, HasSubstr("{\"messages\":[{\"id\":"));

@@ -17,7 +17,7 @@ const std::string kPlugin = QUEEN_PLUGIN_DIR "/sqlscan.so";
 TEST(PluginCommands, InspectShowsWhatAFileIsAndItsOptions) {
     const Outcome table = command_line({"plugin", "inspect", kPlugin});
     EXPECT_EQ(table.exit, Exit::ok) << table.out << table.err;
-    EXPECT_THAT(table.out, HasSubstr("verdict   fits this broker\n"));
+    EXPECT_THAT(table.out, HasSubstr("verdict   is compatible with this broker\n"));
     EXPECT_THAT(table.out, HasSubstr("id        queen.sqlscan\n"));
     EXPECT_THAT(table.out, HasSubstr("offers    queen.candidates/1\n"));
     EXPECT_THAT(table.out, ::testing::ContainsRegex("scan_every +duration +1s +10ms to 1m"));
@@ -46,7 +46,7 @@ TEST(PluginCommands, ListChecksEachEntryAndItsOptions) {
     };
     const Outcome plain = list("");
     EXPECT_EQ(plain.exit, Exit::ok) << plain.out << plain.err;
-    EXPECT_THAT(plain.out, HasSubstr(kPlugin + "  fits this broker\n"));
+    EXPECT_THAT(plain.out, HasSubstr(kPlugin + "  is compatible with this broker\n"));
 
     const Outcome option =
         list("plugins:\n  - {name: sqlscan, path: sqlscan.so, options: {hints: 0, hitns: 1}}\n"
@@ -67,7 +67,7 @@ TEST(PluginCommands, ListChecksEachEntryAndItsOptions) {
                                 "candidates: {default: a}\n");
     std::filesystem::remove("beside.so");
     EXPECT_EQ(beside.exit, Exit::failed) << beside.out;
-    EXPECT_THAT(beside.out, HasSubstr("is in none of the plugin folders"));
+    EXPECT_THAT(beside.out, HasSubstr("was not found in plugin_folders"));
 
     std::ofstream(path) << folders
                         << "plugins:\n  - {name: sqlscan, path: sqlscan.so, options: {hints: 0}}\n"

@@ -112,7 +112,7 @@ TEST(PopCommand, AnAckThatIsRefusedFails) {
                    false}}));
     const Outcome outcome = pop_from(server, {"q", "--ack"});
     EXPECT_EQ(outcome.exit, Exit::failed);
-    EXPECT_EQ(outcome.err, "queenctl pop: settled 1 of 2: invalid or expired lease\n");
+    EXPECT_EQ(outcome.err, "queenctl pop: acknowledged 1 of 2: invalid or expired lease\n");
 }
 
 TEST(PopCommand, MessagesThatNobodyCouldReadAreNotSettled) {

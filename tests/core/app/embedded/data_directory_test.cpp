@@ -68,7 +68,7 @@ TEST_F(DataDirectoryTest, OneThatCannotBeMadeSaysWhy) {
     const auto opened = open_data_directory(wanted, account_);
     ASSERT_FALSE(opened);
     EXPECT_THAT(opened.error().message,
-                AllOf(StartsWith("cannot make data directory " + wanted + ": "),
+                AllOf(StartsWith("cannot create data directory " + wanted + ": "),
                       Not(HasSubstr("No such file or directory"))));
 }
 

@@ -65,7 +65,7 @@ TEST_F(EmbeddedPostgresRefusalTest, DataOfAnotherMajor) {
 TEST_F(EmbeddedPostgresRefusalTest, AFolderOfThatNameThatIsNoCluster) {
     std::filesystem::create_directories(data() + "/postgres");
     std::ofstream(data() + "/postgres/important") << "mine\n";
-    expect_line(refusal(options()), {data() + "/postgres", "no PostgreSQL cluster"});
+    expect_line(refusal(options()), {data() + "/postgres", "not a PostgreSQL cluster"});
     EXPECT_TRUE(std::filesystem::exists(data() + "/postgres/important"));
 }
 
@@ -106,7 +106,7 @@ TEST_F(EmbeddedPostgresRefusalTest, ASettingThatPostgresRefusesIsShown) {
     auto wanted = options();
     wanted.settings["shared_buffers"] = "many";
     expect_line(refusal(wanted),
-                {data(), "PostgreSQL does not start", "\"shared_buffers\": \"many\""});
+                {data(), "PostgreSQL failed to start", "\"shared_buffers\": \"many\""});
 }
 
 /// In a mount namespace of its own, where a small file system is the data directory.

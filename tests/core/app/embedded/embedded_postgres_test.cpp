@@ -157,7 +157,7 @@ TEST_F(EmbeddedPostgresTest, AServerThatCannotComeBackSaysWhyAndTheBrokerStillSt
     ASSERT_EQ(kill(server->pid(), SIGKILL), 0);
     // The supervisor's first try leaves the reason, and stop() interrupts its wait for a second.
     ASSERT_TRUE(server->await(60s, [](pid_t, const std::string& trouble) {
-        return trouble.find("does not start") != std::string::npos;
+        return trouble.find("failed to start") != std::string::npos;
     })) << server->trouble();
     const std::string why = server->trouble();
     EXPECT_THAT(why, HasSubstr("no_such_setting"));
@@ -238,7 +238,7 @@ TEST_F(EmbeddedPostgresTest, ALongPathPutsTheSocketIntoAPrivateFolderElsewhere) 
 
     std::filesystem::create_directory(folder); // somebody else was first
     chmod(folder.c_str(), 0777);
-    EXPECT_THAT(refusal(options(deep)), HasSubstr("socket folder " + folder));
+    EXPECT_THAT(refusal(options(deep)), HasSubstr("socket directory " + folder));
     std::filesystem::remove(folder);
 }
 

@@ -139,14 +139,14 @@ TEST_F(SchedulerTest, AFailureIsGivenBackAndToldOnce) {
         turns_.back()->finish(fail(Errc::timeout, "too slow"));
         turns_.back()->finish({}); // the first counts
     }
-    EXPECT_THAT(warnings_, ElementsAre("maintenance task=sweep fails: too slow"));
+    EXPECT_THAT(warnings_, ElementsAre("maintenance task=sweep failed: too slow"));
     EXPECT_EQ(scheduler_.stats()[0].failures, 3u);
     EXPECT_EQ(log().back(), "release sweep 3");
     due_ = true;
     ticker_.advance(2s);
     workers_.run_all();
     turns_.back()->finish({});
-    EXPECT_EQ(warnings_.back(), "maintenance task=sweep works again");
+    EXPECT_EQ(warnings_.back(), "maintenance task=sweep recovered");
 }
 
 TEST_F(SchedulerTest, ATurnThatIsLetGoOfHasFailed) {
