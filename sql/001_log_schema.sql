@@ -29,7 +29,13 @@
 -- PostgreSQL's own: SKIP LOCKED meets a row whose update ends at that very moment while a third
 -- transaction takes the new version. Seen 6 times in 2,000 pops of 100 clients over a few
 -- partitions, 2 to 4 ms each (2026-11-29, PostgreSQL 15, 2 cores).
-CREATE SCHEMA IF NOT EXISTS queen;
+DO $$
+BEGIN
+    -- IF NOT EXISTS would need the CREATE privilege on the database even if the schema exists.
+    IF to_regnamespace('queen') IS NULL THEN
+        CREATE SCHEMA queen;
+    END IF;
+END $$;
 
 -- @
 -- The only source of time. A test replaces it; the planner inlines it.
@@ -322,6 +328,19 @@ BEGIN
     IF to_regclass('queen.retention_history_executed') IS NULL THEN
         CREATE INDEX retention_history_executed ON queen.retention_history (executed_at DESC);
     END IF;
+END $$;
+
+-- @
+-- The readiness probe. It fails or waits whenever every push would, and it changes no row.
+CREATE OR REPLACE FUNCTION queen.check_writable_v1() RETURNS boolean
+LANGUAGE plpgsql AS $$
+BEGIN
+    IF current_setting('transaction_read_only')::boolean THEN
+        RAISE read_only_sql_transaction USING MESSAGE = 'the database is read-only';
+    END IF;
+    LOCK TABLE queen.queues, queen.log_partitions, queen.log_consumers, queen.log_segments,
+               queen.log_txns IN ROW EXCLUSIVE MODE;
+    RETURN queen._await_replication();
 END $$;
 
 -- @

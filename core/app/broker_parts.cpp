@@ -7,7 +7,7 @@
 #include "model/uuid7.hpp"
 #include "pluginhost/plugin_check.hpp"
 #include "settings/environment.hpp"
-#include "store/pool/canceller.hpp"
+#include "settings/secrets.hpp"
 #include "store/pool/conninfo.hpp"
 #include "store/pool/pg_session.hpp"
 #include "store/schema/installer.hpp"
@@ -21,12 +21,9 @@ namespace queen::app {
 namespace {
 
 /// Connections of an embedded server: for two brokers of this size, since another one may use it by
-/// url, and beside their pools a canceller's, an installer's two and a few for the operator's psql.
+/// url, and beside their pools an installer's two and a few for the operator's psql.
 constexpr int kBrokers = 2;
 constexpr int kSpareConnections = 16;
-
-/// How long a cancelled statement may take to end before its link is given up.
-constexpr std::chrono::seconds kCancelPatience{2};
 
 /// The period of a task that runs once in the life of a database.
 constexpr std::chrono::milliseconds kNeverAgain = std::chrono::days{36'500};
@@ -116,19 +113,25 @@ Result<void> BrokerApp::Parts::open_database(const std::stop_token& stop) {
     if (!complete) {
         return fail(std::move(complete).error());
     }
-    conninfo = std::move(*complete);
-    store::Installer installer(conninfo, {.apply = settings.database.apply_schema});
+    store::DatabaseAddress::Reload reload;
+    if (const auto& file = settings.database.url_file; !file.empty()) {
+        reload = [file] {
+            auto text = settings::read_secret_file("file:" + file, {});
+            return text.and_then(settings::check_uri_password).and_then([&text] { return text; });
+        };
+    }
+    database = std::make_shared<store::DatabaseAddress>(*complete, std::move(reload));
+    store::Installer installer(database, {.apply = settings.database.apply_schema});
     const std::stop_callback interrupt(stop, [&installer] { installer.interrupt(); });
     auto installed = installer.run();
     if (!installed) {
         return fail(std::move(installed).error());
     }
     const auto limits = store::StatementLimits::around(settings.database.statement_timeout);
-    const auto canceller = std::make_shared<store::Canceller>(conninfo, kCancelPatience);
     executor = std::make_unique<store::Executor>(
         store::Executor::Options{.sessions = sessions},
-        [conninfo = conninfo, limits, canceller]() -> std::unique_ptr<store::Session> {
-            return std::make_unique<store::PgSession>(conninfo, limits, canceller);
+        [this, limits]() -> std::unique_ptr<store::Session> {
+            return std::make_unique<store::PgSession>(database, limits);
         },
         clock);
     asker.emplace(*executor);
@@ -142,7 +145,7 @@ Result<void> BrokerApp::Parts::open_database(const std::stop_token& stop) {
     form_store = std::make_unique<store::PgFormStore>(*asker);
     letter_store = std::make_unique<store::PgLetterStore>(*asker);
     message_store = std::make_unique<store::PgMessageStore>(*asker);
-    Poco::Logger::get("queend").information("database " + store::describe_conninfo(conninfo) +
+    Poco::Logger::get("queend").information("database " + store::describe_conninfo(*complete) +
                                             " sessions=" + std::to_string(sessions));
     return {};
 }
@@ -154,7 +157,7 @@ Result<void> BrokerApp::Parts::load_plugins(const std::stop_token&) {
         *parking, *store, *executor, *ticker, clock,
         broker::Reseeder::Options{.parallel = background_reads(session_count(settings)),
                                   .wait = settings.database.statement_timeout},
-        conninfo);
+        [this] { return database->conninfo(); });
     plugins = std::make_unique<pluginhost::PluginHost>(
         pluginhost::PluginHost::Config{.folders = settings.plugin_folders,
                                        .environment = settings::process_environment(),

@@ -42,6 +42,7 @@
 #include "store/pg/pg_task_store.hpp"
 #include "store/pg/pg_timer_store.hpp"
 #include "store/pg/pg_transaction_store.hpp"
+#include "store/pool/database_address.hpp"
 #include "store/pool/executor.hpp"
 
 #include <memory>
@@ -80,7 +81,7 @@ struct BrokerApp::Parts {
     const std::vector<settings::Effective> effective; ///< what options of plugins inherit from
     const SystemClock& clock = SystemClock::instance();
     std::unique_ptr<EmbeddedPostgres> postgres;
-    std::string conninfo;
+    std::shared_ptr<store::DatabaseAddress> database;
     std::unique_ptr<store::Executor> executor;
     std::optional<store::Asker> asker; ///< of every port
     std::unique_ptr<store::PgStore> store;

@@ -41,7 +41,7 @@ broker::Reseeder::Options with_wakes(broker::Reseeder::Options walks, broker::Pa
 
 PluginServices::PluginServices(broker::Parking& parking, Store& store, Workers& workers,
                                Ticker& ticker, const Clock& clock, broker::Reseeder::Options walks,
-                               std::string conninfo)
+                               std::function<std::string()> conninfo)
     : parking_(parking), clock_(clock), ticks_(pluginhost::TickDriver::make(ticker, clock)),
       conninfo_(std::move(conninfo)), reseeder_(
                                           store, workers, clock,

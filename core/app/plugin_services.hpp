@@ -23,7 +23,8 @@ class PluginServices {
 public:
     /// @param conninfo for plugins that connect to the database themselves
     PluginServices(broker::Parking& parking, Store& store, Workers& workers, Ticker& ticker,
-                   const Clock& clock, broker::Reseeder::Options walks, std::string conninfo = {});
+                   const Clock& clock, broker::Reseeder::Options walks,
+                   std::function<std::string()> conninfo = {});
     pluginhost::HostServices services();
     void attach(pluginhost::PluginHost& host); ///< starts the ticks and the walks
     /// Where hints of peers go from here on; before, there are none. It outlives the meshes.
@@ -40,7 +41,7 @@ private:
     const std::shared_ptr<pluginhost::TickDriver> ticks_;
     std::atomic<pluginhost::PluginHost*> host_ = nullptr;
     std::atomic<broker::PeerHints*> hints_ = nullptr;
-    const std::string conninfo_;
+    const std::function<std::string()> conninfo_;
     broker::Reseeder reseeder_;
 };
 

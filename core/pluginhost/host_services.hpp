@@ -39,8 +39,9 @@ struct HostServices {
     /// The mesh of that name may have lost hints of peers. From its start() to the end of its
     /// stop().
     std::function<void(std::string_view plugin)> missed = {};
-    /// For libpq: lets plugins open connections of their own to the database. Empty: none may.
-    std::string conninfo = {};
+    /// The current libpq connection string, for plugins that open their own connections. Null:
+    /// plugins have no database access. @thread any
+    std::function<std::string()> conninfo = {};
 };
 
 } // namespace queen::pluginhost

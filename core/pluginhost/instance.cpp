@@ -150,13 +150,16 @@ const void* Instance::host_extension(const queen_host* host, const char* id) noe
     }
     const auto& self = of<Instance>(host);
     if (std::strcmp(id, QUEEN_HOST_DATABASE) == 0) {
-        return self.services().conninfo.empty() ? nullptr : &kHostDatabase;
+        return self.services().conninfo ? &kHostDatabase : nullptr;
     }
     return self.extension(id);
 }
 
 queen_str Instance::host_conninfo(const queen_host* host) noexcept {
-    return plugin::to_c(std::string_view(of<Instance>(host).services().conninfo));
+    auto& self = of<Instance>(host);
+    std::string conninfo = self.services().conninfo();
+    const std::lock_guard lock(self.conninfos_mutex_);
+    return plugin::to_c(std::string_view(*self.conninfos_.insert(std::move(conninfo)).first));
 }
 
 void Instance::host_tick_at(const queen_host* host, int64_t when) noexcept {

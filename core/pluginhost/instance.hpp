@@ -13,7 +13,9 @@
 #include <atomic>
 #include <chrono>
 #include <memory>
+#include <mutex>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -114,6 +116,8 @@ private:
     static const queen_host_database kHostDatabase;
 
     const Parts parts_;
+    std::mutex conninfos_mutex_;      ///< a leaf
+    std::set<std::string> conninfos_; ///< every version returned stays valid for the plugin
     Guard guard_;
     queen_host host_{};
     void* self_ = nullptr;

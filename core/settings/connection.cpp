@@ -6,10 +6,10 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 #include <cstdint>
 #include <filesystem>
-#include <fstream>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -18,7 +18,11 @@ namespace queen::settings {
 namespace {
 
 constexpr std::string_view kSystemCertificates = "/etc/ssl/certs/ca-certificates.crt";
-constexpr std::size_t kLargestReference = 64 * 1024;
+
+constexpr std::array kVariables{
+    "PG_HOST",         "PG_PORT", "PG_USER",    "PG_PASSWORD",
+    "PG_DATABASE",     "PG_DB",   "PG_USE_SSL", "PG_SSL_REJECT_UNAUTHORIZED",
+    "PG_SSL_ROOT_CERT"};
 
 struct FreeOptions {
     void operator()(PQconninfoOption* options) const { PQconninfoFree(options); }
@@ -192,38 +196,6 @@ std::string masked_connection(const std::string& text) {
     return out;
 }
 
-Result<std::string> read_reference(std::string_view reference, const std::string& folder) {
-    std::filesystem::path path(reference.substr(std::string_view("file:").size()));
-    if (path.empty()) {
-        return fail(Errc::invalid_argument, "file: names no file");
-    }
-    if (path.is_relative()) {
-        path = std::filesystem::path(folder) / path;
-    }
-    std::error_code ignored;
-    if (!std::filesystem::is_regular_file(path, ignored)) {
-        return fail(Errc::invalid_argument, shown(path.string()) + " is not a readable file");
-    }
-    std::ifstream in(path, std::ios::binary);
-    std::string content(kLargestReference + 1, '\0');
-    in.read(content.data(), static_cast<std::streamsize>(content.size()));
-    content.resize(static_cast<std::size_t>(in.gcount()));
-    if (in.bad() || (!in.eof() && !in)) {
-        return fail(Errc::invalid_argument, shown(path.string()) + " cannot be read");
-    }
-    if (content.size() > kLargestReference) {
-        return fail(Errc::invalid_argument, shown(path.string()) + " is larger than 64 KiB");
-    }
-    while (!content.empty() &&
-           std::string_view(" \t\r\n").find(content.back()) != std::string::npos) {
-        content.pop_back();
-    }
-    if (content.empty()) {
-        return fail(Errc::invalid_argument, shown(path.string()) + " is empty or cannot be read");
-    }
-    return content;
-}
-
 Result<void> check_certificates(std::string_view pem) {
     constexpr std::string_view kBegin = "-----BEGIN CERTIFICATE-----";
     constexpr std::string_view kEnd = "-----END CERTIFICATE-----";
@@ -249,12 +221,29 @@ Result<void> check_certificates(std::string_view pem) {
     return {};
 }
 
+std::string reference_path(std::string_view reference, const std::string& folder) {
+    reference.remove_prefix(std::string_view("file:").size());
+    return std::filesystem::absolute(std::filesystem::path(folder) / reference);
+}
+
+void check_connection_variables(const Environment& env, std::vector<std::string>& warnings) {
+    // These belong to PostgreSQL's own tools and container images.
+    constexpr std::array kForeign{"PG_COLOR", "PG_COLORS", "PG_CONFIG", "PG_MAJOR", "PG_VERSION"};
+    for (const auto& [name, value] : env) {
+        if (!name.starts_with("PG_") || value.empty() || std::ranges::count(kVariables, name) > 0 ||
+            std::ranges::count(kForeign, name) > 0) {
+            continue;
+        }
+        std::string warning = "environment " + name + ": is not a known variable and has no effect";
+        if (const std::string meant = nearest(name, kVariables); !meant.empty()) {
+            warning += "; did you mean " + meant + "?";
+        }
+        warnings.push_back(std::move(warning));
+    }
+}
+
 std::optional<EnvironmentConnection> environment_connection(const Environment& env,
                                                             Problems& problems) {
-    static constexpr std::array kVariables{
-        "PG_HOST",         "PG_PORT", "PG_USER",    "PG_PASSWORD",
-        "PG_DATABASE",     "PG_DB",   "PG_USE_SSL", "PG_SSL_REJECT_UNAUTHORIZED",
-        "PG_SSL_ROOT_CERT"};
     EnvironmentConnection connection;
     for (const char* name : kVariables) {
         if (connection.variable.empty() && !value_of(env, name).empty()) {

@@ -17,10 +17,12 @@ Result<void> check_connection(const std::string& text);
 /// The connection as a keyword list in which no secret is left, for people.
 std::string masked_connection(const std::string& text);
 
-/// The content of the file a `file:PATH` reference names, without trailing blanks. A relative path
-/// starts at `folder`.
-/// @errors invalid_argument
-Result<std::string> read_reference(std::string_view reference, const std::string& folder);
+/// The absolute path of the file that a `file:PATH` reference names.
+std::string reference_path(std::string_view reference, const std::string& folder);
+
+/// Warns about unknown variables that look like a misspelled PG_* variable. The broker would
+/// otherwise use a default, or the embedded database, without a word.
+void check_connection_variables(const Environment& env, std::vector<std::string>& warnings);
 
 /// What PG_HOST, PG_PORT, PG_USER, PG_PASSWORD, PG_DATABASE (or PG_DB), PG_USE_SSL,
 /// PG_SSL_REJECT_UNAUTHORIZED and PG_SSL_ROOT_CERT select together.

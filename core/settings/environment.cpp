@@ -1,5 +1,6 @@
 #include "settings/environment.hpp"
 
+#include "settings/connection.hpp"
 #include "settings/table.hpp"
 #include "settings/values.hpp"
 
@@ -59,6 +60,7 @@ Environment process_environment() {
 }
 
 void check_other_variables(const Environment& env, std::vector<std::string>& warnings) {
+    check_connection_variables(env, warnings);
     for (const auto& entry : env) {
         const std::string& name = entry.first; // a lambda of clang 14 captures no binding
         const bool of_plugins =

@@ -265,6 +265,7 @@ void Layers::read_connection(const Node& node, std::string text) {
     }
     Value value;
     value.text = std::move(text);
+    value.file = reference.empty() ? "" : reference_path(reference, folder_);
     put(kDatabaseUrl, std::move(value), node.place);
     held(kDatabaseUrl).reference = std::move(reference);
 }

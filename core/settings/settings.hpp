@@ -24,6 +24,7 @@ struct DatabaseSettings {
     std::int64_t sessions = 0; ///< 0: 8 per core, 8 to 64
     std::chrono::milliseconds statement_timeout{30'000};
     bool apply_schema = true;
+    std::string url_file; ///< absolute path that `url` was read from; empty if none
 };
 
 struct LimitSettings {

@@ -68,6 +68,7 @@ constexpr std::array kOptions{
            [](Settings& s, Value v) {
                s.database.embedded = v.text == "embedded";
                s.database.url = s.database.embedded ? std::string() : std::move(v.text);
+               s.database.url_file = s.database.embedded ? std::string() : std::move(v.file);
            }},
     Option{"database.sessions",
            Type::whole,

@@ -35,6 +35,7 @@ struct Value {
     std::string text;
     std::vector<std::string> texts;
     std::vector<PluginSettings> plugins;
+    std::string file; ///< of a connection: the absolute path that `text` was read from
 };
 
 struct Option {

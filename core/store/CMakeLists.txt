@@ -33,12 +33,15 @@ queen_library(store
     pg/pg_transaction_store.cpp
     pg/push_arrays.cpp
     pg/timer_arrays.cpp
-    pool/canceller.cpp
+    pool/cancel_request.cpp
     pool/conninfo.cpp
+    pool/database_address.cpp
     pool/executor.cpp
     pool/parameters.cpp
+    pool/pg_errors.cpp
     pool/pg_session.cpp
     pool/rows.cpp
+    pool/server_settings.cpp
     pool/sqlstate.cpp
     pool/statement_counters.cpp
     pool/statements.cpp

@@ -83,7 +83,8 @@ SteadyTime Channel::due() const {
 void Channel::connect(SteadyTime now) {
     figures_.connects.add();
     patience_until_ = now + options_.patience;
-    if (!session_.open(options_.conninfo, options_.channel)) {
+    const auto conninfo = options_.latest_conninfo ? options_.latest_conninfo() : options_.conninfo;
+    if (!session_.open(conninfo, options_.channel)) {
         lose(session_.error(), now);
     }
 }

@@ -4,6 +4,7 @@
 
 #include <chrono>
 #include <cstddef>
+#include <functional>
 #include <string>
 
 namespace queen::meshpg {
@@ -12,6 +13,8 @@ struct Options {
     bool enabled = true;
     std::string channel = "queen_mesh";
     std::string conninfo; ///< libpq's; holds a password, never logged
+    /// If set, replaces `conninfo` at each connect, because the password may have been rotated.
+    std::function<std::string()> latest_conninfo;
     std::string server_id;
     Nanoseconds heartbeat = std::chrono::seconds(5);
     Nanoseconds dead_threshold = std::chrono::seconds(15);

@@ -1,5 +1,6 @@
 // The only file of this plugin that knows how it is loaded.
 #include "meshpg.hpp"
+#include "pooler_check.hpp"
 
 #include <queen/plugin/entry.hpp>
 
@@ -34,10 +35,16 @@ std::unique_ptr<plugin::MeshLink> make(plugin::MeshPluginHost& host) {
     options.enabled = host.boolean("enabled");
     options.channel = host.string("channel");
     options.conninfo = host.conninfo();
+    options.latest_conninfo = [&host] { return host.conninfo(); };
     options.heartbeat = host.duration("heartbeat");
     options.dead_threshold = host.duration("dead_threshold");
     options.hints_per_second = host.size("hints_per_second");
     options.server_id = host.string("server_id");
+    if (options.enabled && !options.conninfo.empty() &&
+        meshpg::is_transaction_pooler(options.conninfo)) {
+        throw plugin::ConfigError("", "LISTEN does not work through a pooler in transaction mode: "
+                                      "use session mode, a direct connection, or the mesh plugin");
+    }
     const auto log = [&host](plugin::LogLevel level, std::string_view line) {
         host.log(level, line);
     };

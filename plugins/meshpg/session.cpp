@@ -139,9 +139,13 @@ bool Session::adopt() {
     if (connection_ == nullptr || PQstatus(connection_.get()) != CONNECTION_OK) {
         return fail();
     }
-    // A hint is not worth a wait for the disk.
+    // Hints need no durability. Reading pg_settings skips the timeouts that this server lacks.
     const std::string begin =
-        "SET synchronous_commit = off; SET statement_timeout = 0; LISTEN \"" + channel_ + "\"";
+        "SET synchronous_commit = off; "
+        "SELECT pg_catalog.set_config(name, '0', false) FROM pg_catalog.pg_settings WHERE name IN "
+        "('statement_timeout', 'lock_timeout', 'idle_session_timeout', 'transaction_timeout'); "
+        "LISTEN \"" +
+        channel_ + "\"";
     if (PQsetnonblocking(connection_.get(), 1) != 0 ||
         PQsendQuery(connection_.get(), begin.c_str()) == 0) {
         return fail();

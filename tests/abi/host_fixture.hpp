@@ -72,7 +72,9 @@ protected:
             heard_by_ = plugin;
             peers_said_.missed();
         };
-        services.conninfo = conninfo_;
+        if (!conninfo_.empty()) {
+            services.conninfo = [conninfo = conninfo_] { return conninfo; };
+        }
         return services;
     }
     PluginHost& host() {

@@ -38,7 +38,9 @@ inline LoadedMeshes loaded_meshes(const std::string& path, std::size_t count,
     }
     pluginhost::HostServices services;
     services.clock = &SystemClock::instance();
-    services.conninfo = std::move(conninfo);
+    if (!conninfo.empty()) {
+        services.conninfo = [conninfo = std::move(conninfo)] { return conninfo; };
+    }
     services.heard = [to = kept->heard](std::string_view plugin,
                                         std::span<const plugin::Hint> hints) {
         to.at(std::stoul(std::string(plugin)))->heard(hints);

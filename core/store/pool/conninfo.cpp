@@ -6,6 +6,7 @@
 #include <memory>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 namespace queen::store {
 namespace {
@@ -52,6 +53,31 @@ void append(std::string& out, std::string_view keyword, std::string_view value) 
     out += '\'';
 }
 
+/// The comma-separated values of an option; empty if it is not set.
+std::vector<std::string> values_of(const Options& options, std::string_view keyword) {
+    std::vector<std::string> values;
+    for (const PQconninfoOption* option = options.get(); option && option->keyword != nullptr;
+         ++option) {
+        if (keyword != option->keyword || option->val == nullptr) {
+            continue;
+        }
+        values.emplace_back();
+        for (const char c : std::string_view(option->val)) {
+            if (c == ',') {
+                values.emplace_back();
+            } else {
+                values.back() += c;
+            }
+        }
+    }
+    return values;
+}
+
+std::vector<std::string> hosts_of(const Options& options) {
+    auto hosts = values_of(options, "host");
+    return hosts.empty() ? values_of(options, "hostaddr") : hosts;
+}
+
 } // namespace
 
 Result<std::string> complete_conninfo(const std::string& url) {
@@ -66,11 +92,46 @@ Result<std::string> complete_conninfo(const std::string& url) {
             append(out, option->keyword, option->val);
             continue;
         }
+        if (std::string_view(option->keyword) == "target_session_attrs" &&
+            hosts_of(options).size() > 1) {
+            append(out, option->keyword, "read-write");
+        }
         for (const auto& [keyword, value] : kDefaults) {
             if (keyword == option->keyword) {
                 append(out, keyword, value);
             }
         }
+    }
+    return out;
+}
+
+std::string with_host_first(const std::string& conninfo, const std::string& host,
+                            const std::string& port) {
+    std::string why;
+    const Options options = parse(conninfo, why);
+    const auto hosts = hosts_of(options);
+    const auto ports = values_of(options, "port");
+    const auto matches = [&](std::size_t i) {
+        return hosts[i] == host && (ports.size() != hosts.size() || ports[i] == port);
+    };
+    std::size_t first = 0;
+    while (first < hosts.size() && !matches(first)) {
+        ++first;
+    }
+    std::string out = conninfo;
+    if (first == 0 || first == hosts.size()) {
+        return out;
+    }
+    for (const std::string_view keyword : {"host", "hostaddr", "port"}) {
+        const auto values = values_of(options, keyword);
+        if (values.size() != hosts.size()) {
+            continue;
+        }
+        std::string list = values[first];
+        for (std::size_t i = 1; i < values.size(); ++i) {
+            list += "," + values[(first + i) % values.size()];
+        }
+        append(out, keyword, list); // the last occurrence of a keyword wins
     }
     return out;
 }

@@ -89,13 +89,19 @@ void Executor::enqueue(std::unique_ptr<Job> job) {
     std::unique_lock lock(mutex_);
     if (closed_) { // the workers have left
         lock.unlock();
-        job->fail(Error{Errc::shutting_down, "the broker stops", {}});
+        job->fail(Error{Errc::shutting_down, "the broker is shutting down", {}});
         finish(*job);
         return;
     }
     Queue& queue = lanes_[index_of(job->lane_)].queue;
+    insert(queue.end(), std::move(job), now);
+    unlock_after_adding_work(lock);
+}
+
+void Executor::insert(Queue::iterator before, std::unique_ptr<Job> job, SteadyTime since) {
+    Queue& queue = lanes_[index_of(job->lane_)].queue;
     const SteadyTime deadline = job->deadline_;
-    const auto place = queue.insert(queue.end(), Waiting{std::move(job), deadlines_.end(), now});
+    const auto place = queue.insert(before, Waiting{std::move(job), deadlines_.end(), since});
     if (deadline != SteadyTime::max()) {
         place->timer = deadlines_.emplace(deadline, place);
     }
@@ -103,7 +109,6 @@ void Executor::enqueue(std::unique_ptr<Job> job) {
         alarm_ = deadline;
         monitor_.notify_one();
     }
-    unlock_after_adding_work(lock);
 }
 
 /// The usual task submits one statement and returns. Its own worker then runs that statement, which
@@ -144,14 +149,15 @@ void Executor::monitor() {
             backlog_ = has_work();
             needed = backlog_ && dequeued_ == before;
         } else if (const SteadyTime now = clock_.now(); alarm_ > now) {
-            monitor_.wait_for(lock, std::min<SteadyTime::duration>(alarm_ - now, kLongestSleep));
+            const milliseconds longest = limit_.active ? options_.backoff_longest : kLongestSleep;
+            monitor_.wait_for(lock, std::min<SteadyTime::duration>(alarm_ - now, longest));
         }
         if (const SteadyTime now = clock_.now(); alarm_ <= now) {
             const auto next = deadlines_.upper_bound(now);
             alarm_ = next == deadlines_.end() ? SteadyTime::max() : next->first;
             needed = needed || next != deadlines_.begin();
         }
-        if (needed) {
+        if (needed || limit_probe_due()) {
             sleepers_.unlock_and_wake_one(lock);
             lock.lock();
         }
@@ -165,10 +171,11 @@ std::optional<std::size_t> Executor::entitled() const {
     };
     const auto reserved =
         static_cast<std::size_t>(std::count_if(lanes_.begin(), lanes_.end(), runs_nothing));
+    const std::size_t free = usable();
     std::optional<std::size_t> next;
     for (std::size_t i = 0; i < kLanes; ++i) {
         const LaneState& lane = lanes_[i];
-        if (!lane.queue.empty() && idle_.size() > (runs_nothing(lane) ? 0 : reserved) &&
+        if (!lane.queue.empty() && free > (runs_nothing(lane) ? 0 : reserved) &&
             (!next || rank(lane) < rank(lanes_[*next]))) {
             next = i;
         }
@@ -186,16 +193,51 @@ std::unique_ptr<Executor::Job> Executor::take(Queue::iterator waiting) {
     return job;
 }
 
-Executor::Slot& Executor::check_out() {
-    Slot& slot = *idle_.back();
-    idle_.pop_back();
-    slot.in_use = true;
+std::size_t Executor::live() const {
+    return static_cast<std::size_t>(
+        std::count_if(slots_.begin(), slots_.end(), [](const Slot& slot) { return slot.live; }));
+}
+
+bool Executor::limited() const {
+    return limit_.active && live() > 0;
+}
+
+std::size_t Executor::usable() const {
+    if (!limited()) {
+        return idle_.size();
+    }
+    return static_cast<std::size_t>(
+        std::count_if(idle_.begin(), idle_.end(), [](const Slot* slot) { return slot->open; }));
+}
+
+bool Executor::limit_probe_due() const {
+    return limit_.active && !stopping_ && usable() < idle_.size() &&
+           clock_.now() >= limit_.retry_at &&
+           std::any_of(lanes_.begin(), lanes_.end(),
+                       [](const LaneState& lane) { return !lane.queue.empty(); });
+}
+
+/// No job depends on this attempt, because a full pooler takes seconds to fail it.
+void Executor::probe_limit(std::unique_lock<std::mutex>& lock) {
+    limit_.retry_at = SteadyTime::max();
+    Slot& slot = check_out(idle_.begin());
+    Result<void> connected;
+    outside(lock, [&] { connected = slot.session->connect(); });
+    limit_.active = false;
+    note_connect(slot, connected);
+    check_in(slot);
+}
+
+Executor::Slot& Executor::check_out(std::vector<Slot*>::iterator idle) {
+    Slot& slot = **idle;
+    idle_.erase(idle);
+    slot.in_use = slot.live = true;
     return slot;
 }
 
 void Executor::check_in(Slot& slot) {
     slot.in_use = false;
-    slot.open = slot.session->open();
+    slot.live = slot.open = slot.session->open();
     idle_.insert(slot.open ? idle_.end() : idle_.begin(), &slot);
     if (idle_.size() == slots_.size()) {
         quiet_.notify_all();
@@ -223,6 +265,10 @@ void Executor::work(std::size_t thread) {
             finish_unrun(lock, std::move(job), Error{Errc::unavailable, "pool", {}});
             continue;
         }
+        if (limit_probe_due()) {
+            probe_limit(lock);
+            continue;
+        }
         // A statement starts first, to keep the database busy, unless that would leave the tasks
         // without a thread. In that case tasks and statements alternate.
         if (const auto lane = entitled();
@@ -242,7 +288,7 @@ void Executor::work(std::size_t thread) {
             if (lane != lanes_.end()) {
                 ++lane->statistics.refused;
                 finish_unrun(lock, take(lane->queue.begin()),
-                             Error{Errc::shutting_down, "the broker stops", {}});
+                             Error{Errc::shutting_down, "the broker is shutting down", {}});
                 continue;
             }
             if (busy_ == 0) {
@@ -282,32 +328,43 @@ void Executor::finish_unrun(std::unique_lock<std::mutex>& lock, std::unique_ptr<
 
 void Executor::run_one(std::unique_lock<std::mutex>& lock, std::size_t lane) {
     LaneState& state = lanes_[lane];
-    waits_[lane].observe(clock_.now() - state.queue.front().since);
+    const SteadyTime since = state.queue.front().since;
+    const auto waited = clock_.now() - since;
     auto job = take(state.queue.begin());
-    Slot& slot = check_out();
+    Slot& slot = check_out(std::prev(idle_.end()));
     ++state.statistics.running;
     state.last_served = ++grants_;
-    outside(lock, [&] { run_job(*job, slot); });
+    bool finished = false;
+    outside(lock, [&] { finished = run_job(*job, slot); });
     --state.statistics.running;
     check_in(slot);
+    if (!finished) {
+        insert(state.queue.begin(), std::move(job), since);
+        return;
+    }
+    waits_[lane].observe(waited);
     outside(lock, [&] {
         finish(*job);
         job.reset();
     });
 }
 
-void Executor::run_job(Job& job, Slot& slot) {
+bool Executor::run_job(Job& job, Slot& slot) {
     LaneStatistics& statistics = lanes_[index_of(job.lane_)].statistics;
-    if (auto ready = make_ready(slot); !ready) {
+    auto ready = make_ready(slot);
+    if (!ready) {
         job.fail(std::move(ready.error()));
         const std::lock_guard lock(mutex_);
         ++statistics.refused;
-        return;
+        return true;
+    }
+    if (!*ready) {
+        return false;
     }
     call(job, *slot.session);
     bool repeated = false;
     if (job.error() != nullptr && job.repeat_ == Repeat::once && !slot.session->open() &&
-        job.error()->code == Errc::transient && make_ready(slot)) {
+        job.error()->code == Errc::transient && make_ready(slot).value_or(false)) {
         repeated = true;
         call(job, *slot.session);
     }
@@ -317,7 +374,12 @@ void Executor::run_job(Job& job, Slot& slot) {
     if (const Error* error = job.error()) {
         ++statistics.failed;
         timeouts_ += error->code == Errc::timeout ? 1 : 0;
+    } else if (limit_.active && !std::exchange(limit_.logged, true)) { // so it is not an outage
+        logger().warning("the database accepts fewer connections than database.sessions; using "
+                         "those that are open sessions=" +
+                         std::to_string(slots_.size()) + " error=\"" + limit_.why + "\"");
     }
+    return true;
 }
 
 void Executor::call(Job& job, Session& session) {
@@ -339,19 +401,25 @@ void Executor::finish(Job& job) {
     }
 }
 
-Result<void> Executor::make_ready(Slot& slot) {
+Result<bool> Executor::make_ready(Slot& slot) {
     if (slot.session->check()) {
-        return {};
+        return true;
     }
     bool probe = false; // this job is the one that tries for all
     {
         const std::lock_guard lock(mutex_);
+        slot.live = false;
+        if (limited()) {
+            return false;
+        }
+        limit_.active = false;
         if (outage_.active) {
             if (outage_.probing || clock_.now() < outage_.retry_at) {
                 return fail(Errc::unavailable, outage_.why);
             }
             probe = outage_.probing = true;
         }
+        slot.live = true;
     }
     auto connected = slot.session->connect();
     const std::lock_guard lock(mutex_);
@@ -359,13 +427,16 @@ Result<void> Executor::make_ready(Slot& slot) {
         outage_.probing = false;
     }
     note_connect(slot, connected);
-    return connected;
+    if (!connected && !limit_.active) {
+        return fail(std::move(connected.error()));
+    }
+    return connected.has_value();
 }
 
 void Executor::note_connect(Slot& slot, const Result<void>& connected) {
     if (connected) {
         if (outage_.active) {
-            logger().information("database reached again");
+            logger().information("database connection restored");
         }
         outage_ = {};
         ++(slot.ever_open ? resets_ : connects_);
@@ -373,9 +444,18 @@ void Executor::note_connect(Slot& slot, const Result<void>& connected) {
         return;
     }
     const SteadyTime now = clock_.now();
+    slot.live = false;
+    limit_.active = !outage_.active && live() > 0;
+    if (limit_.active) {
+        limit_.retry_at = now + options_.backoff_longest;
+        limit_.why = connected.error().message;
+        monitor_.notify_one();
+        return;
+    }
     if (!outage_.active) {
         outage_.backoff = options_.backoff_first;
-        logger().error("database lost error=\"" + connected.error().message + "\"");
+        logger().error("cannot connect to the database error=\"" + connected.error().message +
+                       "\"");
     } else if (now >= outage_.retry_at) { // sessions that failed side by side count once
         outage_.backoff = std::min(outage_.backoff * 2, options_.backoff_longest);
     }
@@ -390,7 +470,7 @@ void Executor::warn_saturated(const Job& job) {
         return;
     }
     saturation_logged_ = now;
-    std::string text = "no session in time lane=";
+    std::string text = "timed out waiting for a database connection lane=";
     text += kLaneNames[index_of(job.lane_)];
     text += " sessions=" + std::to_string(slots_.size()) + " in_use=" + std::to_string(in_use());
     for (std::size_t i = 0; i < kLanes; ++i) {

@@ -15,10 +15,14 @@
 // than one per core are running tasks; threads that wait for the database do not count. A monitor
 // thread wakes one more when the queue stops moving, so a slow task cannot hold up the rest.
 //
-// The database is away. The first failed connect opens an outage: until its backoff is over (250
-// ms, doubling to 2 s, one for the whole executor) jobs fail at once with unavailable; then one job
-// at a time tries. The first success closes the outage. A session whose link broke is opened anew
-// by the next job that gets it, before that job's statement is sent (PL-9).
+// If a connect fails while other sessions are connected, the database limits our connections. The
+// job goes back to its lane, and the lanes share the open sessions. While jobs wait, a worker tries
+// to open one more every 2 s.
+//
+// A connect that fails while no session is connected opens an outage: until its backoff is over
+// (250 ms, doubling to 2 s, one for the whole executor) jobs fail at once with unavailable; then
+// one job at a time tries. The first success closes the outage. A session whose link broke is
+// opened anew by the next job that gets it, before that job's statement is sent (PL-9).
 #pragma once
 #include "base/clock.hpp"
 #include "base/histogram.hpp"
@@ -110,7 +114,7 @@ public:
         std::uint64_t connects = 0;       ///< links opened for the first time
         std::uint64_t resets = 0;         ///< links opened anew
         std::uint64_t repeats = 0;        ///< reads that ran again on a fresh link
-        bool outage = false;              ///< the last connect failed
+        bool outage = false;              ///< no session can connect
     };
     /// @thread any
     Statistics statistics() const;
@@ -124,6 +128,7 @@ private:
         bool ever_open = false;
         bool open = false;
         bool in_use = false;
+        bool live = false; ///< open, or about to connect
     };
 
     /// One statement on its way. Steps: run() or fail(), then finish().
@@ -188,14 +193,24 @@ private:
         std::string why;
     };
 
+    /// The database rejects new connections while existing ones work.
+    struct Limit {
+        bool active = false;
+        bool logged = false;
+        SteadyTime retry_at{};
+        std::string why;
+    };
+
     void enqueue(std::unique_ptr<Job> job);
     void work(std::size_t thread);
     void monitor();
     void run_task(std::unique_lock<std::mutex>& lock);
     void run_one(std::unique_lock<std::mutex>& lock, std::size_t lane);
-    /// Opens the link when it has to be.
-    Result<void> make_ready(Slot& slot);
-    void run_job(Job& job, Slot& slot);
+    /// Connects if necessary. @return false if the job should wait for another session
+    Result<bool> make_ready(Slot& slot);
+    /// @return false if the job should wait for another session
+    bool run_job(Job& job, Slot& slot);
+    void probe_limit(std::unique_lock<std::mutex>& lock);
     void call(Job& job, Session& session);
     void finish(Job& job);
     void unlock_after_adding_work(std::unique_lock<std::mutex>& lock);
@@ -207,7 +222,12 @@ private:
     // All of these require mutex_.
     std::optional<std::size_t> entitled() const;
     std::unique_ptr<Job> take(Queue::iterator waiting);
-    Slot& check_out();
+    void insert(Queue::iterator before, std::unique_ptr<Job> job, SteadyTime since);
+    bool limited() const;
+    bool limit_probe_due() const;
+    std::size_t live() const;
+    std::size_t usable() const;
+    Slot& check_out(std::vector<Slot*>::iterator idle);
     void check_in(Slot& slot);
     void note_connect(Slot& slot, const Result<void>& connected);
     void warn_saturated(const Job& job);
@@ -236,6 +256,7 @@ private:
     bool stopping_ = false;
     bool closed_ = false; ///< the workers have left
     Outage outage_;
+    Limit limit_;
     SteadyTime saturation_logged_ = SteadyTime::min();
     std::uint64_t timeouts_ = 0, connects_ = 0, resets_ = 0, repeats_ = 0;
 

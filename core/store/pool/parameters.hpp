@@ -69,6 +69,11 @@ public:
     const int* lengths() const noexcept { return lengths_.data(); }
     const int* formats() const noexcept { return formats_.data(); }
 
+    /// Returns the rows even if the synchronous standby did not confirm the commit. For autoAck
+    /// claims: the primary has consumed their messages, so an error would lose them.
+    void accept_unreplicated(bool accept) noexcept { accept_unreplicated_ = accept; }
+    bool accepts_unreplicated() const noexcept { return accept_unreplicated_; }
+
 private:
     Parameters& add(std::uint32_t type, const char* data, std::size_t size);
     Parameters& own(std::uint32_t type, std::string bytes);
@@ -78,6 +83,7 @@ private:
     std::vector<int> lengths_;
     std::vector<int> formats_;
     std::deque<std::string> owned_; ///< a deque: growing it moves no element
+    bool accept_unreplicated_ = false;
 };
 
 } // namespace queen::store

@@ -1,7 +1,9 @@
 #include "store/pool/pg_session.hpp"
 
-#include "store/pool/canceller.hpp"
-#include "store/pool/conninfo.hpp"
+#include "store/pool/cancel_request.hpp"
+#include "store/pool/log_throttle.hpp"
+#include "store/pool/pg_errors.hpp"
+#include "store/pool/server_settings.hpp"
 #include "store/pool/sqlstate.hpp"
 
 #include <Poco/Data/PostgreSQL/SessionHandle.h>
@@ -10,11 +12,13 @@
 #include <libpq-fe.h>
 #include <poll.h>
 #include <sys/eventfd.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <mutex>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 namespace queen::store {
@@ -23,64 +27,17 @@ namespace {
 using Poco::Data::PostgreSQL::SessionHandle;
 using std::chrono::milliseconds;
 
-/// Run on each new link. The broker's deadlines replace those of the server, roles and databases
-/// (PL-2). Durability is the contract's: a role that switched synchronous_commit off is overruled,
-/// any stronger setting stays. jit costs more than it gives on statements of a millisecond.
-constexpr const char* kSetUp = R"sql(
-select pg_is_in_recovery(),
-       (extract(epoch from pg_postmaster_start_time()) * 1000000)::bigint,
-       set_config('statement_timeout', '0', false),
-       set_config('lock_timeout', '0', false),
-       case when current_setting('idle_session_timeout', true) is not null
-            then set_config('idle_session_timeout', '0', false) end,
-       case when current_setting('synchronous_commit') = 'off'
-            then set_config('synchronous_commit', 'on', false) end,
-       set_config('default_transaction_isolation', 'read committed', false),
-       set_config('client_min_messages', 'warning', false),
-       set_config('jit', 'off', false)
-)sql";
 constexpr milliseconds kSetUpTime{5'000};
+constexpr std::chrono::seconds kTimeoutLogInterval{30};
 
 Poco::Logger& logger() {
     return Poco::Logger::get("queen.store");
 }
 
-/// What libpq says in several lines, as one: it goes into log lines and answers.
-std::string one_line(const char* text) {
-    std::string out;
-    for (const char* c = text == nullptr ? "" : text; *c != '\0'; ++c) {
-        const bool blank = *c == '\n' || *c == '\t' || *c == ' ';
-        if (!blank) {
-            out += *c;
-        } else if (!out.empty() && out.back() != ' ') {
-            out += ' ';
-        }
-    }
-    if (!out.empty() && out.back() == ' ') {
-        out.pop_back();
-    }
-    return out;
-}
-
-std::string field(const PGresult* result, int code) {
-    return one_line(PQresultErrorField(result, code));
-}
-
-Error error_of(const PGresult* result, const PGconn* connection) {
-    Error error;
-    error.sqlstate = field(result, PG_DIAG_SQLSTATE);
-    error.code = errc_of_sqlstate(error.sqlstate);
-    error.message = field(result, PG_DIAG_MESSAGE_PRIMARY);
-    if (error.message.empty()) { // libpq's own: the link broke
-        error.message = one_line(PQresultErrorMessage(result));
-    }
-    if (error.message.empty()) {
-        error.message = one_line(PQerrorMessage(connection));
-    }
-    if (const std::string detail = field(result, PG_DIAG_MESSAGE_DETAIL); !detail.empty()) {
-        error.message += " (" + detail + ")";
-    }
-    return error;
+/// Sends a statement that has no parameters and returns binary results.
+bool send(PGconn* connection, const std::string& sql) {
+    return PQsendQueryParams(connection, sql.c_str(), 0, nullptr, nullptr, nullptr, nullptr, 1) ==
+           1;
 }
 
 struct ClearResult {
@@ -88,9 +45,13 @@ struct ClearResult {
 };
 using OwnedResult = std::unique_ptr<PGresult, ClearResult>;
 
-/// Poco 1.11 finishes a PGconn only while its link is up, so a broken one would stay for ever. We
-/// finish it ourselves; the handle's shell, which still points there, must then never be destroyed.
-void finish_broken(PGconn* connection, std::unique_ptr<SessionHandle> shell) {
+/// Poco 1.11 frees a PGconn only while it is connected. We free a broken one ourselves; the handle
+/// still points to it and must then never be destroyed.
+void dispose(std::unique_ptr<SessionHandle> shell) {
+    PGconn* const connection = *shell;
+    if (connection == nullptr || PQstatus(connection) == CONNECTION_OK) {
+        return;
+    }
     static std::mutex mutex;
     static auto* const shells = new std::vector<std::unique_ptr<SessionHandle>>; // never destroyed
     PQfinish(connection);
@@ -124,6 +85,8 @@ milliseconds StatementLimits::of(StatementClass limit) const noexcept {
     switch (limit) {
     case StatementClass::normal:
         return normal;
+    case StatementClass::probe:
+        return probe;
     case StatementClass::seed:
         return seed;
     case StatementClass::maintenance:
@@ -132,16 +95,17 @@ milliseconds StatementLimits::of(StatementClass limit) const noexcept {
     return normal;
 }
 
-PgSession::PgSession(std::string conninfo, StatementLimits limits,
-                     std::shared_ptr<Canceller> canceller, const Clock& clock)
-    : conninfo_(std::move(conninfo)), limits_(limits), canceller_(std::move(canceller)),
-      clock_(clock), handle_(std::make_unique<SessionHandle>()),
+PgSession::PgSession(std::string conninfo, StatementLimits limits, const Clock& clock)
+    : PgSession(std::make_shared<DatabaseAddress>(std::move(conninfo)), limits, clock) {}
+
+PgSession::PgSession(std::shared_ptr<DatabaseAddress> address, StatementLimits limits,
+                     const Clock& clock)
+    : address_(std::move(address)), limits_(limits), clock_(clock),
+      handle_(std::make_unique<SessionHandle>()),
       interrupt_fd_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {}
 
 PgSession::~PgSession() {
-    if (PGconn* broken = connection(); broken != nullptr && PQstatus(broken) != CONNECTION_OK) {
-        finish_broken(broken, std::move(handle_));
-    }
+    dispose(std::move(handle_));
     if (interrupt_fd_ >= 0) {
         ::close(interrupt_fd_);
     }
@@ -155,6 +119,16 @@ int PgSession::server_version() const noexcept {
     return open_ ? PQserverVersion(connection()) : 0;
 }
 
+std::string PgSession::server_encoding() const {
+    return one_line(PQparameterStatus(connection(), "server_encoding"));
+}
+
+void PgSession::quarantine() noexcept {
+    if (std::exchange(open_, false)) {
+        ::shutdown(PQsocket(connection()), SHUT_RDWR); // frees the server's connection slot
+    }
+}
+
 void PgSession::interrupt() noexcept {
     const std::uint64_t one = 1;
     // A full counter is readable as well, so a failed write changes nothing.
@@ -166,25 +140,15 @@ Result<void> PgSession::connect() {
     prepared_.clear();
     pollfd interrupted{interrupt_fd_, POLLIN, 0};
     if (::poll(&interrupted, 1, 0) > 0) {
-        return fail(Errc::shutting_down, "the broker stops");
+        return fail(Errc::shutting_down, "the broker is shutting down");
+    }
+    if (auto conninfo = address_->conninfo(); conninfo != conninfo_) {
+        conninfo_ = std::move(conninfo);
+        dispose(std::exchange(handle_, std::make_unique<SessionHandle>()));
     }
     if (connection() != nullptr) {
         handle_->reset();
     } else {
-        // A failed first connect of Poco's handle leaks a descriptor; a ping does not.
-        switch (PQping(conninfo_.c_str())) {
-        case PQPING_OK:
-            break;
-        case PQPING_REJECT:
-            return fail(Errc::unavailable, "the database refuses connections for now (" +
-                                               describe_conninfo(conninfo_) + ")");
-        case PQPING_NO_RESPONSE:
-            return fail(Errc::unavailable,
-                        "no answer from the database (" + describe_conninfo(conninfo_) + ")");
-        case PQPING_NO_ATTEMPT:
-            return fail(Errc::unavailable, "connection settings that libpq cannot use (" +
-                                               describe_conninfo(conninfo_) + ")");
-        }
         try {
             handle_->connect(conninfo_);
         } catch (const Poco::Exception& refused) {
@@ -198,47 +162,68 @@ Result<void> PgSession::connect() {
         return fail(Errc::unavailable, "database: " + one_line(PQerrorMessage(link)));
     }
     if (PQsetnonblocking(link, 1) != 0) {
-        return fail(Errc::unavailable, "database: the link cannot be made non-blocking");
+        return fail(Errc::unavailable, "database: cannot make the connection non-blocking");
     }
     PQsetNoticeReceiver(
         link,
         [](void* self, const PGresult* notice) {
-            const std::string severity = field(notice, PG_DIAG_SEVERITY_NONLOCALIZED);
-            const std::string text = "notice severity=" + severity +
-                                     " sqlstate=" + field(notice, PG_DIAG_SQLSTATE) + " text=\"" +
-                                     field(notice, PG_DIAG_MESSAGE_PRIMARY) + "\"";
-            if (severity == "FATAL" || severity == "PANIC") {
-                static_cast<PgSession*>(self)->quarantine(); // said good-bye while idle
-                logger().information(text);
-            } else if (severity == "WARNING") {
-                logger().warning(text);
-            } else {
-                logger().debug(text);
-            }
+            static_cast<PgSession*>(self)->on_notice(notice);
         },
         this);
-    backend_pid_ = PQbackendPID(link);
     open_ = true;
     if (auto ready = set_up(); !ready) {
         quarantine();
-        ready.error().code = Errc::unavailable;
-        return ready;
+        return fail(Errc::unavailable,
+                    "database: " + (ready.error().code == Errc::timeout
+                                        ? "no response to the first statement; if there is a "
+                                          "pooler, its pool may be full"
+                                        : ready.error().message));
+    }
+    if (!in_recovery_) {
+        address_->prefer(PQhost(link), PQport(link));
     }
     return {};
 }
 
 Result<void> PgSession::set_up() {
-    if (PQsendQueryParams(connection(), kSetUp, 0, nullptr, nullptr, nullptr, nullptr, 1) == 0) {
-        return fail(lost_error());
-    }
-    const auto rows = finish(clock_.now() + kSetUpTime);
+    const SteadyTime deadline = clock_.now() + kSetUpTime;
+    const auto query = [&](const std::string& sql) -> Result<Rows> {
+        return send(connection(), sql) ? collect(deadline, OnTimeout::close) : fail(lost_error());
+    };
+    const auto rows = query("select pg_is_in_recovery(), pg_backend_pid()");
     if (!rows) {
         return fail(rows.error());
     }
     Row row(*rows, 0);
     in_recovery_ = row.boolean(0);
-    server_started_ = row.integer(1);
+    backend_pid_ = static_cast<int>(row.integer(1));
+    pooled_ = backend_pid_ != PQbackendPID(connection()); // a pooler invents the id it reports
+    if (!pooled_) {
+        if (const auto applied = query(session_settings()); !applied) {
+            return fail(applied.error());
+        }
+        refresh_at_ = clock_.now() + kDurabilityRefresh;
+    }
     return row.status();
+}
+
+void PgSession::on_notice(const PGresult* notice) {
+    if (is_cancelled_replication_wait(notice)) {
+        unreplicated_ = true;
+        return;
+    }
+    const std::string severity = error_field(notice, PG_DIAG_SEVERITY_NONLOCALIZED);
+    const std::string text = "notice severity=" + severity +
+                             " sqlstate=" + error_field(notice, PG_DIAG_SQLSTATE) + " text=\"" +
+                             error_field(notice, PG_DIAG_MESSAGE_PRIMARY) + "\"";
+    if (severity == "FATAL" || severity == "PANIC") {
+        quarantine(); // the server closed an idle connection
+        logger().information(text);
+    } else if (severity == "WARNING") {
+        logger().warning(text);
+    } else {
+        logger().debug(text);
+    }
 }
 
 bool PgSession::check() {
@@ -250,9 +235,8 @@ bool PgSession::check() {
     if (::poll(&look, 1, 0) == 0) {
         return true;
     }
-    // Readable while idle: a notice, a changed parameter, or the end. The last words of a server
-    // come before its FIN: the second read finds the end, the parse finds the words (see
-    // connect()).
+    // An idle connection is readable after a notice, a changed parameter or a disconnect. The
+    // second read finds the end of the stream behind the server's last message.
     const bool readable = PQconsumeInput(link) == 1 && PQconsumeInput(link) == 1;
     static_cast<void>(PQisBusy(link));
     if (!readable || PQstatus(link) != CONNECTION_OK) {
@@ -264,7 +248,7 @@ bool PgSession::check() {
 Error PgSession::lost_error() {
     quarantine();
     return Error{Errc::transient,
-                 "the link to the database broke: " + one_line(PQerrorMessage(connection())),
+                 "the database connection was lost: " + one_line(PQerrorMessage(connection())),
                  {}};
 }
 
@@ -294,41 +278,51 @@ PgSession::Wait PgSession::wait_until(SteadyTime deadline) {
     }
 }
 
-Result<Rows> PgSession::finish(SteadyTime deadline) {
+Result<void> PgSession::await_result(SteadyTime& deadline, OnTimeout on_timeout) {
+    Wait outcome = wait_until(deadline);
+    if (outcome == Wait::late && on_timeout == OnTimeout::cancel && !cancelled_) {
+        cancelled_ = true;
+        deadline = clock_.now() + limits_.cancel_grace;
+        if (const auto sent = request_cancel(connection(), limits_.cancel_grace); sent) {
+            outcome = wait_until(deadline);
+        } else {
+            logger().debug("cancel request failed error=\"" + sent.error().message + "\"");
+        }
+    }
+    switch (outcome) {
+    case Wait::ready:
+        break;
+    case Wait::lost:
+        return fail(lost_error());
+    case Wait::interrupted:
+        quarantine();
+        return fail(Errc::shutting_down, "the broker is shutting down");
+    case Wait::late:
+        quarantine();
+        return fail(Errc::timeout,
+                    "outcome unknown: the statement timed out and the database does not respond");
+    }
+    return {};
+}
+
+Result<Rows> PgSession::collect(SteadyTime deadline, OnTimeout on_timeout) {
     PGconn* const link = connection();
+    const bool pipelined = PQpipelineStatus(link) != PQ_PIPELINE_OFF;
     OwnedResult last;
     std::optional<Error> error;
-    bool cancelled = false;
-    for (;;) {
-        switch (wait_until(deadline)) {
-        case Wait::ready:
+    for (bool more = true; more;) {
+        if (auto ready = await_result(deadline, on_timeout); !ready) {
+            error = error.value_or(std::move(ready.error()));
             break;
-        case Wait::lost:
-            return fail(error ? std::move(*error) : lost_error());
-        case Wait::interrupted:
-            quarantine();
-            return fail(Errc::shutting_down, "the broker stops");
-        case Wait::late: {
-            const auto told = cancelled || !canceller_
-                                  ? Result<void>(fail(Errc::timeout, "no end after the cancel"))
-                                  : canceller_->cancel(backend_pid_, server_started_);
-            if (!told) {
-                quarantine();
-                return fail(Errc::timeout,
-                            "the statement ran over its time; its link was dropped (" +
-                                told.error().message + ")");
-            }
-            cancelled = true;
-            deadline = clock_.now() + limits_.cancel_grace;
-            continue;
-        }
         }
         OwnedResult result(PQgetResult(link));
-        if (!result) {
-            break;
-        }
         const ExecStatusType status = PQresultStatus(result.get());
-        if (status == PGRES_FATAL_ERROR || status == PGRES_BAD_RESPONSE) {
+        if (!result) { // ends one statement's results
+            more = pipelined;
+        } else if (status == PGRES_PIPELINE_SYNC) {
+            more = false;
+            PQexitPipelineMode(link);
+        } else if (status == PGRES_FATAL_ERROR || status == PGRES_BAD_RESPONSE) {
             error = error_of(result.get(), link);
             if (ends_the_link(error->sqlstate) || error->sqlstate.empty()) {
                 quarantine();
@@ -336,29 +330,48 @@ Result<Rows> PgSession::finish(SteadyTime deadline) {
         } else {
             last = std::move(result);
         }
+        if (more && (!open_ || PQstatus(link) != CONNECTION_OK)) {
+            error = error.value_or(lost_error()); // rows alone do not prove the commit
+            break;
+        }
     }
-    if (PQstatus(link) != CONNECTION_OK) {
-        quarantine();
+    if (std::exchange(cancelled_, false)) {
+        finish_cancel(error);
     }
     if (error) {
-        if (cancelled && error->code == Errc::timeout) {
-            error->message = "the statement ran over its time and was cancelled";
-        }
         return fail(std::move(*error));
     }
     return Rows(last.release());
 }
 
+void PgSession::finish_cancel(std::optional<Error>& error) {
+    if (error && error->code == Errc::timeout && open_) {
+        error->message = "the statement timed out and was cancelled";
+    }
+    // libpq 15 sends the cancel key without TLS, and a pooler may forward the request late.
+    if (pooled_ || PQsslInUse(connection()) != 0) {
+        quarantine();
+    }
+}
+
+Result<Rows> PgSession::require_replicated(Result<Rows> rows) const {
+    if (unreplicated_) {
+        return fail(Errc::timeout,
+                    "outcome unknown: the synchronous standby did not confirm the commit");
+    }
+    return rows;
+}
+
 Result<void> PgSession::prepare(const Statement& statement, const Parameters& parameters,
                                 SteadyTime deadline) {
-    if (prepared_.contains(statement.name)) {
+    if (pooled_ || prepared_.contains(statement.name)) {
         return {};
     }
     if (PQsendPrepare(connection(), statement.name, statement.sql, parameters.size(),
                       parameters.types()) == 0) {
         return fail(lost_error());
     }
-    auto prepared = finish(deadline);
+    auto prepared = collect(deadline);
     if (!prepared) {
         return fail(std::move(prepared.error()));
     }
@@ -366,38 +379,67 @@ Result<void> PgSession::prepare(const Statement& statement, const Parameters& pa
     return {};
 }
 
-Result<Rows> PgSession::run_prepared(const Statement& statement, const Parameters& parameters,
-                                     SteadyTime deadline) {
+Result<Rows> PgSession::execute(const Statement& statement, const Parameters& parameters,
+                                SteadyTime deadline) {
     if (auto ready = prepare(statement, parameters, deadline); !ready) {
         return fail(std::move(ready.error()));
     }
-    if (PQsendQueryPrepared(connection(), statement.name, parameters.size(), parameters.values(),
-                            parameters.lengths(), parameters.formats(), 1) == 0) {
+    // Settings travel in one pipeline with the statement: one transaction and one round trip.
+    const bool refresh = !pooled_ && clock_.now() >= refresh_at_;
+    const auto settings = pooled_   ? transaction_settings()
+                          : refresh ? durability_refresh()
+                                    : std::span<const std::string>();
+    PGconn* const link = connection();
+    bool sent = settings.empty() || PQenterPipelineMode(link) == 1;
+    for (const std::string& sql : settings) {
+        sent = sent && send(link, sql);
+    }
+    if (!sent || !send_statement(statement, parameters) ||
+        (!settings.empty() && PQpipelineSync(link) == 0)) {
         return fail(lost_error());
     }
-    return finish(deadline);
+    auto rows = collect(deadline);
+    if (refresh && rows) { // a failed statement rolls the setting back
+        refresh_at_ = clock_.now() + kDurabilityRefresh;
+    }
+    return parameters.accepts_unreplicated() ? std::move(rows)
+                                             : require_replicated(std::move(rows));
+}
+
+bool PgSession::send_statement(const Statement& statement, const Parameters& parameters) {
+    if (pooled_) {
+        return PQsendQueryParams(connection(), statement.sql, parameters.size(), parameters.types(),
+                                 parameters.values(), parameters.lengths(), parameters.formats(),
+                                 1) == 1;
+    }
+    return PQsendQueryPrepared(connection(), statement.name, parameters.size(), parameters.values(),
+                               parameters.lengths(), parameters.formats(), 1) == 1;
 }
 
 Result<Rows> PgSession::run(const Statement& statement, const Parameters& parameters) {
     if (!open_) {
-        return fail(Errc::transient, "the link to the database is closed");
+        return fail(Errc::transient, "the database connection is closed");
     }
+    unreplicated_ = false;
     const SteadyTime deadline = after(clock_.now(), limits_.of(statement.limit));
-    auto rows = run_prepared(statement, parameters, deadline);
-    if (!rows && open_ && (rows.error().sqlstate == "26000" || rows.error().sqlstate == "0A000")) {
+    auto rows = execute(statement, parameters, deadline);
+    if (!rows && open_ && !pooled_ &&
+        (rows.error().sqlstate == "26000" || rows.error().sqlstate == "0A000")) {
         // The prepared form is gone (DISCARD), or another broker's installer changed the result of
         // a function. The server refused before it ran anything, so running again is safe.
         prepared_.erase(statement.name);
         const std::string forget = std::string("deallocate ") + statement.name;
         if (rows.error().sqlstate == "26000" || script(forget, limits_.normal)) {
-            rows = run_prepared(statement, parameters, deadline);
+            rows = execute(statement, parameters, deadline);
         }
     }
+    static LogThrottle timeouts(kTimeoutLogInterval);
     if (!rows && rows.error().code == Errc::timeout &&
-        (!canceller_ || canceller_->worth_a_line(statement.name))) {
+        timeouts.allow(statement.name, clock_.now())) {
         logger().warning("statement timed out name=" + std::string(statement.name) +
                          " limit_ms=" + std::to_string(limits_.of(statement.limit).count()) +
-                         " link=" + (open_ ? "kept" : "dropped"));
+                         " link=" + (open_ ? "kept" : "dropped") + " error=\"" +
+                         rows.error().message + "\"");
     }
     if (open_ && PQtransactionStatus(connection()) != PQTRANS_IDLE) {
         // No statement of ours leaves a transaction open; the next user must not see it.
@@ -409,8 +451,9 @@ Result<Rows> PgSession::run(const Statement& statement, const Parameters& parame
 Result<Rows> PgSession::script(const std::string& sql, milliseconds timeout,
                                milliseconds watch_after, const std::function<void()>& watch) {
     if (!open_) {
-        return fail(Errc::transient, "the link to the database is closed");
+        return fail(Errc::transient, "the database connection is closed");
     }
+    unreplicated_ = false;
     if (PQsendQuery(connection(), sql.c_str()) == 0) {
         return fail(lost_error());
     }
@@ -418,7 +461,7 @@ Result<Rows> PgSession::script(const std::string& sql, milliseconds timeout,
     if (watch && wait_until(after(start, std::min(watch_after, timeout))) == Wait::late) {
         watch();
     }
-    return finish(after(start, timeout));
+    return require_replicated(collect(after(start, timeout)));
 }
 
 Result<void> PgSession::idle(milliseconds time) {
@@ -432,7 +475,7 @@ Result<void> PgSession::idle(milliseconds time) {
         }
         ::poll(ends, 2, poll_timeout(now, end));
         if (ends[1].revents != 0) {
-            return fail(Errc::shutting_down, "the broker stops");
+            return fail(Errc::shutting_down, "the broker is shutting down");
         }
         if (ends[0].revents != 0 && !check()) {
             return fail(lost_error());

@@ -1,15 +1,15 @@
-// store/pool/pg_session.hpp - one PostgreSQL session.
+// One PostgreSQL connection, direct or through a pooler.
 //
-// States of the link:  closed --connect()--> open --loss, quarantine--> closed --connect()--> open
-// ... A closed link keeps its PGconn: it is repaired by PQreset, which leaks nothing, while each
-// failed first connect of Poco's handle leaks a descriptor (hence the PQping before it).
+// Statements are sent and awaited without blocking calls, so a deadline holds even if the network
+// drops every packet. At the deadline the statement is cancelled. If it does not end within a grace
+// period, the connection is closed, because a late result could be mistaken for the next one.
 //
-// A statement is sent and awaited without blocking calls, so a deadline holds even when the network
-// swallows everything. At the deadline it is cancelled from a spare session (canceller.hpp); if its
-// end does not arrive in a short grace, the link is quarantined: nobody uses it again before it was
-// opened anew, because an answer could still come and be taken for that of another statement.
+// A direct connection prepares each statement once and keeps the broker's settings for the session.
+// Behind a pooler, each transaction may run on another backend that other clients share. There the
+// connection keeps no server state: statements are unnamed and carry their own settings.
 #pragma once
 #include "base/clock.hpp"
+#include "store/pool/database_address.hpp"
 #include "store/pool/session.hpp"
 
 #include <chrono>
@@ -19,6 +19,7 @@
 #include <unordered_set>
 
 struct pg_conn;
+struct pg_result;
 
 namespace Poco::Data::PostgreSQL {
 class SessionHandle;
@@ -26,14 +27,13 @@ class SessionHandle;
 
 namespace queen::store {
 
-class Canceller;
-
 struct StatementLimits {
     std::chrono::milliseconds normal{30'000};
     /// First contact seeds a cursor per partition in one statement: 14.6 s for 1,000,000 partitions
     /// on an idle machine (see README).
     std::chrono::milliseconds seed{120'000};
     std::chrono::milliseconds maintenance{600'000};
+    std::chrono::milliseconds probe{2'000};
     std::chrono::milliseconds cancel_grace{2'000}; ///< for the end of a cancelled statement
 
     /// The limits that belong to a configured time-out: the longer classes never fall below it.
@@ -44,10 +44,14 @@ struct StatementLimits {
 /// @thread one at a time, but for interrupt()
 class PgSession final : public Session {
 public:
-    /// `conninfo` as complete_conninfo() gives it. Without a canceller a late statement costs its
-    /// link. Connects on connect(), not here.
+    /// A changed synchronous_commit applies to a direct connection after at most this time.
+    static constexpr std::chrono::seconds kDurabilityRefresh{5};
+
+    /// Does not connect yet.
+    PgSession(std::shared_ptr<DatabaseAddress> address, StatementLimits limits,
+              const Clock& clock = SystemClock::instance());
+    /// For a fixed address. @param conninfo a result of complete_conninfo()
     PgSession(std::string conninfo, StatementLimits limits,
-              std::shared_ptr<Canceller> canceller = nullptr,
               const Clock& clock = SystemClock::instance());
     ~PgSession() override;
 
@@ -55,7 +59,7 @@ public:
     bool open() const noexcept override { return open_; }
     bool check() override;
     Result<Rows> run(const Statement& statement, const Parameters& parameters) override;
-    void quarantine() noexcept override { open_ = false; }
+    void quarantine() noexcept override;
     void interrupt() noexcept override;
 
     /// Several statements in one string, as one transaction unless they say otherwise. Answers in
@@ -70,34 +74,45 @@ public:
     int backend_pid() const noexcept { return backend_pid_; }
     int server_version() const noexcept; ///< 150020 for 15.20; 0 while closed
     bool in_recovery() const noexcept { return in_recovery_; }
-    /// Start of the server behind this link, as microseconds of its own clock: with the pid it
-    /// names a backend without mistaking another server's for it.
-    std::int64_t server_started() const noexcept { return server_started_; }
+    std::string server_encoding() const;
+    /// Whether the connection goes through a pooler, in any pool mode.
+    bool pooled() const noexcept { return pooled_; }
 
 private:
     enum class Wait { ready, late, lost, interrupted };
+    enum class OnTimeout { cancel, close };
 
     pg_conn* connection() const noexcept;
     Result<void> set_up();
     Result<void> prepare(const Statement& statement, const Parameters& parameters,
                          SteadyTime deadline);
-    Result<Rows> run_prepared(const Statement& statement, const Parameters& parameters,
-                              SteadyTime deadline);
-    /// Awaits and collects what was sent.
-    Result<Rows> finish(SteadyTime deadline);
+    Result<Rows> execute(const Statement& statement, const Parameters& parameters,
+                         SteadyTime deadline);
+    bool send_statement(const Statement& statement, const Parameters& parameters);
+    /// Reads the results of everything that was sent and returns the last one.
+    Result<Rows> collect(SteadyTime deadline, OnTimeout on_timeout = OnTimeout::cancel);
+    /// Extends `deadline` by the grace period if it cancels. A failure closes the connection.
+    Result<void> await_result(SteadyTime& deadline, OnTimeout on_timeout);
+    void finish_cancel(std::optional<Error>& error);
+    /// Turns a commit that the synchronous standby did not confirm into an error.
+    Result<Rows> require_replicated(Result<Rows> rows) const;
+    void on_notice(const pg_result* notice);
     Wait wait_until(SteadyTime deadline);
     Error lost_error();
 
-    const std::string conninfo_;
+    const std::shared_ptr<DatabaseAddress> address_;
     const StatementLimits limits_;
-    const std::shared_ptr<Canceller> canceller_;
     const Clock& clock_;
     std::unique_ptr<Poco::Data::PostgreSQL::SessionHandle> handle_;
+    std::string conninfo_;  ///< of `handle_`
     int interrupt_fd_ = -1; ///< an eventfd, readable for good after interrupt()
     bool open_ = false;
     bool in_recovery_ = false;
     int backend_pid_ = 0;
-    std::int64_t server_started_ = 0;
+    bool pooled_ = false;
+    bool cancelled_ = false;    ///< a cancel request was sent for the current statement
+    bool unreplicated_ = false; ///< the current statement committed without the standby
+    SteadyTime refresh_at_{};
     std::unordered_set<std::string_view> prepared_;
 };
 

@@ -52,7 +52,7 @@ std::string_view Rows::command() const noexcept {
 void Row::fault(int column, const char* wanted, const char* found) {
     if (!error_) {
         error_ = Error{Errc::internal,
-                       "column " + std::to_string(column) + " of the store's answer: wanted " +
+                       "column " + std::to_string(column) + " of the query result: expected " +
                            wanted + ", found " + found,
                        {}};
     }
@@ -112,7 +112,7 @@ std::int64_t Row::integer(int column) {
     case 8:
         return get<std::int64_t>(*bytes);
     default:
-        fault(column, "an integer", "a wrong length");
+        fault(column, "an integer", "the wrong length");
         return 0;
     }
 }
@@ -143,7 +143,7 @@ Uuid Row::uuid(int column) {
         return id;
     }
     if (bytes->size() != id.bytes.size()) {
-        fault(column, "a uuid", "a wrong length");
+        fault(column, "a uuid", "the wrong length");
         return id;
     }
     std::copy(bytes->begin(), bytes->end(), id.bytes.begin());
@@ -187,14 +187,14 @@ std::vector<std::string_view> Row::array(int column, std::uint32_t type, std::ui
     const auto count = take<std::int32_t>(*bytes);
     const auto lower_bound = take<std::int32_t>(*bytes);
     if (!count || !lower_bound || *count < 0) {
-        fault(column, wanted, "a cut array");
+        fault(column, wanted, "a truncated array");
         return out;
     }
     out.reserve(static_cast<std::size_t>(*count));
     for (std::int32_t i = 0; i < *count; ++i) {
         const auto length = take<std::int32_t>(*bytes);
         if (!length || *length < 0 || static_cast<std::size_t>(*length) > bytes->size()) {
-            fault(column, wanted, length && *length == -1 ? "a NULL element" : "a cut array");
+            fault(column, wanted, length && *length == -1 ? "a NULL element" : "a truncated array");
             out.clear();
             return out;
         }
@@ -217,7 +217,7 @@ std::vector<Uuid> Row::uuid_array(int column) {
     std::vector<Uuid> out(elements.size());
     for (std::size_t i = 0; i < elements.size(); ++i) {
         if (elements[i].size() != out[i].bytes.size()) {
-            fault(column, "uuid[]", "an element of a wrong length");
+            fault(column, "uuid[]", "an element of the wrong length");
             return {};
         }
         std::copy(elements[i].begin(), elements[i].end(), out[i].bytes.begin());

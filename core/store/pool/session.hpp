@@ -11,6 +11,7 @@ namespace queen::store {
 /// How long a statement may run (PL-2: the broker decides, not the server).
 enum class StatementClass {
     normal,     ///< the configured time-out, 30 s by default
+    probe,      ///< a health check
     seed,       ///< may seed cursors of a whole queue on first contact
     maintenance ///< removes or reads whole queues
 };
@@ -38,8 +39,8 @@ public:
     /// idle (PL-9). @return open()
     virtual bool check() = 0;
     /// Runs a statement to its end, its deadline or the loss of the link.
-    /// @errors timeout (cancelled; the link is open() only if it is clean); whatever SQLSTATE maps
-    /// to
+    /// @errors timeout, or the code that the SQLSTATE maps to. After an error without a SQLSTATE,
+    /// the statement may have committed.
     virtual Result<Rows> run(const Statement& statement, const Parameters& parameters) = 0;
     /// Declares the link unusable: open() is false until the next connect().
     virtual void quarantine() noexcept = 0;

@@ -19,6 +19,7 @@ constexpr std::array kMap{
     Entry{"23503",
           Errc::transient}, // foreign_key_violation: what a row refers to was deleted meanwhile
     Entry{"25006", Errc::transient},        // read_only_sql_transaction: a standby; see below
+    Entry{"25P04", Errc::transient},        // transaction_timeout
     Entry{"22P05", Errc::invalid_argument}, // untranslatable_character: \u0000 in jsonb
     Entry{"22021", Errc::invalid_argument}, // character_not_in_repertoire: NUL or bad UTF-8 in text
     Entry{"08", Errc::transient},           // connection exception

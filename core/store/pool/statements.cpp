@@ -2,9 +2,13 @@
 
 #include <array>
 
+// Ends a write that may find its work already done. Its commit then still waits for the synchronous
+// standby, so a retry cannot confirm a change that was never replicated.
+#define QUEEN_REPLICATED " where (select queen._await_replication())"
+
 namespace queen::store::statements {
 
-const Statement kPing{"ping", "select 1"};
+const Statement kPing{"ping", "select queen.check_writable_v1()", StatementClass::probe};
 
 const Statement kPushMulti{
     "push_multi", "select queen.log_push_multi_v1($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, "
@@ -58,9 +62,11 @@ const Statement kAckMulti{"ack_multi", "select queen.log_ack_multi_v1($1, $2, $3
 
 const Statement kRenewLease{"renew_lease", "select queen.log_renew_lease_v1($1, $2, null, $3)"};
 
-const Statement kConfigureQueue{"configure_queue", "select queen.configure_queue_v1($1, $2, $3)"};
+const Statement kConfigureQueue{"configure_queue",
+                                "select queen.configure_queue_v1($1, $2, $3)" QUEEN_REPLICATED};
 
-const Statement kDeleteQueue{"delete_queue", "select queen.delete_queue_v1($1, $2)",
+const Statement kDeleteQueue{"delete_queue",
+                             "select queen.delete_queue_v1($1, $2)" QUEEN_REPLICATED,
                              StatementClass::maintenance};
 
 const Statement kQueueDetail{"queue_detail", "select queen.queue_detail_v1($1, $2, $3, $4)"};
@@ -101,6 +107,8 @@ cross join lateral (
            (array_agg(r.cutoff) filter (where r.name is null))[1]
     from queen.log_hotlist_reseed_window_v1($1, $2, $3, $4, $5, $6, $7, $8) r) w)sql"};
 
+const Statement kAwaitReplication{"await_replication", "select queen._await_replication()"};
+
 const Statement kAddCounts{"add_counts", "select queen.add_counts_v1($1, $2, $3, $4)"};
 
 const Statement kClusterFigures{"cluster_figures", "select queen.cluster_figures_v1($1)"};
@@ -110,7 +118,7 @@ const Statement kQueuesEncrypted{"queues_encrypted",
 
 const Statement kReadSwitches{"read_switches", "select * from queen.read_switches_v1()"};
 
-const Statement kSetSwitch{"set_switch", "select queen.set_switch_v1($1, $2)"};
+const Statement kSetSwitch{"set_switch", "select queen.set_switch_v1($1, $2)" QUEEN_REPLICATED};
 
 const Statement kStatsOverview{"stats_overview", "select queen.resources_overview_cached_v1($1)"};
 
@@ -163,7 +171,7 @@ const Statement kTaskRelease{"task_release", "select queen.task_release_v1($1, $
 const Statement kDeleteGroup{"delete_group", R"sql(
 select (r ->> 'deletedPartitions')::int8, (r ->> 'metadataDeleted')::boolean,
        array(select jsonb_array_elements_text(r -> 'queues'))
-from queen.log_delete_consumer_group_v1($1, $2, $3, $4) r)sql",
+from queen.log_delete_consumer_group_v1($1, $2, $3, $4) r)sql" QUEEN_REPLICATED,
                              StatementClass::maintenance};
 
 const Statement kGroupDetail{"group_detail",
@@ -177,16 +185,17 @@ const Statement kRepairs{"repairs", "select * from queen.log_hotlist_repairs_v1(
 
 const Statement kSeekGroup{"seek_group", R"sql(
 select r ->> 'error', (r ->> 'partitionsUpdated')::int8, null::uuid, (r ->> 'waits')::boolean
-from queen.log_seek_consumer_group_v1($1, $2, $3, $4, $5) r)sql",
+from queen.log_seek_consumer_group_v1($1, $2, $3, $4, $5) r)sql" QUEEN_REPLICATED,
                            StatementClass::maintenance};
 
 const Statement kSeekPartition{"seek_partition", R"sql(
 select r ->> 'error', (r ->> 'partitionsUpdated')::int8, (r ->> 'partitionId')::uuid,
        (r ->> 'waits')::boolean
-from queen.log_seek_partition_v1($1, $2, $3, $4, $5, $6) r)sql"};
+from queen.log_seek_partition_v1($1, $2, $3, $4, $5, $6) r)sql" QUEEN_REPLICATED};
 
-const Statement kSubscribeGroup{"subscribe_group",
-                                "select queen.update_consumer_group_subscription_v1($1, $2, $3)"};
+const Statement kSubscribeGroup{
+    "subscribe_group",
+    "select queen.update_consumer_group_subscription_v1($1, $2, $3)" QUEEN_REPLICATED};
 
 const Statement kTransaction{
     "transaction",
@@ -203,7 +212,8 @@ const Statement kTransactionLetters{
     "$2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16, $17, $18, $19, $20, $21, "
     "$22, $23, $24, $25, $26, $27, $28, $29, $30, $31, $32, $33, $34, $35, $36, $37, $38, $39, "
     "$40) t"};
-const Statement kDlqDelete{"dlq_delete", "select queen.delete_message_v1($1, $2, $3)"};
+const Statement kDlqDelete{"dlq_delete",
+                           "select queen.delete_message_v1($1, $2, $3)" QUEEN_REPLICATED};
 
 const Statement kDlqFind{"dlq_find", "select * from queen.log_dlq_find_v1($1, $2)"};
 
@@ -211,11 +221,12 @@ const Statement kDlqList{
     "dlq_list",
     "select * from queen.log_dlq_list_v1($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11)"};
 
-const Statement kDlqMove{"dlq_move", "select queen.log_dlq_move_v1($1, $2, $3, $4, $5, $6, $7)"};
+const Statement kDlqMove{
+    "dlq_move", "select queen.log_dlq_move_v1($1, $2, $3, $4, $5, $6, $7)" QUEEN_REPLICATED};
 
 const Statement kDlqNewest{"dlq_newest", "select * from queen.log_dlq_newest_v1($1, $2, $3)"};
 
-const Statement kDlqPurge{"dlq_purge", "select queen.purge_dlq_v1($1, $2, $3)",
+const Statement kDlqPurge{"dlq_purge", "select queen.purge_dlq_v1($1, $2, $3)" QUEEN_REPLICATED,
                           StatementClass::maintenance};
 
 const Statement kMessage{"message", "select * from queen.log_message_v1($1, $2, $3)"};
@@ -225,9 +236,9 @@ const Statement kMessageSegments{"message_segments", "select * from queen.log_se
 const Statement kMessages{
     "messages", "select queen.log_messages_v1($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12)"};
 
-const Statement kTimersApply{
-    "timers_apply",
-    "select * from queen.log_timers_apply_v1($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12)"};
+const Statement kTimersApply{"timers_apply",
+                             "select * from queen.log_timers_apply_v1($1, $2, $3, $4, $5, $6, $7, "
+                             "$8, $9, $10, $11, $12)" QUEEN_REPLICATED};
 
 const Statement kTimersClaim{"timers_claim",
                              "select * from queen.log_timers_claim_v1($1, $2, $3, $4, $5)"};
@@ -278,6 +289,7 @@ std::span<const Statement* const> all() {
         &kOverview,
         &kReseedPage,
         &kReseedWindowPage,
+        &kAwaitReplication,
         &kAddCounts,
         &kClusterFigures,
         &kQueuesEncrypted,

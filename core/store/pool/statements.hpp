@@ -53,6 +53,7 @@ extern const Statement kTaskClaim;
 extern const Statement kTaskRegister;
 extern const Statement kTaskRelease;
 
+extern const Statement kAwaitReplication;
 extern const Statement kAddCounts;
 extern const Statement kClusterFigures;
 extern const Statement kQueuesEncrypted;

@@ -1,6 +1,7 @@
 #include "store/schema/installer.hpp"
 
 #include "base/text.hpp"
+#include "store/pool/server_settings.hpp"
 
 #include <Poco/Logger.h>
 
@@ -12,6 +13,9 @@ namespace {
 using std::chrono::milliseconds;
 
 constexpr std::string_view kMark = "queen broker schema, version ";
+/// Identifies our statements in pg_stat_activity: behind a pooler we do not know their process id.
+constexpr std::string_view kTag = "/* queen schema installer */ ";
+constexpr milliseconds kLockQueryTime{10'000};
 constexpr milliseconds kTurnPoll{500}; // between two tries to get the installers' lock
 constexpr milliseconds kTurnLogEvery{10'000};
 
@@ -33,13 +37,23 @@ from pg_namespace n where n.nspname = 'queen')sql"};
 constexpr Statement kBlockers{"install_blockers", R"sql(
 select string_agg(format('pid %s (%s %s, %s: %s)', pid, usename, application_name, state,
                          left(regexp_replace(query, '\s+', ' ', 'g'), 80)), ', ' order by pid)
-from pg_stat_activity where pid = any(pg_blocking_pids($1)))sql"};
+from pg_stat_activity
+where pid in (select unnest(pg_blocking_pids(w.pid)) from pg_stat_activity w
+              where w.datname = current_database() and starts_with(w.query, $1)))sql"};
 constexpr Statement kInvalid{"install_invalid", R"sql(
 select string_agg(c.relname, ', ') from pg_index i join pg_class c on c.oid = i.indexrelid
 where c.relnamespace = 'queen'::regnamespace and not i.indisvalid)sql"};
 
 Poco::Logger& logger() {
     return Poco::Logger::get("queen.store");
+}
+
+std::string transaction_preamble() {
+    std::string sql;
+    for (const std::string& statement : transaction_settings()) {
+        sql += statement + ";\n";
+    }
+    return sql;
 }
 
 bool worth_another_try(const Error& error) {
@@ -69,8 +83,11 @@ Result<void> fit_server(int version, bool standby) {
 }
 
 Installer::Installer(std::string conninfo, InstallOptions options)
-    : conninfo_(std::move(conninfo)), options_(options), session_(conninfo_, StatementLimits{}),
-      random_(std::random_device{}()) {}
+    : Installer(std::make_shared<DatabaseAddress>(std::move(conninfo)), options) {}
+
+Installer::Installer(std::shared_ptr<DatabaseAddress> address, InstallOptions options)
+    : address_(std::move(address)), options_(options), session_(address_, StatementLimits{}),
+      lock_session_(address_, StatementLimits{}), random_(std::random_device{}()) {}
 
 Installer::~Installer() = default;
 
@@ -80,6 +97,9 @@ Result<InstallReport> Installer::run() {
     }
     if (auto fit = fit_server(session_.server_version(), session_.in_recovery()); !fit) {
         return fail(std::move(fit.error()));
+    }
+    if (session_.pooled()) {
+        logger().information("connected through a pooler; statements are not prepared");
     }
     if (options_.apply) {
         if (auto locked = lock(); !locked) {
@@ -93,12 +113,15 @@ Result<InstallReport> Installer::run() {
     if (auto ours = judge(*found); !ours) {
         return fail(std::move(ours.error()));
     }
+    if (auto encoding = check_encoding(*found); !encoding) {
+        return fail(std::move(encoding.error()));
+    }
     if (!options_.apply) {
         return report_;
     }
     if (!found->version) {
         report_.created = true;
-        if (auto marked = mark(0, true); !marked) {
+        if (auto marked = mark(0, !found->exists); !marked) {
             return fail(std::move(marked.error()));
         }
     }
@@ -112,9 +135,7 @@ Result<InstallReport> Installer::run() {
             return fail(std::move(marked.error()));
         }
     }
-    Parameters key;
-    key.int8(kSchemaLock);
-    static_cast<void>(session_.run(kUnlock, key)); // the end of the session gives it back as well
+    unlock();
     logger().information("schema ready version=" + std::to_string(options_.version) +
                          " created=" + (report_.created ? "yes" : "no") +
                          " statements=" + std::to_string(report_.statements) +
@@ -122,17 +143,59 @@ Result<InstallReport> Installer::run() {
     return report_;
 }
 
-Result<void> Installer::lock() {
+/// A pooler would pass a session lock on to its next client. Behind one, a second connection holds
+/// the lock in an open transaction. That transaction keeps no snapshot while it is idle.
+Result<bool> Installer::try_lock() {
+    if (!session_.pooled()) {
+        Parameters key;
+        key.int8(kSchemaLock);
+        return session_.run(kTryLock, key).map([](const Rows& rows) {
+            return Row(rows, 0).boolean(0);
+        });
+    }
+    if (!lock_session_.check()) {
+        if (auto connected = lock_session_.connect(); !connected) {
+            return fail(std::move(connected.error()));
+        }
+    }
+    const auto locked =
+        lock_session_.script("begin;\n" + transaction_preamble() +
+                                 "set local idle_in_transaction_session_timeout = 0;\n"
+                                 "select where pg_try_advisory_xact_lock(" +
+                                 std::to_string(kSchemaLock) + ")",
+                             kLockQueryTime);
+    if (!locked) {
+        return fail(locked.error());
+    }
+    if (locked->count() == 0) {
+        unlock();
+        return false;
+    }
+    if (const auto second = session_.script("select", kLockQueryTime); !second) {
+        return fail(second.error().code,
+                    "schema: installing through a pooler needs two server connections: " +
+                        second.error().message);
+    }
+    return true;
+}
+
+/// A failure does not matter: closing the connection releases the lock too.
+void Installer::unlock() {
     Parameters key;
     key.int8(kSchemaLock);
+    static_cast<void>(session_.pooled() ? lock_session_.script("rollback", kLockQueryTime)
+                                        : session_.run(kUnlock, key));
+}
+
+Result<void> Installer::lock() {
     milliseconds waited{0};
     milliseconds log_at{0};
     for (;;) {
-        const auto rows = session_.run(kTryLock, key);
-        if (!rows) {
-            return fail(rows.error());
+        const auto locked = try_lock();
+        if (!locked) {
+            return fail(locked.error());
         }
-        if (Row(*rows, 0).boolean(0)) {
+        if (*locked) {
             return {};
         }
         if (waited >= options_.turn) {
@@ -141,7 +204,7 @@ Result<void> Installer::lock() {
                                                " ms: " + lock_holder());
         }
         if (waited >= log_at) {
-            logger().information("schema waits for another installer holder=\"" + lock_holder() +
+            logger().information("waiting for another schema installer holder=\"" + lock_holder() +
                                  "\"");
             log_at = waited + kTurnLogEvery;
         }
@@ -158,7 +221,7 @@ std::string Installer::lock_holder() {
     key.int8(kSchemaLock);
     const auto rows = session_.run(kHolder, key);
     if (!rows || rows->count() == 0) {
-        return "nobody any more";
+        return "the lock is now free";
     }
     return std::string(Row(*rows, 0).text(0));
 }
@@ -183,25 +246,40 @@ Result<Installer::Found> Installer::look() {
 
 Result<void> Installer::judge(const Found& found) const {
     if (found.exists && !found.empty && !found.version) {
-        return fail(Errc::conflict,
-                    "schema \"queen\" was not made by Queen broker (it bears no version mark): use "
-                    "another database, or move that schema away");
+        return fail(
+            Errc::conflict,
+            "schema \"queen\" was not created by Queen broker (it has no version comment): use "
+            "another database, or rename that schema");
     }
     const std::int64_t version = found.version.value_or(0);
     if (version > options_.version) {
-        return fail(Errc::conflict, "schema \"queen\" is of version " + std::to_string(version) +
-                                        " and this program knows only up to " +
-                                        std::to_string(options_.version) +
-                                        ": start the newer program");
+        return fail(Errc::conflict, "schema \"queen\" is at version " + std::to_string(version) +
+                                        " and this broker supports only versions up to " +
+                                        std::to_string(options_.version) + ": use a newer broker");
     }
     if (!options_.apply && version < options_.version) {
         return fail(Errc::conflict, "schema \"queen\" is " +
                                         (version == 0 ? std::string("not installed")
-                                                      : "of version " + std::to_string(version)) +
-                                        ", this program needs version " +
+                                                      : "at version " + std::to_string(version)) +
+                                        ", this broker needs version " +
                                         std::to_string(options_.version) +
-                                        ", and applying the schema is switched off");
+                                        ", and database.apply_schema is false");
     }
+    return {};
+}
+
+Result<void> Installer::check_encoding(const Found& found) const {
+    const std::string encoding = session_.server_encoding();
+    if (encoding == "UTF8") {
+        return {};
+    }
+    const std::string problem = "the database encoding is " + encoding + ", not UTF8: ";
+    if (!found.version) {
+        return fail(Errc::unsupported,
+                    problem + "create the database with ENCODING 'UTF8' TEMPLATE template0");
+    }
+    logger().warning(problem + "requests with names or error texts outside that encoding fail; "
+                               "dump the database and restore it into a UTF8 database");
     return {};
 }
 
@@ -230,8 +308,8 @@ Result<void> Installer::apply(const SqlFile& file) {
             }
             if (worth_another_try(error)) {
                 error.message +=
-                    "; given up after " + std::to_string(options_.attempts) +
-                    " attempts; in the way: " + (blockers_.empty() ? "nobody seen" : blockers_);
+                    "; gave up after " + std::to_string(options_.attempts) +
+                    " attempts; blocked by: " + (blockers_.empty() ? "unknown" : blockers_);
             }
             return applied;
         }
@@ -241,12 +319,13 @@ Result<void> Installer::apply(const SqlFile& file) {
 }
 
 Result<void> Installer::apply(const SqlStep& step) {
+    if (session_.pooled() && !lock_session_.check()) {
+        return fail(Errc::unavailable,
+                    "the pooler closed the connection that holds the schema lock");
+    }
     blockers_.clear();
     if (step.concurrent) { // waits by design, and a second attempt would find its own ruins
-        auto built = session_.script("set lock_timeout = 0", options_.statement_timeout);
-        if (built) {
-            built = session_.script(step.text, options_.statement_timeout);
-        }
+        auto built = session_.script(step.text, options_.statement_timeout);
         if (!built) {
             return fail(std::move(built.error()));
         }
@@ -259,7 +338,7 @@ Result<void> Installer::apply(const SqlStep& step) {
             return applied;
         }
         ++report_.retries;
-        logger().information("schema statement waits for a lock statement=\"" + step.preview +
+        logger().information("schema statement is waiting for a lock statement=\"" + step.preview +
                              "\" attempt=" + std::to_string(attempt) + " blockers=\"" + blockers_ +
                              "\"");
         if (auto rested = session_.idle(pause_before(attempt + 1)); !rested) {
@@ -269,14 +348,12 @@ Result<void> Installer::apply(const SqlStep& step) {
 }
 
 Result<void> Installer::attempt(const SqlStep& step) {
-    const auto slice =
-        session_.script("set lock_timeout = " + std::to_string(options_.lock_timeout.count()),
-                        options_.statement_timeout);
-    if (!slice) {
-        return fail(slice.error());
-    }
-    const auto applied = session_.script(step.text, options_.statement_timeout,
-                                         options_.lock_timeout / 2, [this] { watch_blockers(); });
+    const std::string sql =
+        std::string(kTag) + (session_.pooled() ? transaction_preamble() : "") +
+        "set local lock_timeout = " + std::to_string(options_.lock_timeout.count()) + ";\n" +
+        step.text;
+    const auto applied = session_.script(sql, options_.statement_timeout, options_.lock_timeout / 2,
+                                         [this] { watch_blockers(); });
     if (!applied) {
         return fail(applied.error());
     }
@@ -286,14 +363,14 @@ Result<void> Installer::attempt(const SqlStep& step) {
 /// Who is in the way of our session right now, seen from a second one.
 void Installer::watch_blockers() {
     if (!watcher_) {
-        watcher_ = std::make_unique<PgSession>(conninfo_, StatementLimits{});
+        watcher_ = std::make_unique<PgSession>(address_, StatementLimits{});
     }
     if (!watcher_->check() && !watcher_->connect()) {
         return;
     }
-    Parameters pid;
-    pid.int4(session_.backend_pid());
-    const auto rows = watcher_->run(kBlockers, pid);
+    Parameters tag;
+    tag.text(kTag);
+    const auto rows = watcher_->run(kBlockers, tag);
     if (rows && !Row(*rows, 0).null(0)) {
         blockers_ = Row(*rows, 0).text(0);
     }

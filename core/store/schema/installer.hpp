@@ -61,14 +61,18 @@ Result<void> fit_server(int version, bool standby);
 class Installer {
 public:
     explicit Installer(std::string conninfo, InstallOptions options = {});
+    explicit Installer(std::shared_ptr<DatabaseAddress> address, InstallOptions options = {});
     ~Installer();
 
-    /// @errors unavailable: no connection, or a standby; unsupported: server too old; conflict: the
-    /// schema is not ours, is newer, or is missing although `apply` is off; else what the server
-    /// said of the statement that failed
+    /// @errors unavailable: no connection, or a standby; unsupported: server too old, or a new
+    /// database that is not UTF-8; conflict: the schema is not ours, is newer, or is missing
+    /// although `apply` is off; else what the server said of the statement that failed
     Result<InstallReport> run();
     /// Makes run() fail soon. @thread any
-    void interrupt() noexcept { session_.interrupt(); }
+    void interrupt() noexcept {
+        session_.interrupt();
+        lock_session_.interrupt();
+    }
 
 private:
     struct Found {
@@ -78,6 +82,9 @@ private:
     };
 
     Result<void> lock();
+    Result<bool> try_lock();
+    void unlock();
+    Result<void> check_encoding(const Found& found) const;
     std::string lock_holder();
     Result<Found> look();
     Result<void> judge(const Found& found) const;
@@ -89,9 +96,10 @@ private:
     void warn_invalid_indexes();
     std::chrono::milliseconds pause_before(int attempt);
 
-    const std::string conninfo_;
+    const std::shared_ptr<DatabaseAddress> address_;
     const InstallOptions options_;
     PgSession session_;
+    PgSession lock_session_;             ///< connected only behind a pooler; see try_lock()
     std::unique_ptr<PgSession> watcher_; ///< connected when somebody is in the way
     std::string blockers_;               ///< of the last attempt that had to wait
     std::minstd_rand random_;

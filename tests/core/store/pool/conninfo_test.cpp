@@ -40,6 +40,22 @@ TEST(Conninfo, KeepsSeveralHostsAndOddPasswords) {
     EXPECT_EQ(*again, *conninfo) << "what it wrote is read the same";
 }
 
+TEST(Conninfo, AHostListLooksForThePrimaryByDefault) {
+    EXPECT_THAT(*complete_conninfo("host=a,b"), HasSubstr("target_session_attrs='read-write'"));
+    EXPECT_THAT(*complete_conninfo("host=a,b target_session_attrs=any"), Not(HasSubstr("write")));
+    EXPECT_THAT(*complete_conninfo("host=a"), Not(HasSubstr("target_session_attrs")));
+}
+
+TEST(Conninfo, RotatingAHostListKeepsEachPortWithItsHost) {
+    const auto rotated = [](const char* conninfo) {
+        return describe_conninfo(with_host_first(conninfo, "b", "2"));
+    };
+    EXPECT_EQ(rotated("host=a,b,c port=1,2,3"), "host=b,c,a port=2,3,1");
+    EXPECT_EQ(rotated("host=b,b port=1,2"), "host=b,b port=2,1");
+    EXPECT_EQ(rotated("host=a,b port=2"), "host=b,a port=2");
+    EXPECT_EQ(rotated("host=a,c"), "host=a,c");
+}
+
 TEST(Conninfo, NeverShowsAPassword) {
     const auto conninfo = complete_conninfo("postgresql://queen:secret@h:6000/d");
     ASSERT_TRUE(conninfo);

@@ -360,6 +360,26 @@ TEST_F(ExecutorTest, AnEndlessStreamOfTasksDoesNotStarveStatements) {
     executor->stop(1h);
 }
 
+TEST_F(ExecutorTest, AJobWaitsWhileTheDatabaseIsFullAndThePoolGrowsLater) {
+    auto executor = this->executor(8);
+    Blocker blocker(*executor, Lane::push);
+    blocker.started.wait();
+    database.full = true;
+    auto waiting = ask(*executor, Lane::pop, one);
+    while (database.connects < 2 || executor->statistics().in_use > 1) {
+        std::this_thread::yield();
+    }
+    EXPECT_EQ(executor->statistics().lanes[at(Lane::pop)].waiting, 1u);
+    EXPECT_FALSE(executor->statistics().outage);
+
+    database.full = false;
+    clock.advance(2s);
+    executor->wake();
+    EXPECT_EQ(waiting.get(), 1);
+    EXPECT_EQ(database.connects, 3);
+    blocker.let_go.open();
+}
+
 TEST_F(ExecutorTest, StopFailsWhatWaitsAndFinishesWhatRuns) {
     auto executor = this->executor(1);
     Blocker blocker(*executor, Lane::push);

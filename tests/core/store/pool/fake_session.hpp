@@ -33,6 +33,7 @@ private:
 /// What all fake sessions of a test talk to.
 struct FakeDatabase {
     std::atomic<bool> up{true};
+    std::atomic<bool> full{false};  ///< rejects new connections; open ones work
     std::atomic<int> connects{0};   ///< attempts
     std::atomic<int> generation{0}; ///< raised by a restart: older links are dead
 };
@@ -44,7 +45,7 @@ public:
 
     Result<void> connect() override {
         ++database_.connects;
-        if (!database_.up) {
+        if (!database_.up || database_.full) {
             return fail(Errc::unavailable, "no answer from the fake");
         }
         generation_ = database_.generation;

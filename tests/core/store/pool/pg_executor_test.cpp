@@ -1,6 +1,4 @@
 // The executor on real sessions: what becomes of requests when the database ails.
-#include "store/pg/pg_store.hpp"
-#include "store/pool/canceller.hpp"
 #include "store/pool/conninfo.hpp"
 #include "store/pool/executor.hpp"
 #include "store/pool/pg_session.hpp"
@@ -29,10 +27,9 @@ protected:
     ManualClock clock; ///< of the executor alone: backoffs pass when the test says so
 
     std::unique_ptr<Executor> executor(StatementLimits limits = {}) {
-        auto canceller = std::make_shared<Canceller>(conninfo, 10s);
         return std::make_unique<Executor>(
             Executor::Options{.sessions = kSessions, .spare_threads = 1},
-            [=, this] { return std::make_unique<PgSession>(conninfo, limits, canceller); }, clock);
+            [=, this] { return std::make_unique<PgSession>(conninfo, limits); }, clock);
     }
     static std::future<Result<Rows>> submit(Executor& executor, const Statement& statement,
                                             Lane lane = Lane::push) {
@@ -42,10 +39,9 @@ protected:
             [promise](Result<Rows> rows) { promise->set_value(std::move(rows)); });
         return promise->get_future();
     }
-    static Result<void> ping(Executor& executor) {
-        std::promise<Result<void>> promise;
-        PgStore(Asker(executor)).ping(kNever, [&](Result<void> pong) { promise.set_value(pong); });
-        return promise.get_future().get();
+    static Result<Rows> ping(Executor& executor) {
+        static constexpr Statement kOne{"one", "select 1"};
+        return submit(executor, kOne, Lane::admin).get();
     }
     /// All sessions in use at once, and back.
     static void open_all(Executor& executor) {

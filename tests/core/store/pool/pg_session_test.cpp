@@ -1,6 +1,6 @@
 #include "core/store/pool/relay.hpp"
-#include "store/pool/canceller.hpp"
 #include "store/pool/conninfo.hpp"
+#include "store/pool/log_throttle.hpp"
 #include "store/pool/pg_session.hpp"
 #include "support/manual_clock.hpp"
 #include "support/postgres.hpp"
@@ -77,8 +77,7 @@ protected:
 };
 
 TEST_F(PgSessionTest, ALateStatementIsCancelledAndItsLinkKept) {
-    auto canceller = std::make_shared<Canceller>(own_conninfo(), 10s);
-    PgSession session(own_conninfo(), short_limits(), canceller);
+    PgSession session(own_conninfo(), short_limits());
     ASSERT_TRUE(session.connect());
     const int pid = session.backend_pid();
     for (int i = 0; i < 3; ++i) {
@@ -94,22 +93,14 @@ TEST_F(PgSessionTest, ALateStatementIsCancelledAndItsLinkKept) {
 
 TEST_F(PgSessionTest, LateStatementsAreLoggedOnceEach30Seconds) {
     queen::test::ManualClock clock;
-    Canceller canceller(own_conninfo(), 10s, clock);
-    EXPECT_TRUE(canceller.worth_a_line("pop_list"));
-    EXPECT_TRUE(canceller.worth_a_line("push_multi"));
+    LogThrottle throttle(30s);
+    EXPECT_TRUE(throttle.allow("pop_list", clock.now()));
+    EXPECT_TRUE(throttle.allow("push_multi", clock.now()));
     clock.advance(30s - 1ns);
-    EXPECT_FALSE(canceller.worth_a_line("pop_list"));
+    EXPECT_FALSE(throttle.allow("pop_list", clock.now()));
     clock.advance(1ns);
-    EXPECT_TRUE(canceller.worth_a_line("pop_list"));
-    EXPECT_FALSE(canceller.worth_a_line("pop_list"));
-}
-
-TEST_F(PgSessionTest, ACancelForABackendThatIsNotThereIsRefused) {
-    Canceller canceller(own_conninfo(), 10s);
-    EXPECT_EQ(canceller.cancel(other.backend_pid(), other.server_started() + 1).error().code,
-              Errc::not_found)
-        << "another server may have a backend of the same number";
-    EXPECT_TRUE(canceller.cancel(other.backend_pid(), other.server_started()));
+    EXPECT_TRUE(throttle.allow("pop_list", clock.now()));
+    EXPECT_FALSE(throttle.allow("pop_list", clock.now()));
 }
 
 TEST_F(PgSessionTest, EachClassHasItsOwnLimit) {
@@ -126,18 +117,6 @@ TEST_F(PgSessionTest, EachClassHasItsOwnLimit) {
     EXPECT_EQ(session.run(seed, number(kLock)).error().code, Errc::timeout);
 }
 
-TEST_F(PgSessionTest, ALateStatementWithoutCancelCostsItsLink) {
-    PgSession session(own_conninfo(), short_limits());
-    ASSERT_TRUE(session.connect());
-    const int pid = session.backend_pid();
-    EXPECT_EQ(session.run(kTakeLock, number(kLock)).error().code, Errc::timeout);
-    EXPECT_FALSE(session.open());
-    EXPECT_FALSE(session.run(kPid, {})) << "nobody uses it before it was opened anew";
-    ASSERT_TRUE(session.connect());
-    EXPECT_NE(session.backend_pid(), pid);
-    expect_works(session);
-}
-
 /// K32: the link swallows everything; new connections pass, so the cancel arrives, its result
 /// never.
 TEST_F(PgSessionTest, K32_ASilentLinkHoldsNobodyBeyondDeadlineAndGrace) {
@@ -147,8 +126,7 @@ TEST_F(PgSessionTest, K32_ASilentLinkHoldsNobodyBeyondDeadlineAndGrace) {
     const std::string directory = through.substr(host, through.find('\'', host) - host);
     test::Relay relay(folder.path() + "/.s.PGSQL.5432", directory + "/.s.PGSQL.5432");
     through.replace(host, directory.size(), folder.path());
-    auto canceller = std::make_shared<Canceller>(through, 10s);
-    PgSession session(through, short_limits(100ms, 100ms), canceller);
+    PgSession session(through, short_limits(100ms, 100ms));
     const auto connected = session.connect();
     ASSERT_TRUE(connected) << connected.error().message;
     expect_works(session);
@@ -271,6 +249,48 @@ TEST_F(PgSessionTest, TheBrokersRulesReplaceThoseOfTheDatabase) {
     EXPECT_EQ(row.text(2), "read committed");
     EXPECT_EQ(row.text(3), "off");
     EXPECT_EQ(row.text(4), "queend");
+}
+
+TEST_F(PgSessionTest, AReloadCanStrengthenSynchronousCommitButNotTurnItOff) {
+    constexpr Statement kShow{"show", "select current_setting('synchronous_commit')"};
+    constexpr Statement kConfigured{
+        "configured", "select reset_val from pg_settings where name = 'synchronous_commit'"};
+    const TestPostgres server;
+    queen::test::ManualClock clock;
+    PgSession session(own_conninfo(server), StatementLimits{}, clock);
+    ASSERT_TRUE(session.connect());
+    const auto read = [&](const Statement& statement) {
+        return std::string(Row(session.run(statement, {}).value(), 0).text(0));
+    };
+    const auto reload = [&](const std::string& value) {
+        server.execute("postgres", "alter system set synchronous_commit = " + value);
+        server.execute("postgres", "select pg_reload_conf()");
+        while (read(kConfigured) != value) {
+        }
+    };
+    reload("off");
+    EXPECT_EQ(read(kShow), "on");
+    clock.advance(PgSession::kDurabilityRefresh);
+    EXPECT_EQ(read(kShow), "on");
+
+    reload("remote_apply");
+    clock.advance(PgSession::kDurabilityRefresh);
+    EXPECT_EQ(session.run({"divide", "select 1 / $1"}, number(0)).error().sqlstate, "22012");
+    EXPECT_EQ(read(kShow), "remote_apply");
+    ASSERT_TRUE(session.connect());
+    EXPECT_EQ(read(kShow), "remote_apply");
+}
+
+TEST_F(PgSessionTest, AnErrorAtCommitFailsAPipelinedStatement) {
+    queen::test::ManualClock clock;
+    PgSession session(own_conninfo(), StatementLimits{}, clock);
+    ASSERT_TRUE(session.connect());
+    ASSERT_TRUE(session.script("create temp table t (a int unique initially deferred)", 10s));
+    clock.advance(PgSession::kDurabilityRefresh);
+    const auto rows = session.run({"twice", "insert into t values (1), (1) returning a"}, {});
+    ASSERT_FALSE(rows);
+    EXPECT_EQ(rows.error().sqlstate, "23505");
+    expect_works(session);
 }
 
 TEST_F(PgSessionTest, NoticesDoNotGoToStderr) {

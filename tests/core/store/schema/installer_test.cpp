@@ -133,7 +133,7 @@ TEST_F(InstallerTest, WhoIsInTheWayIsNamedAndNotCancelled) {
     EXPECT_EQ(failed.error().code, Errc::transient);
     EXPECT_THAT(failed.error().message,
                 AllOf(HasSubstr("900_test.sql, statement 1 (alter table queen.busy add b int)"),
-                      HasSubstr("[55P03]"), HasSubstr("given up after 3 attempts"),
+                      HasSubstr("[55P03]"), HasSubstr("gave up after 3 attempts"),
                       HasSubstr("pid " + std::to_string(blocker.backend_pid())),
                       HasSubstr("idle in transaction"), HasSubstr("lock table queen.busy")));
     EXPECT_TRUE(blocker.script("commit", 10s)) << "the blocker was left alone";
@@ -194,7 +194,7 @@ TEST_F(InstallerTest, ASchemaOfSomebodyElseIsRefused) {
         const auto refused = install(options);
         ASSERT_FALSE(refused);
         EXPECT_EQ(refused.error().code, Errc::conflict);
-        EXPECT_THAT(refused.error().message, HasSubstr("not made by Queen broker"));
+        EXPECT_THAT(refused.error().message, HasSubstr("not created by Queen broker"));
     }
     EXPECT_EQ(mark(), "");
     EXPECT_EQ(ask("select count(*) from pg_class where relnamespace = 'queen'::regnamespace"), "1");
@@ -206,13 +206,25 @@ TEST_F(InstallerTest, AnEmptySchemaMayHaveBeenMadeForUs) {
     EXPECT_EQ(mark(), kOurs);
 }
 
+TEST_F(InstallerTest, TheOwnerOfTheSchemaNeedsNoPrivilegeOnTheDatabase) {
+    ask("create role schema_owner login; create schema queen authorization schema_owner");
+    ASSERT_EQ(ask("select has_database_privilege('schema_owner', current_database(), 'create')"),
+              "f");
+    conninfo += " user=schema_owner";
+    for (int boot = 0; boot < 2; ++boot) {
+        const auto installed = install();
+        ASSERT_TRUE(installed) << installed.error().message;
+    }
+    EXPECT_EQ(mark(), kOurs);
+}
+
 TEST_F(InstallerTest, ANewerSchemaIsRefusedAndAnOlderOneRaised) {
     ASSERT_TRUE(install());
     ask("comment on schema queen is 'queen broker schema, version 7'");
     const auto refused = install();
     ASSERT_FALSE(refused);
     EXPECT_EQ(refused.error().code, Errc::conflict);
-    EXPECT_THAT(refused.error().message, AllOf(HasSubstr("version 7"), HasSubstr("newer program")));
+    EXPECT_THAT(refused.error().message, AllOf(HasSubstr("version 7"), HasSubstr("newer broker")));
     EXPECT_EQ(mark(), "queen broker schema, version 7");
 
     InstallOptions next;
@@ -227,7 +239,7 @@ TEST_F(InstallerTest, WithoutApplyItLooksAndTouchesNothing) {
     const auto missing = install(look);
     ASSERT_FALSE(missing);
     EXPECT_THAT(missing.error().message,
-                AllOf(HasSubstr("not installed"), HasSubstr("switched off")));
+                AllOf(HasSubstr("not installed"), HasSubstr("apply_schema is false")));
     EXPECT_EQ(ask("select count(*) from pg_namespace where nspname = 'queen'"), "0");
 
     ASSERT_TRUE(install());
