@@ -117,6 +117,7 @@ struct BrokerApp::Parts {
     std::shared_ptr<broker::TimerFiring> timer_firing; ///< likewise
     std::unique_ptr<broker::Timers> timers;
     std::unique_ptr<broker::Admin> admin;
+    std::unique_ptr<broker::Readiness> readiness;
     std::unique_ptr<broker::Switches> switches;
     std::unique_ptr<broker::Statistics> statistics;
     std::unique_ptr<broker::ClusterCounts> cluster_counts;

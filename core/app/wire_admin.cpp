@@ -26,6 +26,7 @@ void BrokerApp::Parts::make_switches() {
 void BrokerApp::Parts::make_admin() {
     const auto wait = settings.database.statement_timeout;
     admin = std::make_unique<broker::Admin>(*store, *pop, *announcer, clock, wait);
+    readiness = std::make_unique<broker::Readiness>(*store, *ticker, clock);
     moved_cursors = std::make_unique<broker::MovedCursors>(*pop, *announcer);
     groups = std::make_unique<broker::Groups>(*group_store, *moved_cursors, admin->figures(), clock,
                                               wait);

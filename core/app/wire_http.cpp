@@ -44,6 +44,7 @@ void BrokerApp::Parts::make_routes() {
         .transactions = *transactions,
         .timers = *timers,
         .admin = *admin,
+        .readiness = *readiness,
         .statistics = *statistics,
         .switches = *switches,
         .groups = *groups,

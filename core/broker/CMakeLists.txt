@@ -10,6 +10,7 @@ queen_library(broker
     admin/message_status.cpp
     admin/message_view.cpp
     admin/page_cursor.cpp
+    admin/readiness.cpp
     candidates/counted_source.cpp
     candidates/reseed.cpp
     candidates/selection.cpp

@@ -131,9 +131,4 @@ void Admin::overview(const std::string& tenant, Done<std::optional<std::string>>
         std::move(done));
 }
 
-void Admin::ping(Done<void> done) {
-    // A health check that waits as long as a statement would is no check.
-    store_.ping(clock_.now() + std::min(wait_, std::chrono::milliseconds{2'000}), std::move(done));
-}
-
 } // namespace queen::broker

@@ -6,6 +6,7 @@
 #include "broker/admin/admin.hpp"
 #include "broker/admin/groups.hpp"
 #include "broker/admin/message_browser.hpp"
+#include "broker/admin/readiness.hpp"
 #include "broker/cluster/switches.hpp"
 #include "broker/pop/pop.hpp"
 #include "broker/push/push.hpp"
@@ -37,6 +38,7 @@ struct Services {
     broker::Transactions& transactions;
     broker::Timers& timers;
     broker::Admin& admin;
+    broker::Readiness& readiness;
     broker::Statistics& statistics;
     broker::Switches& switches;
     broker::Groups& groups;

@@ -46,6 +46,8 @@ void auth_login(const std::shared_ptr<Call>& call);
 void auth_logout(const std::shared_ptr<Call>& call);
 void auth_me(const std::shared_ptr<Call>& call);
 void health(const std::shared_ptr<Call>& call);
+void liveness(const std::shared_ptr<Call>& call);
+void readiness(const std::shared_ptr<Call>& call);
 void get_maintenance(const std::shared_ptr<Call>& call);
 void set_maintenance(const std::shared_ptr<Call>& call);
 void get_pop_maintenance(const std::shared_ptr<Call>& call);

@@ -45,6 +45,8 @@ constexpr Route kRoutes[] = {
     {"GET", "/api/v1/system/candidates", candidates, {}},
     {"GET", "/internal/api/inter-instance/stats", mesh, {}},
     {"GET", "/health", health, {}},
+    {"GET", "/health/live", liveness, {}},
+    {"GET", "/health/ready", readiness, {}},
     {"GET", "/status", status, {}},
     {"GET", "/metrics", metrics, {}},
     {"GET", "/metrics/prometheus", metrics_prometheus, {}},

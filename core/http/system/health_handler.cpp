@@ -7,10 +7,38 @@ namespace {
 
 constexpr std::string_view kEngine = "queen-broker"; // free text to clients
 
+/// Only a keyword: the route needs no token, and the error message names hosts.
+std::string_view reason_for(const Error& error) {
+    constexpr std::string_view kReadOnlyTransaction = "25006";
+    if (error.sqlstate == kReadOnlyTransaction) {
+        return "read_only";
+    }
+    return error.code == Errc::timeout ? "timeout" : "unavailable";
+}
+
 } // namespace
 
+void liveness(const std::shared_ptr<Call>& call) {
+    call->reply(json_reply(R"({"status":"alive"})"));
+}
+
+void readiness(const std::shared_ptr<Call>& call) {
+    call->services().readiness.check([call](const Result<void>& ready) {
+        call->guard([&] {
+            std::string body;
+            json::Writer writer(body);
+            writer.begin_object().key("status").string(ready ? "ready" : "not_ready");
+            if (!ready) {
+                writer.key("reason").string(reason_for(ready.error()));
+            }
+            writer.end_object();
+            call->reply(json_reply(std::move(body), ready ? 200 : 503));
+        });
+    });
+}
+
 void health(const std::shared_ptr<Call>& call) {
-    call->services().admin.ping([call](const Result<void>& ping) {
+    call->services().readiness.check([call](const Result<void>& ping) {
         call->guard([&] {
             std::string body;
             json::Writer writer(body);

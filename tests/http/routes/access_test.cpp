@@ -53,6 +53,8 @@ const std::map<std::string, Level>& documented() {
         {"GET /internal/api/inter-instance/stats", Level::admin},
         {"GET /openapi.json", Level::open},
         {"GET /health", Level::page},
+        {"GET /health/live", Level::open},
+        {"GET /health/ready", Level::open},
         {"GET /status", Level::read_only},
         {"GET /metrics", Level::page},
         {"GET /metrics/prometheus", Level::page},

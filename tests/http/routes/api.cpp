@@ -61,6 +61,7 @@ struct Api::Broker {
                   .taken = [this] { return switches.timers_schedule(); },
                   .scheduled = [&api](SteadyTime earliest) { api.rung.push_back(earliest); }}),
           admin(api.store, pop, announcer, api.clock, std::chrono::seconds(30)),
+          readiness(api.store, api.ticker, api.clock),
           statistics(api.system, admin.figures(), api.clock, {}), moved(pop, announcer),
           groups(api.group_store, moved, admin.figures(), api.clock, std::chrono::seconds(30)),
           browsing(api.clock, std::chrono::seconds(30)),
@@ -74,6 +75,7 @@ struct Api::Broker {
                .transactions = transactions,
                .timers = timers,
                .admin = admin,
+               .readiness = readiness,
                .statistics = statistics,
                .switches = switches,
                .groups = groups,
@@ -110,6 +112,7 @@ struct Api::Broker {
     broker::Transactions transactions;
     broker::Timers timers;
     broker::Admin admin;
+    broker::Readiness readiness;
     broker::Statistics statistics;
     broker::MovedCursors moved;
     broker::Groups groups;

@@ -94,6 +94,8 @@ constexpr Asked kServed[] = {
     {"POST", "/api/v1/system/kv-timers"},
     {"GET", "/openapi.json"},
     {"GET", "/health"},
+    {"GET", "/health/live"},
+    {"GET", "/health/ready"},
     {"GET", "/status"},
     {"GET", "/auth/me"},
     {"POST", "/auth/logout"},
