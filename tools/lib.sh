@@ -13,7 +13,7 @@ QUEEN_BUILD_PACKAGES=(
 QUEEN_TEST_PACKAGES=(
     libgtest-dev libgmock-dev librapidcheck-dev
     clang-format-14 clang-tidy-14
-    curl jq libfaketime
+    curl jq libfaketime openssl pgbouncer
 )
 
 # The targets needed to start and operate a broker, and all targets except the tests.
