@@ -23,12 +23,6 @@ std::uint32_t plus(std::uint32_t batch, std::uint32_t frames) noexcept {
     return batch > UINT32_MAX - frames ? UINT32_MAX : batch + frames;
 }
 
-/// Until when a lease that is told to end at `until` is believed.
-SteadyTime lease_park(SteadyTime until, SteadyTime now, const Rules& rules) {
-    const SteadyTime cap = now + kMostLeasePark;
-    return until >= cap - rules.pad ? cap : until + rules.pad;
-}
-
 } // namespace
 
 SubRing::~SubRing() {
@@ -88,6 +82,9 @@ std::size_t SubRing::mark(std::span<const Marked> marks, SteadyTime now, const R
                 // Held after a delivery that left nothing (HL-4): the window of the first message
                 // since begins now. At the end of the old one it would come early, and alone.
                 park(mark.local, now + rules.window, in_ms(rules.window));
+            } else if (one.awaits_recheck && one.at > count(now + kMostLeasePark)) {
+                // The lease may have ended at another broker; a new message cancels the backoff.
+                push_cell(deadlines_, mark.local, now + kMostLeasePark);
             }
             break;
         case State::in_flight:
@@ -104,14 +101,16 @@ std::size_t SubRing::drain(SteadyTime now, ReadyOrder& order, std::size_t most) 
     }
     const std::lock_guard lock(mutex_);
     std::size_t made_ready = 0;
-    while (made_ready < most && !cells_.empty() && cells_.front().due <= count(now)) {
-        const Cell cell = cells_.front();
-        pop_cell();
-        const Slot& one = slots_[cell.local];
-        if (one.state != State::wheel || one.at != cell.due) {
-            continue;
+    while (made_ready < most) {
+        Heap* const heap = next_heap();
+        if (heap == nullptr || heap->front().due > count(now)) {
+            break;
         }
-        make_ready(cell.local, now, one.held_ms, order);
+        const Local local = heap->front().local;
+        pop_cell(*heap);
+        Slot& one = slots_[local];
+        one.rechecking = one.awaits_recheck;
+        make_ready(local, now, one.held_ms, order);
         ++made_ready;
     }
     publish();
@@ -158,6 +157,8 @@ void SubRing::settle(const CheckedOut& entry, SteadyTime taken_at, const Verdict
         return; // a reseed row took it back meanwhile (HL-8)
     }
     const bool quiet = one.epoch == entry.epoch;
+    const bool rechecked = one.rechecking;
+    one.rechecking = rechecked && verdict.kind == VerdictKind::requeue;
     switch (verdict.kind) {
     case VerdictKind::took_leased:
     case VerdictKind::took_acked:
@@ -173,7 +174,7 @@ void SubRing::settle(const CheckedOut& entry, SteadyTime taken_at, const Verdict
                 : static_cast<std::uint32_t>(std::min<std::uint64_t>(verdict.frames, UINT32_MAX));
         if (verdict.kind == VerdictKind::took_leased) {
             one.lease_end = count(verdict.until);
-            park(local, lease_park(verdict.until, now, rules));
+            park_leased(local, verdict.until, quiet, /*again=*/false, now, rules);
         } else if (rules.only_window()) {
             // It just fired: the next message waits for others.
             park(local, now + rules.window, in_ms(rules.window));
@@ -185,7 +186,7 @@ void SubRing::settle(const CheckedOut& entry, SteadyTime taken_at, const Verdict
         settle_empty(local, quiet, taken_at, now, rules, order);
         break;
     case VerdictKind::leased:
-        park(local, lease_park(verdict.until, now, rules)); // never cleared
+        park_leased(local, verdict.until, quiet, rechecked, now, rules); // never cleared
         break;
     case VerdictKind::requeue:
         one.batch = 0;
@@ -231,7 +232,7 @@ void SubRing::found(Local local, const Verdict& verdict, SteadyTime now, const R
             one.drained = verdict.kind == VerdictKind::took_leased && verdict.drained;
             one.lease_end = count(verdict.until);
             one.first_mark = one.last_news = count(now);
-            park(local, lease_park(verdict.until, now, rules));
+            park_leased(local, verdict.until, /*quiet=*/true, /*again=*/false, now, rules);
         } else if (more || verdict.kind == VerdictKind::requeue) {
             one.drained = false;
             one.first_mark = one.last_news = count(now);
@@ -297,6 +298,9 @@ std::size_t SubRing::reseed(std::span<const Local> locals, SteadyTime now, const
     std::size_t made_ready = 0;
     for (const Local local : locals) {
         Slot& one = slot(local);
+        if (one.state == State::wheel && crowded() && (one.awaits_recheck || !rules.deferred())) {
+            continue; // a scan reports every leased partition, and each is scheduled already
+        }
         one.first_mark = one.last_news = count(now);
         switch (one.state) {
         case State::idle:
@@ -324,19 +328,19 @@ std::size_t SubRing::reseed(std::span<const Local> locals, SteadyTime now, const
 void SubRing::hasten(SteadyTime now) {
     const std::lock_guard lock(mutex_);
     sweep_wheel();
-    for (Cell& cell : cells_) {
+    for (Cell& cell : deadlines_) {
         cell.due = std::min(cell.due, count(now));
         slots_[cell.local].at = cell.due;
         slots_[cell.local].held_ms = 0; // it did not wait that long
     }
-    std::make_heap(cells_.begin(), cells_.end(),
-                   [](const Cell& a, const Cell& b) { return a.due > b.due; });
+    std::make_heap(deadlines_.begin(), deadlines_.end(), later);
     publish();
 }
 
 std::size_t SubRing::bytes() const {
     const std::lock_guard lock(mutex_);
-    return sizeof(*this) + slots_.bytes() + cells_.capacity() * sizeof(Cell);
+    return sizeof(*this) + slots_.bytes() +
+           (deadlines_.capacity() + rechecks_.capacity()) * sizeof(Cell);
 }
 
 // ---- below, mutex_ is held ----------------------------------------------------------------------
@@ -386,11 +390,13 @@ void SubRing::make_ready(Local local, SteadyTime now, std::uint32_t held_ms, Rea
     (last_ == kNoSlot ? first_ : slots_[last_].next) = local;
     last_ = local;
     ready_messages_count_ += thought(one);
+    ready_rechecks_ += one.rechecking ? 1 : 0;
 }
 
 void SubRing::unlink_head() {
     Slot& one = slots_[first_];
     ready_messages_count_ -= thought(one);
+    ready_rechecks_ -= one.rechecking ? 1 : 0;
     first_ = one.next;
     if (first_ == kNoSlot) {
         last_ = kNoSlot;
@@ -398,14 +404,40 @@ void SubRing::unlink_head() {
 }
 
 void SubRing::park(Local local, SteadyTime until, std::uint32_t held_ms) {
+    slots_[local].held_ms = held_ms;
+    push_cell(deadlines_, local, until);
+}
+
+/// Parks a partition whose lease ends at `until`.
+/// @param quiet no mark or release arrived during the claim; otherwise the verdict may be stale
+/// @param again the claim was itself a recheck
+void SubRing::park_leased(Local local, SteadyTime until, bool quiet, bool again, SteadyTime now,
+                          const Rules& rules) {
+    Slot& one = slots_[local];
+    Nanoseconds wait = kMostLeasePark;
+    if (quiet && again && crowded()) {
+        const Nanoseconds age = now - SteadyTime(Nanoseconds(one.last_news));
+        const Nanoseconds paced = std::chrono::seconds(wheel_count_ / kRechecksPerSecond);
+        wait = std::clamp(std::min(kRecheckBackoff * age, paced), wait, kLongestRecheck);
+    }
+    const SteadyTime cap = now + wait;
+    if (until < cap - rules.pad) {
+        park(local, until + rules.pad);
+    } else {
+        one.held_ms = 0;
+        push_cell(quiet ? rechecks_ : deadlines_, local, cap);
+    }
+}
+
+void SubRing::push_cell(Heap& heap, Local local, SteadyTime until) {
     Slot& one = slots_[local];
     enter(one, State::wheel);
     one.at = count(until);
-    one.held_ms = held_ms;
-    cells_.push_back({one.at, local});
-    std::push_heap(cells_.begin(), cells_.end(),
-                   [](const Cell& a, const Cell& b) { return a.due > b.due; });
-    if (cells_.size() > 64 && cells_.size() > 2 * static_cast<std::size_t>(wheel_count_)) {
+    one.awaits_recheck = &heap == &rechecks_;
+    heap.push_back({one.at, local});
+    std::push_heap(heap.begin(), heap.end(), later);
+    const std::size_t cells = deadlines_.size() + rechecks_.size();
+    if (cells > 64 && cells > 2 * static_cast<std::size_t>(wheel_count_)) {
         sweep_wheel();
     }
 }
@@ -417,22 +449,33 @@ void SubRing::clear(Slot& one) {
     one.walked = false;
 }
 
-void SubRing::pop_cell() {
-    std::pop_heap(cells_.begin(), cells_.end(),
-                  [](const Cell& a, const Cell& b) { return a.due > b.due; });
-    cells_.pop_back();
+void SubRing::pop_cell(Heap& heap) {
+    std::pop_heap(heap.begin(), heap.end(), later);
+    heap.pop_back();
 }
 
 void SubRing::sweep_wheel() {
-    std::erase_if(cells_, [&](const Cell& cell) { return !live(cell); });
-    std::make_heap(cells_.begin(), cells_.end(),
-                   [](const Cell& a, const Cell& b) { return a.due > b.due; });
+    for (Heap* heap : {&deadlines_, &rechecks_}) {
+        std::erase_if(*heap, [&](const Cell& cell) { return !live(cell); });
+        std::make_heap(heap->begin(), heap->end(), later);
+    }
+}
+
+/// The heap whose first cell becomes ready next, or null. Drops stale cells from both fronts.
+SubRing::Heap* SubRing::next_heap() {
+    for (Heap* heap : {&deadlines_, &rechecks_}) {
+        while (!heap->empty() && !live(heap->front())) {
+            pop_cell(*heap);
+        }
+    }
+    if (!rechecks_.empty() && admits_recheck() &&
+        (deadlines_.empty() || later(deadlines_.front(), rechecks_.front()))) {
+        return &rechecks_;
+    }
+    return deadlines_.empty() ? nullptr : &deadlines_;
 }
 
 void SubRing::publish() {
-    while (!cells_.empty() && !live(cells_.front())) {
-        pop_cell();
-    }
     const auto changed = [&](std::atomic<std::uint32_t>& figure, std::uint32_t now_is,
                              Totals::Sum sum) {
         const std::uint32_t was = figure.load(std::memory_order_relaxed);
@@ -448,7 +491,8 @@ void SubRing::publish() {
     changed(in_flight_, in_flight_count_, Totals::in_flight);
     ready_messages_.store(ready_messages_count_, std::memory_order_relaxed);
     head_.store(first_ == kNoSlot ? kNever : slots_[first_].at, std::memory_order_release);
-    const std::int64_t first_due = cells_.empty() ? kNever : cells_.front().due;
+    const Heap* const heap = next_heap();
+    const std::int64_t first_due = heap == nullptr ? kNever : heap->front().due;
     if (due_.load(std::memory_order_relaxed) != first_due) {
         due_.store(first_due, std::memory_order_seq_cst);
     }

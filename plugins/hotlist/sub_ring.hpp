@@ -12,6 +12,10 @@
 // A slot is cleared (to IDLE) in two places only: an empty verdict whose epoch is the one of the
 // checkout, and a covered release of a drained claim. Everything else keeps it, which is the safe
 // side.
+//
+// The wheel is two heaps. Deadlines (the end of a delay, window or lease) become ready when due.
+// Rechecks of leases that are still running usually find nothing, so they enter the ready list only
+// a few at a time and never pile up in front of new messages.
 #pragma once
 #include "figures.hpp"
 #include "segmented.hpp"
@@ -42,10 +46,18 @@ struct Rules {
     bool only_window() const noexcept { return delay.count() <= 0 && window.count() > 0; }
 };
 
-/// A lease is never believed for longer: the release that ends it may have been told before the
-/// verdict arrived, and then nobody else brings the partition back (F-1).
+/// A leased partition is rechecked after this long. The release may have been reported before the
+/// verdict arrived, or to another broker, and then nothing else brings the partition back.
 /// @source HL-3, F-1
 inline constexpr Nanoseconds kMostLeasePark = std::chrono::milliseconds(1000);
+/// With more leases than this in a sub-ring, the old ones are rechecked less often, so that the
+/// rate stays near this number. Eight sub-rings make about 1,000 rechecks a second.
+inline constexpr std::uint32_t kRechecksPerSecond = 128;
+/// A backed-off recheck waits this multiple of the time since the last delivery or mark.
+inline constexpr int kRecheckBackoff = 3;
+inline constexpr Nanoseconds kLongestRecheck = std::chrono::seconds(30);
+/// Rechecks allowed in an otherwise empty ready list. Eight sub-rings fill one claim of 16 names.
+inline constexpr std::uint32_t kRechecksInLine = 2;
 /// Bounds of the next look at an empty partition of a deferred queue.
 inline constexpr Nanoseconds kLeastEmptyRevisit = std::chrono::milliseconds(50);
 inline constexpr Nanoseconds kMostEmptyRevisit = std::chrono::milliseconds(1000);
@@ -153,7 +165,7 @@ public:
     }
     /// Place in line of the head of the ready list; kNever: empty.
     std::int64_t head() const noexcept { return head_.load(std::memory_order_acquire); }
-    /// When the first wheel entry is due; kNever: none.
+    /// When the next wheel entry can become ready; kNever: none.
     std::int64_t due() const noexcept { return due_.load(std::memory_order_seq_cst); }
     /// Delay or window became shorter: whatever waits is looked at by the next drain.
     void hasten(SteadyTime now);
@@ -183,6 +195,8 @@ private:
         bool drained : 1; ///< the last claim reached the partition's end
         /// Delayed queue: only a walk told of it, so its age is not known.
         bool walked : 1;
+        bool awaits_recheck : 1; ///< WHEEL: its cell is in rechecks_
+        bool rechecking : 1;     ///< READY, IN FLIGHT: it came from rechecks_
     };
     static_assert(sizeof(Slot) <= 56, "a million of them are held");
 
@@ -190,6 +204,8 @@ private:
         std::int64_t due;
         Local local;
     };
+    using Heap = std::vector<Cell>; ///< min-heap by due
+    static bool later(const Cell& a, const Cell& b) noexcept { return a.due > b.due; }
 
     // All below require mutex_.
     Slot& slot(Local local);
@@ -199,6 +215,15 @@ private:
     }
     void make_ready(Local local, SteadyTime now, std::uint32_t held_ms, ReadyOrder& order);
     void park(Local local, SteadyTime until, std::uint32_t held_ms = 0);
+    void park_leased(Local local, SteadyTime until, bool quiet, bool again, SteadyTime now,
+                     const Rules& rules);
+    void push_cell(Heap& heap, Local local, SteadyTime until);
+    bool crowded() const noexcept { return wheel_count_ > kRechecksPerSecond; }
+    /// Rechecks may fill half of a long ready list, so that a backlog does not starve them.
+    bool admits_recheck() const noexcept {
+        return ready_rechecks_ < std::max(kRechecksInLine, ready_count_ - ready_rechecks_);
+    }
+    Heap* next_heap();
     bool window_over(const Slot& slot, SteadyTime now, const Rules& rules) const;
     void clear(Slot& slot);
     void unlink_head();
@@ -208,7 +233,7 @@ private:
         return slot.state == State::wheel && slot.at == cell.due;
     }
     void sweep_wheel();
-    void pop_cell();
+    static void pop_cell(Heap& heap);
     void publish();
     void settle_empty(Local local, bool quiet, SteadyTime taken_at, SteadyTime now,
                       const Rules& rules, ReadyOrder& order);
@@ -217,9 +242,10 @@ private:
     std::size_t stripe_ = 0;
     mutable std::mutex mutex_;
     Segmented<Slot> slots_;
-    std::vector<Cell> cells_; ///< min-heap by due
+    Heap deadlines_, rechecks_;
     Local first_ = kNoSlot, last_ = kNoSlot;
     std::uint32_t ready_count_ = 0, wheel_count_ = 0, in_flight_count_ = 0;
+    std::uint32_t ready_rechecks_ = 0; ///< part of ready_count_
     std::uint64_t ready_messages_count_ = 0;
 
     std::atomic<std::uint32_t> ready_{0}, wheel_{0}, in_flight_{0};

@@ -19,7 +19,7 @@ endfunction()
 # ---- leases and releases ----
 
 broken_schedule(parks_for_the_whole_lease sub_ring.cpp
-  "const SteadyTime cap = now + kMostLeasePark;" "const SteadyTime cap = SteadyTime::max();"
+  "const SteadyTime cap = now + wait;" "const SteadyTime cap = SteadyTime::max();"
   HotListSchedule.F1_ALeasedVerdictThatArrivesAfterTheReleaseCostsASecondNotTheLease)
 broken_schedule(clears_by_marks_alone sub_ring.cpp
   "covered && one.batch == 0 && one.drained" "covered && one.batch == 0"
@@ -41,7 +41,7 @@ broken_schedule(promotes_what_is_drained sub_ring.cpp
   "covered && one.batch == 0 && one.drained" "false"
   HotListSchedule.F4_ACoveredAckOfADrainedPartitionCausesNoClaimAndNoWake)
 broken_schedule(clears_what_is_leased sub_ring.cpp
-  "park(local, lease_park(verdict.until, now, rules)); // never cleared" "clear(one);"
+  "park_leased(local, verdict.until, quiet, rechecked, now, rules); // never cleared" "clear(one);"
   HotListSchedule.F5_APartitionWhoseRowWasLockedIsFoundAgain
   HotListSchedule.F1_ALeasedVerdictThatArrivesAfterTheReleaseCostsASecondNotTheLease)
 broken_schedule(keeps_what_a_dying_pop_held sub_ring.cpp
@@ -245,7 +245,7 @@ broken_schedules(nacks_promote_nothing sub_ring.cpp
             }"
   NoMarkedPartitionIsLostWithoutAFloor)
 broken_schedules(leases_park_for_good sub_ring.cpp
-  "const SteadyTime cap = now + kMostLeasePark;" "const SteadyTime cap = SteadyTime::max();"
+  "const SteadyTime cap = now + wait;" "const SteadyTime cap = SteadyTime::max();"
   NoMarkedPartitionIsLostWithoutAFloor)
 broken_schedules(ghosts_stay sub_ring.cpp
   "!rules.deferred() || taken_at >= ghost_at" "!rules.deferred()"
