@@ -110,7 +110,7 @@ CREATE OR REPLACE FUNCTION queen.configure_queue_v1(
     p_name text, p_options jsonb,
     p_tenant uuid DEFAULT '00000000-0000-0000-0000-000000000001')
 RETURNS jsonb
-LANGUAGE plpgsql AS $$
+LANGUAGE plpgsql SET enable_seqscan = off AS $$
 DECLARE
     v_given  jsonb := coalesce(nullif(p_options, 'null'), '{}');
     v_mode   text;

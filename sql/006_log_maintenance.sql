@@ -10,8 +10,8 @@
 --                         known group this rule removes nothing: the first may still come (K05).
 --   max_wait_time_eviction   older than maxWaitTimeSeconds, or than ttl where somebody set it;
 --                         whatever retentionEnabled says (RT-8)
--- A zero switches a rule off. What is leased goes as well; a cursor below log_start goes on with
--- the next segment that exists (RT-9).
+-- A zero switches a rule off. Leased messages stay (006_log_expiry.sql). A cursor below log_start
+-- goes on with the next segment that exists (RT-9).
 --
 -- Each step is one short transaction: bounded in rows and bytes, one partition locked at a time
 -- (LK-4); the cleanup, which needs many, takes them by id and skips those in use. Lock order as in
@@ -19,21 +19,22 @@
 -- Isolation: READ COMMITTED; whatever decides is read by a statement after the one that locked.
 -- Errors: 22004 for a cutoff that must not be null, 55P03 when a row stays locked.
 
+-- Drops what an interrupted CREATE INDEX CONCURRENTLY left behind, so that it is built again.
+CREATE OR REPLACE FUNCTION queen._drop_invalid_index(p_name text) RETURNS void
+LANGUAGE plpgsql AS $$
+BEGIN
+    IF (SELECT NOT i.indisvalid FROM pg_index i
+        WHERE i.indexrelid = to_regclass('queen.' || p_name)) THEN
+        EXECUTE format('DROP INDEX queen.%I', p_name);
+    END IF;
+END $$;
+
+-- @
 -- What retention looks for, oldest first within a queue (RT-10): partitions with messages, and
 -- partitions with hashes of messages that are gone. Pushes into partitions that hold something
--- touch neither index. Built beside the traffic; one that was left unfinished is made anew.
-DO $$
-DECLARE
-    v_index text;
-BEGIN
-    FOREACH v_index IN ARRAY ARRAY['log_partitions_live', 'log_partitions_purgeable',
-                                   'log_partitions_idle'] LOOP
-        IF (SELECT NOT i.indisvalid FROM pg_index i
-            WHERE i.indexrelid = to_regclass('queen.' || v_index)) THEN
-            EXECUTE format('DROP INDEX queen.%I', v_index);
-        END IF;
-    END LOOP;
-END $$;
+-- touch neither index.
+SELECT queen._drop_invalid_index(i)
+FROM unnest(ARRAY['log_partitions_live', 'log_partitions_purgeable', 'log_partitions_idle']) i;
 
 -- @
 CREATE INDEX CONCURRENTLY IF NOT EXISTS log_partitions_live
@@ -55,26 +56,25 @@ CREATE INDEX CONCURRENTLY IF NOT EXISTS log_partitions_idle
 -- here find their partition gone and fail (40001), pops skip what is locked. A fire under way is
 -- waited for; one that comes later finds its rows gone.
 CREATE OR REPLACE FUNCTION queen.delete_queue_v1(p_tenant uuid, p_name text) RETURNS boolean
-LANGUAGE plpgsql AS $$
+LANGUAGE plpgsql SET enable_seqscan = off SET jit = off AS $$
 DECLARE
     v_qid  uuid;
     v_pids uuid[];
-    v_keys text[] := '{}';
+    v_rows tid[] := '{}';
 BEGIN
     -- First of all (LK-1). During the boot that makes that table there is none yet.
     IF to_regclass('queen.log_timers') IS NOT NULL THEN
-        v_keys := ARRAY(SELECT t.timer_key FROM queen.log_timers t
+        v_rows := ARRAY(SELECT t.ctid FROM queen.log_timers t
                         WHERE t.tenant_id = p_tenant AND t.queue = p_name
                         ORDER BY t.timer_key FOR UPDATE);
-        DELETE FROM queen.log_timers t
-        WHERE t.tenant_id = p_tenant AND t.queue = p_name AND t.timer_key = ANY (v_keys);
+        DELETE FROM queen.log_timers t WHERE t.ctid = ANY (v_rows);
     END IF;
     PERFORM pg_advisory_xact_lock(queen._queue_lock(p_tenant, p_name));
     SELECT q.id INTO v_qid FROM queen.queues q
     WHERE q.tenant_id = p_tenant AND q.name = p_name
     FOR UPDATE;
     IF NOT FOUND THEN
-        RETURN cardinality(v_keys) > 0;
+        RETURN cardinality(v_rows) > 0;
     END IF;
     v_pids := ARRAY(SELECT p.id FROM queen.log_partitions p WHERE p.queue_id = v_qid
                     ORDER BY p.id FOR UPDATE);
@@ -93,8 +93,9 @@ END $$;
 -- A page of the partitions in which a rule has something to look at, from behind the key given;
 -- nulls begin. p_work: retention, max_wait or txns. Queue by queue, oldest first; a page shorter
 -- than p_limit is the last. The cutoffs are those of the queue by the database's clock, null where
--- a rule is off; completed_cutoff is of retention only. Rows read follow what is due, and the
--- number of queues, whatever the number of partitions (F-21).
+-- a rule is off; completed_cutoff is of retention only. Rows read follow what is due, whatever the
+-- number of partitions (F-21). The scan alternates between the next queue that has data and the next
+-- that has a rule, so empty queues cost nothing.
 -- Hashes are kept for the dedup window, completedRetentionSeconds and 900 s, the longest of these,
 -- and for as long as their messages: an ack names a message by its hash however old it is (RT-7).
 CREATE OR REPLACE FUNCTION queen.log_due_v1(
@@ -103,7 +104,8 @@ RETURNS TABLE (queue_id uuid, oldest_at timestamptz, partition_id uuid, cutoff t
                completed_cutoff timestamptz)
 LANGUAGE plpgsql STABLE
 SET enable_seqscan = off SET enable_bitmapscan = off SET enable_sort = off
-SET enable_incremental_sort = off SET max_parallel_workers_per_gather = 0 AS $$
+SET enable_incremental_sort = off SET max_parallel_workers_per_gather = 0
+SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
     c_nobody CONSTANT uuid := '00000000-0000-0000-0000-000000000000';
     v_now    timestamptz := queen._clock();
@@ -112,14 +114,26 @@ DECLARE
     v_id     uuid;
     v_found  integer;
     v_queue  record;
+    v_next   uuid := p_after_queue;
+    v_done   uuid := c_nobody;
 BEGIN
     IF p_work NOT IN ('retention', 'max_wait', 'txns') THEN
         RAISE EXCEPTION 'unknown work "%"; allowed: retention, max_wait, txns', p_work
             USING ERRCODE = '22023';
     END IF;
-    FOR v_queue IN
+    LOOP
+        IF v_next IS NULL AND p_work = 'txns' THEN
+            SELECT p.queue_id INTO v_next FROM queen.log_partitions p
+            WHERE p.queue_id > v_done AND p.txns_start < p.log_start
+            ORDER BY p.queue_id, p.oldest_txn_at LIMIT 1;
+        ELSIF v_next IS NULL THEN
+            SELECT p.queue_id INTO v_next FROM queen.log_partitions p
+            WHERE p.queue_id > v_done AND p.oldest_live_at IS NOT NULL
+            ORDER BY p.queue_id, p.oldest_live_at LIMIT 1;
+        END IF;
         SELECT w.id, v_now - make_interval(secs => w.age) AS first_cutoff,
                v_now - make_interval(secs => w.completed_age) AS second_cutoff
+        INTO v_queue
         FROM (SELECT q.id,
                      CASE p_work
                          WHEN 'retention' THEN
@@ -131,10 +145,13 @@ BEGIN
                      CASE WHEN p_work = 'retention' AND q.retention_enabled
                           THEN nullif(q.completed_retention_seconds, 0) END AS completed_age
               FROM queen.queues q
-              WHERE q.id >= coalesce(p_after_queue, c_nobody)
+              WHERE q.id >= v_next
               ORDER BY q.id OFFSET 0) w
         WHERE w.age IS NOT NULL OR w.completed_age IS NOT NULL
-    LOOP
+        LIMIT 1;
+        EXIT WHEN NOT FOUND;
+        v_done := v_queue.id;
+        v_next := NULL;
         v_at := CASE WHEN v_queue.id = p_after_queue THEN p_after_at END;
         v_id := CASE WHEN v_queue.id = p_after_queue THEN p_after_id END;
         IF p_work = 'txns' THEN
@@ -187,20 +204,22 @@ LANGUAGE sql STABLE AS $$
           SELECT queen._offset_before(p.id, m.subscription_timestamp, p.log_start, p.last_offset,
                                       p.newest_at)
           FROM queen.log_partitions p
-          JOIN queen.queues q ON q.id = p.queue_id
-          JOIN queen.consumer_groups_metadata m
-            ON m.queue_id = q.id
-            -- A discovery that has not met the queue yet.
-            OR (m.queue_id IS NULL AND m.tenant_id = q.tenant_id
-                AND (m.namespace = '' OR m.namespace = q.namespace)
-                AND (m.task = '' OR m.task = q.task)
+          CROSS JOIN LATERAL (SELECT * FROM queen.queues q WHERE q.id = p.queue_id OFFSET 0) q
+          CROSS JOIN LATERAL (
+              SELECT * FROM queen.consumer_groups_metadata m WHERE m.queue_id = q.id
+              UNION ALL  -- subscriptions to labels that have not reached the queue yet
+              SELECT * FROM (SELECT * FROM queen.consumer_groups_metadata d
+                             WHERE d.queue_id IS NULL OFFSET 0) m
+              WHERE m.tenant_id = q.tenant_id
+                AND m.namespace IN ('', q.namespace) AND m.task IN ('', q.task)
                 AND NOT EXISTS (SELECT 1 FROM queen.consumer_groups_metadata r
                                 WHERE r.queue_id = q.id
-                                  AND r.consumer_group = m.consumer_group))
+                                  AND r.consumer_group = m.consumer_group OFFSET 0)
+              OFFSET 0) m
           WHERE p.id = p_pid AND m.partition_name = ''
             AND NOT EXISTS (SELECT 1 FROM queen.log_consumers c
                             WHERE c.partition_id = p_pid
-                              AND c.consumer_group = m.consumer_group)) g
+                              AND c.consumer_group = m.consumer_group OFFSET 0)) g
 $$;
 
 -- @
@@ -211,8 +230,8 @@ $$;
 -- one segment more than it may take, so it reads neither what was removed before nor a long stale
 -- backlog (RT-5, F-22). p_history_type: instead of retention.
 -- consumed_*: the part of it that went because it was consumed.
--- Locks the partition; for the second rule against the creation of cursors as well, which pops
--- skip: a group is known before it is served, or begins behind what is gone.
+-- The partition lock also keeps cursors from being created or moved back: a group is known before it
+-- is served, or begins behind what is gone.
 CREATE OR REPLACE FUNCTION queen.log_retention_step_v1(
     p_pid uuid, p_all_cutoff timestamptz, p_completed_cutoff timestamptz, p_max_rows integer,
     p_history_type text DEFAULT NULL)
@@ -223,21 +242,24 @@ SET enable_seqscan = off SET enable_bitmapscan = off AS $$
 DECLARE
     v_part record;
     v_upto bigint;
+    v_keep bigint;  -- the first offset that a lease protects
     v_walk record;
 BEGIN
     PERFORM set_config('lock_timeout', queen._step_lock_timeout(), true);
-    IF p_completed_cutoff IS NULL THEN
-        PERFORM 1 FROM queen.log_partitions p WHERE p.id = p_pid FOR NO KEY UPDATE;
-    ELSE
-        PERFORM 1 FROM queen.log_partitions p WHERE p.id = p_pid FOR UPDATE;
+    PERFORM 1 FROM queen.log_partitions p WHERE p.id = p_pid FOR UPDATE;
+    IF p_completed_cutoff IS NOT NULL THEN
         v_upto := queen._consumed_by_all(p_pid);
     END IF;
-    SELECT p.log_start, p.oldest_live_at INTO v_part
+    SELECT p.log_start, p.last_offset, p.oldest_live_at INTO v_part
     FROM queen.log_partitions p WHERE p.id = p_pid;
     IF NOT FOUND THEN
         RETURN QUERY SELECT 0::bigint, 0::bigint, true, 0::bigint, 0::bigint, 0::bigint, 0::bigint,
                             0::bigint;
         RETURN;
+    END IF;
+    IF p_all_cutoff IS NOT NULL THEN
+        v_keep := queen._first_leased_offset(p_pid, v_part.log_start, v_part.last_offset,
+                                             p_all_cutoff);
     END IF;
 
     SELECT count(*) FILTER (WHERE w.goes) AS segments,
@@ -261,7 +283,8 @@ BEGIN
                        bool_and(s.aged OR s.completed) OVER f AS may
                 FROM (SELECT g.base_offset, g.end_offset, g.created_at,
                              octet_length(g.blob) AS size,
-                             coalesce(g.created_at < p_all_cutoff, false) AS aged,
+                             coalesce(g.created_at < p_all_cutoff, false)
+                                 AND coalesce(g.end_offset < v_keep, true) AS aged,
                              coalesce(g.created_at < p_completed_cutoff
                                       AND g.end_offset <= v_upto, false) AS completed
                       FROM queen.log_segments g
@@ -290,6 +313,11 @@ BEGIN
     ELSIF v_walk.oldest IS DISTINCT FROM v_part.oldest_live_at THEN
         -- Else a watermark that is wrong would bring the partition here for ever.
         UPDATE queen.log_partitions p SET oldest_live_at = v_walk.oldest WHERE p.id = p_pid;
+    END IF;
+    IF v_keep IS NOT NULL AND NOT v_walk.more THEN
+        PERFORM queen._expire_behind_leases(p_pid, queen._offset_until(
+            p_pid, p_all_cutoff - interval '1 microsecond',
+            coalesce(v_walk.start, v_part.log_start) - 1, v_part.last_offset));
     END IF;
     RETURN QUERY SELECT v_walk.segments, coalesce(v_walk.start, v_part.log_start), NOT v_walk.more,
                         v_walk.frames, v_walk.size, v_walk.consumed, v_walk.consumed_frames,
@@ -434,7 +462,7 @@ LANGUAGE sql STABLE AS $$
     SELECT EXISTS (
         SELECT 1
         FROM queen.log_partitions p
-        JOIN queen.queues q ON q.id = p.queue_id
+        CROSS JOIN LATERAL (SELECT * FROM queen.queues q WHERE q.id = p.queue_id OFFSET 0) q
         WHERE p.id = p_pid AND p.created_at < p_cutoff AND p.last_write_at < p_cutoff
           AND p.segment_count = 0
           AND (p.newest_at IS NULL
@@ -452,7 +480,7 @@ LANGUAGE sql STABLE AS $$
                          AND NOT EXISTS (SELECT 1 FROM queen.consumer_groups_metadata m
                                          WHERE m.queue_id = p.queue_id
                                            AND m.consumer_group = c.consumer_group
-                                           AND m.partition_name = '')))))
+                                           AND m.partition_name = '' OFFSET 0)))))
 $$;
 
 -- @
@@ -466,7 +494,9 @@ CREATE OR REPLACE FUNCTION queen.log_partition_cleanup_step_v1(
     p_cutoff timestamptz, p_max_rows integer, p_after_at timestamptz DEFAULT NULL,
     p_after_id uuid DEFAULT NULL)
 RETURNS TABLE (deleted bigint, done boolean, last_at timestamptz, last_id uuid)
-LANGUAGE plpgsql AS $$
+LANGUAGE plpgsql
+SET enable_seqscan = off SET enable_bitmapscan = off SET plan_cache_mode = force_custom_plan
+SET jit = off AS $$
 DECLARE
     v_limit  integer := greatest(p_max_rows, 1);
     v_page   record;
@@ -492,12 +522,12 @@ BEGIN
     v_pids := coalesce(v_page.dead, '{}');
     IF cardinality(v_pids) > 0 THEN
         v_qids := ARRAY(SELECT q.id FROM queen.queues q
-                        WHERE q.id IN (SELECT p.queue_id FROM queen.log_partitions p
-                                       WHERE p.id = ANY (v_pids))
+                        WHERE q.id = ANY (ARRAY(SELECT p.queue_id FROM queen.log_partitions p
+                                                WHERE p.id = ANY (v_pids)))
                         ORDER BY q.tenant_id, q.name
                         FOR NO KEY UPDATE SKIP LOCKED);
         v_pids := ARRAY(SELECT p.id FROM queen.log_partitions p
-                        WHERE p.id = ANY (v_pids) AND p.queue_id = ANY (v_qids)
+                        WHERE p.id = ANY (v_pids) AND (p.queue_id = ANY (v_qids)) IS TRUE
                         ORDER BY p.id
                         FOR UPDATE SKIP LOCKED);
         PERFORM 1 FROM queen.log_consumers c WHERE c.partition_id = ANY (v_pids)
@@ -507,7 +537,7 @@ BEGIN
         UPDATE queen.queues q SET partitions_deleted = q.partitions_deleted + w.n
         FROM (SELECT p.queue_id, count(*) AS n FROM queen.log_partitions p
               WHERE p.id = ANY (v_pids) GROUP BY p.queue_id) w
-        WHERE q.id = w.queue_id;
+        WHERE q.id = w.queue_id AND q.id = ANY (v_qids);
         INSERT INTO queen.retention_history
             (partition_id, messages_deleted, retention_type, executed_at)
         SELECT u.pid, 0, '__partition_deleted__', queen._clock() FROM unnest(v_pids) AS u (pid);
@@ -539,6 +569,7 @@ END $$;
 
 -- @
 SELECT queen._keep_only(ARRAY[
+    '_drop_invalid_index(text)',
     'delete_queue_v1(uuid, text)', 'log_due_v1(text, uuid, timestamptz, uuid, integer)',
     '_step_bytes()', '_step_lock_timeout()', '_consumed_by_all(uuid)',
     'log_retention_step_v1(uuid, timestamptz, timestamptz, integer, text)',

@@ -34,6 +34,34 @@ CREATE TABLE IF NOT EXISTS queen.queue_stats (
 );
 
 -- @
+-- The queue's _queue_fingerprints value at the last refresh; null if it changed during the refresh.
+SELECT queen._add_column('queen.queue_stats', 'fingerprint', 'bigint');
+
+-- @
+-- For each queue with an id in the range, a hash of the row versions and live leases that its
+-- statistics are computed from. It costs a fraction of the statistics: range scans, and no segments.
+CREATE OR REPLACE FUNCTION queen._queue_fingerprints(p_low uuid, p_high uuid, p_now timestamptz)
+RETURNS TABLE (queue_id uuid, fingerprint bigint)
+LANGUAGE sql STABLE AS $$
+    SELECT r.id, bit_xor(r.hash)
+    FROM (SELECT q.id, 0::bigint AS hash FROM queen.queues q WHERE q.id BETWEEN p_low AND p_high
+          UNION ALL
+          SELECT p.queue_id, hash_record_extended(
+                     ROW(p.ctid, p.xmin, c.ctid, c.xmin, c.lease_expires_at >= p_now), 1)
+          FROM queen.log_partitions p
+          LEFT JOIN LATERAL (SELECT c.ctid, c.xmin, c.lease_expires_at FROM queen.log_consumers c
+                             WHERE c.partition_id = p.id OFFSET 0) c ON true
+          WHERE p.queue_id BETWEEN p_low AND p_high
+          UNION ALL
+          SELECT m.queue_id, hash_record_extended(ROW(m.ctid, m.xmin), 2)
+          FROM queen.consumer_groups_metadata m WHERE m.queue_id BETWEEN p_low AND p_high
+          UNION ALL
+          SELECT d.queue_id, uuid_hash_extended(d.id, 3)
+          FROM queen.log_dlq d WHERE d.queue_id BETWEEN p_low AND p_high) r
+    GROUP BY r.id
+$$;
+
+-- @
 -- The same for each group of a queue, queue mode where it has a cursor.
 CREATE TABLE IF NOT EXISTS queen.group_stats (
     queue_id       uuid NOT NULL REFERENCES queen.queues (id) ON DELETE CASCADE,
@@ -94,4 +122,6 @@ LANGUAGE sql STABLE AS $$
 $$;
 
 -- @
-SELECT queen._keep_only(ARRAY['_rates(queen.queue_stats, timestamptz, bigint, bigint)']);
+SELECT queen._keep_only(ARRAY[
+    '_queue_fingerprints(uuid, uuid, timestamptz)',
+    '_rates(queen.queue_stats, timestamptz, bigint, bigint)']);

@@ -23,7 +23,8 @@
 -- one queue is one index range of the partitions and one key range of the cursors for each (F-54).
 -- _queue_figures and _group_figures are inlined into their callers, so they must stay single
 -- STABLE selects without SET, called with plain variables; else each answer is written to a
--- temporary file in between.
+-- temporary file in between. OFFSET 0 keeps a subquery a lookup by key: as a join, planned without
+-- statistics, it can become quadratic. tests/sql/scaling_test.cpp checks every operation for that.
 --
 -- Measured with 100,000 partitions of the queue beside 100,000 of another, two groups each, a tenth
 -- leased, all behind and all written to in the last minutes, which is the worst (2026-11-29,
@@ -60,6 +61,24 @@ BEGIN
 END $$;
 
 -- @
+-- The id of one queue, or with a null name those of all queues of the tenant.
+CREATE OR REPLACE FUNCTION queen._queue_ids(p_tenant uuid, p_name text) RETURNS uuid[]
+LANGUAGE sql STABLE AS $$
+    SELECT ARRAY(SELECT q.id FROM queen.queues q WHERE q.tenant_id = p_tenant AND q.name = p_name
+                 UNION ALL
+                 SELECT q.id FROM queen.queues q WHERE q.tenant_id = p_tenant AND p_name IS NULL)
+$$;
+
+-- @
+-- The id of a partition, or null. Without statistics every index that begins with queue_id looks
+-- equally good; the range and the order leave only the one on the name.
+CREATE OR REPLACE FUNCTION queen._partition_id(p_qid uuid, p_name text) RETURNS uuid
+LANGUAGE sql STABLE STRICT SET enable_sort = off AS $$
+    SELECT p.id FROM queen.log_partitions p
+    WHERE p.queue_id = p_qid AND p.name BETWEEN p_name AND p_name ORDER BY p.name LIMIT 1
+$$;
+
+-- @
 -- The partitions of some queues, each as its queue as a whole sees it. done: the offset that the
 -- backlog lies above. held: a live lease, or the delay after a failure, keeps it from somebody.
 CREATE OR REPLACE FUNCTION queen._queue_figures(p_qids uuid[], p_now timestamptz)
@@ -78,7 +97,7 @@ LANGUAGE sql STABLE ROWS 1000 AS $$
     CROSS JOIN LATERAL (
         SELECT array_agg(m.consumer_group) AS names
         FROM queen.consumer_groups_metadata m
-        WHERE m.queue_id = u.qid AND m.partition_name = ''
+        WHERE m.queue_id = u.qid
           AND m.consumer_group <> '__QUEUE_MODE__') g
     CROSS JOIN LATERAL (
         SELECT EXISTS (SELECT 1 FROM queen.log_dlq l WHERE l.queue_id = u.qid) AS has_any) y
@@ -99,11 +118,11 @@ LANGUAGE sql STABLE ROWS 1000 AS $$
                                         p.last_offset, p.newest_at)) AS seed
         FROM queen.consumer_groups_metadata m
         WHERE k.registered < cardinality(g.names)
-          AND m.queue_id = u.qid AND m.partition_name = ''
+          AND m.queue_id = u.qid
           AND m.consumer_group <> '__QUEUE_MODE__'
           AND NOT EXISTS (SELECT 1 FROM queen.log_consumers c
                           WHERE c.partition_id = p.id
-                            AND c.consumer_group = m.consumer_group)) r
+                            AND c.consumer_group = m.consumer_group OFFSET 0)) r
     CROSS JOIN LATERAL (
         SELECT greatest(coalesce(least(k.named, r.seed), k.lowest, -1), p.log_start - 1)
             AS done) d
@@ -128,7 +147,7 @@ LANGUAGE sql STABLE ROWS 1000 AS $$
            coalesce(c.worker_id IS NOT NULL AND c.lease_expires_at >= p_now, false)
     FROM (SELECT min(m.subscription_timestamp) AS at
           FROM queen.consumer_groups_metadata m
-          WHERE m.queue_id = p_qid AND m.partition_name = '' AND m.consumer_group = p_group
+          WHERE m.queue_id = p_qid AND m.consumer_group = p_group
             AND p_group <> '__QUEUE_MODE__') g
     CROSS JOIN LATERAL (
         SELECT * FROM queen.log_partitions l WHERE l.queue_id = p_qid OFFSET 0) p
@@ -156,6 +175,14 @@ LANGUAGE sql IMMUTABLE AS $$
         'processing', coalesce(p_processing, 0),
         'completed', coalesce(greatest(p_total - p_backlog - p_dead_kept, 0), 0),
         'failed', NULL, 'deadLetter', coalesce(p_dead, 0))
+$$;
+
+-- @
+-- The queues that a list shows.
+CREATE OR REPLACE FUNCTION queen._newest_queues(p_tenant uuid) RETURNS SETOF queen.queues
+LANGUAGE sql STABLE AS $$
+    SELECT * FROM queen.queues q WHERE q.tenant_id = p_tenant
+    ORDER BY q.created_at DESC, q.name LIMIT 10000
 $$;
 
 -- @
@@ -202,24 +229,18 @@ CREATE OR REPLACE FUNCTION queen.list_queues_v1(p_tenant uuid) RETURNS jsonb
 LANGUAGE plpgsql STABLE SET enable_seqscan = off AS $$
 DECLARE
     v_now  timestamptz := queen._clock();
-    v_qids uuid[] := ARRAY(SELECT q.id FROM queen.queues q WHERE q.tenant_id = p_tenant
-                           ORDER BY q.created_at DESC, q.name LIMIT 10000);
     v_rows jsonb;
 BEGIN
-    WITH figures AS (
-        SELECT f.queue_id, count(*) AS partitions, sum(f.bytes) AS bytes,
-               sum(f.segments) AS segments, sum(f.total) AS total, sum(f.backlog) AS backlog,
-               sum(f.processing) AS processing, sum(f.dead) AS dead,
-               sum(f.dead_kept) AS dead_kept
-        FROM queen._queue_figures(v_qids, v_now) f
-        GROUP BY f.queue_id)
     SELECT jsonb_agg(queen._queue_row(q, f.partitions, f.bytes, f.segments, f.total, f.backlog,
                                       f.processing, f.dead, f.dead_kept)
                      ORDER BY q.created_at DESC, q.name)
     INTO v_rows
-    FROM queen.queues q
-    LEFT JOIN figures f ON f.queue_id = q.id
-    WHERE q.id = ANY (v_qids);
+    FROM queen._newest_queues(p_tenant) q
+    CROSS JOIN LATERAL (
+        SELECT count(*) AS partitions, sum(f.bytes) AS bytes, sum(f.segments) AS segments,
+               sum(f.total) AS total, sum(f.backlog) AS backlog, sum(f.processing) AS processing,
+               sum(f.dead) AS dead, sum(f.dead_kept) AS dead_kept
+        FROM queen._queue_figures(ARRAY[q.id], v_now) f) f;
     RETURN queen._queue_list(p_tenant, v_rows) || jsonb_build_object('statsAge', 0);
 END $$;
 
@@ -410,7 +431,6 @@ LANGUAGE plpgsql STABLE SET enable_seqscan = off AS $$
 DECLARE
     v_now    timestamptz := queen._clock();
     v_labels text[];
-    v_qids   uuid[];
     v_rows   jsonb;
 BEGIN
     IF p_label NOT IN ('namespace', 'task') THEN
@@ -421,22 +441,15 @@ BEGIN
                       FROM queen.queues q WHERE q.tenant_id = p_tenant
                         AND CASE p_label WHEN 'task' THEN q.task ELSE q.namespace END <> ''
                       ORDER BY 1);
-    v_qids := ARRAY(SELECT q.id FROM queen.queues q WHERE q.tenant_id = p_tenant
-                      AND CASE p_label WHEN 'task' THEN q.task ELSE q.namespace END
-                          = ANY (v_labels[:10000]));
-    WITH figures AS (
-        SELECT f.queue_id, count(*) AS partitions, sum(f.total) AS total,
-               sum(f.backlog - f.processing) AS pending
-        FROM queen._queue_figures(v_qids, v_now) f
-        GROUP BY f.queue_id),
-    labels AS (
-        SELECT CASE p_label WHEN 'task' THEN q.task ELSE q.namespace END AS label,
-               count(*) AS queues, coalesce(sum(f.partitions), 0) AS partitions,
-               coalesce(sum(f.total), 0) AS total, coalesce(sum(f.pending), 0) AS pending
-        FROM queen.queues q
-        LEFT JOIN figures f ON f.queue_id = q.id
-        WHERE q.id = ANY (v_qids)
-        GROUP BY 1)
+    WITH labels AS (
+        SELECT q.label, count(DISTINCT q.id) AS queues, count(f.pid) AS partitions,
+               coalesce(sum(f.total), 0) AS total,
+               coalesce(sum(f.backlog - f.processing), 0) AS pending
+        FROM (SELECT q.id, CASE p_label WHEN 'task' THEN q.task ELSE q.namespace END AS label
+              FROM queen.queues q WHERE q.tenant_id = p_tenant) q
+        LEFT JOIN LATERAL queen._queue_figures(ARRAY[q.id], v_now) f ON true
+        WHERE q.label <> '' AND q.label <= coalesce((SELECT v_labels[10000]), q.label)
+        GROUP BY q.label)
     SELECT jsonb_agg(jsonb_build_object(
                p_label, l.label, 'queues', l.queues, 'partitions', l.partitions,
                'messages', jsonb_build_object('total', l.total, 'pending', l.pending))
@@ -488,8 +501,10 @@ BEGIN
     CROSS JOIN (SELECT sum(g.consumed) AS consumed
                 FROM (SELECT f.queue_id, sum(f.consumed)::bigint AS consumed
                       FROM parts f GROUP BY f.queue_id) f
-                JOIN queen.queue_stats s ON s.queue_id = f.queue_id
-                CROSS JOIN LATERAL queen._rates(s, v_now, s.pushed, f.consumed) g) r;
+                CROSS JOIN LATERAL (
+                    SELECT g.consumed
+                    FROM queen.queue_stats s, queen._rates(s, v_now, s.pushed, f.consumed) g
+                    WHERE s.queue_id = f.queue_id OFFSET 0) g) r;
     RETURN jsonb_build_object(
         'queues', cardinality(v_qids), 'partitions', v_is.partitions,
         'namespaces', v_names.namespaces, 'tasks', v_names.tasks,
@@ -530,6 +545,7 @@ DROP FUNCTION IF EXISTS queen._partition_figures(uuid[], timestamptz);
 
 -- @
 SELECT queen._keep_only(ARRAY[
+    '_queue_ids(uuid, text)', '_partition_id(uuid, text)', '_newest_queues(uuid)',
     '_offset_until(uuid, timestamptz, bigint, bigint)', '_queue_figures(uuid[], timestamptz)',
     '_group_figures(uuid, text, timestamptz)',
     '_message_stats(numeric, numeric, numeric, numeric, numeric)',

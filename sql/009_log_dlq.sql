@@ -19,6 +19,29 @@ BEGIN
 END $$;
 
 -- @
+SELECT queen._drop_invalid_index('log_dlq_message');
+
+-- @
+-- Indexes a hash, because a transaction id may be too long for an index entry.
+CREATE INDEX CONCURRENTLY IF NOT EXISTS log_dlq_message
+    ON queen.log_dlq (hashtextextended(transaction_id, uuid_hash(partition_id)));
+
+-- @
+-- The ids of the dead letters of one message, newest first.
+CREATE OR REPLACE FUNCTION queen._message_letters(p_tenant uuid, p_pid uuid, p_txn text)
+RETURNS uuid[]
+LANGUAGE sql STABLE SET enable_seqscan = off AS $$
+    SELECT ARRAY(
+        SELECT l.id
+        FROM (SELECT * FROM queen.log_dlq d
+              WHERE hashtextextended(d.transaction_id, uuid_hash(d.partition_id))
+                    = hashtextextended(p_txn, uuid_hash(p_pid)) OFFSET 0) l
+        WHERE l.partition_id = p_pid AND l.transaction_id = p_txn
+          AND p_tenant = (SELECT q.tenant_id FROM queen.queues q WHERE q.id = l.queue_id)
+        ORDER BY l.failed_at DESC, l.id DESC)
+$$;
+
+-- @
 -- Letters by id, in the order of the ids, with the names they go by. From the first letter that
 -- brings payloads and error texts over p_bytes together, payloads stay behind (o_available is
 -- false) and errors are cut to 1,000 characters; the first letter is always whole.
@@ -52,9 +75,10 @@ LANGUAGE sql STABLE AS $$
                                   + coalesce(octet_length(l.error), 0)) OVER (ORDER BY w.ord)
                               <= p_bytes AS fits
           FROM unnest(p_ids) WITH ORDINALITY AS w (id, ord)
-          JOIN queen.log_dlq l ON l.id = w.id) d
-    JOIN queen.queues q ON q.id = d.queue_id
-    LEFT JOIN queen.log_partitions p ON p.id = d.partition_id
+          CROSS JOIN LATERAL (SELECT * FROM queen.log_dlq l WHERE l.id = w.id OFFSET 0) l) d
+    CROSS JOIN LATERAL (SELECT q.name FROM queen.queues q WHERE q.id = d.queue_id OFFSET 0) q
+    LEFT JOIN LATERAL (SELECT p.name FROM queen.log_partitions p
+                       WHERE p.id = d.partition_id OFFSET 0) p ON true
     ORDER BY d.ord
 $$;
 
@@ -81,7 +105,7 @@ DECLARE
     v_to    timestamptz := coalesce(p_to, 'infinity');
     v_at    timestamptz := v_to;
     v_id    uuid := '00000000-0000-0000-0000-000000000000';
-    v_qids  uuid[];
+    v_qids  uuid[] := queen._queue_ids(p_tenant, p_queue);
     v_pids  uuid[];
     v_ids   uuid[];
     v_total bigint;
@@ -89,12 +113,6 @@ BEGIN
     IF (p_after_at, p_after_id) < (v_at, v_id) THEN
         v_at := p_after_at;
         v_id := p_after_id;
-    END IF;
-    IF p_queue IS NULL THEN
-        v_qids := ARRAY(SELECT q.id FROM queen.queues q WHERE q.tenant_id = p_tenant);
-    ELSE
-        v_qids := ARRAY(SELECT q.id FROM queen.queues q
-                        WHERE q.tenant_id = p_tenant AND q.name = p_queue);
     END IF;
 
     IF p_partition IS NULL THEN
@@ -123,9 +141,7 @@ BEGIN
                   AND l.consumer_group = p_group) c;
         END IF;
     ELSE
-        v_pids := v_qids || ARRAY(
-            SELECT p.id FROM unnest(v_qids) AS u (qid)
-            JOIN queen.log_partitions p ON p.queue_id = u.qid AND p.name = p_partition);
+        v_pids := v_qids || ARRAY(SELECT queen._partition_id(q, p_partition) FROM unnest(v_qids) q);
         v_ids := ARRAY(
             SELECT d.id
             FROM unnest(v_pids) AS u (pid)
@@ -161,9 +177,8 @@ RETURNS TABLE (id uuid, partition_id uuid, queue text, partition text, consumer_
 LANGUAGE sql STABLE AS $$
     SELECT x.*
     FROM queen.log_dlq d
-    JOIN queen.queues q ON q.id = d.queue_id AND q.tenant_id = p_tenant
     CROSS JOIN LATERAL queen._letters(ARRAY[d.id], 0) x
-    WHERE d.id = p_id
+    WHERE d.id = p_id AND p_tenant = (SELECT q.tenant_id FROM queen.queues q WHERE q.id = d.queue_id)
 $$;
 
 -- The newest letter of a message, whichever group gave it up.
@@ -173,28 +188,19 @@ RETURNS TABLE (id uuid, partition_id uuid, queue text, partition text, consumer_
                producer_sub text, payload bytea, encrypted boolean, available boolean, error text,
                retry_count integer, created_at timestamptz, failed_at timestamptz, timer_key text)
 LANGUAGE sql STABLE AS $$
-    SELECT x.*
-    FROM (SELECT l.id FROM queen.log_dlq l
-          JOIN queen.queues q ON q.id = l.queue_id AND q.tenant_id = p_tenant
-          WHERE l.partition_id = p_pid AND l.transaction_id = p_txn
-          ORDER BY l.failed_at DESC, l.id DESC LIMIT 1) d
-    CROSS JOIN LATERAL queen._letters(ARRAY[d.id], 0) x
+    SELECT x.* FROM queen._message_letters(p_tenant, p_pid, p_txn) ids, queen._letters(ids[:1], 0) x
 $$;
 
 -- @
 -- Removes the letters of one message, those of all groups. @return how many
 CREATE OR REPLACE FUNCTION queen.delete_message_v1(p_tenant uuid, p_pid uuid, p_txn text)
 RETURNS bigint
-LANGUAGE plpgsql AS $$
+LANGUAGE plpgsql SET enable_seqscan = off AS $$
 DECLARE
-    v_ids  uuid[];
+    v_ids  uuid[] := queen._message_letters(p_tenant, p_pid, p_txn);
     v_gone bigint;
 BEGIN
-    v_ids := ARRAY(SELECT l.id FROM queen.log_dlq l
-                   WHERE l.partition_id = p_pid AND l.transaction_id = p_txn
-                     AND EXISTS (SELECT 1 FROM queen.queues q
-                                 WHERE q.id = l.queue_id AND q.tenant_id = p_tenant)
-                   ORDER BY l.id FOR UPDATE);
+    PERFORM 1 FROM queen.log_dlq l WHERE l.id = ANY (v_ids) ORDER BY l.id FOR UPDATE;
     DELETE FROM queen.log_dlq l WHERE l.id = ANY (v_ids);
     GET DIAGNOSTICS v_gone = ROW_COUNT;
     RETURN v_gone;
@@ -237,7 +243,7 @@ CREATE OR REPLACE FUNCTION queen.log_dlq_move_v1(
     p_tenant uuid, p_id uuid, p_queue text, p_partition text, p_hashes bytea, p_blob bytea,
     p_encrypted boolean DEFAULT NULL)
 RETURNS jsonb
-LANGUAGE plpgsql AS $$
+LANGUAGE plpgsql SET enable_seqscan = off AS $$
 DECLARE
     v_group  text;
     v_sealed boolean;
@@ -248,7 +254,7 @@ BEGIN
     END IF;
     PERFORM set_config('lock_timeout', queen._push_lock_timeout(), true);
     PERFORM 1 FROM queen.queues q
-    WHERE q.tenant_id = p_tenant
+    WHERE (q.tenant_id = p_tenant) IS TRUE  -- not an index condition: look the queue up by id
       AND q.id = (SELECT l.queue_id FROM queen.log_dlq l WHERE l.id = p_id)
     FOR KEY SHARE;
     IF NOT FOUND THEN
@@ -277,6 +283,7 @@ END $$;
 
 -- @
 SELECT queen._keep_only(ARRAY[
+    '_message_letters(uuid, uuid, text)',
     '_letters(uuid[], bigint)',
     'log_dlq_list_v1(uuid, text, text, text, timestamptz, timestamptz, timestamptz, uuid, integer, '
         || 'integer, bigint)',

@@ -39,9 +39,9 @@ LANGUAGE sql STABLE ROWS 4 AS $$
                                 p_newest),
            NULL, NULL
     FROM queen.consumer_groups_metadata m
-    WHERE m.queue_id = p_qid AND m.partition_name = '' AND m.consumer_group <> '__QUEUE_MODE__'
+    WHERE m.queue_id = p_qid AND m.consumer_group <> '__QUEUE_MODE__'
       AND NOT EXISTS (SELECT 1 FROM queen.log_consumers c
-                      WHERE c.partition_id = p_pid AND c.consumer_group = m.consumer_group)
+                      WHERE c.partition_id = p_pid AND c.consumer_group = m.consumer_group OFFSET 0)
 $$;
 
 -- @
@@ -217,7 +217,7 @@ BEGIN
                    ORDER BY a.last_write_at DESC LIMIT v_most + 1)
                   UNION ALL
                   (SELECT * FROM queen.log_partitions b
-                   WHERE p_partition IS NOT NULL AND b.queue_id = u.qid AND b.name = p_partition
+                   WHERE p_partition IS NOT NULL AND b.id = queen._partition_id(u.qid, p_partition)
                      AND b.last_offset >= b.log_start AND b.newest_at >= v_from)) l
               ORDER BY l.last_write_at DESC LIMIT v_most + 1) p),
     few AS (
@@ -314,9 +314,10 @@ RETURNS TABLE (place jsonb, options jsonb, "offset" bigint, base_offset bigint,
                created_at timestamptz, blob bytea)
 LANGUAGE sql STABLE AS $$
     SELECT queen._message_place(p.id, queen._clock()),
-           queen._options_of(q) - 'namespace' - 'task', t.at, s.base_offset, s.created_at, s.blob
+           q.options - 'namespace' - 'task', t.at, s.base_offset, s.created_at, s.blob
     FROM queen.log_partitions p
-    JOIN queen.queues q ON q.id = p.queue_id AND q.tenant_id = p_tenant
+    JOIN LATERAL (SELECT q.tenant_id, queen._options_of(q) AS options FROM queen.queues q
+                  WHERE q.id = p.queue_id OFFSET 0) q ON q.tenant_id = p_tenant
     LEFT JOIN LATERAL (
         SELECT x.base_offset + f.idx AS at
         FROM queen.log_txns x

@@ -10,7 +10,7 @@
 --                                 by ascending key. Pops only try it: while it is held they create
 --                                 no cursor of the group and register it nowhere
 --   queues                        FOR KEY SHARE, by name: from here on a queue's delete waits
---   log_partitions                FOR KEY SHARE, by id, those without a cursor (seek only)
+--   log_partitions                FOR KEY SHARE, by id (seek only)
 --   log_consumers                 FOR UPDATE, by (partition_id, consumer_group)
 --   leaves                        consumer_groups_metadata, consumer_watermarks, hotlist_repairs
 -- So a seek or a delete may wait for a pop, an ack or a delete of the queue; a pop never waits for
@@ -57,11 +57,11 @@ LANGUAGE sql STABLE ROWS 1000 AS $$
                                     p.newest_at),
                0, NULL, false
         FROM queen.consumer_groups_metadata m
-        WHERE m.queue_id = u.qid AND m.partition_name = ''
+        WHERE m.queue_id = u.qid
           AND m.consumer_group = coalesce(p_group, m.consumer_group)
           AND NOT EXISTS (SELECT 1 FROM queen.log_consumers c
                           WHERE c.partition_id = p.id
-                            AND c.consumer_group = m.consumer_group)) g
+                            AND c.consumer_group = m.consumer_group OFFSET 0)) g
     CROSS JOIN LATERAL (SELECT greatest(g.at, p.log_start - 1) AS done) d
     LEFT JOIN LATERAL (
         SELECT s.created_at FROM queen.log_segments s
@@ -101,7 +101,7 @@ BEGIN
         GROUP BY f.queue_id, f.consumer_group),
     records AS (
         SELECT m.* FROM queen.consumer_groups_metadata m
-        WHERE m.queue_id = ANY (v_qids) AND m.partition_name = ''),
+        WHERE m.tenant_id = p_tenant AND m.queue_id IS NOT NULL),
     listed AS (
         SELECT coalesce(f.queue_id, m.queue_id) AS queue_id,
                coalesce(f.consumer_group, m.consumer_group) AS consumer_group,
@@ -134,7 +134,8 @@ BEGIN
               'subscriptionCreatedAt', CASE WHEN s.named THEN queen._iso_ms(l.since) END,
               'conflation', coalesce(l.conflation, false), 'kind', 'queen') AS row
           FROM listed l
-          LEFT JOIN queen.queues q ON q.id = l.queue_id
+          LEFT JOIN LATERAL (SELECT q.name FROM queen.queues q
+                             WHERE q.id = l.queue_id OFFSET 0) q ON true
           CROSS JOIN LATERAL (SELECT queen._seconds_since(l.oldest_at, v_now) AS age) a
           CROSS JOIN LATERAL (SELECT l.consumer_group <> '__QUEUE_MODE__' AS named) s
           ORDER BY l.consumer_group COLLATE "C", q.name COLLATE "C"
@@ -168,7 +169,7 @@ BEGIN
           WHERE f.lag > 0 AND f.oldest_at < v_now - make_interval(secs => p_seconds)
           ORDER BY f.oldest_at, f.pid, f.consumer_group
           LIMIT greatest(p_limit, 1)) l
-    JOIN queen.queues q ON q.id = l.queue_id;
+    CROSS JOIN LATERAL (SELECT q.name FROM queen.queues q WHERE q.id = l.queue_id OFFSET 0) q;
     RETURN coalesce(v_rows, '[]');
 END $$;
 
@@ -183,15 +184,14 @@ RETURNS jsonb
 LANGUAGE plpgsql STABLE SET enable_seqscan = off SET jit = off AS $$
 DECLARE
     v_now  timestamptz := queen._clock();
-    v_qids uuid[] := ARRAY(SELECT q.id FROM queen.queues q
-                           WHERE q.tenant_id = p_tenant AND q.name = coalesce(p_queue, q.name));
+    v_qids uuid[] := queen._queue_ids(p_tenant, p_queue);
     v_rows jsonb;
 BEGIN
     WITH figures AS (
         SELECT f.*, q.name AS queue, row_number() OVER (
                    ORDER BY q.name COLLATE "C", f.name COLLATE "C") AS place
         FROM queen._cursor_figures(v_qids, p_group, v_now) f
-        JOIN queen.queues q ON q.id = f.queue_id),
+        CROSS JOIN LATERAL (SELECT q.name FROM queen.queues q WHERE q.id = f.queue_id OFFSET 0) q),
     by_queue AS (
         SELECT f.queue_id, count(*) AS partitions,
                jsonb_agg(jsonb_build_object(
@@ -206,11 +206,12 @@ BEGIN
                'partitionCount', coalesce(b.partitions, 0),
                'partitions', coalesce(b.parts, '[]')))
     INTO v_rows
-    FROM queen.queues q
-    LEFT JOIN by_queue b ON b.queue_id = q.id
-    LEFT JOIN queen.consumer_groups_metadata m
-      ON m.queue_id = q.id AND m.consumer_group = p_group AND m.partition_name = ''
-    WHERE q.id = ANY (v_qids) AND (b.queue_id IS NOT NULL OR m.id IS NOT NULL);
+    FROM unnest(v_qids) AS u (qid)
+    FULL JOIN by_queue b ON b.queue_id = u.qid  -- a full join is never a nested loop
+    CROSS JOIN LATERAL (SELECT q.name FROM queen.queues q WHERE q.id = u.qid OFFSET 0) q
+    LEFT JOIN LATERAL (SELECT m.id, m.conflation FROM queen.consumer_groups_metadata m
+                       WHERE m.queue_id = u.qid AND m.consumer_group = p_group OFFSET 0) m ON true
+    WHERE b.queue_id IS NOT NULL OR m.id IS NOT NULL;
     IF v_rows IS NULL AND p_queue IS NULL AND EXISTS (
         SELECT 1 FROM queen.consumer_groups_metadata m
         WHERE m.tenant_id = p_tenant AND m.consumer_group = p_group AND m.queue_id IS NULL) THEN
@@ -248,11 +249,9 @@ END $$;
 CREATE OR REPLACE FUNCTION queen._prune_repairs(p_now timestamptz) RETURNS void
 LANGUAGE sql AS $$
     DELETE FROM queen.hotlist_repairs r
-    WHERE (r.tenant_id, r.queue_name, r.consumer_group) IN (
-        SELECT o.tenant_id, o.queue_name, o.consumer_group
-        FROM queen.hotlist_repairs o
-        WHERE o.repair_at < p_now - interval '1 hour'
-        FOR UPDATE SKIP LOCKED)
+    WHERE r.ctid = ANY (ARRAY(SELECT o.ctid FROM queen.hotlist_repairs o
+                              WHERE o.repair_at < p_now - interval '1 hour'
+                              FOR UPDATE SKIP LOCKED))
 $$;
 
 -- @
@@ -264,11 +263,12 @@ RETURNS TABLE (tenant_id uuid, queue_name text, consumer_group text, partition_n
                repair_at timestamptz, partition_id uuid, waits boolean)
 LANGUAGE sql STABLE ROWS 10
 SET enable_seqscan = off SET enable_hashjoin = off SET enable_mergejoin = off SET jit = off AS $$
-    SELECT r.tenant_id, r.queue_name, r.consumer_group, r.partition_name, r.repair_at, p.id,
+    SELECT r.tenant_id, r.queue_name, r.consumer_group, r.partition_name, r.repair_at,
+           queen._partition_id(q.id, r.partition_name),
            coalesce(q.delayed_processing > 0 OR q.window_buffer > 0, false)
     FROM queen.hotlist_repairs r
-    LEFT JOIN queen.queues q ON q.tenant_id = r.tenant_id AND q.name = r.queue_name
-    LEFT JOIN queen.log_partitions p ON p.queue_id = q.id AND p.name = r.partition_name
+    LEFT JOIN LATERAL (SELECT * FROM queen.queues q
+                       WHERE q.tenant_id = r.tenant_id AND q.name = r.queue_name OFFSET 0) q ON true
 $$;
 
 -- @
@@ -276,6 +276,30 @@ $$;
 CREATE OR REPLACE FUNCTION queen._group_lock(p_qid uuid, p_group text) RETURNS bigint
 LANGUAGE sql IMMUTABLE PARALLEL SAFE AS $$
     SELECT hashtextextended(p_qid || '/' || p_group, 43)
+$$;
+
+-- @
+-- Whether a group has a subscription to the queue or a cursor in it.
+CREATE OR REPLACE FUNCTION queen._group_uses(p_qid uuid, p_group text) RETURNS boolean
+LANGUAGE sql STABLE AS $$
+    SELECT EXISTS (SELECT FROM queen.consumer_groups_metadata m
+                   WHERE m.queue_id = p_qid AND m.consumer_group = p_group)
+        OR EXISTS (SELECT FROM queen.log_partitions p,
+                        LATERAL (SELECT FROM queen.log_consumers c
+                                 WHERE c.partition_id = p.id AND c.consumer_group = p_group
+                                 OFFSET 0) c
+                   WHERE p.queue_id = p_qid)
+$$;
+
+-- @
+-- Locks a group's cursors in these partitions, in id order, and returns the addresses of their rows.
+CREATE OR REPLACE FUNCTION queen._lock_group_cursors(p_pids uuid[], p_group text) RETURNS tid[]
+LANGUAGE sql AS $$
+    SELECT ARRAY(SELECT c.ctid
+                 FROM (SELECT unnest(p_pids) AS pid ORDER BY 1) u,
+                      LATERAL (SELECT c.ctid FROM queen.log_consumers c
+                               WHERE c.partition_id = u.pid AND c.consumer_group = p_group
+                               FOR UPDATE) c)
 $$;
 
 -- @
@@ -307,8 +331,8 @@ SET jit = off
 AS $$
 DECLARE
     v_queue record;
-    v_least uuid := '00000000-0000-0000-0000-000000000000';   -- of the partitions that are moved
-    v_most  uuid := 'ffffffff-ffff-ffff-ffff-ffffffffffff';
+    v_pids  uuid[];
+    v_rows  tid[];
     v_pid   uuid;
     v_new   uuid[];
     v_moved bigint;
@@ -329,51 +353,42 @@ BEGIN
         RETURN jsonb_build_object('error', 'Queue not found or has no partitions');
     END IF;
     IF p_partition IS NOT NULL THEN
-        SELECT p.id INTO v_pid FROM queen.log_partitions p
-        WHERE p.queue_id = v_queue.id AND p.name = p_partition;
-        IF NOT FOUND THEN
+        v_pid := queen._partition_id(v_queue.id, p_partition);
+        IF v_pid IS NULL THEN
             RETURN jsonb_build_object('error', 'Partition not found');
         END IF;
-        v_least := v_pid;
-        v_most := v_pid;
+        v_pids := ARRAY[v_pid];
+    ELSE
+        v_pids := ARRAY(SELECT p.id FROM queen.log_partitions p WHERE p.queue_id = v_queue.id);
     END IF;
-    IF p_group <> '__QUEUE_MODE__'
+    IF p_group <> '__QUEUE_MODE__' AND NOT queen._group_uses(v_queue.id, p_group)
        AND NOT EXISTS (SELECT 1 FROM queen.consumer_groups_metadata m
                        WHERE m.tenant_id = p_tenant AND m.consumer_group = p_group
-                         AND (m.queue_id = v_queue.id
-                              OR m.queue_id IS NULL
-                                 AND m.namespace IN ('', v_queue.namespace)
-                                 AND m.task IN ('', v_queue.task)))
-       AND NOT EXISTS (SELECT 1 FROM queen.log_partitions p
-                       JOIN queen.log_consumers c
-                         ON c.partition_id = p.id AND c.consumer_group = p_group
-                       WHERE p.queue_id = v_queue.id) THEN
+                         AND m.queue_id IS NULL AND m.namespace IN ('', v_queue.namespace)
+                         AND m.task IN ('', v_queue.task)) THEN
         RETURN jsonb_build_object('error', 'Consumer group not found');
     END IF;
 
-    v_new := ARRAY(SELECT p.id FROM queen.log_partitions p
-                   WHERE p.queue_id = v_queue.id AND p.id BETWEEN v_least AND v_most
-                     AND NOT EXISTS (SELECT 1 FROM queen.log_consumers c
-                                     WHERE c.partition_id = p.id AND c.consumer_group = p_group)
-                   ORDER BY p.id FOR KEY SHARE);
-    PERFORM 1 FROM queen.log_partitions p
-    JOIN queen.log_consumers c ON c.partition_id = p.id AND c.consumer_group = p_group
-    WHERE p.queue_id = v_queue.id AND p.id BETWEEN v_least AND v_most
-    ORDER BY p.id FOR UPDATE OF c;
-
+    -- The lock waits for a running retention step; else a pop could lease what that step deletes.
+    v_pids := ARRAY(SELECT p.id FROM queen.log_partitions p WHERE p.id = ANY (v_pids)
+                    ORDER BY p.id FOR KEY SHARE);
+    v_new := ARRAY(SELECT u.pid FROM unnest(v_pids) AS u (pid)
+                   WHERE NOT EXISTS (SELECT 1 FROM queen.log_consumers c
+                                     WHERE c.partition_id = u.pid AND c.consumer_group = p_group
+                                     OFFSET 0));
     INSERT INTO queen.log_consumers (partition_id, consumer_group)
     SELECT n.pid, p_group FROM unnest(v_new) AS n (pid);
+    v_rows := queen._lock_group_cursors(v_pids, p_group);
     UPDATE queen.log_consumers c SET
-        committed = CASE WHEN p_to_end OR p.newest_at < p_at THEN p.last_offset
-                         ELSE queen._offset_until(p.id, p_at - interval '1 microsecond',
-                                                  p.log_start - 1, p.last_offset) END,
+        committed = (SELECT CASE WHEN p_to_end OR p.newest_at < p_at THEN p.last_offset
+                                 ELSE queen._offset_until(p.id, p_at - interval '1 microsecond',
+                                                          p.log_start - 1, p.last_offset) END
+                     FROM queen.log_partitions p WHERE p.id = c.partition_id),
         worker_id = NULL, lease_expires_at = NULL, lease_acquired_at = NULL, batch_end = NULL,
         lease_conflated = false, batch_retry_count = 0, retry_offset = NULL,
         attempt_offset = NULL, attempt_count = 0, prior_attempt_offset = NULL,
-        prior_attempt_count = 0
-    FROM queen.log_partitions p
-    WHERE p.queue_id = v_queue.id AND p.id BETWEEN v_least AND v_most
-      AND c.partition_id = p.id AND c.consumer_group = p_group;
+        prior_attempt_count = 0, expired_to = NULL
+    WHERE c.ctid = ANY (v_rows);
     GET DIAGNOSTICS v_moved = ROW_COUNT;
 
     DELETE FROM queen.consumer_watermarks w
@@ -442,7 +457,7 @@ AS $$
 DECLARE
     v_qids    uuid[];
     v_qid     uuid;
-    v_pids    uuid[];
+    v_rows    tid[];
     v_touched uuid[];
     v_records bigint := 0;
     v_names   text[];
@@ -450,53 +465,50 @@ DECLARE
 BEGIN
     -- Queues where the group has a subscription or a cursor. One that appears while this waits is
     -- first contact after the delete.
-    v_qids := ARRAY(
-        SELECT q.id FROM queen.queues q
-        WHERE q.tenant_id = p_tenant AND q.name = coalesce(p_queue, q.name)
-          AND (EXISTS (SELECT 1 FROM queen.consumer_groups_metadata m
-                       WHERE m.queue_id = q.id AND m.consumer_group = p_group)
-               OR EXISTS (SELECT 1 FROM queen.log_partitions p
-                          JOIN queen.log_consumers c
-                            ON c.partition_id = p.id AND c.consumer_group = p_group
-                          WHERE p.queue_id = q.id))
-        ORDER BY queen._group_lock(q.id, p_group));
-    FOREACH v_qid IN ARRAY v_qids LOOP
+    v_qids := ARRAY(SELECT q FROM unnest(queen._queue_ids(p_tenant, p_queue)) q
+                    WHERE queen._group_uses(q, p_group)
+                    ORDER BY queen._group_lock(q, p_group));
+    -- The server's lock table holds only a few thousand locks. In the remaining queues, a cursor that
+    -- is created during the delete counts as created after it.
+    FOREACH v_qid IN ARRAY v_qids[:1000] LOOP
         PERFORM pg_advisory_xact_lock(queen._group_lock(v_qid, p_group));
     END LOOP;
     PERFORM 1 FROM queen.queues q WHERE q.id = ANY (v_qids) ORDER BY q.name FOR KEY SHARE;
-    v_pids := ARRAY(
-        SELECT c.partition_id
-        FROM unnest(v_qids) AS u (qid)
-        JOIN queen.log_partitions p ON p.queue_id = u.qid
-        JOIN queen.log_consumers c ON c.partition_id = p.id AND c.consumer_group = p_group
-        ORDER BY c.partition_id FOR UPDATE OF c);
+    v_rows := queen._lock_group_cursors(
+        ARRAY(SELECT p.id FROM queen.log_partitions p WHERE p.queue_id = ANY (v_qids)), p_group);
     WITH gone AS (
-        DELETE FROM queen.log_consumers c
-        USING unnest(v_pids) AS u (pid)
-        WHERE c.partition_id = u.pid AND c.consumer_group = p_group
-        RETURNING c.partition_id)
-    SELECT array_agg(DISTINCT p.queue_id) INTO v_touched
-    FROM gone g JOIN queen.log_partitions p ON p.id = g.partition_id;
+        DELETE FROM queen.log_consumers c WHERE c.ctid = ANY (v_rows) RETURNING c.partition_id)
+    SELECT array_agg(DISTINCT (SELECT p.queue_id FROM queen.log_partitions p
+                               WHERE p.id = g.partition_id))
+    INTO v_touched FROM gone g;
     IF p_metadata THEN
         WITH gone AS (
             DELETE FROM queen.consumer_groups_metadata m
-            WHERE m.tenant_id = p_tenant AND m.consumer_group = p_group
-              AND (m.queue_id = ANY (v_qids) OR m.queue_id IS NULL AND p_queue IS NULL)
+            WHERE m.id = ANY (ARRAY(
+                SELECT (SELECT r.id FROM queen.consumer_groups_metadata r
+                        WHERE r.queue_id = named.qid AND r.consumer_group = p_group)
+                FROM unnest(v_qids) AS named (qid)
+                UNION ALL
+                SELECT r.id FROM queen.consumer_groups_metadata r
+                WHERE r.tenant_id = p_tenant AND r.consumer_group = p_group
+                  AND r.queue_id IS NULL AND p_queue IS NULL))
             RETURNING m.queue_id)
         SELECT count(*), coalesce(v_touched, '{}')
                          || coalesce(array_agg(g.queue_id) FILTER (WHERE g.queue_id IS NOT NULL), '{}')
         INTO v_records, v_touched
         FROM gone g;
     END IF;
-    DELETE FROM queen.consumer_watermarks w
-    WHERE w.queue_id = ANY (v_qids) AND w.consumer_group = p_group;
+    FOREACH v_qid IN ARRAY v_qids LOOP
+        DELETE FROM queen.consumer_watermarks w
+        WHERE w.queue_id = v_qid AND w.consumer_group = p_group;
+    END LOOP;
     v_names := ARRAY(SELECT q.name FROM queen.queues q WHERE q.id = ANY (v_touched)
                      ORDER BY q.name COLLATE "C");
     FOREACH v_name IN ARRAY v_names LOOP
         PERFORM queen._note_repair(p_tenant, v_name, p_group, NULL, 'group deleted');
     END LOOP;
     PERFORM queen._prune_repairs(queen._clock());
-    RETURN jsonb_build_object('deletedPartitions', cardinality(v_pids),
+    RETURN jsonb_build_object('deletedPartitions', cardinality(v_rows),
                               'metadataDeleted', v_records > 0, 'queues', to_jsonb(v_names));
 END $$;
 
@@ -507,18 +519,17 @@ CREATE OR REPLACE FUNCTION queen.update_consumer_group_subscription_v1(
     p_group text, p_at timestamptz,
     p_tenant uuid DEFAULT '00000000-0000-0000-0000-000000000001')
 RETURNS bigint
-LANGUAGE plpgsql AS $$
+LANGUAGE plpgsql
+SET enable_seqscan = off SET plan_cache_mode = force_custom_plan SET jit = off AS $$
 DECLARE
-    v_ids uuid[];
+    v_ids  uuid[];
+    v_qids uuid[] := ARRAY(SELECT m.queue_id FROM queen.consumer_groups_metadata m
+                           WHERE m.tenant_id = p_tenant AND m.consumer_group = p_group);
 BEGIN
     IF p_group = '__QUEUE_MODE__' THEN
         RETURN 0;  -- it begins at the start, always
     END IF;
-    PERFORM 1 FROM queen.queues q
-    WHERE q.tenant_id = p_tenant
-      AND EXISTS (SELECT 1 FROM queen.consumer_groups_metadata m
-                  WHERE m.queue_id = q.id AND m.consumer_group = p_group)
-    ORDER BY q.name FOR KEY SHARE;
+    PERFORM 1 FROM queen.queues q WHERE q.id = ANY (v_qids) ORDER BY q.name FOR KEY SHARE;
     v_ids := ARRAY(SELECT m.id FROM queen.consumer_groups_metadata m
                    WHERE m.tenant_id = p_tenant AND m.consumer_group = p_group
                    ORDER BY m.id FOR UPDATE);
@@ -527,13 +538,13 @@ BEGIN
     WHERE m.id = ANY (v_ids);
     -- Where the scan need not look was found out with another subscription.
     DELETE FROM queen.consumer_watermarks w
-    USING queen.consumer_groups_metadata m
-    WHERE m.id = ANY (v_ids) AND w.queue_id = m.queue_id AND w.consumer_group = p_group;
+    WHERE w.queue_id = ANY (v_qids) AND w.consumer_group = p_group;
     RETURN cardinality(v_ids);
 END $$;
 
 -- @
 SELECT queen._keep_only(ARRAY[
+    '_group_uses(uuid, text)', '_lock_group_cursors(uuid[], text)',
     '_cursor_figures(uuid[], text, timestamptz)', '_seconds_since(timestamptz, timestamptz)',
     'get_consumer_groups_v4(uuid)', 'get_lagging_partitions_v1(uuid, integer, integer)',
     'get_consumer_group_detail_v1(uuid, text, text)',

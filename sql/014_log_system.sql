@@ -53,7 +53,8 @@ LANGUAGE sql AS $$
 $$;
 
 -- @
--- Refreshes the next p_limit queues behind p_after. next is null after the last one.
+-- Refreshes the next p_limit queues behind p_after. next is null after the last one. Queues whose
+-- fingerprint is unchanged are counted in the result but not computed again.
 --
 -- A new value of pushed or consumed makes the one before it a sample, when the newest is 45 s old:
 -- they then lie 22 s apart or more whatever the interval, and 16 of them reach back 5 minutes. A
@@ -68,12 +69,32 @@ DECLARE
     v_page uuid[] := ARRAY(SELECT q.id FROM queen.queues q
                            WHERE q.id > coalesce(p_after, '00000000-0000-0000-0000-000000000000')
                            ORDER BY q.id LIMIT p_limit + 1);
-    v_qids uuid[] := ARRAY(SELECT q.id FROM queen.queues q WHERE q.id = ANY (v_page[:p_limit])
-                           ORDER BY q.id FOR KEY SHARE SKIP LOCKED);
+    v_last uuid := v_page[least(cardinality(v_page), p_limit)];
+    v_qids uuid[];
+    v_seen record;
     v_rows bigint;
 BEGIN
-    queues := cardinality(v_qids);
-    next := CASE WHEN cardinality(v_page) > p_limit THEN v_page[p_limit] END;
+    next := CASE WHEN cardinality(v_page) > p_limit THEN v_last END;
+    SELECT count(*) FILTER (WHERE f.same) AS queues,
+           coalesce(sum(f.partitions) FILTER (WHERE f.same), 0) AS partitions,
+           array_agg(f.queue_id) FILTER (WHERE NOT f.same) AS changed,
+           array_agg(f.fingerprint) FILTER (WHERE NOT f.same) AS fingerprints
+    INTO v_seen
+    FROM (SELECT queue_id, n.fingerprint, o.partitions, (n.fingerprint = o.fingerprint) IS TRUE AS same
+          FROM queen._queue_fingerprints(v_page[1], v_last, v_now) n
+          FULL JOIN (SELECT * FROM queen.queue_stats s  -- a full join is never a nested loop
+                     WHERE s.queue_id BETWEEN v_page[1] AND v_last) o USING (queue_id)) f;
+    v_qids := ARRAY(SELECT q.id FROM queen.queues q WHERE q.id = ANY (v_seen.changed)
+                    ORDER BY q.id FOR KEY SHARE SKIP LOCKED);
+    queues := v_seen.queues + cardinality(v_qids);
+    partitions := v_seen.partitions;
+    written := 0;
+    IF cardinality(v_qids) = 0 THEN
+        RETURN;
+    END IF;
+    PERFORM 1 FROM queen.queue_stats s WHERE s.queue_id = ANY (v_qids)
+    ORDER BY s.queue_id FOR NO KEY UPDATE;
+
     WITH figures AS (
         SELECT f.queue_id, count(*) AS partitions, sum(f.segments)::bigint AS segments,
                sum(f.bytes)::bigint AS bytes, sum(f.total)::bigint AS total,
@@ -126,7 +147,8 @@ BEGIN
                     WHEN c.sampled THEN (o.consumed || o.sampled_consumed)[:16]
                     ELSE o.sampled_consumed END
         FROM now_is n
-        LEFT JOIN queen.queue_stats o ON o.queue_id = n.queue_id
+        LEFT JOIN LATERAL (SELECT * FROM queen.queue_stats o
+                           WHERE o.queue_id = n.queue_id OFFSET 0) o ON true
         CROSS JOIN LATERAL (
             SELECT (o.pushed, o.consumed) IS DISTINCT FROM (n.pushed, n.consumed) AS moved,
                    o.queue_id IS NULL AND n.created_at > v_now - interval '5 minutes' AS born,
@@ -155,7 +177,7 @@ BEGIN
             sampled_pushed = excluded.sampled_pushed,
             sampled_consumed = excluded.sampled_consumed
         RETURNING 1)
-    SELECT (SELECT coalesce(sum(n.partitions), 0)::bigint FROM now_is n),
+    SELECT v_seen.partitions + (SELECT coalesce(sum(n.partitions), 0) FROM now_is n),
            (SELECT count(*) FROM stored)
     INTO partitions, v_rows;
     written := v_rows;
@@ -180,14 +202,15 @@ BEGIN
         GROUP BY p.queue_id, c.consumer_group),
     whole AS (
         SELECT w.queue_id, w.consumer_group, w.backlog, w.waits_oldest
-        FROM seen w JOIN queen.queue_stats q ON q.queue_id = w.queue_id
+        FROM seen w, LATERAL (SELECT q.partitions FROM queen.queue_stats q
+                              WHERE q.queue_id = w.queue_id OFFSET 0) q
         WHERE w.partitions = q.partitions),
     rest AS (
         SELECT w.queue_id, w.consumer_group FROM seen w
         UNION
         SELECT m.queue_id, m.consumer_group
         FROM queen.consumer_groups_metadata m
-        WHERE m.queue_id = ANY (v_qids) AND m.partition_name = ''
+        WHERE m.queue_id = ANY (v_qids)
           AND m.consumer_group <> '__QUEUE_MODE__'
         EXCEPT
         SELECT w.queue_id, w.consumer_group FROM whole w),
@@ -211,8 +234,9 @@ BEGIN
     stored AS (
         INSERT INTO queen.group_stats AS s
         SELECT n.* FROM now_is n
-        LEFT JOIN queen.group_stats o
-               ON o.queue_id = n.queue_id AND o.consumer_group = n.consumer_group
+        LEFT JOIN LATERAL (
+            SELECT * FROM queen.group_stats o
+            WHERE o.queue_id = n.queue_id AND o.consumer_group = n.consumer_group OFFSET 0) o ON true
         WHERE o.queue_id IS NULL
            OR (o.backlog, o.waits_oldest) IS DISTINCT FROM (n.backlog, n.waits_oldest)
         ORDER BY n.queue_id, n.consumer_group
@@ -221,6 +245,12 @@ BEGIN
         RETURNING 1)
     SELECT (SELECT count(*) FROM gone) + (SELECT count(*) FROM stored) INTO v_rows;
     written := written + v_rows;
+
+    -- The statements above had their own snapshots: a fingerprint is valid only if it still holds.
+    UPDATE queen.queue_stats s SET fingerprint = (
+        SELECT f.fingerprint FROM queen._queue_fingerprints(s.queue_id, s.queue_id, v_now) f
+        WHERE f.fingerprint = v_seen.fingerprints[array_position(v_seen.changed, s.queue_id)])
+    WHERE s.queue_id = ANY (v_qids);
 END $$;
 
 -- @
@@ -257,17 +287,14 @@ CREATE OR REPLACE FUNCTION queen.list_queues_cached_v1(p_tenant uuid) RETURNS js
 LANGUAGE plpgsql STABLE SET enable_seqscan = off AS $$
 DECLARE
     v_now  timestamptz := queen._clock();
-    v_qids uuid[] := ARRAY(SELECT q.id FROM queen.queues q WHERE q.tenant_id = p_tenant
-                           ORDER BY q.created_at DESC, q.name LIMIT 10000);
     v_rows jsonb;
 BEGIN
     SELECT jsonb_agg(queen._queue_row(q, f.partitions, f.bytes, f.segments, f.total, f.backlog,
                                       f.processing, f.dead, f.dead_kept)
                      ORDER BY q.created_at DESC, q.name)
     INTO v_rows
-    FROM queen.queues q
-    LEFT JOIN queen.queue_stats f ON f.queue_id = q.id
-    WHERE q.id = ANY (v_qids);
+    FROM queen._newest_queues(p_tenant) q
+    LEFT JOIN LATERAL (SELECT * FROM queen.queue_stats s WHERE s.queue_id = q.id OFFSET 0) f ON true;
     RETURN queen._queue_list(p_tenant, v_rows)
         || jsonb_build_object('statsAge', queen._stats_age(v_now));
 END $$;

@@ -40,6 +40,7 @@ queen_test(sql_test WHOLE LABELS sql TIMEOUT 600
     resources_property_test.cpp
     resources_test.cpp
     reseed_test.cpp
+    retention_lease_test.cpp
     retention_plan_test.cpp
     retention_race_test.cpp
     retention_test.cpp

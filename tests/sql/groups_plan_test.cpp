@@ -104,6 +104,7 @@ protected:
     }
     /// The repairs are read with the queue and the partition that they name.
     void expect_repairs() {
+        sql.script("delete from queen.hotlist_repairs"); // else it merges into the whole queue's
         seek_partition_end("p7");
         const auto told = plans("select * from queen.log_hotlist_repairs_v1()");
         EXPECT_EQ(forbidden(told), "");

@@ -380,8 +380,7 @@ TEST_F(GroupsProperty, EveryBrokenVariantIsFalsified) {
         // K48: what was stored at that very moment is skipped, or more than asked for is moved
         {"_seek", "p_at - interval '1 microsecond'", "p_at"},
         {"_seek", "p.newest_at < p_at THEN", "p.newest_at <= p_at THEN"},
-        {"_seek", "AND p.id BETWEEN v_least AND v_most\n      AND c.partition_id",
-         "AND c.partition_id"},
+        {"_seek", "ARRAY[v_pid]", "ARRAY(SELECT id FROM queen.log_partitions)"},
         // old leases live on
         {"_seek", "worker_id = NULL, lease_expires_at = NULL",
          "worker_id = c.worker_id, lease_expires_at = c.lease_expires_at"},
@@ -398,7 +397,7 @@ TEST_F(GroupsProperty, EveryBrokenVariantIsFalsified) {
          "DELETE FROM queen.consumer_watermarks w USING (SELECT 1 WHERE false) f"},
         // the subscription survives its group, or goes though it was to be kept
         {"log_delete_consumer_group_v1", "IF p_metadata THEN", "IF NOT p_metadata THEN"},
-        {"log_delete_consumer_group_v1", "m.queue_id = ANY (v_qids) OR", ""},
+        {"log_delete_consumer_group_v1", "r.queue_id = named.qid", "false"},
         // somebody else's subscription is moved, or none
         {"update_consumer_group_subscription_v1", "AND m.consumer_group = p_group\n", ""},
         {"update_consumer_group_subscription_v1", "subscription_timestamp = p_at",

@@ -78,7 +78,7 @@ TEST_F(MessagesPlan, APageReadsWhatItShowsWhateverTheNumberOfPartitions) {
         EXPECT_EQ(deep.substr(deep.find(' ')), " 0");
         EXPECT_LE(std::stoi(deep), 300 + 20 + 30 + 20) << deep;
         // One partition is one partition.
-        EXPECT_EQ(read("log_partitions", 20, nullptr, nullptr, "p7"), "2 0");
+        EXPECT_EQ(read("log_partitions", 20, nullptr, nullptr, "p7"), "3 0");
         EXPECT_EQ(read("log_segments", 20, nullptr, nullptr, "p7"), "1 0");
     };
     expect_page();

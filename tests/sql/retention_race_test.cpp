@@ -104,20 +104,6 @@ TEST_F(RetentionRace, K05_APopDoesNotWaitForAStepAndItsGroupBeginsBehindIt) {
     expect_invariants();
 }
 
-TEST_F(RetentionRace, AnAckDoesNotWaitForAStepAndIsGoodAfterIt) {
-    push_at(0, {"a", "b"});
-    EXPECT_EQ(pop({.budget = 1}), "0+0*1");
-    clock(30);
-    SqlSession cleaner = connect();
-    cleaner.script("begin");
-    cleaner.query("select queen.log_evict_max_wait_step_v1($1, queen._clock(), 10)", {pid()});
-    sql.script("set statement_timeout = '5s'");
-    EXPECT_EQ(member(ack({{"a", "completed"}}), "covered"), "true");
-    cleaner.script("commit");
-    EXPECT_EQ(pop({}), "");
-    EXPECT_EQ(cursor("committed"), "1"); // sealed: nothing is left before the end (CL-8)
-}
-
 // A seek that goes back while a step decides: either order is one that could have been. A cursor
 // below the start is legal and finds what is left.
 TEST_F(RetentionRace, ACursorThatGoesBackMeanwhileFindsWhatIsLeft) {

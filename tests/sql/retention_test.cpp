@@ -109,17 +109,14 @@ TEST_F(Retention, ADiscoveryThatHasNotMetTheQueueIsAKnownGroup) {
     EXPECT_EQ(step(), "1 of 1 messages, from 1, done, 1 consumed");
 }
 
-TEST_F(Retention, WhatWaitedTooLongGoesWhateverRetentionEnabledSaysAndUnderALease) {
+TEST_F(Retention, WhatWaitedTooLongGoesWhateverRetentionEnabledSays) {
     push_at(0, {"a"});
     push_at(5, {"b"});
     configure("q", R"({"maxWaitTimeSeconds": 50})");
-    EXPECT_EQ(pop({.budget = 1}), "0+0*1"); // leased
     clock(52);
     EXPECT_EQ(due("max_wait"), "p 2 -");
     EXPECT_EQ(evict(2), "1 of 1 messages, from 1, done");
     EXPECT_EQ(history(), "max_wait_time_eviction:1");
-    // The lease is still its holder's, and the ack is good: its hash is kept.
-    EXPECT_EQ(member(ack({{"a", "completed"}}), "leaseReleased"), "true");
     EXPECT_EQ(pop({}), "1+0*1");
     expect_invariants();
 }

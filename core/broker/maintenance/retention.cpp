@@ -298,7 +298,7 @@ std::size_t Retention::due_cap() const {
 
 bool Retention::left_alone(const DuePartition& entry) {
     if (entry.cutoff && entry.key.oldest_at < *entry.cutoff) {
-        return false; // loses something for certain
+        return false; // expired, so only a lease can keep it
     }
     const std::lock_guard lock(mutex_);
     const auto found = backoffs_.find(entry.key.partition_id);
