@@ -55,13 +55,9 @@
 
 -- shard spreads contention over 64 ranges of the index, for good; nobody owns one. Only the column
 -- is read: the hash is another in other versions of PostgreSQL.
--- visible_at is the one key of the scan: the claim is a range per shard from which nothing is
--- filtered. The price is that a claim writes an indexed column and is never a HOT update. The other
--- way, an index on deliver_at, leaves each poisoned timer at the head of the range for as long as
--- it backs off, to be read again by every pass of every broker: its cost grows with the number of
--- broken timers.
--- No index on deliver_at (nobody reads in that order), on (tenant_id, queue) (the primary key
--- begins with it) or on claim_token (rows are reached by their key).
+-- visible_at says when a driver next has work: the probe reads one range per shard and filters
+-- nothing. The price is that a claim writes an indexed column and is never a HOT update.
+-- The claim reads in due order, through the index in 025_log_timers_claim.sql.
 CREATE TABLE IF NOT EXISTS queen.log_timers (
     tenant_id     uuid NOT NULL DEFAULT '00000000-0000-0000-0000-000000000001',
     queue         text COLLATE "C" NOT NULL,

@@ -17,12 +17,6 @@ using plugin::TimerShards;
 namespace {
 
 constexpr TimerShards kAllShards = ~TimerShards{0};
-constexpr unsigned kFewestWindows = 4; ///< of a cycle that cannot claim all at once
-
-TimerShards rotate(TimerShards shards, unsigned by) {
-    by %= plugin::kTimerShards;
-    return by == 0 ? shards : (shards << by) | (shards >> (plugin::kTimerShards - by));
-}
 
 } // namespace
 
@@ -192,29 +186,19 @@ void Sweeper::probed(const TimerAnswer& answer) {
         end_cycle(End::nothing_due);
         return;
     }
-    plan_windows(answer);
-    cycle_.lanes = std::min(lanes_.size(), cycle_.windows.size());
-    const std::size_t lanes = cycle_.lanes; // those that end at once change the other
-    for (std::size_t i = 0; i < lanes; ++i) {
-        lanes_[i] = Lane{};
-        claim(lanes_[i]);
-    }
+    start_lane();
 }
 
-/// What fits into one claim is asked for at once. More is taken window by window: a claim over all
-/// shards could be filled by the first of them again and again.
-void Sweeper::plan_windows(const TimerAnswer& answer) {
-    if (!answer.capped && answer.due <= options_.batch) {
-        cycle_.windows.push_back(kAllShards);
-        return;
+/// Starts an idle lane, if there is one. Every claim covers all shards, which keeps timers in due
+/// order. Simultaneous claims would compete for the same rows, so each claim starts the next lane.
+void Sweeper::start_lane() {
+    const auto idle = std::find_if(lanes_.begin(), lanes_.end(),
+                                   [](const Lane& lane) { return lane.step == Step::over; });
+    if (idle != lanes_.end()) {
+        ++cycle_.lanes;
+        *idle = Lane{};
+        claim(*idle);
     }
-    const unsigned count = lanes_.size() > kFewestWindows ? 2 * kFewestWindows : kFewestWindows;
-    const unsigned width = plugin::kTimerShards / count;
-    const TimerShards window = (TimerShards{1} << width) - 1;
-    for (unsigned i = 0; i < count; ++i) {
-        cycle_.windows.push_back(rotate(window, first_shard_ + i * width));
-    }
-    first_shard_ = (first_shard_ + kShardStep) % plugin::kTimerShards;
 }
 
 bool Sweeper::half_a_lease_since(SteadyTime start) const {
@@ -222,13 +206,9 @@ bool Sweeper::half_a_lease_since(SteadyTime start) const {
 }
 
 void Sweeper::claim(Lane& lane) {
-    if (lane.shards == 0 && !cycle_.windows.empty()) {
-        lane.shards = cycle_.windows.front();
-        cycle_.windows.pop_front();
-    }
+    const bool all_claimed = !counts_.due_capped && cycle_.claimed >= counts_.due;
     const std::uint32_t rows = std::min(options_.batch, cycle_.rows_left);
-    if (lane.shards == 0 || rows == 0 || cycle_.cut || stopped_ ||
-        half_a_lease_since(cycle_.probed)) {
+    if (all_claimed || rows == 0 || cycle_.cut || stopped_ || half_a_lease_since(cycle_.probed)) {
         end_lane(lane);
         return;
     }
@@ -238,11 +218,10 @@ void Sweeper::claim(Lane& lane) {
     lane.claimed_at = clock_.now();
     // A tenant has what others leave, and never less than its rows.
     const std::uint32_t share = cycle_.tenants == 0 ? 0 : options_.batch / cycle_.tenants;
-    lane.call =
-        ask([shards = lane.shards, lease = options_.lease, rows,
-             each = std::max(options_.tenant_rows, share)](TimerHost& host, TimerCall call) {
-            return host.claim(call, shards, lease, rows, each);
-        });
+    lane.call = ask([lease = options_.lease, rows, each = std::max(options_.tenant_rows, share)](
+                        TimerHost& host, TimerCall call) {
+        return host.claim(call, kAllShards, lease, rows, each);
+    });
 }
 
 void Sweeper::claimed(Lane& lane, const TimerAnswer& answer) {
@@ -254,10 +233,9 @@ void Sweeper::claimed(Lane& lane, const TimerAnswer& answer) {
         end_lane(lane);
         return;
     }
-    if (answer.batch == 0) { // locked by others, or these shards have nothing
+    if (answer.batch == 0) { // locked by others, or nothing is due
         cycle_.rows_left += lane.asked;
-        lane.shards = 0;
-        claim(lane);
+        end_lane(lane);
         return;
     }
     lane.batch = answer.batch;
@@ -275,10 +253,7 @@ void Sweeper::claimed(Lane& lane, const TimerAnswer& answer) {
     cycle_.claimed += rows;
     cycle_.tenants = static_cast<std::uint32_t>(tenants.size());
     counts_.rows += rows;
-    if (!counts_.due_capped && cycle_.claimed >= counts_.due) { // no need to look for more
-        lane.shards = 0;
-        cycle_.windows.clear();
-    }
+    start_lane();
     group(lane);
     fire_next(lane);
 }

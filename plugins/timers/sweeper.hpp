@@ -7,7 +7,7 @@
 //
 //   asleep --tick--> probe (due) --nothing--> asleep
 //                      |
-//                      v        each lane, until its shards have nothing, the rows of a cycle are
+//                      v        each lane, until a claim returns nothing, the rows of a cycle are
 //                    claim <-+  used up, or half a lease is spent
 //                      |     |
 //                      v     |
@@ -95,10 +95,6 @@ public:
     SteadyTime tick(SteadyTime now) override;
     void stats(plugin::Stats& out) override;
 
-    /// The shard at which the first window of a cycle lies moves on by as many: odd, so that it
-    /// comes to each shard, and one more than the shards of a window, so that a cycle which had no
-    /// time but for one window leaves the first place to others (SW-1).
-    static constexpr unsigned kShardStep = 17;
     /// An answer that takes longer is taken for lost: longer than the broker waits, by its
     /// defaults, for a session and a statement together. If it comes all the same, what it brings
     /// is released. A guess.
@@ -117,7 +113,6 @@ private:
     struct Lane {
         Step step = Step::over;
         plugin::TimerCall call = 0;
-        plugin::TimerShards shards = 0;
         std::uint32_t asked = 0; ///< rows, of the claim under way
         SteadyTime claimed_at{}; ///< when the claim was sent
         plugin::TimerBatch batch = 0;
@@ -132,7 +127,6 @@ private:
         SteadyTime began{};
         SteadyTime probed{}; ///< when it was known what is due
         Nanoseconds next_in = Nanoseconds::max();
-        std::deque<plugin::TimerShards> windows; ///< no lane has looked at them yet
         std::uint32_t rows_left = 0;
         std::uint64_t claimed = 0;
         std::uint32_t tenants = 0; ///< in the last claim; 0: none yet
@@ -151,7 +145,7 @@ private:
     void take(plugin::TimerCall call, const plugin::TimerAnswer& answer);
     void give_up();
     void probed(const plugin::TimerAnswer& answer);
-    void plan_windows(const plugin::TimerAnswer& answer);
+    void start_lane();
     void claim(Lane& lane);
     void claimed(Lane& lane, const plugin::TimerAnswer& answer);
     void group(Lane& lane);
@@ -207,7 +201,6 @@ private:
     std::vector<Lane> lanes_;
     plugin::TimerCall probe_ = 0; ///< under way
     plugin::TimerCall last_call_ = 0;
-    unsigned first_shard_ = 0;
     std::uint32_t idle_cycles_ = 0;
     std::int32_t refusals_ = 0; ///< cycles in a row that the store refused for good
     bool outage_ = false;       ///< the last cycle ended for want of the database

@@ -13,7 +13,7 @@ protected:
     /// Timers k<first> to k<last> of a queue, due since `late` seconds; straight into the table.
     void fill(const std::string& tenant, const std::string& prefix, int n, double late) {
         sql.query("insert into queen.log_timers (tenant_id, queue, timer_key, \"partition\", "
-                  "deliver_at, txn, message_id, payload) select $1, 'q', $2 || i, 'p', "
+                  "deliver_at, txn, message_id, payload) select $1, 'q', $2 || i, 'p' || i, "
                   "queen._clock() - make_interval(secs => $3 + i * 1e-6), $2 || i, "
                   "gen_random_uuid(), '{}' from generate_series(1, $4::int) i",
                   {tenant, prefix, std::to_string(late), n});
@@ -33,7 +33,7 @@ protected:
 
 TEST_F(TimersFire, DueSaysWhenAndHowMuch) {
     EXPECT_EQ(due(), "none 0 f 0");
-    apply({{.key = "a", .delay = 1500}, {.key = "b", .delay = 3000}});
+    apply({{.key = "a", .delay = 1500}, {.key = "b", .delay = 3000, .partition = "r"}});
     EXPECT_EQ(due(), "1500 0 f 0");
     clock(1.5);
     EXPECT_EQ(due(), "0 1 f 0") << "the moment itself is due";
@@ -53,7 +53,7 @@ TEST_F(TimersFire, DueSaysWhenAndHowMuch) {
 
 // TM-1: the one thing that is promised.
 TEST_F(TimersFire, NothingIsClaimedBeforeItsTime) {
-    apply({{.key = "a", .delay = 1}, {.key = "past", .delay = -5}});
+    apply({{.key = "a", .delay = 1}, {.key = "past", .delay = -5, .partition = "r"}});
     EXPECT_EQ(keys_of(claim()), "past");
     clock(0.000999);
     EXPECT_EQ(keys_of(claim()), "");
@@ -93,11 +93,11 @@ TEST_F(TimersFire, AClaimTellsAllAndGivesEachItsToken) {
     EXPECT_EQ(keys_of(claim()), "") << "they are in hand";
     clock(30);
     const auto again = claim();
-    EXPECT_EQ(keys_of(again), "a b") << "the lease is over for both at once";
-    EXPECT_NE(again[0].token, hands[1].token);
-    EXPECT_EQ(again[0].id, hands[1].id) << "the same message (TM-6)";
+    EXPECT_EQ(keys_of(again), "b a") << "an expired claim keeps its place";
+    EXPECT_NE(again[1].token, hands[1].token);
+    EXPECT_EQ(again[1].id, hands[1].id) << "the same message (TM-6)";
     EXPECT_EQ(fire({{hands[1]}}), "stale") << "another has it now";
-    EXPECT_EQ(timer("a", "claim_token"), again[0].token) << "and keeps it";
+    EXPECT_EQ(timer("a", "claim_token"), again[1].token) << "and keeps it";
 }
 
 TEST_F(TimersFire, RowsAndTenantsHaveTheirMost) {
@@ -144,10 +144,10 @@ TEST_F(TimersFire, TenantsTakeTurnsBehindABacklogToo) {
     const auto hands = claim({.rows = 100, .per_tenant = 50});
     EXPECT_THAT(by_tenant(hands),
                 ElementsAre(std::pair(std::string(kTenant), 50), std::pair(kTenantB, 30)));
-    // Within a tenant and shard the oldest go first.
+    // Within a tenant the oldest go first.
     EXPECT_EQ(sql.integer("select count(*) from queen.log_timers t where t.claim_token is not null "
                           "and exists (select from queen.log_timers o where o.tenant_id = "
-                          "t.tenant_id and o.shard = t.shard and o.claim_token is null and "
+                          "t.tenant_id and o.claim_token is null and "
                           "o.deliver_at < t.deliver_at)"),
               0);
 }
@@ -156,6 +156,41 @@ TEST_F(TimersFire, OneShardMayUseWhatTheOthersLeave) {
     fill(std::string(kTenant), "a", 3000, 10);
     EXPECT_GE(claim({.shards = 1, .rows = 40}).size(), 32u);
     EXPECT_EQ(claim({.rows = 200}).size(), 200u);
+}
+
+TEST_F(TimersFire, ABacklogIsClaimedInDueOrderAcrossShards) {
+    fill(std::string(kTenant), "a", 1000, 10);
+    sql.script("update queen.log_timers set \"partition\" = 'p'");
+    for (int next = 1000; next > 0;) {
+        const auto hands = claim();
+        ASSERT_EQ(hands.size(), 200u);
+        for (const auto& hand : hands) {
+            ASSERT_EQ(hand.key, "a" + std::to_string(next--));
+        }
+        EXPECT_EQ(keys_of(claim()), "") << "another broker must not overtake";
+        fire(packed(hands));
+    }
+}
+
+TEST_F(TimersFire, ABlockedBacklogDoesNotHideOtherPartitionsOrTenants) {
+    fill(std::string(kTenant), "a", 3000, 10);
+    sql.script("update queen.log_timers set \"partition\" = 'p'");
+    claim();
+    apply({{.key = "partition", .partition = "r"}, {.key = "queue", .queue = "r"}});
+    apply({{.key = "tenant"}}, kTenantB);
+    EXPECT_EQ(keys_of(claim_by_key()), "partition queue tenant");
+}
+
+TEST_F(TimersFire, ATimerKeepsItsPlaceUntilItFailsPermanently) {
+    apply({{.key = "first"}, {.key = "second", .delay = 500}});
+    fail(claim(), {.backoff = 1000, .counted = false});
+    clock(0.5);
+    EXPECT_EQ(keys_of(claim()), "");
+    clock(1);
+    const auto retried = claim({.rows = 1});
+    EXPECT_EQ(keys_of(retried), "first");
+    fail(retried, {.backoff = 1000, .counted = true});
+    EXPECT_EQ(keys_of(claim()), "second");
 }
 
 // TM-4: stored and gone, in one transaction; provisioned as by a push.
@@ -186,21 +221,6 @@ TEST_F(TimersFire, TheDedupWindowIsNotAsked) {
     apply({{.key = "a"}});
     EXPECT_EQ(fire(packed(claim())), "fired:1");
     EXPECT_EQ(stored(), "t-a t-a");
-}
-
-class TimersDuplicate : public TimersTest {
-protected:
-    TimersDuplicate() : TimersTest(Database::own) {}
-};
-
-TEST_F(TimersDuplicate, WhatIsInTheLogAllTheSameIsADuplicateAndGoes) {
-    mutate({"log_timers_fire_v1", "v_seg.last_offset, p_blobs", "-1, p_blobs"});
-    push("q", "p", {"t-a"});
-    apply({{.key = "a"}, {.key = "b", .partition = "r"}});
-    const auto hands = claim_by_key();
-    EXPECT_EQ(fire(packed(hands)), "duplicate fired:0");
-    EXPECT_EQ(waiting(), 0);
-    EXPECT_EQ(stored(), "t-a");
 }
 
 TEST_F(TimersFire, ASegmentWithARowThatIsGoneIsStaleAndTheRestIsFreeAtOnce) {

@@ -29,6 +29,10 @@ protected:
             "->> 'Relation Name' = 'log_timers' and n ->> 'Node Type' like '%Scan%' group by 1) t",
             {plans});
     }
+    int total(const std::vector<std::string>& plans) {
+        return static_cast<int>(sql.integer(
+            "select sum(m[1]::int) from regexp_matches($1, '[0-9]+', 'g') m", {visited(plans)}));
+    }
     /// What no plan over timers may have: whole tables, filters that remove rows, unbounded scans.
     std::string forbidden(const std::vector<std::string>& plans) {
         return sql.one(
@@ -36,7 +40,8 @@ protected:
             "'') || ' ' || coalesce(n ->> 'Filter', ''), ', '), '') from unnest($1::text[]) p, "
             "jsonb_path_query(p::jsonb, 'strict $.**') n where jsonb_typeof(n) = 'object' and n "
             "->> 'Relation Name' = 'log_timers' and n ->> 'Node Type' like '%Scan%' and (n ->> "
-            "'Node Type' in ('Seq Scan', 'Bitmap Heap Scan') or not n ? 'Index Cond' or (n ->> "
+            "'Node Type' in ('Seq Scan', 'Bitmap Heap Scan') or not n ?| '{Index Cond,TID Cond}' "
+            "or (n ->> "
             "'Rows Removed by Filter')::int > 0)",
             {plans});
     }
@@ -47,8 +52,7 @@ protected:
         });
         EXPECT_EQ(forbidden(probe), "");
         // 64 heads, and cap + 1; the server rounds the rows of a loop.
-        EXPECT_LE(std::stoi(visited(probe).substr(visited(probe).find(' '))), 64 + 64 + 11)
-            << visited(probe);
+        EXPECT_LE(total(probe), 64 + 64 + 11) << visited(probe);
         std::vector<Hand> hands;
         driver.script("begin");
         const auto claimed = nested_plans(driver, [&] {
@@ -57,13 +61,11 @@ protected:
         });
         ASSERT_EQ(hands.size(), 20u);
         EXPECT_EQ(forbidden(claimed), "");
-        // Two windows of 16 rows in each of 64 shards, and the rows taken, twice.
-        EXPECT_LE(std::stoi(visited(claimed).substr(visited(claimed).find(' '))), 64 * 32 + 4 * 20)
-            << visited(claimed);
+        // The search for tenants, then each row is found, locked and updated.
+        EXPECT_LE(total(claimed), 200 + 64 + 3 * 20) << visited(claimed);
         const auto fired = nested_plans(driver, [&] { fire_call(packed(hands)).run(driver); });
         EXPECT_EQ(forbidden(fired), "");
-        EXPECT_LE(std::stoi(visited(fired).substr(visited(fired).find(' '))), 3 * 20)
-            << visited(fired);
+        EXPECT_LE(total(fired), 3 * 20) << visited(fired);
         driver.script("rollback");
     }
 

@@ -23,19 +23,15 @@ const Breaks kBreaks{
       "v_row.claimed_until > v_now"}},
     {"reset", {"attempts = 0, last_error = NULL, claimed_until = NULL, claim_token = NULL,", ""}},
     {"token", {"WHERE t.claim_token = k.token", "WHERE t.claim_token IS NOT NULL"}},
-    {"whole",
-     {"WHERE s.count = (SELECT count(*) FROM unnest(v_ok)",
-      "WHERE 0 < (SELECT count(*) FROM unnest(v_ok)"}},
+    {"whole", {"bool_and(r.tid IS NOT NULL)", "bool_or(r.tid IS NOT NULL)"}},
     {"released", {"SET claim_token = NULL, claimed_until = NULL\n", "SET claim_token = NULL\n"}},
-    {"deleted", {"WHERE p_row_segments[k] = ANY (v_live)) w", "WHERE false) w"}},
+    {"deleted", {"WHERE v_whole[r.seg]", "WHERE false"}},
     {"now",
      {"v_now    timestamptz := queen._clock();\n    v_rows",
       "v_now    timestamptz := queen._clock() + interval '1 second';\n    v_rows"}},
     {"lease", {"claimed_until = v_now + greatest(p_lease_ms, 1)", "claimed_until = v_now + 0"}},
     {"counted", {"t.attempts + p_counted::integer", "t.attempts + 1"}},
-    {"handed",
-     {"claim_token = NULL,\n            claimed_until = v_now + greatest(p_backoff_ms",
-      "claimed_until = v_now + greatest(p_backoff_ms"}},
+    {"handed", {"claim_token = NULL,\n            claimed_until = CASE", "claimed_until = CASE"}},
     {"in_hand", {"t.claim_token IS NULL AND t.attempts >= p_most", "t.attempts >= p_most"}},
     {"budget", {"t.claim_token IS NULL AND t.attempts >= p_most", "t.claim_token IS NULL"}},
 };
@@ -59,6 +55,7 @@ struct Waiting {
     std::int64_t visible_at() const {
         return std::max(deliver_at, claimed_until.value_or(deliver_at));
     }
+    std::int64_t place() const { return attempts == 0 ? deliver_at : visible_at(); }
     bool in_hand(std::int64_t now) const { return !token.empty() && *claimed_until > now; }
 };
 struct Model {
@@ -66,6 +63,15 @@ struct Model {
     std::map<std::string, std::string> log; ///< by partition
     std::vector<std::string> letters;
     std::int64_t now = 0;
+
+    bool claimable(const Waiting& timer) const {
+        return timer.visible_at() <= now &&
+               std::none_of(waiting.begin(), waiting.end(), [&](const auto& entry) {
+                   const Waiting& other = entry.second;
+                   return other.partition == timer.partition && other.place() < timer.place() &&
+                          other.visible_at() > now;
+               });
+    }
 };
 
 std::string described(const Model& model) {
@@ -178,12 +184,13 @@ private:
             claim_call({.lease = 1000 * lease, .rows = rows, .per_tenant = 100}).run(session()));
         std::int64_t visible = 0;
         for (const auto& [key, timer] : model_.waiting) {
-            visible += timer.visible_at() <= model_.now ? 1 : 0;
+            visible += model_.claimable(timer) ? 1 : 0;
         }
         RC_ASSERT(static_cast<std::int64_t>(taken.size()) == std::min<std::int64_t>(rows, visible));
+        const Model before = model_;
         for (const auto& hand : taken) {
             auto& timer = model_.waiting.at(hand.key);
-            RC_ASSERT(timer.visible_at() <= model_.now);
+            RC_ASSERT(before.claimable(timer));
             RC_ASSERT(timer.txn == hand.txn);
             RC_ASSERT(hand.attempts == timer.attempts);
             timer.token = hand.token;

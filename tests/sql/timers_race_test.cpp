@@ -80,7 +80,7 @@ TEST_F(TimersRace, ARescheduleDuringAClaimIsTooLate) {
 
 // A claim that finds a row being moved leaves it, and once it has moved it is not due.
 TEST_F(TimersRace, AClaimDuringARescheduleLeavesTheRow) {
-    apply({{.key = "a"}, {.key = "b"}});
+    apply({{.key = "a"}, {.key = "b", .partition = "r"}});
     SqlSession changing = connect();
     changing.script("begin");
     EXPECT_EQ(apply_call({{.key = "a", .delay = 5000}}).words(changing), "rescheduled");
@@ -94,7 +94,7 @@ TEST_F(TimersRace, AClaimDuringARescheduleLeavesTheRow) {
 TEST_F(TimersRace, TwoClaimsAtOnceShareNoRow) {
     run_clock();
     sql.script("insert into queen.log_timers (queue, timer_key, deliver_at, txn, message_id, "
-               "payload) select 'q', 'k' || i, queen._clock() - interval '1 s', 't', "
+               "payload) select 'q', 'k' || i, now() - interval '1 s', 't', "
                "gen_random_uuid(), '{}' from generate_series(1, 3000) i");
     std::vector<SqlSession> drivers;
     for (int i = 0; i < 4; ++i) {
@@ -118,24 +118,15 @@ TEST_F(TimersRace, TwoClaimsAtOnceShareNoRow) {
 }
 
 // While one claim is open another takes other rows, and does not wait.
-TEST_F(TimersRace, AnOpenClaimHidesItsShardsAndNoOthers) {
-    std::vector<TimerText> ops;
-    for (int i = 0; i < 100; ++i) {
-        ops.push_back({.key = "k" + std::to_string(i)});
-    }
-    apply(ops);
-    const auto shard = std::stoi(timer("k0", "shard"));
-    const auto inside =
-        sql.integer("select count(*) from queen.log_timers where shard = $1", {shard});
+TEST_F(TimersRace, AnOpenClaimHidesItsTenantsAndNoOthers) {
+    apply({{.key = "a"}, {.key = "b"}});
     SqlSession first = connect();
     first.script("begin");
-    const std::int64_t its_own = std::int64_t{1} << shard;
-    ASSERT_EQ(hands_of(claim_call({.shards = its_own, .rows = 1}).run(first)).size(), 1u);
-    EXPECT_EQ(claim().size(), 100u - static_cast<std::size_t>(inside));
-    EXPECT_EQ(claim().size(), 0u);
+    ASSERT_EQ(hands_of(claim_call({.rows = 1}).run(first)).size(), 1u);
+    apply({{.key = "c"}}, kTenantB);
+    EXPECT_EQ(keys_of(claim()), "c");
     first.script("rollback");
-    EXPECT_EQ(claim().size(), static_cast<std::size_t>(inside))
-        << "nothing of it is locked or lost";
+    EXPECT_EQ(keys_of(claim()), "a b") << "nothing of it is locked or lost";
 }
 
 // LK-1: the order in which rows are locked is total, whatever that of the operations.

@@ -312,7 +312,9 @@ TEST_F(Timers, TheTableIsAsDescribed) {
     EXPECT_EQ(sql.one("select string_agg(indexdef, '; ' order by indexname) from pg_indexes where "
                       "schemaname = 'queen' and tablename = 'log_timers'"),
               "CREATE INDEX idx_log_timers_visible ON queen.log_timers USING btree (shard, "
-              "visible_at); CREATE UNIQUE INDEX log_timers_pkey ON queen.log_timers USING btree "
+              "visible_at); CREATE INDEX log_timers_line ON queen.log_timers USING btree "
+              "(tenant_id, _timer_place(attempts, deliver_at, visible_at)) WHERE (attempts >= 0); "
+              "CREATE UNIQUE INDEX log_timers_pkey ON queen.log_timers USING btree "
               "(tenant_id, queue, timer_key)");
     EXPECT_EQ(sql.integer("select count(*) from pg_constraint where conrelid = "
                           "'queen.log_timers'::regclass and contype = 'f'"),

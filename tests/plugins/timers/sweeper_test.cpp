@@ -194,29 +194,19 @@ TEST_F(SweeperTest, ATenantHasFiftyRowsOfAClaimWhileOthersWantSome) {
         EXPECT_GE(call.rows_per_tenant, 50U);
     }
     EXPECT_EQ(world_.count(State::fired), 501U);
-    EXPECT_EQ(claims[1].rows_per_tenant, 200U) << "alone, it has what nobody else wants";
+    EXPECT_EQ(claims.back().rows_per_tenant, 200U) << "alone, it has what nobody else wants";
 }
 
-TEST_F(SweeperTest, WindowsCoverAllShardsAndTheirFirstMovesOn) {
-    start({.cycle_rows = 200});
-    for (int i = 0; i < 64 * 400; ++i) {
-        world_.add(0s, "q", std::to_string(i % 4));
+// A claim over some of the shards would overtake earlier timers in the others.
+TEST_F(SweeperTest, EveryClaimOfABacklogCoversAllShards) {
+    start({.parallelism = 3});
+    for (int i = 0; i < 3000; ++i) {
+        world_.add(0s);
     }
-    std::set<plugin::TimerShards> windows;
-    for (int cycle = 0; cycle < 64; ++cycle) {
-        const auto before = world_.calls.size();
-        world_.clock.advance(1s);
-        world_.tick();
-        const auto& claim = world_.calls[before + 1];
-        EXPECT_EQ(std::popcount(claim.shards), 16);
-        windows.insert(claim.shards);
-    }
-    EXPECT_EQ(windows.size(), 64U);
-    for (unsigned shard = 0; shard < 64; ++shard) {
-        EXPECT_EQ(std::count_if(windows.begin(), windows.end(),
-                                [shard](auto window) { return (window >> shard & 1) != 0; }),
-                  16)
-            << "of 64 cycles that had time for one window each, shard " << shard;
+    world_.tick();
+    EXPECT_EQ(world_.count(State::fired), 3000U);
+    for (const auto& claim : of(Verb::claim)) {
+        EXPECT_EQ(std::popcount(claim.shards), 64);
     }
 }
 
@@ -260,7 +250,7 @@ TEST_F(SweeperTest, WhatIsLeftOfABatchAtHalfItsLeaseIsHandedBackUncounted) {
     EXPECT_EQ(world_.count(State::fired), 5U) << "at once, not after the lease";
 }
 
-TEST_F(SweeperTest, LanesShareTheWindowsAndTheRowsOfACycle) {
+TEST_F(SweeperTest, LanesStartInTurnAndShareTheRowsOfACycle) {
     start({.cycle_rows = 1000, .parallelism = 3});
     world_.at_once = false;
     for (int i = 0; i < 2000; ++i) {
@@ -269,10 +259,11 @@ TEST_F(SweeperTest, LanesShareTheWindowsAndTheRowsOfACycle) {
     world_.tick();
     world_.take_effect();
     world_.answer();
-    const auto claims = of(Verb::claim);
-    ASSERT_EQ(claims.size(), 3U) << "at the same time";
-    EXPECT_EQ(claims[0].shards & claims[1].shards, 0U);
-    EXPECT_EQ(claims[1].shards & claims[2].shards, 0U);
+    EXPECT_EQ(of(Verb::claim).size(), 1U);
+    world_.take_effect();
+    world_.answer();
+    EXPECT_EQ(of(Verb::claim).size(), 2U) << "the second lane claims while the first fires";
+    EXPECT_EQ(of(Verb::fire).size(), 1U);
     while (world_.has_call() || world_.has_answer()) {
         world_.has_call() ? world_.take_effect() : world_.answer();
     }
