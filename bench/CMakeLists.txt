@@ -41,6 +41,7 @@ add_executable(queen-bench
   pause.cpp
   process_figures.cpp
   producers.cpp
+  scale.cpp
   scrape.cpp
   sparse.cpp
   subject.cpp

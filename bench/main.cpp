@@ -1,5 +1,6 @@
 // queen-bench: the benchmark and fault-injection tool.
 #include "commands.hpp"
+#include "scale.hpp"
 #include "scenario.hpp"
 #include "settings/values.hpp"
 
@@ -162,6 +163,7 @@ int vacuumed(const Arguments& arguments) {
 
 std::vector<Command> all_commands() {
     std::vector<Command> commands = queen::bench::load_commands();
+    commands.push_back(queen::bench::scale_command());
     const auto add = [&](std::string_view name, std::string_view summary, auto run) {
         commands.push_back({name, summary, kScenarioFlags, run});
     };

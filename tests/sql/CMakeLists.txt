@@ -58,6 +58,11 @@ target_compile_definitions(sql_test PRIVATE
   QUEEN_LOOP_ORACLE="${CMAKE_CURRENT_SOURCE_DIR}/loop_oracle.sql"
   QUEEN_RELEASE_1="${CMAKE_CURRENT_SOURCE_DIR}/upgrade/release_1.sql")
 
+queen_test(sql_scaling_test WHOLE LABELS sql TIMEOUT 300
+  SOURCES scaling_test.cpp DEPENDS queen_sql_test_support)
+target_compile_definitions(sql_scaling_test PRIVATE
+  QUEEN_SCALING_SQL="${CMAKE_CURRENT_SOURCE_DIR}/scaling.sql")
+
 # broken_sql(<what> RC_PARAMS <text> [FILTER <of the properties>] BREAKS <name>...)
 # sql_<what>_property_test over procedures with one of its breaks at a time: it has to be falsified.
 function(broken_sql what)
