@@ -143,15 +143,27 @@ END $$;
 
 -- @
 -- The messages: one row is a range of offsets as one compressed blob. Reached by steps on the
--- primary key only; a second index would be paid by each push.
+-- primary key only; a second index would be paid by each push. There is no foreign key: an append
+-- holds the partition's row lock, and the functions that delete a partition delete its segments.
 CREATE TABLE IF NOT EXISTS queen.log_segments (
-    partition_id uuid NOT NULL REFERENCES queen.log_partitions (id) ON DELETE CASCADE,
+    partition_id uuid NOT NULL,
     base_offset  bigint NOT NULL,
     end_offset   bigint NOT NULL,                      -- inclusive
     created_at   timestamptz NOT NULL,
     blob         bytea NOT NULL,
     PRIMARY KEY (partition_id, base_offset)
 );
+
+-- @
+-- Schemas 1 and 2 had that foreign key. The tables are locked in the order in which pushes use them.
+DO $$
+BEGIN
+    IF EXISTS (SELECT FROM pg_constraint c WHERE c.conrelid = 'queen.log_segments'::regclass
+                                             AND c.conname = 'log_segments_partition_id_fkey') THEN
+        LOCK TABLE queen.log_partitions, queen.log_segments;
+        ALTER TABLE queen.log_segments DROP CONSTRAINT log_segments_partition_id_fkey;
+    END IF;
+END $$;
 
 -- @
 -- The hash sidecar: 16 bytes a message, in frame order, over the same ranges; answers the dedup
@@ -193,6 +205,22 @@ CREATE TABLE IF NOT EXISTS queen.log_consumers (
     lease_conflated      boolean NOT NULL DEFAULT false,
     PRIMARY KEY (partition_id, consumer_group)
 );
+
+-- @
+-- Finds the cursors of a lease id. An index on log_consumers.worker_id would cost every claim and
+-- every ack their HOT update, so a claim inserts a row here instead. The cursor row decides whether
+-- the lease is still live; log_purge_leases_v1 deletes the rows of leases that have ended.
+DO $$
+BEGIN
+    IF to_regclass('queen.log_leases') IS NULL THEN
+        CREATE TABLE queen.log_leases (
+            worker_id      text COLLATE "C" NOT NULL,
+            partition_id   uuid NOT NULL,
+            consumer_group text NOT NULL
+        ) WITH (vacuum_truncate = false);
+        CREATE INDEX log_leases_worker ON queen.log_leases (worker_id);
+    END IF;
+END $$;
 
 -- @
 -- Subscriptions. The row of (queue, group) is the marker "this group was seeded"; the insert of it

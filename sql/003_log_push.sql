@@ -1,132 +1,26 @@
--- 003_log_push.sql: appending segments.
+-- 003_log_push.sql: appends segments. Pushes, transactions, timers and dead-letter replays all go
+-- through log_append_v1.
 --
--- A push locks its partition rows, ascending by id, and keeps them to its commit; the stamp of a
--- segment is read after the lock, so created_at grows with the offset (ORD-1), and a late
--- committer can never land behind a cursor (K01).
--- Lock order: queue creation keys ascending, queues, log_partitions by id, leaves. Rows are locked
--- FOR NO KEY UPDATE: the stronger FOR UPDATE would block the foreign key checks of pops (LK-3).
--- Errors: 22023 for arguments that do not fit together (text starts with QMULTI or QPUSH) and for
--- clear text on an encrypted queue from a caller that knows no encryption (QENCRYPT),
--- 40001 when a partition was deleted under the push (QVANISHED): a retry makes it again.
+-- An append holds the row locks of its partitions until it commits and reads the clock after it has
+-- them. Offset order, commit order and timestamp order are therefore the same. The locks are
+-- FOR NO KEY UPDATE, because FOR UPDATE would block the foreign key checks of pops.
+-- Lock order: queue creation keys ascending, queues, log_partitions by id, leaves.
+-- Errors: 22023 for arguments that do not match (QMULTI, QPUSH, QENCRYPT), 55P03 when a lock is not
+-- granted in time, 40001 when a partition was deleted meanwhile (QVANISHED; a retry creates it).
 
--- Appends one segment to a partition that exists; the caller named it by id. Window in seconds.
---
--- A vouch says: every offset in (p_vouch_from, p_vouch_upto] of partition p_vouch_pid was compared
--- with these hashes and none matched; the row that holds p_vouch_upto bears the stamp p_vouch_at.
--- It is believed, and only what lies above is probed, when
---   - the partition is this very row: one deleted and made again starts its offsets anew;
---   - the end exists and bears the stamp: a database that was set back, by a failover to a standby
---     that lacked its last commits, gives the same offsets to other messages. The stamp stands for
---     all below it, because each answer names the stamp it was stored after;
---   - nothing below the span is left to compare: it reaches below txns_start, or the row that holds
---     its lower end is older than the window, however wide that is by now.
--- What is not believed costs time and nothing else: all of the window is probed (DED-1, DED-4).
-CREATE OR REPLACE FUNCTION queen._append(
-    p_pid uuid, p_window integer, p_count integer, p_hashes bytea, p_verified bigint, p_blob bytea,
-    p_vouch_pid uuid DEFAULT NULL, p_vouch_from bigint DEFAULT NULL,
-    p_vouch_upto bigint DEFAULT NULL, p_vouch_at timestamptz DEFAULT NULL)
-RETURNS jsonb
-LANGUAGE plpgsql AS $$
-DECLARE
-    v_part   record;
-    v_now    timestamptz;
-    v_start  timestamptz;
-    v_base   bigint;
-    v_bound  bigint;
-    v_from   bigint;
-    v_probed bigint := 0;
-    v_after  timestamptz;
-    v_dups   jsonb;
+-- The ids of named partitions, in input order; null for one that does not exist. An id that is
+-- given in p_known, other than all zeros, is not looked up.
+CREATE OR REPLACE FUNCTION queen._partition_ids(
+    p_tenants uuid[], p_queues text[], p_partitions text[], p_known uuid[] DEFAULT NULL)
+RETURNS uuid[]
+LANGUAGE plpgsql STABLE
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_sort = off AS $$
 BEGIN
-    IF p_count IS NULL OR p_count < 1 OR p_hashes IS NULL OR p_blob IS NULL
-       OR octet_length(p_hashes) <> 16 * p_count::bigint THEN
-        RAISE EXCEPTION 'QPUSH: % messages need % bytes of hashes, got %',
-            p_count, 16 * p_count::bigint, octet_length(p_hashes) USING ERRCODE = '22023';
-    END IF;
-
-    IF p_window > 0 THEN
-        SELECT p.last_offset, p.txns_start, p.newest_at INTO v_part
-        FROM queen.log_partitions p WHERE p.id = p_pid
-        FOR NO KEY UPDATE;
-        IF FOUND THEN
-            v_now := greatest(queen._clock(), v_part.newest_at);
-            v_after := v_part.newest_at;
-            v_start := v_now - make_interval(secs => p_window);
-            -- The caller compared every offset up to p_verified, and below txns_start nothing is
-            -- left to compare with.
-            v_bound := greatest(coalesce(p_verified, -1), v_part.txns_start - 1);
-            IF p_vouch_pid = p_pid AND p_vouch_upto <= v_part.last_offset
-               -- In parentheses: an IF of PL/pgSQL ends at the first THEN outside of any.
-               AND p_vouch_at = (CASE WHEN p_vouch_upto = v_part.last_offset THEN v_part.newest_at
-                   ELSE (SELECT t.created_at FROM queen.log_txns t
-                         WHERE t.partition_id = p_pid AND t.base_offset <= p_vouch_upto
-                         ORDER BY t.base_offset DESC LIMIT 1) END)
-               AND (p_vouch_from < v_part.txns_start
-                    OR (SELECT t.created_at FROM queen.log_txns t
-                        WHERE t.partition_id = p_pid AND t.base_offset <= p_vouch_from
-                        ORDER BY t.base_offset DESC LIMIT 1) < v_start)
-            THEN
-                v_bound := greatest(v_bound, p_vouch_upto);
-            END IF;
-            IF v_part.last_offset > v_bound THEN
-                -- First row to compare: the one that holds v_bound + 1, unless the window starts
-                -- later; that is found backwards, so neither walk leaves window and span.
-                v_from := coalesce((SELECT t.base_offset FROM queen.log_txns t
-                                    WHERE t.partition_id = p_pid AND t.base_offset <= v_bound + 1
-                                    ORDER BY t.base_offset DESC LIMIT 1), v_bound + 1);
-                v_from := coalesce((SELECT t.end_offset + 1 FROM queen.log_txns t
-                                    WHERE t.partition_id = p_pid AND t.base_offset >= v_from
-                                      AND t.created_at < v_start
-                                    ORDER BY t.base_offset DESC LIMIT 1), v_from);
-                v_probed := v_part.last_offset - greatest(v_from - 1, v_bound);
-                SELECT jsonb_agg(jsonb_build_object('i', d.i, 'off', d.off) ORDER BY d.i)
-                INTO v_dups
-                FROM (SELECT n.idx AS i, min(t.base_offset + u.idx) AS off
-                      -- Concatenation reads a large value once; OFFSET 0 keeps it to itself.
-                      FROM (SELECT s.base_offset, s.hashes || ''::bytea AS hashes
-                            FROM queen.log_txns s
-                            WHERE s.partition_id = p_pid AND s.base_offset >= v_from
-                            OFFSET 0) t
-                      CROSS JOIN LATERAL queen.log_unnest_hashes(t.hashes) u
-                      JOIN queen.log_unnest_hashes(p_hashes) n ON n.h = u.h
-                      WHERE t.base_offset + u.idx > v_bound
-                      GROUP BY n.idx) d;
-                IF v_dups IS NOT NULL THEN
-                    RETURN jsonb_build_object(
-                        'status', 'duplicate', 'partitionId', p_pid, 'dups', v_dups,
-                        'window', p_window, 'probed', v_probed);
-                END IF;
-            END IF;
-        END IF;
-    END IF;
-
-    -- With no window this update is the serializer. Its expressions are evaluated after the wait
-    -- for the row, so the stamp is younger than that of the push before; once, by the subquery. What
-    -- retention looks for is written as it was unless the partition was empty: the update stays HOT.
-    UPDATE queen.log_partitions p SET
-        last_offset = p.last_offset + p_count,
-        (newest_at, oldest_live_at, oldest_txn_at) = (
-            SELECT s.at, CASE WHEN p.segment_count = 0 THEN s.at ELSE p.oldest_live_at END,
-                   CASE WHEN p.txns_start > p.last_offset THEN s.at ELSE p.oldest_txn_at END
-            FROM (SELECT greatest(queen._clock(), p.newest_at, v_now) AS at OFFSET 0) s),
-        segment_count = p.segment_count + 1,
-        stored_bytes = p.stored_bytes + octet_length(p_blob),
-        last_write_at = CASE WHEN queen._clock() - p.last_write_at > interval '1 s'
-                             THEN queen._clock() ELSE p.last_write_at END
-    WHERE p.id = p_pid
-    RETURNING p.last_offset - p_count + 1, p.newest_at INTO v_base, v_now;
-    IF NOT FOUND THEN
-        RAISE EXCEPTION 'QVANISHED: partition % was deleted', p_pid USING ERRCODE = '40001';
-    END IF;
-
-    INSERT INTO queen.log_segments (partition_id, base_offset, end_offset, created_at, blob)
-    VALUES (p_pid, v_base, v_base + p_count - 1, v_now, p_blob);
-    INSERT INTO queen.log_txns (partition_id, base_offset, end_offset, created_at, hashes)
-    VALUES (p_pid, v_base, v_base + p_count - 1, v_now, p_hashes);
-    RETURN jsonb_build_object('status', 'queued', 'partitionId', p_pid,
-                              'baseOffset', v_base, 'createdAt', queen._iso(v_now),
-                              'window', p_window, 'probed', v_probed,
-                              'after', queen._iso(v_after));
+    RETURN ARRAY(
+        SELECT coalesce(nullif(w.known, '00000000-0000-0000-0000-000000000000'),
+                        (SELECT p.id FROM queen.queues q, queen._partition_by_name(q.id, w.part) p
+                         WHERE q.tenant_id = w.tenant AND q.name = w.queue))
+        FROM unnest(p_tenants, p_queues, p_partitions, p_known) AS w (tenant, queue, part, known));
 END $$;
 
 -- @
@@ -139,7 +33,7 @@ BEGIN
     FROM (SELECT DISTINCT queen._queue_lock(w.tenant, w.queue) AS key
           FROM unnest(p_tenants, p_queues) AS w (tenant, queue)
           WHERE NOT EXISTS (SELECT 1 FROM queen.queues q
-                            WHERE q.tenant_id = w.tenant AND q.name = w.queue)
+                            WHERE q.tenant_id = w.tenant AND q.name = w.queue OFFSET 0)
           ORDER BY 1) k;
     IF FOUND THEN
         INSERT INTO queen.queues (tenant_id, name, namespace, task)
@@ -148,113 +42,186 @@ BEGIN
               FROM unnest(p_tenants, p_queues) AS u (tenant, queue)) w
         CROSS JOIN LATERAL queen._labels(w.queue) l
         WHERE NOT EXISTS (SELECT 1 FROM queen.queues q
-                          WHERE q.tenant_id = w.tenant AND q.name = w.queue)
+                          WHERE q.tenant_id = w.tenant AND q.name = w.queue OFFSET 0)
         ORDER BY w.tenant, w.queue
         ON CONFLICT (tenant_id, name) DO NOTHING;
     END IF;
 END $$;
 
 -- @
--- Creates what is missing of the named queues and partitions. Whoever finds nothing missing writes
--- nothing (F-9). Inserts are ordered on their unique keys (LK-2, K09).
+-- Creates the named queues and partitions that do not exist. Inserts follow the order of their unique
+-- keys, so that two callers cannot deadlock.
 CREATE OR REPLACE FUNCTION queen._provision(
     p_tenants uuid[], p_queues text[], p_partitions text[])
 RETURNS void
-LANGUAGE plpgsql AS $$
+LANGUAGE plpgsql SET enable_seqscan = off AS $$
+DECLARE
+    v_ids uuid[] := queen._partition_ids(p_tenants, p_queues, p_partitions);
 BEGIN
-    PERFORM 1
-    FROM unnest(p_tenants, p_queues, p_partitions) AS w (tenant, queue, part)
-    WHERE NOT EXISTS (SELECT 1 FROM queen.queues q
-                      JOIN queen.log_partitions p ON p.queue_id = q.id AND p.name = w.part
-                      WHERE q.tenant_id = w.tenant AND q.name = w.queue);
-    IF NOT FOUND THEN
+    IF array_position(v_ids, NULL) IS NULL THEN
         RETURN;
     END IF;
-
+    IF EXISTS (SELECT FROM unnest(p_tenants, p_queues, p_partitions) AS w (tenant, queue, part)
+               WHERE (w.tenant IS NOT NULL AND w.queue <> '' AND w.part <> '') IS NOT TRUE) THEN
+        RAISE EXCEPTION 'QMULTI: empty tenant, queue or partition name' USING ERRCODE = '22023';
+    END IF;
     PERFORM queen._provision_queues(p_tenants, p_queues);
-
     INSERT INTO queen.log_partitions (queue_id, name, last_write_at)
     SELECT q.id, w.part, queen._clock()
-    FROM (SELECT DISTINCT u.tenant, u.queue, u.part
-          FROM unnest(p_tenants, p_queues, p_partitions) AS u (tenant, queue, part)) w
-    JOIN queen.queues q ON q.tenant_id = w.tenant AND q.name = w.queue
-    WHERE NOT EXISTS (SELECT 1 FROM queen.log_partitions p
-                      WHERE p.queue_id = q.id AND p.name = w.part)
+    FROM unnest(p_tenants, p_queues, p_partitions, v_ids) AS w (tenant, queue, part, id),
+         LATERAL (SELECT q.id FROM queen.queues q
+                  WHERE q.tenant_id = w.tenant AND q.name = w.queue LIMIT 1) q
+    WHERE w.id IS NULL
     ORDER BY q.id, w.part
     ON CONFLICT (queue_id, name) DO NOTHING;
 END $$;
 
 -- @
--- The answer to a segment whose form is not the queue's: {status: form, encrypted} with what the
--- queue wants; nothing of it is written, and its caller packs it again. The flag is read after the
--- partition's lock and not held to the commit: a push that overlaps a configure may count as the
--- earlier of the two, one that begins after its answer sees it (ENC-5).
--- A caller of the first release says nothing about its frames, which are clear text, and knows no
--- such answer. It gets an error.
-CREATE OR REPLACE FUNCTION queen._other_form(
-    p_enabled boolean, p_encrypted boolean, p_queue text) RETURNS jsonb
-LANGUAGE plpgsql IMMUTABLE AS $$
+-- Creates and locks the named partitions and returns the addresses of their rows, in input order.
+-- Without p_wait the address is null for a partition that another transaction has locked or is
+-- creating, or whose id in p_cached is out of date. With p_wait the cached ids are not used.
+CREATE OR REPLACE FUNCTION queen._lock_partitions(
+    p_tenants uuid[], p_queues text[], p_partitions text[], p_cached uuid[], p_wait boolean)
+RETURNS tid[]
+LANGUAGE plpgsql AS $$
+DECLARE
+    v_ids  uuid[] := CASE WHEN NOT p_wait THEN p_cached END;
+    v_rows tid[];
 BEGIN
-    IF p_encrypted IS NULL THEN
-        RAISE EXCEPTION 'QENCRYPT: queue % is encrypted, and this broker''s version does not encrypt',
-            p_queue USING ERRCODE = '22023';
+    IF ('00000000-0000-0000-0000-000000000000' <> ALL (v_ids)) IS NOT TRUE THEN
+        v_ids := queen._partition_ids(p_tenants, p_queues, p_partitions, v_ids);
     END IF;
-    RETURN jsonb_build_object('status', 'form', 'encrypted', p_enabled);
+    IF array_position(v_ids, NULL) IS NOT NULL THEN
+        BEGIN
+            PERFORM queen._provision(p_tenants, p_queues, p_partitions);
+        EXCEPTION WHEN lock_not_available THEN
+            IF p_wait THEN
+                RAISE;
+            END IF;
+        END;
+        v_ids := queen._partition_ids(p_tenants, p_queues, p_partitions, v_ids);
+    END IF;
+    IF NOT p_wait THEN
+        RETURN ARRAY(SELECT (SELECT p.ctid FROM queen.log_partitions p
+                             WHERE p.id BETWEEN w.id AND w.id ORDER BY p.id DESC LIMIT 1
+                             FOR NO KEY UPDATE SKIP LOCKED)
+                     FROM unnest(v_ids) AS w (id));
+    END IF;
+    SELECT array_agg(l.tid ORDER BY w.n) INTO v_rows
+    FROM (SELECT * FROM unnest(v_ids) WITH ORDINALITY AS u (id, n) ORDER BY u.id OFFSET 0) w
+    LEFT JOIN LATERAL (SELECT p.ctid AS tid FROM queen.log_partitions p
+                       WHERE p.id BETWEEN w.id AND w.id ORDER BY p.id DESC LIMIT 1
+                       FOR NO KEY UPDATE) l ON true;
+    IF array_position(v_rows, NULL) IS NOT NULL THEN
+        RAISE EXCEPTION 'QVANISHED: a partition was deleted' USING ERRCODE = '40001';
+    END IF;
+    RETURN v_rows;
 END $$;
 
 -- @
--- Appends one segment, creating queue and partition if need be.
--- Result: {status: queued, partitionId, baseOffset, createdAt} or, when any hash is inside the
--- dedup window already and then nothing was written, {status: duplicate, partitionId,
--- dups: [{i, off}]} with i the frame and off the first offset of its hash (DED-1, DED-2); both with
--- window, the queue's in seconds, and probed, how many offsets were compared here. after is the
--- stamp of the segment before this one, null for the first and without a window.
--- p_verified: every offset up to it was compared by the broker; -1 vouches for nothing. It is
--- believed as it stands, so it must have been read under the row's lock; a broker that compared on
--- its own vouches for a span instead, which _append judges (DED-4).
--- p_encrypted: whether the frames are; when that is not what the queue wants, {status: form,
--- encrypted: what it wants} and nothing was written. Null is a caller of the first release.
--- The predecessor goes in the same transaction: two that fit one call would fail it (DM-4).
-DROP FUNCTION IF EXISTS queen.log_push_one_v1(
-    text, text, integer, bytea, bigint, bytea, uuid, integer, uuid, uuid, bigint, bigint,
-    timestamptz);
-CREATE OR REPLACE FUNCTION queen.log_push_one_v1(
-    p_queue text, p_partition text, p_count integer, p_hashes bytea, p_verified bigint,
-    p_blob bytea, p_pid uuid DEFAULT NULL, p_window integer DEFAULT NULL,
-    p_tenant uuid DEFAULT '00000000-0000-0000-0000-000000000001',
-    p_vouch_pid uuid DEFAULT NULL, p_vouch_from bigint DEFAULT NULL,
-    p_vouch_upto bigint DEFAULT NULL, p_vouch_at timestamptz DEFAULT NULL,
-    p_encrypted boolean DEFAULT NULL)
-RETURNS jsonb
-LANGUAGE plpgsql AS $$
+-- Appends one segment to each of the named partitions, which must be distinct. The arrays are
+-- parallel, and the optional ones may be null.
+--
+--   p_hashes     16 bytes for each message of the segment
+--   p_encrypted  whether the payloads are encrypted; null skips the check against the queue
+--   p_range_*    the broker's verified range (003_log_dedup.sql) and the partition id it belongs to
+--   p_suspects   an int8multirange as text; null or '' if the caller has no cache to fill
+--   p_verified   offsets up to this one are not checked for duplicates
+--   p_wait       wait for locked partitions, and compare a window of any size
+--
+-- Returns one row for each segment, numbered from 1, except for partitions that it could not lock
+-- without waiting. Only a segment with the status `queued` was written:
+--
+--   duplicate   some of its messages are in the dedup window
+--   form        the queue requires the other encryption mode
+--   deferred    the caller should extend its cache with the returned hashes and send it again
+--
+-- A row lock writes WAL. A call that finds only duplicates therefore waits for the synchronous
+-- standby like any other, and never confirms a message that has not been replicated.
+CREATE OR REPLACE FUNCTION queen.log_append_v1(
+    p_tenants uuid[], p_queues text[], p_partitions text[], p_hashes bytea[], p_blobs bytea[],
+    p_encrypted boolean[] DEFAULT NULL, p_range_pids uuid[] DEFAULT NULL,
+    p_range_from bigint[] DEFAULT NULL, p_range_upto bigint[] DEFAULT NULL,
+    p_range_at timestamptz[] DEFAULT NULL, p_suspects text[] DEFAULT NULL,
+    p_wait boolean DEFAULT true, p_lock_timeout text DEFAULT NULL, p_verified bigint[] DEFAULT NULL)
+RETURNS TABLE (n integer, status text, partition_id uuid, base_offset bigint,
+               created_at timestamptz, encrypted boolean, dedup_window integer, trusted boolean,
+               tip bigint, tip_at timestamptz, above bytea, below bytea, frames integer[],
+               offsets bigint[], probed bigint)
+LANGUAGE plpgsql
+SET plan_cache_mode = force_generic_plan SET jit = off SET enable_seqscan = off
+SET enable_bitmapscan = off SET enable_hashjoin = off SET enable_mergejoin = off
+SET enable_memoize = off SET work_mem = '32MB' AS $$
 DECLARE
-    v_pid     uuid := p_pid;
-    v_window  integer := p_window;
-    v_enabled boolean;
+    v_page integer := greatest(queen._dedup_page() / greatest(cardinality(p_queues), 1), 1);
+    v_rows tid[];
+    v_now  timestamptz;
 BEGIN
-    IF v_pid IS NULL OR v_window IS NULL THEN
-        IF coalesce(p_queue, '') = '' OR coalesce(p_partition, '') = '' THEN
-            RAISE EXCEPTION 'QPUSH: empty queue or partition name' USING ERRCODE = '22023';
-        END IF;
-        PERFORM queen._provision(ARRAY[p_tenant], ARRAY[p_queue], ARRAY[p_partition]);
-        SELECT p.id, q.dedup_window_seconds, q.encryption_enabled INTO v_pid, v_window, v_enabled
-        FROM queen.queues q
-        JOIN queen.log_partitions p ON p.queue_id = q.id AND p.name = p_partition
-        WHERE q.tenant_id = p_tenant AND q.name = p_queue;
-        IF NOT FOUND THEN
-            RAISE EXCEPTION 'QVANISHED: partition % of queue % was deleted', p_partition, p_queue
-                USING ERRCODE = '40001';
-        END IF;
-    ELSE
-        SELECT q.encryption_enabled INTO v_enabled
-        FROM queen.log_partitions p JOIN queen.queues q ON q.id = p.queue_id
-        WHERE p.id = v_pid;
+    IF p_lock_timeout IS NOT NULL THEN
+        p_lock_timeout := set_config('lock_timeout', p_lock_timeout, true);
     END IF;
-    IF v_enabled <> coalesce(p_encrypted, false) THEN -- a partition that is gone: _append says so
-        RETURN queen._other_form(v_enabled, p_encrypted, p_queue);
-    END IF;
-    RETURN queen._append(v_pid, v_window, p_count, p_hashes, p_verified, p_blob,
-                         p_vouch_pid, p_vouch_from, p_vouch_upto, p_vouch_at);
+    v_rows := queen._lock_partitions(p_tenants, p_queues, p_partitions, p_range_pids, p_wait);
+    v_now := queen._clock();
+    RETURN QUERY
+    WITH locked AS (
+        SELECT w.n::integer, w.tid, p.*, q.*,
+               p.at - make_interval(secs => q.dedup_window) AS since,
+               greatest(p.txns_start, least(coalesce(p_verified[w.n], -1), p.last) + 1) AS lowest,
+               q.encrypted <> p_encrypted[w.n] AS wrong_form,
+               coalesce(p_suspects[w.n] <> '', false) AS cached,
+               coalesce(p_range_pids[w.n] = p.id AND p_range_upto[w.n] = p.last
+                        AND p_range_at[w.n] = p.newest_at, false) AS at_tip
+        FROM unnest(v_rows) WITH ORDINALITY AS w (tid, n),
+             LATERAL (SELECT p.id, p.queue_id, p.last_offset AS last, p.txns_start, p.newest_at,
+                             greatest(v_now, p.newest_at) AS at
+                      FROM queen.log_partitions p WHERE p.ctid = w.tid OFFSET 0) p,
+             LATERAL (SELECT q.dedup_window_seconds AS dedup_window,
+                             q.encryption_enabled AS encrypted
+                      FROM queen.queues q WHERE q.id = p.queue_id LIMIT 1) q
+        OFFSET 0),
+    checked AS MATERIALIZED (
+        SELECT s.n, s.tid, s.id, s.last, s.at, s.newest_at, s.encrypted, s.dedup_window, s.at_tip, d.*,
+               s.last + octet_length(p_hashes[s.n]) / 16 AS new_last,
+               CASE WHEN s.wrong_form THEN 'form' WHEN d.deferred THEN 'deferred'
+                    WHEN d.frames IS NOT NULL THEN 'duplicate' ELSE 'queued' END AS status
+        FROM locked s
+        LEFT JOIN LATERAL (
+            SELECT * FROM queen._check_duplicates(
+                s.id, s.last, s.newest_at, s.lowest, s.since, p_hashes[s.n], p_range_from[s.n],
+                CASE WHEN p_range_pids[s.n] = s.id THEN p_range_upto[s.n] END, p_range_at[s.n],
+                nullif(p_suspects[s.n], '')::int8multirange,
+                CASE WHEN s.cached THEN v_page ELSE 0 END, s.cached AND NOT p_wait)
+            -- Usually the broker has verified the whole window, and the function is not called.
+            WHERE s.dedup_window > 0 AND s.lowest <= s.last AND s.wrong_form IS NOT TRUE
+              AND (s.at_tip AND p_suspects[s.n] = '{}'
+                   AND (p_range_from[s.n] < s.lowest
+                        OR (SELECT h.created_at < s.since
+                            FROM queen._hash_row(s.id, p_range_from[s.n]) h))) IS NOT TRUE
+            OFFSET 0) d ON true),
+    -- The indexed columns change only for an empty partition or once a second, so the update is HOT.
+    advanced AS (
+        UPDATE queen.log_partitions p SET
+            last_offset = c.new_last,
+            newest_at = c.at,
+            segment_count = p.segment_count + 1,
+            stored_bytes = p.stored_bytes + octet_length(p_blobs[c.n]),
+            oldest_live_at = CASE WHEN p.segment_count = 0 THEN c.at ELSE p.oldest_live_at END,
+            oldest_txn_at = CASE WHEN p.txns_start > c.last THEN c.at ELSE p.oldest_txn_at END,
+            last_write_at = CASE WHEN p.last_write_at < v_now - interval '1 s' THEN v_now
+                                 ELSE p.last_write_at END
+        FROM checked c WHERE c.status = 'queued' AND p.ctid = c.tid),
+    segments AS (
+        INSERT INTO queen.log_segments (partition_id, base_offset, end_offset, created_at, blob)
+        SELECT c.id, c.last + 1, c.new_last, c.at, p_blobs[c.n]
+        FROM checked c WHERE c.status = 'queued'),
+    hashes AS (
+        INSERT INTO queen.log_txns (partition_id, base_offset, end_offset, created_at, hashes)
+        SELECT c.id, c.last + 1, c.new_last, c.at, p_hashes[c.n]
+        FROM checked c WHERE c.status = 'queued')
+    SELECT c.n, c.status, c.id, c.last + 1, c.at, c.encrypted, c.dedup_window,
+           coalesce(c.trusted, c.at_tip), coalesce(c.tip, c.last), coalesce(c.tip_at, c.newest_at),
+           c.above, c.below, c.frames, c.offsets, c.probed
+    FROM checked c;
 END $$;
 
 -- @
@@ -265,167 +232,127 @@ CREATE OR REPLACE FUNCTION queen._push_lock_timeout() RETURNS text
 LANGUAGE sql IMMUTABLE AS $$ SELECT '5s' $$;
 
 -- @
--- Appends many segments in one transaction: an array of results like those of log_push_one_v1, in
--- input order. A duplicate leaves its neighbours alone; an error fails the whole call, 55P03 among
--- them when a row stays locked. Segments of one partition keep their input order. The four arrays
--- of vouches are all there or all null; an element of zeros or null vouches for nothing. A segment
--- in another form than its queue's leaves its neighbours alone, too.
+-- log_append_v1 with validated arguments and a JSON result, for transactions and for brokers of
+-- earlier releases. It waits for locks. Segments of one partition are stored in input order.
+-- Returns an array in input order:
+--   {status: queued, partitionId, baseOffset, createdAt, window, probed, after}
+--   {status: duplicate, partitionId, dups: [{i, off}], window, probed}
+--   {status: form, encrypted}
+-- With p_suspects a queued segment also has trusted, tip, above and below (in hex).
+-- A caller without p_encrypted cannot encrypt, so an encrypted queue is an error for it.
 DROP FUNCTION IF EXISTS queen.log_push_multi_v1(
     text[], text[], integer[], bytea[], bigint[], bytea[], uuid[], uuid[], bigint[], bigint[],
     timestamptz[]);
+DROP FUNCTION IF EXISTS queen.log_push_multi_v1(
+    text[], text[], integer[], bytea[], bigint[], bytea[], uuid[], uuid[], bigint[], bigint[],
+    timestamptz[], boolean[]);
 CREATE OR REPLACE FUNCTION queen.log_push_multi_v1(
     p_queues text[], p_partitions text[], p_counts integer[], p_hashes bytea[],
     p_verified bigint[], p_blobs bytea[], p_tenants uuid[] DEFAULT NULL,
     p_vouch_pids uuid[] DEFAULT NULL, p_vouch_from bigint[] DEFAULT NULL,
     p_vouch_upto bigint[] DEFAULT NULL, p_vouch_at timestamptz[] DEFAULT NULL,
-    p_encrypted boolean[] DEFAULT NULL)
+    p_encrypted boolean[] DEFAULT NULL, p_suspects text[] DEFAULT NULL)
 RETURNS jsonb
-LANGUAGE plpgsql AS $$
+LANGUAGE plpgsql SET plan_cache_mode = force_generic_plan SET jit = off AS $$
 DECLARE
     v_n       integer := coalesce(cardinality(p_queues), 0);
-    v_tenants uuid[] := coalesce(p_tenants,
-        array_fill('00000000-0000-0000-0000-000000000001'::uuid, ARRAY[v_n]));
     v_results jsonb[] := array_fill(NULL::jsonb, ARRAY[v_n]);
-    v_done    integer := 0;
-    v_held    uuid[];       -- the partitions this call has locked
-    v_at      integer := 1; -- how far the segments have come in them
-    v_seg     record;
+    v_row     record;
 BEGIN
-    IF coalesce(cardinality(p_partitions), 0) <> v_n OR coalesce(cardinality(p_counts), 0) <> v_n
-       OR coalesce(cardinality(p_hashes), 0) <> v_n OR coalesce(cardinality(p_verified), 0) <> v_n
-       OR coalesce(cardinality(p_blobs), 0) <> v_n OR cardinality(v_tenants) <> v_n
-       OR coalesce(cardinality(p_vouch_pids), v_n) <> v_n
+    IF v_n <> ANY (ARRAY[coalesce(cardinality(p_partitions), 0), coalesce(cardinality(p_counts), 0),
+                         coalesce(cardinality(p_hashes), 0), coalesce(cardinality(p_verified), 0),
+                         coalesce(cardinality(p_blobs), 0), cardinality(p_tenants),
+                         cardinality(p_vouch_pids), cardinality(p_encrypted),
+                         cardinality(p_suspects)])
        OR cardinality(p_vouch_from) IS DISTINCT FROM cardinality(p_vouch_pids)
        OR cardinality(p_vouch_upto) IS DISTINCT FROM cardinality(p_vouch_pids)
-       OR cardinality(p_vouch_at) IS DISTINCT FROM cardinality(p_vouch_pids)
-       OR coalesce(cardinality(p_encrypted), v_n) <> v_n THEN
+       OR cardinality(p_vouch_at) IS DISTINCT FROM cardinality(p_vouch_pids) THEN
         RAISE EXCEPTION 'QMULTI: arrays of different length' USING ERRCODE = '22023';
     END IF;
-    IF v_n = 0 THEN
-        RETURN '[]';
-    END IF;
-    PERFORM 1 FROM unnest(v_tenants, p_queues, p_partitions) AS w (tenant, queue, part)
-    WHERE w.tenant IS NULL OR coalesce(w.queue, '') = '' OR coalesce(w.part, '') = '';
-    IF FOUND THEN
-        RAISE EXCEPTION 'QMULTI: empty tenant, queue or partition name' USING ERRCODE = '22023';
-    END IF;
-
-    PERFORM set_config('lock_timeout', queen._push_lock_timeout(), true);
-    PERFORM queen._provision(v_tenants, p_queues, p_partitions);
-    -- One pass takes every row lock in ascending order; the locks below find them held.
-    v_held := ARRAY(
-        SELECT l.id FROM queen.log_partitions l
-        WHERE l.id IN (SELECT p.id
-                       FROM unnest(v_tenants, p_queues, p_partitions) AS w (tenant, queue, part)
-                       JOIN queen.queues q ON q.tenant_id = w.tenant AND q.name = w.queue
-                       JOIN queen.log_partitions p ON p.queue_id = q.id AND p.name = w.part)
-        ORDER BY l.id
-        FOR NO KEY UPDATE);
-
-    FOR v_seg IN
-        SELECT w.ord::integer AS ord, p.id AS pid, q.dedup_window_seconds AS win,
-               q.encryption_enabled AS enabled
-        FROM unnest(v_tenants, p_queues, p_partitions) WITH ORDINALITY
-             AS w (tenant, queue, part, ord)
-        JOIN queen.queues q ON q.tenant_id = w.tenant AND q.name = w.queue
-        JOIN queen.log_partitions p ON p.queue_id = q.id AND p.name = w.part
-        ORDER BY p.id, w.ord
-    LOOP
-        -- A queue that was deleted and made anew while the pass waited has partitions that it did
-        -- not lock. Locking them here, above others, would be out of order (LK-2): both arrays
-        -- ascend, and the first that is not held ends it.
-        WHILE v_held[v_at] < v_seg.pid LOOP
-            v_at := v_at + 1;
-        END LOOP;
-        EXIT WHEN v_held[v_at] IS DISTINCT FROM v_seg.pid;
-        IF v_seg.enabled = coalesce(p_encrypted[v_seg.ord], false) THEN
-            v_results[v_seg.ord] := queen._append(
-                v_seg.pid, v_seg.win, p_counts[v_seg.ord], p_hashes[v_seg.ord],
-                p_verified[v_seg.ord], p_blobs[v_seg.ord], p_vouch_pids[v_seg.ord],
-                p_vouch_from[v_seg.ord], p_vouch_upto[v_seg.ord], p_vouch_at[v_seg.ord]);
-        ELSE
-            v_results[v_seg.ord] := queen._other_form(
-                v_seg.enabled, p_encrypted[v_seg.ord], p_queues[v_seg.ord]);
+    FOR i IN 1..v_n LOOP
+        IF (p_counts[i] > 0 AND octet_length(p_hashes[i]) = 16 * p_counts[i]::bigint
+            AND p_blobs[i] IS NOT NULL) IS NOT TRUE THEN
+            RAISE EXCEPTION 'QPUSH: % messages need % bytes of hashes, got %', p_counts[i],
+                16 * p_counts[i]::bigint, octet_length(p_hashes[i]) USING ERRCODE = '22023';
         END IF;
-        v_done := v_done + 1;
     END LOOP;
-    IF v_done <> v_n THEN
-        RAISE EXCEPTION 'QVANISHED: % of % partitions were deleted', v_n - v_done, v_n
-            USING ERRCODE = '40001';
-    END IF;
+    p_tenants := coalesce(p_tenants,
+                          array_fill('00000000-0000-0000-0000-000000000001'::uuid, ARRAY[v_n]));
+    -- One append takes the first segment of every partition, the next one the second, and so on.
+    FOR v_row IN
+        SELECT r.places[a.n] AS i, a.*
+        FROM (SELECT array_agg(i) AS places, array_agg(p_tenants[i]) AS tenants,
+                     array_agg(p_queues[i]) AS queues, array_agg(p_partitions[i]) AS partitions,
+                     array_agg(p_hashes[i]) AS hashes, array_agg(p_blobs[i]) AS blobs,
+                     array_agg(coalesce(p_encrypted[i], false)) AS encrypted,
+                     array_agg(p_vouch_pids[i]) AS pids, array_agg(p_vouch_from[i]) AS froms,
+                     array_agg(p_vouch_upto[i]) AS uptos, array_agg(p_vouch_at[i]) AS ats,
+                     array_agg(p_suspects[i]) AS suspects, array_agg(p_verified[i]) AS verified
+              FROM (SELECT i, row_number() OVER (PARTITION BY p_tenants[i], p_queues[i],
+                                                              p_partitions[i] ORDER BY i) AS round
+                    FROM generate_series(1, v_n) i) s
+              GROUP BY s.round ORDER BY s.round) r,
+             queen.log_append_v1(r.tenants, r.queues, r.partitions, r.hashes, r.blobs, r.encrypted,
+                                 r.pids, r.froms, r.uptos, r.ats, r.suspects, true,
+                                 queen._push_lock_timeout(), r.verified) a
+    LOOP
+        IF v_row.status = 'form' AND p_encrypted[v_row.i] IS NULL THEN
+            RAISE EXCEPTION
+                'QENCRYPT: queue % is encrypted, and this broker''s version does not encrypt',
+                p_queues[v_row.i] USING ERRCODE = '22023';
+        ELSIF v_row.status = 'form' THEN
+            v_results[v_row.i] := jsonb_build_object('status', 'form', 'encrypted', v_row.encrypted);
+        ELSIF v_row.status = 'duplicate' THEN
+            v_results[v_row.i] := jsonb_build_object(
+                'status', 'duplicate', 'partitionId', v_row.partition_id,
+                'window', v_row.dedup_window, 'probed', v_row.probed,
+                'dups', (SELECT jsonb_agg(d) FROM unnest(v_row.frames, v_row.offsets) d (i, off)));
+        ELSE
+            v_results[v_row.i] := jsonb_build_object(
+                'status', 'queued', 'partitionId', v_row.partition_id,
+                'baseOffset', v_row.base_offset, 'createdAt', queen._iso(v_row.created_at),
+                'window', v_row.dedup_window, 'probed', coalesce(v_row.probed, 0),
+                'after', CASE WHEN v_row.dedup_window > 0 THEN queen._iso(v_row.tip_at) END)
+                || CASE WHEN p_suspects IS NULL THEN '{}' ELSE jsonb_build_object(
+                       'trusted', v_row.trusted, 'tip', v_row.tip,
+                       'above', encode(v_row.above, 'hex'), 'below', encode(v_row.below, 'hex')) END;
+        END IF;
+    END LOOP;
     RETURN to_jsonb(v_results);
 END $$;
 
 -- @
--- The segment that holds an offset, or no row once retention took it.
-CREATE OR REPLACE FUNCTION queen.log_segment_at_v1(p_pid uuid, p_offset bigint)
-RETURNS TABLE (base_offset bigint, end_offset bigint, created_at timestamptz, blob bytea)
-LANGUAGE sql STABLE AS $$
-    SELECT s.base_offset, s.end_offset, s.created_at, s.blob
-    FROM (SELECT * FROM queen.log_segments l
-          WHERE l.partition_id = p_pid AND l.base_offset <= p_offset
-          ORDER BY l.base_offset DESC LIMIT 1) s
-    WHERE s.end_offset >= p_offset
+-- log_push_multi_v1 for one segment.
+DROP FUNCTION IF EXISTS queen.log_push_one_v1(
+    text, text, integer, bytea, bigint, bytea, uuid, integer, uuid, uuid, bigint, bigint,
+    timestamptz);
+DROP FUNCTION IF EXISTS queen.log_push_one_v1(
+    text, text, integer, bytea, bigint, bytea, uuid, integer, uuid, uuid, bigint, bigint,
+    timestamptz, boolean);
+CREATE OR REPLACE FUNCTION queen.log_push_one_v1(
+    p_queue text, p_partition text, p_count integer, p_hashes bytea, p_verified bigint,
+    p_blob bytea, p_tenant uuid DEFAULT '00000000-0000-0000-0000-000000000001',
+    p_vouch_pid uuid DEFAULT NULL, p_vouch_from bigint DEFAULT NULL,
+    p_vouch_upto bigint DEFAULT NULL, p_vouch_at timestamptz DEFAULT NULL,
+    p_encrypted boolean DEFAULT NULL)
+RETURNS jsonb
+LANGUAGE sql AS $$
+    SELECT queen.log_push_multi_v1(
+        ARRAY[p_queue], ARRAY[p_partition], ARRAY[p_count], ARRAY[p_hashes], ARRAY[p_verified],
+        ARRAY[p_blob], ARRAY[p_tenant], ARRAY[p_vouch_pid], ARRAY[p_vouch_from],
+        ARRAY[p_vouch_upto], ARRAY[p_vouch_at], ARRAY[p_encrypted]) -> 0
 $$;
 
 -- @
--- A page of the hashes in a partition's dedup window, for brokers that compare by themselves
--- (DED-5). It begins with the row that holds offset p_edge, by whose stamp the reader sees that
--- these are the neighbours of what it has, and goes downwards, newest first, as far as the window
--- reaches, or upwards, oldest first. It ends with the row that brings what follows the first one to
--- p_bytes of hashes; a smaller page was the last one. No lock: rows commit in the order of their
--- offsets.
-CREATE OR REPLACE FUNCTION queen.log_window_hashes_v1(
-    p_pid uuid, p_edge bigint, p_downwards boolean, p_bytes bigint)
-RETURNS TABLE (base_offset bigint, end_offset bigint, created_at timestamptz, hashes bytea)
-LANGUAGE plpgsql STABLE AS $$
-DECLARE
-    v_start timestamptz;
-    v_left  bigint := p_bytes;
-BEGIN
-    SELECT queen._clock() - make_interval(secs => q.dedup_window_seconds) INTO v_start
-    FROM queen.log_partitions p JOIN queen.queues q ON q.id = p.queue_id
-    WHERE p.id = p_pid;
-    IF NOT FOUND THEN
-        RETURN;
-    END IF;
-    IF p_downwards THEN
-        FOR base_offset, end_offset, created_at, hashes IN
-            SELECT t.base_offset, t.end_offset, t.created_at, t.hashes FROM queen.log_txns t
-            WHERE t.partition_id = p_pid AND t.base_offset <= p_edge
-            ORDER BY t.base_offset DESC
-        LOOP
-            EXIT WHEN v_left <= 0 OR created_at < v_start;
-            RETURN NEXT;
-            v_left := v_left - CASE WHEN end_offset < p_edge THEN octet_length(hashes) ELSE 0 END;
-        END LOOP;
-    ELSE
-        FOR base_offset, end_offset, created_at, hashes IN
-            SELECT t.base_offset, t.end_offset, t.created_at, t.hashes FROM queen.log_txns t
-            WHERE t.partition_id = p_pid
-              AND t.base_offset >= coalesce((SELECT e.base_offset FROM queen.log_txns e
-                                             WHERE e.partition_id = p_pid
-                                               AND e.base_offset <= p_edge
-                                             ORDER BY e.base_offset DESC LIMIT 1), p_edge)
-            ORDER BY t.base_offset
-        LOOP
-            EXIT WHEN v_left <= 0;
-            RETURN NEXT;
-            v_left := v_left - CASE WHEN base_offset > p_edge THEN octet_length(hashes) ELSE 0 END;
-        END LOOP;
-    END IF;
-END $$;
-
--- @
 SELECT queen._keep_only(ARRAY[
-    'log_push_one_v1(text, text, integer, bytea, bigint, bytea, uuid, integer, uuid, uuid, bigint, '
-        || 'bigint, timestamptz, boolean)',
-    '_other_form(boolean, boolean, text)',
-    '_push_lock_timeout()',
-    'log_push_multi_v1(text[], text[], integer[], bytea[], bigint[], bytea[], uuid[], uuid[], '
-        || 'bigint[], bigint[], timestamptz[], boolean[])',
-    'log_segment_at_v1(uuid, bigint)',
-    'log_window_hashes_v1(uuid, bigint, boolean, bigint)',
-    '_append(uuid, integer, integer, bytea, bigint, bytea, uuid, bigint, bigint, timestamptz)',
+    '_partition_ids(uuid[], text[], text[], uuid[])',
     '_provision_queues(uuid[], text[])',
-    '_provision(uuid[], text[], text[])']);
+    '_provision(uuid[], text[], text[])',
+    '_lock_partitions(uuid[], text[], text[], uuid[], boolean)',
+    'log_append_v1(uuid[], text[], text[], bytea[], bytea[], boolean[], uuid[], bigint[], '
+        || 'bigint[], timestamptz[], text[], boolean, text, bigint[])',
+    '_push_lock_timeout()',
+    'log_push_multi_v1(text[], text[], integer[], bytea[], bigint[], bytea[], uuid[], '
+        || 'uuid[], bigint[], bigint[], timestamptz[], boolean[], text[])',
+    'log_push_one_v1(text, text, integer, bytea, bigint, bytea, uuid, uuid, bigint, '
+        || 'bigint, timestamptz, boolean)']);

@@ -8,12 +8,13 @@
 -- and with one in the future: the clock was set back, and what is written now lies below it.
 CREATE OR REPLACE FUNCTION queen._scan_floor(p_qid uuid, p_group text, p_now timestamptz)
 RETURNS timestamptz
-LANGUAGE sql STABLE AS $$
-    SELECT coalesce((SELECT w.last_empty_scan_at FROM queen.consumer_watermarks w
+LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    RETURN coalesce((SELECT w.last_empty_scan_at FROM queen.consumer_watermarks w
                      WHERE w.queue_id = p_qid AND w.consumer_group = p_group
                        AND w.last_empty_scan_at <= p_now),
-                    'epoch') - interval '2 minutes'
-$$;
+                    'epoch') - interval '2 minutes';
+END $$;
 
 -- @
 -- After a scan of these queues that took nothing: moves the watermark of each to p_scan_at, when
@@ -27,6 +28,7 @@ LANGUAGE plpgsql AS $$
 DECLARE
     v_qid  uuid;
     v_mark record;
+    v_locks integer := 0;
 BEGIN
     FOREACH v_qid IN ARRAY p_qids LOOP
         SELECT w.last_empty_scan_at, w.updated_at INTO v_mark
@@ -34,6 +36,8 @@ BEGIN
         WHERE w.queue_id = v_qid AND w.consumer_group = p_group;
         IF NOT FOUND THEN
             -- Somebody who moved cursors back has deleted it: the scan starts at the epoch again.
+            v_locks := v_locks + 1;
+            CONTINUE WHEN v_locks > queen._max_advisory_locks();
             IF pg_try_advisory_xact_lock(hashtextextended(v_qid || '/' || p_group, 44)) THEN
                 PERFORM 1 FROM queen.queues q WHERE q.id = v_qid FOR KEY SHARE SKIP LOCKED;
                 IF FOUND THEN
@@ -60,7 +64,7 @@ BEGIN
                 LEFT JOIN queen.log_consumers c
                   ON c.partition_id = p.id AND c.consumer_group = p_group
                 WHERE p.queue_id = v_qid
-                  AND p.last_write_at >= queen._scan_floor(v_qid, p_group, p_scan_at)
+                  AND p.last_write_at >= (SELECT queen._scan_floor(v_qid, p_group, p_scan_at))
                   AND (c.partition_id IS NULL OR p.last_offset > c.committed))
                 THEN CASE WHEN w.last_empty_scan_at > p_scan_at THEN 'epoch'
                           ELSE w.last_empty_scan_at END
@@ -70,199 +74,154 @@ BEGIN
 END $$;
 
 -- @
--- Scan for candidates over registered queues, and their claims. The scan is coarse, the claim
--- decides. Random order keeps consumers off each other's heels; the watermark keeps a caught-up
--- consumer from reading every partition on every pop (SC-1).
-CREATE OR REPLACE FUNCTION queen._scan_and_claim(
-    p_qids uuid[], p_group text, p_budget integer, p_lease_s integer, p_worker text,
-    p_auto_ack boolean, p_max_partitions integer, p_mode text, p_at timestamptz,
-    p_name_queue boolean, p_conflated uuid[], OUT o_parts jsonb[], OUT o_blobs bytea[])
-LANGUAGE plpgsql AS $$
+-- How many queues one statement takes an advisory lock for. The server's lock table is shared, and
+-- by default it has room for 64 locks per connection.
+CREATE OR REPLACE FUNCTION queen._max_advisory_locks() RETURNS integer
+LANGUAGE sql IMMUTABLE AS $$ SELECT 128 $$;
+
+-- @
+-- Scans queues that the group is registered with for candidates, and claims among them. Random order
+-- spreads consumers over the partitions. The watermark keeps a consumer that has caught up from
+-- reading every partition. The number of candidates is limited, so partitions that a delay or a
+-- window holds back are left out: they would hide the ones that are due.
+CREATE OR REPLACE FUNCTION queen._claim_scanned(
+    p_qids uuid[], p_tenant uuid, p_group text, p_worker text, p_messages integer,
+    p_max_partitions integer, p_bytes bigint, p_lease_s integer, p_auto_ack boolean)
+RETURNS SETOF queen.claim_result
+LANGUAGE plpgsql SET jit = off AS $$
 DECLARE
-    v_now   timestamptz := queen._clock();
-    v_cap   integer := CASE WHEN p_max_partitions BETWEEN 1 AND 127
-                            THEN least(greatest(p_max_partitions * 4, 64), 512) ELSE 512 END;
-    v_qids  uuid[];
-    v_names text[];
+    v_now    timestamptz := queen._clock();
+    v_limit  integer := CASE WHEN p_max_partitions BETWEEN 1 AND 127
+                             THEN greatest(p_max_partitions * 4, 64) ELSE 512 END;
+    v_queues text[];
+    v_names  text[];
 BEGIN
-    -- OFFSET 0 makes the planner go queue by queue, over the queue's own index range, instead of
-    -- joining every partition of the database to the list (F-54).
-    SELECT array_agg(s.queue_id), array_agg(s.name) INTO v_qids, v_names
-    FROM (SELECT l.queue_id, l.name
-          FROM unnest(p_qids) AS u (qid)
-          CROSS JOIN LATERAL (
-              SELECT p.queue_id, p.name
-              FROM queen.log_partitions p
-              LEFT JOIN queen.log_consumers c
-                ON c.partition_id = p.id AND c.consumer_group = p_group
-              WHERE p.queue_id = u.qid
-                AND p.last_write_at >= queen._scan_floor(u.qid, p_group, v_now)
-                AND (c.partition_id IS NULL OR p.last_offset > c.committed)
-                AND (c.worker_id IS NULL OR c.lease_expires_at IS NULL
-                     OR c.lease_expires_at < v_now)
-              OFFSET 0) l
+    -- OFFSET 0 makes the planner scan each queue's own index range.
+    SELECT array_agg(s.queue), array_agg(s.name) INTO v_queues, v_names
+    FROM (SELECT q.name AS queue, l.name
+          FROM unnest(p_qids) AS u (qid),
+               LATERAL (SELECT q.name, q.delayed_processing AS delay, q.window_buffer AS wait,
+                               queen._scan_floor(q.id, p_group, v_now) AS floor
+                        FROM queen.queues q WHERE q.id = u.qid OFFSET 0) q,
+               LATERAL (
+                   SELECT p.id, p.name, p.newest_at, c.committed
+                   FROM queen.log_partitions p
+                   LEFT JOIN queen.log_consumers c
+                     ON c.partition_id = p.id AND c.consumer_group = p_group
+                   WHERE p.queue_id = u.qid AND p.last_write_at >= q.floor
+                     AND (c.partition_id IS NULL OR p.last_offset > c.committed)
+                     AND (c.worker_id IS NULL OR c.lease_expires_at IS NULL
+                          OR c.lease_expires_at < v_now)
+                   OFFSET 0) l
+          WHERE (l.newest_at > queen._older(v_now, q.wait)) IS NOT TRUE
+            AND (l.newest_at > queen._older(v_now, q.delay)
+                 AND (SELECT n.created_at > queen._older(v_now, q.delay)
+                      FROM queen._next_segment(l.id, coalesce(l.committed + 1, 0)) n)) IS NOT TRUE
           ORDER BY random()
-          LIMIT v_cap) s;
-    SELECT m.o_parts, m.o_blobs INTO o_parts, o_blobs
-    FROM queen._claim(v_qids, v_names, p_group, p_budget, p_lease_s, p_worker, p_auto_ack,
-                      p_max_partitions, p_mode, p_at, false, p_name_queue, v_now,
-                      p_conflated) m;
-    IF cardinality(o_parts) = 0 THEN
+          LIMIT v_limit) s;
+    IF v_names IS NOT NULL THEN
+        RETURN QUERY
+        SELECT * FROM queen.log_claim_v1(
+            v_queues, v_names, ARRAY[cardinality(v_names)], ARRAY[p_tenant], ARRAY[p_group],
+            ARRAY[p_worker], ARRAY[p_messages], ARRAY[p_max_partitions], ARRAY[p_bytes],
+            ARRAY[p_lease_s], ARRAY[p_auto_ack], '{all}', '{""}', NULL, '{f}') r
+        WHERE (r.claim).verdict = 'took';
+    END IF;
+    IF v_names IS NULL OR NOT FOUND THEN
         PERFORM queen._note_empty_scan(p_qids, p_group, v_now);
     END IF;
 END $$;
 
 -- @
--- Pops across the partitions of a queue. Creates the queue row and registers the group, since a
--- group may subscribe before the first push (PROV-4). While another pop is at either, the answer
--- is empty with seeded false.
-CREATE OR REPLACE FUNCTION queen.log_pop_wildcard_bin_v1(
-    p_queue text, p_group text, p_budget integer, p_lease_s integer, p_worker text,
-    p_auto_ack boolean DEFAULT false, p_max_partitions integer DEFAULT NULL,
-    p_sub_mode text DEFAULT 'all', p_sub_from text DEFAULT '',
-    p_tenant uuid DEFAULT '00000000-0000-0000-0000-000000000001', p_conflate boolean DEFAULT NULL,
-    OUT meta jsonb, OUT blobs bytea[])
-LANGUAGE plpgsql AS $$
+-- Pops across the partitions of a queue, after registering the group. Returns a header row with the
+-- settings of the queue and the group, and the rows of log_claim_v1 for what it took.
+CREATE OR REPLACE FUNCTION queen.log_claim_queue_v1(
+    p_queue text,
+    p_tenant uuid, p_group text, p_worker text, p_messages integer, p_max_partitions integer,
+    p_bytes bigint, p_lease_s integer, p_auto_ack boolean, p_sub_mode text, p_sub_from text,
+    p_conflate boolean)
+RETURNS SETOF queen.claim_result
+LANGUAGE plpgsql SET work_mem = '256MB' AS $$
 DECLARE
-    v_sub    record := queen._subscription(p_sub_mode, p_sub_from);
-    v_queue  record;
-    v_policy boolean;  -- null until the group is registered
-    v_parts  jsonb[] := '{}';
+    v_group  record := queen._join_queue(p_tenant, p_queue, p_group, p_sub_mode, p_sub_from,
+                                         p_conflate);
+    v_header queen.claim_result;
 BEGIN
-    blobs := '{}';
-    FOR v_try IN 1..2 LOOP
-        SELECT q.id, q.delayed_processing, q.window_buffer, q.min_pop_wait_time INTO v_queue
-        FROM queen.queues q WHERE q.tenant_id = p_tenant AND q.name = p_queue;
-        EXIT WHEN FOUND OR v_try = 2
-            OR NOT pg_try_advisory_xact_lock(queen._queue_lock(p_tenant, p_queue));
-        INSERT INTO queen.queues (tenant_id, name, namespace, task)
-        SELECT p_tenant, p_queue, l.namespace, l.task FROM queen._labels(p_queue) l
-        ON CONFLICT (tenant_id, name) DO NOTHING;
-    END LOOP;
-    IF v_queue.id IS NOT NULL THEN
-        v_policy := queen._register_group(p_tenant, v_queue.id, p_group, v_sub.mode, v_sub.at,
-                                          p_conflate);
+    v_header.claim.pop := 1;
+    v_header.claim.candidate := 0;
+    v_header.claim.registered := v_group.conflates IS NOT NULL;
+    v_header.claim.conflates := coalesce(v_group.conflates, queen._conflates(p_group, p_conflate));
+    v_header.claim.conflict := coalesce((v_header.claim).conflates <> p_conflate, false);
+    v_header.claim.delay_s := (v_group.queue).delayed_processing;
+    v_header.claim.window_s := (v_group.queue).window_buffer;
+    v_header.claim.min_wait_ms := (v_group.queue).min_pop_wait_time;
+    RETURN NEXT v_header;
+    IF v_group.conflates IS NOT NULL THEN
+        RETURN QUERY SELECT * FROM queen._claim_scanned(
+            ARRAY[(v_group.queue).id], p_tenant, p_group, p_worker, p_messages, p_max_partitions,
+            p_bytes, p_lease_s, p_auto_ack);
     END IF;
-    IF v_policy IS NOT NULL THEN
-        SELECT s.o_parts, s.o_blobs INTO v_parts, blobs
-        FROM queen._scan_and_claim(ARRAY[v_queue.id], p_group, p_budget, p_lease_s, p_worker,
-                                   p_auto_ack, p_max_partitions, v_sub.mode, v_sub.at, false,
-                                   CASE WHEN v_policy THEN ARRAY[v_queue.id] ELSE '{}' END) s;
-    END IF;
-    meta := jsonb_build_object(
-        'partitions', to_jsonb(v_parts), 'seeded', v_policy IS NOT NULL,
-        'delay', coalesce(v_queue.delayed_processing, 0),
-        'window', coalesce(v_queue.window_buffer, 0),
-        'minWait', coalesce(v_queue.min_pop_wait_time, 0))
-        || queen._policy(coalesce(v_policy, queen._conflates(p_group, p_conflate)), p_conflate);
 END $$;
 
 -- @
-CREATE OR REPLACE FUNCTION queen.log_pop_wildcard_wire_v1(
-    p_queue text, p_group text, p_budget integer, p_lease_s integer, p_worker text,
-    p_auto_ack boolean DEFAULT false, p_max_partitions integer DEFAULT NULL,
-    p_sub_mode text DEFAULT 'all', p_sub_from text DEFAULT '',
-    p_tenant uuid DEFAULT '00000000-0000-0000-0000-000000000001', p_conflate boolean DEFAULT NULL)
-RETURNS jsonb
-LANGUAGE sql AS $$
-    SELECT queen._wire(b.meta, b.blobs)
-    FROM queen.log_pop_wildcard_bin_v1(p_queue, p_group, p_budget, p_lease_s, p_worker, p_auto_ack,
-                                       p_max_partitions, p_sub_mode, p_sub_from, p_tenant,
-                                       p_conflate) b
-$$;
-
--- @
--- Pops across every queue with these labels; an empty label matches any. Creates no queue. The
--- group is registered with the labels once, and from that record with each queue on first sight,
--- so that a queue born after the subscription is read from there on. The same goes for conflation;
--- a queue where the group was registered before keeps what it has there, which is a conflict when
--- the pop wants something else.
-CREATE OR REPLACE FUNCTION queen.log_pop_discover_bin_v1(
-    p_namespace text, p_task text, p_group text, p_budget integer, p_lease_s integer,
-    p_worker text, p_auto_ack boolean DEFAULT false, p_max_partitions integer DEFAULT NULL,
-    p_sub_mode text DEFAULT 'all', p_sub_from text DEFAULT '',
-    p_tenant uuid DEFAULT '00000000-0000-0000-0000-000000000001', p_conflate boolean DEFAULT NULL,
-    OUT meta jsonb, OUT blobs bytea[])
-LANGUAGE plpgsql AS $$
+-- Pops across every queue with these labels; an empty label matches any. The result is that of
+-- log_claim_queue_v1. The group is registered with the labels once, and from that record with each
+-- queue, so a queue that is created later is read from the subscription time on. A queue that the
+-- group joined earlier keeps its own conflation setting.
+--
+-- One call registers a limited number of queues. If more are left it returns no row, and the caller
+-- calls again in a new transaction.
+CREATE OR REPLACE FUNCTION queen.log_claim_labels_v1(
+    p_namespace text, p_task text,
+    p_tenant uuid, p_group text, p_worker text, p_messages integer, p_max_partitions integer,
+    p_bytes bigint, p_lease_s integer, p_auto_ack boolean, p_sub_mode text, p_sub_from text,
+    p_conflate boolean)
+RETURNS SETOF queen.claim_result
+LANGUAGE plpgsql SET work_mem = '256MB' SET enable_seqscan = off SET jit = off AS $$
 DECLARE
-    v_ns     text := coalesce(p_namespace, '');
-    v_task   text := coalesce(p_task, '');
-    v_asked  record := queen._subscription(p_sub_mode, p_sub_from);
-    v_sub    record;
-    v_qid    uuid;
-    v_policy boolean;
-    v_mixed  boolean := false;
-    v_ready  uuid[] := '{}';
-    v_newest uuid[] := '{}';
-    v_seeded boolean := true;
-    v_parts  jsonb[] := '{}';
+    v_sub      record := queen._join_labels(p_tenant, p_namespace, p_task, p_group, p_sub_mode,
+                                            p_sub_from, p_conflate);
+    v_is       boolean := coalesce(v_sub.conflates, queen._conflates(p_group, p_conflate));
+    v_complete boolean := v_sub.mode IS NOT NULL;
+    v_conflict boolean := v_is <> p_conflate;
+    v_joined   integer := 0;
+    v_qids     uuid[] := '{}';
+    v_queue    record;
+    v_header   queen.claim_result;
 BEGIN
-    IF v_ns = '' AND v_task = '' THEN
-        RAISE EXCEPTION 'namespace or task is required' USING ERRCODE = '22023';
-    END IF;
-    blobs := '{}';
-    FOR v_try IN 1..2 LOOP
-        SELECT m.subscription_mode AS mode, m.subscription_timestamp AS at, m.conflation
-        INTO v_sub
-        FROM queen.consumer_groups_metadata m
-        WHERE m.tenant_id = p_tenant AND m.consumer_group = p_group AND m.queue_id IS NULL
-          AND m.partition_name = '' AND m.namespace = v_ns AND m.task = v_task;
-        EXIT WHEN FOUND;
-        v_seeded := v_try = 1 AND pg_try_advisory_xact_lock(hashtextextended(
-            p_tenant || '/' || v_ns || '/' || v_task || '/' || p_group, 45));
-        EXIT WHEN NOT v_seeded;
-        INSERT INTO queen.consumer_groups_metadata
-            (tenant_id, consumer_group, namespace, task, subscription_mode,
-             subscription_timestamp, conflation)
-        VALUES (p_tenant, p_group, v_ns, v_task,
-                CASE WHEN p_group = '__QUEUE_MODE__' THEN 'all' ELSE v_asked.mode END,
-                CASE WHEN p_group = '__QUEUE_MODE__' THEN 'epoch' ELSE v_asked.at END,
-                queen._conflates(p_group, p_conflate))
-        ON CONFLICT DO NOTHING;
-    END LOOP;
-    IF v_seeded THEN
-        FOR v_qid IN
-            SELECT q.id FROM queen.queues q
-            WHERE q.tenant_id = p_tenant AND (v_ns = '' OR q.namespace = v_ns)
-              AND (v_task = '' OR q.task = v_task)
-            ORDER BY q.name
-        LOOP
-            v_policy := queen._register_group(p_tenant, v_qid, p_group, v_sub.mode, v_sub.at,
-                                              v_sub.conflation);
-            IF v_policy IS NULL THEN
-                v_seeded := false;
+    FOR v_queue IN
+        SELECT q.id, (SELECT m.conflation FROM queen.consumer_groups_metadata m
+                      WHERE m.queue_id = q.id AND m.consumer_group = p_group LIMIT 1)
+        FROM queen.queues q
+        WHERE v_sub.mode IS NOT NULL AND q.tenant_id = p_tenant
+          AND (p_namespace = '' OR q.namespace = p_namespace) AND (p_task = '' OR q.task = p_task)
+        ORDER BY q.name
+    LOOP
+        IF v_queue.conflation IS NULL THEN
+            IF v_joined = queen._max_advisory_locks() THEN
+                RETURN;
+            END IF;
+            v_queue.conflation := queen._register_group(p_tenant, v_queue.id, p_group, v_sub.mode,
+                                                        v_sub.at, v_sub.conflates);
+            IF v_queue.conflation IS NULL THEN
+                v_complete := false;
                 CONTINUE;
             END IF;
-            v_ready := array_append(v_ready, v_qid);
-            v_mixed := v_mixed OR coalesce(v_policy <> p_conflate, false);
-            IF v_policy THEN
-                v_newest := array_append(v_newest, v_qid);
-            END IF;
-        END LOOP;
-        SELECT s.o_parts, s.o_blobs INTO v_parts, blobs
-        FROM queen._scan_and_claim(v_ready, p_group, p_budget, p_lease_s, p_worker, p_auto_ack,
-                                   p_max_partitions, v_sub.mode, v_sub.at, true, v_newest) s;
-    END IF;
-    meta := jsonb_build_object('partitions', to_jsonb(v_parts), 'seeded', v_seeded,
-                               'delay', 0, 'window', 0)
-        || CASE WHEN v_mixed THEN '{"conflationConflict": true}' ELSE '{}' END::jsonb
-        || queen._policy(coalesce(v_sub.conflation, queen._conflates(p_group, p_conflate)),
-                         p_conflate);
+            v_joined := v_joined + 1;
+        END IF;
+        v_qids := array_append(v_qids, v_queue.id);
+        v_conflict := v_conflict OR v_queue.conflation <> p_conflate;
+    END LOOP;
+    v_header.claim.pop := 1;
+    v_header.claim.candidate := 0;
+    v_header.claim.registered := v_complete;
+    v_header.claim.conflates := v_is;
+    v_header.claim.conflict := coalesce(v_conflict, false);
+    RETURN NEXT v_header;
+    RETURN QUERY SELECT * FROM queen._claim_scanned(
+        v_qids, p_tenant, p_group, p_worker, p_messages, p_max_partitions, p_bytes, p_lease_s,
+        p_auto_ack);
 END $$;
-
--- @
-CREATE OR REPLACE FUNCTION queen.log_pop_discover_wire_v1(
-    p_namespace text, p_task text, p_group text, p_budget integer, p_lease_s integer,
-    p_worker text, p_auto_ack boolean DEFAULT false, p_max_partitions integer DEFAULT NULL,
-    p_sub_mode text DEFAULT 'all', p_sub_from text DEFAULT '',
-    p_tenant uuid DEFAULT '00000000-0000-0000-0000-000000000001', p_conflate boolean DEFAULT NULL)
-RETURNS jsonb
-LANGUAGE sql AS $$
-    SELECT queen._wire(b.meta, b.blobs)
-    FROM queen.log_pop_discover_bin_v1(p_namespace, p_task, p_group, p_budget, p_lease_s, p_worker,
-                                       p_auto_ack, p_max_partitions, p_sub_mode, p_sub_from,
-                                       p_tenant, p_conflate) b
-$$;
 
 -- @
 -- Whether partitions of these queues hold work for a group that no live lease covers. An expired
@@ -288,7 +247,7 @@ BEGIN
             LEFT JOIN queen.log_consumers c
               ON c.partition_id = p.id AND c.consumer_group = p_group
             WHERE p.queue_id = u.qid
-              AND p.last_write_at >= queen._scan_floor(u.qid, p_group, v_now)
+              AND p.last_write_at >= (SELECT queen._scan_floor(u.qid, p_group, v_now))
               AND (c.partition_id IS NULL OR p.last_offset > c.committed)
               AND (c.worker_id IS NULL OR c.lease_expires_at IS NULL
                    OR c.lease_expires_at < v_now)
@@ -350,16 +309,16 @@ END $$;
 
 -- @
 SELECT queen._keep_only(ARRAY[
-    '_subscription(text, text)',
-    '_register_group(uuid, uuid, text, text, timestamptz, boolean)',
-    '_claim(uuid[], text[], text, integer, integer, text, boolean, integer, text, timestamptz, boolean, boolean, timestamptz, uuid[])',
-    '_scan_floor(uuid, text, timestamptz)', '_note_empty_scan(uuid[], text, timestamptz)',
-    '_scan_and_claim(uuid[], text, integer, integer, text, boolean, integer, text, timestamptz, boolean, uuid[])',
+    '_scan_floor(uuid, text, timestamptz)',
+    '_note_empty_scan(uuid[], text, timestamptz)',
+    '_max_advisory_locks()',
+    '_claim_scanned(uuid[], uuid, text, text, integer, integer, bigint, integer, '
+        || 'boolean)',
+    'log_claim_queue_v1(text, uuid, text, text, integer, integer, bigint, integer, '
+        || 'boolean, text, text, boolean)',
+    'log_claim_labels_v1(text, text, uuid, text, text, integer, integer, bigint, integer, '
+        || 'boolean, text, text, boolean)',
     '_any_pending(uuid[], text)',
-    'log_pop_wildcard_bin_v1(text, text, integer, integer, text, boolean, integer, text, text, uuid, boolean)',
-    'log_pop_wildcard_wire_v1(text, text, integer, integer, text, boolean, integer, text, text, uuid, boolean)',
-    'log_pop_discover_bin_v1(text, text, text, integer, integer, text, boolean, integer, text, text, uuid, boolean)',
-    'log_pop_discover_wire_v1(text, text, text, integer, integer, text, boolean, integer, text, text, uuid, boolean)',
     'log_has_pending_v1(text, text, uuid)',
     'log_partition_has_pending_v1(text, text, text, uuid)',
     'log_discover_has_pending_v1(text, text, text, uuid)']);

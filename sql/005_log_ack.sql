@@ -38,7 +38,8 @@ CREATE OR REPLACE FUNCTION queen._settle(
     p_pid uuid, p_group text, p_committed bigint, p_release boolean, p_charge bigint,
     p_reset boolean, p_consumed bigint, p_hold timestamptz DEFAULT NULL)
 RETURNS void
-LANGUAGE sql AS $$
+LANGUAGE plpgsql AS $$
+BEGIN
     UPDATE queen.log_consumers c SET
         committed = p_committed,
         total_consumed = c.total_consumed + p_consumed,
@@ -63,133 +64,48 @@ LANGUAGE sql AS $$
                      OR coalesce(p_committed >= k.retry_offset, false) AS fresh
           FROM queen.log_consumers k
           WHERE k.partition_id = p_pid AND k.consumer_group = p_group) f
-    WHERE c.partition_id = p_pid AND c.consumer_group = p_group
-$$;
-
--- @
--- Completes positions up to p_upto, or with p_ok false gives the batch back. The lease is checked
--- when p_worker is not empty. Reaching the end of the batch ends the lease and clears retry and
--- attempt counters, as on the hash path; less moves the cursor and keeps the lease (AK-9).
--- Result: {ok, acked, leaseReleased, covered, queue, partition} or {ok: false, acked: 0, error,
--- ...}; acked: how far the cursor moved; covered: this ack ended the lease with its whole batch
--- completed. p_count: messages in the caller's eyes, for total_consumed; 0: as far as the cursor
--- moved. p_tenant, when given, must own the partition. p_first, when given, is the first offset of
--- the batch, and refused is what was begun already: the caller can then not tell what it completes
--- from what it repeats (AR-3). Completing the one message of a conflated batch counts as one, and
--- conflated says how many it skipped (CF-2).
-DROP FUNCTION IF EXISTS queen.log_ack_at_v1(uuid, text, text, bigint, boolean, bigint);
-CREATE OR REPLACE FUNCTION queen.log_ack_at_v1(
-    p_pid uuid, p_group text, p_worker text, p_upto bigint, p_ok boolean DEFAULT true,
-    p_count bigint DEFAULT 0, p_tenant uuid DEFAULT NULL, p_first bigint DEFAULT NULL)
-RETURNS jsonb
-LANGUAGE plpgsql AS $$
-DECLARE
-    v_part    record;
-    v_row     record;
-    v_to      bigint;
-    v_error   text;
-    v_end     boolean;
-    v_skipped bigint := 0;
-BEGIN
-    SELECT q.tenant_id, q.name AS queue, p.name AS part INTO v_part
-    FROM queen.log_partitions p
-    JOIN queen.queues q ON q.id = p.queue_id
-    WHERE p.id = p_pid;
-    IF v_part.tenant_id <> p_tenant THEN
-        RETURN jsonb_build_object('ok', false, 'acked', 0,
-                                  'error', 'partition not owned by tenant',
-                                  'leaseReleased', false, 'covered', false);
-    END IF;
-    SELECT c.committed, c.batch_end, c.worker_id, c.lease_expires_at, c.lease_conflated
-    INTO v_row
-    FROM queen.log_consumers c
-    WHERE c.partition_id = p_pid AND c.consumer_group = p_group
-    FOR UPDATE;
-    IF NOT FOUND THEN
-        v_error := 'consumer not found';
-    ELSIF coalesce(p_worker, '') <> ''
-          AND (v_row.worker_id IS DISTINCT FROM p_worker
-               OR coalesce(v_row.lease_expires_at <= queen._clock(), true)) THEN
-        v_error := 'invalid or expired lease';
-    ELSIF v_row.batch_end IS NULL THEN
-        v_error := 'no leased batch';
-    ELSIF p_ok AND p_upto > v_row.batch_end THEN
-        v_error := 'position beyond leased batch';
-    ELSIF p_ok AND v_row.committed >= p_first THEN
-        v_error := 'batch was begun';
-    END IF;
-    IF v_error IS NOT NULL THEN
-        RETURN jsonb_build_object('ok', false, 'acked', 0, 'error', v_error,
-                                  'leaseReleased', false, 'covered', false);
-    END IF;
-
-    v_to := CASE WHEN p_ok THEN greatest(p_upto, v_row.committed) ELSE v_row.committed END;
-    v_end := NOT p_ok OR v_to >= v_row.batch_end;
-    IF v_row.lease_conflated AND p_ok AND v_end THEN
-        v_skipped := greatest(v_to - v_row.committed - 1, 0);
-    END IF;
-    PERFORM queen._settle(p_pid, p_group, v_to, v_end, NULL, false,
-                          CASE WHEN p_ok AND p_count > 0 THEN p_count
-                               ELSE v_to - v_row.committed - v_skipped END);
-    RETURN jsonb_build_object('ok', true, 'acked', v_to - v_row.committed,
-                              'leaseReleased', v_end, 'covered', p_ok AND v_end,
-                              'queue', v_part.queue, 'partition', v_part.part)
-        || CASE WHEN v_skipped > 0 THEN jsonb_build_object('conflated', v_skipped)
-                ELSE '{}' END;
+    WHERE c.partition_id = p_pid AND c.consumer_group = p_group;
 END $$;
 
 -- @
--- The same by names.
-CREATE OR REPLACE FUNCTION queen.log_ack_v1(
-    p_queue text, p_partition text, p_group text, p_worker text, p_upto bigint,
-    p_ok boolean DEFAULT true, p_acked_count bigint DEFAULT 0,
-    p_tenant uuid DEFAULT '00000000-0000-0000-0000-000000000001')
-RETURNS jsonb
-LANGUAGE plpgsql AS $$
+-- Completes whole leased batches, for many consumers at once. Batch i runs from p_firsts[i] to
+-- p_lasts[i]. Returns a row for each batch that it completed, numbered from 1.
+--
+-- It never waits. It leaves a batch alone if the cursor is locked, the lease is not live and the
+-- worker's, part of the batch was acknowledged before, or the partition is another tenant's. The
+-- broker then calls log_ack_by_hash_v1, which waits and reports the reason for each message.
+CREATE OR REPLACE FUNCTION queen.log_ack_batches_v1(
+    p_tenants uuid[], p_pids uuid[], p_groups text[], p_workers text[], p_firsts bigint[],
+    p_lasts bigint[])
+RETURNS TABLE (n integer, acked bigint, conflated bigint, queue text, partition text)
+LANGUAGE plpgsql
+SET plan_cache_mode = force_generic_plan SET jit = off SET enable_seqscan = off
+SET enable_bitmapscan = off SET enable_hashjoin = off SET enable_mergejoin = off
+SET enable_memoize = off AS $$
 DECLARE
-    v_pid uuid := (SELECT p.id FROM queen.queues q
-                   JOIN queen.log_partitions p ON p.queue_id = q.id AND p.name = p_partition
-                   WHERE q.tenant_id = p_tenant AND q.name = p_queue);
+    v_now timestamptz := queen._clock();
 BEGIN
-    IF v_pid IS NULL THEN
-        RETURN jsonb_build_object('ok', false, 'acked', 0, 'error', 'partition not found',
-                                  'leaseReleased', false, 'covered', false);
-    END IF;
-    RETURN queen.log_ack_at_v1(v_pid, p_group, p_worker, p_upto, p_ok, p_acked_count);
-END $$;
-
--- @
--- Many positional acks in one transaction, executed in (partition, group) order, answered in input
--- order: {ok: true, results: [...]}. A refused one leaves its neighbours alone. p_firsts as
--- p_first of log_ack_at_v1.
-DROP FUNCTION IF EXISTS queen.log_ack_multi_v1(uuid[], text[], bigint[], text[], bigint[]);
-CREATE OR REPLACE FUNCTION queen.log_ack_multi_v1(
-    p_pids uuid[], p_groups text[], p_ends bigint[], p_workers text[], p_counts bigint[],
-    p_tenant uuid DEFAULT NULL, p_firsts bigint[] DEFAULT NULL)
-RETURNS jsonb
-LANGUAGE plpgsql AS $$
-DECLARE
-    v_n       integer := coalesce(cardinality(p_pids), 0);
-    v_results jsonb[] := array_fill(NULL::jsonb, ARRAY[v_n]);
-    v_ack     record;
-BEGIN
-    IF coalesce(cardinality(p_groups), 0) <> v_n OR coalesce(cardinality(p_ends), 0) <> v_n
-       OR coalesce(cardinality(p_workers), 0) <> v_n
-       OR coalesce(cardinality(p_counts), 0) <> v_n
-       OR coalesce(cardinality(p_firsts), v_n) <> v_n THEN
-        RAISE EXCEPTION 'QMULTI: arrays of different length' USING ERRCODE = '22023';
-    END IF;
-    FOR v_ack IN
-        SELECT u.*
-        FROM unnest(p_pids, p_groups, p_ends, p_workers, p_counts, p_firsts) WITH ORDINALITY
-             AS u (pid, grp, upto, worker, count, first, ord)
-        ORDER BY u.pid, u.grp, u.ord
-    LOOP
-        v_results[v_ack.ord::integer] := queen.log_ack_at_v1(
-            v_ack.pid, v_ack.grp, v_ack.worker, v_ack.upto, true, v_ack.count, p_tenant,
-            v_ack.first);
-    END LOOP;
-    RETURN jsonb_build_object('ok', true, 'results', to_jsonb(v_results));
+    RETURN QUERY
+    UPDATE queen.log_consumers c SET
+        committed = c.batch_end, total_consumed = c.total_consumed + a.acked - a.conflated,
+        worker_id = NULL, lease_expires_at = NULL, lease_acquired_at = NULL, batch_end = NULL,
+        attempt_offset = NULL, attempt_count = 0, prior_attempt_offset = NULL,
+        prior_attempt_count = 0, batch_retry_count = 0, retry_offset = NULL
+    FROM (SELECT i, p.queue, p.partition, k.tid, k.acked,
+                 CASE WHEN k.lease_conflated THEN k.acked - 1 ELSE 0 END AS conflated
+          FROM generate_subscripts(p_pids, 1) i,
+               queen._partition_names(p_pids[i]) p,
+               LATERAL (SELECT k.ctid AS tid, k.batch_end - k.committed AS acked, k.lease_conflated
+                        FROM queen.log_consumers k
+                        WHERE p.tenant_id = p_tenants[i] AND k.partition_id = p_pids[i]
+                          AND k.consumer_group BETWEEN p_groups[i] AND p_groups[i]
+                          AND k.worker_id = p_workers[i] AND k.lease_expires_at > v_now
+                          AND k.committed < p_firsts[i] AND k.batch_end = p_lasts[i]
+                        ORDER BY k.consumer_group DESC LIMIT 1
+                        FOR UPDATE SKIP LOCKED) k
+          OFFSET 0) a
+    WHERE c.ctid = a.tid
+    RETURNING a.i, a.acked, a.conflated, a.queue, a.partition;
 END $$;
 
 -- @
@@ -200,30 +116,27 @@ CREATE OR REPLACE FUNCTION queen._resolve(
 RETURNS TABLE (n integer, pos bigint)
 LANGUAGE plpgsql STABLE AS $$
 DECLARE
-    v_base bigint := coalesce((SELECT t.base_offset FROM queen.log_txns t
-                               WHERE t.partition_id = p_pid AND t.base_offset <= p_from
-                               ORDER BY t.base_offset DESC LIMIT 1), p_from);
+    v_hashes bytea := (SELECT string_agg(h, '') FROM unnest(p_hashes) h WHERE octet_length(h) = 16);
 BEGIN
+    IF p_from > p_to THEN
+        RETURN;
+    END IF;
+    -- Grouping pairs the hashes with their positions; a join could be planned as a nested loop.
     RETURN QUERY
-    WITH wanted AS (
-        SELECT u.ord::integer AS ord, u.hash,
-               row_number() OVER (PARTITION BY u.hash ORDER BY u.ord) AS rank
-        FROM unnest(p_hashes) WITH ORDINALITY AS u (hash, ord)),
-    found AS (
-        SELECT h.h AS hash, t.base_offset + h.idx AS pos,
-               row_number() OVER (PARTITION BY h.h ORDER BY t.base_offset + h.idx) AS rank,
-               count(*) OVER (PARTITION BY h.h) AS ranks
-        -- Concatenation reads a large value once; OFFSET 0 keeps it to itself.
-        FROM (SELECT s.base_offset, s.hashes || ''::bytea AS hashes
-              FROM queen.log_txns s
-              WHERE s.partition_id = p_pid AND s.base_offset BETWEEN v_base AND p_to
-              OFFSET 0) t
-        CROSS JOIN LATERAL queen.log_unnest_hashes(t.hashes) h
-        WHERE t.base_offset + h.idx BETWEEN p_from AND p_to
-          AND h.h IN (SELECT w.hash FROM wanted w))
-    SELECT w.ord, f.pos
-    FROM wanted w
-    JOIN found f ON f.hash = w.hash AND f.rank = least(w.rank, f.ranks);
+    SELECT w.ord::integer, g.positions[least(w.rank, cardinality(g.positions))]
+    FROM (SELECT array_agg(b.ord ORDER BY b.ord) FILTER (WHERE b.ord IS NOT NULL) AS ords,
+                 array_agg(b.pos ORDER BY b.pos) FILTER (WHERE b.pos IS NOT NULL) AS positions
+          FROM (SELECT u.hash, u.ord, NULL::bigint AS pos
+                FROM unnest(p_hashes) WITH ORDINALITY AS u (hash, ord)
+                UNION ALL
+                SELECT f.hash, NULL, f.pos
+                FROM queen._find_hashes(
+                    p_pid, v_hashes,
+                    int8multirange(int8range(p_from, least(p_to, 9223372036854775806), '[]')),
+                    '-infinity') f) b
+          GROUP BY b.hash) g,
+         unnest(g.ords) WITH ORDINALITY AS w (ord, rank)
+    WHERE g.positions IS NOT NULL;
 END $$;
 
 -- @
@@ -268,7 +181,8 @@ CREATE OR REPLACE FUNCTION queen.log_ack_by_hash_v1(
     p_letter_encrypted boolean[] DEFAULT NULL, p_letter_times timestamptz[] DEFAULT NULL,
     p_last boolean DEFAULT false)
 RETURNS jsonb
-LANGUAGE plpgsql AS $$
+LANGUAGE plpgsql
+SET plan_cache_mode = force_generic_plan SET jit = off SET enable_seqscan = off AS $$
 DECLARE
     v_n          integer := coalesce(cardinality(p_letter_offsets), 0);
     v_last       boolean := p_last OR p_letter_offsets IS NULL;
@@ -516,70 +430,9 @@ BEGIN
 END $$;
 
 -- @
--- Extends every live lease of a worker to now + p_seconds, at least one second; never shortens one.
--- Result: {renewed, expiresAt (the earliest, null without one)}. p_pids names the partitions, when
--- the caller knows them; without it all cursors are read, since an index on worker_id would cost
--- each claim and each ack their HOT update. Leases of other tenants than p_tenant are left as they
--- are, as if nobody knew them (TEN-3); null is a caller of the first release, which has one tenant.
-DROP FUNCTION IF EXISTS queen.log_renew_lease_v1(text, integer, uuid[]);
-CREATE OR REPLACE FUNCTION queen.log_renew_lease_v1(
-    p_worker text, p_seconds integer, p_pids uuid[] DEFAULT NULL, p_tenant uuid DEFAULT NULL)
-RETURNS jsonb
-LANGUAGE plpgsql AS $$
-DECLARE
-    v_now    timestamptz := queen._clock();
-    v_result jsonb;
-BEGIN
-    PERFORM 1 FROM queen.log_consumers c
-    WHERE c.worker_id = p_worker AND p_worker <> '' AND c.lease_expires_at > v_now
-      AND (p_pids IS NULL OR c.partition_id = ANY (p_pids))
-      AND (p_tenant IS NULL OR EXISTS (
-              SELECT FROM queen.log_partitions p JOIN queen.queues q ON q.id = p.queue_id
-              WHERE p.id = c.partition_id AND q.tenant_id = p_tenant))
-    ORDER BY c.partition_id, c.consumer_group
-    FOR UPDATE;
-    WITH renewed AS (
-        UPDATE queen.log_consumers c SET lease_expires_at = greatest(
-            c.lease_expires_at,
-            v_now + make_interval(secs => greatest(coalesce(p_seconds, 1), 1)))
-        WHERE c.worker_id = p_worker AND p_worker <> '' AND c.lease_expires_at > v_now
-          AND (p_pids IS NULL OR c.partition_id = ANY (p_pids))
-          AND (p_tenant IS NULL OR EXISTS (
-                  SELECT FROM queen.log_partitions p JOIN queen.queues q ON q.id = p.queue_id
-                  WHERE p.id = c.partition_id AND q.tenant_id = p_tenant))
-        RETURNING c.lease_expires_at)
-    SELECT jsonb_build_object('renewed', count(*),
-                              'expiresAt', queen._iso(min(r.lease_expires_at)))
-    INTO v_result
-    FROM renewed r;
-    RETURN v_result;
-END $$;
-
--- @
--- Hands a leased batch back as if it had never been delivered: for an answer that could not be
--- written. Ends the lease and restores the attempt fields. False when the worker no longer holds a
--- live lease.
-CREATE OR REPLACE FUNCTION queen.log_release_undelivered_v1(
-    p_pid uuid, p_group text, p_worker text)
-RETURNS boolean
-LANGUAGE plpgsql AS $$
-BEGIN
-    UPDATE queen.log_consumers c SET
-        worker_id = NULL, lease_expires_at = NULL, lease_acquired_at = NULL, batch_end = NULL,
-        attempt_offset = c.prior_attempt_offset, attempt_count = c.prior_attempt_count,
-        prior_attempt_offset = NULL, prior_attempt_count = 0
-    WHERE c.partition_id = p_pid AND c.consumer_group = p_group
-      AND c.worker_id = p_worker AND p_worker <> '' AND c.lease_expires_at > queen._clock();
-    RETURN FOUND;
-END $$;
-
--- @
 SELECT queen._keep_only(ARRAY[
     '_settle(uuid, text, bigint, boolean, bigint, boolean, bigint, timestamptz)',
+    'log_ack_batches_v1(uuid[], uuid[], text[], text[], bigint[], bigint[])',
     '_resolve(uuid, bytea[], bigint, bigint)',
-    'log_ack_at_v1(uuid, text, text, bigint, boolean, bigint, uuid, bigint)',
-    'log_ack_v1(text, text, text, text, bigint, boolean, bigint, uuid)',
-    'log_ack_multi_v1(uuid[], text[], bigint[], text[], bigint[], uuid, bigint[])',
-    'log_ack_by_hash_v1(uuid, text, text, bytea[], text[], uuid, text[], bigint[], uuid[], text[], uuid[], text[], bytea[], boolean[], timestamptz[], boolean)',
-    'log_renew_lease_v1(text, integer, uuid[], uuid)',
-    'log_release_undelivered_v1(uuid, text, text)']);
+    'log_ack_by_hash_v1(uuid, text, text, bytea[], text[], uuid, text[], bigint[], '
+        || 'uuid[], text[], uuid[], text[], bytea[], boolean[], timestamptz[], boolean)']);

@@ -549,7 +549,8 @@ BEGIN
 END $$;
 
 -- @
--- Removes records of what retention did that are older than p_cutoff, oldest first.
+-- Removes records of what retention did that are older than p_cutoff, oldest first, and the
+-- records of leases that have ended.
 CREATE OR REPLACE FUNCTION queen.log_history_purge_step_v1(
     p_cutoff timestamptz, p_max_rows integer)
 RETURNS TABLE (deleted bigint, done boolean)
@@ -560,6 +561,7 @@ BEGIN
     IF p_cutoff IS NULL THEN
         RAISE EXCEPTION 'a cutoff is required' USING ERRCODE = '22004';
     END IF;
+    PERFORM queen.log_purge_leases_v1();
     -- Ids first: a limit inside of a delete's own subquery is no bound when that is run again.
     v_ids := ARRAY(SELECT h.id FROM queen.retention_history h WHERE h.executed_at < p_cutoff
                    ORDER BY h.executed_at LIMIT greatest(p_max_rows, 1));

@@ -20,18 +20,12 @@
 --                 DETAIL: [{partitionId, offsets}]. Run it again with them; what it needs by then
 --                 may have become more.
 
--- Which of these leases are not live, in this tenant. Looks at every cursor, since an index on
--- worker_id would cost each claim and each ack their HOT update: see log_renew_lease_v1.
+-- The leases among p_leases that are not live in this tenant.
 CREATE OR REPLACE FUNCTION queen._lost_leases(p_tenant uuid, p_leases text[])
 RETURNS text[]
-LANGUAGE sql STABLE
-SET enable_seqscan = on AS $$
-    SELECT ARRAY(SELECT unnest(p_leases)
-                 EXCEPT SELECT c.worker_id
-                 FROM queen.log_consumers c
-                 JOIN queen.log_partitions p ON p.id = c.partition_id
-                 JOIN queen.queues q ON q.id = p.queue_id AND q.tenant_id = p_tenant
-                 WHERE c.worker_id = ANY (p_leases) AND c.lease_expires_at > queen._clock()
+LANGUAGE sql STABLE AS $$
+    SELECT ARRAY(SELECT DISTINCT l FROM unnest(p_leases) l
+                 WHERE NOT EXISTS (SELECT FROM queen._leased_cursors(p_tenant, l, queen._clock()))
                  ORDER BY 1)
 $$;
 
@@ -59,6 +53,11 @@ DROP FUNCTION IF EXISTS queen.log_transaction_v1(
     uuid, text[], text[], integer[], bytea[], bigint[], bytea[], uuid[], bigint[], bigint[],
     timestamptz[], uuid[], text[], text[], bytea[], text[], text[], text[], uuid[], bigint[],
     uuid[], text[], uuid[], text[], bytea[], boolean[], timestamptz[], boolean, boolean[]);
+DROP FUNCTION IF EXISTS queen.log_transaction_v1(
+    uuid, text[], text[], integer[], bytea[], bigint[], bytea[], uuid[], bigint[], bigint[],
+    timestamptz[], uuid[], text[], text[], bytea[], text[], text[], text[], uuid[], bigint[],
+    uuid[], text[], uuid[], text[], bytea[], boolean[], timestamptz[], boolean, boolean[], text[],
+    text[], text[], text[], text[], bigint[], uuid[], bytea[], boolean[], boolean[], text);
 CREATE OR REPLACE FUNCTION queen.log_transaction_v1(
     p_tenant uuid,
     p_queues text[], p_partitions text[], p_counts integer[], p_hashes bytea[],
@@ -77,12 +76,12 @@ CREATE OR REPLACE FUNCTION queen.log_transaction_v1(
     p_timer_partitions text[] DEFAULT '{}', p_timer_delays bigint[] DEFAULT '{}',
     p_timer_ids uuid[] DEFAULT '{}', p_timer_payloads bytea[] DEFAULT '{}',
     p_timer_zstd boolean[] DEFAULT '{}', p_timer_encrypted boolean[] DEFAULT '{}',
-    p_timer_producer text DEFAULT NULL)
+    p_timer_producer text DEFAULT NULL, p_suspects text[] DEFAULT NULL)
 RETURNS jsonb
 LANGUAGE plpgsql
 -- A plan made while the tables are small stays when they have grown. Joins are left alone: those
 -- over hashes need theirs.
-SET enable_seqscan = off AS $$
+SET enable_seqscan = off SET plan_cache_mode = force_generic_plan SET jit = off AS $$
 DECLARE
     v_n       integer := coalesce(cardinality(p_ack_pids), 0);
     v_pushes  jsonb := '[]';
@@ -134,7 +133,7 @@ BEGIN
         v_pushes := queen.log_push_multi_v1(
             p_queues, p_partitions, p_counts, p_hashes, p_verified, p_blobs,
             array_fill(p_tenant, ARRAY[cardinality(p_queues)]),
-            p_vouch_pids, p_vouch_from, p_vouch_upto, p_vouch_at, p_encrypted);
+            p_vouch_pids, p_vouch_from, p_vouch_upto, p_vouch_at, p_encrypted, p_suspects);
         IF v_pushes @> '[{"status": "form"}]' THEN -- first: such a segment was not compared
             SELECT jsonb_agg(jsonb_build_object('s', p.n - 1, 'encrypted', p.result -> 'encrypted')
                              ORDER BY p.n)
@@ -285,4 +284,4 @@ SELECT queen._keep_only(ARRAY[
         || 'bigint[], bigint[], timestamptz[], uuid[], text[], text[], bytea[], text[], text[], '
         || 'text[], uuid[], bigint[], uuid[], text[], uuid[], text[], bytea[], boolean[], '
         || 'timestamptz[], boolean, boolean[], text[], text[], text[], text[], text[], bigint[], '
-        || 'uuid[], bytea[], boolean[], boolean[], text)']);
+        || 'uuid[], bytea[], boolean[], boolean[], text, text[])']);

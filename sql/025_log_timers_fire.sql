@@ -106,17 +106,17 @@ BEGIN
                               WHERE v_whole[r.seg]));
 
     -- The append comes last, because pushes to these partitions wait from here to the commit.
-    PERFORM set_config('lock_timeout', queen._fire_lock_timeout(), true);
-    PERFORM queen._provision(array_agg(p_tenants[n]), array_agg(p_queues[n]),
-                             array_agg(p_partitions[n]))
-    FROM unnest(array_positions(v_whole, true)) n;
     RETURN QUERY
     SELECT r.status, r.id, r.base_offset
-    FROM (SELECT w.n, 'fired' AS status, w.id, (a ->> 'baseOffset')::bigint AS base_offset
-          FROM (SELECT n, (SELECT queen._partition_id(q.id, p_partitions[n]) FROM queen.queues q
-                           WHERE q.tenant_id = p_tenants[n] AND q.name = p_queues[n]) AS id
-                FROM unnest(array_positions(v_whole, true)) n ORDER BY id) w,
-               queen._append(w.id, 0, p_counts[w.n], p_hashes[w.n], -1, p_blobs[w.n]) a
+    FROM (SELECT w.places[a.n] AS n, 'fired' AS status, a.partition_id AS id, a.base_offset
+          FROM (SELECT array_agg(n) AS places, array_agg(p_tenants[n]) AS tenants,
+                       array_agg(p_queues[n]) AS queues, array_agg(p_partitions[n]) AS partitions,
+                       array_agg(p_hashes[n]) AS hashes, array_agg(p_blobs[n]) AS blobs,
+                       array_agg(9223372036854775807) AS verified  -- timers are not deduplicated
+                FROM unnest(array_positions(v_whole, true)) n) w,
+               queen.log_append_v1(w.tenants, w.queues, w.partitions, w.hashes, w.blobs,
+                                   p_lock_timeout => queen._fire_lock_timeout(),
+                                   p_verified => w.verified) a
           UNION ALL
           SELECT unnest(array_positions(v_whole, false)), 'stale', NULL, NULL) r
     ORDER BY r.n;

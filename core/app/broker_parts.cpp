@@ -135,7 +135,7 @@ Result<void> BrokerApp::Parts::open_database(const std::stop_token& stop) {
         },
         clock);
     asker.emplace(*executor);
-    store = std::make_unique<store::PgStore>(*asker);
+    store = std::make_unique<store::PgStore>(*asker, max_batches(sessions));
     system_store = std::make_unique<store::PgSystemStore>(*asker);
     task_store = std::make_unique<store::PgTaskStore>(*asker);
     retention_store = std::make_unique<store::PgRetentionStore>(*asker);

@@ -206,6 +206,14 @@ void collect_ack_registry(Page& page, const broker::AckRegistry::Stats& registry
     page.add(m::kAckRegistryEvictions, number(registry.evictions));
 }
 
+void collect_permits(Page& page, std::string_view statement, const Permits::Stats& permits) {
+    using Seconds = std::chrono::duration<double>;
+    page.add(m::kBatchLimit, {statement}, number(permits.limit));
+    page.add(m::kBatchesRunning, {statement}, number(permits.in_use));
+    page.add(m::kBatchLatest, {statement}, Seconds(permits.latest).count());
+    page.add(m::kBatchBaseline, {statement}, Seconds(permits.baseline).count());
+}
+
 void collect_dedup(Page& page, const broker::DedupCache::Stats& dedup) {
     page.add(m::kDedupBytes, number(dedup.bytes));
     page.add(m::kDedupPartitions, number(dedup.partitions));

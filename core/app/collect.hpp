@@ -2,6 +2,7 @@
 // that a new one costs its families (metrics/families.hpp), a function here and a row in
 // docs/metrics.md.
 #pragma once
+#include "base/permits.hpp"
 #include "broker/ack/ack_registry.hpp"
 #include "broker/candidates/counted_source.hpp"
 #include "broker/candidates/reseed.hpp"
@@ -43,6 +44,8 @@ cluster_counts(const metrics::Activity& activity, const store::StatementCounters
 void collect_switches(metrics::Page& page, const broker::Switches& switches);
 void collect_parking(metrics::Page& page, const broker::Parking& parking);
 void collect_ack_registry(metrics::Page& page, const broker::AckRegistry::Stats& registry);
+void collect_permits(metrics::Page& page, std::string_view statement,
+                     const Permits::Stats& permits);
 void collect_dedup(metrics::Page& page, const broker::DedupCache::Stats& dedup);
 /// Asks the source for its own figures: a call into a plugin, measured as all are.
 void collect_source(metrics::Page& page, std::string_view name, broker::CountedSource& source);

@@ -17,6 +17,10 @@ std::size_t background_reads(std::size_t sessions) {
     return std::clamp<std::size_t>(sessions / 4, 1, 4);
 }
 
+std::size_t max_batches(std::size_t sessions) {
+    return sessions / 3;
+}
+
 http::Limits front_limits(const settings::LimitSettings& limits) {
     const auto size = [](std::int64_t value) { return static_cast<std::size_t>(value); };
     return {.head_bytes = size(limits.head_bytes),

@@ -16,6 +16,9 @@ std::size_t session_count(const settings::Settings& settings);
 /// Statements of one kind of background reading that run at once. They share the lane of
 /// administration with the health check, which must not stand behind many of them in a small pool.
 std::size_t background_reads(std::size_t sessions);
+/// How many batches of one kind may run at once: pushes, pops and acks get equal shares of the
+/// pool.
+std::size_t max_batches(std::size_t sessions);
 
 http::Limits front_limits(const settings::LimitSettings& limits);
 broker::Backoff backoff(const settings::PopSettings& pop);

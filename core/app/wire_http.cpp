@@ -29,6 +29,13 @@ void BrokerApp::Parts::make_metrics() {
                                          collect_timers(page, timer_firing->stats(), *timer_driver);
                                      }
                                  },
+                             .permits =
+                                 [this](metrics::Page& page) {
+                                     collect_permits(page, "push_multi", push->permits());
+                                     for (const auto& [statement, permits] : store->permits()) {
+                                         collect_permits(page, statement, permits);
+                                     }
+                                 },
                              .executor = [this] { return executor->statistics(); },
                              .statements = asker->statements(),
                              .front = [this] { return front->statistics(); }},

@@ -5,25 +5,28 @@
 #include <Poco/Logger.h>
 
 namespace queen::app {
+namespace {
+
+void warn(const std::string& text) {
+    Poco::Logger::get("queend").warning(text);
+}
+
+} // namespace
 
 void BrokerApp::Parts::make_push() {
     const auto wait = settings.database.statement_timeout;
     if (settings.dedup.cache) {
         dedup = std::make_unique<broker::DedupCache>(
-            *store, *ticker, clock,
-            broker::DedupCache::Options{.bytes =
-                                            static_cast<std::size_t>(settings.dedup.cache_bytes),
-                                        .wait = wait,
-                                        .reads = background_reads(session_count(settings)),
-                                        .warn = [](const std::string& text) {
-                                            Poco::Logger::get("queend").warning(text);
-                                        }});
+            *ticker, clock,
+            broker::DedupCache::Options{
+                .bytes = static_cast<std::size_t>(settings.dedup.cache_bytes), .warn = warn});
     }
     encryption = std::make_shared<broker::Encryption>(cipher);
     push = std::make_unique<broker::Push>(
         *store, *announcer, clock,
         broker::Push::Options{.zstd_level = static_cast<int>(settings.zstd_level),
                               .wait = wait,
+                              .max_flushes = max_batches(session_count(settings)),
                               .activity = activity,
                               .encryption = encryption},
         dedup.get());
@@ -37,7 +40,9 @@ void BrokerApp::Parts::make_pop_and_ack() {
                              .pending_gate = settings.pop.pending_gate,
                              .parked = static_cast<std::size_t>(settings.limits.parked),
                              .paused = [this] { return switches->pops_paused(); },
-                             .activity = activity});
+                             .activity = activity,
+                             .max_bytes = settings.limits.answer_bytes,
+                             .warn = warn});
     if (settings.ack.registry) {
         ack_registry = std::make_unique<broker::AckRegistry>(
             clock, broker::AckRegistry::Options{

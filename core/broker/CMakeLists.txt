@@ -21,19 +21,24 @@ queen_library(broker
     cluster/peer_hints.cpp
     cluster/repairs.cpp
     cluster/switches.cpp
+    pop/direct_poll.cpp
     pop/fill_wait.cpp
     pop/parking.cpp
     pop/pending_probe.cpp
+    pop/poll.cpp
     pop/pop.cpp
     pop/pop_size.cpp
     pop/pop_turn.cpp
     pop/queue_configs.cpp
     pop/seeded_groups.cpp
+    pop/source_poll.cpp
     push/dedup_cache.cpp
-    push/dedup_span.cpp
     push/encryption.cpp
-    push/fingerprints.cpp
+    push/flush_queue.cpp
+    push/group_commit.cpp
+    push/hash_window.cpp
     push/push.cpp
+    push/push_job.cpp
     push/segment_packer.cpp
     push/transaction.cpp
     stats/cluster_counts.cpp

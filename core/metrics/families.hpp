@@ -139,23 +139,23 @@ inline constexpr Family kAckRegistryEvictions{"queen_ack_registry_evictions_tota
 
 // The dedup cache.
 inline constexpr Family kDedupBytes{"queen_dedup_bytes", Kind::gauge, "",
-    "Memory used by the dedup cache, including reservations for loads in progress."};
+    "Memory used by the dedup cache."};
 inline constexpr Family kDedupPartitions{"queen_dedup_partitions", Kind::gauge, "",
-    "Partitions whose dedup window is cached or being loaded."};
+    "Partitions in the dedup cache."};
 inline constexpr Family kDedupHashes{"queen_dedup_hashes", Kind::gauge, "",
     "Transaction id hashes in the dedup cache."};
 inline constexpr Family kDedupVouched{"queen_dedup_vouched_total", Kind::counter, "",
-    "Segments pushed with a verified dedup range, which the database need not check."};
+    "Segments that the dedup cache verified without finding a match."};
 inline constexpr Family kDedupSuspects{"queen_dedup_suspects_total", Kind::counter, "",
-    "Segments pushed without a verified dedup range because a hash matched the cache."};
+    "Segments with a possible duplicate, which the database then checked."};
 inline constexpr Family kDedupDisbelieved{"queen_dedup_disbelieved_total", Kind::counter, "",
     "Verified dedup ranges that the database rejected, checking the whole window instead."};
 inline constexpr Family kDedupHydrations{"queen_dedup_hydrations_total", Kind::counter, "",
-    "Dedup window loads started."};
+    "Partitions added to the dedup cache."};
 inline constexpr Family kDedupTopups{"queen_dedup_topups_total", Kind::counter, "",
-    "Pages read to update a cached dedup window with pushes from other brokers."};
+    "Updates of the dedup cache with messages that other writers had stored."};
 inline constexpr Family kDedupSuppressed{"queen_dedup_suppressed_total", Kind::counter, "",
-    "Dedup window loads skipped because the cache was full or a recent load was skipped or failed."};
+    "Updates that the dedup cache had no room for."};
 inline constexpr Family kDedupEvictions{"queen_dedup_evictions_total", Kind::counter, "",
     "Partitions evicted because the dedup cache was full."};
 inline constexpr Family kDedupSurprises{"queen_dedup_surprises_total", Kind::counter, "",
@@ -297,6 +297,14 @@ inline constexpr Family kWaiting{"queen_admission_waiting", Kind::gauge, "lane",
     "Statements currently waiting for a database connection."};
 inline constexpr Family kWait{"queen_admission_wait_seconds", Kind::histogram, "lane",
     "Time that statements waited for a database connection, excluding those that never ran."};
+inline constexpr Family kBatchLimit{"queen_admission_batch_limit", Kind::gauge, "statement",
+    "Adaptive limit on batches that run at the same time."};
+inline constexpr Family kBatchesRunning{"queen_admission_batches_running", Kind::gauge, "statement",
+    "Batches that hold a permit."};
+inline constexpr Family kBatchLatest{"queen_admission_batch_latest_seconds", Kind::gauge, "statement",
+    "Duration of the latest batch."};
+inline constexpr Family kBatchBaseline{"queen_admission_batch_baseline_seconds", Kind::gauge, "statement",
+    "Duration of the fastest recent batch of the same size as the latest one."};
 inline constexpr Family kUnrun{"queen_admission_unrun_total", Kind::counter, "lane reason",
     "Statements not run because no connection became free in time or the database was unavailable."};
 inline constexpr Family kTasks{"queen_worker_tasks_waiting", Kind::gauge, "",

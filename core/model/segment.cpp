@@ -85,8 +85,11 @@ Result<std::string> decompress_growing(std::string_view blob, std::size_t limit)
 
 std::string compress_segment(std::string_view frames, int level) {
     std::string blob(ZSTD_compressBound(frames.size()), '\0');
-    const std::size_t written = ZSTD_compressCCtx(&compressor(), blob.data(), blob.size(),
-                                                  frames.data(), frames.size(), level);
+    ZSTD_CCtx& context = compressor();
+    ZSTD_CCtx_setParameter(&context, ZSTD_c_compressionLevel, level);
+    ZSTD_CCtx_setParameter(&context, ZSTD_c_checksumFlag, 1);
+    const std::size_t written =
+        ZSTD_compress2(&context, blob.data(), blob.size(), frames.data(), frames.size());
     QUEEN_ASSERT(!ZSTD_isError(written), "zstd compresses anything into its own bound");
     blob.resize(written);
     return blob;

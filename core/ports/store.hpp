@@ -23,14 +23,26 @@ enum class Lane { ack, push, pop, admin };
 template <class T>
 using Done = std::function<void(Result<T>)>;
 
-/// What a broker compared by itself: no offset in (from, upto] of this partition has any of the
-/// segment's hashes. The store judges whether that spares it a probe (DED-4).
-struct Vouch {
+/// The offsets (from, upto] of a partition, which the broker has compared with a segment's hashes.
+/// The default value is an empty range.
+struct VerifiedRange {
     Uuid partition_id;
     Offset from{-1};
     Offset upto{-1};
-    WallTime at{}; ///< the database's stamp of the segment that holds `upto`
-    friend bool operator==(const Vouch&, const Vouch&) = default;
+    WallTime at{};                  ///< timestamp of the segment that holds `upto`
+    std::vector<Offset> suspects{}; ///< offsets in the range that may match, ascending
+    friend bool operator==(const VerifiedRange&, const VerifiedRange&) = default;
+};
+
+/// The hashes next to a verified range, 16 bytes for each offset.
+struct RangeUpdate {
+    /// False: the range does not describe this partition. `above` is empty and `below` ends at
+    /// `tip`.
+    bool trusted = false;
+    Offset tip{-1};    ///< where `above` ends
+    WallTime tip_at{}; ///< timestamp of the segment that holds `tip`
+    std::string above{};
+    std::string below{};
 };
 
 struct PushSegment {
@@ -38,44 +50,38 @@ struct PushSegment {
     std::string queue;
     std::string partition;
     std::uint32_t count = 0;
-    std::string hashes;         ///< 16 bytes a frame, frame order
-    std::string blob;           ///< compressed frames
-    std::int64_t verified = -1; ///< every offset up to here was compared under the row's lock
-    std::optional<Vouch> vouch;
-    bool encrypted = false; ///< the frames' payloads are
+    std::string hashes;                    ///< 16 bytes a frame, frame order
+    std::string blob;                      ///< compressed frames
+    std::optional<VerifiedRange> verified; ///< nullopt: the broker has no dedup cache
+    bool encrypted = false;                ///< the frames' payloads are
 };
 
+/// Whether an append may take long.
+enum class AppendMode {
+    immediate, ///< skips locked partitions and defers large dedup checks
+    waiting,   ///< waits briefly for locks (SQLSTATE 55P03 after that) and checks any window
+};
+
+/// The result for one segment. It is stored whole or not at all.
 struct PushOutcome {
-    bool duplicate = false; ///< nothing of the segment was written
-    /// Nothing of the segment was written because the queue wants payloads encrypted (true) or not
-    /// (false), other than they came (ENC-5).
-    std::optional<bool> wants_encrypted;
-    Uuid partition_id;
-    Offset base{-1}; ///< first offset, when queued
-    WallTime created_at{};
+    enum class Status {
+        queued,
+        duplicate,  ///< see `repeats`
+        wrong_form, ///< the queue requires the other encryption mode
+        deferred,   ///< extend the verified range with `update` and send it again
+        locked,     ///< send it again in waiting mode
+    };
     struct Repeat {
         std::uint32_t frame; ///< index in the segment
         Offset first;        ///< earliest offset with that hash
     };
+    Status status = Status::queued;
+    Uuid partition_id;
+    Offset base{-1}; ///< first offset, when queued
+    WallTime created_at{};
     std::vector<Repeat> repeats;
     std::chrono::seconds window{0}; ///< the queue's dedup window
-    std::int64_t probed = 0;        ///< offsets that the store compared
-    WallTime after{};               ///< stamp of the segment before; of the first one the epoch
-};
-
-/// A page of the hashes in a partition's dedup window.
-struct HashPage {
-    Uuid partition_id;
-    Offset edge{-1};        ///< the first row holds it
-    bool downwards = true;  ///< newest first, as far as the window reaches, else oldest first
-    std::int64_t bytes = 0; ///< a page of fewer bytes of hashes, the first row apart, was the last
-};
-/// The hashes of one stored segment.
-struct HashRow {
-    Offset base{-1};
-    Offset end{-1};
-    WallTime created_at{};
-    std::string hashes; ///< 16 bytes an offset
+    RangeUpdate update;
 };
 
 struct StoredSegment {
@@ -98,7 +104,8 @@ struct PopArgs {
     std::string sub_mode = "all";
     std::string sub_from;
     bool skip_window = false;
-    std::optional<bool> conflate{}; ///< nullopt: whatever the group has
+    std::optional<bool> conflate{};                  ///< nullopt: whatever the group has
+    std::int64_t max_bytes = std::int64_t{64} << 20; ///< uncompressed, over all partitions
 };
 
 struct PoppedSegment {
@@ -197,11 +204,8 @@ struct PositionAck {
     std::string worker;
 };
 struct PositionAckOutcome {
-    bool ok = false;
-    std::string error; ///< when not ok
+    bool ok = false; ///< false: nothing was done; an ack by hash reports the reason
     std::int64_t acked = 0;
-    bool lease_released = false;
-    bool covered = false;
     std::string queue; ///< of the partition
     std::string partition;
     std::int64_t conflated = 0; ///< messages that a conflated batch skipped
@@ -264,13 +268,12 @@ public:
     virtual ~Store() = default;
     using Deadline = SteadyTime;
 
-    /// One transaction over all segments; outcomes in input order (log_push_multi_v1).
-    virtual void push(Deadline, std::vector<PushSegment>, Done<std::vector<PushOutcome>>) = 0;
+    /// Appends segments of distinct partitions in one transaction. Outcomes are in input order.
+    virtual void push(Deadline, std::vector<PushSegment>, AppendMode,
+                      Done<std::vector<PushOutcome>>) = 0;
     /// The segment that holds the offset; nullopt when retention took it (log_segment_at_v1).
     virtual void segment_at(Deadline, Uuid partition_id, Offset,
                             Done<std::optional<StoredSegment>>) = 0;
-    /// In the lowest lane: no push waits for it (log_window_hashes_v1).
-    virtual void window_hashes(Deadline, HashPage, Done<std::vector<HashRow>>) = 0;
 
     virtual void pop_list(Deadline, PopArgs, std::vector<std::string> partitions,
                           Done<PopResult>) = 0;
@@ -278,13 +281,17 @@ public:
     virtual void pop_specific(Deadline, PopArgs, std::string partition, Done<PopResult>) = 0;
     virtual void pop_discover(Deadline, PopArgs, std::string ns, std::string task,
                               Done<PopResult>) = 0;
+    /// Records where a group starts in a scope, without claiming. Creates a named partition.
+    /// @param mode "all" or "new"
+    virtual void subscribe(Deadline, PendingQuery scope, std::string mode,
+                           std::optional<bool> conflate, Done<void>) = 0;
     virtual void has_pending(Deadline, PendingQuery, Done<bool>) = 0;
     /// Hands a leased batch back as if it had not been delivered; false when the lease is gone.
     virtual void release_undelivered(Deadline, Uuid partition_id, std::string group,
                                      std::string worker, Done<bool>) = 0;
 
     virtual void ack_by_hash(Deadline, HashAcks, Done<HashAckOutcome>) = 0;
-    /// One transaction; outcomes in input order, each on its own (log_ack_multi_v1).
+    /// Outcomes are in input order and independent of each other.
     virtual void ack_positions(Deadline, std::string tenant, std::vector<PositionAck>,
                                Done<std::vector<PositionAckOutcome>>) = 0;
     virtual void renew_lease(Deadline, std::string tenant, std::string worker, std::chrono::seconds,

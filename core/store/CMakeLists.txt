@@ -20,6 +20,7 @@ add_custom_command(
 queen_library(store
   SOURCES
     pg/answers.cpp
+    pg/batch_kinds.cpp
     pg/pg_form_store.cpp
     pg/pg_group_store.cpp
     pg/pg_letter_store.cpp

@@ -13,6 +13,7 @@ queen_test(sql_test WHOLE LABELS sql TIMEOUT 600
   SOURCES
     ack_letters_test.cpp
     ack_test.cpp
+    batch_test.cpp
     cleanup_test.cpp
     configure_test.cpp
     groups_plan_test.cpp
@@ -53,7 +54,7 @@ queen_test(sql_test WHOLE LABELS sql TIMEOUT 600
     timers_test.cpp
     transaction_race_test.cpp
     transaction_test.cpp
-  DEPENDS queen_sql_test_support)
+  DEPENDS queen_sql_test_support queen::model)
 target_compile_definitions(sql_test PRIVATE
   QUEEN_LOOP_ORACLE="${CMAKE_CURRENT_SOURCE_DIR}/loop_oracle.sql"
   QUEEN_RELEASE_1="${CMAKE_CURRENT_SOURCE_DIR}/upgrade/release_1.sql")
@@ -84,8 +85,8 @@ find_package(rapidcheck REQUIRED)
 queen_test(sql_dedup_property_test WHOLE LABELS sql TIMEOUT 300
   SOURCES dedup_property_test.cpp
   DEPENDS queen_sql_test_support queen::broker rapidcheck
-  ENVIRONMENT "RC_PARAMS=max_success=200 max_size=150")
-broken_sql(dedup RC_PARAMS "max_success=4000 max_size=200" BREAKS from end stamp)
+  ENVIRONMENT "RC_PARAMS=seed=1 max_success=200 max_size=150")
+broken_sql(dedup RC_PARAMS "seed=1 max_success=4000 max_size=200" BREAKS from end stamp suspects)
 
 # The ack procedures against a model, as they are and with something wrong.
 queen_test(sql_ack_property_test WHOLE LABELS sql TIMEOUT 300

@@ -97,6 +97,13 @@ public:
                 {partition_, model_.batch_end, *holder_, std::string(kDefaultTenant),
                  model_.committed + 1}) +
             " | " + row();
+        session().script("rollback; begin");
+        auto batched = session().one(
+            "select concat_ws(' ', 'true', acked, 'true true', queue, partition) from "
+            "queen.log_ack_batches_v1(array[$1::uuid], array[$2::uuid], '{g}', array[$3], "
+            "array[$4::bigint], array[$5::bigint])",
+            {kDefaultTenant, partition_, *holder_, model_.committed + 1, model_.batch_end});
+        batched += " | " + row();
         session().script("rollback");
         const auto by_hash =
             session().one("select " + outcome +
@@ -107,6 +114,7 @@ public:
                            std::string(kDefaultTenant)}) +
             " | " + row();
         RC_ASSERT(by_position == by_hash);
+        RC_ASSERT(batched == by_hash.substr(0, by_hash.find(" | ")) + " | " + row());
     }
 
 private:

@@ -225,26 +225,19 @@ TEST_P(BrokenConflation, IsCaught) {
 
 INSTANTIATE_TEST_SUITE_P(
     Procedures, BrokenConflation,
-    ::testing::Values(Broken{"DeliversTheOldest", "_claim",
-                             "ORDER BY g.base_offset DESC LIMIT 1)\n"
-                             "                OFFSET 0",
-                             "ORDER BY g.base_offset LIMIT 1)\n                OFFSET 0"},
-                      Broken{"DeliversWhatTheDelayWithholds", "_claim",
-                             "ELSE queen._offset_until(u.pid, u.ripe, f.base - 1, u.tail) END\n"
-                             "                   AND g.created_at <= u.ripe",
-                             "ELSE u.tail END"},
-                      Broken{"FindsAnEarlierTwin", "log_ack_by_hash_v1",
-                             "CASE WHEN v_alone THEN v_row.batch_end",
-                             "CASE WHEN false THEN v_row.batch_end"},
-                      Broken{"CountsWhatItSkipped", "log_ack_by_hash_v1",
-                             "v_to - v_row.committed - v_skipped, v_hold);",
-                             "v_to - v_row.committed, v_hold);"},
-                      Broken{"ChargesTheNewForTheOld", "log_ack_by_hash_v1",
-                             "OR v_alone AND v_signal.pos > v_row.retry_offset", ""},
-                      Broken{"ForgetsWhoseLeaseItIs", "_claim", "v_alone[n], v_firsts[n],",
-                             "false, v_firsts[n],"},
-                      Broken{"CountsAttemptsOfTheSpan", "_claim", "v_firsts[v_n] := v_first;\n",
-                             "v_firsts[v_n] := v_row.committed + 1;\n"}),
+    ::testing::Values(
+        Broken{"DeliversTheOldest", "log_claim_v1", "THEN t.last_offset", "THEN 0"},
+        Broken{"IgnoresTheDelay", "log_claim_v1", "AND t.due = 'infinity'", ""},
+        Broken{"FindsAnEarlierTwin", "log_ack_by_hash_v1", "CASE WHEN v_alone THEN v_row.batch_end",
+               "CASE WHEN false THEN v_row.batch_end"},
+        Broken{"CountsWhatItSkipped", "log_ack_by_hash_v1",
+               "v_to - v_row.committed - v_skipped, v_hold);", "v_to - v_row.committed, v_hold);"},
+        Broken{"ChargesTheNewForTheOld", "log_ack_by_hash_v1",
+               "OR v_alone AND v_signal.pos > v_row.retry_offset", ""},
+        Broken{"ForgetsWhoseLeaseItIs", "_apply_claims", "lease_conflated = c.conflates",
+               "lease_conflated = false"},
+        Broken{"CountsAttemptsOfTheSpan", "_apply_claims", "attempt_offset = c.batch_start,",
+               "attempt_offset = k.committed + 1,"}),
     [](const auto& info) { return std::string(info.param.what); });
 
 } // namespace

@@ -1,7 +1,7 @@
-// The property of tests/core/broker/push/dedup_property_test.cpp over the procedures themselves,
-// and over broken ones: QUEEN_BREAK names a condition of the vouch that is left out of `_append`.
+// Brokers with dedup caches get the same results from the database as a model without a cache.
+// QUEEN_BREAK names a condition that is left out of the SQL; the property must then fail.
 #include "base/text.hpp"
-#include "core/broker/push/dedup_world.hpp"
+#include "sql/dedup_world.hpp"
 #include "sql/property_session.hpp"
 
 #include <sstream>
@@ -12,9 +12,10 @@ namespace {
 // Leaving out the id alone changes nothing here, since no two segments bear one stamp: that both
 // are asked for is tested in push_vouch_test.cpp.
 const Breaks kBreaks{
-    {"from", {"p_vouch_from < v_part.txns_start", "true"}},
-    {"end", {"v_bound := greatest(v_bound, p_vouch_upto)", "v_bound := v_part.last_offset"}},
-    {"stamp", {"p_vouch_at = (CASE", "p_vouch_at IS NOT NULL OR p_vouch_at = (CASE"}},
+    {"from", {"p_range_from[s.n] < s.lowest", "true"}},
+    {"end", {"greatest(p_upto, p_lowest - 1)", "p_last"}},
+    {"stamp", {"AND p_range_at[w.n] = p.newest_at", ""}},
+    {"suspects", {"coalesce(p_suspects, '{}') +", ""}},
 };
 
 SqlSession& session() {
@@ -24,47 +25,54 @@ SqlSession& session() {
 
 class SqlDatabase final : public broker::DedupDatabase {
 public:
-    SqlDatabase() { remove(); }
+    SqlDatabase() {
+        session().script("create or replace function queen._dedup_page() returns integer language "
+                         "sql immutable as 'select 4'");
+        remove();
+    }
 
-    PushOutcome push(const PushSegment& segment) override {
-        const auto vouch = segment.vouch.value_or(Vouch{});
-        const auto row = session().query(
-            "select a ->> 'status', a ->> 'partitionId', a ->> 'window', a ->> 'probed', "
-            "coalesce(a ->> 'baseOffset', '-1'), "
-            "coalesce(extract(epoch from (a ->> 'createdAt')::timestamptz) * 1000000, 0)::bigint, "
-            "coalesce(extract(epoch from (a ->> 'after')::timestamptz) * 1000000, 0)::bigint, "
-            "coalesce((select string_agg((d ->> 'i') || ' ' || (d ->> 'off'), ' ' order by "
-            "(d ->> 'i')::int) from jsonb_array_elements(a -> 'dups') d), '') "
-            "from queen.log_push_one_v1('q', 'p', $1, $2, -1, 'x', p_vouch_pid => $3, "
-            "p_vouch_from => $4, p_vouch_upto => $5, p_vouch_at => timestamptz 'epoch' + "
-            "$6::bigint * interval '1 microsecond') a",
-            {std::int64_t{segment.count}, "\\x" + to_hex(segment.hashes),
-             to_string(vouch.partition_id), vouch.from.value(), vouch.upto.value(),
-             std::int64_t{vouch.at.time_since_epoch().count()}});
-        PushOutcome out;
-        out.duplicate = row.get(0, 0) == "duplicate";
-        out.partition_id = *parse_uuid(row.get(0, 1));
-        out.window = std::chrono::seconds(row.integer(0, 2));
-        out.probed = row.integer(0, 3);
-        out.base = Offset{row.integer(0, 4)};
-        out.created_at = WallTime{std::chrono::microseconds(row.integer(0, 5))};
-        out.after = WallTime{std::chrono::microseconds(row.integer(0, 6))};
-        std::istringstream repeats(row.get(0, 7));
+    PushOutcome push(const PushSegment& segment, AppendMode mode) override {
+        using Status = PushOutcome::Status;
+        const auto& range = segment.verified.value();
+        std::vector<std::string> suspects;
+        for (const auto offset : range.suspects) {
+            suspects.push_back(std::to_string(offset.value()));
+        }
+        const auto row =
+            session().query(R"(
+            select status, partition_id, base_offset, (extract(epoch from created_at) * 1e6)::bigint,
+                   dedup_window, trusted, tip, coalesce(extract(epoch from tip_at) * 1e6, 0)::bigint,
+                   encode(coalesce(above, ''), 'hex'), encode(coalesce(below, ''), 'hex'),
+                   (select coalesce(string_agg(i || ' ' || o, ' '), '')
+                    from unnest(frames, offsets) d (i, o))
+            from queen.log_append_v1(
+                array[$1::uuid], '{q}', '{p}', array[$2::bytea], '{x}', '{f}', array[$3::uuid],
+                array[$4::bigint], array[$5::bigint],
+                array[timestamptz 'epoch' + $6::bigint * interval '1 microsecond'],
+                array(select coalesce(range_agg(int8range(s, s + 1)), '{}')::text
+                      from unnest($7::bigint[]) s), $8))",
+                            {segment.tenant, "\\x" + to_hex(segment.hashes),
+                             to_string(range.partition_id), range.from.value(), range.upto.value(),
+                             std::int64_t{range.at.time_since_epoch().count()}, suspects,
+                             mode == AppendMode::waiting});
+        if (row.size() == 0) {
+            return {.status = Status::locked};
+        }
+        const auto time = [&](int column) {
+            return WallTime{std::chrono::microseconds(row.integer(0, column))};
+        };
+        PushOutcome out{.status = row.get(0, 0) == "queued"      ? Status::queued
+                                  : row.get(0, 0) == "duplicate" ? Status::duplicate
+                                                                 : Status::deferred,
+                        .partition_id = *parse_uuid(row.get(0, 1)),
+                        .base = Offset{row.integer(0, 2)},
+                        .created_at = time(3),
+                        .window = std::chrono::seconds(row.integer(0, 4)),
+                        .update = {row.get(0, 5) == "t", Offset{row.integer(0, 6)}, time(7),
+                                   *from_hex(row.get(0, 8)), *from_hex(row.get(0, 9))}};
+        std::istringstream repeats(row.get(0, 10));
         for (std::int64_t i = 0, offset = 0; repeats >> i >> offset;) {
             out.repeats.push_back({static_cast<std::uint32_t>(i), Offset{offset}});
-        }
-        return out;
-    }
-    std::vector<HashRow> page(const HashPage& page) override {
-        const auto rows = session().query(
-            "select base_offset, end_offset, (extract(epoch from created_at) * 1000000)::bigint, "
-            "encode(hashes, 'hex') from queen.log_window_hashes_v1($1, $2, $3, $4)",
-            {to_string(page.partition_id), page.edge.value(), page.downwards, page.bytes});
-        std::vector<HashRow> out;
-        for (std::size_t i = 0; i < rows.size(); ++i) {
-            out.push_back({Offset{rows.integer(i, 0)}, Offset{rows.integer(i, 1)},
-                           WallTime{std::chrono::microseconds(rows.integer(i, 2))},
-                           *from_hex(rows.get(i, 3))});
         }
         return out;
     }
@@ -110,6 +118,22 @@ RC_GTEST_PROP(DedupSql, F13_TheProceduresAnswerAVouchedPushLikeAnUnvouchedOne, (
         world.run(step);
     }
     world.end();
+}
+
+RC_GTEST_PROP(DedupSql, OrdinaryTrafficNeverInvalidatesARange, ()) {
+    SqlDatabase database;
+    broker::DedupWorld world(database);
+    const auto ordinary =
+        rc::gen::suchThat(broker::dedup_step(), [](const broker::DedupStep& step) {
+            return step.kind < broker::DedupStep::widen;
+        });
+    for (const auto& step : *rc::gen::container<std::vector<broker::DedupStep>>(ordinary)) {
+        world.run(step);
+    }
+    world.end();
+    for (const auto& broker : world.brokers) {
+        RC_ASSERT(broker->cache.stats().disbelieved == 0u);
+    }
 }
 
 } // namespace

@@ -68,13 +68,13 @@ TEST_F(EncryptionSql, ENC5_TheFormIsCheckedForAPartitionNamedByIdToo) {
     push("q", "p", {"a"});
     encrypt("q", true);
     const auto by_id = [&](const std::string& encrypted) {
-        return word(sql.one("select queen.log_push_one_v1('q', 'p', 1, $1, -1, 'x', p_pid => $2, "
-                            "p_window => 60, p_encrypted => " +
-                                encrypted + ")",
-                            {hash("b"), pid()}));
+        return sql.one(
+            "select status || ':' || encrypted from queen.log_append_v1(array[$1::uuid], '{q}', "
+            "'{p}', array[$2::bytea], '{x}', array[$3::boolean], array[$4::uuid], p_wait => false)",
+            {kTenant, hash("b"), encrypted, pid()});
     };
     EXPECT_EQ(by_id("false"), "form:true");
-    EXPECT_EQ(by_id("true"), "queued");
+    EXPECT_EQ(by_id("true"), "queued:true");
 }
 
 TEST_F(EncryptionSql, ENC5_ASegmentInTheWrongFormLeavesItsNeighboursAlone) {

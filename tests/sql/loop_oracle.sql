@@ -1,7 +1,7 @@
 -- loop_oracle.sql: the claim as a loop over candidates, kept as the oracle of the set form.
 --
 -- One candidate after the other: its row is locked, its segments are read one by one, its lease is
--- written. Slower than queen._claim and easier to believe; pop_property_test.cpp holds the two
+-- written. Slower than queen.log_claim_v1 and easier to believe; pop_property_test.cpp holds the two
 -- against each other. Not part of the product, and not to be made faster.
 CREATE SCHEMA IF NOT EXISTS oracle;
 
@@ -9,7 +9,8 @@ CREATE SCHEMA IF NOT EXISTS oracle;
 CREATE OR REPLACE FUNCTION oracle._claim(
     p_qid uuid, p_pid uuid, p_group text, p_budget integer, p_lease_s integer, p_worker text,
     p_auto_ack boolean, p_delay integer, p_window integer, p_mode text, p_at timestamptz,
-    p_newest boolean, OUT o_state text, OUT o_until timestamptz, OUT o_left_ms bigint, OUT o_last_off bigint,
+    p_newest boolean, p_used bigint, OUT o_bytes bigint,
+    OUT o_state text, OUT o_until timestamptz, OUT o_left_ms bigint, OUT o_last_off bigint,
     OUT o_batch_end bigint, OUT o_attempt integer, OUT o_taken integer, OUT o_bases bigint[],
     OUT o_starts integer[], OUT o_takes integer[], OUT o_counts integer[],
     OUT o_times timestamptz[], OUT o_blobs bytea[])
@@ -23,11 +24,10 @@ DECLARE
     v_wanted    bigint;
     v_first     bigint;
     v_take      integer;
-    v_bytes     bigint := 0;
-    v_withheld  boolean := false;
 BEGIN
     o_state := 'empty';
     o_taken := 0;
+    o_bytes := p_used;
     SELECT p.last_offset, p.newest_at INTO o_last_off, v_newest
     FROM queen.log_partitions p WHERE p.id = p_pid;
     IF NOT FOUND THEN
@@ -69,88 +69,46 @@ BEGIN
     END LOOP;
 
     v_wanted := v_committed + 1;
-    -- Conflation: the newest message that may be seen, alone (CF-2).
-    IF p_newest THEN
-        v_withheld := EXISTS (SELECT 1 FROM queen.log_segments s
-                              WHERE s.partition_id = p_pid AND s.end_offset > v_committed
-                                AND p_delay > 0
-                                AND s.created_at > v_now - make_interval(secs => p_delay));
-        FOR v_seg IN
-            SELECT s.base_offset, s.end_offset, s.created_at, s.blob
-            FROM queen.log_segments s
-            WHERE s.partition_id = p_pid AND s.end_offset > v_committed
-              AND (p_delay <= 0 OR s.created_at <= v_now - make_interval(secs => p_delay))
-            ORDER BY s.base_offset DESC LIMIT 1
-        LOOP
-            o_taken := 1;
-            v_first := v_seg.end_offset;
-            o_batch_end := v_seg.end_offset;
-            o_bases := ARRAY[v_seg.base_offset];
-            o_starts := ARRAY[(v_seg.end_offset - v_seg.base_offset)::integer];
-            o_takes := ARRAY[1];
-            o_counts := ARRAY[(v_seg.end_offset - v_seg.base_offset + 1)::integer];
-            o_times := ARRAY[v_seg.created_at];
-            o_blobs := ARRAY[v_seg.blob];
-        END LOOP;
-    ELSE
-    -- Head probe: one step back. If this segment does not hold the wanted offset, none does; the
-    -- test stands outside, so that a miss cannot walk the consumed head (CL-5).
-    SELECT s.base_offset, s.end_offset, s.created_at, s.blob INTO v_seg
-    FROM queen.log_segments s
-    WHERE s.partition_id = p_pid AND s.base_offset <= v_wanted
-    ORDER BY s.base_offset DESC LIMIT 1;
-    IF FOUND AND v_seg.end_offset >= v_wanted THEN
-        IF p_delay > 0 AND v_seg.created_at > v_now - make_interval(secs => p_delay) THEN
-            v_withheld := true;
-        ELSE
-            o_taken := least(v_seg.end_offset - v_wanted + 1, p_budget);
-            v_first := v_wanted;
-            o_batch_end := v_wanted + o_taken - 1;
-            o_bases := ARRAY[v_seg.base_offset];
-            o_starts := ARRAY[(v_wanted - v_seg.base_offset)::integer];
-            o_takes := ARRAY[o_taken];
-            o_counts := ARRAY[(v_seg.end_offset - v_seg.base_offset + 1)::integer];
-            o_times := ARRAY[v_seg.created_at];
-            o_blobs := ARRAY[v_seg.blob];
-            v_bytes := octet_length(v_seg.blob);
-        END IF;
+    IF p_newest THEN  -- conflation: only the newest message that is due
+        p_budget := 1;
+        SELECT greatest(max(s.end_offset), v_wanted) INTO v_wanted FROM queen.log_segments s
+        WHERE s.partition_id = p_pid
+          AND (p_delay <= 0 OR s.created_at <= v_now - make_interval(secs => p_delay));
     END IF;
-    -- Forward scan: ends at the budget, before too many bytes, and at the first segment that the
-    -- delay withholds, so that nothing behind it can be delivered before it (CL-6).
-    IF NOT v_withheld AND o_taken < p_budget THEN
-        FOR v_seg IN
-            SELECT s.base_offset, s.end_offset, s.created_at, s.blob
-            FROM queen.log_segments s
-            WHERE s.partition_id = p_pid AND s.base_offset > v_wanted
-            ORDER BY s.base_offset LIMIT p_budget - o_taken
-        LOOP
-            IF p_delay > 0 AND v_seg.created_at > v_now - make_interval(secs => p_delay) THEN
-                v_withheld := true;
-                EXIT;
+    FOR v_seg IN
+        SELECT s.*, greatest(s.base_offset, v_wanted) AS first,
+               (s.end_offset - s.base_offset + 1)::integer AS frames
+        FROM queen.log_segments s WHERE s.partition_id = p_pid AND s.end_offset >= v_wanted
+        ORDER BY s.base_offset
+    LOOP
+        EXIT WHEN o_taken = p_budget;
+        EXIT WHEN p_delay > 0 AND v_seg.created_at > v_now - make_interval(secs => p_delay);
+        v_take := least(v_seg.end_offset - v_seg.first + 1, p_budget - o_taken);
+        o_bytes := o_bytes + octet_length(v_seg.blob);
+        IF o_bytes > queen._pop_bytes() THEN
+            EXIT WHEN o_taken > 0;
+            IF p_used > 0 THEN  -- no verdict
+                o_state := NULL;
+                RETURN;
             END IF;
-            v_bytes := v_bytes + octet_length(v_seg.blob);
-            EXIT WHEN o_taken > 0 AND v_bytes > queen._pop_bytes();
-            v_take := least(v_seg.end_offset - v_seg.base_offset + 1, p_budget - o_taken);
-            v_first := coalesce(v_first, v_seg.base_offset);
-            o_batch_end := v_seg.base_offset + v_take - 1;
-            o_taken := o_taken + v_take;
-            o_bases := array_append(o_bases, v_seg.base_offset);
-            o_starts := array_append(o_starts, 0);
-            o_takes := array_append(o_takes, v_take);
-            o_counts := array_append(o_counts,
-                                     (v_seg.end_offset - v_seg.base_offset + 1)::integer);
-            o_times := array_append(o_times, v_seg.created_at);
-            o_blobs := array_append(o_blobs, v_seg.blob);
-            EXIT WHEN o_taken >= p_budget;
-        END LOOP;
-    END IF;
-    END IF;
+            v_take := least(v_take, greatest(v_seg.frames * queen._pop_bytes() / o_bytes, 1));
+        END IF;
+        v_first := coalesce(v_first, v_seg.first);
+        o_batch_end := v_seg.first + v_take - 1;
+        o_taken := o_taken + v_take;
+        o_bases := array_append(o_bases, v_seg.base_offset);
+        o_starts := array_append(o_starts, (v_seg.first - v_seg.base_offset)::integer);
+        o_takes := array_append(o_takes, v_take);
+        o_counts := array_append(o_counts, v_seg.frames);
+        o_times := array_append(o_times, v_seg.created_at);
+        o_blobs := array_append(o_blobs, v_seg.blob);
+    END LOOP;
 
     IF o_taken = 0 THEN
         -- Seal: retention emptied the partition, so the cursor goes to the offset read above and
         -- the partition stops looking pending (CL-8, F-11). Never past withheld segments (F-12).
         -- What was pushed meanwhile lies above. Lease and attempts stay as they are.
-        IF NOT v_withheld AND o_last_off > v_committed
+        IF o_last_off > v_committed
            AND NOT EXISTS (SELECT 1 FROM queen.log_segments s WHERE s.partition_id = p_pid) THEN
             UPDATE queen.log_consumers c SET committed = o_last_off
             WHERE c.partition_id = p_pid AND c.consumer_group = p_group;
@@ -238,7 +196,9 @@ BEGIN
         END IF;
         v_claim := oracle._claim(
             v_qid, p_pids[i], p_group, v_budget, v_queue.lease, p_worker, p_auto_ack,
-            v_queue.delayed_processing, v_queue.window_buffer, p_mode, p_at, p_newest);
+            v_queue.delayed_processing, v_queue.window_buffer, p_mode, p_at, p_newest, v_bytes);
+        EXIT WHEN v_claim.o_state IS NULL;
+        v_bytes := v_claim.o_bytes;
         v_state := jsonb_build_object('p', p_names[i], 'id', p_pids[i], 's', v_claim.o_state);
         IF v_claim.o_state = 'leased' THEN
             v_state := oracle._leased(p_names[i], p_pids[i], v_claim.o_until, v_claim.o_left_ms);
@@ -263,46 +223,12 @@ BEGIN
             o_parts := array_append(o_parts, v_part);
             FOREACH v_blob IN ARRAY v_claim.o_blobs LOOP
                 o_blobs := array_append(o_blobs, v_blob);
-                v_bytes := v_bytes + octet_length(v_blob);
             END LOOP;
             v_budget := v_budget - v_claim.o_taken;
             v_max := v_max - 1;
         END IF;
         o_states := array_append(o_states, v_state);
     END LOOP;
-END $$;
-
--- @
-CREATE OR REPLACE FUNCTION oracle.log_pop_v1(
-    p_queue text, p_partition text, p_group text, p_budget integer, p_lease_s integer,
-    p_worker text, p_auto_ack boolean DEFAULT false, p_sub_mode text DEFAULT 'all',
-    p_sub_from text DEFAULT '', p_skip_window boolean DEFAULT false,
-    p_tenant uuid DEFAULT '00000000-0000-0000-0000-000000000001', p_conflate boolean DEFAULT NULL)
-RETURNS TABLE (r_base bigint, r_start_idx integer, r_take integer, r_msg_count integer,
-               r_created_at timestamptz, r_blob bytea)
-LANGUAGE plpgsql AS $$
-DECLARE
-    v_sub   record := queen._subscription(p_sub_mode, p_sub_from);
-    v_queue record;
-    v_claim record;
-BEGIN
-    SELECT p.id AS pid, q.id AS qid, q.delayed_processing, q.window_buffer, q.lease_time
-    INTO v_queue
-    FROM queen.queues q
-    JOIN queen.log_partitions p ON p.queue_id = q.id AND p.name = p_partition
-    WHERE q.tenant_id = p_tenant AND q.name = p_queue;
-    IF NOT FOUND THEN
-        RETURN;
-    END IF;
-    v_claim := oracle._claim(
-        v_queue.qid, v_queue.pid, p_group, greatest(coalesce(p_budget, 1), 1),
-        coalesce(nullif(greatest(p_lease_s, 0), 0),
-                 nullif(greatest(v_queue.lease_time, 0), 0), 60),
-        p_worker, p_auto_ack, v_queue.delayed_processing,
-        CASE WHEN p_skip_window THEN 0 ELSE v_queue.window_buffer END, v_sub.mode, v_sub.at,
-        coalesce(p_conflate, false));
-    RETURN QUERY SELECT * FROM unnest(v_claim.o_bases, v_claim.o_starts, v_claim.o_takes,
-                                      v_claim.o_counts, v_claim.o_times, v_claim.o_blobs);
 END $$;
 
 -- @

@@ -76,8 +76,8 @@ protected:
         EXPECT_EQ(visited(told, "log_partitions"), std::to_string(reached));
         // Looked at, locked, leased.
         EXPECT_EQ(visited(told, "log_consumers"), std::to_string(3 * reached));
-        // The probe for where each begins, and what is delivered.
-        EXPECT_EQ(visited(told, "log_segments"), std::to_string(reached + segments));
+        // The first segment and the batch are each read to decide, and again to write the lease.
+        EXPECT_EQ(visited(told, "log_segments"), std::to_string(2 * (reached + segments)));
     }
 
     SqlSession consumer;

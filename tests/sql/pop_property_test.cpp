@@ -252,6 +252,7 @@ TEST_F(PopProperty, TheCasesReachEveryVerdictAndASecondRound) {
 
 struct Broken {
     const char* what;
+    const char* function;
     const char* from;
     const char* to;
 };
@@ -259,7 +260,7 @@ struct Broken {
 class BrokenClaim : public PopProperty, public ::testing::WithParamInterface<Broken> {};
 
 TEST_P(BrokenClaim, IsCaught) {
-    mutate({"_claim", GetParam().from, GetParam().to});
+    mutate({GetParam().function, GetParam().from, GetParam().to});
     bool caught = false;
     for (unsigned seed = 1; seed <= kSeeds && !caught; ++seed) {
         try {
@@ -274,34 +275,22 @@ TEST_P(BrokenClaim, IsCaught) {
 INSTANTIATE_TEST_SUITE_P(
     Claims, BrokenClaim,
     ::testing::Values(
-        Broken{"TakesMoreThanTheBudget", "least(v_row.end_offset - v_first + 1, v_left)",
-               "v_row.end_offset - v_first + 1"},
-        Broken{"ForgetsTheHeadProbe", "WHERE h.end_offset > u.committed)",
-               "WHERE h.end_offset < u.committed)"},
-        Broken{"DeliversWhatTheDelayWithholds",
-               "AND g.created_at <= u.ripe\n                 ORDER BY g.base_offset)",
-               "ORDER BY g.base_offset)"},
-        Broken{"IgnoresTheWindow", "p_skip_window OR p.newest_at IS NULL",
-               "true OR p.newest_at IS NULL"},
-        Broken{"SealsPastSegments", "WHERE g.partition_id = k.partition_id LIMIT 1) IS NULL",
-               "WHERE g.partition_id = k.partition_id AND false LIMIT 1) IS NULL"},
-        Broken{"SealsNothing", "AND NOT k.partition_id = ANY (v_ids)\n", "AND false\n"},
-        Broken{"CallsWhatIsLockedEmpty", "o_untils[v_row.place] := v_row.until;", "NULL;"},
-        Broken{"HonoursExpiredLeases",
-               "SELECT k.committed, CASE WHEN k.worker_id IS NOT NULL AND k.lease_expires_at >= "
-               "p_now",
-               "SELECT k.committed, CASE WHEN k.worker_id IS NOT NULL AND k.lease_expires_at >= "
-               "p_now - interval '1 h'"},
-        Broken{"GivesVerdictsBeyondItsReach", "o_reached := o_took[v_n];", "o_reached := c_all;"},
-        Broken{"CreatesCursorsBeyondItsReach", "IF v_claimed > 0\n                   AND (",
-               "IF false AND ("},
-        Broken{"StopsAfterOneRound", "EXIT WHEN v_next = c_all;", "EXIT;"},
-        Broken{"IgnoresTheByteBound",
-               "v_cut := v_taken[v_n] > 0 AND v_of_one > queen._pop_bytes();", "v_cut := false;"},
-        Broken{"CountsEachDeliveryAsANewAttempt", "THEN k.attempt_count + 1 ELSE 1 END",
-               "THEN k.attempt_count + 1 ELSE k.attempt_count + 1 END"},
-        Broken{"KeepsDuplicates", "GROUP BY u.qid, u.name HAVING min(u.i) >= v_from",
-               "GROUP BY u.qid, u.name, u.i HAVING min(u.i) >= v_from"}),
+        Broken{"TakesMoreThanTheBudget", "_batch", "least(g.end_offset, p_start + p_messages - 1)",
+               "g.end_offset"},
+        Broken{"ForgetsTheHeadProbe", "_next_segment", "h.end_offset >= p_offset", "false"},
+        Broken{"DeliversWhatTheDelayWithholds", "_batch", "AND g.created_at <= p_due", ""},
+        Broken{"IgnoresTheWindow", "_claim_target", "p_skip_window OR", "true OR"},
+        Broken{"SealsPastSegments", "log_claim_v1", "WHERE c.base_offset IS NULL",
+               "WHERE c.messages IS NULL"},
+        Broken{"SealsNothing", "log_claim_v1", "IF v_expired", "IF false"},
+        Broken{"CallsWhatIsLockedEmpty", "log_claim_v1", "OR t.pending AND k.tid IS NULL", ""},
+        Broken{"HonoursExpiredLeases", "_claim_target", "AND c.lease_expires_at >= p_now", ""},
+        Broken{"GivesVerdictsBeyondItsReach", "log_claim_v1", "AND w.messages > 0", ""},
+        Broken{"IgnoresThePartitionLimit", "log_claim_v1", "AND w.partitions > 0", ""},
+        Broken{"IgnoresTheByteBound", "_batch", "s.total <= p_bytes", "true"},
+        Broken{"CountsEachDeliveryAsANewAttempt", "_apply_claims", "ELSE 1 END",
+               "ELSE k.attempt_count + 1 END"},
+        Broken{"KeepsDuplicates", "log_pop_list_v1", "GROUP BY u.name", "GROUP BY u.name, u.i"}),
     [](const auto& info) { return std::string(info.param.what); });
 
 } // namespace

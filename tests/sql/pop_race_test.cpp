@@ -228,9 +228,10 @@ TEST_F(PopRace, AHundredFirstPopsNeverWaitForEachOther) {
         // PostgreSQL waits there in spite of SKIP LOCKED, for one claim (001_log_schema.sql).
         waits +=
             sampler
-                .query("select l.locktype || ' ' || left(a.query, 40) from pg_locks l join "
+                .query("with locks as materialized (table pg_locks) "
+                       "select l.locktype || ' ' || left(a.query, 40) from locks l join "
                        "pg_stat_activity a using (pid) where not l.granted and not (l.locktype "
-                       "= 'transactionid' and exists (select from pg_locks t where t.pid = "
+                       "= 'transactionid' and exists (select from locks t where t.pid = "
                        "l.pid and t.granted and t.locktype = 'tuple' and t.relation = "
                        "'queen.log_consumers'::regclass))")
                 .column(0);
@@ -345,10 +346,10 @@ TEST_F(PopRace, ABatchAlwaysCarriesThePartitionsId) {
                       {partition, hash("a")});
         std::string got;
         do {
-            got = consumer.one("select (j -> 'segments' <> '[]') || ' ' || coalesce(j ->> "
-                               "'partitionId', '') from queen.log_pop_specific_v1('q', $1, 'g', 1, "
-                               "60, 'w') j",
-                               {partition});
+            got = consumer.one(
+                "select (blobs <> '{}') || ' ' || coalesce(meta #>> '{partitions,0,partitionId}', "
+                "'') from queen.log_pop_specific_bin_v1('q', $1, 'g', 1, 60, 'w')",
+                {partition});
             raced += got == "false ";
         } while (!got.starts_with("true"));
         producer.finish();

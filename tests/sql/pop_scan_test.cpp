@@ -80,13 +80,13 @@ TEST_F(Wildcard, CandidatesComeInRandomOrder) {
     EXPECT_NE(order, sorted);
 }
 
-TEST_F(Wildcard, TheWireTwinIsMetaWithBlobs) {
+TEST_F(Wildcard, EarlierReleasesGetMetaAndBlobs) {
     push("q", "a", {"x"});
-    const std::string wire =
-        sql.one("select queen.log_pop_wildcard_wire_v1('q', 'g', 9, 5, 'w', false, 9)");
-    EXPECT_EQ(sql.one("select $1::jsonb #>> '{partitions,0,segments,0,blob}'", {wire}), "eA==");
-    EXPECT_EQ(sql.one("select $1::jsonb #>> '{partitions,0,leaseLeftMs}'", {wire}), "5000");
-    EXPECT_EQ(sql.one("select queen.log_pop_wildcard_wire_v1('q', 'g', 9, 5, 'w')"),
+    EXPECT_EQ(
+        sql.one("select (meta #>> '{partitions,0,leaseLeftMs}') || ' ' || encode(blobs[1], "
+                "'escape') from queen.log_pop_wildcard_bin_v1('q', 'g', 9, 5, 'w', false, 9)"),
+        "5000 x");
+    EXPECT_EQ(sql.one("select meta from queen.log_pop_wildcard_bin_v1('q', 'g', 9, 5, 'w')"),
               R"({"delay": 0, "seeded": true, "window": 0, "minWait": 0, "partitions": []})");
 }
 

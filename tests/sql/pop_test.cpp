@@ -206,26 +206,6 @@ TEST_F(Claim, APinnedPopOfAnUnknownPartitionIsEmptyAndCreatesNothing) {
     push("q", "p", {"a"});
     EXPECT_EQ(pop({.partition = "nobody"}), "");
     EXPECT_EQ(sql.integer("select count(*) from queen.log_consumers"), 0);
-    const std::string wire =
-        sql.one("select queen.log_pop_specific_v1('q', 'nix', 'g', 1, 0, 'w')");
-    EXPECT_EQ(wire, R"({"segments": [], "partitionId": null, "deliveryAttempt": null})");
-}
-
-TEST_F(Claim, ASpecificPopCarriesIdAttemptAndBlobs) {
-    push("q", "p",
-         {"hello world, this is longer than a line of base64 would be in mime form ....", "b"});
-    push("q", "p", {"c"});
-    const std::string wire = sql.one("select queen.log_pop_specific_v1('q', 'p', 'g', 9, 30, 'w')");
-    EXPECT_EQ(member(wire, "partitionId"), pid());
-    EXPECT_EQ(member(wire, "deliveryAttempt"), "1");
-    EXPECT_EQ(sql.query("select concat_ws(',', s ->> 'seq', s ->> 'startOff', s ->> 'take', "
-                        "s ->> 'msgCount', s ->> 'createdAt', decode(s ->> 'blob', 'base64') = "
-                        "g.blob, strpos(s ->> 'blob', e'\\n')) "
-                        "from jsonb_array_elements($1::jsonb -> 'segments') s join "
-                        "queen.log_segments g on g.base_offset = (s ->> 'seq')::int order by 1",
-                        {wire})
-                  .column(0),
-              "0,0,2,2,2030-01-01T00:00:00.000000Z,t,0 2,0,1,1,2030-01-01T00:00:00.000000Z,t,0");
 }
 
 TEST_F(Claim, TheBinaryTwinCarriesMetaAndBlobsInOrder) {

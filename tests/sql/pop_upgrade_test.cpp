@@ -55,8 +55,8 @@ TEST_F(PopUpgrade, NoStatementOfTheBootBreaksAPopOfTheFirstRelease) {
     EXPECT_EQ(sql.integer("select count(*) from pg_proc where pronamespace = "
                           "'queen'::regnamespace and proname in ('_claim', '_register_group', "
                           "'_subscription', '_scan_and_claim')"),
-              4)
-        << "of each one is left";
+              2)
+        << "the old claim is gone, and one version of the others is left";
 }
 
 } // namespace

@@ -217,30 +217,6 @@ TEST_F(Push, HashesThatDoNotFitTheCountAreRefused) {
     EXPECT_EQ(sql.integer("select count(*) from queen.log_partitions"), 0);
 }
 
-TEST_F(Push, AKnownPartitionIdAndWindowNeedNoNames) {
-    push("q", "p", {"a"});
-    const std::string answer = sql.one(
-        "select queen.log_push_one_v1(null, null, 1, $1, -1, 'x', $2, 0)", {hash("a"), pid()});
-    EXPECT_EQ(member(answer, "baseOffset"), "1");
-}
-
-TEST_F(Push, AVanishedPartitionFailsSoThatARetryMakesItAgain) {
-    push("q", "p", {"a"});
-    const std::string id = pid();
-    sql.query("select queen.delete_queue_v1($1, 'q')", {kTenant});
-    for (const int window : {0, 60}) {
-        try {
-            sql.query("select queen.log_push_one_v1('q', 'p', 1, $1, -1, 'x', $2, $3)",
-                      {hash("b"), id, window});
-            FAIL() << window;
-        } catch (const SqlError& error) {
-            EXPECT_EQ(error.state(), "40001");
-        }
-    }
-    EXPECT_EQ(push("q", "p", {"a"}), "queued 0");
-    EXPECT_NE(pid(), id);
-}
-
 class PushMany : public SqlTest {
 protected:
     struct Segment {

@@ -109,7 +109,7 @@ TEST_F(PushVouch, F13_AVouchWithAnotherStampIsNotBelieved) {
 }
 
 // The broker's own window was narrower: another broker, or a configure, made it wide since.
-TEST_F(PushVouch, F13_AVouchThatDoesNotReachTheWindowIsNotBelieved) {
+TEST_F(PushVouch, TheWindowBelowTheRangeIsCompared) {
     configure("q", R"({"dedupWindowSeconds": 10})");
     push_at(0, {"a"});
     push_at(5, {"b", "c"});
@@ -117,7 +117,7 @@ TEST_F(PushVouch, F13_AVouchThatDoesNotReachTheWindowIsNotBelieved) {
     EXPECT_EQ(push_vouched({"e"}, 2, 3), "queued 4/0") << "5 s is older than 16 - 10";
     EXPECT_EQ(push_vouched({"f"}, 1, 4), "queued 5/0") << "the segment of its lower end is old";
     configure("q", R"({"dedupWindowSeconds": 12})");
-    EXPECT_EQ(push_vouched({"c"}, 2, 5), "duplicate/5") << "the window reaches below it now";
+    EXPECT_EQ(push_vouched({"c"}, 2, 5), "duplicate/2") << "the window reaches below it now";
     EXPECT_EQ(push_vouched({"g"}, 0, 5), "queued 6/0") << "0 s is older than 16 - 12";
 }
 
@@ -125,7 +125,7 @@ TEST_F(PushVouch, F13_TheLowerEndIsJudgedLikeTheWindow) {
     configure("q", R"({"dedupWindowSeconds": 10})");
     push_at(0, {"a"});
     push_at(10, {"b"});
-    EXPECT_EQ(push_vouched({"a"}, 0, 1), "duplicate/2") << "the edge belongs to the window";
+    EXPECT_EQ(push_vouched({"a"}, 0, 1), "duplicate/1") << "the edge belongs to the window";
     clock(10.000001);
     EXPECT_EQ(push_vouched({"a"}, 0, 1), "queued 2/0");
 }
@@ -136,9 +136,9 @@ TEST_F(PushVouch, F13_RetentionBelowALowerEndIsNoExcuse) {
     push("q", "p", {"b"});
     push("q", "p", {"c"});
     sql.script("delete from queen.log_txns where base_offset = 0");
-    EXPECT_EQ(push_vouched({"b"}, 0, 2), "duplicate/3") << "the row is gone, but not purged";
+    EXPECT_EQ(push_vouched({"b"}, 1, 2), "duplicate/2") << "the row is gone, but not purged";
     sql.script("update queen.log_partitions set txns_start = 1");
-    EXPECT_EQ(push_vouched({"c"}, 1, 2), "duplicate/2") << "offset 1 can still be compared";
+    EXPECT_EQ(push_vouched({"b"}, 1, 2), "duplicate/1") << "offset 1 can still be compared";
     EXPECT_EQ(push_vouched({"d"}, 0, 2), "queued 3/0") << "all that is left is covered";
 }
 

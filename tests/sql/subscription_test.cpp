@@ -180,16 +180,16 @@ TEST_F(Discovery, UsesEachQueuesOwnLeaseTimeAndGates) {
               "11 22");
 }
 
-TEST_F(Discovery, TheWireTwinNamesTheQueueAndCarriesBlobs) {
+TEST_F(Discovery, NamesTheQueueAndCarriesBlobs) {
     push("a.1", "p", {"x"});
-    const std::string wire = sql.one("select queen.log_pop_discover_wire_v1('a', '', 'g', 9, 0, "
-                                     "'w', false, 9) #>> '{partitions,0}'");
-    EXPECT_EQ(member(wire, "queue"), "a.1");
-    EXPECT_EQ(sql.one("select $1::jsonb #>> '{segments,0,blob}'", {wire}), "eA==");
+    EXPECT_EQ(
+        sql.one("select (meta #>> '{partitions,0,queue}') || ' ' || encode(blobs[1], 'escape') "
+                "from queen.log_pop_discover_bin_v1('a', '', 'g', 9, 0, 'w', false, 9)"),
+        "a.1 x");
 }
 
 TEST_F(Discovery, StaysInsideTheTenant) {
-    sql.query("select queen.log_push_one_v1('a.1', 'p', 1, $1, -1, 'x', null, null, "
+    sql.query("select queen.log_push_one_v1('a.1', 'p', 1, $1, -1, 'x', "
               "'00000000-0000-0000-0000-000000000002')",
               {hash("a")});
     EXPECT_EQ(discover("a", ""), "");

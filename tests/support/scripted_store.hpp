@@ -14,7 +14,7 @@ class ScriptedStore final : public Store {
 public:
     Hook<std::vector<PushSegment>, Done<std::vector<PushOutcome>>> on_push;
     Hook<Uuid, Offset, Done<std::optional<StoredSegment>>> on_segment_at;
-    Hook<HashPage, Done<std::vector<HashRow>>> on_window_hashes;
+    Hook<PendingQuery, std::string, Done<void>> on_subscribe;
     Hook<PopArgs, std::vector<std::string>, Done<PopResult>> on_pop_list;
     Hook<PopArgs, Done<PopResult>> on_pop_wildcard;
     Hook<PopArgs, std::string, Done<PopResult>> on_pop_specific;
@@ -34,17 +34,20 @@ public:
     Hook<Done<std::string>> on_overview;
     Hook<ReseedQuery, Done<ReseedPage>> on_reseed_page;
     Hook<Done<void>> on_ping;
+    AppendMode append_mode = AppendMode::immediate; ///< of the latest push
 
-    void push(Deadline, std::vector<PushSegment> segments,
+    void push(Deadline, std::vector<PushSegment> segments, AppendMode mode,
               Done<std::vector<PushOutcome>> done) override {
+        append_mode = mode;
         call_hook(on_push, std::move(segments), std::move(done));
     }
     void segment_at(Deadline, Uuid id, Offset offset,
                     Done<std::optional<StoredSegment>> done) override {
         call_hook(on_segment_at, id, offset, std::move(done));
     }
-    void window_hashes(Deadline, HashPage page, Done<std::vector<HashRow>> done) override {
-        call_hook(on_window_hashes, page, std::move(done));
+    void subscribe(Deadline, PendingQuery scope, std::string mode, std::optional<bool>,
+                   Done<void> done) override {
+        call_hook(on_subscribe, std::move(scope), std::move(mode), std::move(done));
     }
     void pop_list(Deadline, PopArgs args, std::vector<std::string> names,
                   Done<PopResult> done) override {

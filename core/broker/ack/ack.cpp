@@ -59,7 +59,7 @@ struct Acks::Job : std::enable_shared_from_this<Acks::Job> {
     };
 
     void start() {
-        std::map<std::pair<std::string, std::string>, std::size_t> index;
+        std::map<std::pair<Uuid, std::string_view>, std::size_t> index;
         for (std::size_t i = 0; i < request.items.size(); ++i) {
             const auto& item = request.items[i];
             const auto id = parse_uuid(item.partition_id);
@@ -70,8 +70,7 @@ struct Acks::Job : std::enable_shared_from_this<Acks::Job> {
                     .add();
                 continue;
             }
-            const auto [at, fresh] =
-                index.try_emplace({to_string(*id), item.lease_id}, groups.size());
+            const auto [at, fresh] = index.try_emplace({*id, item.lease_id}, groups.size());
             if (fresh) {
                 groups.push_back({*id, item.lease_id, {}, {}});
             }
@@ -162,8 +161,8 @@ struct Acks::Job : std::enable_shared_from_this<Acks::Job> {
         HashAckOutcome as_by_hash;
         as_by_hash.ok = true;
         as_by_hash.acked = outcome->acked;
-        as_by_hash.lease_released = outcome->lease_released;
-        as_by_hash.covered = outcome->covered;
+        as_by_hash.lease_released = true;
+        as_by_hash.covered = true;
         as_by_hash.queue = outcome->queue;
         as_by_hash.partition = outcome->partition;
         as_by_hash.conflated = outcome->conflated;

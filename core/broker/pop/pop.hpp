@@ -55,7 +55,10 @@ public:
     virtual void abandon() = 0;
 };
 
-/// The pop path: in-memory look, store, park (seeds of rules SV-*, LP-*).
+struct PopContext;
+
+/// The pop path. A pop polls for messages (Poll) and, if it may wait, parks between polls
+/// (PopTurn).
 class Pop {
 public:
     struct Options {
@@ -64,7 +67,10 @@ public:
         bool pending_gate = true;
         std::size_t parked = 0;         ///< most parked pops; 0: no limit
         std::function<bool()> paused{}; ///< pops are answered with nothing while it says so
-        std::shared_ptr<metrics::Activity> activity{}; ///< what is counted into; null: its own
+        std::shared_ptr<metrics::Activity> activity{};   ///< what is counted into; null: its own
+        std::int64_t max_bytes = std::int64_t{64} << 20; ///< of one batch, uncompressed
+        /// Reports failures that a waiting client does not see. Called at most once a second.
+        std::function<void(const std::string&)> warn{};
     };
     Pop(Store& store, const Sources& sources, Announcer& announcer, Parking& parking,
         Workers& workers, Ticker& ticker, const Clock& clock, Options options);
@@ -87,9 +93,7 @@ public:
     void forget(std::string_view tenant, std::string_view queue, std::string_view group);
 
 private:
-    friend class PopWork;
-    class Impl;
-    std::unique_ptr<Impl> impl_;
+    const std::unique_ptr<PopContext> context_;
 };
 
 } // namespace queen::broker

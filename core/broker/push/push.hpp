@@ -1,4 +1,5 @@
 #pragma once
+#include "base/permits.hpp"
 #include "broker/cluster/announce.hpp"
 #include "broker/push/encryption.hpp"
 #include "broker/push/segment_packer.hpp"
@@ -14,6 +15,7 @@
 namespace queen::broker {
 
 class DedupCache;
+class GroupCommit;
 
 struct PushRequest {
     std::string tenant;
@@ -30,41 +32,41 @@ struct PushItemResult {
     std::string transaction_id;
     std::optional<Offset> offset; ///< queued and duplicate
     std::string error;            ///< why, for status error
+    Errc cause = Errc::internal;  ///< the kind of that error
 };
 
-/// Stores messages: one segment per (queue, partition) of the request, all in one transaction; a
-/// group that the store refuses does not fail its neighbours (PUSH-4, FUS-9). Announces what was
-/// stored before the answer goes out.
-/// Payloads go out encrypted or not as the store wants them: what comes back for its form is packed
-/// again and sent again; without a key a queue that wants encryption refuses the item (ENC-1,
-/// ENC-5). Locks: none of its own.
+/// Stores messages. Concurrent requests share segments, statements and commits, and each partition
+/// receives its messages in the order of the calls. The partitions of a request succeed or fail
+/// independently. Stored messages are announced before the producer gets its response.
 class Push {
 public:
     struct Options {
         int zstd_level = 3;
-        std::chrono::milliseconds wait{30'000};        ///< for a session
-        std::size_t call_segments = 256;               ///< most segments in one statement
-        std::size_t call_bytes = 8u << 20;             ///< most blob bytes in one statement
+        std::chrono::milliseconds wait{30'000};        ///< for a flush to start
+        std::chrono::milliseconds lock_wait{15'000};   ///< for a partition that stays locked
+        std::size_t call_segments = 512;               ///< most segments in one flush
+        std::size_t call_bytes = 4u << 20;             ///< a flush is full at this size
+        std::size_t max_flushes = 4;                   ///< upper bound of the adaptive limit
+        std::size_t max_pending_bytes = 96u << 20;     ///< beyond it, requests fail as overloaded
         std::shared_ptr<metrics::Activity> activity{}; ///< what is counted into; null: its own
         std::shared_ptr<Encryption> encryption{};      ///< null: no key
     };
-    /// Without a cache the store compares everything itself (DED-4).
+    /// @param dedup null: the database compares every message with the whole window
     Push(Store& store, Announcer& announcer, const Clock& clock, Options options,
          DedupCache* dedup = nullptr);
+    ~Push();
     /// Results in item order. @thread worker; `done` runs once, on a worker.
     void push(PushRequest request, std::function<void(std::vector<PushItemResult>)> done);
 
+    Permits::Stats permits() const;
+
 private:
-    struct Job;
     Store& store_;
-    Announcer& announcer_;
     const Clock& clock_;
-    Options options_;
-    DedupCache* dedup_;
+    const std::chrono::milliseconds wait_;
     Uuid7 ids_;
-    const SegmentPacker packer_;
     const std::shared_ptr<metrics::Activity> activity_;
-    const std::shared_ptr<Encryption> encryption_; ///< never null
+    const std::unique_ptr<GroupCommit> commits_;
 };
 
 } // namespace queen::broker

@@ -6,35 +6,59 @@
 #include "model/names.hpp"
 #include "model/segment.hpp"
 
+#include <memory_resource>
 #include <unordered_map>
 #include <utility>
 
 namespace queen::broker {
 
+namespace {
+
+using Names = std::pair<std::string_view, std::string_view>;
+
+struct HashNames {
+    std::size_t operator()(const Names& names) const noexcept {
+        const std::hash<std::string_view> hash;
+        return hash(names.first) * 31 + hash(names.second);
+    }
+};
+
+/// Points each repeated transaction id at its first item, and takes it out of the group.
+void remove_repeats(PushLayout::Group& group, std::vector<PushLayout::Slot>& slots) {
+    if (group.items.size() < 2) {
+        return;
+    }
+    std::pmr::monotonic_buffer_resource arena;
+    std::pmr::unordered_map<TxnHash, std::size_t> leaders(group.items.size(), &arena);
+    for (const auto i : group.items) {
+        slots[i].leader = leaders.try_emplace(slots[i].hash, i).first->second;
+    }
+    std::erase_if(group.items, [&](std::size_t i) { return slots[i].leader != i; });
+}
+
+} // namespace
+
 PushLayout lay_out(std::vector<PushItem>& items, Uuid7& ids) {
     PushLayout layout;
     layout.slots.reserve(items.size());
-    std::unordered_map<std::string, std::size_t> leaders;
-    std::unordered_map<std::string, std::size_t> group_of;
+    std::unordered_map<Names, std::size_t, HashNames> group_of;
+    const auto now = SystemClock::wall();
     for (std::size_t i = 0; i < items.size(); ++i) {
         auto& item = items[i];
-        const auto message_id = ids.next();
+        const auto message_id = item.message_id.known() ? item.message_id : ids.next(now);
         if (item.transaction_id.empty()) {
             item.transaction_id = to_string(message_id);
         }
-        auto key = item.queue;
-        key.append(1, kKeySeparator).append(item.partition);
-        const auto [group, fresh] = group_of.try_emplace(key, layout.groups.size());
+        const auto [group, fresh] =
+            group_of.try_emplace({item.queue, item.partition}, layout.groups.size());
         if (fresh) {
             layout.groups.push_back({item.queue, item.partition, {}});
         }
-        key.append(1, kKeySeparator).append(item.transaction_id);
-        const auto [leader, first] = leaders.try_emplace(std::move(key), i);
-        layout.slots.push_back(
-            {message_id, leader->second, hash_transaction_id(item.transaction_id)});
-        if (first) {
-            layout.groups[group->second].items.push_back(i);
-        }
+        layout.groups[group->second].items.push_back(i);
+        layout.slots.push_back({message_id, i, hash_transaction_id(item.transaction_id)});
+    }
+    for (auto& group : layout.groups) {
+        remove_repeats(group, layout.slots);
     }
     return layout;
 }
@@ -42,37 +66,46 @@ PushLayout lay_out(std::vector<PushItem>& items, Uuid7& ids) {
 PushSegment SegmentPacker::pack(const std::string& tenant, const PushLayout::Group& group,
                                 const std::vector<PushItem>& items, const PushLayout& layout,
                                 bool encrypted) const {
+    const Part part{group, items, layout};
+    return pack(tenant, {&part, 1}, encrypted);
+}
+
+PushSegment SegmentPacker::pack(const std::string& tenant, std::span<const Part> parts,
+                                bool encrypted) const {
     QUEEN_ASSERT(!encrypted || cipher_ != nullptr, "nothing is encrypted without a key");
     PushSegment segment;
     segment.tenant = tenant;
-    segment.queue = group.queue;
-    segment.partition = group.partition;
-    segment.count = static_cast<std::uint32_t>(group.items.size());
+    segment.queue = parts.front().group.queue;
+    segment.partition = parts.front().group.partition;
     segment.encrypted = encrypted;
     std::string frames;
     std::string sealed;
-    for (const auto i : group.items) {
-        const auto& item = items[i];
-        if (encrypted) {
-            sealed = cipher_->seal(item.payload);
+    for (const auto& [group, items, layout] : parts) {
+        for (const auto i : group.items) {
+            const auto& item = items[i];
+            if (encrypted) {
+                sealed = cipher_->seal(item.payload);
+            }
+            // This cannot fail: the lengths of id and subject were checked with the request.
+            (void)append_frame(frames, {.message_id = layout.slots[i].message_id,
+                                        .trace_id = item.trace_id,
+                                        .transaction_id = item.transaction_id,
+                                        .producer_sub = item.producer_sub,
+                                        .payload = encrypted ? sealed : item.payload,
+                                        .encrypted = encrypted});
+            segment.hashes.append(layout.slots[i].hash.view());
+            ++segment.count;
         }
-        // The lengths of id and subject were checked with the request, so a frame cannot be refused
-        // here.
-        (void)append_frame(frames, {.message_id = layout.slots[i].message_id,
-                                    .trace_id = item.trace_id,
-                                    .transaction_id = item.transaction_id,
-                                    .producer_sub = item.producer_sub,
-                                    .payload = encrypted ? sealed : item.payload,
-                                    .encrypted = encrypted});
-        segment.hashes.append(layout.slots[i].hash.view());
     }
     segment.blob = compress_segment(frames, zstd_level_);
     return segment;
 }
 
-std::string dedup_key(std::string_view tenant, std::string_view queue, std::string_view partition) {
-    std::string key(tenant);
-    key.append(1, kKeySeparator).append(queue);
+std::string partition_key(std::string_view tenant, std::string_view queue,
+                          std::string_view partition) {
+    std::string key;
+    key.reserve(tenant.size() + queue.size() + partition.size() + 2);
+    key.append(tenant).append(1, kKeySeparator).append(queue);
     key.append(1, kKeySeparator).append(partition);
     return key;
 }

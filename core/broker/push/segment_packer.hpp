@@ -5,6 +5,7 @@
 #include "ports/store.hpp"
 
 #include <cstddef>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -21,6 +22,7 @@ struct PushItem {
     /// The subject of the token that the request came with, nobody else's word; empty: none
     /// (PUSH-6).
     std::string_view producer_sub{};
+    Uuid message_id{}; ///< unknown: the broker mints one
 };
 
 /// The messages of one request, put in order for storing: each with its id, and those of one
@@ -58,12 +60,22 @@ public:
                      const std::vector<PushItem>& items, const PushLayout& layout,
                      bool encrypted = false) const;
 
+    /// One request's messages for a partition.
+    struct Part {
+        const PushLayout::Group& group;
+        const std::vector<PushItem>& items;
+        const PushLayout& layout;
+    };
+    /// Packs several requests' messages for one partition, in order. `parts` is not empty.
+    PushSegment pack(const std::string& tenant, std::span<const Part> parts, bool encrypted) const;
+
 private:
     int zstd_level_;
     const Cipher* cipher_;
 };
 
-/// What the dedup cache calls a partition.
-std::string dedup_key(std::string_view tenant, std::string_view queue, std::string_view partition);
+/// Identifies a partition by its names.
+std::string partition_key(std::string_view tenant, std::string_view queue,
+                          std::string_view partition);
 
 } // namespace queen::broker

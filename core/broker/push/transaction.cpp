@@ -67,8 +67,8 @@ struct Transactions::Job : std::enable_shared_from_this<Transactions::Job> {
     /// What the dedup cache was asked about a segment, and what it answered.
     struct Asked {
         std::string key;
-        std::vector<std::uint64_t> fingerprints;
-        std::optional<Vouch> vouch;
+        std::string hashes;
+        VerifiedRange range;
     };
 
     void start() {
@@ -108,12 +108,9 @@ struct Transactions::Job : std::enable_shared_from_this<Transactions::Job> {
             auto& segment = call.segments.emplace_back(owner.packer_.pack(
                 request.tenant, group, request.pushes, layout, forms[g].encrypted));
             if (owner.dedup_ != nullptr) {
-                auto& question = asked.emplace_back(
-                    Asked{dedup_key(request.tenant, group.queue, group.partition),
-                          fingerprints_of(segment.hashes),
-                          {}});
-                question.vouch = owner.dedup_->vouch(question.key, question.fingerprints);
-                segment.vouch = question.vouch;
+                auto key = partition_key(request.tenant, group.queue, group.partition);
+                segment.verified = owner.dedup_->verify(key, segment.hashes);
+                asked.push_back({std::move(key), segment.hashes, *segment.verified});
             }
         }
         for (std::size_t i = 0; i < request.acks.size(); ++i) {
@@ -233,7 +230,7 @@ struct Transactions::Job : std::enable_shared_from_this<Transactions::Job> {
             const auto& group = layout.groups[g];
             const auto& push = outcome.pushes[g];
             if (owner.dedup_ != nullptr) { // only now: what was rolled back is no one's knowledge
-                owner.dedup_->told(asked[g].key, asked[g].fingerprints, asked[g].vouch, push);
+                owner.dedup_->learn(asked[g].key, asked[g].hashes, asked[g].range, push);
             }
             arrivals[group.queue].push_back(
                 {group.partition, push.partition_id, group.items.size()});

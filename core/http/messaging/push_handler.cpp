@@ -93,8 +93,15 @@ void push(const std::shared_ptr<Call>& call) {
     call->services().push.push(
         std::move(*request),
         [call, queues = std::move(queues)](const std::vector<broker::PushItemResult>& results) {
-            call->guard(
-                [&] { call->reply(json_reply(render(queues, results), status_of(results))); });
+            call->guard([&] {
+                const auto& first = results.front();
+                const bool overloaded = std::ranges::all_of(
+                    results, [](const auto& result) { return result.cause == Errc::overloaded; });
+                auto reply = overloaded ? error_reply({first.cause, first.error})
+                                        : json_reply("", status_of(results));
+                reply.body = render(queues, results);
+                call->reply(std::move(reply));
+            });
         });
 }
 

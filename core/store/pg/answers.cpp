@@ -4,7 +4,6 @@
 #include "base/text.hpp"
 
 #include <algorithm>
-#include <limits>
 
 namespace queen::store {
 namespace {
@@ -27,14 +26,6 @@ public:
     }
     std::int64_t integer_or(const Value& object, std::string_view name, std::int64_t fallback) {
         return absent(object[name]) ? fallback : integer(object, name);
-    }
-    std::uint32_t index(const Value& object, std::string_view name) {
-        const std::int64_t value = integer(object, name);
-        if (value < 0 || value > std::numeric_limits<std::uint32_t>::max()) {
-            fault(name, "a 32-bit count");
-            return 0;
-        }
-        return static_cast<std::uint32_t>(value);
     }
     bool boolean_or(const Value& object, std::string_view name, bool fallback) {
         if (absent(object[name])) {
@@ -61,9 +52,6 @@ public:
             fault(name, "a uuid");
         }
         return id.value_or(Uuid{});
-    }
-    Uuid uuid_or_unknown(const Value& object, std::string_view name) {
-        return absent(object[name]) ? Uuid{} : uuid(object, name);
     }
     WallTime time(const Value& object, std::string_view name) {
         const auto at = parse_time(object[name].string());
@@ -142,58 +130,19 @@ Result<T> unless_faulty(const Reader& read, T value) {
 }
 
 PushOutcome read_push_outcome(Reader& read, const Value& element) {
-    PushOutcome out;
-    const std::string status = read.string(element, "status");
-    if (status == "queued") {
-        out.base = Offset{read.integer(element, "baseOffset")};
-        out.created_at = read.time(element, "createdAt");
-        out.partition_id = read.uuid(element, "partitionId");
-    } else if (status == "duplicate") {
-        out.duplicate = true;
-        out.partition_id = read.uuid_or_unknown(element, "partitionId");
-        const Value repeats = element["dups"];
-        for (std::size_t i = 0; i < repeats.size(); ++i) {
-            out.repeats.push_back(
-                {read.index(repeats.at(i), "i"), Offset{read.integer(repeats.at(i), "off")}});
-        }
-    } else if (status == "form") {
-        out.wants_encrypted = read.boolean_or(element, "encrypted", false);
-    } else {
-        read.fault("status", "queued, duplicate or form");
+    if (read.string(element, "status") != "queued") {
+        read.fault("status", "queued");
     }
-    out.window = std::chrono::seconds{read.integer_or(element, "window", 0)};
-    out.probed = read.integer_or(element, "probed", 0);
-    if (element["after"].is(Kind::string)) {
-        out.after = read.time(element, "after");
-    }
-    return out;
-}
-
-PoppedPartition read_partition(Reader& read, const Value& element,
-                               const std::vector<std::string_view>& blobs, std::size_t& next) {
-    PoppedPartition out;
-    out.queue = read.string_or_empty(element, "queue");
-    out.partition = read.string(element, "partition");
-    out.partition_id = read.uuid(element, "partitionId");
-    out.attempt = static_cast<std::int32_t>(read.integer_or(element, "deliveryAttempt", 1));
-    if (element["leaseLeftMs"].is(Kind::number)) {
-        out.lease_left = std::chrono::milliseconds{read.integer(element, "leaseLeftMs")};
-    }
-    out.drained = read.integer(element, "batchEnd") >= read.integer(element, "lastOff"); // CL-14
-    const Value segments = element["segments"];
-    for (std::size_t i = 0; i < segments.size(); ++i, ++next) {
-        const Value segment = segments.at(i);
-        if (next >= blobs.size()) {
-            read.fault("segments", "as long as the blobs");
-            break;
-        }
-        out.segments.push_back({.base = Offset{read.integer(segment, "seq")},
-                                .start = read.index(segment, "startOff"),
-                                .take = read.index(segment, "take"),
-                                .created_at = read.time(segment, "createdAt"),
-                                .blob = std::string(blobs[next])});
-    }
-    return out;
+    return {.partition_id = read.uuid(element, "partitionId"),
+            .base = Offset{read.integer(element, "baseOffset")},
+            .created_at = read.time(element, "createdAt"),
+            .window = std::chrono::seconds{read.integer_or(element, "window", 0)},
+            .update = {.trusted = read.boolean_or(element, "trusted", false),
+                       .tip = Offset{read.integer_or(element, "tip", -1)},
+                       .tip_at = element["after"].is(Kind::string) ? read.time(element, "after")
+                                                                   : WallTime{},
+                       .above = from_hex(element["above"].string()).value_or(""),
+                       .below = from_hex(element["below"].string()).value_or("")}};
 }
 
 } // namespace
@@ -214,57 +163,6 @@ Result<std::vector<PushOutcome>> read_push(std::string_view json, std::size_t se
         out.push_back(read_push_outcome(read, list.at(i)));
     }
     return unless_faulty(read, std::move(out));
-}
-
-Result<PopResult> read_pop(std::string_view meta, const std::vector<std::string_view>& blobs) {
-    const auto parsed = document("pop", meta);
-    if (!parsed) {
-        return fail(parsed.error());
-    }
-    Reader read("pop");
-    const Value root = parsed->root();
-    PopResult out;
-    out.seeded = read.boolean_or(root, "seeded", true);
-    out.delay_seconds = read.integer_or(root, "delay", 0);
-    out.window_seconds = read.integer_or(root, "window", 0);
-    out.min_pop_wait = std::chrono::milliseconds{read.integer_or(root, "minWait", 0)};
-    out.conflates = read.boolean_or(root, "conflation", false);
-    out.conflation_conflict = read.boolean_or(root, "conflationConflict", false);
-    const Value partitions = root["partitions"];
-    std::size_t next = 0; // blob of the next segment
-    for (std::size_t i = 0; i < partitions.size(); ++i) {
-        out.partitions.push_back(read_partition(read, partitions.at(i), blobs, next));
-    }
-    if (next != blobs.size()) {
-        read.fault("segments", "as long as the blobs");
-    }
-    return unless_faulty(read, std::move(out));
-}
-
-Result<void> read_states(std::string_view json, PopResult& result) {
-    const auto parsed = document("log_pop_list_v1", json);
-    if (!parsed) {
-        return fail(parsed.error());
-    }
-    Reader read("log_pop_list_v1");
-    const Value list = parsed->root();
-    for (std::size_t i = 0; i < list.size(); ++i) {
-        const Value element = list.at(i);
-        CandidateState state;
-        state.partition = read.string(element, "p");
-        state.partition_id = read.uuid_or_unknown(element, "id");
-        const std::string kind = read.string(element, "s");
-        if (kind == "took") {
-            state.kind = CandidateState::Kind::took;
-        } else if (kind == "leased") {
-            state.kind = CandidateState::Kind::leased;
-            state.left = std::chrono::milliseconds{read.integer_or(element, "leftMs", 0)};
-        } else if (kind != "empty") {
-            read.fault("s", "took, empty or leased");
-        }
-        result.states.push_back(std::move(state));
-    }
-    return read.status();
 }
 
 Result<HashAckOutcome> read_hash_ack(std::string_view json) {
@@ -303,32 +201,6 @@ Result<HashAckOutcome> read_hash_ack(std::string_view json) {
     out.noop = read.hashes(root, "noopHashes");
     out.stale = read.hashes(root, "staleHashes");
     out.unresolved = read.hashes(root, "unresolvedHashes");
-    return unless_faulty(read, std::move(out));
-}
-
-Result<std::vector<PositionAckOutcome>> read_position_acks(std::string_view json,
-                                                           std::size_t count) {
-    const auto parsed = document("log_ack_multi_v1", json);
-    if (!parsed) {
-        return fail(parsed.error());
-    }
-    Reader read("log_ack_multi_v1");
-    const Value list = parsed->root()["results"];
-    if (!list.is(Kind::array) || list.size() != count) {
-        read.fault("results", "one element per ack");
-    }
-    std::vector<PositionAckOutcome> out;
-    out.reserve(list.size());
-    for (std::size_t i = 0; i < list.size(); ++i) {
-        out.push_back({.ok = read.boolean_or(list.at(i), "ok", false),
-                       .error = read.string_or_empty(list.at(i), "error"),
-                       .acked = read.integer_or(list.at(i), "acked", 0),
-                       .lease_released = read.boolean_or(list.at(i), "leaseReleased", false),
-                       .covered = read.boolean_or(list.at(i), "covered", false),
-                       .queue = read.string_or_empty(list.at(i), "queue"),
-                       .partition = read.string_or_empty(list.at(i), "partition"),
-                       .conflated = read.integer_or(list.at(i), "conflated", 0)});
-    }
     return unless_faulty(read, std::move(out));
 }
 

@@ -24,6 +24,7 @@ public:
     explicit Asker(Executor& executor, const Clock& clock = SystemClock::instance())
         : executor_(executor), counters_(std::make_shared<StatementCounters>(clock)) {}
 
+    Workers& workers() const noexcept { return executor_; }
     const StatementCounters& statements() const noexcept { return *counters_; }
 
     /// `call` runs a statement, `decode` reads its answer after the session was given back.
@@ -87,6 +88,24 @@ Result<std::vector<X>> read_each(const Rows& rows, Read read) {
         all.push_back(std::move(*value));
     }
     return all;
+}
+
+/// Reads rows whose first column is a position from 1 to `count` in the statement's input.
+/// @param read (std::size_t index from 0, Row&)
+template <class Read>
+Result<void> read_numbered(const Rows& rows, std::size_t count, Read read) {
+    for (int i = 0; i < rows.count(); ++i) {
+        Row row(rows, i);
+        const auto index = static_cast<std::size_t>(row.integer(0) - 1);
+        if (index >= count) {
+            return fail(Errc::internal, "the database returned a row for an unknown input");
+        }
+        read(index, row);
+        if (auto status = row.status(); !status) {
+            return status;
+        }
+    }
+    return {};
 }
 
 inline Result<bool> decode_bool(const Rows& rows) {

@@ -1,7 +1,10 @@
 #include "store/pg/pg_store.hpp"
 
+#include "base/assert.hpp"
 #include "base/text.hpp"
 #include "store/pg/answers.hpp"
+#include "store/pg/batch_kinds.hpp"
+#include "store/pg/batcher.hpp"
 #include "store/pg/push_arrays.hpp"
 #include "store/pool/statements.hpp"
 
@@ -13,95 +16,118 @@ namespace {
 
 namespace sql = statements;
 
-Result<Rows> run_push(Session& session, const std::vector<PushSegment>& segments) {
+Result<Rows> run_push(Session& session, const std::vector<PushSegment>& segments, AppendMode mode) {
     const auto arrays = PushArrays::of(segments);
     if (!arrays) {
         return fail(arrays.error());
     }
     Parameters parameters;
-    arrays->add_segments(parameters);
-    arrays->add_tenants(parameters);
-    arrays->add_vouches(parameters);
-    arrays->add_forms(parameters);
+    arrays->add_for_append(parameters);
+    parameters.boolean(mode == AppendMode::waiting);
     return session.run(sql::kPushMulti, parameters);
 }
 
-/// The arguments that all pops end their lists with, in the procedures' order.
-struct PopTail {
-    bool with_max_partitions = true;
-    bool with_skip_window = false;
-};
+PushOutcome read_push_row(Row& row) {
+    using Status = PushOutcome::Status;
+    enum Column {
+        kStatus = 1,
+        kId,
+        kBase,
+        kCreated,
+        kWindow,
+        kTrusted,
+        kTip,
+        kTipAt,
+        kAbove,
+        kBelow,
+        kFrames,
+        kOffsets
+    };
+    const auto status = row.text(kStatus);
+    const auto hashes = [&](int column) {
+        return std::string(row.null(column) ? "" : row.bytea(column));
+    };
+    PushOutcome outcome{
+        .status = status == "queued"      ? Status::queued
+                  : status == "duplicate" ? Status::duplicate
+                  : status == "form"      ? Status::wrong_form
+                                          : Status::deferred,
+        .partition_id = row.uuid(kId),
+        .base = Offset{row.integer(kBase)},
+        .created_at = row.timestamptz(kCreated),
+        .window = std::chrono::seconds{row.integer(kWindow)},
+        .update = {.trusted = row.boolean(kTrusted),
+                   .tip = Offset{row.integer(kTip)},
+                   .tip_at = row.null(kTipAt) ? WallTime{} : row.timestamptz(kTipAt),
+                   .above = hashes(kAbove),
+                   .below = hashes(kBelow)}};
+    if (outcome.status == Status::duplicate) {
+        const auto frames = row.int8_array(kFrames);
+        const auto offsets = row.int8_array(kOffsets);
+        for (std::size_t i = 0; i < std::min(frames.size(), offsets.size()); ++i) {
+            outcome.repeats.push_back({static_cast<std::uint32_t>(frames[i]), Offset{offsets[i]}});
+        }
+    }
+    return outcome;
+}
 
-Result<Rows> run_pop(Session& session, const Statement& statement, const PopArgs& args,
-                     Parameters parameters, PopTail tail) {
-    const auto tenant = tenant_id(args.tenant);
-    if (!tenant) {
-        return fail(tenant.error());
-    }
-    parameters.int4(args.budget).int4(args.lease_seconds).text(args.worker).boolean(args.auto_ack);
-    if (tail.with_max_partitions) {
-        parameters.int4(args.max_partitions);
-    }
-    parameters.text(args.sub_mode).text(args.sub_from);
-    if (tail.with_skip_window) {
-        parameters.boolean(args.skip_window);
-    }
-    parameters.uuid(*tenant);
-    if (args.conflate) {
-        parameters.boolean(*args.conflate);
+/// A segment without a row was skipped, because its partition is locked.
+Result<std::vector<PushOutcome>> decode_push(const Rows& rows, std::size_t segments) {
+    std::vector<PushOutcome> outcomes(segments, {.status = PushOutcome::Status::locked});
+    return read_numbered(rows, segments,
+                         [&](std::size_t i, Row& row) { outcomes[i] = read_push_row(row); })
+        .map([&] { return std::move(outcomes); });
+}
+
+void add_conflate(Parameters& parameters, std::optional<bool> conflate) {
+    if (conflate) {
+        parameters.boolean(*conflate);
     } else {
         parameters.null(oid::kBool);
     }
-    return session.run(statement, parameters);
 }
 
-/// No row is the same as an empty answer: nothing to deliver.
-Result<PopResult> decode_pop(const Rows& rows) {
-    if (rows.count() == 0) {
-        return PopResult{};
-    }
-    Row row(rows, 0);
-    const std::string_view meta = row.text(0);
-    const auto blobs = row.null(1) ? std::vector<std::string_view>{} : row.bytea_array(1);
-    if (auto status = row.status(); !status) {
-        return fail(std::move(status.error()));
-    }
-    auto result = read_pop(meta, blobs);
-    if (result && rows.columns() > 2 && !row.null(2)) {
-        const std::string_view states = row.text(2);
-        auto status = row.status();
-        if (status) {
-            status = read_states(states, *result);
+/// A pop whose candidates the database finds. It is sent again until it has been served.
+struct Scan {
+    const Statement& statement;
+    std::vector<std::string> scope; ///< the queue, or the namespace and the task
+    ListClaims::Request request;
+
+    Result<Rows> run(Session& session) const {
+        const auto& args = request.args;
+        const auto tenant = tenant_id(args.tenant);
+        if (!tenant) {
+            return fail(tenant.error());
         }
-        if (!status) {
-            return fail(std::move(status.error()));
+        Parameters parameters;
+        for (const auto& name : scope) {
+            parameters.text(name);
         }
+        parameters.uuid(*tenant).text(args.group).text(args.worker).int4(args.budget);
+        parameters.int4(args.max_partitions).int8(args.max_bytes).int4(args.lease_seconds);
+        parameters.boolean(args.auto_ack).text(args.sub_mode).text(args.sub_from);
+        add_conflate(parameters, args.conflate);
+        return session.run(statement, parameters);
     }
-    return result;
-}
+};
 
-Result<std::optional<StoredSegment>> decode_segment(const Rows& rows) {
-    if (rows.count() == 0) {
-        return std::optional<StoredSegment>{};
-    }
-    Row row(rows, 0);
-    StoredSegment segment{.base = Offset{row.integer(0)},
-                          .end = Offset{row.integer(1)},
-                          .created_at = row.timestamptz(2),
-                          .blob = std::string(row.bytea(3))};
-    if (auto status = row.status(); !status) {
-        return fail(std::move(status.error()));
-    }
-    return std::optional(std::move(segment));
-}
-
-Result<std::vector<HashRow>> decode_hashes(const Rows& rows) {
-    return read_each<HashRow>(rows, [](Row& row) {
-        return HashRow{.base = Offset{row.integer(0)},
-                       .end = Offset{row.integer(1)},
-                       .created_at = row.timestamptz(2),
-                       .hashes = std::string(row.bytea(3))};
-    });
+void start_scan(const Asker& asker, SteadyTime deadline, Scan what, Done<PopResult> done) {
+    using Results = std::vector<std::optional<PopResult>>;
+    const auto scan = std::make_shared<const Scan>(std::move(what));
+    asker.ask<Results>(
+        Lane::pop, deadline, [scan](Session& session) { return scan->run(session); },
+        [scan](const Rows& rows) {
+            return ListClaims::decode(rows, {&scan->request, 1});
+        },
+        [asker, deadline, scan, done = std::move(done)](Result<Results> results) {
+            if (!results) {
+                done(fail(std::move(results.error())));
+            } else if (results->front()) {
+                done(std::move(*results->front()));
+            } else {
+                start_scan(asker, deadline, *scan, done);
+            }
+        });
 }
 
 Result<Rows> run_hash_acks(Session& session, const HashAcks& acks) {
@@ -157,91 +183,75 @@ Result<Rows> run_pending(Session& session, const PendingQuery& query) {
 
 } // namespace
 
-void PgStore::push(Deadline deadline, std::vector<PushSegment> segments,
+PgStore::PgStore(Asker asker, std::size_t max_batches, const Clock& clock)
+    : asker_(std::move(asker)),
+      list_claims_(std::make_shared<Batcher<ListClaims>>(asker_, clock, max_batches)),
+      pinned_claims_(std::make_shared<Batcher<PinnedClaims>>(asker_, clock, max_batches)),
+      acks_(std::make_shared<Batcher<BatchAcks>>(asker_, clock, max_batches)),
+      segment_reads_(std::make_shared<Batcher<SegmentReads>>(asker_, clock, Permits::kMinLimit)) {}
+
+std::vector<std::pair<std::string_view, Permits::Stats>> PgStore::permits() const {
+    return {{sql::kPopList.name, list_claims_->permits()},
+            {sql::kPopSpecific.name, pinned_claims_->permits()},
+            {sql::kAckMulti.name, acks_->permits()}};
+}
+
+void PgStore::push(Deadline deadline, std::vector<PushSegment> segments, AppendMode mode,
                    Done<std::vector<PushOutcome>> done) {
     const std::size_t count = segments.size();
     asker_.ask<std::vector<PushOutcome>>(
         Lane::push, deadline,
-        [segments = std::move(segments)](Session& session) { return run_push(session, segments); },
-        [count](const Rows& rows) {
-            return only_text(rows).and_then(
-                [count](std::string_view json) { return read_push(json, count); });
+        [segments = std::move(segments), mode](Session& session) {
+            return run_push(session, segments, mode);
         },
-        std::move(done));
+        [count](const Rows& rows) { return decode_push(rows, count); }, std::move(done));
 }
 
 void PgStore::segment_at(Deadline deadline, Uuid partition_id, Offset offset,
                          Done<std::optional<StoredSegment>> done) {
-    asker_.ask<std::optional<StoredSegment>>(
-        Lane::push, deadline,
-        [partition_id, offset](Session& session) {
-            Parameters parameters;
-            parameters.uuid(partition_id).int8(offset.value());
-            return session.run(sql::kSegmentAt, parameters);
-        },
-        decode_segment, std::move(done), Repeat::once);
-}
-
-void PgStore::window_hashes(Deadline deadline, HashPage page, Done<std::vector<HashRow>> done) {
-    asker_.ask<std::vector<HashRow>>(
-        Lane::admin, deadline,
-        [page](Session& session) {
-            Parameters parameters;
-            parameters.uuid(page.partition_id).int8(page.edge.value());
-            parameters.boolean(page.downwards).int8(page.bytes);
-            return session.run(sql::kWindowHashes, parameters);
-        },
-        decode_hashes, std::move(done), Repeat::once);
+    segment_reads_->submit(deadline, {partition_id, offset}, std::move(done));
 }
 
 void PgStore::pop_list(Deadline deadline, PopArgs args, std::vector<std::string> partitions,
                        Done<PopResult> done) {
-    asker_.ask<PopResult>(
-        Lane::pop, deadline,
-        [args = std::move(args), partitions = std::move(partitions)](Session& session) {
-            const std::vector<std::string_view> names(partitions.begin(), partitions.end());
-            Parameters parameters;
-            parameters.text(args.queue).text(args.group).text_array(names);
-            return run_pop(session, sql::kPopList, args, std::move(parameters),
-                           {.with_skip_window = true});
-        },
-        decode_pop, std::move(done));
-}
-
-void PgStore::pop_wildcard(Deadline deadline, PopArgs args, Done<PopResult> done) {
-    asker_.ask<PopResult>(
-        Lane::pop, deadline,
-        [args = std::move(args)](Session& session) {
-            Parameters parameters;
-            parameters.text(args.queue).text(args.group);
-            return run_pop(session, sql::kPopWildcard, args, std::move(parameters), {});
-        },
-        decode_pop, std::move(done));
+    QUEEN_ASSERT(!partitions.empty(), "a claim needs a candidate");
+    list_claims_->submit(deadline, {std::move(args), std::move(partitions)}, std::move(done));
 }
 
 void PgStore::pop_specific(Deadline deadline, PopArgs args, std::string partition,
                            Done<PopResult> done) {
-    asker_.ask<PopResult>(
-        Lane::pop, deadline,
-        [args = std::move(args), partition = std::move(partition)](Session& session) {
-            Parameters parameters;
-            parameters.text(args.queue).text(partition).text(args.group);
-            return run_pop(session, sql::kPopSpecific, args, std::move(parameters),
-                           {.with_max_partitions = false});
-        },
-        decode_pop, std::move(done));
+    pinned_claims_->submit(deadline, {std::move(args), {std::move(partition)}}, std::move(done));
+}
+
+void PgStore::pop_wildcard(Deadline deadline, PopArgs args, Done<PopResult> done) {
+    std::vector<std::string> scope{args.queue};
+    start_scan(asker_, deadline, {sql::kPopWildcard, std::move(scope), {std::move(args)}},
+               std::move(done));
 }
 
 void PgStore::pop_discover(Deadline deadline, PopArgs args, std::string ns, std::string task,
                            Done<PopResult> done) {
-    asker_.ask<PopResult>(
+    start_scan(asker_, deadline,
+               {sql::kPopDiscover, {std::move(ns), std::move(task)}, {std::move(args)}},
+               std::move(done));
+}
+
+void PgStore::subscribe(Deadline deadline, PendingQuery scope, std::string mode,
+                        std::optional<bool> conflate, Done<void> done) {
+    asker_.ask<void>(
         Lane::pop, deadline,
-        [args = std::move(args), ns = std::move(ns), task = std::move(task)](Session& session) {
-            Parameters parameters;
-            parameters.text(ns).text(task).text(args.group);
-            return run_pop(session, sql::kPopDiscover, args, std::move(parameters), {});
+        [scope = std::move(scope), mode = std::move(mode), conflate](Session& session) {
+            return tenant_id(scope.tenant).and_then([&](const Uuid& tenant) {
+                const auto partition = scope.partition.value_or("");
+                const auto labels = scope.labels.value_or(std::pair("", ""));
+                Parameters parameters;
+                parameters.uuid(tenant).text(scope.queue).text(partition).text(labels.first);
+                parameters.text(labels.second).text(scope.group).text(mode);
+                add_conflate(parameters, conflate);
+                return session.run(sql::kSubscribe, parameters);
+            });
         },
-        decode_pop, std::move(done));
+        [](const Rows&) { return Result<void>{}; }, std::move(done));
 }
 
 void PgStore::has_pending(Deadline deadline, PendingQuery query, Done<bool> done) {
@@ -272,36 +282,7 @@ void PgStore::ack_by_hash(Deadline deadline, HashAcks acks, Done<HashAckOutcome>
 
 void PgStore::ack_positions(Deadline deadline, std::string tenant, std::vector<PositionAck> acks,
                             Done<std::vector<PositionAckOutcome>> done) {
-    const std::size_t count = acks.size();
-    asker_.ask<std::vector<PositionAckOutcome>>(
-        Lane::ack, deadline,
-        [tenant = std::move(tenant), acks = std::move(acks)](Session& session) -> Result<Rows> {
-            const auto id = tenant_id(tenant);
-            if (!id) {
-                return fail(id.error());
-            }
-            std::vector<Uuid> partitions;
-            std::vector<std::string_view> groups, workers;
-            std::vector<std::int64_t> firsts, lasts;
-            for (const PositionAck& ack : acks) {
-                partitions.push_back(ack.partition_id);
-                groups.push_back(ack.group);
-                firsts.push_back(ack.first.value());
-                lasts.push_back(ack.last.value());
-                workers.push_back(ack.worker);
-            }
-            // As far as the cursor moves is what the other path counts, too.
-            const std::vector<std::int64_t> counts(acks.size(), 0);
-            Parameters parameters;
-            parameters.uuid_array(partitions).text_array(groups).int8_array(lasts);
-            parameters.text_array(workers).int8_array(counts).uuid(*id).int8_array(firsts);
-            return session.run(sql::kAckMulti, parameters);
-        },
-        [count](const Rows& rows) {
-            return only_text(rows).and_then(
-                [count](std::string_view json) { return read_position_acks(json, count); });
-        },
-        std::move(done));
+    acks_->submit(deadline, {std::move(tenant), std::move(acks)}, std::move(done));
 }
 
 void PgStore::renew_lease(Deadline deadline, std::string tenant, std::string worker,

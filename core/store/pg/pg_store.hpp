@@ -1,27 +1,42 @@
 #pragma once
+#include "base/permits.hpp"
 #include "ports/store.hpp"
 #include "store/pg/asker.hpp"
 
 namespace queen::store {
 
-/// The Store port on PostgreSQL: one prepared statement per call, run by the executor in the lane
+template <class Kind>
+class Batcher;
+struct ListClaims;
+struct PinnedClaims;
+struct BatchAcks;
+struct SegmentReads;
+
+/// The Store port on PostgreSQL: prepared statements, run by the executor in the lane
 /// that its cause belongs to. Answers are decoded after the session was given back. Reads are run
 /// again, once, when their link broke under them.
 ///
-/// Keeps no state.
+/// Concurrent claims, acks of whole batches and segment reads share statements (see Batcher).
 class PgStore final : public Store {
 public:
-    explicit PgStore(Asker asker) : asker_(std::move(asker)) {}
+    /// @param max_batches upper bound of each adaptive limit on concurrent batches
+    explicit PgStore(Asker asker, std::size_t max_batches = Permits::kMinLimit,
+                     const Clock& clock = SystemClock::instance());
 
-    void push(Deadline, std::vector<PushSegment>, Done<std::vector<PushOutcome>>) override;
+    /// The limits, by statement name.
+    std::vector<std::pair<std::string_view, Permits::Stats>> permits() const;
+
+    void push(Deadline, std::vector<PushSegment>, AppendMode,
+              Done<std::vector<PushOutcome>>) override;
     void segment_at(Deadline, Uuid partition_id, Offset,
                     Done<std::optional<StoredSegment>>) override;
-    void window_hashes(Deadline, HashPage, Done<std::vector<HashRow>>) override;
     void pop_list(Deadline, PopArgs, std::vector<std::string> partitions, Done<PopResult>) override;
     void pop_wildcard(Deadline, PopArgs, Done<PopResult>) override;
     void pop_specific(Deadline, PopArgs, std::string partition, Done<PopResult>) override;
     void pop_discover(Deadline, PopArgs, std::string ns, std::string task,
                       Done<PopResult>) override;
+    void subscribe(Deadline, PendingQuery scope, std::string mode, std::optional<bool> conflate,
+                   Done<void>) override;
     void has_pending(Deadline, PendingQuery, Done<bool>) override;
     void release_undelivered(Deadline, Uuid partition_id, std::string group, std::string worker,
                              Done<bool>) override;
@@ -48,6 +63,10 @@ public:
 
 private:
     const Asker asker_;
+    const std::shared_ptr<Batcher<ListClaims>> list_claims_;
+    const std::shared_ptr<Batcher<PinnedClaims>> pinned_claims_;
+    const std::shared_ptr<Batcher<BatchAcks>> acks_;
+    const std::shared_ptr<Batcher<SegmentReads>> segment_reads_;
 };
 
 } // namespace queen::store

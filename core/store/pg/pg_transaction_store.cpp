@@ -49,13 +49,14 @@ Result<Rows> run_transaction(Session& session, const TransactionCall& call) {
     Parameters parameters;
     parameters.uuid(*tenant);
     arrays->add_segments(parameters);
-    arrays->add_vouches(parameters);
+    arrays->add_ranges(parameters);
     parameters.uuid_array(partitions).text_array(groups).text_array(workers);
     parameters.bytea_array(hashes).text_array(statuses).text_array(reasons).text_array(leases);
     if (call.letters.empty() && !call.no_further_letters) {
         arrays->add_forms(parameters);
         timers.add_to(parameters);
         parameters.text(call.producer_sub);
+        arrays->add_suspects(parameters);
         return session.run(sql::kTransaction, parameters);
     }
     std::vector<Uuid> of;
@@ -72,6 +73,7 @@ Result<Rows> run_transaction(Session& session, const TransactionCall& call) {
     arrays->add_forms(parameters);
     timers.add_to(parameters);
     parameters.text(call.producer_sub);
+    arrays->add_suspects(parameters);
     return session.run(sql::kTransactionLetters, parameters);
 }
 

@@ -16,18 +16,21 @@ public:
 
     /// queues, partitions, counts, hashes, verified, blobs
     void add_segments(Parameters& parameters) const;
-    void add_tenants(Parameters& parameters) const;
+    /// The arrays of log_append_v1, up to the suspects.
+    void add_for_append(Parameters& parameters) const;
     /// whether each is encrypted
     void add_forms(Parameters& parameters) const;
     /// partitions, from, upto, at
-    void add_vouches(Parameters& parameters) const;
+    void add_ranges(Parameters& parameters) const;
+    void add_suspects(Parameters& parameters) const;
 
 private:
     std::vector<std::string_view> queues_, partitions_, hashes_, blobs_;
     std::vector<std::int32_t> counts_;
-    std::vector<std::int64_t> verified_, vouch_from_, vouch_upto_;
-    std::vector<Uuid> tenants_, vouch_ids_;
-    std::vector<WallTime> vouch_at_;
+    std::vector<std::int64_t> range_from_, range_upto_;
+    std::vector<Uuid> tenants_, range_ids_;
+    std::vector<WallTime> range_at_;
+    std::vector<std::string> suspects_;
     std::vector<bool> encrypted_;
 };
 

@@ -212,6 +212,23 @@ std::vector<std::string_view> Row::text_array(int column) {
     return array(column, oid::kTextArray, oid::kText, "text[]");
 }
 
+std::vector<std::int64_t> Row::int8_array(int column) {
+    std::vector<std::int64_t> out;
+    for (auto element : array(column, oid::kInt8Array, oid::kInt8, "bigint[]")) {
+        out.push_back(take<std::int64_t>(element).value_or(0));
+    }
+    return out;
+}
+
+std::vector<WallTime> Row::timestamptz_array(int column) {
+    std::vector<WallTime> out;
+    for (auto element : array(column, oid::kTimestamptzArray, oid::kTimestamptz, "timestamptz[]")) {
+        out.emplace_back(kServerEpoch +
+                         std::chrono::microseconds{take<std::int64_t>(element).value_or(0)});
+    }
+    return out;
+}
+
 std::vector<Uuid> Row::uuid_array(int column) {
     const auto elements = array(column, oid::kUuidArray, oid::kUuid, "uuid[]");
     std::vector<Uuid> out(elements.size());

@@ -52,6 +52,8 @@ public:
     std::vector<std::string_view> bytea_array(int column); ///< NULL elements are a fault
     std::vector<std::string_view> text_array(int column);
     std::vector<Uuid> uuid_array(int column);
+    std::vector<std::int64_t> int8_array(int column);
+    std::vector<WallTime> timestamptz_array(int column); ///< finite times only
 
     Result<void> status() const;
 

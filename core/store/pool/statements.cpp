@@ -10,33 +10,45 @@ namespace queen::store::statements {
 
 const Statement kPing{"ping", "select queen.check_writable_v1()", StatementClass::probe};
 
-const Statement kPushMulti{
-    "push_multi", "select queen.log_push_multi_v1($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, "
-                  "$11, $12)"};
+// A flush gives up on a lock after 100 ms, so that its other partitions can be sent again.
+const Statement kPushMulti{"push_multi", R"sql(
+select n, status, partition_id, base_offset, created_at, dedup_window, trusted, tip, tip_at, above,
+       below, frames::bigint[], offsets
+from queen.log_append_v1($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, '100ms'))sql"};
 
-const Statement kSegmentAt{"segment_at", "select * from queen.log_segment_at_v1($1, $2)"};
+const Statement kSegmentAt{"segment_at", "select * from queen.log_segments_at_v1($1, $2)"};
 
-const Statement kWindowHashes{"window_hashes",
-                              "select * from queen.log_window_hashes_v1($1, $2, $3, $4)"};
+#define QUEEN_SELECT_CLAIMS_FROM                                                                   \
+    "select (claim).pop, (claim).candidate, (claim).queue, (claim).partition, "                    \
+    "(claim).partition_id, (claim).verdict, (claim).lease_ms, (claim).last_offset, "               \
+    "(claim).batch_start, (claim).batch_end, (claim).registered, (claim).conflates, "              \
+    "(claim).conflict, (claim).delay_s, (claim).window_s, (claim).min_wait_ms, attempt, "          \
+    "bases, ends, times, blobs from "
 
-const Statement kPopList{"pop_list", "select * from queen.log_pop_list_v1($1, $2, $3, $4, $5, $6, "
-                                     "$7, $8, $9, $10, $11, $12, $13)"};
+constexpr const char* kClaim = QUEEN_SELECT_CLAIMS_FROM
+    "queen.log_claim_v1($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, "
+    "array_replace($14, '', null)::boolean[], $15)";
+
+const Statement kPopList{"pop_list", kClaim};
+
+const Statement kPopSpecific{"pop_specific", kClaim};
 
 // The first pop of a group seeds its cursors over the whole queue: a time-out of its own.
 const Statement kPopWildcard{
     "pop_wildcard",
-    "select * from queen.log_pop_wildcard_bin_v1($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11)",
+    QUEEN_SELECT_CLAIMS_FROM
+    "queen.log_claim_queue_v1($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12)",
     StatementClass::seed};
-
-const Statement kPopSpecific{
-    "pop_specific",
-    "select * from queen.log_pop_specific_bin_v1($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11)"};
 
 const Statement kPopDiscover{
     "pop_discover",
-    "select * from queen.log_pop_discover_bin_v1($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, "
-    "$12)",
+    QUEEN_SELECT_CLAIMS_FROM
+    "queen.log_claim_labels_v1($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13)",
     StatementClass::seed};
+
+const Statement kSubscribe{"subscribe",
+                           "select queen.log_subscribe_v1($1, $2, $3, $4, $5, $6, $7, $8)",
+                           StatementClass::seed};
 
 const Statement kHasPending{"has_pending", "select queen.log_has_pending_v1($1, $2, $3)"};
 
@@ -58,7 +70,8 @@ const Statement kAckLetters{"ack_letters",
                             "select queen.log_ack_by_hash_v1($1, $2, $3, $4, $5, $6, $7, $8, $9, "
                             "$10, $11, $12, $13, $14, $15, $16)"};
 
-const Statement kAckMulti{"ack_multi", "select queen.log_ack_multi_v1($1, $2, $3, $4, $5, $6, $7)"};
+const Statement kAckMulti{"ack_multi",
+                          "select * from queen.log_ack_batches_v1($1, $2, $3, $4, $5, $6)"};
 
 const Statement kRenewLease{"renew_lease", "select queen.log_renew_lease_v1($1, $2, null, $3)"};
 
@@ -204,14 +217,14 @@ const Statement kTransaction{
     "$7, $8, $9, $10, $11, $12, $13, $14, $15, $16, $17, $18, p_encrypted => $19, p_timer_kinds => "
     "$20, p_timer_queues => $21, p_timer_keys => $22, p_timer_txns => $23, p_timer_partitions => "
     "$24, p_timer_delays => $25, p_timer_ids => $26, p_timer_payloads => $27, p_timer_zstd => $28, "
-    "p_timer_encrypted => $29, p_timer_producer => $30) t"};
+    "p_timer_encrypted => $29, p_timer_producer => $30, p_suspects => $31) t"};
 
 const Statement kTransactionLetters{
     "transaction_letters",
     "select t -> 'pushes', t -> 'acks', t - 'pushes' - 'acks' from queen.log_transaction_v1($1, "
     "$2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16, $17, $18, $19, $20, $21, "
     "$22, $23, $24, $25, $26, $27, $28, $29, $30, $31, $32, $33, $34, $35, $36, $37, $38, $39, "
-    "$40) t"};
+    "$40, $41) t"};
 const Statement kDlqDelete{"dlq_delete",
                            "select queen.delete_message_v1($1, $2, $3)" QUEEN_REPLICATED};
 
@@ -266,7 +279,7 @@ std::span<const Statement* const> all() {
         &kPing,
         &kPushMulti,
         &kSegmentAt,
-        &kWindowHashes,
+        &kSubscribe,
         &kPopList,
         &kPopWildcard,
         &kPopSpecific,

@@ -19,7 +19,7 @@ namespace statements {
 extern const Statement kPing;
 extern const Statement kPushMulti;
 extern const Statement kSegmentAt;
-extern const Statement kWindowHashes;
+extern const Statement kSubscribe;
 extern const Statement kPopList;
 extern const Statement kPopWildcard;
 extern const Statement kPopSpecific;

@@ -60,6 +60,7 @@ protected:
 
         collect_ack_registry(
             page, {.entries = 1, .bytes = 2, .hits = 3, .misses = 4, .refused = 5, .evictions = 6});
+        collect_permits(page, "push_multi", {.limit = 3, .in_use = 2});
         collect_dedup(page, {.bytes = 1,
                              .partitions = 2,
                              .hashes = 3,
@@ -402,6 +403,7 @@ TEST_F(Collect, EveryFigureStandsUnderItsName) {
         {"queen_dedup_bytes", "1"},
         {"queen_dedup_partitions", "2"},
         {"queen_dedup_hashes", "3"},
+        {"queen_admission_batch_limit{statement=\"push_multi\"}", "3"},
         {"queen_dedup_vouched_total", "4"},
         {"queen_dedup_suspects_total", "5"},
         {"queen_dedup_disbelieved_total", "6"},

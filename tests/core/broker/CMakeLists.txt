@@ -128,6 +128,8 @@ queen_test(broker_test LABELS unit
     pop/pop_test.cpp
     pop/queue_configs_test.cpp
     push/dedup_cache_test.cpp
+    push/group_commit_test.cpp
+    push/hash_window_test.cpp
     push/push_test.cpp
     push/segment_packer_test.cpp
     stats/counting_test.cpp
@@ -193,39 +195,6 @@ broken_figure_reads(figures_forget_who_asked_meanwhile
   "order_.push_back(run->question);" "")
 broken_figure_reads(figures_answer_nobody_late "waiter.done(fail(" "static_cast<void>(fail(")
 
-queen_property(broker_dedup_property SOURCES push/dedup_property_test.cpp DEPENDS queen::broker RUNS "max_success=10000 max_size=250")
-
-function(broken_dedup name source from to)
-  queen_broken_copy(dedup_${name} TEST_OBJECTS queen_broker_dedup_property SOURCE ${source} FROM "${from}" TO "${to}"
-    DEPENDS queen::broker rapidcheck LABELS property
-    ENVIRONMENT "RC_PARAMS=max_success=20000 max_size=250;GTEST_FILTER=Dedup.F13*")
-endfunction()
-
-broken_dedup(vouch_without_from broker/push/dedup_cache.cpp
-  "Vouch{entry.id, span.from(), " "Vouch{entry.id, Offset{-1}, ")
-broken_dedup(vouch_though_found broker/push/dedup_cache.cpp
-  "++suspects_;
-        return std::nullopt;" "++suspects_;")
-broken_dedup(append_across_a_gap broker/push/dedup_span.cpp
-  "        hold(segment, after);
-        return Told::fits;"
-  "        upto_ = Offset{segment.base.value() - 1};
-        newest_at_ = after;")
-broken_dedup(held_merged_out_of_order broker/push/dedup_span.cpp
-  "while (!held_.empty() && held_.begin()->first <= upto_.value() + 1) {"
-  "while (!held_.empty()) {
-        upto_ = Offset{held_.begin()->first - 1};
-        newest_at_ = held_.begin()->second.after;")
-broken_dedup(another_history broker/push/dedup_span.cpp
-  "if (after != newest_at_) {" "if (false) {")
-broken_dedup(expiry_keeps_the_lower_end broker/push/dedup_span.cpp
-  "from_ = Offset{kept->end};" "")
-broken_dedup(expired_hides_its_repeat broker/push/fingerprints.cpp
-  "if ((word & ~kTagMask) == wanted && live(word)) {
-            return true;"
-  "if ((word & ~kTagMask) == wanted) {
-            return live(word);")
-
 function(broken_encryption name source from to fails)
   queen_broken_copy(encryption_${name} TEST_OBJECTS queen_encryption_tests SOURCE broker/${source}
     FROM "${from}" TO "${to}" FAILS ${fails} DEPENDS queen::broker LABELS unit)
@@ -235,7 +204,7 @@ broken_encryption(believes_its_hint push/encryption.cpp "learn(tenant, queue, wa
   "PushEncryption.ENC5_AnEncryptedQueueGetsSealedFramesAtTheSecondTryAndThenAtTheFirst;TransactionEncryption.ENC5_EverySegmentIsPackedAsItsQueueWantsItAndAllIsRunAgain")
 broken_encryption(tries_without_end push/encryption.cpp "form.changes++ >= kFormChanges" "form.changes++ >= 100"
   "PushEncryption.ENC5_AQueueThatChangesBetweenTheTriesIsGivenUpAfterAFewAndNothingIsStored;TransactionEncryption.ENC5_AQueueThatChangesBetweenTheTriesIsGivenUpAfterAFew;LettersEncryption.ENC5_AQueueThatChangesBetweenTheTriesIsGivenUpAfterAFew")
-broken_encryption(push_forgets_the_subject push/push.cpp "item.producer_sub = request.producer_sub;" "(void)item;"
+broken_encryption(push_forgets_the_subject push/push_job.cpp "request_.items[i].producer_sub = request_.producer_sub;" ""
   PushEncryption.PUSH6_TheSubjectOfTheTokenIsInEveryFrame)
 broken_encryption(transaction_forgets_the_subject push/transaction.cpp "item.producer_sub = request.producer_sub;" "(void)item;"
   TransactionEncryption.PUSH6_TheSubjectOfTheTokenIsInEveryFrame)

@@ -17,6 +17,7 @@ queen_test(store_sql_test
   WHOLE
   LABELS sql
   SOURCES
+    pg/batcher_test.cpp
     pg/pg_form_store_test.cpp
     pg/pg_group_store_test.cpp
     pg/pg_store_test.cpp

@@ -66,7 +66,7 @@ TEST(EncryptionRoutes, ENC1_APushToAnEncryptedQueueIsAnItemErrorWithoutAKey) {
     Api api;
     api.store.spoil_push = [](std::vector<PushOutcome>& outcomes) {
         for (auto& outcome : outcomes) {
-            outcome.wants_encrypted = true;
+            outcome.status = PushOutcome::Status::wrong_form;
         }
     };
     const auto answer =

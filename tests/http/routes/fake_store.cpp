@@ -25,7 +25,7 @@ Uuid FakeStore::partition_id(std::string_view queue, std::string_view partition)
     return id;
 }
 
-void FakeStore::push(Deadline, std::vector<PushSegment> segments,
+void FakeStore::push(Deadline, std::vector<PushSegment> segments, AppendMode,
                      Done<std::vector<PushOutcome>> done) {
     std::vector<PushOutcome> outcomes;
     for (const PushSegment& segment : segments) {
@@ -54,8 +54,9 @@ void FakeStore::segment_at(Deadline, Uuid, Offset, Done<std::optional<StoredSegm
     answer(std::move(done), std::optional<StoredSegment>());
 }
 
-void FakeStore::window_hashes(Deadline, HashPage, Done<std::vector<HashRow>> done) {
-    answer(std::move(done), std::vector<HashRow>());
+void FakeStore::subscribe(Deadline, PendingQuery, std::string, std::optional<bool>,
+                          Done<void> done) {
+    done({});
 }
 
 PopResult FakeStore::take(const PopArgs& args, const std::optional<std::string>& partition) {
@@ -129,7 +130,7 @@ void FakeStore::ack_positions(Deadline, std::string, std::vector<PositionAck> gi
                               Done<std::vector<PositionAckOutcome>> done) {
     std::vector<PositionAckOutcome> outcomes(given.size());
     for (auto& outcome : outcomes) {
-        outcome.ok = outcome.lease_released = outcome.covered = true;
+        outcome.ok = true;
     }
     whole.insert(whole.end(), given.begin(), given.end());
     answer(std::move(done), std::move(outcomes));

@@ -64,9 +64,10 @@ public:
     /// The id that the store gives a partition, the same each time.
     static Uuid partition_id(std::string_view queue, std::string_view partition);
 
-    void push(Deadline, std::vector<PushSegment>, Done<std::vector<PushOutcome>>) override;
+    void push(Deadline, std::vector<PushSegment>, AppendMode,
+              Done<std::vector<PushOutcome>>) override;
     void segment_at(Deadline, Uuid, Offset, Done<std::optional<StoredSegment>>) override;
-    void window_hashes(Deadline, HashPage, Done<std::vector<HashRow>>) override;
+    void subscribe(Deadline, PendingQuery, std::string, std::optional<bool>, Done<void>) override;
     void pop_list(Deadline, PopArgs, std::vector<std::string>, Done<PopResult>) override;
     void pop_wildcard(Deadline, PopArgs, Done<PopResult>) override;
     void pop_specific(Deadline, PopArgs, std::string, Done<PopResult>) override;

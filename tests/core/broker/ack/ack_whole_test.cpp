@@ -26,8 +26,6 @@ protected:
                                  std::to_string(ack.last.value()) + " ";
                 PositionAckOutcome outcome;
                 outcome.ok = ack.worker != "gone";
-                outcome.error = outcome.ok ? "" : "invalid or expired lease";
-                outcome.lease_released = outcome.covered = outcome.ok;
                 outcome.queue = "q";
                 outcome.partition = "p";
                 outcomes.push_back(outcome);

@@ -1,12 +1,11 @@
 // The dedup cache when memory ends in the middle of a change.
 #include "broker/push/dedup_cache.hpp"
+#include "core/broker/push/random_hashes.hpp"
 #include "support/manual_clock.hpp"
 #include "support/manual_ticker.hpp"
-#include "support/scripted_store.hpp"
 
 #include <gtest/gtest.h>
 
-#include <algorithm>
 #include <cstdlib>
 #include <new>
 #include <random>
@@ -51,83 +50,48 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// One partition whose every push is fresh, and a store that believes every vouch.
+/// One partition whose every push is fresh.
 class DedupMemory : public testing::TestWithParam<int> {
 protected:
-    DedupMemory() {
-        store_.on_window_hashes = [](const HashPage&, const auto& done) {
-            done(std::vector<HashRow>{});
-        };
-    }
-    std::vector<std::uint64_t> fresh() {
-        std::vector<std::uint64_t> out(50);
-        std::generate(out.begin(), out.end(), std::ref(random_));
-        return out;
-    }
-    /// A push of these; memory ends after `allocations` during what the cache makes of the answer.
-    /// @return whether it did
-    bool push(const std::vector<std::uint64_t>& fingerprints, int allocations = -1) {
-        const auto vouch = cache_.vouch(key_, fingerprints);
-        PushOutcome outcome{.base = next_,
-                            .created_at = now_ + 1ms,
-                            .window = 3600s,
-                            .probed = vouch ? 0 : 1000,
-                            .after = now_};
+    /// Memory runs out after `allocations` while the cache takes in the result.
+    bool push(const std::string& hashes, int allocations = -1) {
+        const auto range = cache_.verify(key_, hashes);
+        PushOutcome outcome{
+            .base = next_,
+            .created_at = now_ + 1ms,
+            .window = 3600s,
+            .update = {range.partition_id.known(), Offset{next_.value() - 1}, now_}};
         outcome.partition_id.bytes[0] = 1;
-        next_ = Offset{next_.value() + static_cast<std::int64_t>(fingerprints.size())};
+        next_ = Offset{next_.value() + std::ssize(hashes) / 16};
         now_ += 1ms;
         allocations_left = allocations;
-        try {
-            cache_.told(key_, fingerprints, vouch, outcome);
-        } catch (const std::bad_alloc&) {
-            allocations_left = -1;
-            return true;
-        }
+        const bool learnt = cache_.learn(key_, hashes, range, outcome);
         allocations_left = -1;
-        return false;
+        return learnt;
     }
 
     test::ManualClock clock_;
     test::ManualTicker ticker_{clock_};
-    test::ScriptedStore store_;
-    DedupCache cache_{store_, ticker_, clock_, {.worth = 100}};
+    DedupCache cache_{ticker_, clock_, {}};
     const std::string key_ = "k";
     Offset next_{1000};
     WallTime now_{24h};
     std::mt19937_64 random_{1};
 };
 
-// A vouch that covers an offset whose hash was lost would let a duplicate in.
-TEST_P(DedupMemory, NothingIsVouchedForThatWasLost) {
-    for (int i = 0; i < 3; ++i) {
-        push(fresh());
-    }
-    ASSERT_TRUE(cache_.vouch(key_, fresh())) << "complete";
-    std::vector<std::vector<std::uint64_t>> pushed;
+// A range that covers an offset whose hash was lost would let a duplicate in.
+TEST_P(DedupMemory, NoRangeCoversAHashThatWasLost) {
+    ASSERT_TRUE(push(random_hashes(random_, 50)));
     bool failed = false;
     for (int i = 0; i < 3000 && !failed; ++i) {
-        pushed.push_back(fresh());
-        failed = push(pushed.back(), GetParam());
+        failed = !push(random_hashes(random_, 50), GetParam());
     }
     ASSERT_TRUE(failed);
-    std::int64_t base = next_.value();
-    for (auto segment = pushed.rbegin(); segment != pushed.rend(); ++segment) {
-        base -= static_cast<std::int64_t>(segment->size());
-        for (const auto& fingerprint : *segment) {
-            const auto vouch = cache_.vouch(key_, std::span(&fingerprint, 1));
-            ASSERT_TRUE(!vouch || vouch->upto < Offset{base}) << base << " of " << next_.value();
-        }
-    }
-    // The next answers begin anew.
-    for (int i = 0; i < 2; ++i) {
-        push(fresh());
-        clock_.advance(31s);
-    }
-    for (int i = 0; i < 4; ++i) {
-        push(fresh());
-    }
-    EXPECT_TRUE(cache_.vouch(key_, fresh()));
-    EXPECT_EQ(cache_.stats().surprises, 1u);
+    EXPECT_EQ(cache_.verify(key_, ""), VerifiedRange{});
+    EXPECT_EQ(cache_.stats().bytes, 0u);
+    const auto later = random_hashes(random_, 50);
+    ASSERT_TRUE(push(later));
+    EXPECT_EQ(cache_.verify(key_, later).suspects.size(), 50u);
 }
 
 // From the first allocation of a rebuild to those of a split into more parts.

@@ -27,7 +27,7 @@ protected:
                     before_each();
                 }
                 if (segments[i].encrypted != wanted_[segments[i].queue]) {
-                    outcomes[i].wants_encrypted = wanted_[segments[i].queue];
+                    outcomes[i].status = PushOutcome::Status::wrong_form;
                 } else {
                     outcomes[i].base = Offset{10};
                     outcomes[i].partition_id = uuid_of(7);

@@ -1,5 +1,4 @@
 #include "base/text.hpp"
-#include "broker/push/dedup_cache.hpp"
 #include "broker/push/push.hpp"
 #include "core/broker/broker_parts.hpp"
 #include "model/frame.hpp"
@@ -8,8 +7,6 @@
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
-
-#include <map>
 
 namespace queen::broker {
 namespace {
@@ -107,7 +104,7 @@ TEST_F(PushTest, SurvivorsOfADuplicateAreRepackedAndStored) {
         PushOutcome outcome;
         outcome.partition_id = uuid_of(7);
         if (sent_.size() == 1) {
-            outcome.duplicate = true;
+            outcome.status = PushOutcome::Status::duplicate;
             outcome.repeats = {{1, Offset{5}}};
         } else {
             outcome.base = Offset{10};
@@ -130,63 +127,10 @@ TEST_F(PushTest, SurvivorsOfADuplicateAreRepackedAndStored) {
     EXPECT_EQ(results[2].offset, Offset{11});
 }
 
-// DED-4: the vouch is made when the segment is sent, each answer is told, and what a duplicate left
-// over is vouched for on its own.
-TEST_F(PushTest, WhatTheCacheComparedIsVouchedForAndSurvivorsAgain) {
-    DedupCache cache(store_, ticker_, clock_, {});
-    Push pushes(store_, announcer_, clock_, {}, &cache);
-    Offset next{1000};
-    store_.on_push = [&](const std::vector<PushSegment>& segments, const auto& done) {
-        sent_.push_back(segments);
-        PushOutcome outcome;
-        outcome.partition_id = uuid_of(7);
-        outcome.window = std::chrono::seconds(3600);
-        outcome.probed = segments[0].vouch ? 0 : next.value();
-        if (segments[0].count == 2) {
-            outcome.duplicate = true;
-            outcome.repeats = {{0, Offset{1001}}};
-        } else {
-            outcome.base = next;
-            outcome.after = WallTime{std::chrono::seconds(next.value() - 1)};
-            outcome.created_at = WallTime{std::chrono::seconds(next.value())};
-            next = Offset{next.value() + 1};
-        }
-        done(std::vector<PushOutcome>{outcome});
-    };
-    store_.on_window_hashes = [](const HashPage&, const auto& done) {
-        done(std::vector<HashRow>{}); // the window holds no more
-    };
-    store_.on_segment_at = [](const auto&, const auto&, const auto& done) { done(std::nullopt); };
-    const auto push = [&](std::vector<std::string> ids) {
-        std::vector<PushItem> items;
-        for (const auto& id : ids) {
-            items.push_back({"q", "a", id, "1"});
-        }
-        std::vector<PushItemResult> results;
-        pushes.push({.tenant = std::string(kDefaultTenant), .items = std::move(items), .hold = {}},
-                    [&](std::vector<PushItemResult> all) { results = std::move(all); });
-        return results;
-    };
-    push({"t0"});
-    push({"t1"});
-    push({"t2"});
-    EXPECT_EQ(sent_[0][0].vouch, std::nullopt);
-    EXPECT_EQ(sent_[1][0].vouch, std::nullopt);
-    EXPECT_EQ(sent_[2][0].vouch, (Vouch{uuid_of(7), Offset{1000}, Offset{1001},
-                                        WallTime{std::chrono::seconds(1001)}}));
-    const auto results = push({"t1", "t3"});
-    EXPECT_EQ(sent_[3][0].vouch, std::nullopt) << "the store decides on t1";
-    EXPECT_EQ(sent_[4][0].count, 1u);
-    EXPECT_EQ(sent_[4][0].vouch, (Vouch{uuid_of(7), Offset{1000}, Offset{1002},
-                                        WallTime{std::chrono::seconds(1002)}}));
-    EXPECT_EQ(results.at(0).status, PushStatus::duplicate);
-    EXPECT_EQ(results.at(1).offset, Offset{1003});
-}
-
 TEST_F(PushTest, ADuplicateWhoseSegmentIsGoneHasTheZeroId) {
     store_.on_push = [](const auto&, const auto& done) {
         PushOutcome outcome;
-        outcome.duplicate = true;
+        outcome.status = PushOutcome::Status::duplicate;
         outcome.repeats = {{0, Offset{5}}};
         done(std::vector<PushOutcome>{outcome});
     };
@@ -199,7 +143,7 @@ TEST_F(PushTest, ADuplicateWhoseSegmentIsGoneHasTheZeroId) {
 TEST_F(PushTest, ASegmentThatDoesNotHoldTheDuplicateIsAskedForOnce) {
     store_.on_push = [](const auto&, const auto& done) {
         PushOutcome outcome;
-        outcome.duplicate = true;
+        outcome.status = PushOutcome::Status::duplicate;
         outcome.repeats = {{0, Offset{5}}};
         done(std::vector<PushOutcome>{outcome});
     };
@@ -221,7 +165,7 @@ TEST_F(PushTest, DuplicatesOfOneSegmentAreLookedUpTogether) {
         std::vector<PushOutcome> outcomes;
         for (std::uint8_t n = 0; n < segments.size(); ++n) {
             PushOutcome outcome;
-            outcome.duplicate = true;
+            outcome.status = PushOutcome::Status::duplicate;
             outcome.partition_id = uuid_of(n);
             outcome.repeats = {{0, Offset{6}}, {1, Offset{5}}, {2, Offset{3}}};
             outcomes.push_back(outcome);
@@ -258,7 +202,7 @@ TEST_F(PushTest, ADuplicateAnswerThatNamesNobodyIsAnErrorNotALoop) {
     store_.on_push = [&](const auto&, const auto& done) {
         ++calls;
         PushOutcome outcome;
-        outcome.duplicate = true;
+        outcome.status = PushOutcome::Status::duplicate;
         done(std::vector<PushOutcome>{outcome});
     };
     const auto results = push({{"q", "a", "t1", "1"}});
@@ -289,33 +233,6 @@ TEST_F(PushTest, ABadGroupIsIsolatedByHalving) {
     EXPECT_EQ(results[2].status, PushStatus::error);
     EXPECT_EQ(results[2].error, "refused for good");
     EXPECT_EQ(results[3].status, PushStatus::queued);
-}
-
-// PUSH-9: a locked partition costs its own items, and the others wait for it once.
-TEST_F(PushTest, ALockedPartitionIsIsolatedAndTriedAgainAlone) {
-    std::map<std::string, int> tries;
-    store_.on_push = [&](const std::vector<PushSegment>& segments, const auto& done) {
-        bool locked = false;
-        for (const auto& segment : segments) {
-            ++tries[segment.partition];
-            locked |= segment.partition == "locked";
-        }
-        if (locked) {
-            done(fail(Errc::transient, "canceling statement due to lock timeout", "55P03"));
-            return;
-        }
-        std::vector<PushOutcome> outcomes(segments.size());
-        for (auto& outcome : outcomes) {
-            outcome.base = Offset{0};
-        }
-        done(outcomes);
-    };
-    const auto results = push({{"q", "a", "1", "1"}, {"q", "locked", "2", "2"}});
-    EXPECT_EQ(results[0].status, PushStatus::queued);
-    EXPECT_EQ(results[1].status, PushStatus::error);
-    EXPECT_EQ(results[1].error, "the partition is locked in the database; try again");
-    EXPECT_EQ(tries["a"], 2) << "once with the other, once alone";
-    EXPECT_EQ(tries["locked"], 4) << "once with the other, three times alone";
 }
 
 TEST_F(PushTest, ALostRaceIsSentAgainAndThenGivenUp) {

@@ -353,11 +353,8 @@ TEST_F(TransactionTest, AnUnknownStatusWordIsNamedBesideItsAck) {
 
 // A transaction that was rolled back is no knowledge about the partition: its hashes are not there.
 TEST_F(TransactionTest, TheDedupCacheLearnsFromWhatCommittedOnly) {
-    DedupCache cache(store_, ticker_, clock_, {});
+    DedupCache cache(ticker_, clock_, {});
     Transactions transactions(transaction_store_, store_, announcer_, clock_, {}, &cache);
-    store_.on_window_hashes = [](const HashPage&, const Done<std::vector<HashRow>>& done) {
-        done(std::vector<HashRow>{});
-    };
     bool commits = true;
     Offset next{1000};
     transaction_store_.on_transact = [&](const TransactionCall& call) {
@@ -371,8 +368,9 @@ TEST_F(TransactionTest, TheDedupCacheLearnsFromWhatCommittedOnly) {
         auto& push = outcome.pushes.at(0);
         push.base = next;
         push.window = std::chrono::seconds(3600);
-        push.probed = call.segments[0].vouch ? 0 : next.value();
-        push.after = WallTime{std::chrono::seconds(next.value() - 1)};
+        push.update = {.trusted = next > Offset{1000},
+                       .tip = Offset{next.value() - 1},
+                       .tip_at = WallTime{std::chrono::seconds(next.value() - 1)}};
         push.created_at = WallTime{std::chrono::seconds(next.value())};
         next = Offset{next.value() + 1};
         return outcome;
@@ -380,14 +378,15 @@ TEST_F(TransactionTest, TheDedupCacheLearnsFromWhatCommittedOnly) {
     for (int i = 0; i < 4; ++i) {
         run_on(transactions, {{"q", "a", "t" + std::to_string(i), "1"}}, {});
     }
-    ASSERT_TRUE(transaction_store_.calls.back().segments[0].vouch) << "the cache knows the window";
-    const auto upto = transaction_store_.calls.back().segments[0].vouch->upto;
+    ASSERT_TRUE(transaction_store_.calls.back().segments[0].verified)
+        << "the cache knows the window";
+    const auto upto = transaction_store_.calls.back().segments[0].verified->upto;
     commits = false;
     run_on(transactions, {{"q", "a", "lost", "1"}}, {});
     commits = true;
     run_on(transactions, {{"q", "a", "lost", "1"}}, {});
-    const auto& vouch = transaction_store_.calls.back().segments[0].vouch;
-    ASSERT_TRUE(vouch) << "the id of the one that was rolled back is new";
+    const auto& vouch = transaction_store_.calls.back().segments[0].verified;
+    ASSERT_TRUE(vouch->suspects.empty()) << "the id of the one that was rolled back is new";
     EXPECT_EQ(vouch->upto.value(), upto.value() + 1);
 }
 

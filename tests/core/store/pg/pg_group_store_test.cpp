@@ -20,7 +20,7 @@ protected:
         segment.hashes = hash_transaction_id(id).view();
         segment.blob = "x";
         const auto pushed = wait_for<std::vector<PushOutcome>>(
-            [&](auto done) { store_.push(kNever, {segment}, done); });
+            [&](auto done) { store_.push(kNever, {segment}, AppendMode::waiting, done); });
         ASSERT_TRUE(pushed) << pushed.error().message;
     }
     std::size_t pop(const std::string& group) {

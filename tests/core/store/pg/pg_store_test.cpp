@@ -56,8 +56,9 @@ protected:
         return result ? std::move(*result) : X{};
     }
     std::vector<PushOutcome> push(std::vector<PushSegment> segments) {
-        return value(wait_for<std::vector<PushOutcome>>(
-            [&](auto done) { store->push(kNever, std::move(segments), std::move(done)); }));
+        return value(wait_for<std::vector<PushOutcome>>([&](auto done) {
+            store->push(kNever, std::move(segments), AppendMode::immediate, std::move(done));
+        }));
     }
     PopResult pop(PopArgs args) {
         return value(wait_for<PopResult>(
@@ -152,11 +153,11 @@ TEST_F(PgStoreTest, ADuplicateNamesItsFramesAndTheFirstOffset) {
     const auto again =
         push({segment("dup", "p", {"c", "b"}, "2"), segment("dup", "q", {"b"}, "3")});
     ASSERT_THAT(again, SizeIs(2));
-    EXPECT_TRUE(again[0].duplicate);
+    EXPECT_EQ(again[0].status, PushOutcome::Status::duplicate);
     ASSERT_THAT(again[0].repeats, SizeIs(1));
     EXPECT_EQ(again[0].repeats[0].frame, 1u);
     EXPECT_EQ(again[0].repeats[0].first, Offset{1});
-    EXPECT_FALSE(again[1].duplicate) << "its sibling is stored";
+    EXPECT_EQ(again[1].status, PushOutcome::Status::queued) << "its sibling is stored";
 
     const auto at = [&](std::int64_t offset) {
         return value(wait_for<std::optional<StoredSegment>>([&](auto done) {
@@ -172,33 +173,31 @@ TEST_F(PgStoreTest, ADuplicateNamesItsFramesAndTheFirstOffset) {
     EXPECT_FALSE(at(2));
 }
 
-TEST_F(PgStoreTest, AVouchSparesTheProbeAndTheWindowIsReadInPages) {
-    const auto first = push({segment("vouch", "p", {"a", "b"}, "1")});
-    const auto second = push({segment("vouch", "p", {"c"}, "2")});
-    EXPECT_EQ(first[0].after, WallTime{});
-    EXPECT_EQ(second[0].after, first[0].created_at);
-    EXPECT_EQ(second[0].window, 3600s);
-    EXPECT_EQ(second[0].probed, 2);
-    const Uuid id = first[0].partition_id;
-    auto third = segment("vouch", "p", {"d"}, "3");
-    third.vouch = Vouch{id, Offset{-1}, Offset{2}, second[0].created_at};
-    EXPECT_EQ(push({segment("vouch", "other", {"d"}, "3"), third})[1].probed, 0);
-    third.vouch = Vouch{id, Offset{-1}, Offset{2}, second[0].created_at + 1us};
-    EXPECT_TRUE(push({third})[0].duplicate) << "not believed";
+TEST_F(PgStoreTest, AnAppendReturnsTheHashesNextToTheVerifiedRangeAndChecksItsSuspects) {
+    const auto below = segment("range", "p", {"a"}, "1");
+    const auto above = segment("range", "p", {"f"}, "3");
+    push({below});
+    const auto middle = push({segment("range", "p", {"b", "c", "d", "e"}, "2")}).at(0);
+    const auto top = push({above}).at(0);
+    auto again = segment("range", "p", {"e", "d", "c", "b", "a", "f"}, "4");
+    again.verified = {top.partition_id,
+                      Offset{0},
+                      Offset{4},
+                      middle.created_at,
+                      {Offset{1}, Offset{2}, Offset{4}}};
+    auto outcome = push({again}).at(0);
+    EXPECT_THAT(outcome.repeats, SizeIs(5)) << "d is in the range and is not a suspect";
+    EXPECT_EQ(outcome.window, 3600s);
+    EXPECT_TRUE(outcome.update.trusted);
+    EXPECT_EQ(outcome.update.below, below.hashes);
+    EXPECT_EQ(outcome.update.above, above.hashes);
+    EXPECT_EQ(outcome.update.tip, Offset{5});
+    EXPECT_EQ(outcome.update.tip_at, top.created_at);
 
-    const auto read = [&](HashPage page) {
-        return value(wait_for<std::vector<HashRow>>(
-            [&](auto done) { store->window_hashes(kNever, page, done); }));
-    };
-    const auto down = read({.partition_id = id, .edge = Offset{2}, .bytes = 1 << 20});
-    ASSERT_THAT(down, SizeIs(2));
-    EXPECT_EQ(down[1].base, Offset{0});
-    EXPECT_EQ(down[1].end, Offset{1});
-    EXPECT_EQ(down[1].created_at, first[0].created_at);
-    EXPECT_EQ(down[1].hashes, segment("", "", {"a", "b"}, "").hashes);
-    const auto up = read({.partition_id = id, .edge = Offset{1}, .downwards = false, .bytes = 16});
-    ASSERT_THAT(up, SizeIs(2));
-    EXPECT_EQ(up[1].base, Offset{2});
+    again.verified->at += 1us;
+    outcome = push({again}).at(0);
+    EXPECT_FALSE(outcome.update.trusted);
+    EXPECT_THAT(outcome.repeats, SizeIs(6));
 }
 
 TEST_F(PgStoreTest, AListPopTellsTheStateOfEachName) {
@@ -335,14 +334,12 @@ TEST_F(PgStoreTest, PositionsLeasesAndBatchesHandedBack) {
                 done);
         }));
     };
-    EXPECT_EQ(whole(kOtherTenant).at(1).error, "partition not owned by tenant");
+    EXPECT_FALSE(whole(kOtherTenant).at(1).ok);
     const auto outcomes = whole(kTenant);
     ASSERT_THAT(outcomes, SizeIs(2));
     EXPECT_FALSE(outcomes[0].ok);
-    EXPECT_EQ(outcomes[0].error, "invalid or expired lease");
     EXPECT_TRUE(outcomes[1].ok);
     EXPECT_EQ(outcomes[1].acked, 3);
-    EXPECT_TRUE(outcomes[1].lease_released && outcomes[1].covered);
     EXPECT_EQ(outcomes[1].queue + "." + outcomes[1].partition, "pos.p");
 }
 
@@ -480,10 +477,9 @@ TEST_F(PgStoreTest, FaultsOfTheCallerAreNotFaultsOfTheStore) {
         wait_for<std::string>([&](auto done) { store->list_queues(kNever, "not a uuid", done); });
     EXPECT_EQ(bad_tenant.error().code, Errc::invalid_argument);
 
-    PushSegment misaligned = segment("bad", "p", {"a"}, "1");
-    misaligned.count = 2;
+    const PushSegment nameless = segment("bad", "", {"a"}, "1");
     const auto refused = wait_for<std::vector<PushOutcome>>(
-        [&](auto done) { store->push(kNever, {misaligned}, done); });
+        [&](auto done) { store->push(kNever, {nameless}, AppendMode::immediate, done); });
     ASSERT_FALSE(refused);
     EXPECT_EQ(refused.error().code, Errc::store_failed);
     EXPECT_FALSE(refused.error().sqlstate.empty());

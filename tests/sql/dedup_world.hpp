@@ -1,6 +1,5 @@
 // Two brokers over one partition, one step at a time: pushes, commits, answers told in any order or
-// lost, pages read, time, windows, retention, queues made again, a database that was set back.
-// Shared by the property over a database in memory and the one over the real procedures.
+// lost, time, windows, retention, queues made again, a database that was set back.
 #pragma once
 #include "broker/candidates/sources.hpp"
 #include "broker/cluster/announce.hpp"
@@ -22,7 +21,6 @@
 #include <memory>
 #include <ostream>
 #include <string>
-#include <variant>
 #include <vector>
 
 namespace queen::broker {
@@ -31,8 +29,7 @@ namespace queen::broker {
 class DedupDatabase {
 public:
     virtual ~DedupDatabase() = default;
-    virtual PushOutcome push(const PushSegment& segment) = 0; ///< made if need be
-    virtual std::vector<HashRow> page(const HashPage& page) = 0;
+    virtual PushOutcome push(const PushSegment& segment, AppendMode mode) = 0;
     virtual void clock(std::chrono::microseconds now) = 0;
     virtual void window(std::chrono::seconds window) = 0;
     virtual void remove() = 0; ///< the queue; the next push makes it again
@@ -40,15 +37,14 @@ public:
     virtual void set_back() = 0; ///< the last segment was never committed
 };
 
-/// The rules of `_append` in a few lines.
+/// Deduplication without a cache: every message is compared with the whole window.
 class DedupModel final : public DedupDatabase {
 public:
-    PushOutcome push(const PushSegment& segment) override {
+    PushOutcome push(const PushSegment& segment, AppendMode) override {
         if (!id_.known()) {
             id_.bytes[0] = ++made_;
             rows_.clear();
             last_ = -1;
-            txns_start_ = 0;
             newest_ = {};
         }
         PushOutcome out;
@@ -57,55 +53,20 @@ public:
         const auto now = std::max(WallTime{now_}, newest_);
         if (window_.count() > 0) {
             const auto start = now - window_;
-            auto bound = std::max(segment.verified, txns_start_ - 1);
-            if (segment.vouch && believed(*segment.vouch, start)) {
-                bound = std::max(bound, segment.vouch->upto.value());
-            }
-            for (const auto& row : rows_) {
-                for (auto at = row.base.value(); row.created_at >= start && at <= row.end.value();
-                     ++at) {
-                    out.probed += at > bound ? 1 : 0;
-                }
-            }
             for (std::uint32_t frame = 0; frame < segment.count; ++frame) {
-                if (const auto first = find(segment.hashes.substr(frame * 16, 16), bound, start)) {
+                if (const auto first = find(segment.hashes.substr(frame * 16, 16), start)) {
                     out.repeats.push_back({frame, *first});
                 }
             }
         }
         if (!out.repeats.empty()) {
-            out.duplicate = true;
+            out.status = PushOutcome::Status::duplicate;
             return out;
         }
         out.base = Offset{last_ + 1};
-        out.after = newest_;
         out.created_at = newest_ = now;
         last_ += segment.count;
         rows_.push_back({out.base, Offset{last_}, now, segment.hashes});
-        return out;
-    }
-    std::vector<HashRow> page(const HashPage& page) override {
-        std::vector<HashRow> out;
-        std::int64_t left = page.bytes;
-        const auto take = [&](const HashRow& row, bool inside) {
-            if (inside && left > 0) {
-                left -= out.empty() ? 0 : static_cast<std::int64_t>(row.hashes.size());
-                out.push_back(row);
-            }
-        };
-        if (page.partition_id != id_) {
-            return out;
-        }
-        if (page.downwards) {
-            const auto start = WallTime{now_} - window_;
-            std::for_each(rows_.rbegin(), rows_.rend(), [&](const HashRow& row) {
-                take(row, row.base <= page.edge && row.created_at >= start);
-            });
-        } else {
-            for (const auto& row : rows_) {
-                take(row, row.end >= page.edge);
-            }
-        }
         return out;
     }
     void clock(std::chrono::microseconds now) override { now_ = now; }
@@ -114,9 +75,6 @@ public:
     void purge(std::chrono::microseconds before) override {
         while (!rows_.empty() && rows_.front().created_at < WallTime{before}) {
             rows_.pop_front();
-        }
-        if (id_.known()) {
-            txns_start_ = rows_.empty() ? last_ + 1 : rows_.front().base.value();
         }
     }
     void set_back() override {
@@ -128,26 +86,17 @@ public:
     }
 
 private:
-    const HashRow* holding(std::int64_t offset) const {
-        const auto row = std::find_if(rows_.begin(), rows_.end(), [offset](const HashRow& r) {
-            return r.base.value() <= offset && offset <= r.end.value();
-        });
-        return row == rows_.end() ? nullptr : &*row;
-    }
-    bool believed(const Vouch& vouch, WallTime start) const {
-        const auto* from = holding(vouch.from.value());
-        const auto* upto = holding(vouch.upto.value());
-        return vouch.partition_id == id_ && vouch.upto.value() <= last_ &&
-               (upto != nullptr ? upto->created_at == vouch.at
-                                : vouch.upto.value() == last_ && newest_ == vouch.at) &&
-               (vouch.from.value() < txns_start_ || (from != nullptr && from->created_at < start));
-    }
-    std::optional<Offset> find(const std::string& hash, std::int64_t bound, WallTime start) const {
+    struct HashRow {
+        Offset base, end;
+        WallTime created_at;
+        std::string hashes;
+    };
+
+    std::optional<Offset> find(const std::string& hash, WallTime start) const {
         for (const auto& row : rows_) {
             for (auto at = row.base.value(); at <= row.end.value(); ++at) {
                 const auto place = static_cast<std::size_t>(at - row.base.value()) * 16;
-                if (at > bound && row.created_at >= start &&
-                    row.hashes.compare(place, 16, hash) == 0) {
+                if (row.created_at >= start && row.hashes.compare(place, 16, hash) == 0) {
                     return Offset{at};
                 }
             }
@@ -159,7 +108,6 @@ private:
     std::uint8_t made_ = 0;
     std::deque<HashRow> rows_;
     std::int64_t last_ = -1;
-    std::int64_t txns_start_ = 0;
     WallTime newest_{};
     std::chrono::microseconds now_{0};
     std::chrono::seconds window_{6};
@@ -169,7 +117,7 @@ private:
 struct DedupStep {
     enum Kind {
         push,     ///< a request of one to three ids
-        commit,   ///< a statement under way takes effect, or reads
+        commit,   ///< a statement under way takes effect
         tell,     ///< its answer reaches the broker
         lose,     ///< the link breaks before the answer of a push that took effect
         settle,   ///< all that is under way ends, in order
@@ -210,14 +158,13 @@ inline rc::Gen<DedupStep> dedup_step() {
 class DedupBroker {
 public:
     DedupBroker(test::ManualClock& clock, DedupCache::Options options)
-        : ticker_(clock), parking_(ticker_, clock, {}), cache(store_, ticker_, clock, options),
-          push_(store_, announcer_, clock, {.zstd_level = 1}, &cache) {
+        : ticker_(clock), parking_(ticker_, clock, {}), cache(ticker_, clock, options),
+          push_(store_, announcer_, clock, {.zstd_level = 1}, &cache),
+          other_(store_, announcer_, clock, {.zstd_level = 1}, &cache) {
         store_.on_push = [this](std::vector<PushSegment> segments,
                                 Done<std::vector<PushOutcome>> done) {
-            calls.push_back(std::make_shared<Call>(std::move(segments.at(0)), std::move(done)));
-        };
-        store_.on_window_hashes = [this](HashPage page, Done<std::vector<HashRow>> done) {
-            calls.push_back(std::make_shared<Call>(page, std::move(done)));
+            calls.push_back(std::make_shared<Call>(
+                Call{std::move(segments.at(0)), store_.append_mode, std::move(done)}));
         };
         store_.on_segment_at = [](const auto&, const auto&, const auto& done) {
             done(std::nullopt);
@@ -225,18 +172,13 @@ public:
     }
 
     struct Call {
-        Call(PushSegment segment, Done<std::vector<PushOutcome>> done)
-            : asks(std::move(segment)), pushed(std::move(done)) {}
-        Call(HashPage page, Done<std::vector<HashRow>> done) : asks(page), read(std::move(done)) {}
-        bool is_push() const { return asks.index() == 0; }
-        void tell() const { is_push() ? pushed(std::vector<PushOutcome>{outcome}) : read(rows); }
+        void tell() const { pushed(std::vector<PushOutcome>{outcome}); }
 
-        std::variant<PushSegment, HashPage> asks;
+        PushSegment segment;
+        AppendMode mode;
         Done<std::vector<PushOutcome>> pushed;
-        Done<std::vector<HashRow>> read;
         bool committed = false;
-        PushOutcome outcome;
-        std::vector<HashRow> rows;
+        PushOutcome outcome{};
     };
 
     void push(const std::vector<std::string>& ids) {
@@ -245,7 +187,9 @@ public:
             request.items.push_back({"q", "p", id, "1"});
         }
         ++asked;
-        push_.push(std::move(request), [this](const auto&) { ++answered; });
+        (asked % 3 == 0 ? other_ : push_).push(std::move(request), [this](const auto&) {
+            ++answered;
+        });
     }
     void tick() { ticker_.run_due(); }
 
@@ -265,6 +209,7 @@ public:
 
 private:
     Push push_;
+    Push other_; ///< uses the cache at the same time, as transactions do
 };
 
 /// Feeds a database with what the brokers vouch for, and beside it one that hears of no vouch: both
@@ -283,10 +228,10 @@ public:
 
     void run(const DedupStep& step) {
         auto& broker = *brokers.at(step.broker);
-        const auto pick = [&](bool committed, bool push) {
+        const auto pick = [&](bool committed) {
             std::vector<std::shared_ptr<DedupBroker::Call>> fit;
             for (const auto& call : broker.calls) {
-                if (call->committed == committed && (!push || call->is_push())) {
+                if (call->committed == committed) {
                     fit.push_back(call);
                 }
             }
@@ -303,18 +248,18 @@ public:
             break;
         }
         case DedupStep::commit:
-            if (const auto call = pick(false, false)) {
+            if (const auto call = pick(false)) {
                 commit(*call);
             }
             break;
         case DedupStep::tell:
-            if (const auto call = pick(true, false)) {
+            if (const auto call = pick(true)) {
                 std::erase(broker.calls, call);
                 call->tell();
             }
             break;
         case DedupStep::lose:
-            if (const auto call = pick(true, true)) {
+            if (const auto call = pick(true)) {
                 std::erase(broker.calls, call);
                 call->pushed(fail(Errc::transient, "the link broke"));
             }
@@ -373,25 +318,24 @@ public:
     }
 
     test::ManualClock clock;
+    /// The second one has room for only a part of the window.
     std::array<std::unique_ptr<DedupBroker>, 2> brokers{
-        std::make_unique<DedupBroker>(clock, kTiny), std::make_unique<DedupBroker>(clock, kTiny)};
+        std::make_unique<DedupBroker>(clock, DedupCache::Options{}),
+        std::make_unique<DedupBroker>(clock, DedupCache::Options{.bytes = 600})};
 
 private:
-    static inline const DedupCache::Options kTiny{.worth = 1, .page_bytes = 48};
-
     void commit(DedupBroker::Call& call) {
         call.committed = true;
-        if (!call.is_push()) {
-            call.rows = database_.page(std::get<HashPage>(call.asks));
+        tick(std::chrono::microseconds(1)); // no two segments with one stamp
+        call.outcome = database_.push(call.segment, call.mode);
+        if (call.outcome.status == PushOutcome::Status::deferred ||
+            call.outcome.status == PushOutcome::Status::locked) {
+            RC_ASSERT(call.mode == AppendMode::immediate);
             return;
         }
-        tick(std::chrono::microseconds(1)); // no two segments with one stamp
-        auto segment = std::get<PushSegment>(call.asks);
-        call.outcome = database_.push(segment);
-        segment.vouch.reset();
-        const auto truth = truth_.push(segment);
-        RC_ASSERT(call.outcome.duplicate == truth.duplicate);
-        RC_ASSERT(call.outcome.base == truth.base);
+        const auto truth = truth_.push(call.segment, call.mode);
+        RC_ASSERT(call.outcome.status == truth.status);
+        RC_ASSERT(!truth.repeats.empty() || call.outcome.base == truth.base);
         RC_ASSERT(call.outcome.repeats.size() == truth.repeats.size());
         for (std::size_t i = 0; i < truth.repeats.size(); ++i) {
             RC_ASSERT(call.outcome.repeats[i].frame == truth.repeats[i].frame);

@@ -1,0 +1,170 @@
+#include "broker/pop/poll.hpp"
+
+#include "base/json.hpp"
+#include "base/text.hpp"
+#include "model/names.hpp"
+
+#include <algorithm>
+
+namespace queen::broker {
+namespace {
+
+/// A pop may wait this long for a connection whatever its timeout. Otherwise a short timeout could
+/// never claim on a busy broker.
+constexpr std::chrono::seconds kMinStoreWait{1};
+constexpr std::chrono::seconds kWarningInterval{1};
+
+} // namespace
+
+PopState::PopState(PopContext& shared, PopRequest pop)
+    : context(shared), request(std::move(pop)), key(queue_key(request.tenant, request.queue)),
+      lease_id(to_string(context.ids.next())), deadline(context.clock.now() + request.timeout),
+      fill(deadline, context.activity->pop) {}
+
+Poll::Poll(std::shared_ptr<PopState> state, End end)
+    : state_(std::move(state)), context_(state_->context),
+      request_(state_->request), size_{request_.batch, request_.partitions}, end_(std::move(end)) {}
+
+void Poll::start(bool again) {
+    if (!context_.options.paused || !context_.options.paused()) {
+        run(again);
+        return;
+    }
+    const auto end_paused = [this] {
+        state_->batch.paused = true;
+        end({.over = true});
+    };
+    if (wants_only_new_messages() &&
+        !context_.seeded.conflates(state_->key, request_.group).has_value()) {
+        subscribe("new", end_paused);
+    } else {
+        end_paused();
+    }
+}
+
+void Poll::choose_size(const std::optional<plugin::Readiness>& ready, bool conflates) {
+    if (request_.autopilot) {
+        size_ = broker::choose_size(size_, *request_.autopilot, ready, conflates);
+        state_->batch.chosen = size_;
+    }
+}
+
+bool Poll::hold_for_fuller_batch(std::optional<std::uint64_t> ready) {
+    if (!request_.wait) {
+        return false;
+    }
+    const auto until = state_->fill.until(context_.configs.min_pop_wait(state_->key), size_.batch,
+                                          ready, context_.clock.now());
+    if (until) {
+        end({.hold_until = until, .need = static_cast<std::uint64_t>(size_.batch)});
+    }
+    return until.has_value();
+}
+
+void Poll::if_pending(Step next) {
+    context_.probe.ask(pending_query(request_), [self = shared_from_this(), next = std::move(next)](
+                                                    const Result<bool>& pending) {
+        if (!pending) {
+            self->fail(pending.error());
+        } else if (*pending) {
+            next();
+        } else {
+            self->end({});
+        }
+    });
+}
+
+void Poll::subscribe(std::string mode, Step next) {
+    context_.store.subscribe(
+        store_deadline(), pending_query(request_), std::move(mode), request_.conflation,
+        [self = shared_from_this(), next = std::move(next)](const Result<void>& subscribed) {
+            if (subscribed) {
+                next();
+            } else {
+                self->fail(subscribed.error());
+            }
+        });
+}
+
+bool Poll::wants_only_new_messages() const {
+    return request_.subscription.mode == Subscription::Mode::fresh &&
+           request_.group != kQueueModeGroup;
+}
+
+Store::Deadline Poll::store_deadline() const {
+    const auto now = context_.clock.now();
+    const auto longest = now + context_.options.wait;
+    return request_.wait ? std::min(longest, std::max(state_->deadline, now + kMinStoreWait))
+                         : longest;
+}
+
+PopArgs Poll::claim_args(bool skip_window) const {
+    return {.tenant = request_.tenant,
+            .queue = request_.queue,
+            .group = request_.group,
+            .budget = size_.batch,
+            .lease_seconds = request_.lease_seconds,
+            .worker = state_->lease_id,
+            .auto_ack = request_.auto_ack,
+            .max_partitions = size_.partitions,
+            .sub_mode = std::string(request_.subscription.sql_mode()),
+            .sub_from = request_.subscription.sql_from(),
+            .skip_window = skip_window,
+            .conflate = request_.conflation,
+            .max_bytes = context_.options.max_bytes};
+}
+
+Done<PopResult> Poll::on_claim(std::function<void(PopResult&)> next) {
+    claimed_at_ = context_.clock.now();
+    return [this, self = shared_from_this(), next = std::move(next)](Result<PopResult> result) {
+        if (!result) {
+            fail(result.error());
+            return;
+        }
+        // Sources get the settings before the verdicts, because delay and window change what
+        // "empty" means. A discovery spans queues and has no settings.
+        if (request_.shape != PopRequest::Shape::discovery) {
+            const plugin::QueueConfig config{std::chrono::seconds(result->delay_seconds),
+                                             std::chrono::seconds(result->window_seconds),
+                                             claimed_at_};
+            context_.configs.learn(state_->key, {config, result->min_pop_wait});
+            for (const auto& entry : context_.sources.all()) {
+                entry.source->configured(scope().queue, config);
+            }
+        }
+        state_->batch.conflates = result->conflates;
+        state_->batch.conflict = result->conflation_conflict;
+        state_->conflation_known = true;
+        next(*result);
+    };
+}
+
+void Poll::deliver(PopResult& result, bool more) {
+    for (const auto& partition : result.partitions) {
+        const auto& queue = partition.queue.empty() ? request_.queue : partition.queue;
+        const auto key = queue_key(request_.tenant, queue);
+        for (const auto& entry : context_.sources.all()) {
+            entry.source->learn({key, request_.tenant, queue}, partition.partition,
+                                partition.partition_id);
+        }
+    }
+    state_->batch.partitions = std::move(result.partitions);
+    state_->batch.lease_id = request_.auto_ack ? std::string() : state_->lease_id;
+    end({.took = true, .more = more});
+}
+
+void Poll::fail(const Error& error) const {
+    // A waiting pop keeps waiting after an error, so only the log shows it.
+    const auto now = context_.clock.now();
+    auto due = context_.next_warning.load();
+    if (request_.wait && context_.options.warn && now >= due &&
+        context_.next_warning.compare_exchange_strong(due, now + kWarningInterval)) {
+        context_.options.warn("a waiting pop could not claim and will try again queue=" +
+                              json::quoted(request_.queue) +
+                              " group=" + json::quoted(request_.group) +
+                              " reason=" + json::quoted(error.message));
+    }
+    end({.error = error});
+}
+
+} // namespace queen::broker

@@ -1,0 +1,199 @@
+// Polls a whole queue: asks its CandidateSource for partitions, claims among them, and reports the
+// verdicts to the source.
+#include "broker/candidates/selection.hpp"
+#include "broker/pop/poll.hpp"
+
+#include <algorithm>
+#include <limits>
+
+namespace queen::broker {
+namespace {
+
+using plugin::ReadyState;
+
+/// How often one poll asks the source while its candidates turn out to be empty.
+constexpr std::uint32_t kMaxRounds = 4;
+constexpr std::uint64_t kMinCandidates = 16;
+constexpr std::uint64_t kMaxCandidates = 256;
+/// The pause after an empty poll when the source offers more. It bounds the cost of a source whose
+/// candidates never hold anything.
+constexpr std::chrono::milliseconds kRetryPause{10};
+/// A source's wait for windowBuffer counts only if the setting was read this recently.
+constexpr std::chrono::seconds kMaxSettingsAge{30};
+
+class SourcePoll final : public Poll {
+public:
+    using Poll::Poll;
+
+private:
+    void run(bool) override {
+        const auto registered = context_.seeded.conflates(state_->key, request_.group);
+        conflates_ = registered.value_or(request_.conflation.value_or(false));
+        if (!registered) {
+            context_.activity->pop.first_contacts.add();
+            choose_size({}, conflates_);
+            scan(); // registers the group
+            return;
+        }
+        const auto ready = source_->peek(scope());
+        choose_size(ready, conflates_);
+        switch (ready.state) {
+        case ReadyState::ready:
+            select_when_full(conflates_ ? ready.partitions : ready.messages);
+            break;
+        case ReadyState::cold:
+            select();
+            break;
+        case ReadyState::ask_store:
+            if (state_->fill.waits()) { // an earlier poll found messages
+                select_when_full(0);
+            } else {
+                probed_ = true;
+                if_pending([this] { select_when_full(0); });
+            }
+            break;
+        case ReadyState::nothing:
+            state_->fill.end(context_.clock.now());
+            source_exhausted(ready.next_due);
+            break;
+        }
+    }
+
+    /// @param ready messages that the source knows of; 0 if it does not count them
+    void select_when_full(std::uint64_t ready) {
+        if (!hold_for_fuller_batch(ready > 0 ? std::optional(ready) : std::nullopt)) {
+            select();
+        }
+    }
+
+    void select() {
+        const auto partitions = static_cast<std::uint32_t>(size_.partitions);
+        selection_.emplace(
+            source_,
+            plugin::Take{
+                .scope = scope(),
+                .round = round_,
+                .partitions = partitions,
+                // A conflating group takes one message per partition, so only the partitions count.
+                .messages = conflates_ ? std::numeric_limits<std::uint64_t>::max()
+                                       : static_cast<std::uint64_t>(size_.batch),
+                // Later rounds ask for more, so that many stale candidates do not hide a good one.
+                .limit = round_ > 0 ? kMaxCandidates
+                                    : std::clamp(std::uint64_t{8} * partitions, kMinCandidates,
+                                                 kMaxCandidates)});
+        if (selection_->pick() == plugin::Pick::scan) {
+            scan();
+        } else if (selection_->pick() == plugin::Pick::none || selection_->names().empty()) {
+            selection_.reset();
+            source_exhausted(source_->peek(scope()).next_due);
+        } else {
+            context_.store.pop_list(store_deadline(), claim_args(source_waited_for_window()),
+                                    selection_->names(),
+                                    on_claim([this](PopResult& result) { claimed(result); }));
+        }
+    }
+
+    void claimed(PopResult& result) {
+        record(result);
+        if (!result.partitions.empty()) {
+            deliver(result, more_is_ready(true));
+        } else if (++round_ < kMaxRounds) {
+            select();
+        } else if (request_.wait) {
+            end_empty();
+        } else {
+            source_exhausted(source_->peek(scope()).next_due);
+        }
+    }
+
+    /// Lets the database find the candidates.
+    void scan() {
+        context_.store.pop_wildcard(store_deadline(), claim_args(),
+                                    on_claim([this](PopResult& result) { scanned(result); }));
+    }
+
+    void scanned(PopResult& result) {
+        const bool source_asked = selection_.has_value();
+        record(result);
+        if (result.partitions.empty()) {
+            end_empty();
+            return;
+        }
+        if (!source_asked) { // the source did not know of these messages, and there may be more
+            context_.probe.found(pending_query(request_));
+        }
+        deliver(result, more_is_ready(reached_a_limit(result)));
+    }
+
+    /// Without a mesh, the source learns of a push to another broker only at its next reseed. A pop
+    /// that does not wait therefore asks the database now and then.
+    void source_exhausted(SteadyTime next_due) {
+        if (!request_.wait && !probed_ &&
+            context_.probe.due(pending_query(request_), context_.options.probe_interval)) {
+            if_pending([this] { scan(); });
+        } else {
+            end({.next_due = next_due});
+        }
+    }
+
+    void end_empty() {
+        const auto ready = source_->peek(scope());
+        end({.next_due = ready.state == ReadyState::ready ? context_.clock.now() + kRetryPause
+                                                          : ready.next_due});
+    }
+
+    /// Reports the verdicts to the source, and notes whether the group is registered.
+    void record(const PopResult& result) {
+        if (selection_) {
+            selection_->settle(result, request_.auto_ack, claimed_at_);
+            selection_.reset();
+        }
+        if (result.seeded) {
+            context_.seeded.add(state_->key, request_.group, result.conflates);
+            conflates_ = result.conflates;
+        } else {
+            context_.seeded.forget(state_->key, request_.group);
+        }
+    }
+
+    /// @param guess the result if the source does not know
+    bool more_is_ready(bool guess) const {
+        const auto state = source_->peek(scope()).state;
+        return state == ReadyState::ready || (state != ReadyState::nothing && guess);
+    }
+
+    /// A scan that reached none of its limits has seen everything that was pending.
+    bool reached_a_limit(const PopResult& result) const {
+        std::int64_t messages = 0;
+        for (const auto& partition : result.partitions) {
+            for (const auto& segment : partition.segments) {
+                messages += segment.take;
+            }
+        }
+        return messages >= size_.batch || std::ssize(result.partitions) >= size_.partitions ||
+               !std::ranges::all_of(result.partitions, &PoppedPartition::drained);
+    }
+
+    /// The database applies windowBuffer itself, unless the source has held these candidates back
+    /// for exactly the queue's window.
+    bool source_waited_for_window() const {
+        const auto config =
+            context_.configs.known(state_->key, context_.clock.now(), kMaxSettingsAge);
+        return config && config->visible.window > Nanoseconds{0} &&
+               selection_->window_held() == config->visible.window;
+    }
+
+    const SourcePtr source_ = context_.sources.serving(request_.tenant, request_.queue);
+    std::optional<HeldSelection> selection_; ///< requeues its candidates if the claim fails
+    std::uint32_t round_ = 0;
+    bool conflates_ = false;
+    bool probed_ = false;
+};
+
+} // namespace
+
+std::shared_ptr<Poll> make_source_poll(std::shared_ptr<PopState> state, Poll::End end) {
+    return std::make_shared<SourcePoll>(std::move(state), std::move(end));
+}
+
+} // namespace queen::broker

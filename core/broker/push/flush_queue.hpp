@@ -1,0 +1,74 @@
+#pragma once
+#include "base/permits.hpp"
+#include "broker/push/push_job.hpp"
+
+#include <deque>
+#include <list>
+#include <mutex>
+#include <unordered_map>
+
+namespace queen::broker {
+
+/// Holds pushed messages until they can be written, and decides what each flush contains.
+///
+/// A flush starts as soon as a permit is free, so an idle broker adds no wait. Under load, messages
+/// collect behind the running flushes. Those for one partition become one segment.
+///
+/// Partitions that were locked, or whose dedup check is slow, go into a separate flush in waiting
+/// mode. One such flush runs at a time and needs no permit, so it does not hold up the others.
+///
+/// Invariant: a partition with messages is in exactly one of `ready_`, `contended_` or a flush.
+/// Locks: `mutex_` is taken before that of the permits.
+/// @thread any
+class FlushQueue {
+public:
+    /// One request's messages for one partition.
+    struct Part {
+        std::shared_ptr<PushJob> job;
+        std::size_t group;
+        std::size_t bytes; ///< of memory, estimated
+        SegmentPacker::Part messages() const { return job->messages(group); }
+        std::size_t size() const { return messages().group.items.size(); }
+    };
+    /// The parts that a flush is writing to one partition, and the state of their retries.
+    struct Segment {
+        std::list<Part> parts;
+        AppendMode mode = AppendMode::immediate; ///< of the next attempt
+        std::optional<SegmentForm> form;
+        int lost_races = 0;
+    };
+    struct Partition {
+        const std::string* key = nullptr;
+        Segment segment;         ///< owned by the flush that has the partition
+        std::list<Part> waiting; ///< requires `mutex_`
+    };
+    struct Flush {
+        std::vector<Partition*> partitions;
+        AppendMode mode = AppendMode::immediate;
+        Permits::Permit permit;
+        std::list<Part> finished; ///< the flush moves a part here when its result is final
+    };
+
+    FlushQueue(const Clock& clock, const Push::Options& options);
+
+    /// Returns false, and queues nothing, if too much is pending.
+    bool add(const std::shared_ptr<PushJob>& job);
+    /// Returns the next flush that may start, if there is one.
+    std::optional<Flush> take();
+    /// Ends a flush. Parts that are left in a segment are sent again before any later ones.
+    void release(Flush& flush);
+
+    Permits::Stats permits() const { return permits_.stats(); }
+
+private:
+    const Push::Options& options_;
+    Permits permits_;
+    std::mutex mutex_;
+    std::unordered_map<std::string, Partition> partitions_;
+    std::deque<Partition*> ready_;
+    std::deque<Partition*> contended_;
+    bool waiting_flush_running_ = false;
+    std::size_t pending_bytes_ = 0;
+};
+
+} // namespace queen::broker

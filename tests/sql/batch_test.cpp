@@ -1,0 +1,220 @@
+// The statements that serve many requests at once, and how their cost grows.
+#include "base/text.hpp"
+#include "model/segment.hpp"
+#include "sql/sql_fixture.hpp"
+
+namespace queen::test {
+namespace {
+
+class Batch : public SqlTest {
+protected:
+    Batch() : SqlTest(Database::own) {
+        sql.script(R"(
+            create function tenants(n integer) returns uuid[] language sql
+                return array_fill('00000000-0000-0000-0000-000000000001'::uuid, array[n]);
+            create function ids(first integer, last integer) returns bytea language sql
+                return (select string_agg(decode(md5(i::text), 'hex'), '')
+                        from generate_series(first, last) i);
+            create function fill(q text, first integer, last integer) returns bigint language sql
+                return (select count(*)
+                        from (select count(*)::int n, array_agg(q) qs, array_agg('p' || i) ps,
+                                     array_agg(ids(i, i)) hs
+                              from generate_series(first, last) i) a,
+                             queen.log_append_v1(tenants(n), qs, ps, hs, hs)))");
+    }
+
+    /// Appends one new message to each partition of q without waiting.
+    std::string append(const std::vector<std::string>& partitions, const SqlArg& cached = nullptr) {
+        return sql
+            .query(R"(
+            select n || '=' || status from cardinality($1::text[]) c, queen.log_append_v1(
+                tenants(c), array_fill('q'::text, array[c]), $1, array_fill(ids($2, $2), array[c]),
+                array_fill('x'::bytea, array[c]), null, array[$3::uuid], p_wait => false,
+                p_lock_timeout => '20ms'))",
+                   {partitions, ++last_id_, cached})
+            .column(0);
+    }
+
+    /// Pop i takes one partition of q for the worker w<i>, in the group groups[i].
+    std::string claim(const std::vector<std::string>& candidates, const std::string& ends,
+                      const std::vector<std::string>& groups, std::int64_t bytes = 1 << 30) {
+        return sql
+            .query(R"(
+            select concat_ws(':', (claim).pop, (claim).partition, (claim).verdict, (claim).messages)
+            from cardinality($3::text[]) c, queen.log_claim_v1(
+                array_fill('q'::text, array[cardinality($1::text[])]), $1, $2, tenants(c), $3,
+                array(select 'w' || generate_series(1, c)), array_fill(100, array[c]),
+                array_fill(1, array[c]), array_fill($4::bigint, array[c]), null,
+                array_fill(false, array[c]), null, null, null, array_fill(false, array[c]))
+            order by (claim).candidate)",
+                   {candidates, ends, groups, bytes})
+            .column(0);
+    }
+
+    void store_compressed(const std::string& partition, int messages, std::size_t bytes) {
+        sql.query(
+            "select queen.log_push_one_v1('q', $1, $2, ids($3, $3::int + $2::int - 1), -1, $4)",
+            {partition, messages, last_id_ += 100,
+             "\\x" + to_hex(compress_segment(std::string(bytes, 'x')))});
+    }
+
+    /// The pages that a statement touches, in shared buffers and in temporary files.
+    std::int64_t pages(const std::string& statement) {
+        return sql.integer("select sum(value::bigint) from jsonb_each_text($1::jsonb #> "
+                           "'{0,Plan}') where key ~ '(Shared (Hit|Read)|Temp .*) Blocks'",
+                           {sql.one("explain (analyze, buffers, format json) " + statement)});
+    }
+
+private:
+    int last_id_ = 1'000'000;
+};
+
+TEST_F(Batch, AnAppendSkipsAPartitionThatIsLockedOrBeingCreated) {
+    sql.script("select fill('q', 1, 3)");
+    SqlSession other = connect();
+    other.script("begin; select fill('q', 3, 4)");
+    EXPECT_EQ(append({"p1", "p3", "p4", "p2"}), "1=queued 4=queued");
+    other.script("commit");
+    EXPECT_EQ(append({"p3", "p4", "p5"}), "1=queued 2=queued 3=queued");
+}
+
+TEST_F(Batch, AnAppendSkipsACachedIdOfADeletedPartition) {
+    append({"p"});
+    const auto id = pid();
+    EXPECT_EQ(append({"p"}, id), "1=queued");
+    sql.query("select queen.delete_queue_v1($1, 'q')", {kTenant});
+    EXPECT_EQ(append({"p"}, id), "");
+    EXPECT_EQ(sql.integer("select count(*) from queen.log_segments"), 0);
+}
+
+TEST_F(Batch, AColdCacheGetsOnePageOfALargeWindowInsteadOfAComparison) {
+    sql.script("select queen.log_append_v1(tenants(1), '{q}', '{p}', array[ids(i + 1, i + 10000)], "
+               "'{x}', p_verified => '{1000000}') from generate_series(0, 190000, 10000) i");
+    EXPECT_EQ(sql.one("select concat_ws(' ', status, tip, below = ids(60001, 200000)) from "
+                      "queen.log_append_v1(tenants(1), '{q}', '{p}', array[ids(1, 1)], '{x}', "
+                      "p_suspects => array['{}'], p_wait => false)"),
+              "deferred 199999 t");
+}
+
+TEST_F(Batch, CreatingPartitionsFindingDuplicatesAndAckingByHashAreLinear) {
+    const auto cost = [&](int size) {
+        const auto n = std::to_string(size);
+        const auto segment = "select queen.log_push_one_v1('d" + n + "', 'p', " + n + ", ids(1, " +
+                             n + "), -1, 'x')";
+        sql.script(segment);
+        pop({.queue = "d" + n, .budget = size});
+        return std::vector{pages("select fill('q" + n + "', 1, " + n + ")"), pages(segment),
+                           pages("select queen.log_ack_by_hash_v1('" + pid("p", "d" + n) +
+                                 "', 'g', 'w', array_agg(ids(i, i)), array_agg('completed'::text)) "
+                                 "from generate_series(1, " +
+                                 n + ") i")};
+    };
+    cost(1); // the plans are made while the tables are empty
+    const auto small = cost(500);
+    const auto large = cost(5000);
+    for (std::size_t i = 0; i < small.size(); ++i) {
+        EXPECT_LT(large[i], 15 * small[i]) << i;
+    }
+}
+
+TEST_F(Batch, EachPopVisitsItsOwnCandidatesAndGetsItsOwnLease) {
+    sql.script("select fill('q', 1, 3)");
+    EXPECT_EQ(claim({"none", "p1", "p3", "p2", "p1"}, "{3,4,5}", {"g", "g", "h"}),
+              "1:none:empty 1:p1:took:1 2:p2:took:1 3:p1:took:1");
+    EXPECT_EQ(cursor("worker_id", "p1") + cursor("worker_id", "p2") +
+                  cursor("worker_id", "p1", "h"),
+              "w1w2w3");
+}
+
+TEST_F(Batch, TwoPopsInOneBatchNeverGetTheSamePartition) {
+    append({"p"});
+    for (int attempt = 1; attempt <= 2; ++attempt) { // with a new cursor, then with an existing one
+        EXPECT_EQ(claim({"p", "p"}, "{1,2}", {"g", "g"}), "1:p:took:1");
+        EXPECT_EQ(cursor("worker_id || ' ' || attempt_count"), "w1 " + std::to_string(attempt));
+        clock(100);
+    }
+}
+
+TEST_F(Batch, TheUncompressedSizeIsReadFromEveryKindOfHeader) {
+    for (const std::size_t size : {20u, 255u, 256u, 65'791u, 65'792u, 20u << 20}) {
+        EXPECT_EQ(sql.one("select queen._uncompressed_size($1)",
+                          {"\\x" + to_hex(compress_segment(std::string(size, 'x')))}),
+                  std::to_string(size));
+    }
+}
+
+TEST_F(Batch, APopIsBoundedByUncompressedBytes) {
+    for (int i = 0; i < 4; ++i) {
+        store_compressed("p", 10, 20'000);
+    }
+    EXPECT_EQ(claim({"p"}, "{1}", {"a"}, 64'000), "1:p:took:30");
+    EXPECT_EQ(claim({"p"}, "{1}", {"b"}, 10'000), "1:p:took:5");
+    EXPECT_EQ(claim({"p"}, "{1}", {"c"}, 1), "1:p:took:1");
+}
+
+TEST_F(Batch, PopsThatWouldMakeTheResultTooLargeAreLeftForTheNextBatch) {
+    store_compressed("p", 1, 10u << 20);
+    EXPECT_EQ(claim({"p", "p", "p"}, "{1,2,3}", {"a", "b", "c"}), "1:p:took:1 2:p:took:1");
+    EXPECT_EQ(claim({"p"}, "{1}", {"c"}), "1:p:took:1");
+}
+
+TEST_F(Batch, AnAckCompletesOnlyWholeLiveBatchesAndSkipsLockedCursors) {
+    for (const char* name : {"1-good", "2-locked", "3-expired", "4-begun", "5-foreign", "6-good"}) {
+        push("q", name, {"a", "b"});
+        pop({.partition = name,
+             .lease = name[0] == '3' ? 1 : 60,
+             .worker = name[0] == '5' ? "other" : "w"});
+    }
+    ack({{"a", "completed"}}, "w", "4-begun");
+    clock(2);
+    SqlSession other = connect();
+    other.script("begin; select from queen.log_consumers where partition_id = '" + pid("2-locked") +
+                 "' for update");
+    EXPECT_EQ(sql.query(R"(
+        select n || '=' || acked from queen.log_ack_batches_v1(
+            tenants(6), array(select id from queen.log_partitions order by name), '{g,g,g,g,g,g}',
+            '{w,w,w,w,w,w}', '{0,0,0,0,0,0}', '{1,1,1,1,1,1}'))")
+                  .column(0),
+              "1=2 6=2");
+}
+
+TEST_F(Batch, ExtendingALeaseDoesNotReadOtherCursorsAndEndedLeasesArePurged) {
+    push("q", "p", {"a"});
+    pop({});
+    const std::string extend = "select queen.log_renew_lease_v1('w', 600)";
+    sql.script(extend);
+    sql.script("insert into queen.log_consumers (partition_id, consumer_group) select id, 'g' || "
+               "generate_series(1, 20000) from queen.log_partitions");
+    EXPECT_LT(pages(extend), 40);
+    EXPECT_EQ(sql.integer("select queen.log_purge_leases_v1()"), 0);
+    EXPECT_EQ(member(sql.one(extend), "renewed"), "1");
+    ack({{"a", "completed"}});
+    sql.script("select queen.log_history_purge_step_v1(now(), 1)");
+    EXPECT_EQ(sql.integer("select count(*) from queen.log_leases"), 0);
+}
+
+TEST_F(Batch, LookupsDoNotVisitTheRowVersionsThatAnOpenSnapshotKeeps) {
+    append({"p"});
+    pop({});
+    SqlSession dump = connect();
+    dump.script("begin isolation level repeatable read; select count(*) from queen.queues");
+    sql.script("do $$ begin for i in 1..2000 loop update queen.log_partitions set stored_bytes = "
+               "i; update queen.log_consumers set total_consumed = i; end loop; end $$");
+    EXPECT_LT(pages("select * from queen.queues q, queen._partition_by_name(q.id, 'p') p, "
+                    "queen._cursor(p.id, 'g') c, queen._partition_names(p.id) n"),
+              16);
+}
+
+TEST_F(Batch, PartitionsThatAreNotDueDoNotHideOneThatIs) {
+    for (const std::string option : {"delayedProcessing", "windowBuffer"}) {
+        configure(option, "{\"" + option + "\": 60}");
+        clock(0);
+        push(option, "due", {"a"});
+        clock(60);
+        sql.query("select fill($1, 1, 3000)", {option});
+        EXPECT_EQ(wildcard({.queue = option, .partitions = 1}), "due:0+0*1") << option;
+    }
+}
+
+} // namespace
+} // namespace queen::test
