@@ -1,30 +1,30 @@
-/* queen/plugin/abi.h - the binary contract between the broker and a plugin.
+/* queen/plugin/abi.h - the binary interface between the broker and a plugin.
  *
- * Plain C11, no includes beyond the two below: a vendor's compiler, standard library and exception
- * model never have to match the broker's. candidates.hpp, mesh.hpp, timers.hpp and entry.hpp are
- * the C++ face of it.
+ * This header is plain C11, so a plugin's compiler, standard library and exception model need not
+ * match the broker's. candidates.hpp, mesh.hpp, timers.hpp and entry.hpp wrap it for C++.
  *
- * Threads. Every function pointer carries one tag:
- *   [main]    start-up and shutdown, never concurrent with anything else of the same plugin
- *   [worker]  any worker thread, concurrent with itself
- *   [ticker]  one thread, concurrent with [worker]
- *   [any]     any of them
- * The network thread never calls a plugin. No call blocks on I/O; the host measures each call
- * against a budget of 1 ms of the processor, or 1 ms for each thousand marks or rows that it is
- * given, and against a hundred times that by the clock.
+ * Threads. Each function pointer is tagged with the threads that may call it:
+ *   [main]    startup and shutdown; not concurrent with the plugin's other calls unless noted
+ *   [worker]  any worker thread; calls may run concurrently
+ *   [ticker]  a single thread that runs concurrently with the workers
+ *   [any]     any of the above
+ * The network thread never calls a plugin. Calls must not block on I/O. Each call has a budget of 1
+ * ms of CPU time, or 1 ms per thousand marks or rows passed to it, and 100 times that in elapsed
+ * time.
  *
- * Memory. The callee reads its arguments until it returns and copies what it keeps. Only `cookie`
- * is handed over: made in take(), given back exactly once in settle().
+ * Memory. Arguments are valid until the callee returns, so it must copy anything that it keeps.
+ * Only `cookie` changes owner: take() creates it and settle() receives it exactly once.
  *
- * Times are int64 nanoseconds of the host's steady clock. Names are UTF-8 without NUL and are not
- * terminated: use `size`.
+ * Times are int64 nanoseconds on the host's steady clock. Names are UTF-8, contain no NUL and are
+ * not NUL-terminated: use `size`.
  *
- * Growth. A struct that has `size` grows at its end, inside one ABI major; read a field only when
- * it lies inside `size`. Views and array elements (everything without `size`) are frozen. A changed
- * meaning needs a new extension id ("queen.candidates/2"); a changed layout a new QUEEN_ABI_MAJOR.
+ * Compatibility. Within an ABI major version, a struct that begins with `size` may gain fields at
+ * its end. Read a field only if it lies within `size`. All other structs (views and array elements)
+ * are frozen. A change of meaning requires a new extension id ("queen.candidates/2"), and a change
+ * of layout requires a new QUEEN_ABI_MAJOR.
  *
- * Results. int32_t: 0 is success; anything else is a fault that the host counts and survives.
- */
+ * Return values. Unless noted, an int32_t result of 0 means success. The host counts any other
+ * value as a contract violation and keeps running. */
 #ifndef QUEEN_PLUGIN_ABI_H
 #define QUEEN_PLUGIN_ABI_H
 #include <stddef.h>
@@ -34,7 +34,8 @@
 #define QUEEN_ABI_MAJOR 1u
 #define QUEEN_ABI_MINOR 1u
 
-/* The lowest minor that has all of a kind: what a stamp says when its plugin uses no more. */
+/* The lowest ABI minor version that supports each plugin kind. A plugin declares this version
+ * unless it uses newer features. */
 #define QUEEN_CANDIDATES_MINOR 0u
 #define QUEEN_MESH_MINOR 1u
 #define QUEEN_TIMERS_MINOR 1u
@@ -45,18 +46,18 @@
 #define QUEEN_ENTRY_SYMBOL "queen_plugin"
 #define QUEEN_STAMP_SECTION ".queen.stamp"
 
-/* Read from the file, before the library is mapped: nothing of a refused plugin ever runs.
- * This layout is frozen for good. */
+/* ABI metadata. The host reads it from the file before loading the library, so an incompatible
+ * plugin never runs. This layout will never change. */
 typedef struct queen_build_stamp {
     uint32_t magic;
-    uint32_t size; /* sizeof(queen_build_stamp) as the plugin saw it */
+    uint32_t size; /* sizeof(queen_build_stamp) when the plugin was built */
     uint16_t abi_major;
-    uint16_t abi_minor;      /* lowest host minor that has all this plugin uses */
+    uint16_t abi_minor;      /* lowest host minor version that the plugin requires */
     uint32_t build;          /* QUEEN_BUILD_*; must equal the host's */
     char platform[32];       /* "linux-x86_64" */
-    char exact_host[32];     /* "" = stable ABI; else the one host version that may load it */
+    char exact_host[32];     /* required host version, or "" for any with this ABI */
     char plugin_id[48];      /* reverse-DNS for vendors: "com.acme.priority" */
-    char plugin_version[16]; /* the plugin's own */
+    char plugin_version[16]; /* version of the plugin itself */
 } queen_build_stamp;
 
 typedef struct queen_str {
@@ -71,7 +72,7 @@ typedef struct queen_uuid {
 typedef struct queen_error {
     uint32_t size;
     int32_t code;      /* 0 = ok, else a queen_error_code */
-    char option[48];   /* the option at fault, or ""; the host adds file:line:column */
+    char option[48];   /* the invalid option, or ""; the host adds file:line:column */
     char message[256]; /* one sentence, no trailing newline */
 } queen_error;
 
@@ -84,8 +85,8 @@ enum queen_option_type {
     QUEEN_OPTION_BOOL = 4
 };
 
-/* One row of a plugin's option table. The host checks YAML against it before any instance exists.
- */
+/* One row of a plugin's option table. The host validates the configuration against the table before
+ * it creates an instance. */
 typedef struct queen_option {
     const char* name;
     int32_t type;         /* queen_option_type */
@@ -100,36 +101,37 @@ typedef struct queen_option {
 
 enum queen_log_level { QUEEN_LOG_ERROR = 1, QUEEN_LOG_WARNING, QUEEN_LOG_INFO, QUEEN_LOG_DEBUG };
 
-/* What the broker offers to every plugin. One queen_host per instance; valid until destroy
- * returns. */
+/* Broker services for all plugins. Each instance has its own queen_host, which is valid until
+ * destroy() returns. */
 typedef struct queen_host {
     uint32_t size;
     uint32_t reserved;
     void* self;
-    int64_t (*now)(const struct queen_host* host); /* [any] steady clock, never goes back */
+    int64_t (*now)(const struct queen_host* host); /* [any] monotonic clock */
     void (*log)(const struct queen_host* host, int32_t level, queen_str text); /* [any] */
-    /* [main] effective value of an option; non-zero when there is no such option of that type.
-     * Durations are int64 ns, bools 0 or 1. */
+    /* [main] Reads the effective value of an option. Returns non-zero if no option has that name
+     * and type. Durations are in ns, and booleans are 0 or 1. */
     int32_t (*option_int)(const struct queen_host* host, const char* name, int64_t* out);
     int32_t (*option_str)(const struct queen_host* host, const char* name, queen_str* out);
-    /* [any] NULL when this host does not have it. */
+    /* [any] Returns NULL if the host does not support the extension. */
     const void* (*extension)(const struct queen_host* host, const char* id);
 } queen_host;
 
 typedef struct queen_plugin_entry {
     uint32_t size;
     uint32_t option_count;
-    const queen_option* options; /* data, so that YAML is checked before any code runs */
-    /* [any] e.g. QUEEN_CANDIDATES; NULL when this plugin is not of that kind. It is of one. */
+    const queen_option* options; /* static data, used to validate the configuration */
+    /* [any] Returns the function table for an id such as QUEEN_CANDIDATES, or NULL if the plugin is
+     * of another kind. A plugin implements exactly one kind. */
     const void* (*get_factory)(const char* extension_id);
 } queen_plugin_entry;
 
-/* ---- candidates: where a pop's partitions come from --------------------------------------- */
+/* ---- Candidate sources: select the partitions for a pop ---- */
 
 #define QUEEN_CANDIDATES "queen.candidates/1"
 #define QUEEN_HOST_CANDIDATES "queen.host.candidates/1"
 
-/* `key` is tenant 0x1f name: byte for byte the key of the wake gate. */
+/* `key` is the tenant, the byte 0x1f and the name. The wake gate uses the same key. */
 typedef struct queen_queue {
     queen_str key, tenant, name;
 } queen_queue;
@@ -140,10 +142,10 @@ typedef struct queen_scope {
 } queen_scope;
 
 enum queen_ready_state {
-    QUEEN_NOTHING = 0,  /* nothing pending: the host parks without a statement */
-    QUEEN_READY = 1,    /* take() has something to offer */
-    QUEEN_COLD = 2,     /* knows nothing yet: take() will answer QUEEN_PICK_SCAN */
-    QUEEN_ASK_STORE = 3 /* cannot tell: the host probes the store, once per scope */
+    QUEEN_NOTHING = 0,  /* nothing is pending: the pop parks without a query */
+    QUEEN_READY = 1,    /* take() has candidates */
+    QUEEN_COLD = 2,     /* no state yet: take() will return QUEEN_PICK_SCAN */
+    QUEEN_ASK_STORE = 3 /* unknown: the host checks the database, once per scope */
 };
 
 typedef struct queen_readiness {
@@ -151,51 +153,51 @@ typedef struct queen_readiness {
     int32_t reserved;
     uint64_t partitions; /* estimates, biased low; 0 when not known */
     uint64_t messages;
-    int64_t next_due; /* steady ns at which something may become ready; INT64_MAX: not known */
+    int64_t next_due; /* when a partition may become ready; INT64_MAX if unknown */
 } queen_readiness;
 
 typedef struct queen_take {
     queen_scope scope;
-    uint32_t round;      /* 0 first; the host asks again, at most 4 rounds in one pop */
-    uint32_t partitions; /* most partitions the pop claims */
-    uint64_t messages;   /* most messages the pop delivers */
-    uint64_t limit;      /* most names the host accepts: clamp(8 x partitions, 16, 256) */
+    uint32_t round;      /* starts at 0; a pop has at most 4 rounds */
+    uint32_t partitions; /* maximum number of partitions to claim */
+    uint64_t messages;   /* maximum number of messages to deliver */
+    uint64_t limit;      /* maximum number of names: clamp(8 x partitions, 16, 256) */
 } queen_take;
 
-/* Valid during take() only. A name offered twice, or beyond the limit, is ignored and counted. */
+/* Valid only during take(). A duplicate name or a name over the limit is ignored and counted as a
+ * contract violation. */
 typedef struct queen_name_sink {
     void* self;
     int32_t (*add)(void* self, queen_str partition, uint64_t token); /* 0: room for more */
 } queen_name_sink;
 
 enum queen_pick {
-    QUEEN_PICK_NONE = 0,  /* nothing to offer; ends the rounds */
+    QUEEN_PICK_NONE = 0,  /* no candidates; this is the last round */
     QUEEN_PICK_NAMES = 1, /* claim among the names given to the sink */
-    QUEEN_PICK_SCAN = 2   /* let the store look for candidates itself */
+    QUEEN_PICK_SCAN = 2   /* let the database select the partitions */
 };
 
-#define QUEEN_HOLDS_WINDOW 0x1u /* the source debounced windowBuffer for these names itself */
+#define QUEEN_HOLDS_WINDOW 0x1u /* the source has already applied windowBuffer */
 
 typedef struct queen_selection {
     int32_t pick; /* queen_pick */
     uint32_t flags;
-    int64_t window; /* with QUEEN_HOLDS_WINDOW: the windowBuffer it held for, ns */
-    void*
-        cookie; /* given back exactly once in settle(), whatever becomes of the pop; may be NULL */
+    int64_t window; /* with QUEEN_HOLDS_WINDOW: the windowBuffer applied, in ns */
+    void* cookie;   /* passed to settle() exactly once, even if the pop fails; may be NULL */
 } queen_selection;
 
 enum queen_verdict_kind {
     QUEEN_TOOK_LEASED = 1, /* delivered under a lease until `until` */
     QUEEN_TOOK_ACKED = 2,  /* delivered and committed */
     QUEEN_EMPTY = 3,       /* nothing deliverable */
-    QUEEN_LEASED = 4,      /* somebody else holds it until `until` */
-    QUEEN_REQUEUE = 5      /* not evaluated: the pop was full, failed or died */
+    QUEEN_LEASED = 4,      /* another consumer holds the lease until `until` */
+    QUEEN_REQUEUE = 5      /* not evaluated: the pop was full, failed or was abandoned */
 };
 
 typedef struct queen_verdict {
-    uint64_t token; /* as offered; 0 for partitions the store found itself */
+    uint64_t token; /* from take(); 0 if the database selected the partition */
     queen_str partition;
-    queen_uuid partition_id; /* zero when the store did not say */
+    queen_uuid partition_id; /* zero if unknown */
     int32_t kind;            /* queen_verdict_kind */
     int32_t drained;         /* 1: the claim reached the partition's end */
     uint64_t frames;
@@ -218,7 +220,7 @@ typedef struct queen_mark {
 typedef struct queen_queue_config {
     int64_t delay;   /* delayedProcessing, ns */
     int64_t window;  /* windowBuffer, ns */
-    int64_t read_at; /* steady ns at which the store was asked */
+    int64_t read_at; /* when the configuration was read from the database */
 } queen_queue_config;
 
 typedef struct queen_reseed_row {
@@ -226,74 +228,78 @@ typedef struct queen_reseed_row {
     queen_uuid partition_id;
 } queen_reseed_row;
 
-#define QUEEN_RESEED_ENOUGH 2 /* what reseed_page() answers when it needs no more rows */
-#define QUEEN_MISSED_FORGET 2 /* what missed() answers when the source would rather begin anew */
+#define QUEEN_RESEED_ENOUGH 2 /* returned by reseed_page() to stop the scan */
+#define QUEEN_MISSED_FORGET 2 /* returned by missed() to request a state reset */
 
 typedef void (*queen_stat_fn)(void* self, queen_str name, double value);
 
-/* What the host gives to candidate sources. */
+/* Broker services for candidate sources. */
 typedef struct queen_host_candidates {
     uint32_t size;
     uint32_t reserved;
-    /* [any, no plugin lock held] wakes pops parked on the queue; `group` NULL means all groups. */
+    /* [any, no plugin lock held] Wakes pops parked on the queue. A NULL `group` means all
+     * groups. */
     void (*wake)(const queen_host* host, const queen_queue* queue, const queen_str* group,
                  uint64_t ready);
-    /* [any] returns at once; the host walks the partitions on a worker: configured(),
-     * reseed_page() per page, then exactly one reseed_done(). A page covers up to 10,000 partitions
-     * and has a row for each that may have something, so perhaps none; more than one page says that
-     * the queue is large. window: only partitions written at most that many ns ago, 0 = all. */
+    /* [any] Starts a partition scan and returns immediately. A worker calls configured(), then
+     * reseed_page() for each page, then reseed_done() exactly once. A page covers up to 10,000
+     * partitions and lists those that may have messages, so it can be empty. Several pages indicate
+     * a large queue. A non-zero `window` limits the scan to partitions written in the last `window`
+     * ns. */
     void (*reseed)(const queen_host* host, const queen_scope* scope, uint64_t ticket,
                    int64_t window);
-    /* [any] pulls the next tick() forward. */
+    /* [any] Moves the next tick() to `when` if that is earlier. */
     void (*tick_at)(const queen_host* host, int64_t when);
 } queen_host_candidates;
 
-/* The first five are required; the rest may be NULL. */
+/* The first five functions are required. The rest may be NULL. */
 typedef struct queen_candidates {
     uint32_t size;
     uint32_t reserved;
     void* (*create)(const queen_host* host, queen_error* error); /* [main] NULL on failure */
-    /* [main, or the worker that settles last] no other call of this instance runs or follows */
+    /* [main, or the worker that makes the last settle() call] No other call on this instance runs
+     * concurrently or afterwards. */
     void (*destroy)(void* self);
-    /* [worker] creates nothing, changes nothing. */
+    /* [worker] Reports whether the scope has candidates. Must not create or change state. */
     int32_t (*peek)(void* self, const queen_scope* scope, queen_readiness* out);
-    /* [worker] */
+    /* [worker] Offers candidate partitions to `sink`. */
     int32_t (*take)(void* self, const queen_take* take, const queen_name_sink* sink,
                     queen_selection* out);
-    /* [worker] exactly once per successful take() that left a cookie or offered names. A name
-     * without a verdict was not evaluated: as QUEEN_REQUEUE. */
+    /* [worker] Reports the claim results. Called exactly once for each successful take() that
+     * returned a cookie or offered names. Treat a name without a verdict as QUEEN_REQUEUE. */
     int32_t (*settle)(void* self, const queen_scope* scope, void* cookie,
                       const queen_verdict* verdicts, size_t count);
-    /* [worker] after the commit; `group` NULL means every group. */
+    /* [worker] Reports new messages after their commit. A NULL `group` means all groups. */
     int32_t (*mark)(void* self, const queen_queue* queue, const queen_str* group, int32_t origin,
                     const queen_mark* marks, size_t count);
-    /* [worker] a lease ended; covered: the whole batch was completed. */
+    /* [worker] Reports the end of a lease. `covered` is set if the whole batch was completed. */
     int32_t (*released)(void* self, const queen_queue* queue, queen_str group,
                         const queen_uuid* partition_id, int32_t covered);
-    /* [worker] this partition of the queue has this id. */
+    /* [worker] Reports the id of a partition. */
     int32_t (*learn)(void* self, const queen_queue* queue, queen_str partition,
                      const queen_uuid* partition_id);
-    /* [worker] drop what is known; `queue` or `group` NULL means any. */
+    /* [worker] Discards cached state. A NULL `queue` or `group` matches all. */
     int32_t (*forget)(void* self, queen_str tenant, const queen_str* queue, const queen_str* group);
-    /* [worker] */
+    /* [worker] Reports the configuration of a queue. */
     int32_t (*configured)(void* self, const queen_queue* queue, const queen_queue_config* config);
-    /* [worker] QUEEN_RESEED_ENOUGH ends the walk without being a fault; any other non-zero is one,
-     * and ends it too. */
+    /* [worker] Delivers one page of a scan. Return QUEEN_RESEED_ENOUGH to stop the scan. Any other
+     * non-zero value also stops it, but counts as a contract violation. */
     int32_t (*reseed_page)(void* self, const queen_scope* scope, uint64_t ticket,
                            const queen_reseed_row* rows, size_t count);
-    /* [worker] */
+    /* [worker] Called exactly once for each reseed() request. */
     int32_t (*reseed_done)(void* self, const queen_scope* scope, uint64_t ticket, int32_t complete);
-    /* [ticker] returns when it wants to be called next, INT64_MAX for never. */
+    /* [ticker] Returns the time of the next tick, or INT64_MAX for none. */
     int64_t (*tick)(void* self, int64_t now);
     /* [any] */
     void (*stats)(void* self, void* sink, queen_stat_fn add);
-    /* [worker] marks of other brokers may have been lost, for no scope in particular: look again,
-     * soon, wherever "nothing" was answered. QUEEN_MISSED_FORGET is no fault; it, a fault, and NULL
-     * have the host drop what is known, scope by scope as pops come to them. */
+    /* [worker] Reports that marks from other brokers may have been lost in any scope. The source
+     * should soon recheck every scope that it reported as empty. If this function is NULL, fails or
+     * returns QUEEN_MISSED_FORGET (which is not an error), the host instead discards the state of
+     * each scope at its next pop. */
     int32_t (*missed)(void* self);
 } queen_candidates;
 
-/* ---- mesh: how brokers over one database hint each other ---------------------------------- */
+/* ---- Mesh: carries hints between brokers that share a database ---- */
 
 #define QUEEN_MESH "queen.mesh/1"
 #define QUEEN_HOST_MESH "queen.host.mesh/1"
@@ -302,183 +308,185 @@ typedef struct queen_candidates {
 enum queen_hint_kind {
     QUEEN_HINT_STORED = 1,     /* messages were stored in `partition` */
     QUEEN_HINT_MOVED = 2,      /* cursors of `group` were moved or deleted; partition empty: all */
-    QUEEN_HINT_CONFIGURED = 3, /* the queue has other settings */
+    QUEEN_HINT_CONFIGURED = 3, /* the queue's configuration changed */
     QUEEN_HINT_DELETED = 4,    /* the queue was deleted */
-    QUEEN_HINT_SWITCHED = 5    /* a switch of all brokers was set: `subject` names it */
+    QUEEN_HINT_SWITCHED = 5    /* the cluster-wide switch `subject` was set */
 };
 
-/* One thing that other brokers may want to look at. Never the truth: whoever hears it looks in the
- * database. Names that do not apply are empty. */
+/* Notifies other brokers of a change. A hint is advisory: the receiver reads the actual state from
+ * the database. Fields that do not apply are empty. */
 typedef struct queen_hint {
     int32_t kind;     /* queen_hint_kind */
-    int32_t enabled;  /* QUEEN_HINT_SWITCHED: what it was set to */
-    queen_str tenant; /* uuid text; empty from a peer that did not say: every tenant's */
+    int32_t enabled;  /* QUEEN_HINT_SWITCHED: the new value */
+    queen_str tenant; /* UUID string; empty means all tenants */
     queen_str queue;
     queen_str partition;
     queen_str group;
-    /* QUEEN_HINT_SWITCHED: "maintenance" (pushes), "pop_maintenance", "timers_schedule",
-     * "timers_fire"; others may come, and are carried like these. */
+    /* QUEEN_HINT_SWITCHED: "maintenance" (pushes), "pop_maintenance", "timers_schedule" or
+     * "timers_fire". A mesh must also carry values that it does not know. */
     queen_str subject;
 } queen_hint;
 
-/* What a mesh knows of another broker. Views are valid during the call. */
+/* The status of a peer. The strings are valid only during the call. */
 typedef struct queen_peer {
-    queen_str address;                /* as configured, or as it came; may repeat */
-    queen_str server_id;              /* empty until it said hello */
+    queen_str address;                /* configured or remote address; may repeat */
+    queen_str server_id;              /* empty until the handshake */
     int32_t connected;                /* 1: hints can be sent to it */
-    int32_t alive;                    /* 1: it was heard of within the dead threshold */
-    int64_t silent;                   /* ns since it was heard of last; INT64_MAX: never */
+    int32_t alive;                    /* 1: it sent data within the dead threshold */
+    int64_t silent;                   /* ns since it last sent data; INT64_MAX: never */
     uint64_t sent, received, dropped; /* frames */
     uint64_t queued;                  /* frames waiting to be sent */
 } queen_peer;
 
 typedef void (*queen_peer_fn)(void* self, const queen_peer* peer);
 
-/* What the host gives to a mesh. */
+/* Broker services for mesh plugins. */
 typedef struct queen_host_mesh {
     uint32_t size;
     uint32_t reserved;
-    /* [any, the mesh's own threads too] hints of a peer; takes a copy and returns at once. Not
-     * before start() is called, not after stop() has returned. */
+    /* [any, including mesh threads] Delivers hints received from a peer. Copies them and returns
+     * immediately. Call it only between the call to start() and the return of stop(). */
     void (*heard)(const queen_host* host, const queen_hint* hints, size_t count);
-    /* [any, the mesh's own threads too] hints of peers may have been lost: a link on which they
-     * come was made, for the first time or again, or what had come was dropped. Returns at once,
-     * and costs the broker a look at the database: say it when it is so, not for each hint. From
-     * start() to stop(), as heard(). */
+    /* [any, including mesh threads] Reports that hints may have been lost, because an inbound
+     * connection was established or received hints were dropped. Returns immediately. The broker
+     * then queries the database, so call it once per event rather than once per hint. It may be
+     * called during the same period as heard(). */
     void (*missed)(const queen_host* host);
 } queen_host_mesh;
 
-/* For plugins that open connections of their own to the broker's database. */
+/* For plugins that open their own connections to the broker's database. */
 typedef struct queen_host_database {
     uint32_t size;
     uint32_t reserved;
-    /* [any] connection string for libpq, with what it takes to log in; valid until destroy
-     * returns. Never write it to a log. */
+    /* [any] Returns a libpq connection string that is valid until destroy() returns. It includes
+     * credentials, so never log it. */
     queen_str (*conninfo)(const queen_host* host);
 } queen_host_database;
 
-/* All but stats and peers are required. */
+/* All functions except stats and peers are required. */
 typedef struct queen_mesh {
     uint32_t size;
     uint32_t reserved;
     void* (*create)(const queen_host* host, queen_error* error); /* [main] NULL on failure */
     void (*destroy)(void* self); /* [main] after stop(); no other call runs or follows */
-    /* [main] once, when the broker is ready to hear. A port that is taken is no failure: it is
-     * logged and counted, and the broker goes on without peers. Non-zero stops the boot, and no
-     * stop() follows. */
+    /* [main] Called once, when the broker is ready to receive hints. If the port is in use, log and
+     * count the problem and return 0; the broker continues without peers. A non-zero result aborts
+     * startup, and stop() is not called. */
     int32_t (*start)(void* self, queen_error* error);
-    /* [main] once, perhaps while [worker] calls run; ends the mesh's threads. */
+    /* [main] Stops the mesh's threads. Called once, possibly during [worker] calls. */
     void (*stop)(void* self);
-    /* [worker] non-zero when hints would go anywhere. Takes no lock: it is asked for each push. */
+    /* [worker] Returns non-zero if any peer would receive hints. Called for every push, so it must
+     * not take a lock. */
     int32_t (*listened)(void* self);
-    /* [worker] queues hints for every peer, or drops and counts them; never waits. */
+    /* [worker] Queues hints for every peer, or drops and counts them. Must not block. */
     int32_t (*publish)(void* self, const queen_hint* hints, size_t count);
     void (*stats)(void* self, void* sink, queen_stat_fn add); /* [any] */
     void (*peers)(void* self, void* sink, queen_peer_fn add); /* [any] */
 } queen_mesh;
 
-/* ---- timers: when messages that wait for their time are put into the log -------------------- */
+/* ---- Timer drivers: decide when scheduled messages are appended to the log ---- */
 
 #define QUEEN_TIMERS "queen.timers/1"
 #define QUEEN_HOST_TIMERS "queen.host.timers/1"
 
-#define QUEEN_TIMER_SHARDS 64u  /* for good: shards spread contention, nobody owns one */
-#define QUEEN_TIMER_BATCHES 16u /* that a driver has at once, claims under way among them */
+#define QUEEN_TIMER_SHARDS 64u  /* fixed; shards reduce contention and have no owner */
+#define QUEEN_TIMER_BATCHES 16u /* limit per driver, including claims in progress */
 
-/* What became of a call into the store. */
+/* The outcome of a database call. */
 enum queen_timer_outcome {
     QUEEN_TIMER_OK = 0,
-    QUEEN_TIMER_TRANSIENT = 1, /* the database was away, busy or cut the call off: nothing counts */
-    QUEEN_TIMER_PERMANENT = 2, /* it would fail again: counts as an attempt of what was fired */
-    QUEEN_TIMER_CONFIG = 3,    /* as permanent, and the schema is at fault (SQLSTATE class 42) */
-    QUEEN_TIMER_PAUSED = 4,    /* firing is switched off: nothing was done */
-    QUEEN_TIMER_CONTENDED = 5  /* others were in the way of this call: nothing counts, and what is
-                                * for another destination may go */
+    QUEEN_TIMER_TRANSIENT = 1, /* database unavailable, busy or interrupted; not an attempt */
+    QUEEN_TIMER_PERMANENT = 2, /* a retry would fail too; counts as an attempt */
+    QUEEN_TIMER_CONFIG = 3,    /* permanent, caused by the schema (SQLSTATE class 42) */
+    QUEEN_TIMER_PAUSED = 4,    /* firing is disabled; nothing was done */
+    QUEEN_TIMER_CONTENDED = 5  /* contention; not an attempt; other destinations can proceed */
 };
 
 enum queen_timer_result {
-    QUEEN_TIMER_FIRED = 1,     /* in the log, and its rows are gone, in one transaction */
-    QUEEN_TIMER_DUPLICATE = 2, /* was in the log already; its rows are gone */
-    QUEEN_TIMER_STALE = 3      /* a row was cancelled or claimed by another: released, not fired */
+    QUEEN_TIMER_FIRED = 1,     /* appended and its rows deleted in one transaction */
+    QUEEN_TIMER_DUPLICATE = 2, /* already in the log; its rows were deleted */
+    QUEEN_TIMER_STALE = 3      /* a row was cancelled or reclaimed; released without firing */
 };
 
-/* Claimed rows of one destination that become one segment of the log. */
+/* Claimed timers that share a destination and become one log segment. */
 typedef struct queen_timer_segment {
     queen_str tenant;
     uint32_t rows;
-    int32_t attempts; /* the most of its rows */
-    uint64_t bytes;   /* of the packed segment; 0: it cannot be packed, and fails */
-    int64_t late;     /* ns, the most of its rows */
+    int32_t attempts; /* maximum over its rows */
+    uint64_t bytes;   /* packed size; 0 if packing failed, so firing will fail */
+    int64_t late;     /* ns overdue, maximum over its rows */
 } queen_timer_segment;
 
-/* The answer to one call of queen_host_timers. What does not belong to that call is 0. */
+/* The result of one queen_host_timers call. Fields that belong to other calls are 0. */
 typedef struct queen_timer_answer {
     uint32_t size;
     int32_t outcome; /* queen_timer_outcome */
-    queen_str error; /* what the store said; empty when OK */
+    queen_str error; /* database error message; empty on success */
     /* due */
-    int64_t next_in; /* ns until something becomes due, negative: since; INT64_MAX: no timers */
-    uint64_t due;    /* no more than `cap` */
-    int64_t late;    /* ns, of the oldest */
+    int64_t next_in; /* ns until the next timer; negative if overdue; INT64_MAX if none */
+    uint64_t due;    /* number of due timers, at most `cap` */
+    int64_t late;    /* ns by which the oldest timer is overdue */
     int32_t capped;  /* 1: more are due than were counted */
     int32_t reserved;
-    /* claim: `batch` names the rows until release() */
+    /* claim: `batch` identifies the rows until release() */
     uint64_t batch; /* 0: nothing was claimed */
     const queen_timer_segment* segments;
     size_t segment_count;
-    /* fire: by segment asked for */
+    /* fire: one result per requested segment */
     const int32_t* results; /* queen_timer_result */
     size_t result_count;
     /* fail, dead_letter */
-    uint64_t rows;      /* that were handed back, or filed */
-    uint64_t exhausted; /* fail: rows whose attempts are used up; dead_letter files them */
+    uint64_t rows;      /* rows requeued or dead-lettered */
+    uint64_t exhausted; /* fail: rows with no attempts left; see dead_letter() */
 } queen_timer_answer;
 
-/* The store, for a driver. Every call returns at once; its answer comes as one answered(call) on a
- * worker, perhaps before the call has returned. Non-zero: the broker stops, or the call makes no
- * sense (a batch or segment that the driver does not have, one batch too many, a time below 0),
- * which is counted; no answer comes. Times are judged by the database's clock alone. Bit n of
- * `shards` asks for shard n.
- */
+/* Database operations for timer drivers. Each call returns immediately. A worker delivers the
+ * result through one answered(call), possibly before the call returns.
+ *
+ * A non-zero return value means that no result follows: the broker is shutting down, or the call is
+ * invalid (an unknown batch or segment, too many batches, or a negative time). The host counts
+ * invalid calls. Only the database's clock decides when a timer is due. Bit n of `shards` selects
+ * shard n. */
 typedef struct queen_host_timers {
     uint32_t size;
     uint32_t reserved;
     int32_t (*due)(const queen_host* host, uint64_t call, uint64_t shards, uint32_t cap);
-    /* [any] rows whose time has come, oldest first within a shard, fairly over tenants; they are
-     * this driver's for `lease` ns. */
+    /* [any] Leases due timers for `lease` ns, oldest first within a shard and fairly across
+     * tenants. */
     int32_t (*claim)(const queen_host* host, uint64_t call, uint64_t shards, int64_t lease,
                      uint32_t rows, uint32_t rows_per_tenant);
-    /* [any] segments of a batch, by place, in one transaction. */
+    /* [any] Fires the segments at the given indexes of a batch in one transaction. */
     int32_t (*fire)(const queen_host* host, uint64_t call, uint64_t batch, const uint32_t* segments,
                     size_t count);
-    /* [any] hands rows back; they become visible again `backoff` ns from now, with 0 at once and in
-     * their old place. counted: this was an attempt, of which a row has `most`. */
+    /* [any] Requeues rows so that they become visible after `backoff` ns. With 0, they are visible
+     * immediately and keep their position. If `counted` is set, each row uses one of its `most`
+     * attempts. */
     int32_t (*fail)(const queen_host* host, uint64_t call, uint64_t batch, const uint32_t* segments,
                     size_t count, int64_t backoff, queen_str error, int32_t counted, int32_t most);
-    /* [any] files what fail() found exhausted in this batch. */
+    /* [any] Dead-letters the rows of this batch that fail() reported as exhausted. */
     int32_t (*dead_letter)(const queen_host* host, uint64_t call, uint64_t batch, int32_t most);
-    /* [any] forgets a batch. Rows of it that were neither fired nor handed back are handed back by
-     * the broker, uncounted and without a backoff. */
+    /* [any] Releases a batch. The broker requeues its remaining rows without a backoff and without
+     * counting an attempt. */
     void (*release)(const queen_host* host, uint64_t batch);
-    /* [any] pulls the next tick() forward. */
+    /* [any] Moves the next tick() to `when` if that is earlier. */
     void (*tick_at)(const queen_host* host, int64_t when);
 } queen_host_timers;
 
-/* All but stats are required. */
+/* All functions except stats are required. */
 typedef struct queen_timers {
     uint32_t size;
     uint32_t reserved;
     void* (*create)(const queen_host* host, queen_error* error); /* [main] NULL on failure */
     void (*destroy)(void* self); /* [main] after stop(); no other call runs or follows */
-    /* [main] perhaps while other calls run; from here on no call into the store is begun; answers
-     * under way still come. */
+    /* [main] May run concurrently with other calls. Afterwards the driver must not start database
+     * calls, but it still receives the results of calls in progress. */
     void (*stop)(void* self);
-    /* [worker] after the commit: a timer of this broker's becomes due at `earliest`, steady ns. */
+    /* [worker] Reports that this broker committed a timer that is due at `earliest`. */
     int32_t (*scheduled)(void* self, int64_t earliest);
-    /* [worker] once for each call that was taken. After a fault of it the call is over: a batch
-     * that it brought is released, and tick() comes within a second. */
+    /* [worker] Delivers the result of an accepted call, exactly once. If this function fails, the
+     * host releases any batch in the result and calls tick() within a second. */
     int32_t (*answered)(void* self, uint64_t call, const queen_timer_answer* answer);
-    /* [ticker] returns when it wants to be called next, INT64_MAX for never. */
+    /* [ticker] Returns the time of the next tick, or INT64_MAX for none. */
     int64_t (*tick)(void* self, int64_t now);
     void (*stats)(void* self, void* sink, queen_stat_fn add); /* [any] */
 } queen_timers;

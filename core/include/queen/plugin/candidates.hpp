@@ -1,6 +1,6 @@
-// queen/plugin/candidates.hpp - what a candidate source implements. No ABI in sight, so a source is
-// tested like any other class; entry.hpp turns it into the C table of abi.h. The same class is the
-// core's port: the plugin host turns a loaded table back into it.
+// queen/plugin/candidates.hpp - the C++ interface of a candidate source. It does not depend on the
+// ABI, so a source can be tested like any other class. entry.hpp exports it as the C table in
+// abi.h, and the broker wraps a loaded table in the same interface.
 #pragma once
 #include <queen/plugin/common.hpp>
 #include <queen/plugin/types.hpp>
@@ -12,7 +12,7 @@
 
 namespace queen::plugin {
 
-/// A queue as plugins see it. `key` is tenant 0x1f name, byte for byte the wake gate's key.
+/// `key` is the tenant, the byte 0x1f and the name. The wake gate uses the same key.
 struct Queue {
     std::string_view key;
     std::string_view tenant;
@@ -25,54 +25,54 @@ struct Scope {
 };
 
 enum class ReadyState {
-    nothing,  ///< nothing pending: the pop parks without a statement
-    ready,    ///< take() has something to offer
-    cold,     ///< knows nothing yet: take() answers Pick::scan
-    ask_store ///< cannot tell: the host probes the store, once per scope
+    nothing,  ///< nothing is pending: the pop parks without a query
+    ready,    ///< take() has candidates
+    cold,     ///< no state yet: take() will return Pick::scan
+    ask_store ///< unknown: the host checks the database, once per scope
 };
 
 struct Readiness {
     ReadyState state = ReadyState::nothing;
     std::uint64_t partitions = 0;            ///< estimate, biased low
     std::uint64_t messages = 0;              ///< estimate, biased low
-    SteadyTime next_due = SteadyTime::max(); ///< when something may become ready
+    SteadyTime next_due = SteadyTime::max(); ///< when a partition may become ready
 };
 
 struct Take {
     Scope scope;
-    std::uint32_t round = 0;      ///< 0 first; at most 4 rounds in one pop
-    std::uint32_t partitions = 1; ///< most partitions the pop claims
-    std::uint64_t messages = 1;   ///< most messages the pop delivers
-    std::uint64_t limit = 16;     ///< most names that are accepted
+    std::uint32_t round = 0;      ///< starts at 0; a pop has at most 4 rounds
+    std::uint32_t partitions = 1; ///< maximum number of partitions to claim
+    std::uint64_t messages = 1;   ///< maximum number of messages to deliver
+    std::uint64_t limit = 16;     ///< maximum number of names to offer
 };
 
-/// Where take() puts its names.
+/// Receives the partition names that take() offers.
 class Names {
 public:
     virtual ~Names() = default;
-    /// @return false when there is no room for another name: stop. A name offered twice, or beyond
-    /// the limit of the take, is ignored and counted as a fault.
+    /// A duplicate name or a name over the limit is ignored and counted as a contract violation.
+    /// @return false if there is no room for another name
     virtual bool add(std::string_view partition, std::uint64_t token) = 0;
 };
 
 enum class Pick { none, names, scan };
 
-/// What a source remembers between take() and settle(). Returned exactly once.
+/// State that a source keeps between take() and settle(). settle() receives it exactly once.
 struct Cookie {
     virtual ~Cookie() = default;
 };
 
 struct Selection {
     Pick pick = Pick::none;
-    bool holds_window = false; ///< the source debounced windowBuffer for these names itself
-    Nanoseconds window{0};     ///< with holds_window: the windowBuffer it held for
+    bool holds_window = false; ///< the source has already applied windowBuffer
+    Nanoseconds window{0};     ///< with holds_window: the windowBuffer applied
     std::unique_ptr<Cookie> cookie;
 };
 
 enum class VerdictKind { took_leased = 1, took_acked, empty, leased, requeue };
 
 struct Verdict {
-    std::uint64_t token = 0; ///< as offered; 0 for partitions the store found itself
+    std::uint64_t token = 0; ///< from take(); 0 if the database selected the partition
     std::string_view partition;
     Uuid partition_id;
     VerdictKind kind = VerdictKind::requeue;
@@ -92,7 +92,7 @@ struct Mark {
 struct QueueConfig {
     Nanoseconds delay{0};  ///< delayedProcessing
     Nanoseconds window{0}; ///< windowBuffer
-    SteadyTime read_at{};  ///< when the store was asked
+    SteadyTime read_at{};  ///< when the configuration was read from the database
 };
 
 struct ReseedRow {
@@ -102,60 +102,62 @@ struct ReseedRow {
 
 using Ticket = std::uint64_t;
 
-/// What a source may ask of the broker. Every call returns at once.
-/// @thread any, with no lock of the plugin's held: the broker may call back from inside
+/// Broker services for candidate sources. Every call returns immediately.
+/// @thread any. Hold no plugin lock, because the broker may call back synchronously.
 class CandidateHost {
 public:
     virtual ~CandidateHost() = default;
-    /// Wakes pops parked on the queue. An empty group means every group. `ready`: how many
-    /// partitions they may find.
+    /// Wakes pops parked on the queue. An empty group means all groups. `ready` is the number of
+    /// partitions that they may find.
     virtual void wake(const Queue& queue, std::string_view group, std::uint64_t ready) = 0;
-    /// Walks the scope's partitions on a worker: configured(), reseed_page() per page, then
-    /// reseed_done() exactly once. A page covers up to 10,000 partitions and names those that may
-    /// have something, perhaps none: more than one page says that the queue is large. `window`:
-    /// only partitions written that long ago or later; zero for all.
+    /// Starts a partition scan. A worker calls configured(), then reseed_page() for each page, then
+    /// reseed_done() exactly once. A page covers up to 10,000 partitions and lists those that may
+    /// have messages, so it can be empty. Several pages indicate a large queue. A non-zero `window`
+    /// limits the scan to partitions written within that time.
     virtual void reseed(const Scope& scope, Ticket ticket, Nanoseconds window) = 0;
-    /// Pulls the next tick() forward to `when`.
+    /// Moves the next tick() to `when` if that is earlier.
     virtual void tick_at(SteadyTime when) = 0;
 };
 
-/// Where a pop's candidate partitions come from. Hints only: the store alone decides who gets a
-/// lease, so a stale entry costs one empty claim. Thread tags and memory rules stand in abi.h.
+/// Selects candidate partitions for pops. Candidates are advisory: only the database grants leases,
+/// so a stale candidate costs one empty claim. See abi.h for the thread and memory rules.
 class CandidateSource {
 public:
     virtual ~CandidateSource() = default;
-    /// @thread worker, concurrent with itself. Creates nothing, changes nothing.
+    /// Reports whether the scope has candidates. Must not create or change state. @thread worker
     virtual Readiness peek(const Scope& scope) = 0;
-    /// @thread worker. `out` takes at most `take.limit` names.
+    /// Offers at most `take.limit` partitions to `out`. @thread worker
     virtual Selection take(const Take& take, Names& out) = 0;
-    /// @thread worker, exactly once per take() that left a cookie or names. A name without a
-    /// verdict was not evaluated and counts as requeue: a pop that died settles with no verdicts.
+    /// Reports the claim results. Called exactly once for each take() that returned a cookie or
+    /// offered names. Treat a name without a verdict as requeue. An abandoned pop has no verdicts.
+    /// @thread worker
     virtual void settle(const Scope& scope, std::unique_ptr<Cookie> cookie,
                         std::span<const Verdict> verdicts) = 0;
-    /// @thread worker, after the commit. An empty group means every group.
+    /// Reports new messages after their commit. An empty `group` means all groups. @thread worker
     virtual void mark(const Queue&, std::string_view /*group*/, Origin, std::span<const Mark>) {}
-    /// @thread worker. A lease ended; covered: its whole batch was completed.
+    /// Reports the end of a lease. `covered` is set if the whole batch was completed.
+    /// @thread worker
     virtual void released(const Queue&, std::string_view /*group*/, const Uuid& /*partition_id*/,
                           bool /*covered*/) {}
-    /// @thread worker
+    /// Reports the id of a partition. @thread worker
     virtual void learn(const Queue&, std::string_view /*partition*/, const Uuid& /*partition_id*/) {
     }
-    /// @thread worker. Empty queue or group: any.
+    /// Discards cached state. An empty `queue` or `group` matches all. @thread worker
     virtual void forget(std::string_view /*tenant*/, std::string_view /*queue*/,
                         std::string_view /*group*/) {}
-    /// @thread worker
+    /// Reports the configuration of a queue. @thread worker
     virtual void configured(const Queue&, const QueueConfig&) {}
-    /// @thread worker. @return false to end the walk.
+    /// Delivers one page of a scan. @thread worker. @return false to stop the scan
     virtual bool reseed_page(const Scope&, Ticket, std::span<const ReseedRow>) { return false; }
-    /// @thread worker, exactly once per reseed() asked for.
+    /// Called exactly once for each reseed() request. @thread worker
     virtual void reseed_done(const Scope&, Ticket, bool /*complete*/) {}
-    /// @thread ticker. @return when it wants to be called next; max() for never.
+    /// Returns the time of the next tick, or max() for none. @thread ticker
     virtual SteadyTime tick(SteadyTime /*now*/) { return SteadyTime::max(); }
     /// @thread any
     virtual void stats(Stats&) {}
-    /// Marks of other brokers may have been lost, for no scope in particular: look again, soon,
-    /// wherever "nothing" was answered. @thread worker. @return false to begin anew instead: what
-    /// is known is then forgotten, scope by scope as pops come to them
+    /// Reports that marks from other brokers may have been lost in any scope. The source should
+    /// soon recheck every scope that it reported as empty. @thread worker
+    /// @return false to have the host discard the state of each scope at its next pop instead
     virtual bool missed() { return false; }
 };
 

@@ -1,4 +1,4 @@
-// queen/plugin/common.hpp - what the classes of every kind of plugin use.
+// queen/plugin/common.hpp - types shared by all plugin kinds.
 #pragma once
 #include <stdexcept>
 #include <string>
@@ -7,8 +7,8 @@
 
 namespace queen::plugin {
 
-/// Thrown by a constructor when an option is legal by its table but not by its meaning; the host
-/// turns `option` into file:line:column.
+/// Throw this from a constructor to reject a value that the option table cannot rule out. The host
+/// reports the file, line and column of `option`.
 class ConfigError : public std::runtime_error {
 public:
     ConfigError(std::string option, const std::string& why)
@@ -19,10 +19,10 @@ private:
     std::string option_;
 };
 
-/// Of a line for the broker's log. The numbers are those of abi.h.
+/// Severity of a log message. The values match abi.h.
 enum class LogLevel { error = 1, warning, info, debug };
 
-/// Where a plugin's figures go. A name that ends in _total is a counter, any other a gauge.
+/// Receives a plugin's metrics. A name that ends in _total is a counter; any other is a gauge.
 class Stats {
 public:
     virtual ~Stats() = default;

@@ -1,6 +1,6 @@
-// queen/plugin/convert.hpp - the views of abi.h as the views of the C++ faces and back. Both sides
-// of the boundary use it: entry.hpp in the plugin, the plugin host in the broker. Views convert
-// without copying bytes; what they point to must outlive them.
+// queen/plugin/convert.hpp - conversions between the C types in abi.h and the C++ types. Both
+// plugins and the broker use them. Views are converted without copying, so the underlying data must
+// outlive them.
 #pragma once
 #include <queen/plugin/abi.h>
 #include <queen/plugin/candidates.hpp>
@@ -49,7 +49,7 @@ inline queen_scope to_c(const Scope& scope) noexcept {
     return {to_c(scope.queue), to_c(scope.group)};
 }
 
-/// SteadyTime::max() and INT64_MAX, both "never", are the same number.
+/// SteadyTime::max() and INT64_MAX have the same value and both mean "never".
 inline SteadyTime time_from_c(std::int64_t value) noexcept {
     return SteadyTime(Nanoseconds(value));
 }
@@ -71,7 +71,7 @@ inline queen_reseed_row to_c(const ReseedRow& row) noexcept {
     return {to_c(row.partition), to_c(row.partition_id)};
 }
 
-/// A kind this side does not know counts as "not evaluated".
+/// An unknown kind is treated as requeue.
 inline VerdictKind verdict_kind_from_c(std::int32_t kind) noexcept {
     switch (kind) {
     case QUEEN_TOOK_LEASED:
@@ -106,7 +106,7 @@ inline queen_verdict to_c(const Verdict& verdict) noexcept {
 
 // ---- mesh --------------------------------------------------------------------------------------
 
-/// nullopt: a kind this side does not know.
+/// Returns nullopt for an unknown kind.
 inline std::optional<HintKind> hint_kind_from_c(std::int32_t kind) noexcept {
     switch (kind) {
     case QUEEN_HINT_STORED:
@@ -131,7 +131,7 @@ inline queen_hint to_c(const Hint& hint) noexcept {
             to_c(hint.group),
             to_c(hint.subject)};
 }
-/// nullopt: of a kind this side does not know.
+/// Returns nullopt for an unknown kind.
 inline std::optional<Hint> hint_from_c(const queen_hint& hint) noexcept {
     const auto kind = hint_kind_from_c(hint.kind);
     if (!kind) {
@@ -165,7 +165,7 @@ inline queen_peer to_c(const Peer& peer) noexcept {
 
 // ---- timers ------------------------------------------------------------------------------------
 
-/// An outcome this side does not know counts nothing.
+/// An unknown outcome does not count as an attempt.
 inline TimerOutcome timer_outcome_from_c(std::int32_t outcome) noexcept {
     switch (outcome) {
     case QUEEN_TIMER_OK:
@@ -182,7 +182,7 @@ inline TimerOutcome timer_outcome_from_c(std::int32_t outcome) noexcept {
     return TimerOutcome::transient;
 }
 
-/// A result this side does not know is one that fired nothing.
+/// An unknown result is treated as not fired.
 inline TimerResult timer_result_from_c(std::int32_t result) noexcept {
     switch (result) {
     case QUEEN_TIMER_FIRED:
@@ -202,10 +202,10 @@ inline queen_timer_segment to_c(const TimerSegment& segment) noexcept {
             segment.late.count()};
 }
 
-// ---- lists, after all that they convert --------------------------------------------------------
+// ---- lists (must follow the element conversions) -----------------------------------------------
 
-/// The elements of `in` converted to `To`. Up to kInline of them need no allocation: a push marks
-/// a few partitions, a pop settles a few more.
+/// The elements of `in` converted to `To`. Up to kInline elements need no allocation, which covers
+/// a typical push or pop.
 template <class To>
 class Converted {
 public:
@@ -238,7 +238,7 @@ private:
     std::span<const To> view_;
 };
 
-/// An answer in the form of the other side, with the lists that it points to.
+/// A converted timer result that owns the arrays it points to.
 class AnswerFromC {
 public:
     explicit AnswerFromC(const queen_timer_answer& raw)

@@ -1,15 +1,14 @@
-// queen/plugin/entry.hpp - turns a C++ class into the C tables of abi.h. Included by one file of a
-// plugin (plugin.cpp by custom) and compiled into it, so no C++ type, exception or allocation
-// crosses the library's border: every trampoline catches whatever the class throws and answers
-// non-zero, which the host counts and survives.
+// queen/plugin/entry.hpp - exports a C++ class as the C tables in abi.h. Include it in one source
+// file of the plugin, usually plugin.cpp. No C++ type, exception or allocation crosses the library
+// boundary: each wrapper catches exceptions and returns a non-zero value, which the host counts.
 //
 //     std::unique_ptr<CandidateSource> make(Host& host) {
 //         return std::make_unique<Recent>(Options{host.size("capacity")}, host.clock());
 //     }
 //     QUEEN_PLUGIN("com.acme.recent", "1.0.0", kOptions, QUEEN_CANDIDATES, candidates<make>)
 //
-// A mesh is made from a MeshPluginHost& and becomes QUEEN_MESH, mesh<make>; a timer driver from a
-// TimerPluginHost& and becomes QUEEN_TIMERS, timers<make>.
+// For a mesh, make() takes a MeshPluginHost& and the last arguments are QUEEN_MESH, mesh<make>. For
+// a timer driver, it takes a TimerPluginHost& and they are QUEEN_TIMERS, timers<make>.
 #pragma once
 #include <queen/plugin/entry_candidates.hpp>
 #include <queen/plugin/entry_common.hpp>
@@ -18,9 +17,9 @@
 
 #include <cstring>
 
-/// Defines the two symbols a plugin exports: the stamp, in the section that the host reads from the
-/// file, and the entry. ID: reverse-DNS for vendors. OPTIONS: an array of queen_option, or
-/// kNoOptions. TABLE: the C table behind EXTENSION, e.g. `candidates<make>`.
+/// Defines the two symbols that a plugin exports: its ABI metadata and its entry point. Vendors use
+/// a reverse-DNS name as ID. OPTIONS is an array of queen_option, or kNoOptions. TABLE is the C
+/// table that implements EXTENSION, such as `candidates<make>`.
 #define QUEEN_PLUGIN(ID, VERSION, OPTIONS, EXTENSION, TABLE)                                       \
     extern "C" {                                                                                   \
     extern const queen_build_stamp queen_plugin_stamp                                              \

@@ -1,14 +1,14 @@
-// queen/plugin/entry_candidates.hpp - a CandidateSource as the C table of abi.h.
+// queen/plugin/entry_candidates.hpp - exports a CandidateSource as the C table in abi.h.
 #pragma once
 #include <queen/plugin/candidates.hpp>
 #include <queen/plugin/entry_common.hpp>
 
 namespace queen::plugin {
 
-/// One source's view of the broker: also its CandidateHost.
+/// Broker services for one candidate source.
 class Host final : public HostView, public CandidateHost {
 public:
-    /// @errors throws when the broker lacks what a candidate source needs
+    /// @errors throws if the broker does not support candidate sources
     explicit Host(const queen_host* host)
         : HostView(host), candidates_(offered<queen_host_candidates>(QUEEN_HOST_CANDIDATES)) {}
 
@@ -58,7 +58,7 @@ inline std::int32_t take(void* self, const queen_take* take, const queen_name_si
         Selection made = SourceInstance::of(self).take(
             {from_c(take->scope), take->round, take->partitions, take->messages, take->limit},
             names);
-        // Last, with nothing after it that can throw: the cookie is owned by exactly one side.
+        // Nothing may throw after this point, so that the cookie always has exactly one owner.
         *out = {static_cast<std::int32_t>(made.pick), made.holds_window ? QUEEN_HOLDS_WINDOW : 0u,
                 made.window.count(), made.cookie.release()};
     });
@@ -66,7 +66,7 @@ inline std::int32_t take(void* self, const queen_take* take, const queen_name_si
 
 inline std::int32_t settle(void* self, const queen_scope* scope, void* cookie,
                            const queen_verdict* verdicts, std::size_t count) noexcept {
-    std::unique_ptr<Cookie> owned(static_cast<Cookie*>(cookie)); // whatever happens below
+    std::unique_ptr<Cookie> owned(static_cast<Cookie*>(cookie)); // freed even on failure
     return guarded([&] {
         const Converted<Verdict> converted(std::span<const queen_verdict>(verdicts, count));
         SourceInstance::of(self).settle(from_c(*scope), std::move(owned), converted.view());
@@ -141,8 +141,8 @@ inline std::int32_t missed(void* self) noexcept {
 } // namespace source
 } // namespace detail
 
-/// The C table of a source that `Make(Host&)` builds: Make returns
-/// std::unique_ptr<CandidateSource>, or throws ConfigError to refuse an option.
+/// The C table for a candidate source. `Make(Host&)` returns std::unique_ptr<CandidateSource>, or
+/// throws ConfigError to reject an option.
 template <auto Make>
 inline constexpr queen_candidates candidates{
     sizeof(queen_candidates),

@@ -1,5 +1,5 @@
-// queen/plugin/entry_common.hpp - what every kind of plugin needs to become a C table: the stamp,
-// the option table, the host as a plugin sees it, and the guards of the calls.
+// queen/plugin/entry_common.hpp - export support for all plugin kinds: ABI metadata, option tables,
+// access to the host and exception guards.
 #pragma once
 #include <queen/plugin/abi.h>
 #include <queen/plugin/common.hpp>
@@ -40,7 +40,7 @@ constexpr std::uint32_t build_flags() noexcept {
 }
 
 namespace detail {
-/// Copies with a closing NUL; a text that does not fit does not compile.
+/// Copies a string and its terminating NUL. A string that is too long fails to compile.
 template <std::size_t N>
 consteval void put(char (&field)[N], std::string_view text) {
     if (text.size() >= N) {
@@ -53,7 +53,7 @@ consteval void put(char (&field)[N], std::string_view text) {
 }
 } // namespace detail
 
-/// The lowest minor of the ABI that has what plugins of this kind use.
+/// The lowest ABI minor version that supports this plugin kind.
 consteval std::uint16_t minor_of(std::string_view extension) {
     if (extension == QUEEN_CANDIDATES) {
         return QUEEN_CANDIDATES_MINOR;
@@ -67,7 +67,7 @@ consteval std::uint16_t minor_of(std::string_view extension) {
     return QUEEN_ABI_MINOR;
 }
 
-/// `exact_host`: the one broker version that may load it; "" for every broker of this ABI.
+/// `exact_host` is the required broker version, or "" for any broker with this ABI.
 consteval queen_build_stamp make_stamp(std::string_view id, std::string_view version,
                                        std::string_view exact_host = "",
                                        std::uint16_t minor = QUEEN_ABI_MINOR) {
@@ -86,9 +86,9 @@ consteval queen_build_stamp make_stamp(std::string_view id, std::string_view ver
 
 // ---- the option table --------------------------------------------------------------------------
 
-/// What an option takes besides name, type and meaning. `fallback` is YAML text; without one the
-/// option is required. `env`: a variable that overrides YAML. `inherits`: the core setting that is
-/// used when the option is absent.
+/// Additional properties of an option. `fallback` is the default as YAML text; without it, the
+/// option is required. `env` names an environment variable that overrides the file. `inherits`
+/// names the broker setting to use if the option is omitted.
 struct IntegerBounds {
     const char* unit = "";
     const char* fallback = nullptr;
@@ -124,7 +124,7 @@ constexpr queen_option boolean(const char* name, PlainBounds b, const char* doc)
     return {name, QUEEN_OPTION_BOOL, 0, "", b.fallback, 0, 1, doc, b.env, b.inherits};
 }
 
-/// Stands for the option table of a plugin that has none.
+/// The option table of a plugin that has no options.
 inline constexpr struct NoOptions {
 } kNoOptions;
 
@@ -150,16 +150,16 @@ constexpr std::uint32_t option_count(NoOptions) noexcept {
 static_assert(static_cast<int>(LogLevel::error) == QUEEN_LOG_ERROR &&
               static_cast<int>(LogLevel::debug) == QUEEN_LOG_DEBUG);
 
-/// What the broker offers to a plugin of any kind. It outlives the object that make() returns, so
-/// that may keep references to it and to its clock().
-/// @thread any, but for the option readers, which are [main]
+/// Broker services for all plugin kinds. This object outlives the one that make() returns, so the
+/// plugin may keep references to it and to its clock().
+/// @thread main for the option getters, any for the rest
 class HostView : private Clock {
 public:
     HostView(const HostView&) = delete;
     HostView& operator=(const HostView&) = delete;
 
-    /// Effective values, checked against the option table before. @errors throws for an option that
-    /// the table does not have, or has with another type.
+    /// The option getters return effective, validated values.
+    /// @errors throws if the option table has no option with that name and type
     std::int64_t integer(const char* option) const {
         std::int64_t value = 0;
         if (host_->option_int(host_, option, &value) != 0) {
@@ -184,8 +184,8 @@ public:
         return std::string(from_c(value));
     }
 
-    /// For libpq, with what it takes to log in: never write it to a log. Empty when this broker
-    /// lets no plugin into its database.
+    /// Returns a libpq connection string, or "" if the broker gives plugins no database access. It
+    /// includes credentials, so never log it.
     std::string conninfo() const {
         const auto* database =
             static_cast<const queen_host_database*>(host_->extension(host_, QUEEN_HOST_DATABASE));
@@ -200,15 +200,15 @@ public:
     }
 
 protected:
-    /// @errors throws when the broker's table is not whole
+    /// @errors throws if the broker's function table is incomplete
     explicit HostView(const queen_host* host) : host_(host) {
         if (host == nullptr || host->size < sizeof(queen_host)) {
             throw std::runtime_error("this broker's host table is too short");
         }
     }
     ~HostView() override = default;
-    /// What the broker offers to one kind. @errors throws when it lacks that, or has less of it
-    /// @param least bytes that must be there; what lies behind them, only `size` tells
+    /// Returns the host table for one plugin kind. @errors throws if it is missing or too small
+    /// @param least required size in bytes; check `size` before reading later fields
     template <class Table>
     const Table& offered(const char* id, std::size_t least = sizeof(Table)) const {
         const auto* table = static_cast<const Table*>(host_->extension(host_, id));
@@ -229,7 +229,7 @@ private:
 
 namespace detail {
 
-/// Cuts what does not fit; always ends in NUL.
+/// Truncates the string if necessary and always adds a terminating NUL.
 template <std::size_t N>
 void copy_text(char (&field)[N], std::string_view text) noexcept {
     const std::size_t size = text.size() < N - 1 ? text.size() : N - 1;
@@ -246,7 +246,7 @@ inline void report(queen_error* error, std::int32_t code, std::string_view optio
     }
 }
 
-/// Puts the exception that is being handled into words.
+/// Describes the current exception in `error`.
 inline void report_current(queen_error* error) noexcept {
     try {
         throw;
@@ -259,7 +259,7 @@ inline void report_current(queen_error* error) noexcept {
     }
 }
 
-/// Runs a call of the class; an exception is a fault and never leaves the library.
+/// Calls the plugin class and converts any exception to an error code.
 template <class Call>
 std::int32_t guarded(Call&& call) noexcept {
     try {
@@ -280,8 +280,8 @@ private:
     queen_stat_fn add_;
 };
 
-/// One instance: the object and the host view it was built from. Members die in reverse order, so
-/// the object never outlives its host.
+/// A plugin object and its host view. Members are destroyed in reverse order, so the object never
+/// outlives its host.
 template <class HostOfKind, class Class>
 struct Instance {
     HostOfKind host;
@@ -317,7 +317,7 @@ struct Instance {
         return next;
     }
 
-    /// A tick that throws is asked again after a second rather than never. A guess, not measured.
+    /// Delay before retrying a tick that threw. The value is a guess.
     static constexpr Nanoseconds kTickAfterFault = std::chrono::seconds(1);
 };
 

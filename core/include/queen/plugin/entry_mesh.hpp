@@ -1,4 +1,4 @@
-// queen/plugin/entry_mesh.hpp - a MeshLink as the C table of abi.h.
+// queen/plugin/entry_mesh.hpp - exports a MeshLink as the C table in abi.h.
 #pragma once
 #include <queen/plugin/entry_common.hpp>
 #include <queen/plugin/mesh.hpp>
@@ -9,10 +9,10 @@
 
 namespace queen::plugin {
 
-/// One mesh's view of the broker: also its MeshHost.
+/// Broker services for one mesh.
 class MeshPluginHost final : public HostView, public MeshHost {
 public:
-    /// @errors throws when the broker lacks what a mesh needs
+    /// @errors throws if the broker does not support mesh plugins
     explicit MeshPluginHost(const queen_host* host)
         : HostView(host),
           mesh_(offered<queen_host_mesh>(QUEEN_HOST_MESH, offsetof(queen_host_mesh, missed))) {}
@@ -22,7 +22,7 @@ public:
         mesh_.heard(raw(), converted.data(), converted.size());
     }
     void missed() override {
-        if (mesh_.size >= sizeof mesh_) { // an older broker looks with its next floor
+        if (mesh_.size >= sizeof mesh_) { // older brokers catch up at their next reseed
             mesh_.missed(raw());
         }
     }
@@ -69,7 +69,7 @@ inline std::int32_t listened(void* self) noexcept {
 
 inline std::int32_t publish(void* self, const queen_hint* hints, std::size_t count) noexcept {
     return guarded([&] {
-        std::vector<Hint> known; // of a newer broker, some may be of kinds that are news here
+        std::vector<Hint> known; // a newer broker may pass hints of unknown kinds
         known.reserve(count);
         for (std::size_t i = 0; i < count; ++i) {
             if (const auto hint = hint_from_c(hints[i])) {
@@ -90,8 +90,8 @@ inline void peers(void* self, void* sink, queen_peer_fn add) noexcept {
 } // namespace mesh
 } // namespace detail
 
-/// The C table of a mesh that `Make(MeshPluginHost&)` builds: Make returns
-/// std::unique_ptr<MeshLink>, or throws ConfigError to refuse an option.
+/// The C table for a mesh. `Make(MeshPluginHost&)` returns std::unique_ptr<MeshLink>, or throws
+/// ConfigError to reject an option.
 template <auto Make>
 inline constexpr queen_mesh mesh{
     sizeof(queen_mesh),

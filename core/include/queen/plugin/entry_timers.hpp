@@ -1,4 +1,4 @@
-// queen/plugin/entry_timers.hpp - a TimerDriver as the C table of abi.h.
+// queen/plugin/entry_timers.hpp - exports a TimerDriver as the C table in abi.h.
 #pragma once
 #include <queen/plugin/entry_common.hpp>
 #include <queen/plugin/timers.hpp>
@@ -7,10 +7,10 @@
 
 namespace queen::plugin {
 
-/// One driver's view of the broker: also its TimerHost.
+/// Broker services for one timer driver.
 class TimerPluginHost final : public HostView, public TimerHost {
 public:
-    /// @errors throws when the broker lacks what a driver needs
+    /// @errors throws if the broker does not support timer drivers
     explicit TimerPluginHost(const queen_host* host)
         : HostView(host), timers_(offered<queen_host_timers>(QUEEN_HOST_TIMERS)) {}
 
@@ -64,8 +64,8 @@ inline std::int32_t answered(void* self, std::uint64_t call,
 } // namespace driver
 } // namespace detail
 
-/// The C table of a driver that `Make(TimerPluginHost&)` builds: Make returns
-/// std::unique_ptr<TimerDriver>, or throws ConfigError to refuse an option.
+/// The C table for a timer driver. `Make(TimerPluginHost&)` returns std::unique_ptr<TimerDriver>,
+/// or throws ConfigError to reject an option.
 template <auto Make>
 inline constexpr queen_timers timers{
     sizeof(queen_timers),

@@ -1,6 +1,6 @@
-// queen/plugin/mesh.hpp - what a mesh implements: it carries hints between brokers over one
-// database. No ABI in sight; entry.hpp turns the class into the C table of abi.h, and the plugin
-// host turns a loaded table back into it. Thread tags and memory rules stand in abi.h.
+// queen/plugin/mesh.hpp - the C++ interface of a mesh, which carries hints between brokers that
+// share a database. entry.hpp exports it as a C table, and the broker wraps a loaded table in the
+// same interface. See abi.h for the thread and memory rules.
 #pragma once
 #include <queen/plugin/common.hpp>
 #include <queen/plugin/types.hpp>
@@ -13,27 +13,27 @@ namespace queen::plugin {
 
 enum class HintKind { stored = 1, moved, configured, deleted, switched };
 
-/// One thing that other brokers may want to look at. Never the truth: whoever hears it looks in the
-/// database. Names that do not apply are empty.
+/// Notifies other brokers of a change. A hint is advisory: the receiver reads the actual state from
+/// the database. Fields that do not apply are empty.
 struct Hint {
     HintKind kind = HintKind::stored;
-    bool enabled = false;    ///< of switched: what it was set to
-    std::string_view tenant; ///< uuid text; empty from a peer that did not say: every tenant's
+    bool enabled = false;    ///< for switched: the new value
+    std::string_view tenant; ///< UUID string; empty means all tenants
     std::string_view queue;
-    std::string_view partition; ///< of stored and moved; empty: all
-    std::string_view group;     ///< of moved
-    /// Of switched: "maintenance" (pushes), "pop_maintenance", "timers_schedule", "timers_fire";
-    /// others may come, and are carried like these.
+    std::string_view partition; ///< for stored and moved; empty means all
+    std::string_view group;     ///< for moved
+    /// For switched: "maintenance" (pushes), "pop_maintenance", "timers_schedule" or "timers_fire".
+    /// A mesh must also carry values that it does not know.
     std::string_view subject;
 };
 
-/// What a mesh knows of another broker.
+/// The status of a peer.
 struct Peer {
-    std::string_view address;                ///< as configured, or as it came
-    std::string_view server_id;              ///< empty until it said hello
+    std::string_view address;                ///< configured or remote address
+    std::string_view server_id;              ///< empty until the handshake
     bool connected = false;                  ///< hints can be sent to it
-    bool alive = false;                      ///< it was heard of within the dead threshold
-    Nanoseconds silent = Nanoseconds::max(); ///< since it was heard of last; max(): never
+    bool alive = false;                      ///< it sent data within the dead threshold
+    Nanoseconds silent = Nanoseconds::max(); ///< time since it last sent data; max(): never
     std::uint64_t sent = 0, received = 0, dropped = 0; ///< frames
     std::uint64_t queued = 0;                          ///< frames waiting to be sent
 };
@@ -44,31 +44,35 @@ public:
     virtual void add(const Peer& peer) = 0;
 };
 
-/// What a mesh may ask of the broker. @thread any, the mesh's own too
+/// Broker services for mesh plugins. @thread any, including mesh threads
 class MeshHost {
 public:
     virtual ~MeshHost() = default;
-    /// Hints of a peer; takes a copy and returns at once. From start() to stop() only.
+    /// Delivers hints received from a peer. Copies them and returns immediately. Call it only
+    /// between the call to start() and the return of stop().
     virtual void heard(std::span<const Hint> hints) = 0;
-    /// Hints of peers may have been lost: a link on which they come was made, for the first time or
-    /// again, or what had come was dropped. The broker looks in the database soon. Returns at once;
-    /// from start() to stop() only.
+    /// Reports that hints may have been lost, because an inbound connection was established or
+    /// received hints were dropped. Returns immediately. The broker then queries the database, so
+    /// call it once per event rather than once per hint. It may be called during the same period as
+    /// heard().
     virtual void missed() = 0;
 };
 
-/// A lost hint costs at most the time in which brokers look for themselves, so nothing here waits
-/// and nothing is sent twice. What a peer said is never published again.
+/// Delivery is best effort, because a lost hint only delays a broker until its next database poll.
+/// A mesh never blocks, resends a hint or republishes a hint from a peer.
 class MeshLink {
 public:
     virtual ~MeshLink() = default;
-    /// Once, when the broker is ready to hear. A port that is taken is no failure: it is logged and
-    /// counted. @thread main. @errors an exception stops the boot; no stop() follows
+    /// Called once, when the broker is ready to receive hints. If the port is in use, log and count
+    /// the problem instead of throwing. @thread main
+    /// @errors an exception aborts startup, and stop() is not called
     virtual void start() = 0;
-    /// Ends the mesh's threads. @thread main, once, perhaps while other calls run
+    /// Stops the mesh's threads. Called once, possibly during other calls. @thread main
     virtual void stop() = 0;
-    /// Whether hints would go anywhere. Takes no lock: it is asked for each push. @thread worker
+    /// Returns whether any peer would receive hints. Called for every push, so it must not take a
+    /// lock. @thread worker
     virtual bool listened() const noexcept = 0;
-    /// Queues hints for every peer, or drops and counts them; never waits. @thread worker
+    /// Queues hints for every peer, or drops and counts them. Must not block. @thread worker
     virtual void publish(std::span<const Hint> hints) = 0;
     virtual void stats(Stats&) {} ///< @thread any
     virtual void peers(Peers&) {} ///< @thread any

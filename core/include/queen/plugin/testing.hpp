@@ -1,6 +1,6 @@
-// queen/plugin/testing.hpp - what a unit test of a plugin class needs: a clock that stands still
-// until it is moved, a place for names, a host of each kind that remembers what it was asked. No
-// library, no broker, and no waiting but for what threads of a mesh bring.
+// queen/plugin/testing.hpp - test doubles for plugin classes: a manual clock, a name collector and
+// a recording host for each plugin kind. Tests need no shared library or broker, and wait only for
+// mesh threads.
 #pragma once
 #include <queen/plugin/candidates.hpp>
 #include <queen/plugin/mesh.hpp>
@@ -37,7 +37,7 @@ private:
     std::atomic<std::int64_t> now_{1'000'000'000}; // not zero: zero is a default that hides bugs
 };
 
-/// Takes names as the host does: at most `limit`, each once.
+/// Collects at most `limit` distinct names, as the host does.
 class NameList final : public Names {
 public:
     struct Entry {
@@ -74,7 +74,7 @@ private:
     std::set<std::string, std::less<>> seen_;
 };
 
-/// Remembers what a source asked of its host. @thread any
+/// Records the host calls of a candidate source. @thread any
 class RecordingHost final : public CandidateHost {
 public:
     struct Wake {
@@ -119,10 +119,10 @@ private:
     std::vector<SteadyTime> ticks_;
 };
 
-/// Longest that a test waits for what threads of others bring: far beyond what any machine needs.
+/// Timeout for waiting on other threads, generous enough for any machine.
 inline constexpr std::chrono::seconds kPatience{20};
 
-/// Asks until it holds. @return false when it does not come to that
+/// Polls until the condition is true. @return false on timeout
 inline bool eventually(const std::function<bool()>& holds) {
     std::atomic<bool> given_up = false;
     auto asked = std::async(std::launch::async, [&] {
@@ -135,7 +135,7 @@ inline bool eventually(const std::function<bool()>& holds) {
     return held;
 }
 
-/// A hint that owns its texts.
+/// A hint that owns its strings.
 struct OwnedHint {
     HintKind kind = HintKind::stored;
     bool enabled = false;
@@ -149,7 +149,7 @@ struct OwnedHint {
     friend bool operator==(const OwnedHint&, const OwnedHint&) = default;
 };
 
-/// Remembers what a mesh heard. @thread any
+/// Records the hints that a mesh receives. @thread any
 class RecordingMeshHost final : public MeshHost {
 public:
     void heard(std::span<const Hint> hints) override {
@@ -173,7 +173,7 @@ public:
         }
         changed_.notify_all();
     }
-    std::size_t calls() const { ///< of heard()
+    std::size_t calls() const { ///< number of heard() calls
         const std::lock_guard lock(mutex_);
         return calls_;
     }
@@ -181,18 +181,17 @@ public:
         const std::lock_guard lock(mutex_);
         return missed_;
     }
-    /// Returns as soon as it was said `times` times in all. @return false when it was not
+    /// Waits until missed() has been called `times` times in total. @return false on timeout
     bool await_missed(std::size_t times) const {
         std::unique_lock lock(mutex_);
         return changed_.wait_for(lock, kPatience, [&] { return missed_ >= times; });
     }
-    /// Returns as soon as `count` hints in all were heard. @return false when they did not come
+    /// Waits until `count` hints have been received in total. @return false on timeout
     bool await(std::size_t count) const {
         std::unique_lock lock(mutex_);
         return changed_.wait_for(lock, kPatience, [&] { return hints_.size() >= count; });
     }
-    /// Returns as soon as each of these was heard, once or more. @return false when one did not
-    /// come
+    /// Waits until each wanted hint has been received at least once. @return false on timeout
     bool await(const std::vector<OwnedHint>& wanted) const {
         std::unique_lock lock(mutex_);
         return changed_.wait_for(lock, kPatience, [&] {
@@ -214,11 +213,11 @@ private:
     std::size_t calls_ = 0, missed_ = 0;
 };
 
-/// A driver's calls as values, whatever becomes of them.
+/// Converts each driver call to a Call value and passes it to take().
 class TimerCalls : public TimerHost {
 public:
     enum class Verb { due, claim, fire, fail, dead_letter };
-    /// What does not belong to the verb is zero or empty.
+    /// Fields that do not apply to the verb are zero or empty.
     struct Call {
         Verb verb = Verb::due;
         TimerCall call = 0;
@@ -274,7 +273,7 @@ public:
     }
 
 protected:
-    /// @return what the call answers
+    /// @return the value to return to the driver
     virtual bool take(Call made) = 0;
 
 private:
@@ -286,12 +285,12 @@ private:
     }
 };
 
-/// Remembers the calls of a driver; the test answers them, with driver.answered(call.call, ...),
-/// when it likes and in the order it likes, or from inside the call by `on_call`.
+/// Records a driver's calls. The test delivers results with driver.answered(call.call, ...), either
+/// later in any order or synchronously from `on_call`.
 /// @thread any
 class RecordingTimerHost final : public TimerCalls {
 public:
-    /// Runs inside each call that is taken, with no lock held. Set before the driver lives.
+    /// Runs inside each accepted call with no lock held. Set it before creating the driver.
     std::function<void(const Call&)> on_call;
 
     void release(TimerBatch batch) override {
@@ -303,12 +302,12 @@ public:
         ticks_.push_back(when);
     }
 
-    /// From here on calls answer as those of a broker that stops, and are counted only.
+    /// Simulates shutdown: later calls are rejected and only counted.
     void stop() {
         const std::lock_guard lock(mutex_);
         stopped_ = true;
     }
-    /// The oldest call that next() has not given yet.
+    /// The oldest call that next() has not returned yet.
     std::optional<Call> next() {
         const std::lock_guard lock(mutex_);
         if (given_ == calls_.size()) {
@@ -316,7 +315,7 @@ public:
         }
         return calls_[given_++];
     }
-    std::vector<Call> calls() const { ///< all that were taken
+    std::vector<Call> calls() const { ///< all accepted calls
         const std::lock_guard lock(mutex_);
         return calls_;
     }

@@ -1,4 +1,4 @@
-// queen/plugin/types.hpp - the nouns that plugins and the core share. Depends on nothing of ours.
+// queen/plugin/types.hpp - basic types shared by plugins and the broker.
 #pragma once
 #include <array>
 #include <chrono>
@@ -9,7 +9,7 @@
 
 namespace queen {
 
-/// Times of the steady clock; what leases mean is decided by the database's clock alone.
+/// A time on the steady clock. Lease expiry is decided only by the database's clock.
 using SteadyTime = std::chrono::time_point<std::chrono::steady_clock, std::chrono::nanoseconds>;
 using Nanoseconds = std::chrono::nanoseconds;
 
@@ -20,7 +20,7 @@ struct Uuid {
     friend constexpr auto operator<=>(const Uuid&, const Uuid&) noexcept = default;
 };
 
-/// An integer that cannot be mixed up with another one: no implicit conversion in or out.
+/// A distinct integer type with no implicit conversions.
 template <class Tag>
 class StrongId {
 public:
@@ -32,10 +32,10 @@ private:
     std::int64_t value_;
 };
 
-/// 64-bit place of one message in a partition, from 0, never reused.
+/// The position of a message in its partition. Offsets start at 0 and are never reused.
 using Offset = StrongId<struct OffsetTag>;
 
-/// A source of steady time that a test can move.
+/// A source of steady time that tests can replace.
 class Clock {
 public:
     virtual ~Clock() = default;
