@@ -32,7 +32,7 @@
 -- other timer of its batch meanwhile.
 --
 -- Measured (queen-bench vacuum; PostgreSQL 15 with autovacuum_naptime 10 s; 2 cores, others at work
--- on them; timers set over HTTP, due after 0.5 s to 3 s; the runs are in bench/results):
+-- on them; timers set over HTTP, due after 0.5 s to 3 s; the runs are in docs/performance.md):
 -- 2026-11-30  fillfactor 70, once taken over from log_partitions. Symptom: the table is larger and
 --   nothing is won. 3,866 to 94,491 updates a run, one a timer, its claim: none was HOT, at 70 or at
 --   100. Heap 4.4 MiB against 3.1 MiB after 80 s of 600 timers/s beside 10,000 that stay, 34.1

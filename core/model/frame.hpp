@@ -9,7 +9,7 @@
 
 namespace queen {
 
-/// One message inside a segment. Views into whoever holds the bytes. Layout: FMT-5 (docs/rules.md).
+/// One message inside a segment. Views into whoever holds the bytes. Layout: FMT-5.
 struct Frame {
     Uuid message_id;
     Uuid trace_id; ///< unknown: none

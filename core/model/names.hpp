@@ -19,7 +19,7 @@ inline constexpr std::size_t kMaxTransactionIdBytes = 65535;
 /// The one rule for names, the same through path, query and body: 1 to 255 bytes of UTF-8, no
 /// control characters, not "." or "..". `field` is named in the error.
 /// @errors invalid_argument; name_too_long
-/// @source NAME-1 (docs/rules.md)
+/// @source NAME-1
 Result<void> check_name(std::string_view field, std::string_view name);
 
 /// The budget over names used together: the index row must hold them.

@@ -39,7 +39,7 @@ using Log = std::function<void(plugin::LogLevel, std::string_view line)>;
 /// settings told about another are dropped, so that what nobody polls costs nothing here.
 ///
 /// Invariant: only take() makes a queue or a ring, and trims, sweeps and forget() end them.
-/// Locks: see core/docs/LOCKS.md; the host is never called while one is held.
+/// Locks: see docs/internals/locks.md; the host is never called while one is held.
 /// @source SV-1, HL-1 to HL-22
 class HotList final : public plugin::CandidateSource {
 public:
