@@ -179,7 +179,7 @@ public:
     std::string string(const char* option) const {
         queen_str value{};
         if (host_->option_str(host_, option, &value) != 0) {
-            throw ConfigError(option, "is not a text in the plugin's own option table");
+            throw ConfigError(option, "is not a string in the plugin's own option table");
         }
         return std::string(from_c(value));
     }
@@ -298,7 +298,7 @@ struct Instance {
             if (instance->object != nullptr) {
                 return instance.release();
             }
-            report(error, QUEEN_FAILED, "", "the plugin made nothing");
+            report(error, QUEEN_FAILED, "", "the plugin's factory returned null");
         } catch (...) {
             report_current(error);
         }
