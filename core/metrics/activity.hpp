@@ -36,6 +36,7 @@ struct AckCounters {
     Counter refused;                            ///< not settled
     std::array<Counter, kAckResults> by_result; ///< the same two, by how they were settled
     Counter dead_letters;
+    Counter dropped; ///< given up on a queue without a dead-letter queue
 };
 
 /// Transactions, by how they ended.

@@ -193,6 +193,8 @@ struct HashAckOutcome {
     std::string queue;                 ///< of the partition, for the announce; empty when unknown
     std::string partition;
     std::vector<TxnHash> noop, stale, unresolved;
+    std::vector<std::size_t> dropped_items;     ///< given up without a dead letter
+    std::vector<std::size_t> redelivered_items; ///< completed, but behind one that comes back
 };
 
 /// Completes the whole batch of a lease.

@@ -77,9 +77,11 @@ struct TransactionOutcome {
         Uuid partition_id;
         std::string group, queue, partition;
         bool lease_released = false;
-        bool freed = false;             ///< a retry delay ended before its time
-        bool covered = false;           ///< the lease ended with its whole batch completed
-        std::vector<std::size_t> filed; ///< acks whose message became a dead letter
+        bool freed = false;                     ///< a retry delay ended before its time
+        bool covered = false;                   ///< the lease ended with its whole batch completed
+        std::vector<std::size_t> filed;         ///< acks whose message became a dead letter
+        std::vector<std::size_t> dropped_items; ///< given up without a dead letter
+        std::vector<std::size_t> redelivered_items; ///< completed, but behind one that comes back
     };
 
     Kind kind = Kind::committed;

@@ -31,9 +31,12 @@ struct AckItemResult {
     bool success = false;
     std::string error; ///< empty: null in the answer
     bool lease_released = false;
-    bool dlq = false;           ///< this message became a dead letter
-    bool noop = false;          ///< completed before
-    std::int64_t conflated = 0; ///< messages that this ack skipped (CF-2)
+    bool dlq = false;            ///< this message became a dead letter
+    bool noop = false;           ///< completed before
+    std::int64_t conflated = 0;  ///< messages that this ack skipped (CF-2)
+    std::optional<Errc> cause{}; ///< set if the database call failed
+    bool dropped = false;        ///< given up without a dead letter
+    bool redelivery = false;     ///< completed, but it will be delivered again
 };
 
 /// Settles batches: items are grouped by (partition, lease), each group atomic on its own (AA-4).

@@ -46,7 +46,9 @@ struct TransactionResult {
     };
     struct Ack {
         bool dlq = false;
-        std::string error; ///< empty: null in the answer
+        std::string error;       ///< empty: null in the answer
+        bool dropped = false;    ///< given up without a dead letter
+        bool redelivery = false; ///< completed, but it will be delivered again
     };
     Uuid id; ///< of the transaction
     Verdict verdict = Verdict::committed;
