@@ -46,7 +46,7 @@ constexpr queen_option kOptions[] = {
                      "Lease duration of claimed timers. A cycle uses at most half of it."),
     plugin::integer("claim_batch",
                     {.unit = "timers",
-                     .fallback = "200",
+                     .fallback = "1000",
                      .min = 1,
                      .max = 10'000,
                      .env = "QUEEN_SWEEPER_CLAIM_BATCH"},

@@ -59,7 +59,7 @@ struct Options {
     Nanoseconds empty_claim_min = std::chrono::milliseconds(25);
     Nanoseconds empty_claim_max = std::chrono::milliseconds(200);
     Nanoseconds lease = std::chrono::seconds(30);
-    std::uint32_t batch = 200;       ///< rows a claim
+    std::uint32_t batch = 1000;      ///< rows a claim
     std::uint32_t cycle_rows = 5000; ///< in all lanes together
     std::uint32_t due_cap = 2000;
     std::uint64_t fire_bytes = std::uint64_t{8}

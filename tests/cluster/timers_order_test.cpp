@@ -96,12 +96,12 @@ TEST_P(OrderOfTimers, ABacklogIsDeliveredInDueOrder) {
     const auto before = fires();
     sql_.query("INSERT INTO queen.log_timers (queue, \"partition\", timer_key, deliver_at, txn, "
                "message_id, payload) "
-               "SELECT 'q', 'p', n::text, now() + n * 37 % 601 * interval '1 us', "
+               "SELECT 'q', 'p', n::text, now() + n * 37 % 2501 * interval '1 us', "
                "n::text, gen_random_uuid(), '1' "
-               "FROM generate_series(1, 600) n");
+               "FROM generate_series(1, 2500) n");
     sql_.wait_for(kNoTimer);
-    EXPECT_GE(fires() - before, 3) << "a claim takes 200";
-    EXPECT_EQ(by_time().size(), 640u);
+    EXPECT_GE(fires() - before, 3) << "a claim takes 1,000";
+    EXPECT_EQ(by_time().size(), 2540u);
     EXPECT_EQ(delivered(), by_time());
 }
 

@@ -183,7 +183,7 @@ TEST_F(SweeperTest, ATransactionHasNoMoreBytesThanAllowedOrOneSegment) {
 
 TEST_F(SweeperTest, ATenantHasFiftyRowsOfAClaimWhileOthersWantSome) {
     start();
-    for (int i = 0; i < 500; ++i) {
+    for (int i = 0; i < 2500; ++i) {
         world_.add(0s, "q", "loud");
     }
     world_.add(0s, "q", "quiet");
@@ -193,8 +193,8 @@ TEST_F(SweeperTest, ATenantHasFiftyRowsOfAClaimWhileOthersWantSome) {
     for (const auto& call : claims) {
         EXPECT_GE(call.rows_per_tenant, 50U);
     }
-    EXPECT_EQ(world_.count(State::fired), 501U);
-    EXPECT_EQ(claims.back().rows_per_tenant, 200U) << "alone, it has what nobody else wants";
+    EXPECT_EQ(world_.count(State::fired), 2501U);
+    EXPECT_EQ(claims.back().rows_per_tenant, 1000U) << "alone, it has what nobody else wants";
 }
 
 // A claim over some of the shards would overtake earlier timers in the others.
@@ -251,7 +251,7 @@ TEST_F(SweeperTest, WhatIsLeftOfABatchAtHalfItsLeaseIsHandedBackUncounted) {
 }
 
 TEST_F(SweeperTest, LanesStartInTurnAndShareTheRowsOfACycle) {
-    start({.cycle_rows = 1000, .parallelism = 3});
+    start({.batch = 200, .cycle_rows = 1000, .parallelism = 3});
     world_.at_once = false;
     for (int i = 0; i < 2000; ++i) {
         world_.add(0s, "q", std::to_string(i % 7));
