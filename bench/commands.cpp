@@ -1,5 +1,6 @@
 #include "commands.hpp"
 
+#include "base/text_input.hpp"
 #include "chaos/chaos.hpp"
 #include "load/report.hpp"
 #include "queenctl/text_table.hpp"
@@ -7,7 +8,6 @@
 
 #include <algorithm>
 #include <filesystem>
-#include <fstream>
 #include <iostream>
 #include <sstream>
 
@@ -78,10 +78,12 @@ void check_usage(bool ok, const std::string& message) {
 }
 
 std::string read_file(const std::string& path) {
-    std::ifstream file(path, std::ios::binary);
-    check_usage(file && !std::filesystem::is_directory(path),
-                "cannot read " + settings::shown(path));
-    return {std::istreambuf_iterator<char>(file), {}};
+    constexpr std::size_t kMaxBytes = 1U << 20U;
+    auto text = read_input(path, kMaxBytes).and_then(decode_text);
+    if (!text) {
+        throw std::invalid_argument(ctl::printable(path) + ": " + text.error().message);
+    }
+    return std::move(*text);
 }
 
 std::ostream& progress(const Arguments& arguments) {

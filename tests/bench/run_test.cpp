@@ -6,6 +6,8 @@
 #include <gmock/gmock.h>
 #include <sys/wait.h>
 
+#include <fstream>
+
 namespace queen::bench {
 namespace {
 
@@ -50,6 +52,14 @@ TEST(BenchProgram, RatiosRunsEveryDeduplicationCase) {
     for (std::size_t i = 0; i < cases.size(); ++i) {
         EXPECT_EQ(cases.at(i)["count"].integer(), 4);
     }
+}
+
+TEST(BenchProgram, AWorkloadFileMayHaveCrLineEndings) {
+    const test::TempDirectory directory;
+    const std::string path = directory.path() + "/workloads.yaml";
+    std::ofstream(path) << "# comment\rmine:\r  producers: 1\r  duration: 3m\r";
+    EXPECT_THAT(run_bench({"load", "--list", "--file", path}).output,
+                testing::ContainsRegex("mine +3m"));
 }
 
 TEST(BenchProgram, AUsageErrorExitsWithStatus2) {
