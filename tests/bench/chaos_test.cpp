@@ -6,11 +6,9 @@ namespace queen::bench {
 namespace {
 
 TEST(Chaos, NoFaultLosesDuplicatesOrReordersAMessage) {
-    const auto document = bench_report({"chaos", "--faults", "15", "--kinds",
-                                        "kill-broker,kill-postgres,kill-backend,terminate-backends,"
-                                        "cut-database,cut-clients,cut-standby"});
+    const auto document = bench_report({"chaos", "--faults", "15"});
     const json::Value report = document.root();
-    EXPECT_EQ(report["faults"].size() + report["skipped"].size(), 7U);
+    EXPECT_EQ(report["faults"].size() + report["skipped"].size(), 9U);
     EXPECT_GT(report["errors"].integer(), 0) << "the faults did not affect any request";
 
     // Two groups read what was pushed, including the message that created each of 32 partitions.
