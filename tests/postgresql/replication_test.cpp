@@ -35,6 +35,7 @@ protected:
             SCOPED_TRACE(std::string(attempt) + " of " + method + " " + target + " " + body);
             const auto response =
                 without_standby([&] { return api.http.request(method, target, body); });
+            expect_retry_later(response);
             EXPECT_THAT(response.body, HasSubstr("outcome unknown"));
         }
     }
@@ -70,6 +71,34 @@ TEST_F(Replication, AdministrativeWritesAndTheirRetriesAreNotConfirmed) {
     EXPECT_EQ(api.http.get("/health/ready").status, 503);
     standby.start();
     EXPECT_TRUE(eventually([&] { return api.http.get("/health/ready").status == 200; }));
+}
+
+TEST_F(Replication, ADuplicateOrARepeatedAckIsConfirmedOnlyAfterReplication) {
+    api.push_ids("q", "p", {"a"});
+    const auto message = api.pop("q").messages.at(0);
+    const std::string push = R"({"items":[{"queue":"q","payload":1,"transactionId":"b"}]})";
+    standby.stop();
+    expect_unconfirmed_twice("POST", "/api/v1/push", push);
+    expect_unconfirmed_twice("POST", "/api/v1/push", push); // now with the hash in the dedup cache
+    expect_unconfirmed_twice("POST", "/api/v1/ack",
+                             R"({"transactionId":"a","partitionId":")" + message.partition_id +
+                                 R"(","leaseId":")" + message.lease_id + "\"}");
+    expect_unconfirmed_twice(
+        "POST", "/api/v1/transaction",
+        R"({"operations":[{"type":"push","items":[{"queue":"q","payload":1,"transactionId":"c"}]}]})");
+    standby.start();
+    EXPECT_THAT(column(api.http.post("/api/v1/push", push), "status"), ElementsAre("duplicate"));
+}
+
+TEST_F(Replication, MessagesThatAutoAckHasConsumedAreStillDelivered) {
+    api.push_ids("q", "p", {"a", "b", "c"});
+    standby.stop();
+    const auto pop = [&](const std::string& target) {
+        return without_standby([&] { return api.http.get("/api/v1/pop/queue/q" + target); });
+    };
+    EXPECT_THAT(Api::read_pop(pop("?batch=1&autoAck=true")).ids(), ElementsAre("a"));
+    EXPECT_THAT(Api::read_pop(pop("/partition/p?batch=1&autoAck=true")).ids(), ElementsAre("b"));
+    expect_retry_later(pop("/partition/p"));
 }
 
 TEST_F(Replication, AfterAFailoverTheRetryOfALostPushIsStored) {

@@ -249,6 +249,7 @@ struct Acks::Job : std::enable_shared_from_this<Acks::Job> {
             const auto& why = outcome ? outcome->error : outcome.error().message;
             for (const auto i : group.items) {
                 results[i].error = why;
+                results[i].cause = outcome ? std::nullopt : std::optional(outcome.error().code);
             }
         }
         count(group, outcome);

@@ -11,6 +11,9 @@ namespace {
 
 using Shape = PopRequest::Shape;
 
+/// How long a pop waits for the database after its own timeout has passed.
+constexpr std::chrono::seconds kOverdueGrace{2};
+
 WaitScope wait_scope(const PopState& pop) {
     WaitScope scope{.gate = pop.key, .group = pop.request.group};
     if (pop.request.shape == Shape::pinned) {
@@ -62,7 +65,18 @@ struct RunningPop final : PopCall, PopState {
         }
     }
 
+    /// Responds while a poll is still waiting for the database.
+    void time_out() {
+        if (!responded.exchange(true)) {
+            abandon();
+            context.activity->pop.failed.add();
+            std::exchange(done, nullptr)(
+                fail(Errc::timeout, "the database did not respond within the pop's timeout"));
+        }
+    }
+
     void finish(PopTurn::End end, std::optional<Error> error) {
+        context.ticker.cancel(overdue_timer);
         const auto respond = std::exchange(done, nullptr);
         auto& activity = *context.activity;
         fill.end(context.clock.now());
@@ -97,6 +111,8 @@ struct RunningPop final : PopCall, PopState {
 
     Done<PopBatch> done;
     std::weak_ptr<PopTurn> turn;
+    Ticker::Id overdue_timer = 0;
+    std::atomic<bool> responded{false}; ///< the thread that sets it owns `done`
 };
 
 } // namespace
@@ -120,11 +136,24 @@ std::shared_ptr<PopCall> Pop::pop(PopRequest request, Done<PopBatch> done) {
         [pop, make_poll](bool again, Poll::End end) {
             make_poll(pop, std::move(end))->start(again);
         },
-        [pop](PopTurn::End end, std::optional<Error> error) {
-            pop->finish(end, std::move(error));
+        [this, pop](PopTurn::End end, std::optional<Error> error) {
+            if (pop->responded.exchange(true)) {
+                undelivered(pop->request, pop->batch);
+            } else {
+                pop->finish(end, std::move(error));
+            }
         });
     pop->done = std::move(done);
     pop->turn = turn;
+    // An autoAck claim cannot be undone, so such a pop waits for its result.
+    if (!pop->request.auto_ack) {
+        pop->overdue_timer =
+            context.ticker.at(pop->deadline + kOverdueGrace, [weak = std::weak_ptr(pop)] {
+                if (const auto overdue = weak.lock()) {
+                    overdue->context.workers.post([overdue] { overdue->time_out(); });
+                }
+            });
+    }
     turn->start();
     return pop;
 }

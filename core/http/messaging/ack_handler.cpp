@@ -37,7 +37,17 @@ std::string render(const std::vector<std::string>& transaction_ids,
     return body;
 }
 
-// Outcomes are fields of the items; the status is 200 whatever they are.
+// A rejected ack, such as one for a lost lease, is a result with status 200. An ack that the
+// database failed to record gives the response an error status, so that the client repeats it.
+Reply response_for(const std::vector<broker::AckItemResult>& results) {
+    for (const auto& result : results) {
+        if (result.cause && rule_for(*result.cause).status >= 500) {
+            return error_reply({*result.cause, result.error, {}});
+        }
+    }
+    return json_reply("");
+}
+
 void ack(const std::shared_ptr<Call>& call, Result<broker::AckRequest> request) {
     if (!request) {
         call->reply(bad_body_reply(request.error()));
@@ -55,7 +65,11 @@ void ack(const std::shared_ptr<Call>& call, Result<broker::AckRequest> request) 
     call->services().acks.ack(
         std::move(*request),
         [call, ids = std::move(ids)](const std::vector<broker::AckItemResult>& results) {
-            call->guard([&] { call->reply(json_reply(render(ids, results))); });
+            call->guard([&] {
+                Reply reply = response_for(results);
+                reply.body = render(ids, results);
+                call->reply(std::move(reply));
+            });
         });
 }
 

@@ -75,8 +75,8 @@ Reply refused(std::string_view why) {
 }
 
 Reply pop_failed(const Error& error) {
-    Reply reply;
-    reply.status = 500;
+    Reply reply = rule_for(error.code).status == 503 ? error_reply(error) : json_reply("", 500);
+    reply.body.clear();
     json::Writer(reply.body)
         .begin_object()
         .key("error")

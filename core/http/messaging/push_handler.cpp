@@ -52,23 +52,27 @@ std::string render(const std::vector<std::string>& queues,
     return body;
 }
 
-// 500 only when the disk refused and nothing of the request was stored (PUSH-4).
-int status_of(const std::vector<broker::PushItemResult>& results) {
-    bool failed = false;
+// A push that stored nothing gets the status of the failure, unless the items themselves caused it.
+Reply response_for(const std::vector<broker::PushItemResult>& results) {
+    Reply reply = json_reply("", 201);
     for (const broker::PushItemResult& result : results) {
         switch (result.status) {
         case broker::PushStatus::queued:
         case broker::PushStatus::duplicate:
         case broker::PushStatus::buffered:
-            return 201;
+            return json_reply("", 201);
         case broker::PushStatus::failed:
-            failed = true;
+            reply.status = std::max(reply.status, 500);
             break;
         case broker::PushStatus::error:
+            if (const int status = rule_for(result.cause).status;
+                status >= 500 && status > reply.status) {
+                reply = error_reply({result.cause, result.error, {}});
+            }
             break;
         }
     }
-    return failed ? 500 : 201;
+    return reply;
 }
 
 } // namespace
@@ -94,11 +98,7 @@ void push(const std::shared_ptr<Call>& call) {
         std::move(*request),
         [call, queues = std::move(queues)](const std::vector<broker::PushItemResult>& results) {
             call->guard([&] {
-                const auto& first = results.front();
-                const bool overloaded = std::ranges::all_of(
-                    results, [](const auto& result) { return result.cause == Errc::overloaded; });
-                auto reply = overloaded ? error_reply({first.cause, first.error})
-                                        : json_reply("", status_of(results));
+                Reply reply = response_for(results);
                 reply.body = render(queues, results);
                 call->reply(std::move(reply));
             });

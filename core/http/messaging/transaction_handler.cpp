@@ -40,6 +40,16 @@ Reply refused(const TimerRefusal& refusal) {
                    "timers: " + refusal.detail + " (" + refusal.reason + ")");
 }
 
+/// Gives a temporary database failure status 503 and Retry-After, and keeps its body.
+Reply with_retry_status(Reply reply, const Error& error) {
+    Reply retry = error_reply(error);
+    if (retry.status != 503) {
+        return reply;
+    }
+    retry.body = std::move(reply.body);
+    return retry;
+}
+
 /// What an answer names after the request moved on.
 struct Names {
     Order order;
@@ -120,7 +130,8 @@ Reply answer_of(const Names& names, const broker::TransactionResult& result) {
     if (result.error.code == Errc::unavailable || result.error.code == Errc::shutting_down) {
         return error_reply(result.error);
     }
-    return failed(200, result.id, "db_error", result.error.message);
+    return with_retry_status(failed(200, result.id, "db_error", result.error.message),
+                             result.error);
 }
 
 /// Timers that could not be made ready: nothing was run.
@@ -129,8 +140,9 @@ Reply unstaged(const Error& error) {
         return error_reply(error);
     }
     const auto refusal = timer_refusal(error);
-    return refusal.status == 400 ? refused(400, "bad_request", "timers: " + error.message)
-                                 : refused(200, "db_error", error.message);
+    return refusal.status == 400
+               ? refused(400, "bad_request", "timers: " + error.message)
+               : with_retry_status(refused(200, "db_error", error.message), error);
 }
 
 void run(const std::shared_ptr<Call>& call, broker::TransactionRequest request, Names names) {

@@ -46,9 +46,9 @@ ErrorRule rule_for(Errc code) noexcept {
     case Errc::conflict:
         return {409, "conflict"};
     case Errc::unavailable:
-        return {500, "unavailable", seconds{1}}; // 500, not 503: the contract's answer to "pool"
+        return {503, "unavailable", seconds{1}};
     case Errc::timeout:
-        return {500, "timeout"};
+        return {503, "timeout", seconds{1}};
     case Errc::transient:
         return {503, "retry", seconds{1}};
     case Errc::store_failed:

@@ -66,6 +66,7 @@ Result<Rows> run_claims(Session& session, const Statement& statement,
     parameters.int4_array(max_partitions).int8_array(bytes).int4_array(leases);
     parameters.boolean_array(auto_ack).text_array(modes).text_array(froms).text_array(conflate);
     parameters.boolean_array(skip_window);
+    parameters.accept_unreplicated(std::count(auto_ack.begin(), auto_ack.end(), true) > 0);
     return session.run(statement, parameters);
 }
 

@@ -106,6 +106,7 @@ struct Scan {
         parameters.uuid(*tenant).text(args.group).text(args.worker).int4(args.budget);
         parameters.int4(args.max_partitions).int8(args.max_bytes).int4(args.lease_seconds);
         parameters.boolean(args.auto_ack).text(args.sub_mode).text(args.sub_from);
+        parameters.accept_unreplicated(args.auto_ack);
         add_conflate(parameters, args.conflate);
         return session.run(statement, parameters);
     }

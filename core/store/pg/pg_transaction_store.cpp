@@ -274,7 +274,18 @@ void PgTransactionStore::transact(SteadyTime deadline, TransactionCall call,
     const auto timers = call.timers.size();
     asker_.ask<TransactionOutcome>(
         lane, deadline,
-        [call = std::move(call)](Session& session) { return run_transaction(session, call); },
+        [call = std::move(call)](Session& session) {
+            auto rows = run_transaction(session, call);
+            // These two tell a client that its earlier attempt committed. They roll back, so a
+            // second statement has to wait for the standby.
+            if (!rows && (rows.error().sqlstate == kDuplicateState ||
+                          rows.error().sqlstate == kRejectedState)) {
+                if (auto replicated = session.run(statements::kAwaitReplication, {}); !replicated) {
+                    return replicated;
+                }
+            }
+            return rows;
+        },
         [segments, timers](const Rows& rows) { return decode(rows, segments, timers); },
         [done = std::move(done)](Result<TransactionOutcome> outcome) {
             done(outcome ? std::move(outcome) : read_refusal(std::move(outcome.error())));

@@ -14,7 +14,7 @@ const Statement kPing{"ping", "select queen.check_writable_v1()", StatementClass
 const Statement kPushMulti{"push_multi", R"sql(
 select n, status, partition_id, base_offset, created_at, dedup_window, trusted, tip, tip_at, above,
        below, frames::bigint[], offsets
-from queen.log_append_v1($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, '100ms'))sql"};
+from queen.log_append_v1($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, '100ms'))sql" QUEEN_REPLICATED};
 
 const Statement kSegmentAt{"segment_at", "select * from queen.log_segments_at_v1($1, $2)"};
 
@@ -63,12 +63,13 @@ const Statement kReleaseUndelivered{"release_undelivered",
 
 // A partition id comes from the client, so the procedures of acks are told the tenant. Without
 // letters: those that are wanted are asked for.
-const Statement kAckByHash{"ack_by_hash",
-                           "select queen.log_ack_by_hash_v1($1, $2, $3, $4, $5, $6, $7, '{}')"};
+const Statement kAckByHash{
+    "ack_by_hash",
+    "select queen.log_ack_by_hash_v1($1, $2, $3, $4, $5, $6, $7, '{}')" QUEEN_REPLICATED};
 
 const Statement kAckLetters{"ack_letters",
                             "select queen.log_ack_by_hash_v1($1, $2, $3, $4, $5, $6, $7, $8, $9, "
-                            "$10, $11, $12, $13, $14, $15, $16)"};
+                            "$10, $11, $12, $13, $14, $15, $16)" QUEEN_REPLICATED};
 
 const Statement kAckMulti{"ack_multi",
                           "select * from queen.log_ack_batches_v1($1, $2, $3, $4, $5, $6)"};
@@ -217,14 +218,14 @@ const Statement kTransaction{
     "$7, $8, $9, $10, $11, $12, $13, $14, $15, $16, $17, $18, p_encrypted => $19, p_timer_kinds => "
     "$20, p_timer_queues => $21, p_timer_keys => $22, p_timer_txns => $23, p_timer_partitions => "
     "$24, p_timer_delays => $25, p_timer_ids => $26, p_timer_payloads => $27, p_timer_zstd => $28, "
-    "p_timer_encrypted => $29, p_timer_producer => $30, p_suspects => $31) t"};
+    "p_timer_encrypted => $29, p_timer_producer => $30, p_suspects => $31) t" QUEEN_REPLICATED};
 
 const Statement kTransactionLetters{
     "transaction_letters",
     "select t -> 'pushes', t -> 'acks', t - 'pushes' - 'acks' from queen.log_transaction_v1($1, "
     "$2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16, $17, $18, $19, $20, $21, "
     "$22, $23, $24, $25, $26, $27, $28, $29, $30, $31, $32, $33, $34, $35, $36, $37, $38, $39, "
-    "$40, $41) t"};
+    "$40, $41) t" QUEEN_REPLICATED};
 const Statement kDlqDelete{"dlq_delete",
                            "select queen.delete_message_v1($1, $2, $3)" QUEEN_REPLICATED};
 

@@ -94,7 +94,7 @@ TEST(AckRoute, AStoreThatFailsIsAnItemResultToo) {
     Api api;
     api.store.broken = Error{Errc::unavailable, "no session", {}};
     const auto reply = api.ask("POST", "/api/v1/ack", one(""));
-    EXPECT_EQ(reply.status, 200);
+    EXPECT_EQ(reply.status, 503);
     EXPECT_EQ(at(reply.body, "0.success"), "false");
     EXPECT_EQ(at(reply.body, "0.error"), "no session");
 }

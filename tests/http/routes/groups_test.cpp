@@ -241,7 +241,7 @@ TEST(GroupsRoute, FaultsOfTheStoreAreOurs) {
               "list failed: no such function");
     api.group_store.broken = Error{Errc::unavailable, "no session", {}};
     const auto reply = api.ask("POST", kSubscription, R"({"subscriptionTimestamp":"2026-11-03"})");
-    EXPECT_EQ(reply.status, 500);
+    EXPECT_EQ(reply.status, 503);
     EXPECT_EQ(at(reply.body, "error"), "pool");
 }
 

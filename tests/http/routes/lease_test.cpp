@@ -72,7 +72,7 @@ TEST(LeaseRoute, SecondsThatCannotBeMeantAreRefused) {
     }
 }
 
-TEST(LeaseRoute, AFailureIs500) {
+TEST(LeaseRoute, AFailureIs5xx) {
     Api api;
     api.store.broken = Error{Errc::store_failed, "boom", {}};
     auto reply = api.ask("POST", kTarget);
@@ -80,7 +80,7 @@ TEST(LeaseRoute, AFailureIs500) {
     EXPECT_EQ(at(reply.body, "error"), "renew failed: boom");
     api.store.broken = Error{Errc::unavailable, "no session", {}};
     reply = api.ask("POST", kTarget);
-    EXPECT_EQ(reply.status, 500);
+    EXPECT_EQ(reply.status, 503);
     EXPECT_EQ(at(reply.body, "error"), "pool");
 }
 

@@ -126,7 +126,7 @@ TEST(LettersRoutes, AReplayAnswersByItsOutcome) {
     EXPECT_EQ(at(reply.body, "dlqRowRemoved"), "null");
     outcome = fail(Errc::unavailable, "no session");
     reply = api.ask("POST", replay());
-    EXPECT_EQ(reply.status, 500);
+    EXPECT_EQ(reply.status, 503);
     EXPECT_EQ(header(reply, "Retry-After"), "1");
     EXPECT_EQ(at(reply.body, "dlqRowRemoved"), "false");
 }

@@ -221,16 +221,16 @@ TEST(PopRoute, DiscoveryHasAnEmptyQueueAndNeedsALabel) {
     }
 }
 
-TEST(PopRoute, AFailedPopIs500WithTheContractsText) {
+TEST(PopRoute, AFailedPopIs5xxWithTheContractsText) {
     Api api;
     api.store.broken = Error{Errc::unavailable, "no session", {}};
     auto reply = api.ask("GET", "/api/v1/pop/queue/q");
-    EXPECT_EQ(reply.status, 500);
+    EXPECT_EQ(reply.status, 503);
     EXPECT_EQ(at(reply.body, "error"), "pool");
     for (const Errc code : {Errc::timeout, Errc::transient, Errc::store_failed, Errc::internal}) {
         api.store.broken = Error{code, "the reason", {}};
         reply = api.ask("GET", "/api/v1/pop/queue/q/partition/p");
-        EXPECT_EQ(reply.status, 500);
+        EXPECT_EQ(reply.status, code == Errc::timeout || code == Errc::transient ? 503 : 500);
         EXPECT_EQ(at(reply.body, "error"), "pop failed");
         EXPECT_EQ(at(reply.body, "detail"), "the reason");
     }

@@ -66,11 +66,11 @@ TEST(PushRoute, NoItemsAreAnEmptyAnswer) {
     EXPECT_EQ(api.store.calls, 0u);
 }
 
-TEST(PushRoute, AnItemThatWasNotStoredSaysWhyAndTheRequestIsStill201) {
+TEST(PushRoute, APushThatTheDatabaseRejectsIs500AndEachItemSaysWhy) {
     Api api;
     api.store.broken = Error{Errc::store_failed, "value too \"long\"", "22001"};
     const auto reply = api.ask("POST", "/api/v1/push", item(R"("queue":"q","payload":1)"));
-    EXPECT_EQ(reply.status, 201);
+    EXPECT_EQ(reply.status, 500);
     EXPECT_EQ(at(reply.body, "0.status"), "error");
     EXPECT_EQ(at(reply.body, "0.error"), "value too \"long\"");
     EXPECT_EQ(at(reply.body, "0.offset"), "<missing>");

@@ -15,7 +15,7 @@ TEST(Resources, DeleteIs200WhetherOrNotThereWasAQueue) {
     EXPECT_EQ(reply.body, R"({"deleted":false,"existed":false,"queue":"q",)"
                           R"("message":"Queue not found, nothing was deleted"})");
     api.store.broken = Error{Errc::timeout, "too slow", {}};
-    EXPECT_EQ(api.ask("DELETE", "/api/v1/resources/queues/q").status, 500);
+    EXPECT_EQ(api.ask("DELETE", "/api/v1/resources/queues/q").status, 503);
 }
 
 TEST(Resources, DetailIsTheStoresJsonOr404) {
@@ -30,7 +30,7 @@ TEST(Resources, DetailIsTheStoresJsonOr404) {
     EXPECT_EQ(reply.body, R"({"error":"Queue not found","code":"not_found"})");
     api.store.broken = Error{Errc::unavailable, "no session", {}};
     reply = api.ask("GET", "/api/v1/resources/queues/q");
-    EXPECT_EQ(reply.status, 500);
+    EXPECT_EQ(reply.status, 503);
     EXPECT_EQ(at(reply.body, "error"), "pool");
 }
 
@@ -100,7 +100,7 @@ TEST(Resources, ViewsOfAQueueAreTheStoresJsonOr404) {
         EXPECT_EQ(missing.body, R"({"error":"Queue not found","code":"not_found"})");
         api.store.broken = Error{Errc::unavailable, "no session", {}};
         const auto pool = api.ask("GET", "/api/v1/resources/queues/q" + view);
-        EXPECT_EQ(pool.status, 500);
+        EXPECT_EQ(pool.status, 503);
         EXPECT_EQ(at(pool.body, "error"), "pool");
     }
 }

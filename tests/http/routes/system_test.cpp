@@ -82,7 +82,7 @@ TEST_F(SystemRoutes, ASwitchThatWasNotStoredDoesNotHold) {
         done(fail(Errc::unavailable, "no session"));
     };
     const auto reply = api.ask("POST", kPop, R"({"enabled":true})");
-    EXPECT_EQ(reply.status, 500);
+    EXPECT_EQ(reply.status, 503);
     EXPECT_EQ(at(reply.body, "error"), "pool");
     EXPECT_EQ(at(api.ask("GET", kPop).body, "popMaintenanceMode"), "false");
 }

@@ -277,7 +277,7 @@ TEST(TransactionRoute, TimersThatCannotBeMadeReadyRunNothing) {
         return fail(Errc::unavailable, "no session");
     };
     reply = ask(api, with_timers(timer()));
-    EXPECT_EQ(reply.status, 500);
+    EXPECT_EQ(reply.status, 503);
     EXPECT_EQ(at(reply.body, "error"), "pool");
     EXPECT_THAT(api.transactions.calls, IsEmpty());
 }
@@ -368,7 +368,7 @@ TEST(TransactionRoute, AStoreThatRefusesIsDbErrorAndOneThatIsAwayIsPool) {
         return fail(Errc::unavailable, "no session became free");
     };
     reply = ask(api, operations(ack()));
-    EXPECT_EQ(reply.status, 500);
+    EXPECT_EQ(reply.status, 503);
     EXPECT_EQ(at(reply.body, "error"), "pool");
 }
 
