@@ -140,7 +140,7 @@ TEST_F(Install, EveryFunctionIsInAListOfItsFile) {
     }
     for (const std::string shared :
          {"_clock", "_storage", "_keep_only", "_iso", "_iso_ms", "_add_column", "log_unnest_hashes",
-          "_labels", "_queue_lock"}) {
+          "_labels", "_queue_lock", "_await_replication", "check_writable_v1"}) {
         text += "'" + shared + "(";
     }
     const SqlRows names = sql.query("select distinct proname from pg_proc where pronamespace = "

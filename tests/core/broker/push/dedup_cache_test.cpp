@@ -60,7 +60,7 @@ TEST_F(DedupCacheTest, OnePushIsEnoughToVerifyTheNext) {
 
 TEST_F(DedupCacheTest, TheRangeGrowsInBothDirectionsFromReturnedHashes) {
     const auto old = hashes(1), older = hashes(1), foreign = hashes(1), own = hashes(1);
-    auto outcome = stored_after({.upto = Offset{9}});
+    auto outcome = stored_after({.upto = Offset{9}, .at = now_});
     outcome.status = PushOutcome::Status::deferred;
     outcome.update.below = old;
     ASSERT_TRUE(cache_.learn("p", own, {}, outcome));

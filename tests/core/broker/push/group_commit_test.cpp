@@ -185,8 +185,9 @@ TEST_F(GroupCommitTest, ARequestThatWaitedTooLongIsNotStored) {
     clock_.advance(30s);
     push("a", "3");
     store();
-    EXPECT_EQ(results_.at("2").cause, Errc::unavailable);
     EXPECT_THAT(running(), ElementsAre("a:3"));
+    store();
+    EXPECT_EQ(results_.at("2").cause, Errc::unavailable);
 }
 
 } // namespace

@@ -103,8 +103,9 @@ protected:
 
 TEST_F(PgStoreTest, PushThenPopThenAck) {
     const std::string blob("\x28\xb5\0\xff blob", 9);
-    const auto pushed = push({segment("life", "b", {"t1", "t2"}, blob),
-                              segment("life", "a", {"t3"}, ""), segment("life", "b", {"t4"}, "x")});
+    auto pushed =
+        push({segment("life", "b", {"t1", "t2"}, blob), segment("life", "a", {"t3"}, "")});
+    pushed.push_back(push({segment("life", "b", {"t4"}, "x")}).at(0));
     ASSERT_THAT(pushed, SizeIs(3));
     EXPECT_EQ(pushed[0].base, Offset{0});
     EXPECT_EQ(pushed[1].base, Offset{0});
