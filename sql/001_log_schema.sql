@@ -299,6 +299,17 @@ BEGIN
 END $$;
 
 -- @
+-- Stored messages that a group gave up on without a dead letter, for the statistics. A foreign key
+-- would make an ack lock the partition after its cursor, so the functions that delete segments and
+-- queues delete these rows.
+CREATE TABLE IF NOT EXISTS queen.log_dropped (
+    queue_id     uuid NOT NULL,
+    partition_id uuid NOT NULL,
+    "offset"     bigint NOT NULL,
+    PRIMARY KEY (queue_id, partition_id, "offset")
+);
+
+-- @
 -- Cursors of a group went back by hand: the sources of other brokers have to look again. A
 -- partition_name of null means the whole queue; two repairs of different partitions become that.
 -- Readers compare each row with what they saw: repair_at is set before the commit, so a highest

@@ -170,7 +170,8 @@ END $$;
 -- letters, filed (offsets), filedItems, rejectedItems (places in p_hashes, from 0), noopHashes,
 -- staleHashes, unresolvedHashes} with hashes in hex; ok false comes with error. p_tenant, when
 -- given, must own the partition. repeated: the lease is not the caller's any more, and everything it
--- completes was completed before; nothing was done.
+-- completes was completed before; nothing was done. droppedItems and redeliveredItems (completed, but
+-- behind a message that comes back) are places in p_hashes, present only if there are any.
 DROP FUNCTION IF EXISTS queen.log_ack_by_hash_v1(uuid, text, text, bytea[], text[], uuid);
 CREATE OR REPLACE FUNCTION queen.log_ack_by_hash_v1(
     p_pid uuid, p_group text, p_worker text, p_hashes bytea[], p_statuses text[],
@@ -209,7 +210,7 @@ DECLARE
     v_spent      integer;           -- of the budget of the signal at hand
     v_charge     bigint;
     v_hold       timestamptz;
-    v_dropped    boolean := false;
+    v_dropped    bigint[] := '{}';
     v_filed      bigint[] := '{}';
     v_retries    integer[] := '{}';
     v_missing    boolean := false;  -- a letter that can still be brought
@@ -242,7 +243,7 @@ BEGIN
         FOR KEY SHARE;
     END IF;
     SELECT q.id AS queue_id, q.tenant_id, q.name AS queue, p.name AS part, p.txns_start,
-           q.retry_limit, q.retry_delay,
+           p.log_start, q.retry_limit, q.retry_delay,
            q.dead_letter_queue OR q.dlq_after_max_retries AS dead_letters
     INTO v_part
     FROM queen.log_partitions p
@@ -326,7 +327,7 @@ BEGIN
             v_filed := array_append(v_filed, v_signal.pos);
             v_retries := array_append(v_retries, v_spent);
         ELSE
-            v_dropped := true;
+            v_dropped := array_append(v_dropped, v_signal.pos);
         END IF;
         v_stopped := false;
         v_passed := true;
@@ -404,6 +405,19 @@ BEGIN
             'dlq', true, 'filed', to_jsonb(v_filed), 'filedItems', v_lists.filed,
             'rejectedItems', v_lists.rejected);
     END IF;
+    IF v_dropped <> '{}' THEN
+        INSERT INTO queen.log_dropped
+        SELECT v_part.queue_id, p_pid, pos FROM unnest(v_dropped) pos WHERE pos >= v_part.log_start
+        ON CONFLICT DO NOTHING;
+        v_result := v_result || jsonb_build_object('droppedItems', ARRAY(
+            SELECT a.ord - 1 FROM unnest(v_positions, p_statuses) WITH ORDINALITY AS a (pos, word, ord)
+            WHERE a.word = 'failed' AND a.pos IN (SELECT unnest(v_dropped)) ORDER BY 1));
+    END IF;
+    IF v_completed > v_to THEN
+        v_result := v_result || jsonb_build_object('redeliveredItems', ARRAY(
+            SELECT a.ord - 1 FROM unnest(v_positions, p_statuses) WITH ORDINALITY AS a (pos, word, ord)
+            WHERE a.word = 'completed' AND a.pos > v_to ORDER BY 1));
+    END IF;
 
     -- What was not in the span is classified by a second look, which is rare.
     IF array_position(v_positions, NULL) IS NOT NULL THEN
@@ -424,7 +438,7 @@ BEGIN
             'unresolvedHashes', v_lists.unresolved);
     END IF;
     RETURN v_result || jsonb_build_object(
-        'ok', true, 'acked', v_to - v_row.committed, 'off', v_head, 'dropped', v_dropped,
+        'ok', true, 'acked', v_to - v_row.committed, 'off', v_head, 'dropped', v_dropped <> '{}',
         'covered', v_covered, 'freed', v_waiting AND v_release AND v_hold IS NULL,
         'leaseReleased', v_release AND coalesce(v_row.worker_id, '') <> '');
 END $$;

@@ -85,6 +85,7 @@ BEGIN
     DELETE FROM queen.log_consumers c WHERE c.partition_id = ANY (v_pids);
     DELETE FROM queen.log_txns t WHERE t.partition_id = ANY (v_pids);
     DELETE FROM queen.log_segments s WHERE s.partition_id = ANY (v_pids);
+    DELETE FROM queen.log_dropped d WHERE d.queue_id = v_qid;
     DELETE FROM queen.queues q WHERE q.id = v_qid;
     RETURN true;
 END $$;
@@ -250,7 +251,7 @@ BEGIN
     IF p_completed_cutoff IS NOT NULL THEN
         v_upto := queen._consumed_by_all(p_pid);
     END IF;
-    SELECT p.log_start, p.last_offset, p.oldest_live_at INTO v_part
+    SELECT p.queue_id, p.log_start, p.last_offset, p.oldest_live_at INTO v_part
     FROM queen.log_partitions p WHERE p.id = p_pid;
     IF NOT FOUND THEN
         RETURN QUERY SELECT 0::bigint, 0::bigint, true, 0::bigint, 0::bigint, 0::bigint, 0::bigint,
@@ -297,6 +298,8 @@ BEGIN
         DELETE FROM queen.log_segments s
         WHERE s.partition_id = p_pid AND s.base_offset >= v_part.log_start
           AND s.base_offset < v_walk.start;
+        DELETE FROM queen.log_dropped d
+        WHERE d.queue_id = v_part.queue_id AND d.partition_id = p_pid AND d."offset" < v_walk.start;
         UPDATE queen.log_partitions p SET
             log_start = v_walk.start,
             segment_count = p.segment_count - v_walk.segments,

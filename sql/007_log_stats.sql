@@ -38,6 +38,9 @@ CREATE TABLE IF NOT EXISTS queen.queue_stats (
 SELECT queen._add_column('queen.queue_stats', 'fingerprint', 'bigint');
 
 -- @
+SELECT queen._add_column('queen.queue_stats', 'dropped', 'bigint NOT NULL DEFAULT 0');
+
+-- @
 -- For each queue with an id in the range, a hash of the row versions and live leases that its
 -- statistics are computed from. It costs a fraction of the statistics: range scans, and no segments.
 CREATE OR REPLACE FUNCTION queen._queue_fingerprints(p_low uuid, p_high uuid, p_now timestamptz)

@@ -14,7 +14,8 @@
 --               leased or that the window holds back, nothing that is younger than the delay
 --   dead        dead letters, one for each group that gave a message up; dead_kept: the messages of
 --               them that are stored still and below the backlog
---   completed   total - backlog - dead_kept
+--   dropped     stored messages below the backlog that a group gave up on without a dead letter
+--   completed   total - backlog - dead_kept - dropped
 -- Groups count in a partition when they have a cursor there. A group that is registered with the
 -- queue and has none yet counts where its cursor will begin, as _create_cursor has it; a group
 -- nobody has heard of begins at the start.
@@ -81,18 +82,31 @@ $$;
 -- @
 -- The partitions of some queues, each as its queue as a whole sees it. done: the offset that the
 -- backlog lies above. held: a live lease, or the delay after a failure, keeps it from somebody.
+DO $$
+BEGIN
+    IF EXISTS (SELECT FROM pg_proc p  -- the result type of schema 2
+               WHERE p.oid = to_regproc('queen._queue_figures') AND 'dropped' <> ALL (p.proargnames)) THEN
+        DROP FUNCTION queen._queue_figures;
+    END IF;
+END $$;
 CREATE OR REPLACE FUNCTION queen._queue_figures(p_qids uuid[], p_now timestamptz)
 RETURNS TABLE (queue_id uuid, pid uuid, name text, created_at timestamptz,
                last_write_at timestamptz, newest_at timestamptz, log_start bigint,
                last_offset bigint, segments bigint, bytes bigint, total bigint, done bigint,
                backlog bigint, processing bigint, held boolean, consumed bigint, dead bigint,
-               dead_kept bigint)
+               dead_kept bigint, dropped bigint)
 LANGUAGE sql STABLE ROWS 1000 AS $$
     SELECT p.queue_id, p.id, p.name, p.created_at, p.last_write_at, p.newest_at, p.log_start,
            p.last_offset, p.segment_count, p.stored_bytes, p.last_offset - p.log_start + 1, d.done,
            greatest(p.last_offset - d.done, 0),
            least(coalesce(k.leased, 0)::bigint, greatest(p.last_offset - d.done, 0)),
-           coalesce(k.held, false), coalesce(k.consumed, 0)::bigint, x.dead, x.kept
+           coalesce(k.held, false), coalesce(k.consumed, 0)::bigint, x.dead, x.kept,
+           CASE WHEN y.has_dropped THEN (
+               SELECT count(*) FROM queen.log_dropped o
+               WHERE o.queue_id = u.qid AND o.partition_id = p.id
+                 AND o."offset" BETWEEN p.log_start AND d.done
+                 AND o."offset" NOT IN (SELECT l."offset" FROM queen.log_dlq l
+                                        WHERE l.partition_id = p.id)) ELSE 0 END
     FROM unnest(p_qids) AS u (qid)
     CROSS JOIN LATERAL (
         SELECT array_agg(m.consumer_group) AS names
@@ -100,7 +114,9 @@ LANGUAGE sql STABLE ROWS 1000 AS $$
         WHERE m.queue_id = u.qid
           AND m.consumer_group <> '__QUEUE_MODE__') g
     CROSS JOIN LATERAL (
-        SELECT EXISTS (SELECT 1 FROM queen.log_dlq l WHERE l.queue_id = u.qid) AS has_any) y
+        SELECT EXISTS (SELECT 1 FROM queen.log_dlq l WHERE l.queue_id = u.qid) AS has_any,
+               (SELECT true FROM queen.log_dropped o WHERE o.queue_id = u.qid LIMIT 1) AS has_dropped
+        OFFSET 0) y
     CROSS JOIN LATERAL (
         SELECT * FROM queen.log_partitions l WHERE l.queue_id = u.qid OFFSET 0) p
     CROSS JOIN LATERAL (
@@ -164,17 +180,20 @@ $$;
 
 -- @
 -- The message counts of the contract. pending is net of processing; failed is not counted: what
--- failed is pending again or a dead letter.
+-- failed is pending again, a dead letter or dropped. The default serves callers that an upgrade has
+-- not replaced yet.
+DROP FUNCTION IF EXISTS queen._message_stats(numeric, numeric, numeric, numeric, numeric);
 CREATE OR REPLACE FUNCTION queen._message_stats(
-    p_total numeric, p_backlog numeric, p_processing numeric, p_dead numeric, p_dead_kept numeric)
+    p_total numeric, p_backlog numeric, p_processing numeric, p_dead numeric, p_dead_kept numeric,
+    p_dropped numeric DEFAULT 0)
 RETURNS jsonb
 LANGUAGE sql IMMUTABLE AS $$
     SELECT jsonb_build_object(
         'total', coalesce(p_total, 0),
         'pending', coalesce(p_backlog - p_processing, 0),
         'processing', coalesce(p_processing, 0),
-        'completed', coalesce(greatest(p_total - p_backlog - p_dead_kept, 0), 0),
-        'failed', NULL, 'deadLetter', coalesce(p_dead, 0))
+        'completed', coalesce(greatest(p_total - p_backlog - p_dead_kept - p_dropped, 0), 0),
+        'failed', NULL, 'deadLetter', coalesce(p_dead, 0), 'dropped', coalesce(p_dropped, 0))
 $$;
 
 -- @
@@ -187,9 +206,12 @@ $$;
 
 -- @
 -- A queue in a list.
+DROP FUNCTION IF EXISTS queen._queue_row(
+    queen.queues, bigint, numeric, numeric, numeric, numeric, numeric, numeric, numeric);
 CREATE OR REPLACE FUNCTION queen._queue_row(
     q queen.queues, p_partitions bigint, p_bytes numeric, p_segments numeric, p_total numeric,
-    p_backlog numeric, p_processing numeric, p_dead numeric, p_dead_kept numeric)
+    p_backlog numeric, p_processing numeric, p_dead numeric, p_dead_kept numeric,
+    p_dropped numeric DEFAULT 0)
 RETURNS jsonb
 LANGUAGE sql STABLE AS $$
     SELECT jsonb_build_object(
@@ -197,8 +219,8 @@ LANGUAGE sql STABLE AS $$
         'task', coalesce(q.task, ''), 'storage', 'segments',
         'createdAt', queen._iso_ms(q.created_at), 'partitions', coalesce(p_partitions, 0),
         'retainedBytes', coalesce(p_bytes, 0),
-        'messages', queen._message_stats(p_total, p_backlog, p_processing, p_dead, p_dead_kept)
-                    - 'failed',
+        'messages', queen._message_stats(p_total, p_backlog, p_processing, p_dead, p_dead_kept,
+                                         p_dropped) - 'failed',
         'segments', jsonb_build_object('segments', coalesce(p_segments, 0),
                                        'messages', coalesce(p_total, 0)),
         'options', queen._options_of(q) - 'namespace' - 'task')
@@ -222,7 +244,7 @@ $$;
 -- @
 -- The queues of a tenant, newest first: {queues: [{id, name, queue, namespace, task, storage,
 -- createdAt, partitions, retainedBytes, messages: {total, pending, processing, completed,
--- deadLetter}, segments: {segments, messages}, options}], queueCount, kvRows, kvBytes, timerRows,
+-- deadLetter, dropped}, segments: {segments, messages}, options}], queueCount, kvRows, kvBytes, timerRows,
 -- timerBytes}. The 10,000 newest are listed and counted in full; queueCount says how many there
 -- are.
 CREATE OR REPLACE FUNCTION queen.list_queues_v1(p_tenant uuid) RETURNS jsonb
@@ -232,14 +254,14 @@ DECLARE
     v_rows jsonb;
 BEGIN
     SELECT jsonb_agg(queen._queue_row(q, f.partitions, f.bytes, f.segments, f.total, f.backlog,
-                                      f.processing, f.dead, f.dead_kept)
+                                      f.processing, f.dead, f.dead_kept, f.dropped)
                      ORDER BY q.created_at DESC, q.name)
     INTO v_rows
     FROM queen._newest_queues(p_tenant) q
     CROSS JOIN LATERAL (
         SELECT count(*) AS partitions, sum(f.bytes) AS bytes, sum(f.segments) AS segments,
                sum(f.total) AS total, sum(f.backlog) AS backlog, sum(f.processing) AS processing,
-               sum(f.dead) AS dead, sum(f.dead_kept) AS dead_kept
+               sum(f.dead) AS dead, sum(f.dead_kept) AS dead_kept, sum(f.dropped) AS dropped
         FROM queen._queue_figures(ARRAY[q.id], v_now) f) f;
     RETURN queen._queue_list(p_tenant, v_rows) || jsonb_build_object('statsAge', 0);
 END $$;
@@ -277,7 +299,7 @@ BEGIN
               ORDER BY figures.name LIMIT p_limit + 1) f),
     listed AS (
         SELECT f.name, f.place, queen._message_stats(f.total, f.backlog, f.processing, f.dead,
-                                                    f.dead_kept) AS stats,
+                                                    f.dead_kept, f.dropped) AS stats,
                jsonb_build_object(
                    'id', f.pid, 'name', f.name, 'createdAt', queen._iso_ms(f.created_at),
                    'oldestMessage', queen._iso_ms(o.created_at),
@@ -294,7 +316,8 @@ BEGIN
     INTO v_is
     FROM (SELECT count(*) AS partitions, sum(f.total) AS total, sum(f.backlog) AS backlog,
                  sum(f.processing) AS processing, sum(f.dead) AS dead,
-                 sum(f.dead_kept) AS dead_kept, coalesce(sum(f.segments), 0) AS segments,
+                 sum(f.dead_kept) AS dead_kept, sum(f.dropped) AS dropped,
+                 coalesce(sum(f.segments), 0) AS segments,
                  coalesce(sum(f.bytes), 0) AS bytes
           FROM figures f) t
     CROSS JOIN (SELECT coalesce(jsonb_agg(
@@ -308,7 +331,7 @@ BEGIN
         'partitions', v_is.parts, 'partitionCount', v_is.partitions,
         'next', queen._page_end(v_is.rows, p_limit, v_is.last),
         'totals', queen._message_stats(v_is.total, v_is.backlog, v_is.processing, v_is.dead,
-                                       v_is.dead_kept),
+                                       v_is.dead_kept, v_is.dropped),
         'retainedBytes', v_is.bytes,
         'segments', jsonb_build_object('segments', v_is.segments,
                                        'messages', coalesce(v_is.total, 0)),
@@ -481,7 +504,7 @@ BEGIN
     INTO v_names
     FROM queen.queues q WHERE q.tenant_id = p_tenant;
     WITH parts AS MATERIALIZED (
-        SELECT w.queue_id, w.total, w.backlog, w.processing, w.dead, w.dead_kept, w.consumed,
+        SELECT w.queue_id, w.total, w.backlog, w.processing, w.dead, w.dead_kept, w.dropped, w.consumed,
                CASE WHEN w.backlog > 0 THEN greatest(0, extract(epoch FROM v_now - (
                    SELECT s.created_at FROM queen.log_segments s
                    WHERE s.partition_id = w.pid AND s.base_offset <= w.done + 1
@@ -494,7 +517,8 @@ BEGIN
     INTO v_is
     FROM (SELECT count(*) AS partitions, sum(f.total) AS total, sum(f.backlog) AS backlog,
                  sum(f.processing) AS processing, sum(f.dead) AS dead,
-                 sum(f.dead_kept) AS dead_kept, queen._spread(array_agg(f.age)) AS ages,
+                 sum(f.dead_kept) AS dead_kept, sum(f.dropped) AS dropped,
+                 queen._spread(array_agg(f.age)) AS ages,
                  queen._spread(array_agg(f.backlog) FILTER (WHERE f.backlog > 0)) AS offsets,
                  coalesce(sum(f.ingested), 0) AS ingested
           FROM parts f) t
@@ -509,7 +533,7 @@ BEGIN
         'queues', cardinality(v_qids), 'partitions', v_is.partitions,
         'namespaces', v_names.namespaces, 'tasks', v_names.tasks,
         'messages', queen._message_stats(v_is.total, v_is.backlog, v_is.processing, v_is.dead,
-                                         v_is.dead_kept),
+                                         v_is.dead_kept, v_is.dropped),
         'lag', jsonb_build_object('time', v_is.ages, 'offset', v_is.offsets),
         'throughput', jsonb_build_object(
             'ingestedPerSecond', trim_scale(round(v_is.ingested / 300, 3)),
@@ -548,8 +572,9 @@ SELECT queen._keep_only(ARRAY[
     '_queue_ids(uuid, text)', '_partition_id(uuid, text)', '_newest_queues(uuid)',
     '_offset_until(uuid, timestamptz, bigint, bigint)', '_queue_figures(uuid[], timestamptz)',
     '_group_figures(uuid, text, timestamptz)',
-    '_message_stats(numeric, numeric, numeric, numeric, numeric)',
-    '_queue_row(queen.queues, bigint, numeric, numeric, numeric, numeric, numeric, numeric, numeric)',
+    '_message_stats(numeric, numeric, numeric, numeric, numeric, numeric)',
+    '_queue_row(queen.queues, bigint, numeric, '
+        || 'numeric, numeric, numeric, numeric, numeric, numeric, numeric)',
     '_queue_list(uuid, jsonb)', 'list_queues_v1(uuid)', '_page_end(bigint, integer, text)',
     'queue_detail_v1(uuid, text, text, integer)',
     'log_queue_depth_v1(text, text, uuid, text, integer)',

@@ -30,6 +30,14 @@ LANGUAGE sql STABLE AS $$
 $$;
 
 -- @
+-- The elements of p_items at the positions, counted from 0, that the JSON array p_places lists.
+CREATE OR REPLACE FUNCTION queen._pick(p_items integer[], p_places jsonb) RETURNS integer[]
+LANGUAGE plpgsql IMMUTABLE AS $$
+BEGIN
+    RETURN ARRAY(SELECT p_items[p::integer + 1] FROM jsonb_array_elements(p_places) p);
+END $$;
+
+-- @
 -- Appends segments as log_push_multi_v1 does, then acks messages by hash as log_ack_by_hash_v1
 -- does. The ack arrays go by message; those of one partition, group and lease are one ack.
 -- p_leases: leases that have to be live. An ack that names a lease is under that lease. One that
@@ -41,8 +49,9 @@ $$;
 -- p_timer_*: as log_timers_apply_v1 takes them. What it refuses rolls all back; that nothing waits
 -- under a key, or that the fire has it, are answers.
 -- Result: {pushes: as log_push_multi_v1, acks: [{partitionId, group, queue, partition,
--- leaseReleased, freed, covered, dropped, items: [places], filed: [places]}], timers: [{status, txn,
--- id, at}], now}, acks in (partition, group) order; filed became dead letters; at and now in
+-- leaseReleased, freed, covered, dropped, items: [places], filed: [places], droppedItems: [places],
+-- redeliveredItems: [places]}], timers: [{status, txn, id, at}], now},
+-- acks in (partition, group) order; filed became dead letters; at and now in
 -- microseconds since 1970, now as this returns; the last two with timers only.
 -- The predecessor goes in the same transaction: two that fit one call would fail it (DM-4).
 DROP FUNCTION IF EXISTS queen.log_transaction_v1(
@@ -263,8 +272,9 @@ BEGIN
             'partition', v_answer -> 'partition', 'leaseReleased', v_answer -> 'leaseReleased',
             'freed', v_answer -> 'freed', 'covered', v_answer -> 'covered',
             'dropped', v_answer -> 'dropped', 'items', to_jsonb(v_ack.items),
-            'filed', (SELECT coalesce(jsonb_agg(v_ack.items[f::integer + 1]), '[]')
-                      FROM jsonb_array_elements(v_answer -> 'filedItems') f));
+            'filed', queen._pick(v_ack.items, v_answer -> 'filedItems'),
+            'droppedItems', queen._pick(v_ack.items, v_answer -> 'droppedItems'),
+            'redeliveredItems', queen._pick(v_ack.items, v_answer -> 'redeliveredItems'));
     END LOOP;
     IF v_wanted <> '[]' THEN
         RAISE EXCEPTION 'QDLQ: % acks want dead letters', jsonb_array_length(v_wanted)
@@ -279,7 +289,7 @@ END $$;
 
 -- @
 SELECT queen._keep_only(ARRAY[
-    '_lost_leases(uuid, text[])',
+    '_lost_leases(uuid, text[])', '_pick(integer[], jsonb)',
     'log_transaction_v1(uuid, text[], text[], integer[], bytea[], bigint[], bytea[], uuid[], '
         || 'bigint[], bigint[], timestamptz[], uuid[], text[], text[], bytea[], text[], text[], '
         || 'text[], uuid[], bigint[], uuid[], text[], uuid[], text[], bytea[], boolean[], '

@@ -100,6 +100,7 @@ BEGIN
                sum(f.bytes)::bigint AS bytes, sum(f.total)::bigint AS total,
                sum(f.backlog)::bigint AS backlog, sum(f.processing)::bigint AS processing,
                sum(f.dead)::bigint AS dead, sum(f.dead_kept)::bigint AS dead_kept,
+               sum(f.dropped)::bigint AS dropped,
                count(*) FILTER (WHERE f.backlog > 0) AS behind,
                min(f.backlog) FILTER (WHERE f.backlog > 0) AS lag_min,
                max(f.backlog) AS lag_max,
@@ -124,7 +125,7 @@ BEGIN
                coalesce(f.dead_kept, 0) AS dead_kept, coalesce(f.behind, 0) AS behind, f.lag_min,
                CASE WHEN f.behind > 0 THEN f.lag_max END AS lag_max, f.lag_median, f.waits_oldest,
                f.waits_newest, f.waits_mean, f.waits_median, coalesce(f.pushed, 0) AS pushed,
-               coalesce(f.consumed, 0) AS consumed
+               coalesce(f.consumed, 0) AS consumed, coalesce(f.dropped, 0) AS dropped
         FROM queen.queues q
         LEFT JOIN figures f ON f.queue_id = q.id
         WHERE q.id = ANY (v_qids)),
@@ -145,7 +146,8 @@ BEGIN
                CASE WHEN c.born THEN ARRAY[0::bigint]
                     WHEN o.queue_id IS NULL THEN '{}'
                     WHEN c.sampled THEN (o.consumed || o.sampled_consumed)[:16]
-                    ELSE o.sampled_consumed END
+                    ELSE o.sampled_consumed END,
+               o.fingerprint, n.dropped
         FROM now_is n
         LEFT JOIN LATERAL (SELECT * FROM queen.queue_stats o
                            WHERE o.queue_id = n.queue_id OFFSET 0) o ON true
@@ -158,16 +160,16 @@ BEGIN
         WHERE o.queue_id IS NULL
            OR (o.partitions, o.segments, o.bytes, o.total, o.backlog, o.processing, o.dead,
                o.dead_kept, o.behind, o.lag_min, o.lag_max, o.lag_median, o.waits_oldest,
-               o.waits_newest, o.waits_mean, o.waits_median, o.pushed, o.consumed)
+               o.waits_newest, o.waits_mean, o.waits_median, o.pushed, o.consumed, o.dropped)
               IS DISTINCT FROM
               (n.partitions, n.segments, n.bytes, n.total, n.backlog, n.processing, n.dead,
                n.dead_kept, n.behind, n.lag_min, n.lag_max, n.lag_median, n.waits_oldest,
-               n.waits_newest, n.waits_mean, n.waits_median, n.pushed, n.consumed)
+               n.waits_newest, n.waits_mean, n.waits_median, n.pushed, n.consumed, n.dropped)
         ORDER BY n.queue_id
         ON CONFLICT (queue_id) DO UPDATE SET
             partitions = excluded.partitions, segments = excluded.segments,
             bytes = excluded.bytes, total = excluded.total, backlog = excluded.backlog,
-            processing = excluded.processing, dead = excluded.dead,
+            processing = excluded.processing, dead = excluded.dead, dropped = excluded.dropped,
             dead_kept = excluded.dead_kept, behind = excluded.behind, lag_min = excluded.lag_min,
             lag_max = excluded.lag_max, lag_median = excluded.lag_median,
             waits_oldest = excluded.waits_oldest, waits_newest = excluded.waits_newest,
@@ -290,7 +292,7 @@ DECLARE
     v_rows jsonb;
 BEGIN
     SELECT jsonb_agg(queen._queue_row(q, f.partitions, f.bytes, f.segments, f.total, f.backlog,
-                                      f.processing, f.dead, f.dead_kept)
+                                      f.processing, f.dead, f.dead_kept, f.dropped)
                      ORDER BY q.created_at DESC, q.name)
     INTO v_rows
     FROM queen._newest_queues(p_tenant) q
@@ -318,7 +320,7 @@ BEGIN
     FROM queen.queues q WHERE q.tenant_id = p_tenant;
     SELECT coalesce(sum(s.partitions), 0) AS partitions, sum(s.total) AS total,
            sum(s.backlog) AS backlog, sum(s.processing) AS processing, sum(s.dead) AS dead,
-           sum(s.dead_kept) AS dead_kept, sum(s.behind) AS behind,
+           sum(s.dead_kept) AS dead_kept, sum(s.dropped) AS dropped, sum(s.behind) AS behind,
            sum(s.backlog)::numeric / nullif(sum(s.behind), 0) AS lag_mean,
            min(s.lag_min) AS lag_min, max(s.lag_max) AS lag_max,
            min(s.waits_oldest) AS oldest, max(s.waits_newest) AS newest,
@@ -346,7 +348,7 @@ BEGIN
         'queues', cardinality(v_qids), 'partitions', v_is.partitions,
         'namespaces', v_names.namespaces, 'tasks', v_names.tasks,
         'messages', queen._message_stats(v_is.total, v_is.backlog, v_is.processing, v_is.dead,
-                                         v_is.dead_kept),
+                                         v_is.dead_kept, v_is.dropped),
         'lag', jsonb_build_object('time', v_ages, 'offset', v_lags),
         'throughput', jsonb_build_object(
             'ingestedPerSecond', trim_scale(round(v_is.pushed, 3)),

@@ -61,6 +61,7 @@ void collect_activity(Page& page, m::Activity& activity) {
     page.add(m::kAckMessages, number(ack.messages.value()));
     page.add(m::kAckRefused, number(ack.refused.value()));
     page.add(m::kAckDeadLetters, number(ack.dead_letters.value()));
+    page.add(m::kAckDropped, number(ack.dropped.value()));
     const auto& transaction = activity.transaction;
     page.add(m::kTransactions, {"committed"}, number(transaction.committed.value()));
     page.add(m::kTransactions, {"duplicate"}, number(transaction.duplicate.value()));

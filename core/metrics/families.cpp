@@ -22,6 +22,7 @@ constexpr std::array kAll{
     &kAckMessages,
     &kAckRefused,
     &kAckDeadLetters,
+    &kAckDropped,
     &kTransactions,
     &kTimersRefused,
     &kQueuePushRequests,

@@ -52,6 +52,8 @@ inline constexpr Family kAckRefused{"queen_process_ack_refused_total", Kind::cou
     "Ack items that were rejected."};
 inline constexpr Family kAckDeadLetters{"queen_process_ack_dead_letters_total", Kind::counter, "",
     "Ack items that became dead letters."};
+inline constexpr Family kAckDropped{"queen_process_ack_dropped_total", Kind::counter, "",
+    "Ack items dropped after their last retry because the queue has no DLQ."};
 inline constexpr Family kTransactions{"queen_process_transactions_total", Kind::counter, "result",
     "Transactions by result. Their messages also count in the push and ack metrics."};
 

@@ -97,8 +97,8 @@ TEST_F(Queues, DetailNamesPartitionsWithTheirTimesAndOptions) {
     EXPECT_EQ(detail("{partitions,0,oldestMessage}") + " " + detail("{partitions,0,newestMessage}"),
               "2030-01-01T00:00:00.000Z 2030-01-01T00:00:01.500Z");
     EXPECT_EQ(detail("{partitions,0,stats}"),
-              R"({"total": 2, "failed": null, "pending": 2, "completed": 0, "deadLetter": 0, )"
-              R"("processing": 0})");
+              R"({"total": 2, "failed": null, "dropped": 0, "pending": 2, "completed": 0, )"
+              R"("deadLetter": 0, "processing": 0})");
     EXPECT_EQ(detail("{partitions,0,messages}"), detail("{totals}"));
     EXPECT_EQ(detail("{partitions,0,id}"), pid());
     EXPECT_EQ(detail("{options,leaseTime}") + detail("{partitionCount}"), "601");

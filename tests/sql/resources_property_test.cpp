@@ -226,9 +226,9 @@ protected:
                 const auto letters = sql.one(kLetters, {kTenant, queue});
                 for (const auto& text : {detail, list}) {
                     const auto all = std::stol(member(text, "total"));
-                    const auto rest = std::stol(member(text, "pending")) +
-                                      std::stol(member(text, "processing")) +
-                                      std::stol(member(text, "completed"));
+                    const auto rest =
+                        std::stol(member(text, "pending")) + std::stol(member(text, "processing")) +
+                        std::stol(member(text, "completed")) + std::stol(member(text, "dropped"));
                     if (member(text, "deadLetter") != member(letters, "all") ||
                         all - rest != std::stol(member(letters, "kept"))) {
                         return queue + " dead letters\nwant " + letters + "\ngot  " + text;

@@ -229,7 +229,8 @@ TEST_F(Resources, AnEmptyTenantHasAnOverviewOfZeros) {
     EXPECT_EQ(sql.one("select queen.resources_overview_v1($1)", {kTenant}),
               R"({"lag": {"time": {"avg": 0, "max": 0, "min": 0, "median": 0}, "offset": {"avg": )"
               R"(0, "max": 0, "min": 0, "median": 0}}, "tasks": 0, "queues": 0, "messages": )"
-              R"({"total": 0, "failed": null, "pending": 0, "completed": 0, "deadLetter": 0, )"
+              R"({"total": 0, "failed": null, "dropped": 0, "pending": 0, "completed": 0, )"
+              R"("deadLetter": 0, )"
               R"("processing": 0}, "statsAge": 0, "timestamp": "2030-01-01T00:00:00.000Z", )"
               R"("namespaces": 0, "partitions": 0, "throughput": {"ingestedPerSecond": 0, )"
               R"("processedPerSecond": null}})");
@@ -294,7 +295,8 @@ TEST_F(Resources, RowsOfTheListCarryOptionsAndAllCounts) {
     EXPECT_EQ(sql.one("select q -> 'messages' from jsonb_array_elements(queen.list_queues_v1($1) "
                       "-> 'queues') q",
                       {kTenant}),
-              R"({"total": 2, "pending": 1, "completed": 1, "deadLetter": 0, "processing": 0})");
+              R"({"total": 2, "dropped": 0, "pending": 1, "completed": 1, )"
+              R"("deadLetter": 0, "processing": 0})");
     EXPECT_EQ(sql.one("select count(*) from jsonb_array_elements(queen.list_queues_v1($1) -> "
                       "'queues') q, jsonb_object_keys(q -> 'options') k",
                       {kTenant}),

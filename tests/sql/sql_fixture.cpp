@@ -32,7 +32,7 @@ std::string shared_database() {
                      "current_database() and pid <> pg_backend_pid() and backend_type = "
                      "'client backend'");
     session.script("truncate queen.queues, queen.log_segments, queen.log_txns, queen.log_leases, "
-                   "queen.log_timers cascade");
+                   "queen.log_dropped, queen.log_timers cascade");
     return name;
 }
 

@@ -288,6 +288,12 @@ struct Acks::Job : std::enable_shared_from_this<Acks::Job> {
         for (const auto at : outcome.filed) {
             results[group.items.at(at)].dlq = true;
         }
+        for (const auto at : outcome.dropped_items) {
+            results[group.items.at(at)].dropped = true;
+        }
+        for (const auto at : outcome.redelivered_items) {
+            results[group.items.at(at)].redelivery = true;
+        }
         for (const auto at : outcome.rejected) {
             auto& result = results[group.items.at(at)];
             result.success = false;
@@ -316,6 +322,7 @@ struct Acks::Job : std::enable_shared_from_this<Acks::Job> {
         }
         if (outcome) {
             acks.activity_->ack.dead_letters.add(outcome->filed.size());
+            acks.activity_->ack.dropped.add(outcome->dropped_items.size());
         }
         if (outcome && !outcome->queue.empty()) {
             acks.activity_->queues.add(outcome->queue, figures);

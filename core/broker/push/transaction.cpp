@@ -250,6 +250,12 @@ struct Transactions::Job : std::enable_shared_from_this<Transactions::Job> {
             for (const auto i : settled.filed) {
                 result.acks.at(i).dlq = true;
             }
+            for (const auto i : settled.dropped_items) {
+                result.acks.at(i).dropped = true;
+            }
+            for (const auto i : settled.redelivered_items) {
+                result.acks.at(i).redelivery = true;
+            }
         }
         for (std::size_t i = 0; i < request.acks.size(); ++i) {
             if (const auto& word = request.acks[i].item.unknown_word; !word.empty()) {
@@ -339,6 +345,7 @@ struct Transactions::Job : std::enable_shared_from_this<Transactions::Job> {
                 owner.activity_->ack.by_result[word].add();
             }
             owner.activity_->ack.dead_letters.add(settled.filed.size());
+            owner.activity_->ack.dropped.add(settled.dropped_items.size());
         }
         owner.activity_->push.messages.add(messages);
         owner.activity_->push.duplicates.add(request.pushes.size() - messages);

@@ -101,6 +101,12 @@ std::string committed(const Names& names, const broker::TransactionResult& resul
                 writer.string(item.error);
             }
             writer.key("dlq").boolean(item.dlq);
+            if (item.dropped) {
+                writer.key("dropped").boolean(true);
+            }
+            if (item.redelivery) {
+                writer.key("redelivery").boolean(true);
+            }
             break;
         }
         }

@@ -192,12 +192,14 @@ Result<HashAckOutcome> read_hash_ack(std::string_view json) {
     for (const auto offset : read.integers(root, "letters")) {
         out.wanted.emplace_back(offset);
     }
-    for (const auto item : read.integers(root, "filedItems")) {
-        out.filed.push_back(static_cast<std::size_t>(item));
-    }
-    for (const auto item : read.integers(root, "rejectedItems")) {
-        out.rejected.push_back(static_cast<std::size_t>(item));
-    }
+    const auto items = [&](std::string_view name) {
+        const auto places = read.integers(root, name);
+        return std::vector<std::size_t>(places.begin(), places.end());
+    };
+    out.filed = items("filedItems");
+    out.rejected = items("rejectedItems");
+    out.dropped_items = items("droppedItems");
+    out.redelivered_items = items("redeliveredItems");
     out.noop = read.hashes(root, "noopHashes");
     out.stale = read.hashes(root, "staleHashes");
     out.unresolved = read.hashes(root, "unresolvedHashes");

@@ -259,6 +259,8 @@ Result<std::vector<Settled>> read_settled(std::string_view json) {
         settled.freed = freed.value_or(false);
         settled.acks = places(element["items"], fits);
         settled.filed = places(element["filed"], fits);
+        settled.dropped_items = places(element["droppedItems"], fits);
+        settled.redelivered_items = places(element["redeliveredItems"], fits);
         all.push_back(std::move(settled));
     }
     if (!fits) {

@@ -337,6 +337,7 @@ TEST_F(Collect, EveryFigureStandsUnderItsName) {
         {"queen_process_ack_messages_total", "15"},
         {"queen_process_ack_refused_total", "16"},
         {"queen_process_ack_dead_letters_total", "17"},
+        {"queen_process_ack_dropped_total", "0"},
         {"queen_process_transactions_total{result=\"committed\"}", "17"},
         {"queen_process_transactions_total{result=\"duplicate\"}", "18"},
         {"queen_process_transactions_total{result=\"rejected\"}", "19"},
