@@ -146,6 +146,17 @@ void answer(const std::shared_ptr<Call>& call, const std::shared_ptr<broker::Pop
         call->reply(pop_failed(rendered.error()));
         return;
     }
+    // A damaged partition stays leased, so that the group's next pops reach the other partitions.
+    std::string damage;
+    for (const auto& detail : rendered->damaged) {
+        Poco::Logger::get("http").error("pop of group " + json::quoted(request->group) + " " +
+                                        detail);
+        damage += (damage.empty() ? "" : "\n") + detail;
+    }
+    if (rendered->body.empty() && !damage.empty()) {
+        call->reply(pop_failed({Errc::corrupt, std::move(damage), {}}));
+        return;
+    }
     if (rendered->body.empty()) { // claimed partitions without a single message
         services.pop.undelivered(*request, *batch);
         call->guard([&] { call->reply(nothing(*request, *batch)); });

@@ -6,6 +6,7 @@
 #include "model/segment.hpp"
 
 #include <algorithm>
+#include <optional>
 
 namespace queen::http {
 namespace {
@@ -73,18 +74,47 @@ Result<void> write_segment(json::Writer& writer, Common& common, const PoppedSeg
     return {};
 }
 
-Result<void> write_partition(json::Writer& writer, Common& common, const PoppedPartition& partition,
-                             std::vector<TxnHash>* hashes) {
+std::string describe_damage(const broker::PopRequest& request, const PoppedPartition& partition,
+                            const PoppedSegment& segment, const Error& error) {
+    const auto first = segment.base.value() + segment.start;
+    const auto problem = "cannot read offsets " + std::to_string(first) + " to " +
+                         std::to_string(first + segment.take - 1) + " of queue " +
+                         json::quoted(partition.queue.empty() ? request.queue : partition.queue) +
+                         ", partition " + json::quoted(partition.partition) + ": " + error.message;
+    if (request.auto_ack) {
+        return problem + ". autoAck has skipped these offsets; pop again to continue.";
+    }
+    return problem +
+           ". To skip the segment, acknowledge the messages before it and run this in PostgreSQL: "
+           "SELECT queen.skip_segment_v1('" +
+           to_string(partition.partition_id) + "', " + std::to_string(segment.base.value()) + ");";
+}
+
+struct WrittenPartition {
+    std::size_t messages = 0;
+    std::vector<TxnHash> hashes; ///< empty with autoAck
+    std::vector<std::string> damaged;
+};
+
+WrittenPartition write_partition(json::Writer& writer, Common& common,
+                                 const broker::PopRequest& request,
+                                 const PoppedPartition& partition) {
     common.partition_id = json::quoted(to_string(partition.partition_id));
     common.partition = json::quoted(partition.partition);
+    WrittenPartition written;
     for (const PoppedSegment& segment : partition.segments) {
-        if (auto ok = write_segment(writer, common, segment, partition.attempt, hashes); !ok) {
-            return fail(ok.error().code, "partition " + partition.partition + " (" +
-                                             to_string(partition.partition_id) +
-                                             "): " + ok.error().message);
+        const auto ok = write_segment(writer, common, segment, partition.attempt,
+                                      request.auto_ack ? nullptr : &written.hashes);
+        if (ok) {
+            written.messages += segment.take;
+            continue;
+        }
+        written.damaged.push_back(describe_damage(request, partition, segment, ok.error()));
+        if (!request.auto_ack) {
+            break;
         }
     }
-    return {};
+    return written;
 }
 
 std::size_t message_count(const PoppedPartition& partition) noexcept {
@@ -136,8 +166,8 @@ std::string render_empty_pop(const broker::PopRequest& request, const broker::Po
     return body;
 }
 
-Result<PopAnswer> render_pop(const broker::PopRequest& request, const broker::PopBatch& batch,
-                             std::size_t limit, const Cipher* cipher) {
+PopAnswer render_pop(const broker::PopRequest& request, const broker::PopBatch& batch,
+                     std::size_t limit, const Cipher* cipher) {
     constexpr std::size_t kBytesPerMessage = 512; // a guess: about 380 without the payload
     std::size_t messages = 0;
     for (const PoppedPartition& partition : batch.partitions) {
@@ -148,9 +178,7 @@ Result<PopAnswer> render_pop(const broker::PopRequest& request, const broker::Po
         return answer;
     }
     answer.body.reserve(std::min(messages * kBytesPerMessage, limit));
-    json::Writer writer(answer.body);
-    writer.begin_object();
-    write_head(writer, request, batch, &batch.partitions.front());
+    std::optional<json::Writer> writer(answer.body);
     Common common;
     common.cipher = cipher;
     common.lease = json::quoted(batch.lease_id);
@@ -158,21 +186,40 @@ Result<PopAnswer> render_pop(const broker::PopRequest& request, const broker::Po
     const bool leased = !batch.lease_id.empty();
     std::size_t written = 0;
     for (const PoppedPartition& partition : batch.partitions) {
-        const std::size_t before = answer.body.size();
-        std::vector<TxnHash> hashes;
-        if (auto ok = write_partition(writer, common, partition, leased ? &hashes : nullptr); !ok) {
-            return fail(ok.error());
+        if (written == 0) { // the head names the partition of the first message
+            answer.body.clear();
+            writer.emplace(answer.body).begin_object();
+            write_head(*writer, request, batch, &partition);
         }
+        const std::size_t before = answer.body.size();
+        auto part = write_partition(*writer, common, request, partition);
         if (leased && written > 0 && answer.body.size() > limit) {
             answer.body.resize(before); // ends after a message, so the writer's commas still fit
             break;
         }
-        written += message_count(partition);
+        written += part.messages;
         ++answer.partitions;
-        answer.hashes.push_back(std::move(hashes));
+        answer.hashes.push_back(std::move(part.hashes));
+        answer.damaged.insert(answer.damaged.end(), part.damaged.begin(), part.damaged.end());
     }
-    write_tail(writer, batch, answer.partitions);
-    writer.end_object();
+    if (written == 0) {
+        answer.body.clear();
+        return answer;
+    }
+    write_tail(*writer, batch, answer.partitions);
+    if (!answer.damaged.empty()) {
+        writer->key("errors").begin_array();
+        for (const auto& detail : answer.damaged) {
+            writer->begin_object()
+                .key("code")
+                .string("corrupt")
+                .key("detail")
+                .string(detail)
+                .end_object();
+        }
+        writer->end_array();
+    }
+    writer->end_object();
     return answer;
 }
 

@@ -47,6 +47,11 @@ queen_test(http_letters_test EACH_SOURCE LABELS http
   DEPENDS queen_test_support queen::model)
 add_dependencies(http_letters_test queend)
 
+queen_test(http_safety_test EACH_SOURCE LABELS http
+  SOURCES safety_test.cpp
+  DEPENDS queen_test_support queen::model)
+add_dependencies(http_safety_test queend shipped_plugins)
+
 # Brokers of their own, on one server.
 queen_test(http_security_test WHOLE LABELS http
   SOURCES

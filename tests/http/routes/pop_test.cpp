@@ -249,7 +249,7 @@ TEST(PopRoute, AWaitingPopOutlastsAFailureAndEnds204) {
     EXPECT_EQ(exchange->answer->status, 204);
 }
 
-TEST(PopRoute, ASegmentThatDoesNotParseIs500AndTheBatchIsHandedBack) {
+TEST(PopRoute, ASegmentThatDoesNotParseIsReportedBesideTheIntactMessages) {
     for (const char* fault : {"blob", "frames", "short"}) {
         Api api;
         push(api, "q", "a");
@@ -265,14 +265,11 @@ TEST(PopRoute, ASegmentThatDoesNotParseIs500AndTheBatchIsHandedBack) {
             }
         };
         const auto reply = api.ask("GET", "/api/v1/pop/queue/q?partitions=2&consumerGroup=g");
-        EXPECT_EQ(reply.status, 500) << fault;
-        EXPECT_EQ(at(reply.body, "error"), "pop failed");
-        EXPECT_EQ(at(reply.body, "code"), "corrupt");
-        EXPECT_THAT(at(reply.body, "detail"), HasSubstr("partition b"));
-        ASSERT_EQ(api.store.released.size(), 2u) << fault; // the whole batch, the good one too
-        EXPECT_EQ(api.store.released[0].partition_id, FakeStore::partition_id("q", "a"));
-        EXPECT_EQ(api.store.released[0].group, "g");
-        EXPECT_EQ(api.store.released[0].worker, api.store.pops.back().args.worker);
+        EXPECT_EQ(reply.status, 200) << fault;
+        EXPECT_EQ(at(reply.body, "partition"), "a");
+        EXPECT_THAT(reply.body, HasSubstr(R"("errors":[{"code":"corrupt")"));
+        EXPECT_THAT(reply.body, HasSubstr(to_string(FakeStore::partition_id("q", "b")) + "', 0)"));
+        EXPECT_TRUE(api.store.released.empty()) << fault;
     }
 }
 
