@@ -12,6 +12,9 @@ constexpr double kGrowBelow = 0.5;
 constexpr double kShrinkAbove = 1.0;
 /// Single batches vary a lot, so several must agree before the limit moves.
 constexpr double kStep = 0.125;
+/// From this size on, the fixed cost of a statement hardly matters.
+constexpr std::size_t kLargeBatch = 32;
+constexpr std::chrono::milliseconds kJustStarted{10};
 constexpr std::chrono::seconds kBaselinePeriod{30};
 
 } // namespace
@@ -20,13 +23,17 @@ Permits::Permits(const Clock& clock, std::size_t max_limit)
     : clock_(clock), max_limit_(std::max(max_limit, kMinLimit)), stats_{.limit = kMinLimit},
       window_(kMinLimit) {}
 
-Permits::Permit Permits::try_acquire() {
+Permits::Permit Permits::try_acquire(std::size_t waiting) {
+    const auto now = clock_.now();
     Permit permit;
     const std::lock_guard lock(mutex_);
-    if (stats_.in_use < stats_.limit) {
+    const bool should_grow = stats_.in_use > 0 && waiting < std::min(last_waiting_, kLargeBatch) &&
+                             now - last_start_ < kJustStarted;
+    if (stats_.in_use < stats_.limit && !should_grow) {
         ++stats_.in_use;
         permit.owner_.reset(this);
-        permit.start_ = clock_.now();
+        permit.start_ = last_start_ = now;
+        last_waiting_ = waiting;
     }
     return permit;
 }

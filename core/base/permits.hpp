@@ -48,8 +48,11 @@ public:
 
     Permits(const Clock& clock, std::size_t max_limit);
 
-    /// Returns an empty permit at the limit. A permit must not outlive this object.
-    Permit try_acquire();
+    /// Returns an empty permit at the limit, and for a batch that is smaller than one that has just
+    /// started: most of a small batch's cost is fixed, so it should grow first. The caller tries
+    /// again when a request arrives or a batch ends. A permit must not outlive this object.
+    /// @param waiting the number of requests that could go into the batch
+    Permit try_acquire(std::size_t waiting = 1);
     Stats stats() const;
 
 private:
@@ -66,6 +69,8 @@ private:
     const std::size_t max_limit_;
     mutable std::mutex mutex_;
     Stats stats_;
+    std::size_t last_waiting_ = 0; ///< when the latest permit was granted
+    SteadyTime last_start_{};
     double window_;                      ///< the limit with its fraction
     std::array<Baseline, 16> baselines_; ///< by the bit width of the size
 };

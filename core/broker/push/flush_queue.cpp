@@ -91,7 +91,7 @@ std::optional<FlushQueue::Flush> FlushQueue::take() {
     if (!contended_.empty() && !waiting_flush_running_) {
         waiting_flush_running_ = true;
         flush.mode = AppendMode::waiting;
-    } else if (ready_.empty() || !(flush.permit = permits_.try_acquire())) {
+    } else if (ready_.empty() || !(flush.permit = permits_.try_acquire(ready_.size()))) {
         return std::nullopt;
     }
     auto& line = flush.mode == AppendMode::waiting ? contended_ : ready_;

@@ -93,7 +93,7 @@ private:
 
     std::shared_ptr<Batch> take() {
         const std::lock_guard lock(mutex_);
-        auto permit = waiting_.empty() ? Permits::Permit{} : permits_.try_acquire();
+        auto permit = waiting_.empty() ? Permits::Permit{} : permits_.try_acquire(waiting_.size());
         if (!permit) {
             return nullptr;
         }

@@ -39,6 +39,17 @@ TEST_F(PermitsTest, ADroppedPermitIsReleased) {
     EXPECT_EQ(permits_.stats().in_use, 1u);
 }
 
+TEST_F(PermitsTest, ASmallBatchDoesNotStartRightBehindALargerOne) {
+    auto large = permits_.try_acquire(20);
+    EXPECT_FALSE(permits_.try_acquire(1));
+    EXPECT_TRUE(permits_.try_acquire(20));
+    large = {};
+    EXPECT_TRUE(permits_.try_acquire(1)) << "an idle broker adds no wait";
+    large = permits_.try_acquire(20);
+    clock_.advance(10ms);
+    EXPECT_TRUE(permits_.try_acquire(1)) << "a slow batch does not hold up new requests";
+}
+
 TEST_F(PermitsTest, TheLimitFollowsTheCapacityOfTheServer) {
     EXPECT_THAT(limit_with(8), testing::AnyOf(8u, 9u));
     EXPECT_EQ(limit_with(100), 16u);
