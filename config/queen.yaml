@@ -209,6 +209,16 @@ timers:
   # Environment: QUEEN_TIMERS_MAX_OPS_PER_CALL
   max_ops: 256
 
+spool:
+  # Directory for spooled pushes, one per broker. auto means DATA/spool.
+  # Environment: FILE_BUFFER_DIR
+  directory: auto
+  # Spool pushes while the database is unavailable. Requires a persistent disk. If this option is
+  # omitted, setting FILE_BUFFER_DIR enables it.
+  on_outage: false
+  # Size at which the spool rejects pushes with status 429. [1KiB to 1TiB]
+  max_size: 1GiB
+
 encryption:
   # Key for the payloads of encrypted queues: 64 hex digits (256 bits), or file:PATH.
   # Environment: QUEEN_ENCRYPTION_KEY

@@ -69,6 +69,9 @@ void BrokerApp::stop(std::chrono::milliseconds grace) {
     if (parts.front) {
         parts.front->stop(grace);
     }
+    if (parts.spool) {
+        stop_and_wait(grace, [&](auto over) { parts.spool->stop(std::move(over)); });
+    }
     if (parts.timer_driver) { // what it asked for is answered while there are workers
         parts.timer_driver->stop();
     }
@@ -102,6 +105,7 @@ void BrokerApp::stop(std::chrono::milliseconds grace) {
         parts.metrics->stop();
     }
     // Nothing runs any more. Timers refer to the parking, requests to everything.
+    parts.spool_thread.reset();
     parts.front.reset();
     parts.ticker.reset();
     parts.key_reader.reset();

@@ -27,6 +27,7 @@ std::string BrokerMetrics::prometheus(const ClusterFigures* cluster) const {
         collect_cluster(page, *cluster);
     }
     collect_switches(page, parts_.switches);
+    collect_spool(page, parts_.spool.status());
     collect_parking(page, parts_.parking);
     if (parts_.ack_registry != nullptr) {
         collect_ack_registry(page, parts_.ack_registry->stats());

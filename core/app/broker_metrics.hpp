@@ -26,6 +26,7 @@ public:
         std::shared_ptr<metrics::Activity> activity;
         const broker::Parking& parking;
         const broker::Switches& switches;
+        const spool::Spool& spool;
         const broker::AckRegistry* ack_registry; ///< null when switched off
         const broker::DedupCache* dedup;         ///< null when switched off
         std::vector<NamedSource> sources;

@@ -305,6 +305,7 @@ Result<void> BrokerApp::Parts::open_network(const std::stop_token&) {
     announcer = std::make_unique<broker::Announcer>(*sources, *parking, meshes.get());
     make_switches();
     make_push();
+    make_spool();
     make_pop_and_ack();
     make_transactions_and_timers();
     make_admin();
@@ -313,6 +314,9 @@ Result<void> BrokerApp::Parts::open_network(const std::stop_token&) {
     make_metrics();
     make_routes();
     read_switches();
+    if (auto started = spool->start(); !started) {
+        return started;
+    }
     open_timers();
     auto listening = http::Front::listen(settings.listen_address, settings.port,
                                          front_limits(settings.limits), *routes);

@@ -32,6 +32,7 @@
 #include "http/routing/router.hpp"
 #include "http/server/front.hpp"
 #include "pluginhost/plugin_host.hpp"
+#include "spool/spool.hpp"
 #include "store/pg/pg_form_store.hpp"
 #include "store/pg/pg_group_store.hpp"
 #include "store/pg/pg_letter_store.hpp"
@@ -66,6 +67,7 @@ struct BrokerApp::Parts {
     Result<void> open_network(const std::stop_token& stop);
     void make_switches();
     void make_push();
+    void make_spool();
     void make_pop_and_ack();
     void make_transactions_and_timers();
     void make_admin();
@@ -109,6 +111,8 @@ struct BrokerApp::Parts {
     std::unique_ptr<broker::Announcer> announcer;
     std::unique_ptr<broker::DedupCache> dedup; ///< null when switched off
     std::unique_ptr<broker::Push> push;
+    std::unique_ptr<TickerThread> spool_thread;
+    std::unique_ptr<spool::Spool> spool;
     std::unique_ptr<broker::Pop> pop;
     std::unique_ptr<broker::AckRegistry> ack_registry; ///< null when switched off
     std::unique_ptr<broker::Acks> acks;

@@ -184,6 +184,17 @@ void collect_cluster(Page& page, const ClusterFigures& figures) {
 
 void collect_switches(Page& page, const broker::Switches& switches) {
     page.add(m::kPopMaintenance, switches.pops_paused() ? 1 : 0);
+    page.add(m::kPushMaintenance, switches.push_maintenance() ? 1 : 0);
+}
+
+void collect_spool(Page& page, const spool::Spool::Status& status) {
+    page.add(m::kSpoolPending, number(status.usage.messages));
+    page.add(m::kSpoolBytes, number(status.usage.bytes));
+    page.add(m::kSpoolFailed, number(status.usage.rejected_messages));
+    page.add(m::kSpoolDamaged, number(status.usage.damaged_files));
+    page.add(m::kSpoolHealthy, status.replay_failing ? 0 : 1);
+    page.add(m::kSpoolWritten, number(status.buffered));
+    page.add(m::kSpoolWriteFailures, number(status.not_buffered));
 }
 
 void collect_parking(Page& page, const broker::Parking& parking) {

@@ -20,7 +20,8 @@ void BrokerApp::Parts::make_switches() {
                     plugin::Hint hint{.kind = plugin::HintKind::switched, .enabled = enabled};
                     hint.subject = broker::subject_of(key);
                     announcer->tell_peers(hint);
-                }});
+                },
+            .push_maintenance_changed = [this] { spool->maintenance_changed(); }});
 }
 
 void BrokerApp::Parts::make_admin() {

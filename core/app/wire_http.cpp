@@ -14,6 +14,7 @@ void BrokerApp::Parts::make_metrics() {
         BrokerMetrics::Parts{.activity = activity,
                              .parking = *parking,
                              .switches = *switches,
+                             .spool = *spool,
                              .ack_registry = ack_registry.get(),
                              .dedup = dedup.get(),
                              .sources = counted_sources,
@@ -45,7 +46,7 @@ void BrokerApp::Parts::make_metrics() {
 
 void BrokerApp::Parts::make_routes() {
     routes = std::make_unique<http::Routes>(http::Services{
-        .push = *push,
+        .spool = *spool,
         .pop = *pop,
         .acks = *acks,
         .transactions = *transactions,

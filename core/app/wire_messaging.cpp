@@ -32,6 +32,22 @@ void BrokerApp::Parts::make_push() {
         dedup.get());
 }
 
+void BrokerApp::Parts::make_spool() {
+    spool_thread = std::make_unique<TickerThread>(clock);
+    spool = std::make_unique<spool::Spool>(
+        spool::Spool::Dependencies{.push = std::bind_front(&broker::Push::push, push.get()),
+                                   .maintenance = [this] { return switches->push_maintenance(); },
+                                   .warn = warn,
+                                   .forms = *form_store,
+                                   .thread = *spool_thread,
+                                   .workers = *executor,
+                                   .clock = clock,
+                                   .cipher = cipher.get()},
+        spool::Spool::Options{.directory = settings.spool.directory,
+                              .on_outage = settings.spool.on_outage,
+                              .max_bytes = static_cast<std::uint64_t>(settings.spool.max_bytes)});
+}
+
 void BrokerApp::Parts::make_pop_and_ack() {
     const auto wait = settings.database.statement_timeout;
     pop = std::make_unique<broker::Pop>(

@@ -43,7 +43,7 @@ queen_library(http
     routing/route_table.cpp
     routing/router.cpp
     system/system_handler.cpp
-  DEPENDS queen::auth queen::broker queen::model queen::base
+  DEPENDS queen::auth queen::broker queen::spool queen::model queen::base
   PRIVATE_DEPENDS Poco::Foundation)
 
 add_subdirectory(server)

@@ -111,6 +111,24 @@ inline constexpr Family kStatisticsAge{"queen_statistics_age_seconds", Kind::gau
 inline constexpr Family kPopMaintenance{"queen_pop_maintenance_mode_enabled", Kind::gauge, "",
     "1 while pop maintenance is on and pops return no messages."};
 
+// Disk spool.
+inline constexpr Family kPushMaintenance{"queen_maintenance_mode_enabled", Kind::gauge, "",
+    "1 while push maintenance is on."};
+inline constexpr Family kSpoolPending{"queen_file_buffer_pending", Kind::gauge, "",
+    "Spooled messages that await replay."};
+inline constexpr Family kSpoolBytes{"queen_file_buffer_bytes", Kind::gauge, "",
+    "Size of the spool files that await replay."};
+inline constexpr Family kSpoolFailed{"queen_file_buffer_failed", Kind::gauge, "",
+    "Spooled messages that the database rejected."};
+inline constexpr Family kSpoolDamaged{"queen_file_buffer_damaged_files", Kind::gauge, "",
+    "Spool files that failed a checksum."};
+inline constexpr Family kSpoolHealthy{"queen_file_buffer_db_healthy", Kind::gauge, "",
+    "0 while spool replay is failing."};
+inline constexpr Family kSpoolWritten{"queen_file_buffer_written_total", Kind::counter, "",
+    "Messages accepted into the spool."};
+inline constexpr Family kSpoolWriteFailures{"queen_file_buffer_write_failures_total", Kind::counter, "",
+    "Messages rejected because the spool was full or not writable."};
+
 // Timers.
 inline constexpr Family kTimersRefused{"queen_timers_schedule_rejected_total", Kind::counter, "reason",
     "Rejected requests to schedule timers, by reason."};

@@ -15,6 +15,8 @@ public:
     /// does not exist (queues_encrypted_v1). In the lane of pushes.
     virtual void encrypted(SteadyTime deadline, std::string tenant, std::vector<std::string> queues,
                            Done<std::vector<bool>> done) = 0;
+    /// The queue_key() of every encrypted queue of every tenant.
+    virtual void encrypted_queues(SteadyTime deadline, Done<std::vector<std::string>> done) = 0;
 };
 
 } // namespace queen

@@ -16,6 +16,7 @@ queen_library(settings
     schema.cpp
     secrets.cpp
     security_options.cpp
+    spool_options.cpp
     table.cpp
     timer_options.cpp
     values.cpp

@@ -4,6 +4,7 @@
 #include "settings/connection.hpp"
 #include "settings/layers.hpp"
 #include "settings/security_options.hpp"
+#include "settings/spool_options.hpp"
 #include "settings/values.hpp"
 
 #include <unistd.h>
@@ -207,6 +208,7 @@ tl::expected<Loaded, Problems> finish(Layers& layers, const Environment& env) {
     check_source(layers);
     check_security(layers);
     resolve_data(layers, env);
+    resolve_spool(layers, env);
     resolve_server_id(layers, env);
     resolve_folders(layers);
     if (!layers.problems().empty()) {

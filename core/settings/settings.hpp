@@ -58,6 +58,12 @@ struct TimerSettings {
     std::int64_t max_ops = 256;
 };
 
+struct SpoolSettings {
+    std::string directory;
+    bool on_outage = false;
+    std::int64_t max_bytes = 0;
+};
+
 struct GroupSettings {
     std::chrono::milliseconds repair_interval{5'000};
 };
@@ -136,6 +142,7 @@ struct Settings {
     DedupSettings dedup;
     SystemSettings system;
     TimerSettings timers;
+    SpoolSettings spool;
     MaintenanceSettings maintenance;
     bool configure_merges = false; ///< compat.configure_default: merge
     EncryptionSettings encryption;

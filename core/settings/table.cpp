@@ -1,6 +1,7 @@
 #include "settings/table.hpp"
 
 #include "settings/security_options.hpp"
+#include "settings/spool_options.hpp"
 #include "settings/timer_options.hpp"
 
 #include <algorithm>
@@ -576,6 +577,7 @@ std::span<const Option> options() {
     static const std::vector<Option> kAll = [] {
         std::vector<Option> all(kOptions.begin(), kOptions.end());
         all.insert(all.end(), timer_options().begin(), timer_options().end());
+        all.insert(all.end(), spool_options().begin(), spool_options().end());
         all.insert(all.end(), security_options().begin(), security_options().end());
         return all;
     }();

@@ -1,5 +1,5 @@
 # One folder of tests per folder of core; each has its own CMakeLists.txt.
-foreach(folder base model settings auth metrics broker store pluginhost http app)
+foreach(folder base model settings auth metrics broker spool store pluginhost http app)
   if(EXISTS "${CMAKE_CURRENT_SOURCE_DIR}/${folder}/CMakeLists.txt")
     add_subdirectory(${folder})
   endif()

@@ -8,3 +8,8 @@ queen_test(timers_crash_test WHOLE LABELS crash
   SOURCES timers_test.cpp
   DEPENDS queen_cluster_support)
 add_dependencies(timers_crash_test queend hotlist timers sqlscan)
+
+queen_test(spool_crash_test WHOLE LABELS crash
+  SOURCES spool_test.cpp
+  DEPENDS queen_test_support queen::model)
+add_dependencies(spool_crash_test queend hotlist timers sqlscan)

@@ -20,13 +20,13 @@ const std::map<std::string, std::set<std::string>> kArrows{
     {"settings", {"base", "model"}},
     {"broker", {"base", "model", "ports", "settings", "metrics"}},
     {"store", {"base", "model", "ports", "settings"}},
-    {"spool", {"base", "model", "ports", "settings"}},
+    {"spool", {"base", "model", "ports", "broker"}},
     {"maintenance", {"base", "model", "ports", "settings"}},
     {"auth", {"base", "model", "ports", "settings"}},
     {"crypto", {"base", "model", "ports", "settings"}},
     {"metrics", {"base", "model", "ports", "settings"}},
     {"pluginhost", {"base", "model", "ports", "settings", "metrics"}},
-    {"http", {"base", "model", "ports", "settings", "broker", "auth", "metrics"}},
+    {"http", {"base", "model", "ports", "settings", "broker", "spool", "auth", "metrics"}},
 };
 
 /// Compiled into several of our plugins, seeing no more than they do. No plugin itself.

@@ -62,7 +62,11 @@ class ScriptedFormStore final : public FormStore {
 public:
     std::function<Result<bool>(const std::string& queue)> on_encrypted;
     std::vector<std::vector<std::string>> asked;
+    Result<std::vector<std::string>> encrypted_keys;
 
+    void encrypted_queues(SteadyTime, Done<std::vector<std::string>> done) override {
+        done(encrypted_keys);
+    }
     void encrypted(SteadyTime, std::string, std::vector<std::string> queues,
                    Done<std::vector<bool>> done) override {
         asked.push_back(queues);

@@ -134,11 +134,14 @@ std::span<const Command> commands() {
         Command{"maintenance",
                 "[push|pop on|off]",
                 "Show or set maintenance mode for all brokers.",
+                "While push maintenance is on, pushes are written to the disk spool.\n"
                 "While pop maintenance is on, pops return no messages. A change takes effect "
                 "immediately\n"
                 "on the queried broker and within switches.refresh (default: 60s) on the others.",
                 {},
                 maintenance},
+        Command{
+            "spool status", "", "Show the disk spool of the queried broker.", "", {}, spool_status},
         Command{"stats refresh",
                 "",
                 "Refresh the statistics of all queues now.",

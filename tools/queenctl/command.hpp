@@ -48,6 +48,7 @@ Result<Exit> overview(Session& session);
 Result<Exit> namespaces(Session& session);
 Result<Exit> tasks(Session& session);
 Result<Exit> maintenance(Session& session);
+Result<Exit> spool_status(Session& session);
 Result<Exit> stats_refresh(Session& session);
 Result<Exit> candidates(Session& session);
 Result<Exit> mesh(Session& session);

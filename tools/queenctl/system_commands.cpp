@@ -51,6 +51,31 @@ Result<Exit> maintenance(Session& session) {
     return Exit::ok;
 }
 
+Result<Exit> spool_status(Session& session) {
+    const auto reply = session.arguments.expect(0, 0, "").and_then(
+        [&] { return ask(session, "GET", "/api/v1/status/buffers"); });
+    if (!reply) {
+        return fail(reply.error());
+    }
+    if (!session.json()) {
+        const json::Value root = reply->document.root();
+        const auto health = [&](std::string_view field) {
+            return root[field].boolean() == true ? "ok" : "failing; see the broker's log";
+        };
+        TextTable table({{"SPOOL"}, {""}});
+        table.add({"push maintenance", on_or_off(root["maintenanceMode"])});
+        table.add({"outage spooling", on_or_off(root["onOutage"])});
+        table.add({"pending messages", to_plain(root["pending"])});
+        table.add({"bytes", to_plain(root["bytes"]) + " of " + to_plain(root["maxBytes"])});
+        table.add({"rejected messages", to_plain(root["failed"])});
+        table.add({"damaged files", to_plain(root["damagedFiles"])});
+        table.add({"writes", health("bufferHealthy")});
+        table.add({"replay", health("dbHealthy")});
+        table.print(session.terminal.out);
+    }
+    return Exit::ok;
+}
+
 Result<Exit> stats_refresh(Session& session) {
     if (auto words = session.arguments.expect(0, 0, ""); !words) {
         return fail(words.error());

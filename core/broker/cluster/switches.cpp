@@ -154,6 +154,7 @@ Switches::News Switches::know(const SwitchStates& states) {
         }
         return changed;
     };
+    news.push_maintenance_changed = put(push_maintenance_, states.maintenance, "push maintenance");
     news.paused =
         put(pops_paused_, states.pop_maintenance, "pop maintenance") && states.pop_maintenance;
     put(timers_schedule_, states.timers_schedule, "timer scheduling");
@@ -166,6 +167,9 @@ void Switches::tell(const News& news) {
         if (options_.log) {
             options_.log(line);
         }
+    }
+    if (news.push_maintenance_changed && options_.push_maintenance_changed) {
+        options_.push_maintenance_changed();
     }
     if (news.paused) {
         parking_.wake_everyone();

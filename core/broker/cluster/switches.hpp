@@ -56,6 +56,7 @@ public:
         std::function<void(const std::string&)> log{}; ///< a line when something changed or failed
         /// A switch was set here and holds; before the answer goes out.
         std::function<void(SwitchKey, bool enabled)> was_set{};
+        std::function<void()> push_maintenance_changed{}; ///< here or on another broker
     };
     /// The first read after the start comes sooner than `every`: a broker that started while the
     /// database was away hears of a pause early.
@@ -72,6 +73,7 @@ public:
     /// Reads now, or once more after the refresh that is under way: another broker set a switch.
     void refresh();
 
+    bool push_maintenance() const noexcept { return push_maintenance_; }
     bool pops_paused() const noexcept { return pops_paused_.load(std::memory_order_relaxed); }
     bool timers_schedule() const noexcept {
         return timers_schedule_.load(std::memory_order_relaxed);
@@ -97,6 +99,7 @@ private:
     /// What changed by know(), for those who have to hear it.
     struct News {
         bool paused = false;
+        bool push_maintenance_changed = false;
         std::vector<std::string> lines;
     };
     // Requires mutex_. In the same breath as the judgement of what is known now: an older read must
@@ -110,7 +113,7 @@ private:
     Ticker& ticker_;
     const Clock& clock_;
     const Options options_;
-    std::atomic<bool> pops_paused_{false};
+    std::atomic<bool> push_maintenance_{false}, pops_paused_{false};
     std::atomic<bool> timers_schedule_{true}, timers_fire_{true};
     mutable std::mutex mutex_;
     SwitchStates known_;

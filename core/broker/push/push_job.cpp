@@ -14,7 +14,9 @@ PushJob::PushJob(Context context, PushRequest request, Uuid7& ids, Respond respo
       respond_(std::move(respond)), layout_(lay_out(request_.items, ids)),
       results_(request_.items.size()), duplicates_(groups()), unfinished_(groups()) {
     for (std::size_t i = 0; i < results_.size(); ++i) {
-        request_.items[i].producer_sub = request_.producer_sub;
+        if (!request_.producer_sub.empty()) { // spool replay sets it per item
+            request_.items[i].producer_sub = request_.producer_sub;
+        }
         results_[i].message_id = layout_.slots[i].message_id;
     }
 }

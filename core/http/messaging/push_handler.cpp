@@ -3,6 +3,7 @@
 #include "http/messaging/push_reader.hpp"
 #include "http/routing/error_map.hpp"
 #include "http/routing/handlers.hpp"
+#include "spool/spool.hpp"
 
 #include <algorithm>
 
@@ -62,7 +63,11 @@ Reply response_for(const std::vector<broker::PushItemResult>& results) {
         case broker::PushStatus::buffered:
             return json_reply("", 201);
         case broker::PushStatus::failed:
-            reply.status = std::max(reply.status, 500);
+            if (result.cause == Errc::overloaded) { // the spool is full
+                reply = {.status = 429, .headers = {{"Retry-After", "1"}}};
+            } else {
+                reply.status = std::max(reply.status, 500);
+            }
             break;
         case broker::PushStatus::error:
             if (const int status = rule_for(result.cause).status;
@@ -94,7 +99,7 @@ void push(const std::shared_ptr<Call>& call) {
     for (const broker::PushItem& item : request->items) {
         queues.push_back(item.queue);
     }
-    call->services().push.push(
+    call->services().spool.push(
         std::move(*request),
         [call, queues = std::move(queues)](const std::vector<broker::PushItemResult>& results) {
             call->guard([&] {

@@ -28,11 +28,15 @@
 #include <utility>
 #include <vector>
 
+namespace queen::spool {
+class Spool;
+}
+
 namespace queen::http {
 
 /// What the routes work with. Everything outlives the Routes.
 struct Services {
-    broker::Push& push;
+    spool::Spool& spool; ///< every push goes through it
     broker::Pop& pop;
     broker::Acks& acks;
     broker::Transactions& transactions;

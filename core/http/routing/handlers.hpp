@@ -50,6 +50,7 @@ void liveness(const std::shared_ptr<Call>& call);
 void readiness(const std::shared_ptr<Call>& call);
 void get_maintenance(const std::shared_ptr<Call>& call);
 void set_maintenance(const std::shared_ptr<Call>& call);
+void spool_status(const std::shared_ptr<Call>& call);
 void get_pop_maintenance(const std::shared_ptr<Call>& call);
 void set_pop_maintenance(const std::shared_ptr<Call>& call);
 void get_kv_timers(const std::shared_ptr<Call>& call);

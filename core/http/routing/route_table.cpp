@@ -86,7 +86,7 @@ constexpr Route kRoutes[] = {
     {"GET", "/api/v1/status/queues", nullptr, kStatistics},
     {"GET", "/api/v1/status/queues/:queue", nullptr, kStatistics},
     {"GET", "/api/v1/status/analytics", nullptr, kStatistics},
-    {"GET", "/api/v1/status/buffers", nullptr, kStatistics},
+    {"GET", "/api/v1/status/buffers", spool_status, {}},
     {"GET", "/api/v1/analytics/:view", nullptr, kStatistics},
 
     {"GET", "/api/v1/system/maintenance", get_maintenance, {}},

@@ -2,6 +2,7 @@
 #include "base/json.hpp"
 #include "http/routing/error_map.hpp"
 #include "http/routing/handlers.hpp"
+#include "spool/spool.hpp"
 
 #include <array>
 #include <optional>
@@ -13,8 +14,6 @@
 namespace queen::http {
 namespace {
 
-constexpr std::string_view kNoSpool =
-    "push maintenance needs a disk spool, which this version of the broker does not have";
 constexpr std::string_view kNoKeys =
     "kv: this version of the broker does not have the key-value store";
 
@@ -28,9 +27,25 @@ std::optional<bool> read_enabled(const std::shared_ptr<Call>& call) {
     return enabled;
 }
 
-// There is no spool, so it is empty and healthy.
-json::Writer& write_buffer(json::Writer& writer) {
-    return writer.key("bufferedMessages").integer(0).key("bufferHealthy").boolean(true);
+void write_count(json::Writer& writer, std::string_view name, std::uint64_t count) {
+    writer.key(name).integer(static_cast<std::int64_t>(count));
+}
+
+void write_buffer(json::Writer& writer, const spool::Spool::Status& status) {
+    write_count(writer, "bufferedMessages", status.usage.messages);
+    writer.key("bufferHealthy").boolean(!status.write_failing);
+}
+
+Reply push_maintenance(bool enabled, const spool::Spool::Status& status) {
+    Reply reply;
+    json::Writer writer(reply.body);
+    writer.begin_object().key("maintenanceMode").boolean(enabled);
+    write_buffer(writer, status);
+    writer.key("message").string(
+        enabled ? "Maintenance mode ENABLED. All PUSHes routing to file buffer."
+                : "Maintenance mode DISABLED. Background processor will drain buffer to DB.");
+    writer.end_object();
+    return reply;
 }
 
 Reply pop_maintenance(bool paused, std::string_view message) {
@@ -121,34 +136,51 @@ void set_from(const std::shared_ptr<Call>& call, const WantedSwitches& wanted, s
 
 void get_maintenance(const std::shared_ptr<Call>& call) {
     const SwitchStates states = call->services().switches.known();
+    const auto status = call->services().spool.status();
     std::string body;
     json::Writer writer(body);
-    writer.begin_object().key("maintenanceMode").boolean(false);
+    writer.begin_object().key("maintenanceMode").boolean(states.maintenance);
     writer.key("popMaintenanceMode").boolean(states.pop_maintenance);
-    write_buffer(writer).key("bufferStats").begin_object();
-    for (const char* name : {"pendingCount", "failedCount"}) {
-        writer.key(name).integer(0);
-    }
-    writer.key("dbHealthy").boolean(true).end_object().end_object();
+    write_buffer(writer, status);
+    writer.key("bufferStats").begin_object();
+    write_count(writer, "pendingCount", status.usage.messages);
+    write_count(writer, "failedCount", status.usage.rejected_messages);
+    writer.key("dbHealthy").boolean(!status.replay_failing).end_object().end_object();
     call->reply(json_reply(std::move(body)));
 }
 
-// Switching off what cannot be on is done already; switching on would promise a spool.
 void set_maintenance(const std::shared_ptr<Call>& call) {
     const auto enabled = read_enabled(call);
     if (!enabled) {
         return;
     }
-    if (*enabled) {
-        call->reply(error_reply(501, "not_implemented", kNoSpool));
-        return;
-    }
+    call->services().switches.set(
+        SwitchKey::maintenance, *enabled,
+        [call, enabled = *enabled](const Result<SwitchStates>& set) {
+            call->guard([&] {
+                call->reply(set ? push_maintenance(enabled, call->services().spool.status())
+                                : error_reply(set.error(), "push maintenance failed"));
+            });
+        });
+}
+
+void spool_status(const std::shared_ptr<Call>& call) {
+    const Services& services = call->services();
+    const auto status = services.spool.status();
     std::string body;
     json::Writer writer(body);
-    writer.begin_object().key("maintenanceMode").boolean(false);
-    write_buffer(writer).key("message").string(
-        "Maintenance mode DISABLED. Background processor will drain buffer to DB.");
-    writer.end_object();
+    writer.begin_object();
+    write_count(writer, "pending", status.usage.messages);
+    write_count(writer, "failed", status.usage.rejected_messages);
+    write_count(writer, "files", status.usage.files);
+    write_count(writer, "damagedFiles", status.usage.damaged_files);
+    write_count(writer, "bytes", status.usage.bytes);
+    writer.key("maxBytes").integer(services.settings.spool.max_bytes);
+    writer.key("onOutage").boolean(services.settings.spool.on_outage);
+    writer.key("maintenanceMode").boolean(services.switches.push_maintenance());
+    writer.key("bufferHealthy").boolean(!status.write_failing);
+    writer.key("dbHealthy").boolean(!status.replay_failing);
+    writer.key("worker").integer(0).end_object();
     call->reply(json_reply(std::move(body)));
 }
 
@@ -199,7 +231,7 @@ void shared_state(const std::shared_ptr<Call>& call) {
         .key("reason")
         .string("brokers share their state through the database")
         .key("maintenance_mode")
-        .boolean(false)
+        .boolean(states.maintenance)
         .key("pop_maintenance_mode")
         .boolean(states.pop_maintenance)
         .end_object();

@@ -1,5 +1,6 @@
 #include "store/pg/pg_form_store.hpp"
 
+#include "model/names.hpp"
 #include "store/pool/parameters.hpp"
 #include "store/pool/statements.hpp"
 
@@ -27,6 +28,17 @@ void PgFormStore::encrypted(SteadyTime deadline, std::string tenant,
                 return fail(Errc::internal, "the store answered for another number of queues");
             }
             return read_each<bool>(rows, [](Row& row) { return row.boolean(0); });
+        },
+        std::move(done), Repeat::once);
+}
+
+void PgFormStore::encrypted_queues(SteadyTime deadline, Done<std::vector<std::string>> done) {
+    asker_.ask<std::vector<std::string>>(
+        Lane::push, deadline,
+        [](Session& session) { return session.run(statements::kEncryptedQueueList, Parameters()); },
+        [](const Rows& rows) {
+            return read_each<std::string>(
+                rows, [](Row& row) { return queue_key(row.text(0), row.text(1)); });
         },
         std::move(done), Repeat::once);
 }

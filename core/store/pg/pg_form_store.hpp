@@ -11,6 +11,7 @@ public:
 
     void encrypted(SteadyTime deadline, std::string tenant, std::vector<std::string> queues,
                    Done<std::vector<bool>> done) override;
+    void encrypted_queues(SteadyTime deadline, Done<std::vector<std::string>> done) override;
 
 private:
     const Asker asker_;

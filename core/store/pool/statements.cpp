@@ -130,6 +130,10 @@ const Statement kClusterFigures{"cluster_figures", "select queen.cluster_figures
 const Statement kQueuesEncrypted{"queues_encrypted",
                                  "select encrypted from queen.queues_encrypted_v1($1, $2)"};
 
+const Statement kEncryptedQueueList{
+    "encrypted_queue_list",
+    "select tenant_id::text, name from queen.queues where encryption_enabled"};
+
 const Statement kReadSwitches{"read_switches", "select * from queen.read_switches_v1()"};
 
 const Statement kSetSwitch{"set_switch", "select queen.set_switch_v1($1, $2)" QUEEN_REPLICATED};
@@ -307,6 +311,7 @@ std::span<const Statement* const> all() {
         &kAddCounts,
         &kClusterFigures,
         &kQueuesEncrypted,
+        &kEncryptedQueueList,
         &kReadSwitches,
         &kSetSwitch,
         &kStatsOverview,

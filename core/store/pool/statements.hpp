@@ -57,6 +57,7 @@ extern const Statement kAwaitReplication;
 extern const Statement kAddCounts;
 extern const Statement kClusterFigures;
 extern const Statement kQueuesEncrypted;
+extern const Statement kEncryptedQueueList;
 extern const Statement kReadSwitches;
 extern const Statement kSetSwitch;
 extern const Statement kStatsOverview;

@@ -92,6 +92,7 @@ protected:
         broker::Switches switches(system, parking_, ticker_, clock_, {});
         switches.pause_pops(true, [](const Result<SwitchStates>&) {});
         collect_switches(page, switches);
+        collect_spool(page, {{2, 3, 4, 5, 6}, 7, 8, false, true});
         broker::CountedSource source(std::make_shared<ChattySource>());
         static_cast<void>(source.peek({}));
         collect_source(page, "mine", source);
@@ -372,6 +373,14 @@ TEST_F(Collect, EveryFigureStandsUnderItsName) {
         {"queen_group_lag_messages{queue=\"q\",group=\"g\"}", "12"},
         {"queen_group_lag_seconds{queue=\"q\",group=\"g\"}", "13.5"},
         {"queen_statistics_age_seconds", "14"},
+        {"queen_maintenance_mode_enabled", "0"},
+        {"queen_file_buffer_pending", "2"},
+        {"queen_file_buffer_bytes", "3"},
+        {"queen_file_buffer_failed", "5"},
+        {"queen_file_buffer_damaged_files", "6"},
+        {"queen_file_buffer_db_healthy", "0"},
+        {"queen_file_buffer_written_total", "7"},
+        {"queen_file_buffer_write_failures_total", "8"},
         {"queen_pop_maintenance_mode_enabled", "1"},
         {"queen_maintenance_turns_total{task=\"retention\",result=\"done\"}", "3"},
         {"queen_maintenance_held{task=\"retention\"}", "1"},

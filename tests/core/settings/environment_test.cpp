@@ -252,13 +252,24 @@ TEST(Environment, WhatIsWeakOrPreparedAndSwitchedOffIsWarnedAbout) {
 
 TEST(Environment, VariablesThatOnlyTuneAMissingPartAreWarnedAbout) {
     EXPECT_THAT(
-        accepted("",
-                 with({{"QUEEN_ADMISSION_MAX", "128"}, {"FILE_BUFFER_DIR", "/x"}, {"PATH", "/"}}))
+        accepted(
+            "",
+            with({{"QUEEN_ADMISSION_MAX", "128"}, {"FILE_BUFFER_FLUSH_MS", "1"}, {"PATH", "/"}}))
             .warnings,
         ElementsAre(
-            "environment FILE_BUFFER_DIR: is not supported by this version and has no effect",
+            "environment FILE_BUFFER_FLUSH_MS: is not supported by this version and has no effect",
             "environment QUEEN_ADMISSION_MAX: is not supported by this version and has no "
             "effect"));
+}
+
+TEST(Environment, FileBufferDirEnablesOutageSpoolingUnlessTheFileDisablesIt) {
+    const auto standard = accepted("data: /d", with({})).settings.spool;
+    EXPECT_EQ(standard.directory, "/d/spool");
+    EXPECT_FALSE(standard.on_outage);
+    const auto env = with({{"FILE_BUFFER_DIR", "/x"}});
+    EXPECT_EQ(accepted("", env).settings.spool.directory, "/x");
+    EXPECT_TRUE(accepted("", env).settings.spool.on_outage);
+    EXPECT_FALSE(accepted("spool: {on_outage: false}", env).settings.spool.on_outage);
 }
 
 TEST(Environment, HotlistOffRoutesEveryQueueToTheScan) {

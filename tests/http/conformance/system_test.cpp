@@ -62,17 +62,17 @@ TEST_F(SystemContract, PopMaintenanceLetsWhoWaitsGo) {
     EXPECT_EQ(paused.at("messages"), "[0]");
 }
 
-TEST_F(SystemContract, PushMaintenanceAnswersThatThereIsNoSpool) {
+TEST_F(SystemContract, PushMaintenanceCanBeSwitchedOnAndOff) {
     const auto state = get(kPush);
     EXPECT_EQ(state.status(), 200);
     EXPECT_THAT(state.keys(), IsSupersetOf({"maintenanceMode", "popMaintenanceMode",
                                             "bufferedMessages", "bufferHealthy", "bufferStats"}));
     EXPECT_EQ(state.at("maintenanceMode"), "false");
     EXPECT_EQ(state.at("bufferedMessages"), "0");
-    const auto on = post(kPush, R"({"enabled":true})");
-    EXPECT_EQ(on.status(), 501);
-    EXPECT_THAT(on.at("error"), HasSubstr("spool"));
-    EXPECT_EQ(post(kPush, R"({"enabled":false})").at("maintenanceMode"), "false");
+    EXPECT_EQ(call_at(0, "POST", kPush, R"({"enabled":true})").at("maintenanceMode"), "true");
+    for (std::size_t i = 0; i < brokers(); ++i) {
+        EXPECT_EQ(call_at(i, "POST", kPush, R"({"enabled":false})").at("maintenanceMode"), "false");
+    }
 }
 
 TEST_F(SystemContract, ASwitchNeedsABoolean) {

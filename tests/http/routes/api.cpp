@@ -1,6 +1,7 @@
 #include "http/routes/api.hpp"
 
 #include "broker/candidates/sources.hpp"
+#include "spool/spool.hpp"
 
 namespace queen::test {
 namespace {
@@ -49,6 +50,12 @@ struct Api::Broker {
           push(api.store, announcer, api.clock,
                {.encryption = std::make_shared<broker::Encryption>(api.security.cipher)}),
           switches(api.system, parking, api.ticker, api.clock, {}),
+          spool({.push = std::bind_front(&broker::Push::push, &push),
+                 .forms = api.forms,
+                 .thread = api.ticker,
+                 .workers = api.workers,
+                 .clock = api.clock},
+                {}),
           pop(api.store, sources, announcer, parking, api.workers, api.ticker, api.clock,
               {.paused = [this] { return switches.pops_paused(); }}),
           ack_registry(api.clock, {}),
@@ -69,7 +76,7 @@ struct Api::Broker {
                   {.encryption = std::make_shared<broker::Encryption>(api.security.cipher)}),
           messages(api.messages, api.letters, browsing, api.clock, api.security.cipher.get()),
           routes(
-              {.push = push,
+              {.spool = spool,
                .pop = pop,
                .acks = acks,
                .transactions = transactions,
@@ -106,6 +113,7 @@ struct Api::Broker {
     broker::Announcer announcer;
     broker::Push push;
     broker::Switches switches;
+    spool::Spool spool; ///< never started, so it only forwards
     broker::Pop pop;
     broker::AckRegistry ack_registry;
     broker::Acks acks;
@@ -129,6 +137,7 @@ Api::Api(Security given) : security(std::move(given)) {
     settings.tenancy.header = security.tenants;
     settings.limits = {};
     settings.limits.max_wait = std::chrono::seconds(60);
+    settings.limits.body_bytes = settings.limits.bodies_in_flight_bytes = 64 << 20;
     settings.limits.answer_bytes = 64 << 20;
     broker_ = std::make_unique<Broker>(*this);
 }

@@ -37,17 +37,18 @@ TEST_F(SystemRoutes, MaintenanceIsOffAndItsBufferEmpty) {
     EXPECT_EQ(at(api.ask("GET", kMaintenance).body, "popMaintenanceMode"), "true");
 }
 
-TEST_F(SystemRoutes, PushMaintenanceWithoutASpoolIsRefusedAndItsEndIsNot) {
+TEST_F(SystemRoutes, PushMaintenanceIsStoredAndReported) {
     auto reply = api.ask("POST", kMaintenance, R"({"enabled":true})");
-    EXPECT_EQ(reply.status, 501);
-    EXPECT_EQ(at(reply.body, "code"), "not_implemented");
-    EXPECT_THAT(at(reply.body, "error"), testing::HasSubstr("disk spool"));
+    EXPECT_EQ(at(reply.body, "maintenanceMode"), "true");
+    EXPECT_EQ(at(api.ask("GET", kMaintenance).body, "maintenanceMode"), "true");
+    EXPECT_EQ(at(api.ask("GET", "/api/v1/system/shared-state").body, "maintenance_mode"), "true");
     reply = api.ask("POST", kMaintenance, R"({"enabled":false})");
     EXPECT_EQ(reply.status, 200);
     EXPECT_EQ(reply.body,
               R"({"maintenanceMode":false,"bufferedMessages":0,"bufferHealthy":true,"message":)"
               R"("Maintenance mode DISABLED. Background processor will drain buffer to DB."})");
-    EXPECT_TRUE(set.empty());
+    EXPECT_THAT(set, testing::ElementsAre(std::pair(SwitchKey::maintenance, true),
+                                          std::pair(SwitchKey::maintenance, false)));
 }
 
 TEST_F(SystemRoutes, ABodyWithoutABooleanIsRefused) {

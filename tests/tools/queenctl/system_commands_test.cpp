@@ -68,5 +68,22 @@ TEST(SystemCommands, ARefreshSaysWhatItDid) {
     EXPECT_EQ(server.seen().at(0).target, "/api/v1/stats/refresh");
 }
 
+TEST(SystemCommands, SpoolStatus) {
+    ScriptedServer server(in_order(
+        {{200, R"({"pending":1,"failed":2,"damagedFiles":3,"bytes":4,"maxBytes":5,"onOutage":true,)"
+               R"("maintenanceMode":false,"bufferHealthy":true,"dbHealthy":false})"}}));
+    EXPECT_EQ(at(server, {"spool", "status"}).out,
+              "SPOOL\n"
+              "push maintenance   off\n"
+              "outage spooling    on\n"
+              "pending messages   1\n"
+              "bytes              4 of 5\n"
+              "rejected messages  2\n"
+              "damaged files      3\n"
+              "writes             ok\n"
+              "replay             failing; see the broker's log\n");
+    EXPECT_EQ(server.seen().at(0).target, "/api/v1/status/buffers");
+}
+
 } // namespace
 } // namespace queen::ctl::testing

@@ -1,0 +1,93 @@
+#include "spool/replay.hpp"
+
+#include <set>
+#include <unordered_set>
+#include <utility>
+
+namespace queen::spool {
+
+using broker::PushStatus;
+
+bool is_outage(const broker::PushItemResult& result) {
+    return result.status == PushStatus::error &&
+           (result.cause == Errc::unavailable || result.cause == Errc::timeout ||
+            result.cause == Errc::transient || result.cause == Errc::shutting_down);
+}
+
+Replay::Replay(std::string file, const Cipher* cipher)
+    : file_(std::move(file)), contents_(decode_file(file_)),
+      payloads_(std::make_shared<std::string>()) {
+    std::string scratch;
+    for (const Message& message : contents_.messages) {
+        const auto partition = hash_partition(message.tenant, message.queue, message.partition);
+        const auto payload =
+            render_payload(message.frame.payload, message.frame.encrypted, cipher, scratch);
+        if (payload.sealed) {
+            reject(message, partition, "the payload cannot be decrypted");
+            continue;
+        }
+        const auto offset = payloads_->size();
+        payloads_->append(message.frame.producer_sub).append(payload.json);
+        pending_.push_back({&message, partition, offset, payloads_->size() - offset});
+    }
+}
+
+broker::PushRequest Replay::next_request() {
+    broker::PushRequest request;
+    request.tenant = pending_.front().message->tenant;
+    request.hold = payloads_;
+    sent_.clear();
+    std::unordered_set<PartitionHash> deferred;
+    // A request drops repeated ids even on a queue without deduplication, so a repeat has to wait.
+    std::set<std::pair<PartitionHash, std::string_view>> ids;
+    for (std::size_t i = 0; i < pending_.size(); ++i) {
+        const Pending& pending = pending_[i];
+        const auto& [tenant, queue, partition, frame] = *pending.message;
+        if (deferred.contains(pending.partition) || tenant != request.tenant ||
+            !ids.emplace(pending.partition, frame.transaction_id).second) {
+            deferred.insert(pending.partition);
+            continue;
+        }
+        broker::PushItem& item = request.items.emplace_back();
+        item.queue = queue;
+        item.partition = partition;
+        item.message_id = frame.message_id;
+        item.transaction_id = frame.transaction_id;
+        item.trace_id = frame.trace_id;
+        const auto text = std::string_view(*payloads_).substr(pending.offset, pending.size);
+        item.producer_sub = text.substr(0, frame.producer_sub.size());
+        item.payload = text.substr(frame.producer_sub.size());
+        sent_.push_back(i);
+    }
+    return request;
+}
+
+std::optional<std::string> Replay::record(const std::vector<broker::PushItemResult>& results) {
+    std::optional<std::string> error;
+    for (std::size_t i = 0; i < results.size(); ++i) {
+        Pending& pending = pending_[sent_.at(i)];
+        const auto& result = results[i];
+        if (result.status == PushStatus::queued || result.status == PushStatus::duplicate) {
+            pending.finished = true;
+            continue;
+        }
+        if (!error) {
+            error = result.error;
+        }
+        const bool temporary = is_outage(result) || result.cause == Errc::overloaded;
+        if (!temporary && ++pending.errors == kAttempts) {
+            reject(*pending.message, pending.partition, result.error);
+            pending.finished = true;
+        }
+    }
+    std::erase_if(pending_, [](const Pending& pending) { return pending.finished; });
+    return error;
+}
+
+void Replay::reject(const Message& message, PartitionHash partition, std::string_view reason) {
+    rejection_reason_ = reason;
+    rejected_.bytes += encode_record({&message, 1});
+    rejected_.partitions.push_back(partition);
+}
+
+} // namespace queen::spool

@@ -1,0 +1,408 @@
+#include "spool/spool.hpp"
+
+#include <algorithm>
+#include <deque>
+#include <future>
+#include <utility>
+
+namespace queen::spool {
+namespace {
+
+using namespace std::chrono_literals;
+using broker::PushStatus;
+
+constexpr auto kFirstBackoff = 100ms;
+constexpr auto kMaxBackoff = 1000ms;
+/// Keeps a record, with its encryption overhead, far below the 4 GiB that its header can describe.
+constexpr std::size_t kMaxRequestBytes = 1u << 30;
+constexpr std::size_t kMessageOverhead = 128;
+
+} // namespace
+
+/// One push request until its response.
+struct Spool::Job {
+    broker::PushRequest request;
+    PushDone done;
+    std::vector<PartitionHash> partitions; ///< by item
+    Results results;                       ///< by item; empty before the first attempt
+    SteadyTime deadline;                   ///< of the wait for its partitions to drain
+};
+
+Spool::Spool(Dependencies dependencies, Options options)
+    : with_(std::move(dependencies)), options_(std::move(options)),
+      files_(options_.directory, with_.cipher), encrypted_queues_(with_.forms, with_.clock) {}
+
+Result<void> Spool::start() {
+    if (std::error_code ignored;
+        options_.on_outage || std::filesystem::exists(options_.directory, ignored)) {
+        if (const auto opened = files_.open(); !opened) {
+            const auto message = "spool: " + opened.error().message;
+            // Brokers with an external database may share the default data directory.
+            if (options_.on_outage || opened.error().code != Errc::conflict) {
+                return fail(opened.error().code, message);
+            }
+            with_.warn(message);
+        }
+    }
+    if (with_.cipher == nullptr) {
+        const auto loaded = std::make_shared<std::promise<void>>();
+        encrypted_queues_.refresh([loaded] { loaded->set_value(); });
+        loaded->get_future().wait();
+    }
+    running_ = true;
+    maintenance_changed();
+    return {};
+}
+
+void Spool::stop(std::function<void()> done) {
+    running_ = false;
+    post([this, done = std::move(done)] { stopped_ = done; });
+}
+
+void Spool::maintenance_changed() {
+    update_bypass();
+    if (running_ && !bypass_) {
+        post([this] { next_refresh_ = {}; });
+    }
+}
+
+Spool::Status Spool::status() const {
+    const std::lock_guard lock(mutex_);
+    Status status = status_;
+    status.usage = files_.usage();
+    return status;
+}
+
+void Spool::update_bypass() {
+    const std::lock_guard lock(mutex_); // so that an older value cannot overwrite a newer one
+    bypass_ = !options_.on_outage && !with_.maintenance() && files_.usage().files == 0;
+}
+
+void Spool::push(broker::PushRequest request, PushDone done) {
+    if (bypass_) {
+        with_.push(std::move(request), std::move(done));
+        return;
+    }
+    const auto job = std::make_shared<Job>();
+    for (const auto& item : request.items) {
+        job->partitions.push_back(hash_partition(request.tenant, item.queue, item.partition));
+    }
+    job->request = std::move(request);
+    job->done = std::move(done);
+    if (must_spool(*job)) {
+        job->deadline = with_.clock.now() + kDrainWait;
+        enqueue(job);
+    } else {
+        push_to_database(job);
+    }
+}
+
+bool Spool::must_spool(const Job& job) const {
+    return !job.results.empty() || with_.maintenance() || files_.contains(job.partitions);
+}
+
+void Spool::push_to_database(const JobPtr& job) {
+    if (!options_.on_outage) {
+        with_.push(std::move(job->request), std::move(job->done));
+        return;
+    }
+    with_.push(job->request, [this, job](Results results) {
+        if (!running_ || std::none_of(results.begin(), results.end(), is_outage)) {
+            job->done(std::move(results));
+            return;
+        }
+        // The attempt may have committed. With the same ids, replay then finds duplicates.
+        for (std::size_t i = 0; i < results.size(); ++i) {
+            job->request.items[i].message_id = results[i].message_id;
+            job->request.items[i].transaction_id = results[i].transaction_id;
+        }
+        job->results = std::move(results);
+        job->deadline = with_.clock.now();
+        enqueue(job);
+    });
+}
+
+void Spool::enqueue(const JobPtr& job) {
+    {
+        const std::lock_guard lock(mutex_);
+        incoming_.push_back(job);
+        if (incoming_.size() > 1) {
+            return; // the jobs that arrive during one fsync share the next
+        }
+    }
+    post([this] {
+        const std::lock_guard lock(mutex_);
+        waiting_.insert(waiting_.end(), incoming_.begin(), incoming_.end());
+        incoming_.clear();
+    });
+}
+
+/// Runs `task` on the spool's thread and then acts on the new state.
+void Spool::post(std::function<void()> task) {
+    with_.thread.at(with_.clock.now(), [this, task = std::move(task)] {
+        task();
+        step();
+    });
+}
+
+void Spool::step() {
+    refresh_encrypted_queues();
+    replay();
+    dispatch();
+    if (stopped_ && !replay_in_flight_) {
+        std::exchange(stopped_, nullptr)();
+    }
+}
+
+void Spool::wake_at(SteadyTime when) {
+    if (timer_) {
+        if (timer_->first <= when) {
+            return;
+        }
+        with_.thread.cancel(timer_->second);
+    }
+    timer_.emplace(when, with_.thread.at(when, [this] {
+        timer_.reset();
+        step();
+    }));
+}
+
+void Spool::refresh_encrypted_queues() {
+    if (with_.cipher != nullptr || bypass_ || !running_ || refresh_started_) {
+        return;
+    }
+    const auto now = with_.clock.now();
+    if (now < next_refresh_) {
+        wake_at(next_refresh_);
+        return;
+    }
+    refresh_started_ = now;
+    next_refresh_ = now + EncryptedQueues::kRefreshInterval;
+    encrypted_queues_.refresh([this] { post([this] { refresh_started_.reset(); }); });
+}
+
+/// Sends each waiting job to the database or to disk, or lets it wait longer.
+void Spool::dispatch() {
+    auto deadline = SteadyTime::max();
+    for (auto& job : std::exchange(waiting_, {})) {
+        if (must_spool(*job)) {
+            deadline = std::min(deadline, job->deadline);
+            waiting_.push_back(std::move(job));
+        } else {
+            with_.workers.post([this, job] { push_to_database(job); });
+        }
+    }
+    if (waiting_.empty()) {
+        return;
+    }
+    const auto now = with_.clock.now();
+    const bool draining = replay_in_flight_ && backoff_ == 0ms && !with_.maintenance();
+    auto write_at = draining ? deadline : now;
+    if (refresh_started_) { // the list may be old when maintenance begins
+        write_at = std::max<SteadyTime>(write_at, *refresh_started_ + kDrainWait);
+    }
+    if (write_at <= now) {
+        write(std::exchange(waiting_, {}));
+    }
+    wake_at(write_at); // to write then, or to replay what was just written
+}
+
+/// Writes the jobs with one fsync.
+void Spool::write(const std::vector<JobPtr>& jobs) {
+    const auto used = files_.usage().bytes;
+    Files::Records batch;
+    std::vector<JobPtr> included;
+    for (const JobPtr& job : jobs) {
+        const auto record = encode(*job);
+        if (!record) {
+            finish(job, fail(record.error()));
+        } else if (record->bytes.empty()) {
+            finish(job, {});
+        } else if (used + batch.bytes.size() + record->bytes.size() > options_.max_bytes) {
+            set_error(&Status::write_failing, "write", "spool.max_size is reached");
+            finish(job, fail(Errc::overloaded, "the spool is full"));
+        } else {
+            batch.bytes += record->bytes;
+            batch.partitions.insert(batch.partitions.end(), record->partitions.begin(),
+                                    record->partitions.end());
+            included.push_back(job);
+        }
+    }
+    if (included.empty()) {
+        return;
+    }
+    auto written = files_.append(batch);
+    update_bypass();
+    set_error(&Status::write_failing, "write", written ? "" : written.error().message);
+    if (!written) { // producers do not get to see server paths
+        written = written.error().code == Errc::overloaded
+                      ? fail(Errc::overloaded, "the spool's disk is full")
+                      : fail(Errc::internal, "cannot write to the spool; see the broker's log");
+    }
+    for (const JobPtr& job : included) {
+        finish(job, written);
+    }
+}
+
+/// Encodes the items that still need storing and marks their results as `buffered`.
+Result<Files::Records> Spool::encode(Job& job) {
+    auto& request = job.request;
+    const bool attempted = !job.results.empty();
+    job.results.resize(request.items.size());
+    const auto layout = broker::lay_out(request.items, ids_);
+    Files::Records record;
+    std::vector<Message> messages;
+    std::size_t bytes = 0;
+    for (std::size_t i = 0; i < request.items.size(); ++i) {
+        const auto& item = request.items[i];
+        auto& result = job.results[i];
+        if (attempted && !is_outage(result)) {
+            continue;
+        }
+        if (const auto leader = layout.slots[i].leader; leader != i) {
+            result = job.results[leader];
+            continue;
+        }
+        result = {};
+        result.message_id = layout.slots[i].message_id;
+        result.transaction_id = item.transaction_id;
+        if (with_.cipher == nullptr) {
+            if (auto clear = encrypted_queues_.check_clear_text(request.tenant, item.queue);
+                !clear) {
+                result.cause = clear.error().code;
+                result.error = std::move(clear.error().message);
+                continue;
+            }
+        }
+        result.status = PushStatus::buffered;
+        messages.push_back({request.tenant, item.queue, item.partition,
+                            Frame{result.message_id, item.trace_id, item.transaction_id,
+                                  request.producer_sub, item.payload}});
+        record.partitions.push_back(job.partitions[i]);
+        bytes += kMessageOverhead + item.queue.size() + item.partition.size() +
+                 item.transaction_id.size() + request.producer_sub.size() + item.payload.size();
+    }
+    if (bytes > kMaxRequestBytes) {
+        return fail(Errc::too_large, "a request larger than 1 GiB cannot be spooled");
+    }
+    std::deque<std::string> envelopes;
+    if (with_.cipher != nullptr) {
+        for (Message& message : messages) {
+            message.frame.payload =
+                envelopes.emplace_back(with_.cipher->seal(message.frame.payload));
+            message.frame.encrypted = true;
+        }
+    }
+    if (!messages.empty()) {
+        record.bytes = encode_record(messages);
+    }
+    return record;
+}
+
+void Spool::finish(const JobPtr& job, const Result<void>& written) {
+    std::uint64_t count = 0;
+    for (auto& result : job->results) {
+        if (result.status != PushStatus::buffered) {
+            continue;
+        }
+        ++count;
+        if (!written) {
+            result.status = PushStatus::failed;
+            result.cause = written.error().code;
+            result.error = written.error().message;
+        }
+    }
+    {
+        const std::lock_guard lock(mutex_);
+        (written ? status_.buffered : status_.not_buffered) += count;
+    }
+    with_.workers.post([job] { job->done(std::move(job->results)); });
+}
+
+/// Advances until a request is in flight or nothing can be done now.
+void Spool::replay() {
+    while (!replay_in_flight_ && !files_.empty()) {
+        if (with_.clock.now() < next_replay_) {
+            wake_at(next_replay_);
+            return;
+        }
+        Result<void> advanced;
+        if (replay_ && replay_->done()) {
+            advanced = remove_file();
+        } else if (!running_ || with_.maintenance()) {
+            return;
+        } else if (!replay_) {
+            advanced = load_file();
+        } else {
+            replay_in_flight_ = true;
+            with_.workers.post([this, request = replay_->next_request()]() mutable {
+                with_.push(std::move(request), [this](Results results) {
+                    post([this, results = std::move(results)] {
+                        replay_in_flight_ = false;
+                        record_replay(replay_->record(results));
+                    });
+                });
+            });
+        }
+        if (!advanced) {
+            record_replay(advanced.error().message);
+        }
+    }
+}
+
+Result<void> Spool::load_file() {
+    auto bytes = files_.read_oldest();
+    if (!bytes && bytes.error().code != Errc::not_found) {
+        return fail(bytes.error());
+    }
+    const auto prefix = "spool: " + files_.oldest_path().string();
+    if (!bytes) {
+        with_.warn(prefix + " was removed before replay; its messages are not delivered");
+    }
+    const Contents& contents =
+        replay_.emplace(std::move(bytes).value_or(""), with_.cipher).contents();
+    if (contents.damaged) {
+        with_.warn(prefix + " is damaged; replaying its intact records and moving it to failed/");
+    } else if (contents.torn) {
+        with_.warn(prefix + " ends in an incomplete write, which is ignored");
+    }
+    return {};
+}
+
+Result<void> Spool::remove_file() {
+    const auto name = files_.oldest_path().filename().string();
+    auto removed = files_.remove_oldest(replay_->rejected(), replay_->contents().damaged);
+    if (!removed) {
+        return removed;
+    }
+    if (const auto rejected = replay_->rejected().partitions.size(); rejected > 0) {
+        with_.warn("spool: could not store " + std::to_string(rejected) +
+                   " messages, which are kept in failed/" + name + ": " +
+                   replay_->rejection_reason());
+    }
+    replay_.reset();
+    record_replay(std::nullopt);
+    if (files_.empty()) {
+        set_error(&Status::write_failing, "write", "");
+    }
+    update_bypass();
+    return {};
+}
+
+void Spool::record_replay(const std::optional<std::string>& error) {
+    backoff_ = error ? std::clamp(2 * backoff_, kFirstBackoff, kMaxBackoff) : 0ms;
+    next_replay_ = with_.clock.now() + backoff_;
+    set_error(&Status::replay_failing, "replay", error.value_or(""));
+}
+
+/// Logs only the first error of a series.
+void Spool::set_error(bool Status::*field, const char* action, const std::string& error) {
+    std::unique_lock lock(mutex_);
+    const bool first = !std::exchange(status_.*field, !error.empty());
+    lock.unlock();
+    if (first && !error.empty()) {
+        with_.warn(std::string("spool: ") + action + " failed: " + error);
+    }
+}
+
+} // namespace queen::spool
