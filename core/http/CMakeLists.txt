@@ -17,6 +17,7 @@ queen_library(http
     messaging/lease_handler.cpp
     parsing/page_reader.cpp
     routing/access.cpp
+    routing/body_decoder.cpp
     routing/call.cpp
     routing/error_map.cpp
     routing/levels.cpp
@@ -44,6 +45,6 @@ queen_library(http
     routing/router.cpp
     system/system_handler.cpp
   DEPENDS queen::auth queen::broker queen::spool queen::model queen::base
-  PRIVATE_DEPENDS Poco::Foundation)
+  PRIVATE_DEPENDS Poco::Foundation ZLIB::ZLIB)
 
 add_subdirectory(server)

@@ -88,6 +88,8 @@ public:
     const std::string& subject() const noexcept { return admitted_.identity.subject; }
     /// Whose request it is, before anything else is done with it.
     void admit(Admitted admitted) { admitted_ = std::move(admitted); }
+    /// Keeps a decompressed body counted against its limit until the call ends.
+    void hold(std::shared_ptr<void> reservation) { reservation_ = std::move(reservation); }
 
     /// @thread any. A second answer is dropped.
     void reply(Reply reply, std::function<void()> undelivered = {});
@@ -111,6 +113,7 @@ private:
     Parameters parameters_;
     Admitted admitted_{{}, std::string(kDefaultTenant)};
     Query query_;
+    std::shared_ptr<void> reservation_;
     std::atomic<bool> replied_{false};
 };
 

@@ -28,7 +28,9 @@ Reply not_built(const Route& route) {
 Routes::Routes(Services services)
     : services_(std::move(services)),
       access_(services_.verifier, services_.settings.auth, services_.settings.tenancy),
-      table_(all_routes()) {}
+      table_(all_routes()),
+      bodies_(static_cast<std::size_t>(services_.settings.limits.body_bytes),
+              static_cast<std::size_t>(services_.settings.limits.bodies_in_flight_bytes)) {}
 
 void Routes::handle(Request request, std::shared_ptr<Exchange> exchange) {
     auto segments = decode_path(request.path);
@@ -68,7 +70,10 @@ void Routes::handle(Request request, std::shared_ptr<Exchange> exchange) {
                 call->reply(error_reply(query.error()));
             } else if (route->handle == nullptr) {
                 call->reply(not_built(*route));
+            } else if (auto body = bodies_.decode(call->request()); !body) {
+                call->reply(std::move(body.error()));
             } else {
+                call->hold(std::move(*body));
                 route->handle(call);
             }
         });

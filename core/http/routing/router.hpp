@@ -4,6 +4,7 @@
 // the rest. Whatever parses a body, calls a plugin or asks the store runs on a worker (RT-2,
 // POP-10). A handler answers now or later; a pop that waits holds only its Call.
 #pragma once
+#include "http/routing/body_decoder.hpp"
 #include "http/routing/call.hpp"
 #include "http/routing/route_table.hpp"
 
@@ -21,6 +22,7 @@ private:
     Services services_;
     Access access_;
     RouteTable table_;
+    BodyDecoder bodies_;
 };
 
 } // namespace queen::http

@@ -7,6 +7,7 @@ queen_test(http_routes_test
   SOURCES
     $<TARGET_OBJECTS:queen_access_tests>
     ack_test.cpp
+    body_encoding_test.cpp
     configure_test.cpp
     encryption_test.cpp
     error_map_test.cpp
@@ -26,7 +27,7 @@ queen_test(http_routes_test
     timers_show_test.cpp
     timers_test.cpp
     transaction_test.cpp
-  DEPENDS queen::http queen::auth queen::broker queen::settings queen::model queen::base OpenSSL::Crypto)
+  DEPENDS queen::http queen::auth queen::broker queen::settings queen::model queen::base OpenSSL::Crypto Poco::Foundation)
 
 # Ways in which somebody could pass who must not, and the test that sees each.
 function(broken_access name source from to fails)
