@@ -1,0 +1,28 @@
+// The libFuzzer entry points, shared by all targets.
+#include "target.hpp"
+
+#include <cstddef>
+#include <cstdint>
+#include <filesystem>
+#include <fstream>
+
+// NOLINTBEGIN(readability-identifier-naming,readability-non-const-parameter)
+
+/// Adds the target's examples to the corpus, if the last argument is a corpus directory.
+extern "C" int LLVMFuzzerInitialize(int* argc, char*** argv) {
+    const std::filesystem::path corpus = (*argv)[*argc - 1];
+    if (std::filesystem::is_directory(corpus)) {
+        int number = 0;
+        for (const auto& example : queen::fuzz::examples()) {
+            std::ofstream(corpus / ("example-" + std::to_string(++number))) << example;
+        }
+    }
+    return 0;
+}
+
+extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+    queen::fuzz::test_input({reinterpret_cast<const char*>(data), size});
+    return 0;
+}
+
+// NOLINTEND(readability-identifier-naming,readability-non-const-parameter)
