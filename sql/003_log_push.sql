@@ -336,12 +336,13 @@ CREATE OR REPLACE FUNCTION queen.log_push_one_v1(
     p_vouch_upto bigint DEFAULT NULL, p_vouch_at timestamptz DEFAULT NULL,
     p_encrypted boolean DEFAULT NULL)
 RETURNS jsonb
-LANGUAGE sql AS $$
-    SELECT queen.log_push_multi_v1(
+LANGUAGE plpgsql AS $$
+BEGIN
+    RETURN queen.log_push_multi_v1(
         ARRAY[p_queue], ARRAY[p_partition], ARRAY[p_count], ARRAY[p_hashes], ARRAY[p_verified],
         ARRAY[p_blob], ARRAY[p_tenant], ARRAY[p_vouch_pid], ARRAY[p_vouch_from],
-        ARRAY[p_vouch_upto], ARRAY[p_vouch_at], ARRAY[p_encrypted]) -> 0
-$$;
+        ARRAY[p_vouch_upto], ARRAY[p_vouch_at], ARRAY[p_encrypted]) -> 0;
+END $$;
 
 -- @
 SELECT queen._keep_only(ARRAY[

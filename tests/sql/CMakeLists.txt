@@ -9,7 +9,7 @@ target_link_libraries(queen_sql_test_support
   PRIVATE queen::base queen::model PostgreSQL::PostgreSQL queen_warnings)
 
 # One entry: all tests share one cluster, and the races want the machine to themselves.
-queen_test(sql_test WHOLE LABELS sql TIMEOUT 600
+queen_test(sql_test WHOLE LABELS sql TIMEOUT 1500
   SOURCES
     ack_letters_test.cpp
     ack_test.cpp

@@ -354,7 +354,7 @@ TEST_F(ResourcesProperty, EveryBrokenVariantIsFalsified) {
         // a dead letter is completed, counts for each group, or after retention took it
         {"_message_stats", "- p_dead_kept", ""},
         {"_queue_figures", "count(DISTINCT l.\"offset\")", "count(*)"},
-        {"_queue_figures", "BETWEEN p.log_start AND", "BETWEEN -1 AND"},
+        {"_queue_figures", "p.log_start AND least", "-1 AND least"},
         // statistics that forget a change, a group, or where a group begins
         {"refresh_stats_step_v1", "total = excluded.total, ", ""},
         {"refresh_stats_step_v1", "WHERE o.queue_id IS NULL\n           OR (o.partitions",

@@ -24,6 +24,16 @@ std::string new_database() {
     return name;
 }
 
+/// Drops the previous test's database, or they would add up to gigabytes.
+std::string own_database() {
+    static std::string name;
+    if (!name.empty()) {
+        server().execute("postgres", "DROP DATABASE " + name + " WITH (FORCE)");
+    }
+    name = new_database();
+    return name;
+}
+
 /// Emptied, with every statement of the test before it gone.
 std::string shared_database() {
     static const std::string name = new_database();
@@ -47,7 +57,7 @@ std::string hash(std::string_view id) {
 }
 
 SqlTest::SqlTest(Database database)
-    : database_name(database == Database::own ? new_database() : shared_database()),
+    : database_name(database == Database::own ? own_database() : shared_database()),
       sql(connect()) {
     clock(0);
 }
