@@ -47,7 +47,7 @@ TEST_F(Cleanup, AnEmptyAndUnusedPartitionGoesWithAllThatIsItsOwn) {
 // K49, PROV-6: at the end of all, idle past everything, then one message.
 TEST_F(Cleanup, K49_AGroupWhoseLaneIsMadeAnewGetsExactlyTheNewMessage) {
     for (const std::string mode : {"all", "new"}) {
-        sql.script("truncate queen.queues, queen.log_txns cascade");
+        sql.script("truncate queen.queues, queen.log_segments, queen.log_txns cascade");
         clock(-1);
         wildcard({.mode = mode});
         empty_partition();
@@ -103,7 +103,8 @@ TEST_F(Cleanup, WhatKeepsAPartition) {
         {"update queen.queues set dedup_window_seconds = 86400 * 41", "ids in the dedup window"},
     };
     for (const auto& [change, what] : vetoes) {
-        sql.script("truncate queen.queues, queen.log_txns, queen.log_dlq cascade");
+        sql.script(
+            "truncate queen.queues, queen.log_segments, queen.log_txns, queen.log_dlq cascade");
         empty_partition();
         EXPECT_EQ(sql.one("select queen.log_partition_dead_v1($1, queen._clock() - interval '30 "
                           "days')",

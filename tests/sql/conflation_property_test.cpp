@@ -100,7 +100,7 @@ protected:
         const auto pick = [&](int low, int high) {
             return std::uniform_int_distribution<int>(low, high)(engine);
         };
-        sql.script("delete from queen.queues");
+        sql.script("delete from queen.log_segments; delete from queen.queues");
         Model model{.delay = pick(0, 1) * 4,
                     .window = pick(0, 3) == 0 ? 2 : 0,
                     .retry_limit = pick(0, 2),

@@ -184,7 +184,8 @@ protected:
 
     /// @return "" or where model and database part
     std::string story(unsigned seed) {
-        sql.script("truncate queen.queues, queen.log_txns, queen.hotlist_repairs cascade");
+        sql.script("truncate queen.queues, queen.log_segments, queen.log_txns, "
+                   "queen.hotlist_repairs cascade");
         std::mt19937 random(seed);
         const auto pick = [&](int low, int high) {
             return std::uniform_int_distribution<int>(low, high)(random);

@@ -191,7 +191,7 @@ protected:
     std::string difference(unsigned seed) {
         const Case made = make_case(seed);
         pop_bytes(made.pop_bytes);
-        sql.script("delete from queen.queues; " + made.rows);
+        sql.script("delete from queen.log_segments; delete from queen.queues; " + made.rows);
         other.script("begin; " + made.locks);
         sql.script("begin");
         const std::string loop = outcome("oracle", made);
@@ -222,7 +222,7 @@ TEST_F(PopProperty, TheCasesReachEveryVerdictAndASecondRound) {
     for (unsigned seed = 1; seed <= kSeeds; ++seed) {
         const Case made = make_case(seed);
         pop_bytes(made.pop_bytes);
-        sql.script("delete from queen.queues; " + made.rows);
+        sql.script("delete from queen.log_segments; delete from queen.queues; " + made.rows);
         other.script("begin; " + made.locks);
         sql.script("begin");
         const std::string got =

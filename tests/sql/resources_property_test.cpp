@@ -99,7 +99,7 @@ protected:
 
     /// Makes random things happen and compares after each. @return "" or where they part.
     std::string story(unsigned seed) {
-        sql.script("truncate queen.queues, queen.log_txns cascade");
+        sql.script("truncate queen.queues, queen.log_segments, queen.log_txns cascade");
         std::mt19937 random(seed);
         const auto pick = [&](int low, int high) {
             return std::uniform_int_distribution<int>(low, high)(random);

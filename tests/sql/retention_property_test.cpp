@@ -56,8 +56,9 @@ std::ostream& operator<<(std::ostream& out, const Step& step) {
 class World {
 public:
     World() {
-        session().script("truncate queen.queues, queen.log_txns cascade; truncate "
-                         "queen.retention_history; select set_config('test.now', '0', false)");
+        session().script(
+            "truncate queen.queues, queen.log_segments, queen.log_txns cascade; truncate "
+            "queen.retention_history; select set_config('test.now', '0', false)");
         session().script("insert into queen.queues (name, dedup_window_seconds) values ('q', 0); "
                          "insert into queen.log_partitions (queue_id, name) select id, 'p' from "
                          "queen.queues");

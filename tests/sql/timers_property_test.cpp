@@ -298,8 +298,9 @@ private:
 };
 
 RC_GTEST_PROP(TimersSql, EveryTimerEndsOnceAsItsAnswersSaid, ()) {
-    session().script("delete from queen.log_timers; delete from queen.queues; "
-                     "delete from queen.log_txns; select set_config('test.now', '0', false)");
+    session().script(
+        "delete from queen.log_timers; delete from queen.log_segments; delete from queen.queues; "
+        "delete from queen.log_txns; select set_config('test.now', '0', false)");
     Model model;
     std::array<std::vector<Hand>, 2> hands;
     const auto steps = *rc::gen::container<std::vector<std::vector<int>>>(

@@ -378,10 +378,11 @@ private:
 
 RC_GTEST_PROP(TransactionSql, AllOrNothingAsTheModelSays, ()) {
     // Not truncated: plans would have to be made anew in each round.
-    session().script("delete from queen.queues; delete from queen.log_txns; "
-                     "select set_config('test.now', '0', false); "
-                     "select queen.configure_queue_v1(q, '{\"retryLimit\": 1000000, "
-                     "\"dedupWindowSeconds\": 1000000}') from unnest(array['a', 'b']) q");
+    session().script(
+        "delete from queen.log_segments; delete from queen.queues; delete from queen.log_txns; "
+        "select set_config('test.now', '0', false); "
+        "select queen.configure_queue_v1(q, '{\"retryLimit\": 1000000, "
+        "\"dedupWindowSeconds\": 1000000}') from unnest(array['a', 'b']) q");
     Model model;
     const auto steps = *rc::gen::container<std::vector<std::vector<int>>>(
         rc::gen::container<std::vector<int>>(40, rc::gen::inRange(0, 1000)));
