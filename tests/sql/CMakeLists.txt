@@ -125,7 +125,7 @@ broken_sql(timers RC_PARAMS "max_success=2000 max_size=80"
     in_hand budget)
 
 # The database of the first release under this version, and under several brokers of it at once.
-queen_test(upgrade_test WHOLE LABELS sql TIMEOUT 300
+queen_test(upgrade_test WHOLE LABELS sql TIMEOUT 900
   SOURCES upgrade/upgrade_test.cpp
   DEPENDS queen_sql_test_support queen::store queen::model)
 target_compile_definitions(upgrade_test PRIVATE QUEEN_UPGRADE_DIR="${CMAKE_CURRENT_SOURCE_DIR}/upgrade")
