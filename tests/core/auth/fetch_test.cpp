@@ -101,8 +101,8 @@ TEST(Fetch, TheBodyOfA200AndNothingElse) {
     const Server server{Poco::Net::ServerSocket(loopback())};
     const std::string base = "http://127.0.0.1:" + server.port();
     EXPECT_EQ(fetch(base + "/keys?v=1", 5s), R"({"keys":[]})");
-    EXPECT_THAT(fetch(base + "/nothing", 5s).error().message, HasSubstr("answered 404"));
-    EXPECT_THAT(fetch(base + "/moved", 5s).error().message, HasSubstr("answered 302"))
+    EXPECT_THAT(fetch(base + "/nothing", 5s).error().message, HasSubstr("status 404"));
+    EXPECT_THAT(fetch(base + "/moved", 5s).error().message, HasSubstr("status 302"))
         << "keys come from where the settings say";
     EXPECT_THAT(fetch(base + "/large", 5s).error().message, HasSubstr("more than 1 MiB"));
     EXPECT_EQ(fetch("http://127.0.0.1:9/", 5s).error().code, Errc::unavailable);

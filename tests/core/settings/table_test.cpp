@@ -126,7 +126,8 @@ TEST(Table, EveryOptionReachesItsField) {
         const auto image = [](const Settings& s) {
             std::string out = s.listen_address + "|" + std::to_string(s.port) + "|" +
                               s.data_directory + "|" + s.server_id + "|" + s.database.url + "|" +
-                              std::to_string(s.database.embedded) + s.default_source + s.log_level;
+                              std::to_string(s.database.embedded) + s.default_source + s.log_level +
+                              s.spool.directory;
             for (const std::int64_t number : {s.database.sessions,
                                               s.database.statement_timeout.count(),
                                               s.limits.head_bytes,
@@ -164,6 +165,8 @@ TEST(Table, EveryOptionReachesItsField) {
                                               s.timers.max_payload,
                                               s.timers.max_horizon.count(),
                                               s.timers.max_ops,
+                                              s.spool.max_bytes,
+                                              std::int64_t{s.spool.on_outage},
                                               s.zstd_level,
                                               s.ack.registry_bytes,
                                               static_cast<std::int64_t>(s.ack.registry),

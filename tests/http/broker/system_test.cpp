@@ -140,8 +140,9 @@ TEST_F(SystemTest, StatisticsAreMadeAndServed) {
     EXPECT_EQ(refreshed.status, 200);
     EXPECT_THAT(refreshed.body,
                 HasSubstr(R"("success":true,"refreshed":true,"queues":1,"partitions":1)"));
-    EXPECT_THAT(api.http.get("/api/v1/resources/queues?stats=cached").body,
-                HasSubstr(R"("messages": {"total": 3, "pending": 2, "completed": 1, )"));
+    EXPECT_THAT(
+        api.http.get("/api/v1/resources/queues?stats=cached").body,
+        HasSubstr(R"("messages": {"total": 3, "dropped": 0, "pending": 2, "completed": 1, )"));
     EXPECT_THAT(api.http.get("/api/v1/resources/overview?stats=cached").body,
                 HasSubstr(R"("ingestedPerSecond": 0.01, "processedPerSecond": 0.003)"));
     await(*here, "queen_group_lag_messages{queue=\"q\",group=\"g\"}", "2");
