@@ -10,6 +10,24 @@
 namespace queen::app {
 
 void BrokerApp::Parts::make_metrics() {
+    const auto batches = [this] {
+        auto all = store->batches();
+        all.push_back({"push_multi", Lane::push, push->permits()});
+        return all;
+    };
+    const auto permits = [batches](metrics::Page& page) {
+        for (const auto& batch : batches()) {
+            collect_permits(page, batch.statement, batch.permits);
+        }
+    };
+    // A backlog forms in front of the permits, so it counts as waiting for the database too.
+    const auto admission = [this, batches] {
+        auto pool = executor->statistics();
+        for (const auto& batch : batches()) {
+            pool.lanes[static_cast<std::size_t>(batch.lane)].waiting += batch.permits.waiting;
+        }
+        return pool;
+    };
     metrics = std::make_unique<BrokerMetrics>(
         BrokerMetrics::Parts{.activity = activity,
                              .parking = *parking,
@@ -30,14 +48,8 @@ void BrokerApp::Parts::make_metrics() {
                                          collect_timers(page, timer_firing->stats(), *timer_driver);
                                      }
                                  },
-                             .permits =
-                                 [this](metrics::Page& page) {
-                                     collect_permits(page, "push_multi", push->permits());
-                                     for (const auto& [statement, permits] : store->permits()) {
-                                         collect_permits(page, statement, permits);
-                                     }
-                                 },
-                             .executor = [this] { return executor->statistics(); },
+                             .permits = permits,
+                             .executor = admission,
                              .statements = asker->statements(),
                              .front = [this] { return front->statistics(); }},
         *ticker, *executor, clock,

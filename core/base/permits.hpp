@@ -44,6 +44,7 @@ public:
         std::size_t in_use = 0;
         Nanoseconds latest{0};   ///< duration of the latest batch
         Nanoseconds baseline{0}; ///< the fastest recent batch of that size
+        std::size_t waiting = 0; ///< requests that are not in a batch yet; set by their queue
     };
 
     Permits(const Clock& clock, std::size_t max_limit);

@@ -72,6 +72,7 @@ bool FlushQueue::add(const std::shared_ptr<PushJob>& job) {
     if (pending_bytes_ >= options_.max_pending_bytes) {
         return false;
     }
+    waiting_parts_ += parts.size();
     for (auto& key : keys) {
         const auto [entry, idle] = partitions_.try_emplace(std::move(key));
         auto& partition = entry->second;
@@ -104,10 +105,18 @@ std::optional<FlushQueue::Flush> FlushQueue::take() {
         if (parts.empty()) {
             parts.splice(parts.end(), partition.waiting, partition.waiting.begin(),
                          segment_end(partition.waiting));
+            waiting_parts_ -= parts.size();
         }
         bytes += bytes_of(parts);
     }
     return flush;
+}
+
+Permits::Stats FlushQueue::permits() const {
+    const std::lock_guard lock(mutex_);
+    auto stats = permits_.stats();
+    stats.waiting = waiting_parts_;
+    return stats;
 }
 
 void FlushQueue::release(Flush& flush) {

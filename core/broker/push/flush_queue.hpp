@@ -58,16 +58,17 @@ public:
     /// Ends a flush. Parts that are left in a segment are sent again before any later ones.
     void release(Flush& flush);
 
-    Permits::Stats permits() const { return permits_.stats(); }
+    Permits::Stats permits() const;
 
 private:
     const Push::Options& options_;
     Permits permits_;
-    std::mutex mutex_;
+    mutable std::mutex mutex_;
     std::unordered_map<std::string, Partition> partitions_;
     std::deque<Partition*> ready_;
     std::deque<Partition*> contended_;
     bool waiting_flush_running_ = false;
+    std::size_t waiting_parts_ = 0;
     std::size_t pending_bytes_ = 0;
 };
 

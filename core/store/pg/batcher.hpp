@@ -48,7 +48,12 @@ public:
         start_batches();
     }
 
-    Permits::Stats permits() const { return permits_.stats(); }
+    Permits::Stats permits() const {
+        const std::lock_guard lock(mutex_);
+        auto stats = permits_.stats();
+        stats.waiting = waiting_.size();
+        return stats;
+    }
 
 private:
     static constexpr std::string_view kDeadlock = "40P01";
@@ -164,7 +169,7 @@ private:
     const Asker asker_;
     const Clock& clock_;
     Permits permits_;
-    std::mutex mutex_;
+    mutable std::mutex mutex_;
     std::deque<Call> waiting_;
 };
 

@@ -34,7 +34,7 @@ void PgFormStore::encrypted(SteadyTime deadline, std::string tenant,
 
 void PgFormStore::encrypted_queues(SteadyTime deadline, Done<std::vector<std::string>> done) {
     asker_.ask<std::vector<std::string>>(
-        Lane::push, deadline,
+        Lane::admin, deadline,
         [](Session& session) { return session.run(statements::kEncryptedQueueList, Parameters()); },
         [](const Rows& rows) {
             return read_each<std::string>(

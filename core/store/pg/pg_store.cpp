@@ -191,10 +191,10 @@ PgStore::PgStore(Asker asker, std::size_t max_batches, const Clock& clock)
       acks_(std::make_shared<Batcher<BatchAcks>>(asker_, clock, max_batches)),
       segment_reads_(std::make_shared<Batcher<SegmentReads>>(asker_, clock, Permits::kMinLimit)) {}
 
-std::vector<std::pair<std::string_view, Permits::Stats>> PgStore::permits() const {
-    return {{sql::kPopList.name, list_claims_->permits()},
-            {sql::kPopSpecific.name, pinned_claims_->permits()},
-            {sql::kAckMulti.name, acks_->permits()}};
+std::vector<PgStore::BatchStats> PgStore::batches() const {
+    return {{sql::kPopList.name, Lane::pop, list_claims_->permits()},
+            {sql::kPopSpecific.name, Lane::pop, pinned_claims_->permits()},
+            {sql::kAckMulti.name, Lane::ack, acks_->permits()}};
 }
 
 void PgStore::push(Deadline deadline, std::vector<PushSegment> segments, AppendMode mode,

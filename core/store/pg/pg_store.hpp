@@ -23,8 +23,12 @@ public:
     explicit PgStore(Asker asker, std::size_t max_batches = Permits::kMinLimit,
                      const Clock& clock = SystemClock::instance());
 
-    /// The limits, by statement name.
-    std::vector<std::pair<std::string_view, Permits::Stats>> permits() const;
+    struct BatchStats {
+        std::string_view statement;
+        Lane lane;
+        Permits::Stats permits;
+    };
+    std::vector<BatchStats> batches() const;
 
     void push(Deadline, std::vector<PushSegment>, AppendMode,
               Done<std::vector<PushOutcome>>) override;

@@ -262,9 +262,10 @@ TEST_F(MetricsTest, AScrapeDoesNotWaitForTheDatabase) {
         pushers.back()->http.start("POST", "/api/v1/push",
                                    R"({"items":[{"queue":"q","partition":"p","payload":1}]})");
     }
-    // Four sessions for four lanes: a lane gets one.
+    // A partition has one flush at a time.
     const auto stuck = await([](const Exposition& seen) {
         return seen.value("queen_admission_waiting{lane=\"push\"}") == "7" &&
+               seen.value("queen_admission_inflight{lane=\"push\"}") == "1" &&
                seen.value("queen_db_pool_active") == "1";
     });
     expect(stuck, {{"queen_admission_inflight{lane=\"push\"}", "1"}, {"queen_db_pool_idle", "3"}});
