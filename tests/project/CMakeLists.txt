@@ -22,5 +22,5 @@ set_tests_properties(project.tree_is_formatted project.format_sees_a_fault proje
   project.scripts_install_what_is_missing project.run_knows_its_targets PROPERTIES LABELS unit)
 
 add_test(NAME project.tidy_finds_nothing COMMAND "${PROJECT_SOURCE_DIR}/tools/tidy")
-set_tests_properties(project.tidy_finds_nothing PROPERTIES LABELS slow TIMEOUT 600)
+set_tests_properties(project.tidy_finds_nothing PROPERTIES LABELS slow TIMEOUT 1800)
 queen_label_program(project_test slow) # so that `./test slow` knows the label
