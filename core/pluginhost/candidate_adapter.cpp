@@ -7,6 +7,7 @@
 #include <array>
 #include <functional>
 #include <utility>
+#include <vector>
 
 namespace queen::pluginhost {
 namespace {
@@ -78,6 +79,17 @@ private:
     std::array<std::uint64_t, 2 * kMostNames> seen_{};
 };
 
+/// The backlogs of verdicts or reseed rows, as the parallel array of abi.h.
+template <class Item>
+std::vector<queen_backlog> backlogs_of(std::span<const Item> items) {
+    std::vector<queen_backlog> backlogs;
+    backlogs.reserve(items.size());
+    for (const Item& item : items) {
+        backlogs.push_back(item.backlog ? to_c(*item.backlog) : queen_backlog{-1, 0});
+    }
+    return backlogs;
+}
+
 /// A selection on its way through a pop. Settles exactly once: with verdicts, or, when the core
 /// loses it, without any from its destructor.
 class HeldCookie final : public plugin::Cookie {
@@ -107,6 +119,11 @@ public:
         instance.guard().run(Call::settle, [&] {
             const queen_scope scope{{to_c(key_), to_c(tenant_), to_c(name_)}, to_c(group_)};
             const Converted<queen_verdict> converted(verdicts);
+            if (instance.wants_backlog() && instance.table().settle_v2 != nullptr) {
+                return instance.table().settle_v2(instance.self(), &scope, cookie_,
+                                                  converted.data(), backlogs_of(verdicts).data(),
+                                                  converted.size());
+            }
             return instance.table().settle(instance.self(), &scope, cookie_, converted.data(),
                                            converted.size());
         });
@@ -207,6 +224,7 @@ plugin::Selection CandidateAdapter::take(const plugin::Take& take, plugin::Names
     switch (made.pick) {
     case QUEEN_PICK_NONE:
         selection.pick = Pick::none;
+        selection.loading = (made.flags & QUEEN_LOADING) != 0;
         break;
     case QUEEN_PICK_SCAN:
         break;
@@ -311,20 +329,28 @@ void CandidateAdapter::forget(std::string_view tenant, std::string_view queue,
 }
 
 void CandidateAdapter::configured(const plugin::Queue& queue, const plugin::QueueConfig& config) {
-    if (instance_->table().configured == nullptr || instance_->guard().paused()) {
+    const auto v2 = wants_backlog() ? instance_->table().configured_v2 : nullptr;
+    if ((v2 == nullptr && instance_->table().configured == nullptr) ||
+        instance_->guard().paused()) {
         return;
     }
     const queen_queue c_queue = to_c(queue);
     const queen_queue_config c_config{config.delay.count(), config.window.count(),
                                       to_c(config.read_at)};
     instance_->guard().run(Call::configured, [&] {
+        if (v2 != nullptr) {
+            return v2(instance_->self(), &c_queue, &c_config,
+                      config.priority ? &*config.priority : nullptr);
+        }
         return instance_->table().configured(instance_->self(), &c_queue, &c_config);
     });
 }
 
 bool CandidateAdapter::reseed_page(const plugin::Scope& scope, plugin::Ticket ticket,
                                    std::span<const plugin::ReseedRow> rows) {
-    if (instance_->table().reseed_page == nullptr || instance_->guard().paused()) {
+    const auto v2 = wants_backlog() ? instance_->table().reseed_page_v2 : nullptr;
+    if ((v2 == nullptr && instance_->table().reseed_page == nullptr) ||
+        instance_->guard().paused()) {
         return false;
     }
     const queen_scope c_scope = to_c(scope);
@@ -332,6 +358,10 @@ bool CandidateAdapter::reseed_page(const plugin::Scope& scope, plugin::Ticket ti
                Call::reseed_page,
                [&] {
                    const Converted<queen_reseed_row> converted(rows);
+                   if (v2 != nullptr) {
+                       return v2(instance_->self(), &c_scope, ticket, converted.data(),
+                                 backlogs_of(rows).data(), converted.size());
+                   }
                    return instance_->table().reseed_page(instance_->self(), &c_scope, ticket,
                                                          converted.data(), converted.size());
                },
@@ -381,6 +411,11 @@ const queen_host_candidates CandidateInstance::kHostCandidates{
 tl::expected<std::shared_ptr<CandidateInstance>, std::string>
 CandidateInstance::create(Parts parts) {
     auto instance = make<CandidateInstance>(std::move(parts));
+    if (instance && (*instance)->table_.wants_backlog != nullptr) {
+        CandidateInstance& made = **instance;
+        made.unmeasured("wants_backlog: an exception of unknown type",
+                        [&] { made.wants_backlog_ = made.table_.wants_backlog(made.self()) != 0; });
+    }
     // The first tick is due at once: only the plugin knows when it wants the next.
     if (instance && (*instance)->table_.tick != nullptr) {
         (*instance)->pull_tick((*instance)->clock().now());

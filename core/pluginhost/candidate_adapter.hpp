@@ -27,6 +27,7 @@ public:
     ~CandidateInstance() override { end(table_.destroy); }
 
     const queen_candidates& table() const noexcept { return table_; }
+    bool wants_backlog() const noexcept { return wants_backlog_; }
     void tick_if_due(SteadyTime now) override { run_tick(table_.tick, now); }
     void stats(plugin::Stats& out) { collect(table_.stats, out); }
 
@@ -43,6 +44,7 @@ private:
     static const queen_host_candidates kHostCandidates;
 
     const queen_candidates table_;
+    bool wants_backlog_ = false;
 };
 
 /// The port. Copies nothing but names and scopes; one call costs two readings of the clock more
@@ -75,6 +77,7 @@ public:
     /// Always true: of a source that does not look by itself each scope is forgotten when a pop
     /// comes to it.
     bool missed() override;
+    bool wants_backlog() const override { return instance_->wants_backlog(); }
 
 private:
     bool left_alone(const plugin::Scope& scope);

@@ -126,7 +126,7 @@ void Instance::host_log(const queen_host* host, int32_t level, queen_str text) n
 int32_t Instance::host_option_int(const queen_host* host, const char* name, int64_t* out) noexcept {
     const OptionValues& options = of<Instance>(host).parts_.options;
     const auto found = name == nullptr ? options.end() : options.find(std::string_view(name));
-    if (found == options.end() || found->second.type == QUEEN_OPTION_STRING || out == nullptr) {
+    if (found == options.end() || found->second.is_text() || out == nullptr) {
         return 1;
     }
     *out = found->second.number;
@@ -137,7 +137,7 @@ int32_t Instance::host_option_str(const queen_host* host, const char* name,
                                   queen_str* out) noexcept {
     const OptionValues& options = of<Instance>(host).parts_.options;
     const auto found = name == nullptr ? options.end() : options.find(std::string_view(name));
-    if (found == options.end() || found->second.type != QUEEN_OPTION_STRING || out == nullptr) {
+    if (found == options.end() || !found->second.is_text() || out == nullptr) {
         return 1;
     }
     *out = plugin::to_c(std::string_view(found->second.text));

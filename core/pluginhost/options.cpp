@@ -1,6 +1,7 @@
 #include "pluginhost/options.hpp"
 
 #include "settings/values.hpp"
+#include "settings/yaml.hpp"
 
 #include <algorithm>
 #include <limits>
@@ -19,6 +20,29 @@ std::string bound_text(const OptionSpec& option, std::int64_t bound) {
                : std::to_string(bound);
 }
 
+/// Parses `[a, b]` or `a, b` into the format of OptionValue::text.
+std::optional<std::string> pack_list(const std::string& text) {
+    using settings::yaml::Node;
+    settings::Problems problems;
+    const Node list =
+        settings::yaml::read("", text.starts_with('[') ? text : "[" + text + "]", problems);
+    if (!problems.empty() || !list.is(Node::Kind::list)) {
+        return std::nullopt;
+    }
+    std::string packed;
+    for (const Node& item : list.items) {
+        if (!item.is(Node::Kind::scalar) || item.text.find('\0') != std::string::npos) {
+            return std::nullopt;
+        }
+        packed.append(item.text).push_back('\0');
+    }
+    return packed;
+}
+
+bool has_valid_shape(const OptionSpec& option, const settings::PluginSettings::Value& value) {
+    return value.scalar || (option.type == QUEEN_OPTION_LIST && value.items);
+}
+
 /// One text as a typed value, or what is wrong with it and what is allowed.
 Result<OptionValue> read_value(const OptionSpec& option, const std::string& text, Written written) {
     OptionValue value;
@@ -33,6 +57,12 @@ Result<OptionValue> read_value(const OptionSpec& option, const std::string& text
             return wrong("contains a NUL byte");
         }
         return value;
+    case QUEEN_OPTION_LIST:
+        if (auto packed = pack_list(text)) {
+            value.text = std::move(*packed);
+            return value;
+        }
+        return wrong(settings::shown(text) + " is not a valid list");
     case QUEEN_OPTION_BOOL: {
         const auto read = written == Written::environment ? settings::parse_env_boolean(text)
                                                           : settings::parse_yaml_boolean(text);
@@ -110,15 +140,18 @@ usable(const settings::PluginSettings& plugin, const std::vector<OptionSpec>& ta
             continue;
         }
         if (const auto seen = first.find(name); seen != first.end()) {
-            problems.push_back(
-                problem(value.key_place, plugin.name, name,
-                        "is given twice, first at " + to_string(seen->second->key_place)));
+            problems.push_back(problem(value.key_place, plugin.name, name,
+                                       "is given twice, first at " +
+                                           pluginhost::to_string(seen->second->key_place)));
             continue;
         }
         first.emplace(name, &value);
-        if (!value.scalar) {
-            problems.push_back(problem(value.place, plugin.name, name,
-                                       "is a list or a map; allowed: " + allowed(*option)));
+        if (!has_valid_shape(*option, value)) {
+            const std::string what = option->type == QUEEN_OPTION_LIST
+                                         ? "is a map or has an item that is not a string"
+                                         : "is a list or a map";
+            problems.push_back(
+                problem(value.place, plugin.name, name, what + "; allowed: " + allowed(*option)));
         }
     }
     return first;
@@ -135,7 +168,7 @@ std::string to_string(const settings::Place& place) {
 
 std::string problem(const settings::Place& place, std::string_view plugin, std::string_view option,
                     std::string_view what) {
-    std::string text = to_string(place);
+    std::string text = pluginhost::to_string(place);
     if (!text.empty()) {
         text += ": ";
     }
@@ -150,6 +183,8 @@ std::string allowed(const OptionSpec& option) {
     switch (option.type) {
     case QUEEN_OPTION_STRING:
         return "a string";
+    case QUEEN_OPTION_LIST:
+        return "a list of strings";
     case QUEEN_OPTION_BOOL:
         return "true or false";
     case QUEEN_OPTION_INT:
@@ -177,9 +212,9 @@ Result<std::vector<OptionSpec>> read_option_table(const queen_option* rows, std:
         if (row.name == nullptr || *row.name == '\0') {
             return bad_table(at + " has no name");
         }
-        if (row.type < QUEEN_OPTION_INT || row.type > QUEEN_OPTION_BOOL) {
+        if (row.type < QUEEN_OPTION_INT || row.type > QUEEN_OPTION_LIST) {
             return bad_table(at + " (" + row.name + ") has type " + std::to_string(row.type) +
-                             "; valid types are 1 to 4");
+                             "; valid types are 1 to 5");
         }
         OptionSpec option;
         option.name = row.name;
@@ -236,7 +271,7 @@ check_options(const settings::PluginSettings& plugin, const std::vector<OptionSp
         const auto in_core =
             option.inherits.empty() ? inherited.end() : inherited.find(option.inherits);
         // A value that the environment overrides is still checked: the file must stay usable.
-        if (in_yaml != written.end() && in_yaml->second->scalar) {
+        if (in_yaml != written.end() && has_valid_shape(option, *in_yaml->second)) {
             take(option, in_yaml->second->text, Written::yaml, in_yaml->second->place);
         }
         if (in_environment != environment.end()) {

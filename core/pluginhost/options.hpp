@@ -36,8 +36,12 @@ Result<std::vector<OptionSpec>> read_option_table(const queen_option* rows, std:
 struct OptionValue {
     queen_option_type type = QUEEN_OPTION_STRING;
     std::int64_t number = 0; ///< integers, durations in ns, booleans as 0 or 1
-    std::string text;        ///< as written
+    std::string text;        ///< as written; of a list, the items, each followed by a NUL
     settings::Place place;   ///< of the value; line 0 when it is not from a file
+
+    bool is_text() const noexcept {
+        return type == QUEEN_OPTION_STRING || type == QUEEN_OPTION_LIST;
+    }
 };
 using OptionValues = std::map<std::string, OptionValue, std::less<>>;
 

@@ -6,7 +6,7 @@
 #include "base/result.hpp"
 #include "model/hash.hpp"
 
-#include <queen/plugin/types.hpp>
+#include <queen/plugin/candidates.hpp>
 
 #include <chrono>
 #include <cstdint>
@@ -106,6 +106,7 @@ struct PopArgs {
     bool skip_window = false;
     std::optional<bool> conflate{};                  ///< nullopt: whatever the group has
     std::int64_t max_bytes = std::int64_t{64} << 20; ///< uncompressed, over all partitions
+    bool backlog = false; ///< list pops: also read CandidateState::backlog
 };
 
 struct PoppedSegment {
@@ -131,7 +132,8 @@ struct CandidateState {
     enum class Kind { took, empty, leased } kind = Kind::empty;
     std::string partition;
     Uuid partition_id;
-    std::chrono::milliseconds left{0}; ///< leased: until the foreign lease ends
+    std::chrono::milliseconds left{0};        ///< leased: until the foreign lease ends
+    std::optional<plugin::Backlog> backlog{}; ///< without the batch that was taken
 };
 
 struct PopResult {
@@ -248,12 +250,14 @@ struct ReseedQuery {
     std::chrono::milliseconds window{0}; ///< only what was written that long ago or later; 0: all
     std::uint32_t partitions = 10'000;   ///< how many the page looks at
     std::optional<ReseedKey> after;      ///< nullopt: the first page
+    bool backlog = false;                ///< also read the backlogs and the priority
 };
 
 struct ReseedPage {
     struct Row {
         std::string partition;
         Uuid partition_id;
+        std::optional<plugin::Backlog> backlog{};
     };
     bool exists = false;            ///< the queue
     std::int64_t delay_seconds = 0; ///< the queue's, as read by this page
@@ -262,6 +266,7 @@ struct ReseedPage {
     std::optional<ReseedKey> next; ///< when partitions are left
     Uuid queue_id;                 ///< of the queue when it exists; another one was made anew
     std::int64_t deleted = 0;      ///< its partitions that were removed since it was made
+    std::optional<std::int32_t> priority{};
 };
 
 /// @thread any. Every error is a value; no call throws.

@@ -1,6 +1,7 @@
 #include "settings/layers.hpp"
 
 #include "base/assert.hpp"
+#include "base/json.hpp"
 #include "settings/builtin.hpp"
 #include "settings/connection.hpp"
 #include "settings/environment.hpp"
@@ -77,6 +78,23 @@ bool plugin_name_ok(std::string_view name) {
         return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
                c == '_' || c == '-' || c == '.';
     });
+}
+
+PluginSettings::Value option_value(const Node& node) {
+    const auto scalar = [](const Node& item) { return item.is(Node::Kind::scalar); };
+    PluginSettings::Value value{node.text, scalar(node) || node.is(Node::Kind::null), node.place,
+                                node.key_place};
+    if (node.is(Node::Kind::list) && std::ranges::all_of(node.items, scalar)) {
+        value.items.emplace();
+        json::Writer writer(value.text);
+        writer.begin_array();
+        for (const Node& item : node.items) {
+            value.items->push_back(item.text);
+            writer.string(item.text);
+        }
+        writer.end_array();
+    }
+    return value;
 }
 
 } // namespace
@@ -313,10 +331,7 @@ PluginSettings Layers::read_plugin(const Node& map) {
                              "; allowed: a map of the plugin's options");
             }
             for (const Node& option : member.members) {
-                const bool scalar = option.is(Node::Kind::scalar) || option.is(Node::Kind::null);
-                plugin.options.emplace_back(
-                    option.key,
-                    PluginSettings::Value{option.text, scalar, option.place, option.key_place});
+                plugin.options.emplace_back(option.key, option_value(option));
             }
         } else if (member.key != "name" && member.key != "path") {
             const std::string near = nearest(member.key, kKeys);

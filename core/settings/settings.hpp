@@ -118,9 +118,11 @@ struct MaintenanceSettings {
 struct PluginSettings {
     struct Value {
         std::string text;
-        bool scalar = true; ///< false: a list or a map, which no option takes
+        bool scalar = true; ///< false: a list or a map
         Place place;        ///< of the value
         Place key_place;
+        /// Set for a list of scalars. `text` then holds the list as JSON.
+        std::optional<std::vector<std::string>> items{};
     };
     std::string name;
     std::string path; ///< as written; relative ones are looked up in the plugin folders

@@ -22,6 +22,8 @@ std::string type_of(const OptionSpec& option) {
         return "text";
     case QUEEN_OPTION_BOOL:
         return "boolean";
+    case QUEEN_OPTION_LIST:
+        return "list";
     }
     return "?";
 }

@@ -68,6 +68,7 @@ public:
     SteadyTime tick(SteadyTime now) override { return source_->tick(now); }
     void stats(plugin::Stats& out) override { source_->stats(out); }
     bool missed() override { return source_->missed(); }
+    bool wants_backlog() const override { return source_->wants_backlog(); }
 
 private:
     const SourcePtr source_;

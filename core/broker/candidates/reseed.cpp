@@ -101,6 +101,7 @@ void Reseeder::begin(const WalkPtr& walk) {
         end(walk, false);
         return;
     }
+    walk->query.backlog = walk->source->wants_backlog();
     ask(walk);
 }
 
@@ -134,14 +135,14 @@ void Reseeder::got(const WalkPtr& walk, Result<ReseedPage> page) {
     const auto scope = walk->scope();
     if (page->exists) {
         walk->last = Seen{page->queue_id, page->deleted};
-        walk->source->configured(scope.queue,
-                                 {std::chrono::seconds(page->delay_seconds),
-                                  std::chrono::seconds(page->window_seconds), walk->read_at});
+        walk->source->configured(scope.queue, {std::chrono::seconds(page->delay_seconds),
+                                               std::chrono::seconds(page->window_seconds),
+                                               walk->read_at, page->priority});
     }
     std::vector<plugin::ReseedRow> rows;
     rows.reserve(page->rows.size());
     for (const auto& row : page->rows) {
-        rows.push_back({row.partition, row.partition_id});
+        rows.push_back({row.partition, row.partition_id, row.backlog});
     }
     const bool wants_more = walk->source->reseed_page(scope, walk->ticket, rows);
     if (!page->next) {

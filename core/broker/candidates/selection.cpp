@@ -51,6 +51,7 @@ void HeldSelection::settle(const PopResult& result, bool auto_ack, SteadyTime as
         verdict.kind = state.kind == CandidateState::Kind::leased ? plugin::VerdictKind::leased
                                                                   : plugin::VerdictKind::empty;
         verdict.until = asked + state.left;
+        verdict.backlog = state.backlog;
         known[state.partition] = verdict;
     }
     for (const auto& partition : result.partitions) {
@@ -65,7 +66,9 @@ void HeldSelection::settle(const PopResult& result, bool auto_ack, SteadyTime as
         if (partition.lease_left) {
             verdict.until = asked + *partition.lease_left;
         }
-        known[partition.partition] = verdict;
+        auto& state = known[partition.partition];
+        verdict.backlog = state.backlog;
+        state = verdict;
     }
     std::vector<plugin::Verdict> verdicts;
     for (std::size_t i = 0; i < names_.size(); ++i) {

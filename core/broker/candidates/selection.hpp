@@ -22,6 +22,7 @@ public:
     HeldSelection& operator=(const HeldSelection&) = delete;
 
     plugin::Pick pick() const noexcept { return selection_.pick; }
+    bool loading() const noexcept { return selection_.loading; }
     const std::vector<std::string>& names() const noexcept { return names_; }
     /// The windowBuffer that every name has waited for in memory; nullopt: the store has to.
     std::optional<Nanoseconds> window_held() const noexcept {

@@ -87,8 +87,9 @@ private:
             selection_.reset();
             source_exhausted(source_->peek(scope()).next_due);
         } else {
-            context_.store.pop_list(store_deadline(), claim_args(source_waited_for_window()),
-                                    selection_->names(),
+            auto args = claim_args(source_waited_for_window());
+            args.backlog = source_->wants_backlog();
+            context_.store.pop_list(store_deadline(), std::move(args), selection_->names(),
                                     on_claim([this](PopResult& result) { claimed(result); }));
         }
     }

@@ -177,8 +177,8 @@ TEST(OptionTable, BrokenTablesAreNamed) {
               "has an invalid option table: row 5 has no name");
     EXPECT_EQ(broken({"", QUEEN_OPTION_INT, 0, "", "1", 0, 1, "", nullptr, nullptr}),
               "has an invalid option table: row 5 has no name");
-    EXPECT_EQ(broken({"new", 5, 0, "", "1", 0, 1, "", nullptr, nullptr}),
-              "has an invalid option table: row 5 (new) has type 5; valid types are 1 to 4");
+    EXPECT_EQ(broken({"new", 6, 0, "", "1", 0, 1, "", nullptr, nullptr}),
+              "has an invalid option table: row 5 (new) has type 6; valid types are 1 to 5");
     EXPECT_EQ(broken({"new", QUEEN_OPTION_INT, 0, "", "1", 2, 1, "", nullptr, nullptr}),
               "has an invalid option table: row 5 (new) has a minimum above its maximum");
     EXPECT_EQ(broken({"eager", QUEEN_OPTION_BOOL, 0, "", "true", 0, 0, "", nullptr, nullptr}),

@@ -32,7 +32,7 @@
 
 #define QUEEN_ABI_MAGIC 0x4E455551u /* the bytes "QUEN" on a little-endian machine */
 #define QUEEN_ABI_MAJOR 1u
-#define QUEEN_ABI_MINOR 1u
+#define QUEEN_ABI_MINOR 2u
 
 /* The lowest ABI minor version that supports each plugin kind. A plugin declares this version
  * unless it uses newer features. */
@@ -82,7 +82,8 @@ enum queen_option_type {
     QUEEN_OPTION_INT = 1,
     QUEEN_OPTION_DURATION = 2, /* YAML "30s", "250ms"; a bare number is an error */
     QUEEN_OPTION_STRING = 3,
-    QUEEN_OPTION_BOOL = 4
+    QUEEN_OPTION_BOOL = 4,
+    QUEEN_OPTION_LIST = 5 /* ABI 1.2. option_str() returns the items, each followed by a NUL */
 };
 
 /* One row of a plugin's option table. The host validates the configuration against the table before
@@ -144,7 +145,7 @@ typedef struct queen_scope {
 enum queen_ready_state {
     QUEEN_NOTHING = 0,  /* nothing is pending: the pop parks without a query */
     QUEEN_READY = 1,    /* take() has candidates */
-    QUEEN_COLD = 2,     /* no state yet: take() will return QUEEN_PICK_SCAN */
+    QUEEN_COLD = 2,     /* no state yet: take() will return QUEEN_PICK_SCAN or QUEEN_LOADING */
     QUEEN_ASK_STORE = 3 /* unknown: the host checks the database, once per scope */
 };
 
@@ -178,6 +179,9 @@ enum queen_pick {
 };
 
 #define QUEEN_HOLDS_WINDOW 0x1u /* the source has already applied windowBuffer */
+/* ABI 1.2, with QUEEN_PICK_NONE: the source is loading the scope and will call wake(). Even a
+ * non-waiting pop waits for that, for up to 2 s, before the database selects the partitions. */
+#define QUEEN_LOADING 0x2u
 
 typedef struct queen_selection {
     int32_t pick; /* queen_pick */
@@ -227,6 +231,12 @@ typedef struct queen_reseed_row {
     queen_str partition;
     queen_uuid partition_id;
 } queen_reseed_row;
+
+/* ABI 1.2. The messages of a partition that a group has not consumed. */
+typedef struct queen_backlog {
+    int64_t messages; /* -1 if not known */
+    int64_t oldest;   /* when the first of them was stored; can be negative */
+} queen_backlog;
 
 #define QUEEN_RESEED_ENOUGH 2 /* returned by reseed_page() to stop the scan */
 #define QUEEN_MISSED_FORGET 2 /* returned by missed() to request a state reset */
@@ -297,6 +307,21 @@ typedef struct queen_candidates {
      * returns QUEEN_MISSED_FORGET (which is not an error), the host instead discards the state of
      * each scope at its next pop. */
     int32_t (*missed)(void* self);
+
+    /* ABI 1.2. [main] Called once, after create(). If it returns non-zero, the host reads backlogs
+     * and calls the functions below in place of settle(), reseed_page() and configured(). */
+    int32_t (*wants_backlog)(void* self);
+    /* [worker] backlogs[i] belongs to verdicts[i] and excludes the batch that the pop took. */
+    int32_t (*settle_v2)(void* self, const queen_scope* scope, void* cookie,
+                         const queen_verdict* verdicts, const queen_backlog* backlogs,
+                         size_t count);
+    /* [worker] backlogs[i] belongs to rows[i] and includes leased messages. */
+    int32_t (*reseed_page_v2)(void* self, const queen_scope* scope, uint64_t ticket,
+                              const queen_reseed_row* rows, const queen_backlog* backlogs,
+                              size_t count);
+    /* [worker] Scans report the queue's `priority`. It is NULL in other calls. */
+    int32_t (*configured_v2)(void* self, const queen_queue* queue, const queen_queue_config* config,
+                             const int32_t* priority);
 } queen_candidates;
 
 /* ---- Mesh: carries hints between brokers that share a database ---- */

@@ -7,6 +7,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string_view>
 
@@ -27,7 +28,7 @@ struct Scope {
 enum class ReadyState {
     nothing,  ///< nothing is pending: the pop parks without a query
     ready,    ///< take() has candidates
-    cold,     ///< no state yet: take() will return Pick::scan
+    cold,     ///< no state yet: take() will return Pick::scan or Selection::loading
     ask_store ///< unknown: the host checks the database, once per scope
 };
 
@@ -67,6 +68,17 @@ struct Selection {
     bool holds_window = false; ///< the source has already applied windowBuffer
     Nanoseconds window{0};     ///< with holds_window: the windowBuffer applied
     std::unique_ptr<Cookie> cookie;
+    /// With Pick::none: the source is loading the scope and will call wake(). Even a non-waiting
+    /// pop waits for that, for up to kMaxLoadingWait, before the database selects the partitions.
+    bool loading = false;
+};
+
+inline constexpr std::chrono::seconds kMaxLoadingWait{2};
+
+/// The messages of a partition that a group has not consumed. See CandidateSource::wants_backlog().
+struct Backlog {
+    std::uint64_t messages = 0;
+    SteadyTime oldest{}; ///< when the first of them was stored
 };
 
 enum class VerdictKind { took_leased = 1, took_acked, empty, leased, requeue };
@@ -79,6 +91,8 @@ struct Verdict {
     bool drained = false; ///< the claim reached the partition's end
     std::uint64_t frames = 0;
     SteadyTime until{}; ///< end of the lease for took_leased and leased
+    /// Excludes the batch that the pop took. Not set for requeue or after Pick::scan.
+    std::optional<Backlog> backlog{};
 };
 
 enum class Origin { push = 1, transaction, peer, timer };
@@ -90,14 +104,16 @@ struct Mark {
 };
 
 struct QueueConfig {
-    Nanoseconds delay{0};  ///< delayedProcessing
-    Nanoseconds window{0}; ///< windowBuffer
-    SteadyTime read_at{};  ///< when the configuration was read from the database
+    Nanoseconds delay{0};                   ///< delayedProcessing
+    Nanoseconds window{0};                  ///< windowBuffer
+    SteadyTime read_at{};                   ///< when the configuration was read from the database
+    std::optional<std::int32_t> priority{}; ///< set by scans only; see wants_backlog()
 };
 
 struct ReseedRow {
     std::string_view partition;
     Uuid partition_id;
+    std::optional<Backlog> backlog{}; ///< includes leased messages
 };
 
 using Ticket = std::uint64_t;
@@ -159,6 +175,9 @@ public:
     /// soon recheck every scope that it reported as empty. @thread worker
     /// @return false to have the host discard the state of each scope at its next pop instead
     virtual bool missed() { return false; }
+    /// Return true to receive Verdict::backlog, ReseedRow::backlog and QueueConfig::priority, at
+    /// the cost of a few index lookups per partition. The result must not change. @thread any
+    virtual bool wants_backlog() const { return false; }
 };
 
 } // namespace queen::plugin

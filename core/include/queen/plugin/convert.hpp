@@ -64,6 +64,16 @@ inline queen_mark to_c(const Mark& mark) noexcept {
     return {to_c(mark.partition), to_c(mark.partition_id), mark.frames};
 }
 
+inline std::optional<Backlog> from_c(const queen_backlog& backlog) noexcept {
+    if (backlog.messages < 0) {
+        return std::nullopt;
+    }
+    return Backlog{static_cast<std::uint64_t>(backlog.messages), time_from_c(backlog.oldest)};
+}
+inline queen_backlog to_c(const Backlog& backlog) noexcept {
+    return {static_cast<std::int64_t>(backlog.messages), to_c(backlog.oldest)};
+}
+
 inline ReseedRow from_c(const queen_reseed_row& row) noexcept {
     return {from_c(row.partition), from_c(row.partition_id)};
 }
@@ -224,6 +234,14 @@ public:
             }
         }
         view_ = {out, in.size()};
+    }
+    /// Converts verdicts or reseed rows together with their backlogs, unless `backlogs` is null.
+    template <class From>
+    Converted(std::span<const From> in, const queen_backlog* backlogs) : Converted(in) {
+        To* out = many_.empty() ? inline_.data() : many_.data();
+        for (std::size_t i = 0; backlogs != nullptr && i < in.size(); ++i) {
+            out[i].backlog = from_c(backlogs[i]);
+        }
     }
     Converted(const Converted&) = delete;
     Converted& operator=(const Converted&) = delete;

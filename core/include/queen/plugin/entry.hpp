@@ -21,12 +21,17 @@
 /// a reverse-DNS name as ID. OPTIONS is an array of queen_option, or kNoOptions. TABLE is the C
 /// table that implements EXTENSION, such as `candidates<make>`.
 #define QUEEN_PLUGIN(ID, VERSION, OPTIONS, EXTENSION, TABLE)                                       \
+    QUEEN_PLUGIN_SINCE(::queen::plugin::minor_of(EXTENSION), ID, VERSION, OPTIONS, EXTENSION,      \
+                       (TABLE))
+
+/// QUEEN_PLUGIN for a plugin that needs ABI 1.MINOR. Older brokers reject it.
+#define QUEEN_PLUGIN_SINCE(MINOR, ID, VERSION, OPTIONS, EXTENSION, TABLE)                          \
     extern "C" {                                                                                   \
     extern const queen_build_stamp queen_plugin_stamp                                              \
         __attribute__((visibility("default"), section(QUEEN_STAMP_SECTION)));                      \
     extern const queen_plugin_entry queen_plugin __attribute__((visibility("default")));           \
     constinit const queen_build_stamp queen_plugin_stamp =                                         \
-        ::queen::plugin::make_stamp(ID, VERSION, "", ::queen::plugin::minor_of(EXTENSION));        \
+        ::queen::plugin::make_stamp(ID, VERSION, "", MINOR);                                       \
     constinit const queen_plugin_entry queen_plugin = {                                            \
         sizeof(queen_plugin_entry), ::queen::plugin::detail::option_count(OPTIONS),                \
         ::queen::plugin::detail::option_rows(OPTIONS), [](const char* id) -> const void* {         \

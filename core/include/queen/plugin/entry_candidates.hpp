@@ -59,18 +59,26 @@ inline std::int32_t take(void* self, const queen_take* take, const queen_name_si
             {from_c(take->scope), take->round, take->partitions, take->messages, take->limit},
             names);
         // Nothing may throw after this point, so that the cookie always has exactly one owner.
-        *out = {static_cast<std::int32_t>(made.pick), made.holds_window ? QUEEN_HOLDS_WINDOW : 0u,
+        *out = {static_cast<std::int32_t>(made.pick),
+                (made.holds_window ? QUEEN_HOLDS_WINDOW : 0u) | (made.loading ? QUEEN_LOADING : 0u),
                 made.window.count(), made.cookie.release()};
+    });
+}
+
+inline std::int32_t settle_v2(void* self, const queen_scope* scope, void* cookie,
+                              const queen_verdict* verdicts, const queen_backlog* backlogs,
+                              std::size_t count) noexcept {
+    std::unique_ptr<Cookie> owned(static_cast<Cookie*>(cookie)); // freed even on failure
+    return guarded([&] {
+        const Converted<Verdict> converted(std::span<const queen_verdict>(verdicts, count),
+                                           backlogs);
+        SourceInstance::of(self).settle(from_c(*scope), std::move(owned), converted.view());
     });
 }
 
 inline std::int32_t settle(void* self, const queen_scope* scope, void* cookie,
                            const queen_verdict* verdicts, std::size_t count) noexcept {
-    std::unique_ptr<Cookie> owned(static_cast<Cookie*>(cookie)); // freed even on failure
-    return guarded([&] {
-        const Converted<Verdict> converted(std::span<const queen_verdict>(verdicts, count));
-        SourceInstance::of(self).settle(from_c(*scope), std::move(owned), converted.view());
-    });
+    return settle_v2(self, scope, cookie, verdicts, nullptr, count);
 }
 
 inline std::int32_t mark(void* self, const queen_queue* queue, const queen_str* group,
@@ -107,23 +115,37 @@ inline std::int32_t forget(void* self, queen_str tenant, const queen_str* queue,
     });
 }
 
+inline std::int32_t configured_v2(void* self, const queen_queue* queue,
+                                  const queen_queue_config* config,
+                                  const std::int32_t* priority) noexcept {
+    return guarded([&] {
+        SourceInstance::of(self).configured(
+            from_c(*queue),
+            {Nanoseconds(config->delay), Nanoseconds(config->window), time_from_c(config->read_at),
+             priority == nullptr ? std::nullopt : std::optional(*priority)});
+    });
+}
+
 inline std::int32_t configured(void* self, const queen_queue* queue,
                                const queen_queue_config* config) noexcept {
-    return guarded([&] {
-        SourceInstance::of(self).configured(from_c(*queue), {Nanoseconds(config->delay),
-                                                             Nanoseconds(config->window),
-                                                             time_from_c(config->read_at)});
+    return configured_v2(self, queue, config, nullptr);
+}
+
+inline std::int32_t reseed_page_v2(void* self, const queen_scope* scope, std::uint64_t ticket,
+                                   const queen_reseed_row* rows, const queen_backlog* backlogs,
+                                   std::size_t count) noexcept {
+    bool more = false;
+    const std::int32_t fault = guarded([&] {
+        const Converted<ReseedRow> converted(std::span<const queen_reseed_row>(rows, count),
+                                             backlogs);
+        more = SourceInstance::of(self).reseed_page(from_c(*scope), ticket, converted.view());
     });
+    return fault != 0 || more ? fault : QUEEN_RESEED_ENOUGH;
 }
 
 inline std::int32_t reseed_page(void* self, const queen_scope* scope, std::uint64_t ticket,
                                 const queen_reseed_row* rows, std::size_t count) noexcept {
-    bool more = false;
-    const std::int32_t fault = guarded([&] {
-        const Converted<ReseedRow> converted(std::span<const queen_reseed_row>(rows, count));
-        more = SourceInstance::of(self).reseed_page(from_c(*scope), ticket, converted.view());
-    });
-    return fault != 0 || more ? fault : QUEEN_RESEED_ENOUGH;
+    return reseed_page_v2(self, scope, ticket, rows, nullptr, count);
 }
 
 inline std::int32_t reseed_done(void* self, const queen_scope* scope, std::uint64_t ticket,
@@ -136,6 +158,12 @@ inline std::int32_t missed(void* self) noexcept {
     bool looks = false;
     const std::int32_t fault = guarded([&] { looks = SourceInstance::of(self).missed(); });
     return fault != 0 || looks ? fault : QUEEN_MISSED_FORGET;
+}
+
+inline std::int32_t wants_backlog(void* self) noexcept {
+    bool wanted = false;
+    guarded([&] { wanted = SourceInstance::of(self).wants_backlog(); });
+    return wanted ? 1 : 0;
 }
 
 } // namespace source
@@ -162,6 +190,10 @@ inline constexpr queen_candidates candidates{
     detail::SourceInstance::tick,
     detail::SourceInstance::stats,
     detail::source::missed,
+    detail::source::wants_backlog,
+    detail::source::settle_v2,
+    detail::source::reseed_page_v2,
+    detail::source::configured_v2,
 };
 
 } // namespace queen::plugin

@@ -14,6 +14,7 @@
 #include <stdexcept>
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace queen::plugin {
 
@@ -123,6 +124,10 @@ constexpr queen_option text(const char* name, PlainBounds b, const char* doc) {
 constexpr queen_option boolean(const char* name, PlainBounds b, const char* doc) {
     return {name, QUEEN_OPTION_BOOL, 0, "", b.fallback, 0, 1, doc, b.env, b.inherits};
 }
+/// A list of strings. Requires ABI 1.2.
+constexpr queen_option text_list(const char* name, PlainBounds b, const char* doc) {
+    return {name, QUEEN_OPTION_LIST, 0, "", b.fallback, 0, 0, doc, b.env, b.inherits};
+}
 
 /// The option table of a plugin that has no options.
 inline constexpr struct NoOptions {
@@ -182,6 +187,14 @@ public:
             throw ConfigError(option, "is not a string in the plugin's own option table");
         }
         return std::string(from_c(value));
+    }
+    std::vector<std::string> strings(const char* option) const {
+        const std::string packed = string(option);
+        std::vector<std::string> items;
+        for (std::size_t at = 0; at < packed.size(); at += items.back().size() + 1) {
+            items.emplace_back(packed.c_str() + at);
+        }
+        return items;
     }
 
     /// Returns a libpq connection string, or "" if the broker gives plugins no database access. It
