@@ -173,7 +173,7 @@ broken_reseed(failed_page_completes "if (!page) {
         end(walk, true)")
 broken_reseed(enough_on_the_last_page_is_incomplete "end(walk, true);" "end(walk, wants_more);")
 broken_reseed(walk_starts_over_each_page "walk->query.after = page->next;" "")
-broken_reseed(read_time_is_that_of_the_answer "walk->read_at});" "clock_.now()});")
+broken_reseed(read_time_is_that_of_the_answer "walk->read_at, page->priority" "clock_.now(), page->priority")
 broken_reseed(page_before_the_settings "if (page->exists) {" "if (!page->exists) {")
 
 # Questions that are shared, and what sees them shared wrongly.
