@@ -1,6 +1,6 @@
 #include "store/pool/statement_counters.hpp"
 
-#include <algorithm>
+#include "base/assert.hpp"
 
 namespace queen::store {
 namespace {
@@ -9,24 +9,30 @@ constexpr std::string_view kAlphabet = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ";
 
 } // namespace
 
-StatementCounters::StatementCounters(const Clock& clock)
-    : clock_(clock), statements_(statements::all().size()),
-      durations_(std::make_unique<LatencyHistogram[]>(statements_ + 1)) {}
+StatementCounters::StatementCounters(const Clock& clock) : clock_(clock) {}
 
 Result<Rows> StatementCounters::run(Session& session, const Statement& statement,
                                     const Parameters& parameters) {
+    LatencyHistogram& duration = duration_of(statement);
     const SteadyTime begin = clock_.now();
     auto rows = session.run(statement, parameters);
-    durations_[index_of(statement)].observe(clock_.now() - begin);
+    duration.observe(clock_.now() - begin);
     if (!rows) {
         errors_[class_of(rows.error().sqlstate)].add();
     }
     return rows;
 }
 
-std::size_t StatementCounters::index_of(const Statement& statement) noexcept {
-    const auto all = statements::all();
-    return static_cast<std::size_t>(std::find(all.begin(), all.end(), &statement) - all.begin());
+LatencyHistogram& StatementCounters::duration_of(const Statement& statement) {
+    const std::lock_guard lock(mutex_);
+    const auto [found, added] = statements_.try_emplace(statement.name);
+    Entry& entry = found->second;
+    if (added) {
+        entry.sql = statement.sql;
+    }
+    // PostgreSQL identifies a prepared statement by name, so it would run the wrong one.
+    QUEEN_ASSERT(entry.sql == statement.sql, "two statements have the same name");
+    return entry.duration;
 }
 
 std::size_t StatementCounters::class_of(std::string_view sqlstate) noexcept {
@@ -43,18 +49,19 @@ std::size_t StatementCounters::class_of(std::string_view sqlstate) noexcept {
 
 std::vector<StatementCounters::StatementFigures> StatementCounters::statements() const {
     std::vector<StatementFigures> out;
-    for (std::size_t i = 0; i <= statements_; ++i) {
-        const auto duration = durations_[i].snapshot();
-        if (duration.count() > 0) {
-            out.push_back({i < statements_ ? std::string_view(statements::all()[i]->name) : "other",
-                           duration});
+    const std::lock_guard lock(mutex_);
+    for (const auto& [name, entry] : statements_) {
+        if (const auto duration = entry.duration.snapshot(); duration.count() > 0) {
+            out.push_back({name, duration});
         }
     }
     return out;
 }
 
 std::uint64_t StatementCounters::sent(const Statement& statement) const {
-    return durations_[index_of(statement)].snapshot().count();
+    const std::lock_guard lock(mutex_);
+    const auto found = statements_.find(statement.name);
+    return found == statements_.end() ? 0 : found->second.duration.snapshot().count();
 }
 
 std::vector<StatementCounters::ErrorFigures> StatementCounters::errors() const {

@@ -6,14 +6,16 @@
 
 #include <array>
 #include <cstdint>
+#include <map>
 #include <memory>
+#include <mutex>
 #include <string>
 #include <string_view>
 #include <vector>
 
 namespace queen::store {
 
-/// How often each statement of statements.hpp was sent, how long it took, and what the server said
+/// How often each statement was sent, how long it took, and what the server said
 /// of those that failed. Constant size, whatever a server answers.
 /// @thread any
 class StatementCounters {
@@ -25,7 +27,7 @@ public:
     Result<Rows> run(Session& session, const Statement& statement, const Parameters& parameters);
 
     struct StatementFigures {
-        std::string_view name; ///< as in statements.hpp; "other" for one that is not in its list
+        std::string_view name;
         LatencyHistogram::Snapshot duration;
     };
     /// Those that were sent at least once.
@@ -43,12 +45,17 @@ private:
     static constexpr std::size_t kDigits = 36; ///< a class is two of 0-9 and A-Z
     static constexpr std::size_t kClasses = kDigits * kDigits + 1; ///< the last: none
 
-    static std::size_t index_of(const Statement& statement) noexcept;
+    struct Entry {
+        std::string sql;
+        LatencyHistogram duration;
+    };
+
+    LatencyHistogram& duration_of(const Statement& statement);
     static std::size_t class_of(std::string_view sqlstate) noexcept;
 
     const Clock& clock_;
-    const std::size_t statements_; ///< of the list; one more, the last, counts others
-    const std::unique_ptr<LatencyHistogram[]> durations_;
+    mutable std::mutex mutex_;
+    std::map<std::string, Entry, std::less<>> statements_; ///< by name; entries are never removed
     std::array<Counter, kClasses> errors_;
 };
 

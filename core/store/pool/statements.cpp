@@ -1,11 +1,5 @@
 #include "store/pool/statements.hpp"
 
-#include <array>
-
-// Ends a write that may find its work already done. Its commit then still waits for the synchronous
-// standby, so a retry cannot confirm a change that was never replicated.
-#define QUEEN_REPLICATED " where (select queen._await_replication())"
-
 namespace queen::store::statements {
 
 const Statement kPing{"ping", "select queen.check_writable_v1()", StatementClass::probe};
@@ -278,88 +272,5 @@ const Statement kTimersList{"timers_list",
                             "select * from queen.log_timers_list_v1($1, $2, $3, $4)"};
 
 const Statement kTimersPeek{"timers_peek", "select * from queen.log_timers_peek_v1($1, $2, $3)"};
-
-std::span<const Statement* const> all() {
-    static const std::array list{
-        &kPing,
-        &kPushMulti,
-        &kSegmentAt,
-        &kSubscribe,
-        &kPopList,
-        &kPopWildcard,
-        &kPopSpecific,
-        &kPopDiscover,
-        &kHasPending,
-        &kPartitionHasPending,
-        &kDiscoverHasPending,
-        &kReleaseUndelivered,
-        &kAckByHash,
-        &kAckLetters,
-        &kAckMulti,
-        &kRenewLease,
-        &kConfigureQueue,
-        &kDeleteQueue,
-        &kQueueDetail,
-        &kQueueDepth,
-        &kQueueSizes,
-        &kListQueues,
-        &kListLabels,
-        &kOverview,
-        &kReseedPage,
-        &kReseedWindowPage,
-        &kAwaitReplication,
-        &kAddCounts,
-        &kClusterFigures,
-        &kQueuesEncrypted,
-        &kEncryptedQueueList,
-        &kReadSwitches,
-        &kSetSwitch,
-        &kStatsOverview,
-        &kStatsQueues,
-        &kStatsRefresh,
-        &kStatsRefreshed,
-        &kStatsState,
-        &kStatsTimers,
-        &kRetentionCleanupStep,
-        &kRetentionDue,
-        &kRetentionHistoryStep,
-        &kRetentionMaxWaitStep,
-        &kRetentionPurgeStep,
-        &kRetentionStep,
-        &kRetentionWalkStep,
-        &kTaskClaim,
-        &kTaskRegister,
-        &kTaskRelease,
-        &kDeleteGroup,
-        &kGroupDetail,
-        &kLagging,
-        &kListGroups,
-        &kRepairs,
-        &kSeekGroup,
-        &kSeekPartition,
-        &kSubscribeGroup,
-        &kTransaction,
-        &kTransactionLetters,
-        &kDlqDelete,
-        &kDlqFind,
-        &kDlqList,
-        &kDlqMove,
-        &kDlqNewest,
-        &kDlqPurge,
-        &kMessage,
-        &kMessageSegments,
-        &kMessages,
-        &kTimersApply,
-        &kTimersClaim,
-        &kTimersCount,
-        &kTimersDeadLetter,
-        &kTimersDue,
-        &kTimersFail,
-        &kTimersFire,
-        &kTimersList,
-        &kTimersPeek,
-    };
-    return list;
-}
 
 } // namespace queen::store::statements

@@ -1,6 +1,5 @@
-// store/pool/statements.hpp - every statement that the ports on PostgreSQL prepare, in one place:
-// name, text, time-out class. Argument types come from the encoder (parameters.hpp), so the texts
-// need no casts.
+// The prepared statements of the messaging engine. Other features define theirs beside their store.
+// Argument types come from the encoder (parameters.hpp), so the texts need no casts.
 //
 // Plans. Each text is one function call, so its own plan is trivial, and whether the server makes a
 // custom or a generic plan of it does not matter: plan_cache_mode stays `auto`. It must not be
@@ -10,7 +9,9 @@
 #pragma once
 #include "store/pool/session.hpp"
 
-#include <span>
+// Ends a write that may find its work already done. Its commit then still waits for the synchronous
+// standby, so a retry cannot confirm a change that was never replicated.
+#define QUEEN_REPLICATED " where (select queen._await_replication())"
 
 namespace queen::store {
 
@@ -101,9 +102,6 @@ extern const Statement kTimersFail;
 extern const Statement kTimersFire;
 extern const Statement kTimersList;
 extern const Statement kTimersPeek;
-
-/// All of the above. The name is what the server knows, so no two may share one.
-std::span<const Statement* const> all();
 
 } // namespace statements
 } // namespace queen::store

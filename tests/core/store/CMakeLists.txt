@@ -9,7 +9,6 @@ queen_test(store_test
     pool/executor_test.cpp
     pool/sqlstate_test.cpp
     pool/statement_counters_test.cpp
-    pool/statements_test.cpp
     schema/sql_script_test.cpp
   DEPENDS queen::store)
 

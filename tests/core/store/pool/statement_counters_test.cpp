@@ -60,21 +60,18 @@ TEST_F(StatementCountersTest, EachStatementIsTimedUnderItsName) {
     EXPECT_TRUE(counted_.run(statements::kPushMulti, {}));
     const auto seen = counters_.statements();
     ASSERT_EQ(seen.size(), 2u);
-    EXPECT_EQ(seen[0].name, "push_multi");
-    EXPECT_EQ(seen[1].name, "pop_list");
-    EXPECT_EQ(seen[1].duration.count(), 2u);
-    EXPECT_EQ(seen[1].duration.sum, 4ms);
+    EXPECT_EQ(seen[1].name, "push_multi");
+    EXPECT_EQ(seen[0].name, "pop_list");
+    EXPECT_EQ(seen[0].duration.count(), 2u);
+    EXPECT_EQ(seen[0].duration.sum, 4ms);
     EXPECT_EQ(counters_.sent(statements::kPopList), 2u);
     EXPECT_EQ(counters_.sent(statements::kPopSpecific), 0u);
     EXPECT_THAT(counters_.errors(), IsEmpty());
 }
 
-TEST_F(StatementCountersTest, AStatementOfNobodysListCountsAsOther) {
-    const Statement stranger{"stranger", "select 2"};
-    EXPECT_TRUE(counted_.run(stranger, {}));
-    const auto seen = counters_.statements();
-    ASSERT_EQ(seen.size(), 1u);
-    EXPECT_EQ(seen[0].name, "other");
+TEST_F(StatementCountersTest, RejectsTwoStatementsWithOneName) {
+    EXPECT_TRUE(counted_.run({"twin", "select 1"}, {}));
+    EXPECT_DEATH((void)counted_.run({"twin", "select 2"}, {}), "same name");
 }
 
 TEST_F(StatementCountersTest, ErrorsCountByTheClassOfTheirState) {
