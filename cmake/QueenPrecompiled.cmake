@@ -21,16 +21,19 @@ set(queen_property_options -O1)
 # Poco's targets define feature macros that the C library reads, so every target needs the same ones.
 set(queen_poco_macros $<TARGET_PROPERTY:Poco::Foundation,INTERFACE_COMPILE_DEFINITIONS>)
 
+# Plugins hide their symbols, and Clang requires the precompiled header to do the same.
+set(queen_visibility $<$<COMPILE_LANG_AND_ID:CXX,Clang>:-fvisibility=hidden$<SEMICOLON>-fvisibility-inlines-hidden>)
+
 function(queen_use_precompiled target kind)
   if(NOT TARGET queen_pch_${kind})
     set(source "${CMAKE_BINARY_DIR}/pch_${kind}.cpp")
     file(CONFIGURE OUTPUT "${source}" CONTENT "")
     # ccache hashes this file instead of the compiled header, which is large and not reproducible.
-    file(CONFIGURE OUTPUT "${CMAKE_BINARY_DIR}/CMakeFiles/queen_pch_${kind}.dir/cmake_pch.hxx.gch.sum"
+    file(CONFIGURE OUTPUT "${CMAKE_BINARY_DIR}/CMakeFiles/queen_pch_${kind}.dir/cmake_pch.hxx${CMAKE_PCH_EXTENSION}.sum"
       CONTENT "${queen_${kind}_headers} ${tl-expected_VERSION} ${queen_${kind}_version}")
     add_library(queen_pch_${kind} OBJECT EXCLUDE_FROM_ALL "${source}")
     target_precompile_headers(queen_pch_${kind} PRIVATE ${queen_${kind}_headers})
-    target_compile_options(queen_pch_${kind} PRIVATE ${queen_${kind}_options})
+    target_compile_options(queen_pch_${kind} PRIVATE ${queen_${kind}_options} ${queen_visibility})
     target_link_libraries(queen_pch_${kind} PRIVATE queen_warnings)
     target_compile_definitions(queen_pch_${kind} PRIVATE ${queen_poco_macros})
     if(NOT kind STREQUAL "product")
@@ -40,7 +43,7 @@ function(queen_use_precompiled target kind)
   target_precompile_headers(${target} REUSE_FROM queen_pch_${kind})
   target_compile_definitions(${target} PRIVATE ${queen_poco_macros})
   # -Wpedantic changes a predefined macro, so it has to match the precompiled header.
-  target_compile_options(${target} PRIVATE -Wpedantic ${queen_${kind}_options})
+  target_compile_options(${target} PRIVATE -Wpedantic ${queen_${kind}_options} ${queen_visibility})
 endfunction()
 
 # Assigns a kind to each target in `folder` and below. Call it after the last add_subdirectory().

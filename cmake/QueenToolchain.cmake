@@ -39,6 +39,13 @@ endif()
 # Warnings are errors in our code; headers of dependencies are SYSTEM and stay silent.
 add_library(queen_warnings INTERFACE)
 target_compile_options(queen_warnings INTERFACE -Wall -Wextra -Wpedantic -Werror -Wno-missing-field-initializers)
+if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
+  # With no timestamp and no absolute header path, ccache shares objects between checkouts.
+  set(CMAKE_CXX_COMPILE_OPTIONS_USE_PCH -Xclang -include-pch -Xclang <PCH_FILE>)
+  add_compile_options("SHELL:-Xclang -fno-pch-timestamp")
+  target_compile_options(queen_warnings INTERFACE -Wno-overlength-strings) # embedded files
+  return()
+endif()
 # With precompiled headers, GCC 12 reports false overflows inside std::string concatenation.
 target_compile_options(queen_warnings INTERFACE -Wno-array-bounds -Wno-stringop-overflow -Wno-stringop-overread)
 if(QUEEN_SANITIZE)

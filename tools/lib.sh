@@ -12,7 +12,7 @@ QUEEN_BUILD_PACKAGES=(
 )
 QUEEN_TEST_PACKAGES=(
     libgtest-dev libgmock-dev librapidcheck-dev
-    clang-format-14 clang-tidy-14
+    clang-14 libclang-rt-14-dev clang-format-14 clang-tidy-14
     curl jq libfaketime openssl pgbouncer
 )
 
