@@ -109,7 +109,8 @@ std::string without_comments(const std::string& text) {
 std::vector<std::string> files(const Tree& tree, const std::string& folder,
                                const std::vector<std::string>& endings) {
     std::vector<std::string> found;
-    for (const auto& [path, text] : tree) {
+    for (const auto& file : tree) {
+        const std::string& path = file.first;
         const bool inside = folder.empty() || path.starts_with(folder + "/");
         if (inside && std::any_of(endings.begin(), endings.end(), [&](const std::string& ending) {
                 return path.ends_with(ending);
