@@ -83,6 +83,14 @@ CREATE TABLE IF NOT EXISTS queen.stats_state (
 );
 
 -- @
+-- The number of a tenant's keys and the bytes of their values, as of the last expiry sweep.
+CREATE TABLE IF NOT EXISTS queen.kv_stats (
+    tenant_id uuid PRIMARY KEY,
+    keys      bigint NOT NULL,
+    bytes     bigint NOT NULL
+);
+
+-- @
 -- How many timers a tenant has, and the bytes of their payloads, as of the last count.
 CREATE TABLE IF NOT EXISTS queen.timer_stats (
     tenant_id  uuid PRIMARY KEY,
