@@ -4,6 +4,7 @@
 
 #include "app/part_options.hpp"
 #include "auth/authenticator.hpp"
+#include "broker/maintenance/kv_sweep.hpp"
 #include "model/uuid7.hpp"
 #include "pluginhost/plugin_check.hpp"
 #include "settings/environment.hpp"
@@ -142,6 +143,8 @@ Result<void> BrokerApp::Parts::open_database(const std::stop_token& stop) {
     group_store = std::make_unique<store::PgGroupStore>(*asker);
     transaction_store = std::make_unique<store::PgTransactionStore>(*asker);
     timer_store = std::make_unique<store::PgTimerStore>(*asker);
+    kv_store =
+        std::make_unique<store::PgKvStore>(*asker, clock, settings.database.statement_timeout);
     form_store = std::make_unique<store::PgFormStore>(*asker);
     letter_store = std::make_unique<store::PgLetterStore>(*asker);
     message_store = std::make_unique<store::PgMessageStore>(*asker);
@@ -286,6 +289,7 @@ Result<void> BrokerApp::Parts::plan_maintenance(const std::stop_token&) {
             }});
     scheduler->add({"retention", options.retention_interval,
                     [this](broker::TaskTurnPtr turn) { retention->run(std::move(turn)); }});
+    scheduler->add(broker::kv_sweep_task(*kv_store));
     scheduler->add({"stats_refresh", settings.system.statistics_interval,
                     [this](const broker::TaskTurnPtr& turn) {
                         statistics->refresh_when_due(

@@ -33,6 +33,7 @@
 #include "http/server/front.hpp"
 #include "pluginhost/plugin_host.hpp"
 #include "spool/spool.hpp"
+#include "store/kv/pg_kv_store.hpp"
 #include "store/pg/pg_form_store.hpp"
 #include "store/pg/pg_group_store.hpp"
 #include "store/pg/pg_letter_store.hpp"
@@ -93,6 +94,7 @@ struct BrokerApp::Parts {
     std::unique_ptr<store::PgGroupStore> group_store;
     std::unique_ptr<store::PgTransactionStore> transaction_store;
     std::unique_ptr<store::PgTimerStore> timer_store;
+    std::unique_ptr<store::PgKvStore> kv_store;
     std::unique_ptr<store::PgFormStore> form_store;
     std::unique_ptr<store::PgLetterStore> letter_store;
     std::unique_ptr<store::PgMessageStore> message_store;

@@ -13,6 +13,7 @@ void BrokerApp::Parts::make_metrics() {
     const auto batches = [this] {
         auto all = store->batches();
         all.push_back({"push_multi", Lane::push, push->permits()});
+        all.push_back({"kv_put_multi", Lane::push, kv_store->permits()});
         return all;
     };
     const auto permits = [batches](metrics::Page& page) {
@@ -94,6 +95,7 @@ void BrokerApp::Parts::make_routes() {
                            .headers = {}});
                 });
             },
+        .kv = kv_store.get(),
         .cipher = cipher.get(),
         .verifier = verifier.get()});
 }

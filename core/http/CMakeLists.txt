@@ -11,6 +11,10 @@ queen_library(http
     admin/groups_handler.cpp
     admin/groups_reader.cpp
     admin/messages_handler.cpp
+    kv/fields.cpp
+    kv/kv_handler.cpp
+    kv/kv_reader.cpp
+    kv/lock_reader.cpp
     messaging/ack_fields.cpp
     messaging/ack_handler.cpp
     messaging/ack_reader.cpp

@@ -20,9 +20,10 @@ struct SwitchStates {
     bool pop_maintenance = false; ///< pops are answered with nothing
     bool timers_schedule = true;  ///< timers are taken
     bool timers_fire = true;      ///< timers that are due are put into the log
+    bool kv = true;               ///< the key-value store and locks are enabled
     friend bool operator==(const SwitchStates&, const SwitchStates&) = default;
 };
-enum class SwitchKey { maintenance, pop_maintenance, timers_schedule, timers_fire };
+enum class SwitchKey { maintenance, pop_maintenance, timers_schedule, timers_fire, kv };
 
 /// One step of a refresh of the statistics.
 struct StatisticsStep {

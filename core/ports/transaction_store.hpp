@@ -1,6 +1,7 @@
 // ports/transaction_store.hpp - messages stored, messages settled and timers set, all of it or
 // nothing.
 #pragma once
+#include "ports/kv_store.hpp"
 #include "ports/store.hpp"
 #include "ports/timer_store.hpp"
 
@@ -33,15 +34,17 @@ struct TransactionCall {
     bool no_further_letters = false;          ///< what is missing of them cannot be had
     std::vector<TimerOp> timers;              ///< before all else; each (queue, key) once (TX-2)
     std::string producer_sub;                 ///< for the timers; empty: none
+    std::vector<KvOp> kv{};                   ///< run last
 };
 
 struct TransactionOutcome {
     enum class Kind {
         committed,
-        duplicate, ///< a message is in the dedup window already
-        form,      ///< a segment is not encrypted as its queue wants it
-        rejected,  ///< an ack or a required lease was not honoured
-        letters    ///< messages are to become dead letters, which the call has to bring
+        duplicate,   ///< a message is in the dedup window already
+        form,        ///< a segment is not encrypted as its queue wants it
+        rejected,    ///< an ack or a required lease was not honoured
+        kv_conflict, ///< a required key-value condition failed
+        letters      ///< messages are to become dead letters, which the call has to bring
     };
     /// A message that the dedup window holds.
     struct Repeat {
@@ -93,6 +96,7 @@ struct TransactionOutcome {
     std::vector<Rejection> rejections; ///< rejected
     std::vector<std::string> lost_leases; ///< rejected: required and not live
     std::vector<Wanted> wanted;           ///< letters: also those that were brought
+    KvOutcome kv{};                       ///< committed, kv_conflict
 };
 
 /// @thread any. Every error is a value; no call throws. After an error without an SQLSTATE the

@@ -19,6 +19,8 @@ add_custom_command(
 
 queen_library(store
   SOURCES
+    kv/kv_codec.cpp
+    kv/pg_kv_store.cpp
     pg/answers.cpp
     pg/batch_kinds.cpp
     pg/pg_form_store.cpp

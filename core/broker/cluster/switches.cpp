@@ -17,6 +17,8 @@ bool& of(SwitchStates& states, SwitchKey key) {
         return states.timers_schedule;
     case SwitchKey::timers_fire:
         return states.timers_fire;
+    case SwitchKey::kv:
+        return states.kv;
     }
     return states.maintenance; // a number outside the enum
 }
@@ -159,6 +161,7 @@ Switches::News Switches::know(const SwitchStates& states) {
         put(pops_paused_, states.pop_maintenance, "pop maintenance") && states.pop_maintenance;
     put(timers_schedule_, states.timers_schedule, "timer scheduling");
     put(timers_fire_, states.timers_fire, "timer firing");
+    put(kv_, states.kv, "key-value store");
     return news;
 }
 

@@ -36,6 +36,8 @@ constexpr std::string_view subject_of(SwitchKey key) noexcept {
         return "timers_schedule";
     case SwitchKey::timers_fire:
         return "timers_fire";
+    case SwitchKey::kv:
+        return "kv";
     }
     return {}; // a number outside the enum
 }
@@ -79,6 +81,7 @@ public:
         return timers_schedule_.load(std::memory_order_relaxed);
     }
     bool timers_fire() const noexcept { return timers_fire_.load(std::memory_order_relaxed); }
+    bool kv() const noexcept { return kv_.load(std::memory_order_relaxed); }
     SwitchStates known() const;
 
     /// @errors (to done) those of the store; what is known here then changes with the next read
@@ -114,7 +117,7 @@ private:
     const Clock& clock_;
     const Options options_;
     std::atomic<bool> push_maintenance_{false}, pops_paused_{false};
-    std::atomic<bool> timers_schedule_{true}, timers_fire_{true};
+    std::atomic<bool> timers_schedule_{true}, timers_fire_{true}, kv_{true};
     mutable std::mutex mutex_;
     SwitchStates known_;
     std::uint64_t sets_ = 0; ///< ended; a read during which one ended or is under way is dropped

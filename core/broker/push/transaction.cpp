@@ -92,7 +92,8 @@ struct Transactions::Job : std::enable_shared_from_this<Transactions::Job> {
         if (!strange.empty()) {
             refuse(Verdict::rejected_ack, "QTXN: " + listed(strange));
         } else if (request.pushes.empty() && request.acks.empty() &&
-                   request.required_leases.empty() && request.timers.empty()) {
+                   request.required_leases.empty() && request.timers.empty() &&
+                   request.kv.empty()) {
             finish();
         } else {
             send();
@@ -121,6 +122,7 @@ struct Transactions::Job : std::enable_shared_from_this<Transactions::Job> {
         }
         call.required_leases = request.required_leases;
         call.timers = request.timers;
+        call.kv = request.kv;
         call.producer_sub = request.producer_sub;
         call.letters = letters;
         call.no_further_letters = !letters_complete;
@@ -156,6 +158,10 @@ struct Transactions::Job : std::enable_shared_from_this<Transactions::Job> {
             return;
         case Outcome::Kind::rejected:
             refuse(Verdict::rejected_ack, rejected_text(*outcome));
+            return;
+        case Outcome::Kind::kv_conflict:
+            result.kv = outcome->kv;
+            refuse(Verdict::kv_conflict, "QKV: a required key-value condition failed");
             return;
         case Outcome::Kind::letters:
             bring_letters(outcome->wanted);
@@ -267,6 +273,7 @@ struct Transactions::Job : std::enable_shared_from_this<Transactions::Job> {
             result.pushes.push_back(
                 {layout.slots[leader].message_id, request.pushes[i].transaction_id, leader != i});
         }
+        result.kv = outcome.kv;
         result.timers = outcome.timers;
         ring(result.timers, owner.clock_, owner.options_.scheduled);
         count(outcome);
@@ -365,6 +372,7 @@ struct Transactions::Job : std::enable_shared_from_this<Transactions::Job> {
             counters.duplicate.add();
             break;
         case Verdict::rejected_ack:
+        case Verdict::kv_conflict:
             counters.rejected.add();
             break;
         case Verdict::no_key:

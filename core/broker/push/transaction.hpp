@@ -29,6 +29,7 @@ struct TransactionRequest {
     std::shared_ptr<const std::string> hold; ///< owns the bytes behind the payloads
     std::string producer_sub{};              ///< of the token it came with; empty: none (PUSH-6)
     std::vector<TimerOp> timers{};           ///< as TimerStore::apply() takes them
+    std::vector<KvOp> kv{};
 };
 
 struct TransactionResult {
@@ -36,6 +37,7 @@ struct TransactionResult {
         committed,
         duplicate,    ///< a message is in the dedup window already
         rejected_ack, ///< an ack or a required lease was not honoured
+        kv_conflict,  ///< a required key-value condition failed
         no_key,       ///< a queue is encrypted and this broker has no key (ENC-1)
         failed        ///< the store refused; see `error`
     };
@@ -56,6 +58,7 @@ struct TransactionResult {
     std::vector<Push> pushes;         ///< committed: by item
     std::vector<Ack> acks;            ///< committed: by item
     std::vector<TimerVerdict> timers; ///< committed: by op; absent and too_late are answers
+    KvOutcome kv{};                   ///< committed, kv_conflict
 };
 
 /// Stores, settles and sets timers, all or nothing, over any queues. What was stored wakes

@@ -1,5 +1,7 @@
 #include "base/json.hpp"
 #include "base/text.hpp"
+#include "http/kv/kv_reader.hpp"
+#include "http/kv/kv_writer.hpp"
 #include "http/messaging/timer_writer.hpp"
 #include "http/messaging/transaction_reader.hpp"
 #include "http/routing/error_map.hpp"
@@ -57,11 +59,50 @@ struct Names {
     std::vector<TimerName> timers;
 };
 
+void write_kv(json::Writer& writer, std::size_t first, const KvOutcome& outcome) {
+    for (std::size_t i = 0; i < outcome.results.size(); ++i) {
+        writer.begin_object().key("index").integer(static_cast<std::int64_t>(first + i));
+        writer.key("opIndex").integer(static_cast<std::int64_t>(i)).key("type").string("kv");
+        kv::write_result(writer, outcome.results[i]);
+        writer.end_object();
+    }
+}
+
+Reply kv_conflict(std::size_t first, const broker::TransactionResult& result) {
+    Reply reply;
+    json::Writer writer(reply.body);
+    writer.begin_object().key("transactionId").string(to_string(result.id));
+    writer.key("success").boolean(false);
+    if (const auto& conflict = result.kv.conflict) {
+        kv::write_conflict(writer, *conflict, first);
+    }
+    writer.key("error").string(result.error.message);
+    writer.key("results").begin_array().end_array().end_object();
+    return reply;
+}
+
+tl::expected<std::vector<KvOp>, Reply> read_kv(const Call& call, std::string_view array) {
+    if (array.empty()) {
+        return {};
+    }
+    auto ops = kv::read_ops(array, kv::kTransactionLimits);
+    if (!ops) {
+        const kv::Rejection& error = ops.error();
+        return tl::unexpected(refused(error.status(), std::string("kv_").append(error.reason),
+                                      "kv: " + error.detail));
+    }
+    if (!ops->empty() && !call.services().switches.kv()) {
+        return tl::unexpected(refused(403, "kv_disabled", "kv: the key-value store is disabled"));
+    }
+    return std::move(*ops);
+}
+
 void write_timers(json::Writer& writer, const Names& names,
                   const broker::TransactionResult& result) {
+    const std::size_t first = names.order.size() + result.kv.results.size();
     for (std::size_t i = 0; i < names.timers.size(); ++i) {
         writer.begin_object();
-        writer.key("index").integer(static_cast<std::int64_t>(names.order.size() + i));
+        writer.key("index").integer(static_cast<std::int64_t>(first + i));
         writer.key("opIndex").integer(static_cast<std::int64_t>(i)).key("type").string("timer");
         write_timer_result(writer, names.timers[i], result.timers.at(i));
         writer.end_object();
@@ -112,6 +153,7 @@ std::string committed(const Names& names, const broker::TransactionResult& resul
         }
         writer.end_object();
     }
+    write_kv(writer, order.size(), result.kv);
     write_timers(writer, names, result);
     writer.end_array().end_object();
     return body;
@@ -125,6 +167,8 @@ Reply answer_of(const Names& names, const broker::TransactionResult& result) {
         return failed(200, result.id, "duplicate", result.error.message);
     case Verdict::rejected_ack:
         return failed(200, result.id, "rejected_ack", result.error.message);
+    case Verdict::kv_conflict:
+        return kv_conflict(names.order.size(), result);
     case Verdict::no_key: {
         const auto rule = rule_for(Errc::invalid_argument); // another broker may have the key
         return failed(rule.status, result.id, rule.code, result.error.message);
@@ -194,6 +238,12 @@ void transaction(const std::shared_ptr<Call>& call) {
         return;
     }
     auto& request = read->request;
+    auto kv_ops = read_kv(*call, read->kv);
+    if (!kv_ops) {
+        call->reply(std::move(kv_ops.error()));
+        return;
+    }
+    request.kv = std::move(*kv_ops);
     if (!timers.takes(request.timers)) { // SWI-3
         timers.count_refused(metrics::TimerRefused::disabled);
         call->reply(refused(403, "timers_schedule_disabled",

@@ -68,12 +68,6 @@ Field* Operation::find(std::string_view name) noexcept {
     return http::find(push, name);
 }
 
-/// An array beside the operations that is known and not served.
-struct Rider {
-    bool given = false;
-    std::size_t elements = 0;
-};
-
 // Follows the document: root object, its arrays, an operation, an item.
 class Reader final : public BodyEvents {
 public:
@@ -84,32 +78,18 @@ public:
 
     /// After the whole document was read.
     Result<TransactionBody> take() {
-        if (!has_operations_ && !kv_.given && !has_timers_) {
+        if (!has_operations_ && kv_.empty() && !has_timers_) {
             return fail(Errc::invalid_argument, "transaction requires an operations array (or a "
                                                 "top-level kv/timers array)");
         }
-        if (kv_.elements > 0) {
-            return fail(Errc::invalid_argument,
-                        "kv: the key-value store is not part of this version; leave kv out");
-        }
+        body_of_.kv = kv_;
         body_of_.request.timers = timers.take();
         body_of_.request.required_leases = std::move(leases_);
         return std::move(body_of_);
     }
 
 private:
-    enum class Place {
-        outside,
-        root,
-        operations,
-        leases,
-        kv,
-        timers,
-        timer,
-        operation,
-        items,
-        item
-    };
+    enum class Place { outside, root, operations, leases, timers, timer, operation, items, item };
     enum class Root { ignored, operations, leases, kv, timers };
 
     std::string_view root_name() const noexcept {
@@ -157,7 +137,6 @@ private:
         case Place::outside:
         case Place::operations:
         case Place::leases:
-        case Place::kv:
         case Place::timers:
         case Place::items:
             break;
@@ -185,7 +164,6 @@ private:
             return timers.begin_op();
         case Place::root:
         case Place::leases:
-        case Place::kv:
         case Place::timer:
         case Place::operation:
         case Place::item:
@@ -209,7 +187,6 @@ private:
         case Place::root:
         case Place::operations:
         case Place::leases:
-        case Place::kv:
         case Place::timers:
         case Place::items:
             break;
@@ -232,9 +209,7 @@ private:
                 place_ = Place::leases;
                 return true;
             case Root::kv:
-                kv_ = {.given = true};
-                place_ = Place::kv;
-                return true;
+                return skip(begin);
             case Root::timers:
                 timers.clear();
                 has_timers_ = true;
@@ -284,9 +259,6 @@ private:
             if (kind == Scalar::string && !text.empty()) {
                 leases_.push_back(read_lease_id(text));
             }
-            return true;
-        case Place::kv:
-            ++kv_.elements;
             return true;
         case Place::timers:
             return timers.no_op();
@@ -350,9 +322,6 @@ private:
             return stop_at(operation_.pushes->size(), "is not an object");
         case Place::leases:
             return stop("requiredLeases must contain only strings");
-        case Place::kv:
-            ++kv_.elements;
-            break;
         case Place::timers:
             return timers.no_op();
         case Place::timer:
@@ -363,6 +332,9 @@ private:
         return skip(begin);
     }
     void skipped(std::string_view bytes) override {
+        if (place_ == Place::root && root_ == Root::kv) {
+            kv_ = bytes;
+        }
         if (place_ == Place::timer) {
             timers.value(bytes, Scalar::other, {});
         }
@@ -500,7 +472,7 @@ private:
     std::size_t operations_ = 0; ///< read so far
     bool has_operations_ = false;
     Operation operation_;
-    Rider kv_;
+    std::string_view kv_;
     bool has_timers_ = false;
     std::vector<std::string> leases_;
     TransactionBody body_of_;

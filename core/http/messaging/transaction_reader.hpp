@@ -23,6 +23,7 @@ struct TransactionBody {
     enum class Kind { push, ack };
     broker::TransactionRequest request;
     std::vector<Kind> order; ///< each the next of its kind in `request`
+    std::string_view kv{};   ///< the JSON array, not yet validated; empty if absent
 };
 
 /// Why a body cannot be run: about its timers in their words, else an error.

@@ -17,6 +17,7 @@
 #include "http/routing/access.hpp"
 #include "http/server/message.hpp"
 #include "model/names.hpp"
+#include "ports/kv_store.hpp"
 #include "settings/settings.hpp"
 
 #include <atomic>
@@ -63,6 +64,7 @@ struct Services {
     std::function<void(json::Writer&)> metrics;
     /// Body and type of GET /metrics/prometheus; the answer comes on a worker.
     std::function<void(std::function<void(Reply)>)> prometheus;
+    KvStore* kv = nullptr;
     /// Opens encrypted payloads; null: the broker has no key.
     const Cipher* cipher = nullptr;
     /// Checks tokens; null: authentication is off.

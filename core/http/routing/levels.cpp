@@ -38,6 +38,7 @@ constexpr Line kLines[] = {
     {"GET", "/api/v1/dlq", Level::read_only},
     {"GET", "/api/v1/traces", Level::read_only},
     {"GET", "/api/v1/kv", Level::read_only},
+    {"POST", "/api/v1/resources/kv/list", Level::read_only},
     {"GET", "/api/v1/timers", Level::read_only},
     {"GET", "/api/v1/ephemeral/queues", Level::read_only},
     {"POST", "/api/v1/fetch", Level::read_only},

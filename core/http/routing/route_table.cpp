@@ -1,6 +1,7 @@
 #include "http/routing/route_table.hpp"
 
 #include "base/assert.hpp"
+#include "http/kv/kv_handler.hpp"
 #include "http/routing/handlers.hpp"
 
 #include <algorithm>
@@ -13,11 +14,9 @@ constexpr std::string_view kPositions = "positions of consumer groups";
 constexpr std::string_view kStatistics = "statistics and dashboards";
 constexpr std::string_view kSystem = "maintenance and system switches";
 constexpr std::string_view kTraces = "traces";
-constexpr std::string_view kKeyValue = "the key-value store";
 constexpr std::string_view kStreams = "streams";
 constexpr std::string_view kEphemeral = "ephemeral queues";
 constexpr std::string_view kFetch = "reading the log by offset";
-constexpr std::string_view kLocks = "locks";
 constexpr std::string_view kMesh = "hints over HTTP (use a mesh plugin)";
 constexpr std::string_view kConnectors = "connectors";
 constexpr std::string_view kReplication = "built-in replication (use PostgreSQL replication)";
@@ -103,12 +102,13 @@ constexpr Route kRoutes[] = {
     {"GET", "/api/v1/traces/by-name/:name", nullptr, kTraces},
     {"GET", "/api/v1/traces/:partitionId/:transactionId", nullptr, kTraces},
 
-    {"POST", "/api/v1/kv", nullptr, kKeyValue},
-    {"GET", "/api/v1/kv/:ns/*key", nullptr, kKeyValue},
-    {"PUT", "/api/v1/kv/:ns/*key", nullptr, kKeyValue},
-    {"DELETE", "/api/v1/kv/:ns/*key", nullptr, kKeyValue},
-    {"GET", "/api/v1/resources/kv/namespaces", nullptr, kKeyValue},
-    {"POST", "/api/v1/resources/kv/list", nullptr, kKeyValue},
+    {"POST", "/api/v1/kv", kv::batch, {}},
+    {"GET", "/api/v1/kv/:ns/*key", kv::get_key, {}},
+    {"PUT", "/api/v1/kv/:ns/*key", kv::put_key, {}},
+    {"DELETE", "/api/v1/kv/:ns/*key", kv::delete_key, {}},
+    {"GET", "/api/v1/resources/kv/namespaces", kv::list_namespaces, {}},
+    {"POST", "/api/v1/resources/kv/list", kv::list_keys, {}},
+    {"POST", "/api/v1/locks", kv::locks, {}},
 
     {"POST", "/streams/v1/queries", nullptr, kStreams},
     {"POST", "/streams/v1/state/get", nullptr, kStreams},
@@ -116,7 +116,6 @@ constexpr Route kRoutes[] = {
 
     {"POST", "/api/v1/fetch", nullptr, kFetch},
     {"POST", "/api/v1/partitions/changed", nullptr, kFetch},
-    {"POST", "/api/v1/locks", nullptr, kLocks},
 
     {"POST", "/api/v1/ephemeral/push", nullptr, kEphemeral},
     {"*", "/api/v1/ephemeral/*rest", nullptr, kEphemeral},

@@ -14,9 +14,6 @@
 namespace queen::http {
 namespace {
 
-constexpr std::string_view kNoKeys =
-    "kv: this version of the broker does not have the key-value store";
-
 // The one field of a switch's body; answers the call when it is not there.
 std::optional<bool> read_enabled(const std::shared_ptr<Call>& call) {
     const auto document = json::Document::parse(call->request().body);
@@ -60,11 +57,11 @@ Reply pop_maintenance(bool paused, std::string_view message) {
     return reply;
 }
 
-// There is no key-value store and there are no quotas: the first is off, the others empty.
+// This broker has no quotas.
 Reply kv_timers(const SwitchStates& states) {
     Reply reply;
     json::Writer writer(reply.body);
-    writer.begin_object().key("kvEnabled").boolean(false);
+    writer.begin_object().key("kvEnabled").boolean(states.kv);
     writer.key("timersScheduleEnabled").boolean(states.timers_schedule);
     writer.key("timersFireEnabled").boolean(states.timers_fire);
     writer.key("quotaTenants").integer(0).key("quotaAgeMs").null();
@@ -76,8 +73,8 @@ using WantedSwitches = std::vector<std::pair<SwitchKey, bool>>;
 
 // What a body of kv-timers asks for; an answer when it cannot be had. Nothing is set then.
 tl::expected<WantedSwitches, Reply> read_kv_timers(const std::string& body) {
-    constexpr std::array<std::pair<std::string_view, std::optional<SwitchKey>>, 3> kFields{{
-        {"kv", std::nullopt},
+    constexpr std::array<std::pair<std::string_view, SwitchKey>, 3> kFields{{
+        {"kv", SwitchKey::kv},
         {"timersSchedule", SwitchKey::timers_schedule},
         {"timersFire", SwitchKey::timers_fire},
     }};
@@ -85,8 +82,6 @@ tl::expected<WantedSwitches, Reply> read_kv_timers(const std::string& body) {
         return tl::unexpected(error_reply({Errc::invalid_argument, std::move(text), {}}));
     };
     WantedSwitches wanted;
-    bool any = false;
-    bool keys = false;
     const auto document = json::Document::parse(body);
     for (const auto& [name, key] : kFields) {
         const auto field = document ? document->root()[name] : json::Value();
@@ -97,18 +92,10 @@ tl::expected<WantedSwitches, Reply> read_kv_timers(const std::string& body) {
         if (!enabled) {
             return refuse(std::string(name) + " must be a boolean");
         }
-        any = true;
-        if (key) {
-            wanted.emplace_back(*key, *enabled);
-        } else {
-            keys = *enabled; // switching off what cannot be on is done already
-        }
+        wanted.emplace_back(key, *enabled);
     }
-    if (!any) {
+    if (wanted.empty()) {
         return refuse("at least one of kv, timersSchedule, timersFire (boolean) is required");
-    }
-    if (keys) {
-        return tl::unexpected(error_reply(501, "not_implemented", kNoKeys));
     }
     return wanted;
 }

@@ -22,6 +22,8 @@ std::string_view key_of(SwitchKey key) noexcept {
         return "timers_schedule_enabled";
     case SwitchKey::timers_fire:
         return "timers_fire_enabled";
+    case SwitchKey::kv:
+        return "kv_enabled";
     }
     return {};
 }
@@ -35,7 +37,8 @@ Result<SwitchStates> decode_switches(const Rows& rows) {
     SwitchStates states{.maintenance = row.boolean(0),
                         .pop_maintenance = row.boolean(1),
                         .timers_schedule = row.boolean(2),
-                        .timers_fire = row.boolean(3)};
+                        .timers_fire = row.boolean(3),
+                        .kv = row.boolean(4)};
     return checked(row, states);
 }
 

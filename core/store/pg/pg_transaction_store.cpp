@@ -2,6 +2,7 @@
 
 #include "base/json.hpp"
 #include "base/text.hpp"
+#include "store/kv/kv_codec.hpp"
 #include "store/pg/answers.hpp"
 #include "store/pg/push_arrays.hpp"
 #include "store/pg/timer_arrays.hpp"
@@ -23,6 +24,14 @@ constexpr std::string_view kDuplicateText = "QDUP";
 constexpr std::string_view kFormState = "QFRM0";
 constexpr std::string_view kRejectedState = "QTXN0";
 constexpr std::string_view kLettersState = "QDLQ0";
+
+void add_kv(Parameters& parameters, const std::vector<KvOp>& ops) {
+    if (ops.empty()) {
+        parameters.null(oid::kJsonb); // the server then skips the strict function
+    } else {
+        parameters.jsonb(encode_ops(ops));
+    }
+}
 
 Result<Rows> run_transaction(Session& session, const TransactionCall& call) {
     const auto tenant = tenant_id(call.tenant);
@@ -57,6 +66,7 @@ Result<Rows> run_transaction(Session& session, const TransactionCall& call) {
         timers.add_to(parameters);
         parameters.text(call.producer_sub);
         arrays->add_suspects(parameters);
+        add_kv(parameters, call.kv);
         return session.run(sql::kTransaction, parameters);
     }
     std::vector<Uuid> of;
@@ -74,6 +84,7 @@ Result<Rows> run_transaction(Session& session, const TransactionCall& call) {
     timers.add_to(parameters);
     parameters.text(call.producer_sub);
     arrays->add_suspects(parameters);
+    add_kv(parameters, call.kv);
     return session.run(sql::kTransactionLetters, parameters);
 }
 
@@ -82,6 +93,7 @@ Result<TransactionOutcome> decode(const Rows& rows, std::size_t segments, std::s
     const std::string_view pushes = row.text(0);
     const std::string_view acks = row.text(1);
     const std::string_view rest = row.text(2);
+    const auto kv = row.null(3) ? std::vector<std::string_view>() : row.text_array(3);
     if (auto status = row.status(); !status) {
         return fail(std::move(status.error()));
     }
@@ -101,6 +113,7 @@ Result<TransactionOutcome> decode(const Rows& rows, std::size_t segments, std::s
         return fail(std::move(verdicts.error()));
     }
     outcome.timers = std::move(*verdicts);
+    outcome.kv.results.assign(kv.begin(), kv.end());
     return outcome;
 }
 
@@ -153,6 +166,12 @@ TransactionOutcome::Rejection rejection_of(Value element, bool& fits) {
 } // namespace
 
 Result<TransactionOutcome> read_refusal(Error error) {
+    if (auto kv = read_kv_conflict(error)) {
+        TransactionOutcome outcome;
+        outcome.kind = TransactionOutcome::Kind::kv_conflict;
+        outcome.kv = std::move(*kv);
+        return outcome;
+    }
     const bool duplicate =
         error.sqlstate == kDuplicateState && error.message.starts_with(kDuplicateText);
     const bool rejected = error.sqlstate == kRejectedState;
@@ -278,10 +297,11 @@ void PgTransactionStore::transact(SteadyTime deadline, TransactionCall call,
         lane, deadline,
         [call = std::move(call)](Session& session) {
             auto rows = run_transaction(session, call);
-            // These two tell a client that its earlier attempt committed. They roll back, so a
+            // These tell a client that its earlier attempt committed. They roll back, so a
             // second statement has to wait for the standby.
             if (!rows && (rows.error().sqlstate == kDuplicateState ||
-                          rows.error().sqlstate == kRejectedState)) {
+                          rows.error().sqlstate == kRejectedState ||
+                          rows.error().sqlstate == kKvConflictState)) {
                 if (auto replicated = session.run(statements::kAwaitReplication, {}); !replicated) {
                     return replicated;
                 }

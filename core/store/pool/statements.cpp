@@ -128,7 +128,8 @@ const Statement kEncryptedQueueList{
     "encrypted_queue_list",
     "select tenant_id::text, name from queen.queues where encryption_enabled"};
 
-const Statement kReadSwitches{"read_switches", "select * from queen.read_switches_v1()"};
+const Statement kReadSwitches{"read_switches",
+                              "select *, queen.kv_enabled_v1() from queen.read_switches_v1()"};
 
 const Statement kSetSwitch{"set_switch", "select queen.set_switch_v1($1, $2)" QUEEN_REPLICATED};
 
@@ -209,9 +210,11 @@ const Statement kSubscribeGroup{
     "subscribe_group",
     "select queen.update_consumer_group_subscription_v1($1, $2, $3)" QUEEN_REPLICATED};
 
+// The select list is evaluated last, so key-value operations run after the pushes and acks.
 const Statement kTransaction{
     "transaction",
-    "select t -> 'pushes', t -> 'acks', t - 'pushes' - 'acks' from queen.log_transaction_v1($1, "
+    "select t -> 'pushes', t -> 'acks', t - 'pushes' - 'acks', queen.kv_apply_v1($1, $32) "
+    "from queen.log_transaction_v1($1, "
     "$2, $3, $4, $5, $6, "
     "$7, $8, $9, $10, $11, $12, $13, $14, $15, $16, $17, $18, p_encrypted => $19, p_timer_kinds => "
     "$20, p_timer_queues => $21, p_timer_keys => $22, p_timer_txns => $23, p_timer_partitions => "
@@ -220,7 +223,8 @@ const Statement kTransaction{
 
 const Statement kTransactionLetters{
     "transaction_letters",
-    "select t -> 'pushes', t -> 'acks', t - 'pushes' - 'acks' from queen.log_transaction_v1($1, "
+    "select t -> 'pushes', t -> 'acks', t - 'pushes' - 'acks', queen.kv_apply_v1($1, $42) "
+    "from queen.log_transaction_v1($1, "
     "$2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16, $17, $18, $19, $20, $21, "
     "$22, $23, $24, $25, $26, $27, $28, $29, $30, $31, $32, $33, $34, $35, $36, $37, $38, $39, "
     "$40, $41) t" QUEEN_REPLICATED};

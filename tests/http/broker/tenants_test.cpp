@@ -75,6 +75,13 @@ const std::map<std::string, Probe>& probes() {
         {"POST /api/v1/consumer-groups/:group/queues/:queue/seek", {"", R"({"toEnd":true})"}},
         {"POST /api/v1/consumer-groups/:group/queues/:queue/partitions/:partition/seek",
          {"", R"({"toEnd":true})"}},
+        {"POST /api/v1/kv", {"", R"([{"op":"getMany","ns":"$queue","keys":["k"]}])"}},
+        {"GET /api/v1/kv/:ns/*key", {}},
+        {"PUT /api/v1/kv/:ns/*key", {"", R"({"value":2,"forever":true})"}},
+        {"DELETE /api/v1/kv/:ns/*key", {}},
+        {"GET /api/v1/resources/kv/namespaces", {"", "", "$queue"}},
+        {"POST /api/v1/resources/kv/list", {"", R"({"namespace":"$queue"})"}},
+        {"POST /api/v1/locks", {"", R"([{"op":"acquire","name":"l","ttlSeconds":3600}])"}},
         {"GET /api/v1/timers/:queue", {}},
         {"GET /api/v1/timers/:queue/*timerKey", {}},
         {"DELETE /api/v1/timers/:queue/*timerKey", {}},
@@ -127,6 +134,8 @@ std::string path_of(const http::Route& route, const Learnt& learnt) {
                                                          {":group", "g"},
                                                          {":transactionId", learnt.transaction_id},
                                                          {":id", learnt.dead},
+                                                         {":ns", learnt.queue},
+                                                         {"*key", "k"},
                                                          {"*timerKey", "k"},
                                                          {":view", "queue-lag"},
                                                          {":name", "n"}};
@@ -157,6 +166,8 @@ std::string rows_of(SqlSession& sql, const std::string& tenant) {
     }
     out += sql.one("select coalesce(string_agg(t::text, E'\\n' order by t::text), '') from "
                    "queen.log_timers t where t.tenant_id = $1",
+                   {tenant});
+    out += sql.one("select array_agg(k order by version) from queen.kv k where tenant_id = $1",
                    {tenant});
     for (const std::string table : {"log_segments", "log_consumers", "log_txns"}) {
         out += sql.one("select coalesce(string_agg(t::text, E'\\n' order by t::text), '') from "
@@ -203,6 +214,8 @@ protected:
             "transaction_id, payload) select p.queue_id, p.id, 'g', 0, 'tenant-one-txn', "
             "'\"sesame\"' from queen.log_partitions p where p.id = $1 returning id",
             {learnt.partition_id});
+        http.request("PUT", "/api/v1/kv/" + queue + "/k", R"({"value":"sesame","forever":true})",
+                     one);
         // A timer whose message is "sesame" as well.
         EXPECT_EQ(http.request("POST", "/api/v1/timers",
                                R"([{"op":"schedule","queue":")" + queue +

@@ -304,7 +304,7 @@ TEST_F(TimersContract, SwitchesHoldNewTimersBackAtTheBrokerThatWasAsked) {
                                         "timersFireEnabled", "timersScheduleEnabled"));
     EXPECT_EQ(off.at("timersScheduleEnabled"), "false");
     EXPECT_EQ(off.at("timersFireEnabled"), "true");
-    EXPECT_EQ(off.at("kvEnabled"), "false");
+    EXPECT_EQ(off.at("kvEnabled"), "true");
     const auto refused = call_at(0, "POST", "/api/v1/timers", "[" + schedule("l") + "]");
     expect_refused(refused, 503, "timers_unavailable", "timers_schedule_disabled");
     EXPECT_EQ(refused.response().header("Retry-After"), "1");
@@ -325,7 +325,7 @@ TEST_F(TimersContract, SwitchesHoldNewTimersBackAtTheBrokerThatWasAsked) {
     EXPECT_EQ(post(kSwitches, "{}").at("error"),
               "at least one of kv, timersSchedule, timersFire (boolean) is required");
     EXPECT_EQ(post(kSwitches, R"({"timersFire":1})").at("error"), "timersFire must be a boolean");
-    EXPECT_EQ(post(kSwitches, R"({"kv":true})").status(), 501);
+    EXPECT_EQ(post(kSwitches, R"({"kv":true})").status(), 200);
 }
 
 } // namespace

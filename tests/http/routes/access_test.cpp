@@ -106,7 +106,7 @@ const std::map<std::string, Level>& documented() {
         {"PUT /api/v1/kv/:ns/*key", Level::read_write},
         {"DELETE /api/v1/kv/:ns/*key", Level::read_write},
         {"GET /api/v1/resources/kv/namespaces", Level::read_only},
-        {"POST /api/v1/resources/kv/list", Level::read_write},
+        {"POST /api/v1/resources/kv/list", Level::read_only},
         {"POST /streams/v1/queries", Level::read_write},
         {"POST /streams/v1/state/get", Level::read_only},
         {"POST /streams/v1/cycle", Level::read_write},

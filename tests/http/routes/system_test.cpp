@@ -95,7 +95,7 @@ TEST_F(SystemRoutes, TimersAreOnUntilTheyAreSwitchedOff) {
     auto reply = api.ask("GET", kTimers);
     EXPECT_EQ(reply.status, 200);
     EXPECT_EQ(reply.body,
-              R"({"kvEnabled":false,"timersScheduleEnabled":true,"timersFireEnabled":true,)"
+              R"({"kvEnabled":true,"timersScheduleEnabled":true,"timersFireEnabled":true,)"
               R"("quotaTenants":0,"quotaAgeMs":null,"quotaHot":false})");
     reply = api.ask("POST", kTimers, R"({"timersFire":false})");
     EXPECT_EQ(reply.status, 200);
@@ -107,6 +107,7 @@ TEST_F(SystemRoutes, TimersAreOnUntilTheyAreSwitchedOff) {
     EXPECT_EQ(at(reply.body, "timersScheduleEnabled"), "false");
     EXPECT_EQ(reply.body, api.ask("GET", kTimers).body);
     EXPECT_EQ(set, (std::vector<std::pair<SwitchKey, bool>>{{SwitchKey::timers_fire, false},
+                                                            {SwitchKey::kv, false},
                                                             {SwitchKey::timers_schedule, false},
                                                             {SwitchKey::timers_fire, true}}));
 }
@@ -127,14 +128,6 @@ TEST_F(SystemRoutes, ABodyWithoutASwitchOfTimersIsRefused) {
         }
     }
     EXPECT_TRUE(set.empty());
-}
-
-TEST_F(SystemRoutes, AKeyValueStoreCannotBeSwitchedOn) {
-    const auto reply = api.ask("POST", kTimers, R"({"kv":true,"timersSchedule":false})");
-    EXPECT_EQ(reply.status, 501);
-    EXPECT_EQ(at(reply.body, "code"), "not_implemented");
-    EXPECT_TRUE(set.empty()) << "nothing of it was done";
-    EXPECT_EQ(api.ask("POST", kTimers, R"({"kv":false})").status, 200);
 }
 
 TEST_F(SystemRoutes, OfTwoSwitchesTheFirstHoldsWhenTheSecondFails) {

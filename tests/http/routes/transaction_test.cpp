@@ -185,7 +185,6 @@ TEST(TransactionRoute, MalformedBundlesAreRefusedByName) {
 }
 
 TEST(TransactionRoute, RidersOfLaterVersionsAreRefusedNotDropped) {
-    expect_refusal(operations(ack(), R"(,"kv":[{"op":"put"}])"), "kv: ");
     expect_refusal(operations(ack(), R"(,"kv":{})"), "kv is not an array");
     expect_refusal(operations(ack(), R"(,"timers":"x")"), "timers is not an array");
 }

@@ -1,0 +1,17 @@
+// Arguments and errors of the functions in sql/020_kv.sql and sql/020_kv_locks.sql.
+#pragma once
+#include "ports/kv_store.hpp"
+
+namespace queen::store {
+
+/// The SQLSTATE of a failed required condition.
+inline constexpr std::string_view kKvConflictState = "QKV00";
+
+std::string encode_op(const KvOp& op);
+std::string encode_ops(const std::vector<KvOp>& ops);
+std::string encode_ops(const std::vector<LockOp>& ops);
+
+/// Turns a failed required condition into an outcome, and returns any other error unchanged.
+Result<KvOutcome> read_kv_conflict(const Error& error);
+
+} // namespace queen::store
