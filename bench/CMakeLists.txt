@@ -7,6 +7,7 @@ add_library(queen_load STATIC
   load/clients.cpp
   load/event_loop.cpp
   load/http_connection.cpp
+  load/kv_writer.cpp
   load/latency.cpp
   load/messages.cpp
   load/traffic.cpp

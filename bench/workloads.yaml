@@ -12,6 +12,7 @@
 #   queue_options                A map that is sent to POST /api/v1/configure.
 #   hold_snapshot       false    Holds a database snapshot open after the first tenth of the run.
 #   producers           0        Connections that push.
+#   kv_put              false    The producers put one new key per request instead of pushing.
 #   push_batch          1        Messages per push.
 #   scatter             false    Chooses a partition for each message instead of each push.
 #   rate                0        Messages per second over all producers; 0 means a closed loop.
@@ -74,6 +75,12 @@ mixed:
   partitions: 100
   producers: 32
   consumers: 32
+
+kv-put:
+  description: put 1 key, 64 connections
+  target: 0.25
+  producers: 64
+  kv_put: true
 
 latency-push:
   description: push 1, one connection

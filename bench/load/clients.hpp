@@ -36,6 +36,7 @@ struct ClientContext {
     Statistics statistics;
     std::vector<ProducerProgress> producers;
     std::vector<PushTimes> push_times; ///< by producer
+    std::uint32_t kv_keys = 0;         ///< keys sent so far
 };
 
 /// A consumer group on one queue.

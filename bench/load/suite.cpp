@@ -9,7 +9,7 @@ namespace {
 void add_baselines(Suite& suite, const std::string& conninfo) {
     std::map<SqlOperation, std::optional<double>> limits, pgmq;
     for (SuiteRow& row : suite.rows) {
-        if (row.mixed()) {
+        if (row.mixed() || row.measurement.workload.kv_put) {
             continue;
         }
         const Workload& workload = row.measurement.workload;

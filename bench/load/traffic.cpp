@@ -1,5 +1,7 @@
 #include "load/traffic.hpp"
 
+#include "load/kv_writer.hpp"
+
 #include <algorithm>
 #include <cmath>
 #include <stdexcept>
@@ -116,6 +118,11 @@ void Traffic::start_producers() {
                               .timed = workload_.consumers > 0};
     const SteadyTime start = now();
     for (std::int64_t i = 0; i < workload_.producers; ++i) {
+        if (workload_.kv_put) {
+            clients_.push_back(std::make_unique<KvWriter>(context_, next_broker(), queues_.front(),
+                                                          workload_.duration));
+            continue;
+        }
         if (workload_.rate > 0) {
             const Nanoseconds gap = Nanoseconds(1s) * workload_.push_batch / workload_.rate;
             options.schedule = Schedule(start + gap * i, gap * workload_.producers);
@@ -155,7 +162,7 @@ Verification Traffic::verify() {
     if (!await_clients()) {
         stop(); // if the broker still responds, the missing messages are lost
     }
-    Verification total;
+    Verification total = verify_kv(brokers_.front(), queues_.front(), context_.kv_keys);
     for (const Group& group : groups_) {
         Verification result = group.verifier.result();
         if (!result.clean()) {

@@ -68,6 +68,7 @@ const std::map<std::string_view, Setter>& setters() {
         {"zipf", number(&Workload::zipf, 10)},
         {"hold_snapshot", boolean(&Workload::hold_snapshot)},
         {"producers", integer(&Workload::producers, 0, kMaxConnections)},
+        {"kv_put", boolean(&Workload::kv_put)},
         {"push_batch", integer(&Workload::push_batch, 1, 10'000)},
         {"scatter", boolean(&Workload::scatter)},
         {"rate", integer(&Workload::rate, 0, 10'000'000)},
@@ -163,6 +164,10 @@ Result<void> validate(const Workload& workload) {
     }
     if (workload.producers == 0 && workload.rate > 0) {
         return invalid(name + " has a rate but no producers");
+    }
+    if (workload.kv_put &&
+        (workload.consumers > 0 || workload.rate > 0 || workload.push_batch > 1)) {
+        return invalid(name + " cannot combine kv_put with consumers, rate or push_batch");
     }
     if (workload.active_partitions > workload.partitions) {
         return invalid(name + " has more active_partitions than partitions");

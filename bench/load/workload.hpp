@@ -23,6 +23,7 @@ struct Workload {
     bool hold_snapshot = false;
 
     std::int64_t producers = 0;
+    bool kv_put = false;
     std::int64_t push_batch = 1;
     bool scatter = false;
     std::int64_t rate = 0;

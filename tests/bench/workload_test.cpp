@@ -7,10 +7,10 @@
 namespace queen::bench {
 namespace {
 
-TEST(Workloads, TheBuiltInFileHasSevenSuiteRows) {
+TEST(Workloads, TheBuiltInFileHasEightSuiteRows) {
     const auto workloads = read_workloads("built-in", std::string(built_in_workloads()));
     ASSERT_TRUE(workloads) << workloads.error().message;
-    EXPECT_EQ(std::ranges::count_if(*workloads, [](const Workload& w) { return w.target > 0; }), 7);
+    EXPECT_EQ(std::ranges::count_if(*workloads, [](const Workload& w) { return w.target > 0; }), 8);
 }
 
 TEST(Workloads, LineEndingsAndAByteOrderMarkDoNotMatter) {
