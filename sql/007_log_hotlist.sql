@@ -117,6 +117,32 @@ BEGIN
 END $$;
 
 -- @
+-- For each partition, in input order: how many messages lie after both the group's cursor and offset
+-- p_after, and when the first of them was stored (now, if there is none). Each partition costs at
+-- most four index lookups, whatever its backlog.
+CREATE OR REPLACE FUNCTION queen.log_backlogs_v1(
+    p_partitions uuid[], p_group text, p_after bigint, OUT messages bigint[], OUT oldest timestamptz[])
+LANGUAGE plpgsql STABLE STRICT
+SET plan_cache_mode = force_generic_plan SET jit = off SET enable_seqscan = off
+SET enable_bitmapscan = off AS $$
+DECLARE
+    v_now timestamptz := queen._clock();
+BEGIN
+    SELECT array_agg(coalesce(b.messages, 0) ORDER BY i.n),
+           array_agg(coalesce(b.created_at, v_now) ORDER BY i.n)
+    INTO messages, oldest
+    FROM unnest(p_partitions) WITH ORDINALITY i (id, n)
+    LEFT JOIN LATERAL (
+        SELECT p.last_offset - greatest(p.first, s.base_offset) + 1 AS messages, s.created_at
+        FROM (SELECT p.last_offset,
+                     greatest((SELECT c.committed FROM queen._cursor(i.id, p_group) c), p_after) + 1 AS first
+              FROM queen.log_partitions p WHERE p.id = i.id OFFSET 0) p,
+             queen._next_segment(i.id, p.first) s
+        WHERE p.first <= p.last_offset OFFSET 0) b ON true;
+END $$;
+
+-- @
 SELECT queen._keep_only(ARRAY[
+    'log_backlogs_v1(uuid[], text, bigint)',
     '_write_lag()', 'log_hotlist_reseed_v1(text, text, uuid, integer, uuid)',
     'log_hotlist_reseed_window_v1(text, text, timestamptz, uuid, integer, bigint, uuid, timestamptz)']);

@@ -1,5 +1,7 @@
 #include "app/collect.hpp"
 
+#include "store/pg/backlogs.hpp"
+
 #include <array>
 #include <limits>
 #include <map>
@@ -416,7 +418,8 @@ void collect_statements(Page& page, const store::StatementCounters& statements) 
         page.add(m::kStoreErrors, {sqlstate_class}, number(count));
     }
     page.add(m::kPopTargeted,
-             number(statements.sent(sql::kPopList) + statements.sent(sql::kPopSpecific)));
+             number(statements.sent(sql::kPopList) + statements.sent(store::claim_with_backlogs()) +
+                    statements.sent(sql::kPopSpecific)));
     page.add(m::kPopWildcard,
              number(statements.sent(sql::kPopWildcard) + statements.sent(sql::kPopDiscover)));
 }

@@ -136,6 +136,12 @@ private:
     bool owed_ = false;
 };
 
+/// A source that ranks has to sort its marks and rows, so it gets ten times the CPU budget for
+/// them.
+std::size_t budgeted(const plugin::CandidateSource& source, std::size_t items) {
+    return source.wants_backlog() ? 10 * items : items;
+}
+
 plugin::Selection scan() {
     plugin::Selection selection;
     selection.pick = Pick::scan;
@@ -282,7 +288,7 @@ void CandidateAdapter::mark(const plugin::Queue& queue, std::string_view group,
                     instance_->self(), &c_queue, group.empty() ? nullptr : &c_group,
                     static_cast<std::int32_t>(origin), converted.data(), converted.size());
             },
-            0, marks.size()) != 0) {
+            0, budgeted(*this, marks.size())) != 0) {
         broadcast_failed(queue, group);
     }
 }
@@ -365,7 +371,7 @@ bool CandidateAdapter::reseed_page(const plugin::Scope& scope, plugin::Ticket ti
                    return instance_->table().reseed_page(instance_->self(), &c_scope, ticket,
                                                          converted.data(), converted.size());
                },
-               QUEEN_RESEED_ENOUGH, rows.size()) == 0;
+               QUEEN_RESEED_ENOUGH, budgeted(*this, rows.size())) == 0;
 }
 
 /// Also during a pause: the plugin counts on it exactly once per reseed() it asked for.

@@ -22,6 +22,7 @@ queen_library(store
     kv/kv_codec.cpp
     kv/pg_kv_store.cpp
     pg/answers.cpp
+    pg/backlogs.cpp
     pg/batch_kinds.cpp
     pg/pg_form_store.cpp
     pg/pg_group_store.cpp

@@ -1,5 +1,6 @@
 #include "store/pg/batch_kinds.hpp"
 
+#include "store/pg/backlogs.hpp"
 #include "store/pool/statements.hpp"
 
 #include <algorithm>
@@ -29,7 +30,8 @@ enum ClaimColumn {
     kBases,
     kEnds,
     kTimes,
-    kBlobs
+    kBlobs,
+    kBacklog ///< only in claim_with_backlogs()
 };
 
 Result<Rows> run_claims(Session& session, const Statement& statement,
@@ -38,7 +40,7 @@ Result<Rows> run_claims(Session& session, const Statement& statement,
     std::vector<std::int32_t> ends, messages, max_partitions, leases;
     std::vector<std::int64_t> bytes;
     std::vector<Uuid> tenants;
-    std::vector<bool> auto_ack, skip_window;
+    std::vector<bool> auto_ack, skip_window, backlog;
     for (const auto& [args, names] : requests) {
         const auto tenant = tenant_id(args.tenant);
         if (!tenant) {
@@ -59,6 +61,7 @@ Result<Rows> run_claims(Session& session, const Statement& statement,
         froms.push_back(args.sub_from);
         conflate.emplace_back(!args.conflate ? "" : *args.conflate ? "t" : "f");
         skip_window.push_back(args.skip_window);
+        backlog.push_back(args.backlog);
     }
     Parameters parameters;
     parameters.text_array(queues).text_array(partitions).int4_array(ends).uuid_array(tenants);
@@ -67,6 +70,10 @@ Result<Rows> run_claims(Session& session, const Statement& statement,
     parameters.boolean_array(auto_ack).text_array(modes).text_array(froms).text_array(conflate);
     parameters.boolean_array(skip_window);
     parameters.accept_unreplicated(std::count(auto_ack.begin(), auto_ack.end(), true) > 0);
+    if (std::count(backlog.begin(), backlog.end(), true) > 0) {
+        parameters.boolean_array(backlog);
+        return session.run(claim_with_backlogs(), parameters);
+    }
     return session.run(statement, parameters);
 }
 
@@ -80,7 +87,7 @@ PopResult read_settings(Row& row) {
             .conflation_conflict = row.boolean(kConflict)};
 }
 
-CandidateState read_state(Row& row) {
+CandidateState read_state(Row& row, bool has_backlog) {
     CandidateState state{.partition = std::string(row.text(kPartition)),
                          .partition_id = row.null(kPartitionId) ? Uuid{} : row.uuid(kPartitionId)};
     if (const auto verdict = row.text(kVerdict); verdict == "took") {
@@ -88,6 +95,9 @@ CandidateState read_state(Row& row) {
     } else if (verdict == "leased") {
         state.kind = CandidateState::Kind::leased;
         state.left = std::chrono::milliseconds{row.integer(kLeaseMs)};
+    }
+    if (has_backlog && !row.null(kBacklog)) {
+        state.backlog = read_backlogs(row, kBacklog).at(0);
     }
     return state;
 }
@@ -151,7 +161,8 @@ ListClaims::decode(const Rows& rows, std::span<const Request> requests) {
             result = read_settings(row);
         }
         if (candidate > 0 &&
-            result->states.emplace_back(read_state(row)).kind == CandidateState::Kind::took) {
+            result->states.emplace_back(read_state(row, rows.columns() > kBacklog)).kind ==
+                CandidateState::Kind::took) {
             result->partitions.push_back(read_batch(row, requests[pop].args));
         }
         if (auto status = row.status(); !status) {

@@ -1,4 +1,5 @@
 // The administrative half of PgStore: queues as resources, figures, walks.
+#include "store/pg/backlogs.hpp"
 #include "store/pg/pg_store.hpp"
 #include "store/pool/statements.hpp"
 
@@ -65,14 +66,16 @@ Result<Rows> run_reseed(Session& session, const ReseedQuery& query) {
     parameters.text(query.queue).text(query.group);
     if (!windowed) {
         parameters.uuid_or_null(id).int4(limit).uuid(*tenant);
-        return session.run(sql::kReseedPage, parameters);
+        return session.run(query.backlog ? reseed_with_backlogs(false) : sql::kReseedPage,
+                           parameters);
     }
     parameters.timestamptz_or_null(written).uuid_or_null(id).int4(limit);
     parameters.int8(query.window.count()).uuid(*tenant).timestamptz_or_null(cutoff);
-    return session.run(sql::kReseedWindowPage, parameters);
+    return session.run(query.backlog ? reseed_with_backlogs(true) : sql::kReseedWindowPage,
+                       parameters);
 }
 
-Result<ReseedPage> decode_reseed(const Rows& rows) {
+Result<ReseedPage> decode_reseed(const Rows& rows, const ReseedQuery& query) {
     Row row(rows, 0);
     ReseedPage page;
     page.exists = row.boolean(0);
@@ -93,9 +96,16 @@ Result<ReseedPage> decode_reseed(const Rows& rows) {
             page.rows.push_back({std::string(names[i]), ids[i]});
         }
     }
+    if (query.backlog && page.exists) {
+        page.priority = static_cast<std::int32_t>(row.integer(rows.columns() - 3));
+        const auto backlogs = read_backlogs(row, rows.columns() - 2);
+        for (std::size_t i = 0; i < page.rows.size(); ++i) {
+            page.rows[i].backlog = backlogs.at(i);
+        }
+    }
     if (!row.null(7)) {
         page.next.emplace().partition_id = row.uuid(7);
-        if (rows.columns() > 8) {
+        if (query.window.count() > 0) {
             page.next->written = row.timestamptz(8);
             page.next->cutoff = row.timestamptz(9);
         }
@@ -208,9 +218,9 @@ void PgStore::overview(Deadline deadline, std::string tenant, Done<std::string> 
 /// In the lane that yields to all others: a walk may be late, a pop must not wait for it.
 void PgStore::reseed_page(Deadline deadline, ReseedQuery query, Done<ReseedPage> done) {
     asker_.ask<ReseedPage>(
-        Lane::admin, deadline,
-        [query = std::move(query)](Session& session) { return run_reseed(session, query); },
-        decode_reseed, std::move(done), Repeat::once);
+        Lane::admin, deadline, [query](Session& session) { return run_reseed(session, query); },
+        [query](const Rows& rows) { return decode_reseed(rows, query); }, std::move(done),
+        Repeat::once);
 }
 
 void PgStore::ping(Deadline deadline, Done<void> done) {

@@ -93,23 +93,23 @@ const Statement kOverview{"overview", "select queen.resources_overview_v1($1)"};
 // partition its name and id. The row without a name is where the next page goes on.
 const Statement kReseedPage{"reseed_page", R"sql(
 select q.id is not null, coalesce(q.delayed_processing, 0), coalesce(q.window_buffer, 0), q.id,
-       coalesce(q.partitions_deleted, 0), w.*
+       coalesce(q.partitions_deleted, 0), w.*, q.priority
 from (select) one
 left join queen.queues q on q.tenant_id = $5 and q.name = $1
 cross join lateral (
     select array_agg(r.name) filter (where r.name is not null),
-           array_agg(r.id) filter (where r.name is not null),
+           array_agg(r.id) filter (where r.name is not null) as ids,
            (array_agg(r.id) filter (where r.name is null))[1]
     from queen.log_hotlist_reseed_v1($1, $2, $3, $4, $5) r) w)sql"};
 
 const Statement kReseedWindowPage{"reseed_window_page", R"sql(
 select q.id is not null, coalesce(q.delayed_processing, 0), coalesce(q.window_buffer, 0), q.id,
-       coalesce(q.partitions_deleted, 0), w.*
+       coalesce(q.partitions_deleted, 0), w.*, q.priority
 from (select) one
 left join queen.queues q on q.tenant_id = $7 and q.name = $1
 cross join lateral (
     select array_agg(r.name) filter (where r.name is not null),
-           array_agg(r.id) filter (where r.name is not null),
+           array_agg(r.id) filter (where r.name is not null) as ids,
            (array_agg(r.id) filter (where r.name is null))[1],
            (array_agg(r.write) filter (where r.name is null))[1],
            (array_agg(r.cutoff) filter (where r.name is null))[1]
