@@ -1,0 +1,261 @@
+// queen/plugin/ranked_source.hpp - a base class for candidate sources that rank partitions.
+//
+//     struct LargestFirst : RankedSource {
+//         explicit LargestFirst(Host& host) : RankedSource(host, host.clock()) {}
+//         double rank(const PendingPartition& p) const override { return -1.0 * p.backlog.messages;
+//         }
+//     };
+//     QUEEN_RANKED_PLUGIN("com.acme.largest", "1.0.0", kNoOptions, LargestFirst)
+#pragma once
+#include <queen/plugin/detail/ranked_partitions.hpp>
+#include <queen/plugin/detail/reseed_schedule.hpp>
+#include <queen/plugin/entry.hpp>
+#include <queen/plugin/ranking.hpp>
+
+#include <array>
+#include <map>
+#include <mutex>
+#include <shared_mutex>
+
+namespace queen::plugin {
+
+struct RankedOptions {
+    /// Partitions that have been ready for longer get every eighth pop, whatever their rank.
+    Nanoseconds max_wait = std::chrono::seconds(30);
+    /// Interval between the scans that find messages for which no mark arrived.
+    Nanoseconds reseed_interval = std::chrono::seconds(30);
+};
+
+/// Tracks backlogs, leases, delays and reseeds, and offers partitions in the order that the derived
+/// class defines by implementing Ranking. It keeps only partitions with unacknowledged messages,
+/// and only for groups that poll.
+///
+/// Locks: `mutex_`, then Tracked::mutex. The host is called with neither held.
+class RankedSource : public CandidateSource, public Ranking {
+public:
+    RankedSource(CandidateHost& host, const Clock& clock, RankedOptions options = {})
+        : host_(host), clock_(clock), options_(options) {}
+
+    bool wants_backlog() const final { return true; }
+
+    Readiness peek(const Scope& scope) final {
+        Readiness found{.state = ReadyState::cold};
+        visit(scope, [&](const Tracked& tracked, SteadyTime now) {
+            if (tracked.reseeds.loaded()) {
+                found = tracked.partitions.peek(now);
+                found.next_due = std::min(found.next_due, tracked.reseeds.due(missed_at_));
+                if (found.state == ReadyState::nothing && found.next_due <= now) {
+                    found.state = ReadyState::cold; // take() has to start the reseed
+                }
+            }
+        });
+        return found;
+    }
+
+    Selection take(const Take& take, Names& out) final {
+        auto claim = std::make_unique<Claim>();
+        claim->tracked = track(take.scope);
+        Tracked& tracked = *claim->tracked;
+        reseed_if_due(tracked);
+
+        const std::lock_guard lock(tracked.mutex);
+        const SteadyTime now = clock_.now();
+        Selection selection;
+        if (tracked.reseeds.loading(now)) {
+            selection.loading = true;
+            return selection;
+        }
+        claim->offers = tracked.partitions.take(take, out, now);
+        if (!claim->offers.empty()) {
+            selection.pick = Pick::names;
+            selection.cookie = std::move(claim);
+        } else if (!tracked.reseeds.loaded()) {
+            selection.pick = Pick::scan; // the first reseed has failed or is very slow
+        }
+        return selection;
+    }
+
+    void settle(const Scope&, std::unique_ptr<Cookie> cookie,
+                std::span<const Verdict> verdicts) final {
+        if (const auto* claim = static_cast<const Claim*>(cookie.get())) {
+            const std::lock_guard lock(claim->tracked->mutex);
+            claim->tracked->partitions.settle(claim->offers, verdicts, clock_.now());
+        }
+    }
+
+    void mark(const Queue& queue, std::string_view group, Origin,
+              std::span<const Mark> marks) final {
+        visit({queue, group}, [&](Tracked& tracked, SteadyTime now) {
+            for (const Mark& mark : marks) {
+                tracked.partitions.mark(mark, now);
+            }
+        });
+    }
+
+    void released(const Queue& queue, std::string_view group, const Uuid& id, bool covered) final {
+        visit({queue, group}, [&](Tracked& tracked, SteadyTime now) {
+            tracked.partitions.released(id, covered, now);
+        });
+    }
+
+    void configured(const Queue& queue, const QueueConfig& config) final {
+        visit({queue, {}},
+              [&](Tracked& tracked, SteadyTime now) { tracked.partitions.configure(config, now); });
+    }
+
+    void forget(std::string_view tenant, std::string_view queue, std::string_view group) final {
+        Scopes dropped; // freed after the lock is released
+        const std::lock_guard lock(mutex_);
+        auto next = scopes_.lower_bound({tenant, queue, {}});
+        while (next != scopes_.end() && matches(next->first, {tenant, queue, {}})) {
+            if (const auto at = next++; matches(at->first, {tenant, queue, group})) {
+                dropped.insert(scopes_.extract(at));
+            }
+        }
+    }
+
+    bool reseed_page(const Scope& scope, Ticket ticket, std::span<const ReseedRow> rows) final {
+        bool wanted = false;
+        visit(scope, [&](Tracked& tracked, SteadyTime now) {
+            wanted = tracked.reseeds.running(ticket);
+            if (wanted) {
+                tracked.reseeds.count_page();
+                for (const ReseedRow& row : rows) {
+                    tracked.partitions.reseed(row, tracked.reseeds.started(), now);
+                }
+            }
+        });
+        return wanted;
+    }
+
+    void reseed_done(const Scope& scope, Ticket ticket, bool complete) final {
+        visit(scope, [&](Tracked& tracked, SteadyTime now) {
+            if (tracked.reseeds.running(ticket)) {
+                tracked.reseeds.finish(complete, now);
+                tracked.partitions.prune();
+            }
+        });
+        host_.wake(scope.queue, scope.group, std::max<std::uint64_t>(peek(scope).partitions, 1));
+    }
+
+    bool missed() final {
+        missed_at_ = clock_.now();
+        return true;
+    }
+
+    /// Drops the scopes that are no longer polled, a slice at a time.
+    SteadyTime tick(SteadyTime now) final {
+        constexpr int kSlice = 64;
+        Scopes dropped;
+        const std::lock_guard lock(mutex_);
+        auto next =
+            sweep_from_ ? scopes_.lower_bound(key_of(sweep_from_->scope())) : scopes_.begin();
+        for (int i = 0; i < kSlice && next != scopes_.end(); ++i) {
+            const auto at = next++;
+            const std::lock_guard scope_lock(at->second->mutex);
+            if (at->second->reseeds.abandoned(now)) {
+                dropped.insert(scopes_.extract(at));
+            }
+        }
+        sweep_from_ = next == scopes_.end() ? nullptr : next->second;
+        return now + std::chrono::milliseconds(sweep_from_ ? 10 : 10'000);
+    }
+
+    void stats(Stats& out) override {
+        const std::shared_lock lock(mutex_);
+        out.add("scopes", static_cast<double>(scopes_.size()));
+        out.add("partitions", static_cast<double>(counters_.partitions));
+        out.add("reseeds_total", static_cast<double>(last_ticket_));
+        out.add("overdue_total", static_cast<double>(counters_.overdue));
+        out.add("rank_errors_total", static_cast<double>(counters_.rank_errors));
+    }
+
+private:
+    /// The state of one scope.
+    struct Tracked {
+        Tracked(RankedSource& source, const Scope& of)
+            : key(of.queue.key), tenant(of.queue.tenant), queue(of.queue.name), group(of.group),
+              partitions(scope(), source, source.counters_, source.options_.max_wait),
+              reseeds(source.options_.reseed_interval, source.clock_.now()) {}
+        Scope scope() const { return {{key, tenant, queue}, group}; }
+
+        const std::string key, tenant, queue, group;
+        std::mutex mutex;
+        detail::RankedPartitions partitions;
+        detail::ReseedSchedule reseeds;
+    };
+    /// Shares ownership of the scope, which may be forgotten before the claim ends.
+    struct Claim final : Cookie {
+        std::shared_ptr<Tracked> tracked;
+        std::vector<detail::RankedPartitions::Offer> offers;
+    };
+    using Key = std::array<std::string_view, 3>;
+    using Scopes = std::map<Key, std::shared_ptr<Tracked>>; ///< each key points into its value
+
+    static Key key_of(const Scope& scope) {
+        return {scope.queue.tenant, scope.queue.name, scope.group};
+    }
+    /// An empty part of the pattern matches anything.
+    static bool matches(const Key& key, const Key& pattern) {
+        return std::equal(key.begin(), key.end(), pattern.begin(),
+                          [](auto part, auto wanted) { return wanted.empty() || part == wanted; });
+    }
+
+    /// Calls `visitor` with the scope locked, if it is tracked. An empty group means all groups.
+    template <class Visitor>
+    void visit(const Scope& scope, Visitor&& visitor) {
+        const Key key = key_of(scope);
+        const std::shared_lock lock(mutex_);
+        for (auto at = scopes_.lower_bound(key); at != scopes_.end() && matches(at->first, key);
+             ++at) {
+            const std::lock_guard scope_lock(at->second->mutex);
+            visitor(*at->second, clock_.now());
+        }
+    }
+
+    std::shared_ptr<Tracked> track(const Scope& scope) {
+        {
+            const std::shared_lock lock(mutex_);
+            if (const auto found = scopes_.find(key_of(scope)); found != scopes_.end()) {
+                return found->second;
+            }
+        }
+        const auto added = std::make_shared<Tracked>(*this, scope);
+        const std::lock_guard lock(mutex_);
+        return scopes_.emplace(key_of(added->scope()), added).first->second;
+    }
+
+    void reseed_if_due(Tracked& tracked) {
+        std::unique_lock lock(tracked.mutex);
+        if (const SteadyTime now = clock_.now(); tracked.reseeds.due(missed_at_) <= now) {
+            const Ticket ticket = ++last_ticket_;
+            const Nanoseconds window = tracked.reseeds.start(ticket, now);
+            lock.unlock();
+            host_.reseed(tracked.scope(), ticket, window);
+        }
+    }
+
+    CandidateHost& host_;
+    const Clock& clock_;
+    const RankedOptions options_;
+    detail::RankedCounters counters_;
+    std::atomic<Ticket> last_ticket_{0};
+    std::atomic<SteadyTime> missed_at_{SteadyTime::min()};
+    std::shared_mutex mutex_;
+    Scopes scopes_;
+    std::shared_ptr<Tracked> sweep_from_; ///< where the next tick() continues
+};
+
+namespace detail {
+template <class Source>
+std::unique_ptr<CandidateSource> make_source(Host& host) {
+    return std::make_unique<Source>(host);
+}
+} // namespace detail
+
+} // namespace queen::plugin
+
+/// Exports CLASS, a RankedSource whose constructor takes a Host&. See QUEEN_PLUGIN for the rest.
+#define QUEEN_RANKED_PLUGIN(ID, VERSION, OPTIONS, CLASS)                                           \
+    QUEEN_PLUGIN_SINCE(2, ID, VERSION, OPTIONS, QUEEN_CANDIDATES,                                  \
+                       ::queen::plugin::candidates<::queen::plugin::detail::make_source<CLASS>>)

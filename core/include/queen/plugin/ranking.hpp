@@ -1,0 +1,37 @@
+// queen/plugin/ranking.hpp - the decisions that a ranking strategy makes. Derive from RankedSource
+// in ranked_source.hpp, which supplies everything else.
+#pragma once
+#include <queen/plugin/candidates.hpp>
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+namespace queen::plugin {
+
+/// A partition that has messages for a consumer group. The views are valid during the call.
+struct PendingPartition {
+    Scope scope;
+    std::string_view name;
+    Backlog backlog; ///< an estimate, which each claim and reseed corrects
+    std::int32_t queue_priority = 0;
+};
+
+/// A set of partitions. Shares with a backlog receive messages in proportion to their weights.
+struct Share {
+    std::string name;
+    std::uint32_t weight = 1; ///< at least 1, and the same for all partitions of the share
+};
+
+/// @thread any. Calls run under a lock, so they must be quick and must not call the source.
+class Ranking {
+public:
+    virtual ~Ranking() = default;
+    /// Within a share, the lowest rank is served first, and equal ranks are served oldest first.
+    /// The result is cached until the argument changes, so do not base it on the current time.
+    virtual double rank(const PendingPartition& partition) const = 0;
+    /// Assigns a partition to a share. By default, all partitions are in the same one.
+    virtual Share share(const Scope&, std::string_view /*partition*/) const { return {}; }
+};
+
+} // namespace queen::plugin
