@@ -16,6 +16,7 @@ endfunction()
 
 add_subdirectory(hotlist)
 add_subdirectory(sqlscan)
+add_subdirectory(ranked)
 add_subdirectory(shared)
 add_subdirectory(mesh)
 add_subdirectory(meshpg)

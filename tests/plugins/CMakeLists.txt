@@ -1,5 +1,6 @@
 add_subdirectory(hotlist)
 add_subdirectory(sqlscan)
+add_subdirectory(ranked)
 add_subdirectory(mesh)
 add_subdirectory(meshpg)
 add_subdirectory(timers)

@@ -1,0 +1,1 @@
+queen_shipped_plugin(ranked SOURCES ranked.cpp)

@@ -1,0 +1,7 @@
+queen_test(ranked_test
+  WHOLE
+  LABELS plugin
+  SOURCES ranked_test.cpp ranked_broker_test.cpp
+  DEPENDS ranked_class queen::store queen_test_support)
+target_include_directories(ranked_test PRIVATE "${PROJECT_SOURCE_DIR}/plugins")
+add_dependencies(ranked_test queend ranked)
