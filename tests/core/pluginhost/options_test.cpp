@@ -55,6 +55,22 @@ TEST(Options, DefaultsFillWhatIsNotWritten) {
     EXPECT_EQ(values.at("shards").place.file, "the plugin's default");
 }
 
+TEST(Options, AListIsWrittenInBracketsOrSeparatedByCommas) {
+    using namespace std::string_literals;
+    const OptionSpec list{.name = "names", .type = QUEEN_OPTION_LIST, .fallback = "[]", .env = "N"};
+    const auto read = [&](std::vector<Line> lines, const settings::Environment& environment = {}) {
+        const auto values = check_options(written(std::move(lines)), {list}, environment, {});
+        return values ? values->at("names").text : "invalid";
+    };
+    EXPECT_EQ(read({}), "");
+    EXPECT_EQ(read({{"names", R"(["a,b", "", é])"}}), "a,b\0\0é\0"s);
+    EXPECT_EQ(read({}, {{"N", "x=1, y"}}), "x=1\0y\0"s);
+    EXPECT_EQ(read({{"names", "", false}}), "invalid");
+    for (const char* text : {"[a", "[[a]]", "a: 1", R"("\0")"}) {
+        EXPECT_EQ(read({{"names", text}}), "invalid") << text;
+    }
+}
+
 TEST(Options, AVariableInMillisecondsIsABareNumber) {
     const std::vector<queen_option> rows{
         {"pad", QUEEN_OPTION_DURATION, 0, "ns", "300ms", 0, 10'000 * kMs, "", "QUEEN_PAD_MS",
