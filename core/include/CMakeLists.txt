@@ -26,7 +26,19 @@ install(FILES "${CMAKE_CURRENT_BINARY_DIR}/queen-plugin-config.cmake"
   "${CMAKE_CURRENT_BINARY_DIR}/queen-plugin-config-version.cmake"
   DESTINATION ${_package} COMPONENT plugin-sdk)
 foreach(file candidates_conformance mesh_conformance timers_conformance scripted_timers)
-  install(FILES "${PROJECT_SOURCE_DIR}/tests/conformance/${file}.hpp"
-    "${PROJECT_SOURCE_DIR}/tests/conformance/${file}.cpp"
+  install(FILES "${PROJECT_SOURCE_DIR}/tools/conformance/${file}.hpp"
+    "${PROJECT_SOURCE_DIR}/tools/conformance/${file}.cpp"
     DESTINATION ${QUEEN_CONFORMANCE_DIR} COMPONENT plugin-sdk)
 endforeach()
+install(FILES "${PROJECT_SOURCE_DIR}/tools/conformance/check.hpp"
+  DESTINATION ${QUEEN_CONFORMANCE_DIR} COMPONENT plugin-sdk)
+
+# The build directory serves as a prefix too, so that a new plugin builds without an installation.
+set(_uninstalled "${CMAKE_BINARY_DIR}/lib/cmake/queen-plugin")
+export(EXPORT queen-plugin-targets NAMESPACE queen:: FILE "${_uninstalled}/queen-plugin-targets.cmake")
+file(COPY "${CMAKE_CURRENT_BINARY_DIR}/queen-plugin-config-version.cmake" DESTINATION "${_uninstalled}")
+file(CONFIGURE OUTPUT "${_uninstalled}/queen-plugin-config.cmake" @ONLY CONTENT [[
+include("${CMAKE_CURRENT_LIST_DIR}/queen-plugin-targets.cmake")
+include("@PROJECT_SOURCE_DIR@/cmake/QueenPlugin.cmake")
+set(QUEEN_PLUGIN_CONFORMANCE_DIR "@PROJECT_SOURCE_DIR@/tools/conformance")
+]])

@@ -86,6 +86,21 @@ broken_adapter(any_batch_will_do timers_adapter.cpp
   "if (segment >= all || named[segment]) {" "if (false) {"
   TimersFault.WhatMakesNoSenseIsRefusedAndCounted)
 
+# Compatibility with ABI 1.1. The archive holds its headers exactly as released, and vendor/ holds a
+# project written for them; do not update either. tests/conformance runs these binaries in today's
+# host, and the vendor tests below compile the same sources against today's headers.
+set(released "${CMAKE_CURRENT_BINARY_DIR}/headers-1.1")
+file(ARCHIVE_EXTRACT INPUT "${CMAKE_CURRENT_SOURCE_DIR}/headers-1.1.tar.gz" DESTINATION "${released}")
+add_fixture(released_recent "vendor/recent.cpp;vendor/plugin.cpp")
+add_fixture(released_murmur "vendor/murmur.cpp;vendor/murmur_plugin.cpp")
+add_fixture(released_beat "vendor/beat.cpp;vendor/beat_plugin.cpp")
+foreach(name recent murmur beat)
+  # Replacing the link libraries takes today's headers off the include path.
+  set_target_properties(fixture_released_${name} PROPERTIES
+    LINK_LIBRARIES queen_warnings INCLUDE_DIRECTORIES "${released}")
+  target_compile_options(fixture_released_${name} PRIVATE -O0)
+endforeach()
+
 # A vendor's view: install the package into the build tree, build an outside project against it, run
 # its tests, load its plugin. With the tree's compiler, and with clang when the tree's is g++: nothing
 # of a compiler crosses the border. (Not under sanitizers: a plugin must have its host's.)

@@ -1,47 +1,39 @@
-# A suite for each kind. Object libraries: a static one would drop the tests, which nothing refers to.
-foreach(kind candidates mesh timers)
-  add_library(${kind}_conformance OBJECT ${kind}_conformance.cpp)
-  target_link_libraries(${kind}_conformance PUBLIC queen::plugin_api GTest::gtest PRIVATE queen_warnings)
-  target_include_directories(${kind}_conformance PUBLIC "${CMAKE_CURRENT_SOURCE_DIR}")
+# conformance(<name> <plugin target> [flags]): `queenctl plugin test` must pass.
+function(conformance name plugin)
+  add_test(NAME conformance.${name} COMMAND queenctl plugin test $<TARGET_FILE:${plugin}> ${ARGN})
+  set_tests_properties(conformance.${name} PROPERTIES LABELS plugin TIMEOUT 300)
+  queen_label_program(${plugin} plugin)
+endfunction()
+
+foreach(plugin hotlist sqlscan ranked mesh timers)
+  conformance(${plugin} ${plugin})
 endforeach()
-target_sources(timers_conformance PRIVATE scripted_timers.cpp)
+conformance(ranked_backlog ranked --options "order: backlog")
+conformance(ranked_fair ranked --options "order: fair, weights: [customer1=9], max_wait: 100ms")
+conformance(mesh_secret mesh --options "secret: a secret that is long enough")
+foreach(fixture plain_c plain_c_mesh plain_c_timers released_recent released_murmur released_beat)
+  conformance(${fixture} fixture_${fixture})
+endforeach()
 
-queen_test(candidates_conformance_test
+add_fixture(faulty faulty.cpp)
+queen_test(plugin_kit_test
   PATHS
   LABELS plugin
-  SOURCES candidates_test.cpp
-  DEPENDS candidates_conformance hotlist_class sqlscan_class queen::pluginhost)
-add_dependencies(candidates_conformance_test hotlist sqlscan fixture_plain_c)
-
-queen_test(mesh_conformance_test
-  PATHS
-  LABELS plugin
-  SOURCES mesh_test.cpp
-  DEPENDS mesh_conformance mesh_class queen::pluginhost)
-add_dependencies(mesh_conformance_test fixture_plain_c_mesh mesh)
-
-queen_test(meshpg_conformance_test
-  WHOLE
-  PATHS
-  LABELS plugin
-  SOURCES meshpg_test.cpp
-  DEPENDS mesh_conformance meshpg_class queen::pluginhost queen_test_support)
-add_dependencies(meshpg_conformance_test meshpg)
-
-queen_test(timers_conformance_test
-  PATHS
-  LABELS plugin
-  SOURCES timers_test.cpp
-  DEPENDS timers_conformance timers_class queen::pluginhost)
-add_dependencies(timers_conformance_test timers fixture_plain_c_timers)
+  SOURCES plugin_kit_test.cpp
+  DEPENDS queen_test_support)
+set(flags "-Werror $<$<BOOL:${QUEEN_SANITIZE}>:-fsanitize=${QUEEN_SANITIZE}>")
+target_compile_definitions(plugin_kit_test PRIVATE
+  "QUEEN_VENDOR_FLAGS=\"-DCMAKE_CXX_COMPILER=${CMAKE_CXX_COMPILER} '-DCMAKE_CXX_FLAGS=${flags}'\"")
+add_dependencies(plugin_kit_test queenctl fixture_faulty meshpg ranked)
 
 # The suites over the vendor's mesh and driver of tests/abi, whole and broken: a suite that nothing
 # fails says nothing.
 set(vendor "${PROJECT_SOURCE_DIR}/tests/abi/vendor")
+set(checks "${PROJECT_SOURCE_DIR}/tools/conformance")
 add_library(vendor_conformance OBJECT "${vendor}/murmur_test.cpp" "${vendor}/beat_test.cpp"
-  mesh_conformance.cpp timers_conformance.cpp scripted_timers.cpp)
+  "${checks}/mesh_conformance.cpp" "${checks}/timers_conformance.cpp" "${checks}/scripted_timers.cpp")
 target_link_libraries(vendor_conformance PRIVATE queen_warnings queen::plugin_api GTest::gtest)
-target_include_directories(vendor_conformance PRIVATE "${CMAKE_CURRENT_SOURCE_DIR}" "${vendor}")
+target_include_directories(vendor_conformance PRIVATE "${checks}" "${vendor}")
 add_library(vendor_plugins STATIC "${vendor}/murmur.cpp" "${vendor}/beat.cpp")
 target_link_libraries(vendor_plugins PRIVATE queen_warnings queen::plugin_api)
 
@@ -59,7 +51,7 @@ broken_vendor(mesh_hears_itself murmur.cpp
   "if (other != this && other->channel_ == channel_) {
             other->host_" "if (other->channel_ == channel_) {
             other->host_"
-  Murmur/MeshConformance.NobodyHearsItselfAndNobodyPassesOn/Class)
+  Murmur/MeshConformance.HintsAreNotEchoedOrForwarded/Class)
 broken_vendor(mesh_always_listened murmur.cpp
   "return started > 1" "return true"
   Murmur/MeshConformance.WithoutPeersItIsSilent/Class)
@@ -68,25 +60,25 @@ broken_vendor(mesh_has_peers_after_its_stop murmur.cpp
         return;
     }
     for (const Murmur*" "    for (const Murmur*"
-  Murmur/MeshConformance.AfterItsStopALinkIsSilent/Class)
+  Murmur/MeshConformance.AStoppedLinkIsSilent/Class)
 broken_vendor(batches_never_released beat.cpp
   "        host_.release(before);
 " ""
-  Beat/TimersConformance.WhatIsDueIsFiredAndItsBatchForgotten/Class)
+  Beat/TimersConformance.DueTimersFireAndBatchesAreReleased/Class)
 broken_vendor(outages_counted beat.cpp
   "\"not now\", false" "\"not now\", true"
-  Beat/TimersConformance.F41_ADatabaseThatIsAwayCountsAgainstNoTimer/Class)
+  Beat/TimersConformance.AnOutageCostsNoAttempts/Class)
 broken_vendor(poison_never_filed beat.cpp
   "fine && answer.exhausted > 0 ? Step::file : next()" "next()"
-  Beat/TimersConformance.F40_WhatCanNeverBeFiredHoldsNobodyUpAndIsFiledInTheEnd/Class)
+  Beat/TimersConformance.AFailingTimerBecomesADeadLetter/Class)
 broken_vendor(calls_after_stop beat.cpp
   "    stopped_ = true" ""
-  Beat/TimersConformance.AfterItsStopItBeginsNoCallWhereverItIs/Class)
+  Beat/TimersConformance.NoCallStartsAfterStop/Class)
 broken_vendor(asks_in_a_loop beat.cpp
   "            pause_ = options_.every" "            pause_ = 1ms"
-  Beat/TimersConformance.AHostThatSaysNoIsNotAskedInALoop/Class)
+  Beat/TimersConformance.RejectedCallsAreNotRetriedInALoop/Class)
 broken_vendor(fires_without_end beat.cpp
   "            ++fired_;
             return next();" "            ++fired_;
             return Step::fire;"
-  Beat/TimersConformance.WhatIsDueIsFiredAndItsBatchForgotten/Class)
+  Beat/TimersConformance.DueTimersFireAndBatchesAreReleased/Class)

@@ -14,6 +14,8 @@ add_library(queen_ctl STATIC
   message_commands.cpp
   messages.cpp
   plugin_commands.cpp
+  plugin_new_command.cpp
+  plugin_test_command.cpp
   pop_command.cpp
   push_command.cpp
   pusher.cpp
@@ -24,6 +26,7 @@ add_library(queen_ctl STATIC
   text_table.cpp
   timer_commands.cpp)
 add_library(queen::ctl ALIAS queen_ctl)
+target_link_libraries(queen_ctl PRIVATE "$<LINK_LIBRARY:WHOLE_ARCHIVE,queen_conformance>")
 target_include_directories(queen_ctl PUBLIC "${PROJECT_SOURCE_DIR}/tools")
 target_link_libraries(queen_ctl PUBLIC queen::settings PRIVATE queen::pluginhost queen_warnings Poco::Net Poco::Foundation)
 

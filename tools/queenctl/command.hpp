@@ -76,13 +76,15 @@ Result<Exit> config_check(Session& session);
 Result<Exit> config_show(Session& session);
 Result<Exit> config_schema(Session& session);
 Result<Exit> config_default(Session& session);
+Result<Exit> plugin_new(Session& session);
+Result<Exit> plugin_test(Session& session);
 Result<Exit> plugin_inspect(Session& session);
 Result<Exit> plugin_list(Session& session);
 
 extern const std::span<const Flag> kPushFlags, kPopFlags, kAckFlags, kConfigureFlags, kPageFlags,
     kDepthFlags, kCandidatesFlags, kOverviewFlags, kLaggingFlags, kSeekFlags, kDeleteGroupFlags,
     kMessagesFlags, kTailFlags, kDlqListFlags, kDlqReplayFlags, kDlqPurgeFlags, kScheduleFlags,
-    kCancelFlags, kTimersFlags;
+    kCancelFlags, kTimersFlags, kPluginTestFlags;
 
 /// The page of a queue's partitions that --limit and --after ask for.
 /// @errors invalid_argument

@@ -1,9 +1,9 @@
 #include "pluginhost/plugin_check.hpp"
 #include "queenctl/command.hpp"
+#include "queenctl/plugin_files.hpp"
 #include "queenctl/text_table.hpp"
 #include "settings/settings.hpp"
 
-#include <filesystem>
 #include <ostream>
 
 namespace queen::ctl {
@@ -137,28 +137,13 @@ void print_facts(std::ostream& out, const Inspection& inspection) {
     table.print(out);
 }
 
-/// Resolves a file name in the working directory, then in the default plugin folders.
-/// Returns it unchanged if neither has it, so that the error names what the user typed.
-std::string locate(const std::string& file) {
-    std::error_code ignored;
-    if (std::filesystem::path(file).has_parent_path() || std::filesystem::exists(file, ignored)) {
-        return file;
-    }
-    // The data directory is irrelevant here, and its default depends on the environment.
-    const auto defaults = settings::load(std::nullopt, {}, {{"data", "."}});
-    if (!defaults) {
-        return file;
-    }
-    return pluginhost::find_library(defaults->settings.plugin_folders, file).value_or(file);
-}
-
 } // namespace
 
 Result<Exit> plugin_inspect(Session& session) {
     if (auto words = session.arguments.expect(1, 1, "FILE"); !words) {
         return fail(words.error());
     }
-    const Inspection inspection = pluginhost::inspect(locate(session.arguments.words()[0]));
+    const Inspection inspection = pluginhost::inspect(locate_plugin(session.arguments.words()[0]));
     if (session.json()) {
         print_json(session.terminal.out, inspection);
     } else {

@@ -60,7 +60,9 @@ TEST(Queenctl, WhatIsUnknownIsOneLineAndExitTwo) {
         {{"config"},
          "queenctl: config needs a subcommand: config check, config show, config schema, config "
          "default\n"},
-        {{"plugin", "nope"}, "queenctl: plugin needs a subcommand: plugin inspect, plugin list\n"},
+        {{"plugin", "nope"},
+         "queenctl: plugin needs a subcommand: plugin new, plugin test, plugin inspect, plugin "
+         "list\n"},
         {{"health", "--jsno"}, "queenctl health: unknown option --jsno; did you mean --json?\n"},
         {{"health", "x"}, "queenctl health: unexpected argument: \"x\"\n"},
         {{"queue"}, "queenctl queue: QUEUE is missing\n"},

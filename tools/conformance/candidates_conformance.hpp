@@ -1,15 +1,14 @@
-// tests/conformance/candidates_conformance.hpp - what every candidate source must keep to, whoever
-// wrote it and however it is loaded. Depends on the public plugin headers and GoogleTest alone, so
-// a vendor adds candidates_conformance.cpp to a test program and instantiates the suite:
+// The conformance checks for candidate sources. To run them on a class, add
+// candidates_conformance.cpp to a GoogleTest program and instantiate the suite:
 //
 //     INSTANTIATE_TEST_SUITE_P(Recent, CandidateConformance, testing::Values(Subject{"class", [] {
 //         auto clock = std::make_shared<ManualClock>();
 //         return Loaded{clock, std::make_shared<Recent>(Options{}, *clock), nullptr, {}};
 //     }}), name_of);
 #pragma once
-#include <queen/plugin/testing.hpp>
+#include "check.hpp"
 
-#include <gtest/gtest.h>
+#include <queen/plugin/testing.hpp>
 
 #include <functional>
 #include <memory>
@@ -33,20 +32,22 @@ struct Subject {
     }
 };
 
+#ifndef QUEEN_STANDALONE_CHECKS
 inline std::string name_of(const testing::TestParamInfo<Subject>& info) {
     return info.param.name;
 }
+#endif
 
-class CandidateConformance : public testing::TestWithParam<Subject> {
+class CandidateConformance : public Suite<Subject> {
 protected:
     void SetUp() override {
         loaded_ = GetParam().load();
-        ASSERT_NE(loaded_.source, nullptr) << "the subject could not be loaded";
+        require(loaded_.source != nullptr, "the plugin could not be loaded");
     }
     /// Loaded through a host: its guard must have had nothing to object to.
     void TearDown() override {
         if (loaded_.faults) {
-            EXPECT_EQ(loaded_.faults(), "");
+            QUEEN_EXPECT(loaded_.faults().empty(), "contract violations: " + loaded_.faults());
         }
     }
     plugin::CandidateSource& source() { return *loaded_.source; }

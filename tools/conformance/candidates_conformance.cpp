@@ -2,7 +2,6 @@
 
 #include <atomic>
 #include <chrono>
-#include <cmath>
 #include <set>
 #include <thread>
 #include <vector>
@@ -44,13 +43,14 @@ struct Taken {
     std::vector<NameList::Entry> names;
     std::size_t refused = 0;
     std::unique_ptr<plugin::Cookie> cookie;
+    bool loading = false;
 };
 
 Taken take(plugin::CandidateSource& source, const Scope& scope, std::uint32_t round = 0,
            std::uint64_t limit = 64) {
     NameList names(limit);
     Selection made = source.take(Take{scope, round, 1, 10, limit}, names);
-    return {made.pick, names.entries(), names.refused(), std::move(made.cookie)};
+    return {made.pick, names.entries(), names.refused(), std::move(made.cookie), made.loading};
 }
 
 void settle(plugin::CandidateSource& source, const Scope& scope, Taken taken,
@@ -81,44 +81,50 @@ bool looks(plugin::CandidateSource& source, const Scope& scope) {
     return source.peek(scope).state != ReadyState::nothing;
 }
 
-TEST_P(CandidateConformance, AScopeNeverHeardOfIsNotAnsweredWithNothing) {
+QUEEN_CHECK(CandidateConformance, AnUnknownScopeIsNotReportedEmpty) {
     const OwnedQueue queue("orders");
-    EXPECT_TRUE(looks(source(), queue.scope("g")));
+    QUEEN_EXPECT(looks(source(), queue.scope("g")),
+                 "peek() returned nothing, but messages may be pending");
     Taken taken = take(source(), queue.scope("g"));
-    EXPECT_EQ(taken.pick, Pick::scan) << "it knows no names, and nobody told it there are none";
+    QUEEN_EXPECT(taken.pick == Pick::scan || taken.loading,
+                 "take() neither requested a scan nor set loading");
     settle(source(), queue.scope("g"), std::move(taken), {});
 }
 
-TEST_P(CandidateConformance, PeekChangesNothing) {
+QUEEN_CHECK(CandidateConformance, PeekChangesNothing) {
     const OwnedQueue queue("orders");
     mark(source(), queue, "p1");
     const auto first = source().peek(queue.scope("g"));
     for (int i = 0; i < 100; ++i) {
         const auto again = source().peek(queue.scope("g"));
-        ASSERT_EQ(again.state, first.state);
-        ASSERT_EQ(again.partitions, first.partitions);
+        require(again.state == first.state, "repeated calls of peek() gave different results");
+        require(again.partitions == first.partitions,
+                "repeated calls of peek() gave different results");
     }
 }
 
-TEST_P(CandidateConformance, AMarkedQueueIsLookedAtByEveryGroup) {
+QUEEN_CHECK(CandidateConformance, AMarkReachesEveryGroup) {
     const OwnedQueue queue("orders");
     mark(source(), queue, "p1");
     for (const std::string_view group : {"a", "b", "c"}) {
-        EXPECT_TRUE(looks(source(), queue.scope(group))) << group;
+        QUEEN_EXPECT(looks(source(), queue.scope(group)),
+                     "peek() returned nothing, but messages may be pending");
         Taken taken = take(source(), queue.scope(group));
-        EXPECT_NE(taken.pick, Pick::none) << group;
+        QUEEN_EXPECT(taken.pick != Pick::none || taken.loading,
+                     "take() returned none after a mark");
         const auto verdicts = all(taken, VerdictKind::took_acked, {}, true);
         settle(source(), queue.scope(group), std::move(taken), verdicts);
     }
 }
 
-TEST_P(CandidateConformance, AMarkForOneGroupIsLookedAtByIt) {
+QUEEN_CHECK(CandidateConformance, AMarkForOneGroupReachesIt) {
     const OwnedQueue queue("orders");
     mark(source(), queue, "p1", "a");
-    EXPECT_TRUE(looks(source(), queue.scope("a")));
+    QUEEN_EXPECT(looks(source(), queue.scope("a")),
+                 "peek() returned nothing, but messages may be pending");
 }
 
-TEST_P(CandidateConformance, NamesAreOnesThatWereMarkedByteForByte) {
+QUEEN_CHECK(CandidateConformance, NamesArePreservedByteForByte) {
     const OwnedQueue queue("orders");
     const std::set<std::string> marked{
         "p", "P", " p", "p ", "äöü-日本", std::string(255, 'x'), "a/b?c=d&e"};
@@ -126,23 +132,24 @@ TEST_P(CandidateConformance, NamesAreOnesThatWereMarkedByteForByte) {
         mark(source(), queue, name);
     }
     Taken taken = take(source(), queue.scope("g"));
-    EXPECT_EQ(taken.refused, 0u);
+    QUEEN_EXPECT(taken.refused == 0u, "take() repeated a name or exceeded its limit");
     for (const auto& name : taken.names) {
-        EXPECT_TRUE(marked.contains(name.partition)) << name.partition;
+        QUEEN_EXPECT(marked.contains(name.partition),
+                     "take() offered the unknown name " + name.partition);
     }
     settle(source(), queue.scope("g"), std::move(taken), {});
 }
 
-TEST_P(CandidateConformance, NamesOfAnotherQueueTenantOrAlikeKeyAreNotOffered) {
+QUEEN_CHECK(CandidateConformance, PartitionsOfOtherQueuesAreNotOffered) {
     const OwnedQueue orders("orders"), other("order"), longer("orders2");
     mark(source(), other, "p-other");
     mark(source(), longer, "p-longer");
     Taken taken = take(source(), orders.scope("g"));
-    EXPECT_TRUE(taken.names.empty());
+    QUEEN_EXPECT(taken.names.empty(), "take() offered a partition of another queue");
     settle(source(), orders.scope("g"), std::move(taken), {});
 }
 
-TEST_P(CandidateConformance, ATakeStaysWithinItsLimitAndRepeatsNoName) {
+QUEEN_CHECK(CandidateConformance, TakeKeepsItsLimitAndRepeatsNoName) {
     const OwnedQueue queue("orders");
     for (int i = 0; i < 300; ++i) {
         mark(source(), queue, "p" + std::to_string(i));
@@ -151,15 +158,16 @@ TEST_P(CandidateConformance, ATakeStaysWithinItsLimitAndRepeatsNoName) {
     for (const std::uint64_t limit : {1u, 2u, 16u, 256u}) {
         NameList names(limit);
         Selection made = source().take(Take{queue.scope("g"), 0, 1, 10, limit}, names);
-        EXPECT_EQ(names.refused(), 0u) << "limit " << limit;
-        EXPECT_EQ(made.pick == Pick::names, !names.entries().empty()) << "limit " << limit;
+        QUEEN_EXPECT(names.refused() == 0u, "take() repeated a name or exceeded its limit");
+        QUEEN_EXPECT((made.pick == Pick::names) == !names.entries().empty(),
+                     "the pick does not match the offered names");
         if (made.cookie != nullptr || !names.entries().empty()) {
             source().settle(queue.scope("g"), std::move(made.cookie), {});
         }
     }
 }
 
-TEST_P(CandidateConformance, RoundsEndInAnAnswerThatIsNotNames) {
+QUEEN_CHECK(CandidateConformance, EmptyPartitionsAreNotOfferedInEveryRound) {
     const OwnedQueue queue("orders");
     mark(source(), queue, "p1");
     Pick last = Pick::names;
@@ -169,31 +177,35 @@ TEST_P(CandidateConformance, RoundsEndInAnAnswerThatIsNotNames) {
         const auto verdicts = all(taken, VerdictKind::empty);
         settle(source(), queue.scope("g"), std::move(taken), verdicts);
     }
-    EXPECT_NE(last, Pick::names) << "four rounds of one pop, and still names that are empty";
+    QUEEN_EXPECT(last != Pick::names,
+                 "take() still offered an empty partition in the fourth round");
 }
 
-TEST_P(CandidateConformance, WhatWasNotEvaluatedIsLookedAtAgain) {
+QUEEN_CHECK(CandidateConformance, ARequeuedPartitionIsPolledAgain) {
     const OwnedQueue queue("orders");
     mark(source(), queue, "p1");
     Taken taken = take(source(), queue.scope("g"));
     settle(source(), queue.scope("g"), std::move(taken), {}); // the pop died
-    EXPECT_TRUE(looks(source(), queue.scope("g")));
+    QUEEN_EXPECT(looks(source(), queue.scope("g")),
+                 "peek() returned nothing, but messages may be pending");
     taken = take(source(), queue.scope("g"));
     const auto verdicts = all(taken, VerdictKind::requeue);
     settle(source(), queue.scope("g"), std::move(taken), verdicts);
-    EXPECT_TRUE(looks(source(), queue.scope("g")));
+    QUEEN_EXPECT(looks(source(), queue.scope("g")),
+                 "peek() returned nothing, but messages may be pending");
 }
 
-TEST_P(CandidateConformance, AnUndrainedPartitionIsLookedAtAgain) {
+QUEEN_CHECK(CandidateConformance, AnUndrainedPartitionIsPolledAgain) {
     const OwnedQueue queue("orders");
     mark(source(), queue, "p1");
     Taken taken = take(source(), queue.scope("g"));
     const auto verdicts = all(taken, VerdictKind::took_acked, {}, false);
     settle(source(), queue.scope("g"), std::move(taken), verdicts);
-    EXPECT_TRUE(looks(source(), queue.scope("g")));
+    QUEEN_EXPECT(looks(source(), queue.scope("g")),
+                 "peek() returned nothing, but messages may be pending");
 }
 
-TEST_P(CandidateConformance, AForeignLeaseIsLookedAtWhenItEnds) {
+QUEEN_CHECK(CandidateConformance, ALeasedPartitionIsPolledWhenTheLeaseEnds) {
     const OwnedQueue queue("orders");
     mark(source(), queue, "p1");
     const SteadyTime until = clock().now() + 5s;
@@ -202,38 +214,43 @@ TEST_P(CandidateConformance, AForeignLeaseIsLookedAtWhenItEnds) {
     settle(source(), queue.scope("g"), std::move(taken), verdicts);
     const auto held = source().peek(queue.scope("g"));
     if (held.state == ReadyState::nothing) {
-        EXPECT_LE(held.next_due, until) << "it says nothing, and not when to ask again";
+        QUEEN_EXPECT(held.next_due <= until, "next_due is after the end of the lease");
     }
     clock().advance(5s + 1ms);
     (void)source().tick(clock().now());
-    EXPECT_TRUE(looks(source(), queue.scope("g")));
+    QUEEN_EXPECT(looks(source(), queue.scope("g")),
+                 "peek() returned nothing, but messages may be pending");
 }
 
-TEST_P(CandidateConformance, AForgottenScopeIsUnknownAgain) {
+QUEEN_CHECK(CandidateConformance, AForgottenScopeIsUnknownAgain) {
     const OwnedQueue queue("orders");
     mark(source(), queue, "p1");
     Taken taken = take(source(), queue.scope("g"));
     const auto verdicts = all(taken, VerdictKind::empty);
     settle(source(), queue.scope("g"), std::move(taken), verdicts);
     source().forget(kTenant, queue.name, "g");
-    EXPECT_TRUE(looks(source(), queue.scope("g")));
+    QUEEN_EXPECT(looks(source(), queue.scope("g")),
+                 "peek() returned nothing, but messages may be pending");
     source().forget(kTenant, queue.name, "");
-    EXPECT_TRUE(looks(source(), queue.scope("g")));
+    QUEEN_EXPECT(looks(source(), queue.scope("g")),
+                 "peek() returned nothing, but messages may be pending");
     source().forget(kTenant, "", "");
-    EXPECT_TRUE(looks(source(), queue.scope("g")));
+    QUEEN_EXPECT(looks(source(), queue.scope("g")),
+                 "peek() returned nothing, but messages may be pending");
 }
 
-TEST_P(CandidateConformance, ASelectionTakenBeforeAForgetSettlesAfterIt) {
+QUEEN_CHECK(CandidateConformance, SettleMayFollowForget) {
     const OwnedQueue queue("orders");
     mark(source(), queue, "p1");
     Taken taken = take(source(), queue.scope("g"));
     const auto verdicts = all(taken, VerdictKind::requeue);
     source().forget(kTenant, "", "");
     settle(source(), queue.scope("g"), std::move(taken), verdicts);
-    EXPECT_TRUE(looks(source(), queue.scope("g")));
+    QUEEN_EXPECT(looks(source(), queue.scope("g")),
+                 "peek() returned nothing, but messages may be pending");
 }
 
-TEST_P(CandidateConformance, VerdictsOnNamesItDidNotOfferAreHarmless) {
+QUEEN_CHECK(CandidateConformance, UnexpectedVerdictsAreHarmless) {
     const OwnedQueue queue("orders");
     mark(source(), queue, "p1");
     Taken taken = take(source(), queue.scope("g"));
@@ -242,11 +259,12 @@ TEST_P(CandidateConformance, VerdictsOnNamesItDidNotOfferAreHarmless) {
     verdicts.push_back({~0ull, "no such token", {}, VerdictKind::leased, false, 0, {}});
     verdicts.push_back({12345, "", {}, VerdictKind::empty, false, 0, {}});
     settle(source(), queue.scope("g"), std::move(taken), verdicts);
-    EXPECT_TRUE(looks(source(), queue.scope("g")) ||
-                source().peek(queue.scope("g")).next_due != SteadyTime::max());
+    QUEEN_EXPECT(looks(source(), queue.scope("g")) ||
+                     source().peek(queue.scope("g")).next_due != SteadyTime::max(),
+                 "peek() returned nothing, but messages may be pending");
 }
 
-TEST_P(CandidateConformance, NewsAboutWhatItDoesNotKnowIsHarmless) {
+QUEEN_CHECK(CandidateConformance, EventsForUnknownScopesAreHarmless) {
     const OwnedQueue queue("orders");
     source().released(queue.view(), "g", id_of(9), true);
     source().released(queue.view(), "g", {}, false);
@@ -256,30 +274,26 @@ TEST_P(CandidateConformance, NewsAboutWhatItDoesNotKnowIsHarmless) {
     const plugin::ReseedRow row{"p1", id_of(9)};
     (void)source().reseed_page(queue.scope("g"), 4711, {&row, 1});
     source().reseed_done(queue.scope("g"), 4711, false);
-    EXPECT_TRUE(looks(source(), queue.scope("g")));
+    QUEEN_EXPECT(looks(source(), queue.scope("g")),
+                 "peek() returned nothing, but messages may be pending");
 }
 
-TEST_P(CandidateConformance, ATickAsksForALaterOne) {
+QUEEN_CHECK(CandidateConformance, TicksLieInTheFuture) {
     const SteadyTime now = clock().now();
-    EXPECT_GT(source().tick(now), now);
+    QUEEN_EXPECT(source().tick(now) > now, "tick() did not return a future time");
 }
 
-TEST_P(CandidateConformance, FiguresAreNumbersWithNames) {
-    struct Figures final : plugin::Stats {
-        void add(std::string_view name, double value) override {
-            EXPECT_FALSE(name.empty());
-            EXPECT_TRUE(std::isfinite(value)) << name;
-        }
-    } figures;
+QUEEN_CHECK(CandidateConformance, MetricsAreValid) {
+    ValidStats stats;
     const OwnedQueue queue("orders");
     mark(source(), queue, "p1");
-    source().stats(figures);
+    source().stats(stats);
 }
 
 // Each thread settles each of its selections once, also those another thread forgets under it. What
 // this looks for is found by the sanitizers; that no pop is answered "nothing" for good is checked
 // at the end.
-TEST_P(CandidateConformance, CallsFromManyThreadsAtOnce) {
+QUEEN_CHECK(CandidateConformance, CallsMayRunConcurrently) {
     const OwnedQueue queues[] = {OwnedQueue("q0"), OwnedQueue("q1"), OwnedQueue("q2")};
     constexpr int kRounds = 400;
     std::atomic<int> wrong{0};
@@ -322,10 +336,11 @@ TEST_P(CandidateConformance, CallsFromManyThreadsAtOnce) {
             threads.emplace_back(work, seed);
         }
     }
-    EXPECT_EQ(wrong, 0);
+    QUEEN_EXPECT(wrong == 0, "take() returned an invalid selection");
     for (const OwnedQueue& queue : queues) {
         mark(source(), queue, "last");
-        EXPECT_TRUE(looks(source(), queue.scope("a"))) << queue.name;
+        QUEEN_EXPECT(looks(source(), queue.scope("a")),
+                     "peek() returned nothing, but messages may be pending");
     }
 }
 

@@ -1,4 +1,4 @@
-// tests/conformance/scripted_timers.hpp - the store that the suite of timer drivers runs against.
+// The store that the suite of timer drivers runs against.
 #pragma once
 #include <queen/plugin/testing.hpp>
 

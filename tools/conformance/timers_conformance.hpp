@@ -1,16 +1,13 @@
-// tests/conformance/timers_conformance.hpp - what every driver of timers must keep to, whoever
-// wrote it: what is due is fired once, nobody's trouble is counted against a timer but its own, and
-// after stop() there is silence. Depends on the public plugin headers and GoogleTest alone, so a
-// vendor adds timers_conformance.cpp to a test program and instantiates the suite:
+// The conformance checks for timer drivers. To run them on a class, add timers_conformance.cpp and
+// scripted_timers.cpp to a GoogleTest program and instantiate the suite:
 //
 //     INSTANTIATE_TEST_SUITE_P(Beat, TimersConformance, testing::Values(TimersSubject{"Class",
 //         [](std::shared_ptr<ScriptedTimers> store, std::shared_ptr<ManualClock> clock) {
 //             return LoadedDriver{std::make_shared<Beat>(Options{}, *clock, *store), nullptr, {}};
 //         }}), timers_name_of);
 #pragma once
+#include "check.hpp"
 #include "scripted_timers.hpp"
-
-#include <gtest/gtest.h>
 
 #include <functional>
 #include <memory>
@@ -36,11 +33,13 @@ struct TimersSubject {
     }
 };
 
+#ifndef QUEEN_STANDALONE_CHECKS
 inline std::string timers_name_of(const testing::TestParamInfo<TimersSubject>& info) {
     return info.param.name;
 }
+#endif
 
-class TimersConformance : public testing::TestWithParam<TimersSubject> {
+class TimersConformance : public Suite<TimersSubject> {
 protected:
     void SetUp() override { load(); }
     void TearDown() override { finish(); }

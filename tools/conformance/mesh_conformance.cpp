@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <atomic>
-#include <cmath>
 #include <thread>
 
 namespace queen::conformance {
@@ -67,7 +66,7 @@ struct PeerCount final : plugin::Peers {
 
 void MeshConformance::start(std::size_t count) {
     loaded_ = GetParam().load(count);
-    ASSERT_EQ(loaded_.nodes.size(), count) << "the subject could not be loaded";
+    require(loaded_.nodes.size() == count, "the plugin could not be loaded");
     running_.assign(count, false);
     for (std::size_t n = 0; n < count; ++n) {
         link(n).start();
@@ -83,7 +82,8 @@ void MeshConformance::start(std::size_t count) {
             return peers.connected >= count - 1;
         });
     };
-    ASSERT_TRUE(plugin::eventually(connected)) << "the links do not reach each other";
+    require(plugin::eventually(connected),
+            "the links did not connect to each other; check their options");
 }
 
 void MeshConformance::TearDown() {
@@ -91,7 +91,7 @@ void MeshConformance::TearDown() {
         stop(n);
     }
     if (loaded_.faults) {
-        EXPECT_EQ(loaded_.faults(), "");
+        QUEEN_EXPECT(loaded_.faults().empty(), "contract violations: " + loaded_.faults());
     }
 }
 
@@ -112,58 +112,56 @@ void MeshConformance::publish(std::size_t from, const std::vector<OwnedHint>& hi
 }
 
 void MeshConformance::expect_heard(std::size_t n, const std::vector<OwnedHint>& hints) {
-    EXPECT_TRUE(host(n).await(hints)) << "link " << n << " misses some";
+    QUEEN_EXPECT(host(n).await(hints), "a published hint did not arrive");
     for (const OwnedHint& heard : host(n).hints()) {
-        EXPECT_NE(std::find(hints.begin(), hints.end(), heard), hints.end())
-            << "link " << n << " heard what nobody said: kind " << static_cast<int>(heard.kind)
-            << " queue " << heard.queue << " partition " << heard.partition << " group "
-            << heard.group << " subject " << heard.subject;
+        QUEEN_EXPECT(std::find(hints.begin(), hints.end(), heard) != hints.end(),
+                     "received an unexpected hint for queue " + heard.queue);
     }
 }
 
-TEST_P(MeshConformance, HintsOfEveryKindAreHeardByEachOther) {
-    ASSERT_NO_FATAL_FAILURE(start(3));
+QUEEN_CHECK(MeshConformance, EveryKindOfHintReachesAllPeers) {
+    start(3);
     const auto hints = one_of_each();
     publish(0, hints);
     expect_heard(1, hints);
     expect_heard(2, hints);
 }
 
-TEST_P(MeshConformance, NobodyHearsItselfAndNobodyPassesOn) {
-    ASSERT_NO_FATAL_FAILURE(start(3));
+QUEEN_CHECK(MeshConformance, HintsAreNotEchoedOrForwarded) {
+    start(3);
     const auto hints = one_of_each();
     publish(0, hints);
-    ASSERT_TRUE(host(1).await(hints));
-    ASSERT_TRUE(host(2).await(hints));
+    require(host(1).await(hints), "a published hint did not arrive");
+    require(host(2).await(hints), "a published hint did not arrive");
     // What the two would pass on comes before what they say now.
     publish(1, {stored("last", "1")});
     publish(2, {stored("last", "2")});
     expect_heard(0, {stored("last", "1"), stored("last", "2")});
 }
 
-TEST_P(MeshConformance, SomebodyListensOnlyWhereThereIsSomebody) {
-    ASSERT_NO_FATAL_FAILURE(start(2));
-    EXPECT_TRUE(link(0).listened());
-    EXPECT_TRUE(link(1).listened());
+QUEEN_CHECK(MeshConformance, ListenedIsTrueWithPeers) {
+    start(2);
+    QUEEN_EXPECT(link(0).listened(), "listened() is false with a connected peer");
+    QUEEN_EXPECT(link(1).listened(), "listened() is false with a connected peer");
 }
 
 // Whatever one said before it reached the other is lost; the other's broker has to look.
-TEST_P(MeshConformance, WhoIsReachedTellsThatHintsMayHaveBeenMissed) {
-    ASSERT_NO_FATAL_FAILURE(start(2));
-    EXPECT_TRUE(host(0).await_missed(1));
-    EXPECT_TRUE(host(1).await_missed(1));
+QUEEN_CHECK(MeshConformance, ANewConnectionReportsMissedHints) {
+    start(2);
+    QUEEN_EXPECT(host(0).await_missed(1), "missed() was not called");
+    QUEEN_EXPECT(host(1).await_missed(1), "missed() was not called");
 }
 
-TEST_P(MeshConformance, WithoutPeersItIsSilent) {
-    ASSERT_NO_FATAL_FAILURE(start(1));
-    EXPECT_FALSE(link(0).listened());
+QUEEN_CHECK(MeshConformance, WithoutPeersItIsSilent) {
+    start(1);
+    QUEEN_EXPECT(!link(0).listened(), "listened() is true without a peer");
     publish(0, one_of_each());
     publish(0, {});
-    EXPECT_TRUE(host(0).hints().empty());
+    QUEEN_EXPECT(host(0).hints().empty(), "the link received its own hints");
 }
 
-TEST_P(MeshConformance, NamesSurviveByteForByte) {
-    ASSERT_NO_FATAL_FAILURE(start(2));
+QUEEN_CHECK(MeshConformance, NamesArePreservedByteForByte) {
+    start(2);
     const std::vector<std::string> names{"p",
                                          " p ",
                                          "äöü-日本-\xF0\x9F\x90\x9D",
@@ -189,16 +187,16 @@ TEST_P(MeshConformance, NamesSurviveByteForByte) {
     expect_heard(1, hints);
 }
 
-TEST_P(MeshConformance, ATenantThatIsNotSaidStaysUnsaid) {
-    ASSERT_NO_FATAL_FAILURE(start(2));
+QUEEN_CHECK(MeshConformance, AnEmptyTenantStaysEmpty) {
+    start(2);
     OwnedHint hint = stored("orders", "p1");
     hint.tenant.clear();
     publish(0, {hint});
     expect_heard(1, {hint});
 }
 
-TEST_P(MeshConformance, AFewHundredHintsAtOnceAllArriveAtAnIdleMesh) {
-    ASSERT_NO_FATAL_FAILURE(start(2));
+QUEEN_CHECK(MeshConformance, ABurstOfHintsArrives) {
+    start(2);
     std::vector<OwnedHint> hints;
     for (int i = 0; i < 300; ++i) {
         hints.push_back(stored("orders", "p" + std::to_string(i)));
@@ -209,36 +207,36 @@ TEST_P(MeshConformance, AFewHundredHintsAtOnceAllArriveAtAnIdleMesh) {
     expect_heard(0, hints);
 }
 
-TEST_P(MeshConformance, StopEndsHearing) {
-    ASSERT_NO_FATAL_FAILURE(start(3));
+QUEEN_CHECK(MeshConformance, NoHintsArriveAfterStop) {
+    start(3);
     stop(1);
     const std::size_t before = host(1).calls();
     publish(0, {stored("orders", "p1")});
-    ASSERT_TRUE(host(2).await(std::vector{stored("orders", "p1")}));
-    EXPECT_EQ(host(1).calls(), before);
+    require(host(2).await(std::vector{stored("orders", "p1")}), "a published hint did not arrive");
+    QUEEN_EXPECT(host(1).calls() == before, "heard() was called after stop()");
 }
 
 // Brokers answer who pushed before they stop, so the last hint is as good as any.
-TEST_P(MeshConformance, WhatWasPublishedBeforeTheStopIsHeard) {
-    ASSERT_NO_FATAL_FAILURE(start(2));
+QUEEN_CHECK(MeshConformance, StopFlushesPublishedHints) {
+    start(2);
     const std::vector hints{stored("orders", "last"), of_kind(HintKind::configured, "orders")};
     publish(0, hints);
     stop(0);
     expect_heard(1, hints);
 }
 
-TEST_P(MeshConformance, AfterItsStopALinkIsSilent) {
-    ASSERT_NO_FATAL_FAILURE(start(2));
+QUEEN_CHECK(MeshConformance, AStoppedLinkIsSilent) {
+    start(2);
     stop(0);
-    EXPECT_FALSE(link(0).listened());
+    QUEEN_EXPECT(!link(0).listened(), "listened() is true without a peer");
     publish(0, one_of_each());
     PeerCount peers;
     link(0).peers(peers);
-    EXPECT_EQ(peers.connected, 0u);
+    QUEEN_EXPECT(peers.connected == 0u, "a peer is still connected after stop()");
 }
 
-TEST_P(MeshConformance, ALinkOutlivesItsPeers) {
-    ASSERT_NO_FATAL_FAILURE(start(3));
+QUEEN_CHECK(MeshConformance, ALinkOutlivesItsPeers) {
+    start(3);
     stop(2);
     stop(1);
     for (int i = 0; i < 100; ++i) {
@@ -247,34 +245,29 @@ TEST_P(MeshConformance, ALinkOutlivesItsPeers) {
     (void)link(0).listened();
 }
 
-TEST_P(MeshConformance, FiguresAndPeersAreSound) {
-    ASSERT_NO_FATAL_FAILURE(start(2));
+QUEEN_CHECK(MeshConformance, MetricsAndPeersAreValid) {
+    start(2);
     publish(0, one_of_each());
-    ASSERT_TRUE(host(1).await(one_of_each()));
-    struct Figures final : plugin::Stats {
-        void add(std::string_view name, double value) override {
-            EXPECT_FALSE(name.empty());
-            EXPECT_TRUE(std::isfinite(value)) << name;
-        }
-    } figures;
+    require(host(1).await(one_of_each()), "a published hint did not arrive");
+    ValidStats stats;
     struct Sound final : plugin::Peers {
         void add(const plugin::Peer& peer) override {
-            EXPECT_FALSE(peer.address.empty());
-            EXPECT_LE(peer.address.size(), 255u);
-            EXPECT_LE(peer.server_id.size(), 255u);
-            EXPECT_GE(peer.silent.count(), 0);
+            QUEEN_EXPECT(!peer.address.empty(), "a peer address must have 1 to 255 bytes");
+            QUEEN_EXPECT(peer.address.size() <= 255u, "a peer address must have 1 to 255 bytes");
+            QUEEN_EXPECT(peer.server_id.size() <= 255u, "a server id has over 255 bytes");
+            QUEEN_EXPECT(peer.silent.count() >= 0, "a peer has a negative silent time");
         }
     } sound;
     for (std::size_t n : {0u, 1u}) {
-        link(n).stats(figures);
+        link(n).stats(stats);
         link(n).peers(sound);
     }
 }
 
 // What this looks for is found by the sanitizers; that nothing is heard once stop() has returned
 // is checked at the end.
-TEST_P(MeshConformance, ManyThreadsPublishWhileStopComes) {
-    ASSERT_NO_FATAL_FAILURE(start(2));
+QUEEN_CHECK(MeshConformance, StopMayRunDuringPublish) {
+    start(2);
     constexpr int kRounds = 2'000;
     std::atomic<bool> stopped{false};
     const auto work = [&](std::size_t from, int name) {
@@ -292,13 +285,13 @@ TEST_P(MeshConformance, ManyThreadsPublishWhileStopComes) {
         for (int name = 0; name < 4; ++name) {
             threads.emplace_back(work, name % 2, name);
         }
-        EXPECT_TRUE(host(0).await(std::size_t{1}));
-        EXPECT_TRUE(host(1).await(std::size_t{1}));
+        QUEEN_EXPECT(host(0).await(std::size_t{1}), "a published hint did not arrive");
+        QUEEN_EXPECT(host(1).await(std::size_t{1}), "a published hint did not arrive");
         stop(0);
         heard = host(0).calls();
         stopped = true;
     }
-    EXPECT_EQ(host(0).calls(), heard);
+    QUEEN_EXPECT(host(0).calls() == heard, "heard() was called after stop()");
 }
 
 } // namespace queen::conformance

@@ -1,6 +1,5 @@
-// tests/conformance/mesh_conformance.hpp - what every mesh must keep to, whoever wrote it and
-// whatever its hints travel over. Depends on the public plugin headers and GoogleTest alone, so a
-// vendor adds mesh_conformance.cpp to a test program and instantiates the suite:
+// The conformance checks for meshes. To run them on a class, add mesh_conformance.cpp to a
+// GoogleTest program and instantiate the suite:
 //
 //     INSTANTIATE_TEST_SUITE_P(Carrier, MeshConformance, testing::Values(MeshSubject{"Class",
 //         [](std::size_t count) {
@@ -9,9 +8,9 @@
 //             return all;
 //         }}), mesh_name_of);
 #pragma once
-#include <queen/plugin/testing.hpp>
+#include "check.hpp"
 
-#include <gtest/gtest.h>
+#include <queen/plugin/testing.hpp>
 
 #include <cstddef>
 #include <functional>
@@ -44,11 +43,13 @@ struct MeshSubject {
     }
 };
 
+#ifndef QUEEN_STANDALONE_CHECKS
 inline std::string mesh_name_of(const testing::TestParamInfo<MeshSubject>& info) {
     return info.param.name;
 }
+#endif
 
-class MeshConformance : public testing::TestWithParam<MeshSubject> {
+class MeshConformance : public Suite<MeshSubject> {
 protected:
     /// Makes `count` links, starts them and returns when they reach each other.
     void start(std::size_t count);

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <atomic>
 #include <chrono>
-#include <cmath>
 #include <thread>
 #include <utility>
 
@@ -18,7 +17,7 @@ void TimersConformance::load() {
     clock_ = std::make_shared<plugin::ManualClock>();
     store_ = std::make_shared<ScriptedTimers>(*clock_);
     loaded_ = GetParam().load(store_, clock_);
-    ASSERT_NE(loaded_.driver, nullptr) << "the subject could not be loaded";
+    require(loaded_.driver != nullptr, "the plugin could not be loaded");
     store_->attach(loaded_.driver.get());
     next_tick_ = clock_->now();
 }
@@ -32,9 +31,9 @@ void TimersConformance::finish() {
     while (store_->answer_one()) {
     }
     (void)loaded_.driver->tick(clock_->now());
-    EXPECT_EQ(store_->violations(), "");
+    QUEEN_EXPECT(store_->violations().empty(), store_->violations());
     if (loaded_.faults) {
-        EXPECT_EQ(loaded_.faults(), "");
+        QUEEN_EXPECT(loaded_.faults().empty(), "contract violations: " + loaded_.faults());
     }
     loaded_ = {};
 }
@@ -86,65 +85,65 @@ void TimersConformance::run_for(Nanoseconds time) {
 
 using State = ScriptedTimers::State;
 
-TEST_P(TimersConformance, WhatIsDueIsFiredAndItsBatchForgotten) {
+QUEEN_CHECK(TimersConformance, DueTimersFireAndBatchesAreReleased) {
     for (int i = 0; i < 20; ++i) {
         store().add("t" + std::to_string(i % 3), "q" + std::to_string(i % 7), -1s);
     }
-    EXPECT_TRUE(run([&] { return store().all(State::fired); }, 60s));
-    EXPECT_TRUE(run([&] { return store().unreleased() == 0; }, 60s));
+    QUEEN_EXPECT(run([&] { return store().all(State::fired); }, 60s), "due timers did not fire");
+    QUEEN_EXPECT(run([&] { return store().unreleased() == 0; }, 60s), "a batch was never released");
 }
 
-TEST_P(TimersConformance, AnswersMayComeInsideOfTheCall) {
+QUEEN_CHECK(TimersConformance, ResultsMayArriveDuringTheCall) {
     store().answer_inside(true);
     for (int i = 0; i < 20; ++i) {
         store().add("t", "q" + std::to_string(i), -1s);
     }
-    EXPECT_TRUE(run([&] { return store().all(State::fired); }, 60s));
-    EXPECT_TRUE(run([&] { return store().unreleased() == 0; }, 60s));
+    QUEEN_EXPECT(run([&] { return store().all(State::fired); }, 60s), "due timers did not fire");
+    QUEEN_EXPECT(run([&] { return store().unreleased() == 0; }, 60s), "a batch was never released");
 }
 
-TEST_P(TimersConformance, WhatItIsToldOfIsFiredWhenItIsDue) {
+QUEEN_CHECK(TimersConformance, AScheduledTimerFiresOnTime) {
     for (const Nanoseconds after : {Nanoseconds(200ms), Nanoseconds(5s)}) {
         run_for(10s); // idle
         store().add("t", "q", after);
         const SteadyTime due = clock_->now() + after;
         driver().scheduled(due);
-        ASSERT_TRUE(run([&] { return store().all(State::fired); }, 60s));
-        EXPECT_GE(clock_->now(), due);
-        EXPECT_LE(clock_->now(), due + 500ms) << "told " << after.count() << " ns ahead";
+        require(run([&] { return store().all(State::fired); }, 60s), "due timers did not fire");
+        QUEEN_EXPECT(clock_->now() >= due, "the timer fired early");
+        QUEEN_EXPECT(clock_->now() <= due + 500ms, "the timer fired over 500 ms late");
     }
 }
 
-TEST_P(TimersConformance, WhatNobodyToldItIsFoundWithinAMinute) {
+QUEEN_CHECK(TimersConformance, AnUnannouncedTimerFiresWithinAMinute) {
     run_for(100s); // idle for long
     store().add("t", "q", 0s);
-    EXPECT_TRUE(run([&] { return store().all(State::fired); }, 60s));
+    QUEEN_EXPECT(run([&] { return store().all(State::fired); }, 60s), "due timers did not fire");
 }
 
-TEST_P(TimersConformance, ABacklogOfManyTenantsIsDrained) {
+QUEEN_CHECK(TimersConformance, ABacklogOfManyTenantsIsDrained) {
     for (int i = 0; i < 2'000; ++i) {
         store().add("t" + std::to_string(i % 40), "q" + std::to_string(i % 5), -1s);
     }
-    EXPECT_TRUE(run([&] { return store().all(State::fired); }, 300s));
-    EXPECT_TRUE(run([&] { return store().unreleased() == 0; }, 60s));
+    QUEEN_EXPECT(run([&] { return store().all(State::fired); }, 300s), "due timers did not fire");
+    QUEEN_EXPECT(run([&] { return store().unreleased() == 0; }, 60s), "a batch was never released");
 }
 
-TEST_P(TimersConformance, WhileFiringIsSwitchedOffNothingHappensAndNothingCounts) {
+QUEEN_CHECK(TimersConformance, APauseCostsNoAttempts) {
     store().outcome(TimerOutcome::paused);
     for (int i = 0; i < 10; ++i) {
         store().add("t", "q" + std::to_string(i), -1s);
     }
     run_for(300s);
-    EXPECT_TRUE(store().all(State::waiting));
+    QUEEN_EXPECT(store().all(State::waiting), "a timer fired during the pause");
     store().outcome(TimerOutcome::ok);
-    EXPECT_TRUE(run([&] { return store().all(State::fired); }, 120s));
-    EXPECT_TRUE(run([&] { return store().unreleased() == 0; }, 60s));
+    QUEEN_EXPECT(run([&] { return store().all(State::fired); }, 120s), "due timers did not fire");
+    QUEEN_EXPECT(run([&] { return store().unreleased() == 0; }, 60s), "a batch was never released");
     for (const auto& row : store().rows()) {
-        EXPECT_EQ(row.attempts, 0);
+        QUEEN_EXPECT(row.attempts == 0, "an attempt was counted without a permanent error");
     }
 }
 
-TEST_P(TimersConformance, F41_ADatabaseThatIsAwayCountsAgainstNoTimer) {
+QUEEN_CHECK(TimersConformance, AnOutageCostsNoAttempts) {
     for (int i = 0; i < 10; ++i) {
         store().add("t", "q" + std::to_string(i), -1s);
     }
@@ -157,46 +156,50 @@ TEST_P(TimersConformance, F41_ADatabaseThatIsAwayCountsAgainstNoTimer) {
         run_for(60s);
     }
     store().outcome(TimerOutcome::ok);
-    EXPECT_TRUE(run([&] { return store().all(State::fired); }, 300s));
-    EXPECT_TRUE(run([&] { return store().unreleased() == 0; }, 60s));
+    QUEEN_EXPECT(run([&] { return store().all(State::fired); }, 300s), "due timers did not fire");
+    QUEEN_EXPECT(run([&] { return store().unreleased() == 0; }, 60s), "a batch was never released");
     for (const auto& row : store().rows()) {
-        EXPECT_EQ(row.attempts, 0);
+        QUEEN_EXPECT(row.attempts == 0, "an attempt was counted without a permanent error");
     }
 }
 
-TEST_P(TimersConformance, F40_WhatCanNeverBeFiredHoldsNobodyUpAndIsFiledInTheEnd) {
+QUEEN_CHECK(TimersConformance, AFailingTimerBecomesADeadLetter) {
     add_overdue(20, [](int i, ScriptedTimers::Row& row) { row.poison = i == 7; });
-    EXPECT_TRUE(run([&] { return store().count(State::fired) == 19; }, 300s));
-    EXPECT_TRUE(run([&] { return store().count(State::filed) == 1; }, std::chrono::hours(2)));
-    EXPECT_EQ(store().rows()[7].state, State::filed);
-    EXPECT_GT(store().rows()[7].attempts, 1) << "it has more than one attempt";
+    QUEEN_EXPECT(run([&] { return store().count(State::fired) == 19; }, 300s),
+                 "due timers did not fire");
+    QUEEN_EXPECT(run([&] { return store().count(State::filed) == 1; }, std::chrono::hours(2)),
+                 "the timer did not become a dead letter");
+    QUEEN_EXPECT(store().rows()[7].state == State::filed, "the timer did not become a dead letter");
+    QUEEN_EXPECT(store().rows()[7].attempts > 1, "the timer was not retried");
 }
 
-TEST_P(TimersConformance, WhatOthersKeepLockedHoldsNobodyUpAndCountsNothing) {
+QUEEN_CHECK(TimersConformance, ALockedTimerBlocksNoOthers) {
     add_overdue(20, [](int i, ScriptedTimers::Row& row) { row.locked = i == 7; });
-    EXPECT_TRUE(run([&] { return store().count(State::fired) == 19; }, 300s));
+    QUEEN_EXPECT(run([&] { return store().count(State::fired) == 19; }, 300s),
+                 "due timers did not fire");
     store().unlock();
-    EXPECT_TRUE(run([&] { return store().all(State::fired); }, 300s));
-    EXPECT_TRUE(run([&] { return store().unreleased() == 0; }, 60s));
-    EXPECT_EQ(store().rows()[7].attempts, 0);
+    QUEEN_EXPECT(run([&] { return store().all(State::fired); }, 300s), "due timers did not fire");
+    QUEEN_EXPECT(run([&] { return store().unreleased() == 0; }, 60s), "a batch was never released");
+    QUEEN_EXPECT(store().rows()[7].attempts == 0,
+                 "an attempt was counted without a permanent error");
 }
 
-TEST_P(TimersConformance, WhatIsStaleOrInTheLogAlreadyIsOver) {
+QUEEN_CHECK(TimersConformance, StaleAndDuplicateTimersAreFinished) {
     add_overdue(9, [](int i, ScriptedTimers::Row& row) {
         row.cancelled = i % 3 == 0;
         row.duplicate = i % 3 == 1;
     });
-    EXPECT_TRUE(run([&] { return store().all(State::fired); }, 60s));
-    EXPECT_TRUE(run([&] { return store().unreleased() == 0; }, 60s));
+    QUEEN_EXPECT(run([&] { return store().all(State::fired); }, 60s), "due timers did not fire");
+    QUEEN_EXPECT(run([&] { return store().unreleased() == 0; }, 60s), "a batch was never released");
     for (const auto& row : store().rows()) {
-        EXPECT_EQ(row.attempts, 0);
+        QUEEN_EXPECT(row.attempts == 0, "an attempt was counted without a permanent error");
     }
 }
 
-TEST_P(TimersConformance, AfterItsStopItBeginsNoCallWhereverItIs) {
+QUEEN_CHECK(TimersConformance, NoCallStartsAfterStop) {
     for (int steps = 0; steps < 40; ++steps) {
         if (steps > 0) {
-            ASSERT_NO_FATAL_FAILURE(load());
+            load();
         }
         for (int i = 0; i < 5; ++i) {
             store().add("t", "q" + std::to_string(i), -1s);
@@ -205,11 +208,10 @@ TEST_P(TimersConformance, AfterItsStopItBeginsNoCallWhereverItIs) {
             step();
         }
         finish(); // looks for calls after the stop
-        ASSERT_FALSE(HasFailure()) << "after " << steps << " steps";
     }
 }
 
-TEST_P(TimersConformance, AHostThatSaysNoIsNotAskedInALoop) {
+QUEEN_CHECK(TimersConformance, RejectedCallsAreNotRetriedInALoop) {
     store().add("t", "q", -1s);
     for (int steps = 0; steps < 12; ++steps) {
         step();
@@ -217,33 +219,28 @@ TEST_P(TimersConformance, AHostThatSaysNoIsNotAskedInALoop) {
     store().refuse(true);
     store().add("t", "q2", -1s);
     run_for(60s);
-    EXPECT_LE(store().refused(), 6'000u) << "more often than each 10 ms";
+    QUEEN_EXPECT(store().refused() <= 6'000u, "the driver retried more often than every 10 ms");
 }
 
-TEST_P(TimersConformance, TicksLieInTheFuture) {
+QUEEN_CHECK(TimersConformance, TicksLieInTheFuture) {
     for (int i = 0; i < 100; ++i) {
         const SteadyTime now = clock_->now();
-        EXPECT_GT(driver().tick(now), now);
+        QUEEN_EXPECT(driver().tick(now) > now, "tick() did not return a future time");
         (void)store().answer_one();
         clock_->advance(10ms);
     }
 }
 
-TEST_P(TimersConformance, FiguresAreNumbersWithNames) {
-    struct Figures final : plugin::Stats {
-        void add(std::string_view name, double value) override {
-            EXPECT_FALSE(name.empty());
-            EXPECT_TRUE(std::isfinite(value)) << name;
-        }
-    } figures;
+QUEEN_CHECK(TimersConformance, MetricsAreValid) {
+    ValidStats stats;
     store().add("t", "q", -1s);
     run_for(10s);
-    driver().stats(figures);
+    driver().stats(stats);
 }
 
 // One thread ticks, two answer, two schedule, and stop() comes from a sixth. What this looks for
 // is found by the sanitizers; that all is fired, once, is checked at the end.
-TEST_P(TimersConformance, CallsFromManyThreadsAtOnce) {
+QUEEN_CHECK(TimersConformance, CallsMayRunConcurrently) {
     constexpr int kEach = 200;
     std::atomic<bool> over{false};
     bool all = false;
@@ -276,7 +273,7 @@ TEST_P(TimersConformance, CallsFromManyThreadsAtOnce) {
         store().no_more_calls();
         over = true;
     }
-    EXPECT_TRUE(all);
+    QUEEN_EXPECT(all, "due timers did not fire");
 }
 
 } // namespace queen::conformance

@@ -1,0 +1,72 @@
+// `queenctl plugin new` and `queenctl plugin test`, run as a vendor runs them.
+#include "app/embedded/child_process.hpp"
+#include "support/postgres.hpp"
+
+#include <gmock/gmock.h>
+#include <sys/wait.h>
+
+namespace queen {
+namespace {
+
+using testing::HasSubstr;
+
+class PluginKit : public testing::Test {
+protected:
+    /// Runs a command in the test's directory, checks its exit status and returns its output.
+    std::string shell(const std::string& command, int status = 0) const {
+        const auto finished =
+            app::run({.arguments = {"/bin/sh", "-ec", "cd \"$0\"; PATH=\"$1:$PATH\"; " + command,
+                                    directory_.path(), QUEEN_BIN_DIR},
+                      .environment = {"FIXTURES=" QUEEN_TEST_FIXTURE_DIR}})
+                .value();
+        EXPECT_EQ(finished.status, W_EXITCODE(status, 0)) << command << "\n" << finished.output;
+        return finished.output;
+    }
+
+    test::TempDirectory directory_;
+};
+
+TEST_F(PluginKit, ANewProjectBuildsAndPasses) {
+    shell("queenctl plugin new by-prefix");
+    EXPECT_LT(std::stoi(shell("wc -l < by-prefix/plugin.cpp")), 40);
+    shell("cd by-prefix; cmake -B build -G Ninja -DCMAKE_BUILD_TYPE=None " QUEEN_VENDOR_FLAGS
+          "; cmake --build build");
+    EXPECT_THAT(shell("queenctl plugin test by-prefix/build/by-prefix.so --partitions urgent-1"),
+                HasSubstr("com.example.by-prefix passed 27 of 27 checks"));
+}
+
+TEST_F(PluginKit, NewOverwritesNothingAndRejectsInvalidNames) {
+    shell("mkdir mine; echo precious > mine/plugin.cpp");
+    for (const std::string name : {"mine", "''", "mine/x", "'a b'", "1st", "all"}) {
+        shell("queenctl plugin new " + name, 2);
+    }
+    EXPECT_EQ(shell("ls -d */; cat mine/*"), "mine/\nprecious\n");
+}
+
+TEST_F(PluginKit, ReportsASourceThatStopsWorking) {
+    const std::string command =
+        "queenctl plugin test \"$FIXTURES/faulty.so\" --filter sustained --options ";
+    EXPECT_THAT(shell(command + "'then: stall'", 1), HasSubstr("undelivered after"));
+    EXPECT_THAT(shell(command + "'then: throw'", 1), HasSubstr("violations: error_return="));
+    EXPECT_THAT(shell(command + "'then: exit'", 1), HasSubstr("exited with status 0"));
+    EXPECT_THAT(shell(command + "'then: die' --json", 1),
+                HasSubstr(R"("passed":false,"failures":["crashed: Killed"])"));
+}
+
+TEST_F(PluginKit, ExplainsWhyAPluginCannotBeTested) {
+    EXPECT_THAT(shell("queenctl plugin test absent", 1), HasSubstr("absent"));
+    EXPECT_THAT(shell("queenctl plugin test meshpg", 1), HasSubstr("--database"));
+    const std::string ranked = "queenctl plugin test ranked ";
+    EXPECT_THAT(shell(ranked + "--options 'order: new'", 1), HasSubstr("not a valid order"));
+    EXPECT_THAT(shell(ranked + "--options order=fair", 2), HasSubstr("name: value"));
+    EXPECT_THAT(shell(ranked + "--filter typo", 2), HasSubstr("matches no check"));
+}
+
+TEST_F(PluginKit, TheDatabaseMeshPasses) {
+    const std::string conninfo = test::TestPostgres::shared().conninfo();
+    EXPECT_THAT(shell("queenctl plugin test meshpg --database \"" + conninfo + '"'),
+                HasSubstr("passed 15 of 15 checks"));
+}
+
+} // namespace
+} // namespace queen

@@ -1,0 +1,280 @@
+// Plays the broker's part around a source, with a fixed seed and simulated time. Each step advances
+// every pop and reseed by one phase, so pushes and acks land between a read and its report. The
+// broker's own fallback scans are left out, because they would hide a source that loses partitions.
+#include "delivery.hpp"
+
+#include "simulated_queue.hpp"
+
+#include <array>
+#include <deque>
+#include <random>
+
+namespace queen::conformance {
+namespace {
+
+using namespace std::chrono_literals;
+using plugin::Pick;
+using plugin::Verdict;
+using plugin::VerdictKind;
+
+constexpr plugin::Queue kQueue{"00000000-0000-0000-0000-000000000001\x1forders",
+                               "00000000-0000-0000-0000-000000000001", "orders"};
+constexpr std::array<std::string_view, 2> kGroups{"billing", "shipping"};
+constexpr auto kStep = 100ms;
+/// Long enough for a source that does a full reseed every five minutes.
+constexpr auto kDeadline = 10min;
+constexpr std::size_t kPageRows = 32;
+
+/// The percentage of operations that each event affects.
+struct Chances {
+    unsigned failed_claim = 0;
+    unsigned nack = 0;
+    unsigned lost_consumer = 0;
+    unsigned other_broker = 0; ///< a push or an ack that the source is not notified of
+    unsigned failed_reseed = 0;
+};
+
+class Delivery : public Suite<DeliverySubject> {
+protected:
+    void start(Chances chances = {}, Nanoseconds delay = {}) {
+        chances_ = chances;
+        delay_ = delay;
+        loaded_ = GetParam().load(
+            [this](const plugin::Scope& scope, plugin::Ticket ticket, Nanoseconds window) {
+                // The database widens a window by two minutes.
+                auto rows = queue_->pending(scope.group, window > 0s ? window + 2min : window);
+                reseeds_.push_back({std::string(scope.group), ticket, std::move(rows)});
+            });
+        queue_.emplace(*loaded_.clock, delay);
+        names_ = GetParam().partitions;
+        names_.insert(names_.end(), {"Default", "42", "a b/c:d", "日本", std::string(255, 'x')});
+        for (int i = 0; i < 40; ++i) {
+            names_.push_back("customer" + std::to_string(i % 5) + "-" + std::to_string(i));
+        }
+        for (const auto group : kGroups) {
+            for (const std::uint32_t partitions : {1U, 1U, 4U}) {
+                consumers_.push_back({.take = {{kQueue, group}, 0, partitions, 20, 16}});
+            }
+        }
+    }
+
+    /// Pushes at random while the consumers run.
+    void produce(Nanoseconds duration) {
+        for (auto steps = duration / kStep; steps > 0; --steps) {
+            if (chance(50)) {
+                // Many pushes go to a few partitions, so that they collide with claims.
+                const auto& name = names_[random_() % (chance(50) ? 3 : names_.size())];
+                const plugin::Mark mark = queue_->push(name, 1 + random_() % 8);
+                if (!chance(chances_.other_broker)) {
+                    source().mark(kQueue, {}, plugin::Origin::push, {&mark, 1});
+                }
+            }
+            step();
+        }
+    }
+
+    /// Runs the consumers until every group has acknowledged every message.
+    void drain() {
+        const SteadyTime deadline = loaded_.clock->now() + kDeadline;
+        for (const auto group : kGroups) {
+            for (auto left = queue_->pending(group); !left.empty(); left = queue_->pending(group)) {
+                require(loaded_.clock->now() < deadline,
+                        "undelivered after " + std::to_string(kDeadline.count()) +
+                            " simulated minutes: " + std::to_string(left[0].backlog->messages) +
+                            " messages in partition \"" + std::string(left[0].partition) +
+                            "\" (partitions affected: " + std::to_string(left.size()) + ")");
+                for (auto steps = 1s / kStep; steps > 0; --steps) {
+                    step();
+                }
+            }
+        }
+    }
+
+    /// A later push would hide a lost partition, so the queue has to drain after each burst.
+    void run_bursts() {
+        for (int i = 0; i < 10; ++i) {
+            produce(5s);
+            drain();
+        }
+    }
+
+    void TearDown() override {
+        QUEEN_EXPECT(loaded_.faults().empty(), "contract violations: " + loaded_.faults());
+    }
+    plugin::CandidateSource& source() { return *loaded_.source; }
+
+    std::optional<SimulatedQueue> queue_;
+    std::vector<std::string> names_;
+
+private:
+    struct Consumer {
+        plugin::Take take;
+        void (Delivery::*next)(Consumer&) = &Delivery::select;
+        plugin::Selection selection{};
+        std::vector<plugin::NameList::Entry> candidates{};
+        std::vector<Verdict> verdicts{};
+    };
+    struct Reseed {
+        std::string group;
+        plugin::Ticket ticket;
+        std::vector<plugin::ReseedRow> rows;
+        std::size_t sent = 0;
+    };
+
+    bool chance(unsigned percent) { return random_() % 100 < percent; }
+
+    void step() {
+        loaded_.clock->advance(kStep);
+        source().tick(loaded_.clock->now());
+        if (!reseeds_.empty() && !send_page(reseeds_.front())) {
+            reseeds_.pop_front();
+        }
+        for (Consumer& consumer : consumers_) {
+            (this->*consumer.next)(consumer);
+        }
+    }
+
+    /// @return whether another page follows
+    bool send_page(Reseed& reseed) {
+        const plugin::Scope scope{kQueue, reseed.group};
+        bool complete = false;
+        if (!chance(chances_.failed_reseed)) {
+            const auto page =
+                std::span(reseed.rows)
+                    .subspan(reseed.sent, std::min(kPageRows, reseed.rows.size() - reseed.sent));
+            reseed.sent += page.size();
+            complete = reseed.sent == reseed.rows.size();
+            source().configured(kQueue, {delay_, 0s, loaded_.clock->now(), 0});
+            if (source().reseed_page(scope, reseed.ticket, page) && !complete) {
+                return true;
+            }
+        }
+        source().reseed_done(scope, reseed.ticket, complete);
+        return false;
+    }
+
+    void select(Consumer& consumer) {
+        plugin::Take& take = consumer.take;
+        if (take.round == 0 && source().peek(take.scope).state == plugin::ReadyState::nothing) {
+            return;
+        }
+        take.limit = take.round == 0 ? std::max(16U, 8 * take.partitions) : 256;
+        plugin::NameList names(take.limit);
+        consumer.selection = source().take(take, names);
+        consumer.candidates = names.entries();
+        consumer.verdicts.clear();
+        consumer.next =
+            consumer.selection.pick == Pick::none ? &Delivery::settle : &Delivery::claim;
+    }
+
+    void claim(Consumer& consumer) {
+        consumer.next = &Delivery::settle;
+        if (chance(chances_.failed_claim)) {
+            return;
+        }
+        const bool scan = consumer.selection.pick == Pick::scan;
+        if (scan) {
+            consumer.candidates.clear();
+            for (const auto& row : queue_->pending(consumer.take.scope.group)) {
+                consumer.candidates.push_back({std::string(row.partition), 0});
+            }
+        }
+        consumer.verdicts = queue_->claim(consumer.take, consumer.candidates, chance(25));
+        if (scan) {
+            std::erase_if(consumer.verdicts, [](const Verdict& v) { return v.frames == 0; });
+            for (Verdict& verdict : consumer.verdicts) {
+                verdict.backlog.reset();
+            }
+        }
+        source().configured(kQueue, {delay_, 0s, loaded_.clock->now()});
+    }
+
+    void settle(Consumer& consumer) {
+        source().settle(consumer.take.scope, std::move(consumer.selection.cookie),
+                        consumer.verdicts);
+        consumer.next = &Delivery::select;
+        bool another_round = consumer.selection.pick == Pick::names && !consumer.verdicts.empty();
+        for (const Verdict& verdict : consumer.verdicts) {
+            if (verdict.frames > 0) {
+                source().learn(kQueue, verdict.partition, verdict.partition_id);
+                consumer.next = &Delivery::acknowledge;
+                another_round = false;
+            }
+        }
+        consumer.take.round = another_round ? (consumer.take.round + 1) % 4 : 0;
+    }
+
+    void acknowledge(Consumer& consumer) {
+        consumer.next = &Delivery::select;
+        const auto group = consumer.take.scope.group;
+        for (const Verdict& verdict : consumer.verdicts) {
+            if (verdict.kind != VerdictKind::took_leased || chance(chances_.lost_consumer)) {
+                continue;
+            }
+            const bool completed = !chance(chances_.nack);
+            if (queue_->release(group, verdict, completed) && !chance(chances_.other_broker)) {
+                source().released(kQueue, group, verdict.partition_id, completed);
+            }
+        }
+    }
+
+    Chances chances_;
+    Nanoseconds delay_{};
+    std::mt19937 random_{1};
+    std::deque<Reseed> reseeds_;
+    Loaded loaded_;
+    std::deque<Consumer> consumers_;
+};
+
+QUEEN_CHECK(Delivery, DeliversABacklogFromBeforeItsStart) {
+    start();
+    for (const std::string& name : names_) {
+        queue_->push(name, 30);
+    }
+    for (int i = 0; i < 300; ++i) { // more than one take() can offer
+        queue_->push("p" + std::to_string(i), 1);
+    }
+    drain();
+}
+
+QUEEN_CHECK(Delivery, DeliversUnderSustainedLoad) {
+    start();
+    produce(6min);
+    drain();
+}
+
+QUEEN_CHECK(Delivery, DeliversAfterFailedClaims) {
+    start({.failed_claim = 30});
+    run_bursts();
+}
+
+QUEEN_CHECK(Delivery, DeliversAfterNacksAndExpiredLeases) {
+    start({.nack = 20, .lost_consumer = 5});
+    run_bursts();
+}
+
+QUEEN_CHECK(Delivery, DeliversDelayedMessages) {
+    start({}, 7s);
+    run_bursts();
+}
+
+QUEEN_CHECK(Delivery, DeliversPushesToOtherBrokers) {
+    start({.nack = 10, .other_broker = 50});
+    run_bursts();
+}
+
+QUEEN_CHECK(Delivery, DeliversAfterFailedReseeds) {
+    start({.other_broker = 50, .failed_reseed = 30});
+    run_bursts();
+}
+
+QUEEN_CHECK(Delivery, DeliversAgainAfterASeek) {
+    start();
+    produce(20s);
+    queue_->rewind(kGroups[0]);
+    source().forget(kQueue.tenant, kQueue.name, kGroups[0]);
+    drain();
+}
+
+} // namespace
+} // namespace queen::conformance

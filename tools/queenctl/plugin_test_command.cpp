@@ -1,0 +1,160 @@
+// `queenctl plugin test`: runs the conformance checks on a library and reports the results.
+#include "conformance/runner.hpp"
+#include "queenctl/command.hpp"
+#include "queenctl/plugin_files.hpp"
+#include "queenctl/text_table.hpp"
+#include "settings/yaml.hpp"
+
+#include <algorithm>
+#include <array>
+#include <filesystem>
+#include <ostream>
+#include <sstream>
+
+namespace queen::ctl {
+namespace {
+
+using settings::yaml::Node;
+
+constexpr std::array kFlags{
+    Flag{"options", "YAML", "Plugin options, such as 'order: fair, weights: [gold=4]'."},
+    Flag{"partitions", "A,B", "Partition names to add to the simulated queue."},
+    Flag{"database", "URL", "Scratch database for a plugin that connects to PostgreSQL."},
+    Flag{"filter", "TEXT", "Run only the checks whose names contain TEXT."},
+};
+
+struct Outcome {
+    std::string name;
+    std::vector<std::string> failures;
+};
+
+/// Returns nullopt unless the node is a scalar or a list of scalars.
+std::optional<std::string> option_text(const Node& node) {
+    if (node.is(Node::Kind::scalar)) {
+        return node.text;
+    }
+    std::string items;
+    for (const Node& item : node.items) {
+        if (!item.is(Node::Kind::scalar)) {
+            return std::nullopt;
+        }
+        items += (items.empty() ? "" : ",") + json::quoted(item.text);
+    }
+    return node.is(Node::Kind::list) ? std::optional("[" + items + "]") : std::nullopt;
+}
+
+Result<std::map<std::string, std::string>> parse_options(const std::string& text) {
+    settings::Problems problems;
+    const Node map = settings::yaml::read(
+        "--options", text.starts_with('{') ? text : "{" + text + "}", problems);
+    if (!problems.empty()) {
+        return fail(Errc::invalid_argument, printable(problems.front()));
+    }
+    std::map<std::string, std::string> options;
+    for (const Node& member : map.members) {
+        const auto value = option_text(member);
+        if (!value || !options.emplace(member.key, *value).second) {
+            return fail(Errc::invalid_argument,
+                        "--options: " + printable(member.key) +
+                            " needs exactly one value; write 'name: value' or 'name: [a, b]'");
+        }
+    }
+    return options;
+}
+
+Result<conformance::Target> read_target(const Arguments& arguments) {
+    const auto words = arguments.expect(1, 1, "FILE");
+    const auto options = parse_options(arguments.text("options"));
+    if (const Error* error = first_error(words, options)) {
+        return fail(*error);
+    }
+    conformance::Target target{.library = pluginhost::inspect(locate_plugin(arguments.words()[0])),
+                               .options = *options,
+                               .conninfo = arguments.text("database")};
+    if (!target.library.fits) {
+        return fail(Errc::unsupported, printable(target.library.verdict));
+    }
+    target.library.path = std::filesystem::absolute(target.library.path).lexically_normal();
+    for (const settings::Effective& setting : default_settings().effective) {
+        target.inherited[setting.name] = setting.value;
+    }
+    std::istringstream names(arguments.text("partitions"));
+    for (std::string name; std::getline(names, name, ',');) {
+        if (name.empty() || name.size() > 255) {
+            return fail(Errc::invalid_argument, "--partitions: a name must have 1 to 255 bytes");
+        }
+        target.partitions.push_back(name);
+    }
+    return target;
+}
+
+void print(std::ostream& out, const Outcome& outcome) {
+    out << (outcome.failures.empty() ? "ok    " : "FAIL  ") << outcome.name << "\n";
+    for (const std::string& failure : outcome.failures) {
+        out << "        " << printable(failure) << "\n";
+    }
+    out.flush();
+}
+
+std::string to_json(const std::vector<Outcome>& outcomes) {
+    std::string text;
+    json::Writer writer(text);
+    writer.begin_array();
+    for (const auto& [name, failures] : outcomes) {
+        writer.begin_object().key("name").string(name).key("passed").boolean(failures.empty());
+        writer.key("failures").begin_array();
+        for (const std::string& failure : failures) {
+            writer.string(printable(failure));
+        }
+        writer.end_array().end_object();
+    }
+    writer.end_array();
+    return text;
+}
+
+} // namespace
+
+const std::span<const Flag> kPluginTestFlags = kFlags;
+
+Result<Exit> plugin_test(Session& session) {
+    const auto target = read_target(session.arguments);
+    if (!target) {
+        return fail(target.error());
+    }
+    auto checks = conformance::checks_for(*target);
+    const auto excluded = [filter = session.arguments.text("filter")](const auto& check) {
+        return check.name.find(filter) == std::string::npos;
+    };
+    if (std::ranges::all_of(checks, excluded)) {
+        return fail(Errc::invalid_argument, "--filter matches no check");
+    }
+    checks.erase(std::remove_if(checks.begin() + 1, checks.end(), excluded), checks.end());
+
+    std::ostream& out = session.terminal.out;
+    std::vector<Outcome> outcomes;
+    std::size_t passed = 0;
+    for (const auto& check : checks) {
+        const auto failures = conformance::run_isolated(check);
+        if (!failures) {
+            return fail(failures.error());
+        }
+        passed += failures->empty() ? 1 : 0;
+        outcomes.push_back({check.name, *failures});
+        if (!session.json()) {
+            print(out, outcomes.back());
+        }
+        if (passed == 0) {
+            break; // the plugin does not load
+        }
+    }
+    if (session.json()) {
+        out << to_json(outcomes) << "\n";
+    } else {
+        out << "\n"
+            << printable(target->library.stamp->plugin_id) << " passed " << passed << " of "
+            << checks.size() << " checks\n";
+    }
+    return passed == checks.size() ? Exit::ok : Exit::failed;
+}
+
+} // namespace queen::ctl
