@@ -8,7 +8,7 @@ QUEEN_BUILD_PACKAGES=(
     cmake ninja-build g++ ccache lld pkg-config
     libpoco-dev libssl-dev libyaml-cpp-dev libboost-dev libboost-filesystem-dev libboost-system-dev
     libzstd-dev zlib1g-dev libxxhash-dev libexpected-dev rapidjson-dev libpq-dev prometheus-cpp-dev
-    postgresql-15
+    postgresql
 )
 QUEEN_TEST_PACKAGES=(
     libgtest-dev libgmock-dev librapidcheck-dev
@@ -45,11 +45,21 @@ as_root() {
     fi
 }
 
+# Succeeds if a PostgreSQL server of version 15 or later is installed.
+have_postgresql() {
+    local initdb
+    for initdb in "${QUEEN_POSTGRESQL_ROOT:-/usr/lib/postgresql}"/*/bin/initdb; do
+        [[ $initdb =~ /([0-9]+)/bin/initdb$ && ${BASH_REMATCH[1]} -ge 15 ]] && return 0
+    done
+    return 1
+}
+
 # missing_packages NAME... : those of them that are not installed, one a line.
 missing_packages() {
     local installed
     installed=$(dpkg-query -W -f '${Package} ${db:Status-Status}\n' "$@" 2>/dev/null |
         sed -n 's/ installed$//p' || true)
+    if have_postgresql; then installed+=$'\npostgresql'; fi
     printf '%s\n' "$@" | grep -Fxv -f <(printf '%s\n' "$installed") || true
 }
 
@@ -66,7 +76,7 @@ ensure_packages() {
     say "installing ${missing[*]}"
     local drop_in=${QUEEN_CREATECLUSTER_DIR:-/etc/postgresql-common/createcluster.d}/queen-build.conf
     local server=0
-    if printf '%s\n' "${missing[@]}" | grep -q '^postgresql-[0-9]'; then
+    if printf '%s\n' "${missing[@]}" | grep -qx postgresql; then
         # The broker makes a private cluster of its own. Debian would make and start another one on
         # port 5432 while the package is set up, unless told so before.
         server=1

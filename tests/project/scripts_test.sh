@@ -4,7 +4,7 @@ set -euo pipefail
 root=$1
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT
-export QUEEN_CREATECLUSTER_DIR=$scratch/createcluster.d
+export QUEEN_CREATECLUSTER_DIR=$scratch/createcluster.d QUEEN_POSTGRESQL_ROOT=$scratch/postgresql
 mkdir "$scratch/bin"
 failures=0
 
@@ -58,18 +58,25 @@ ensure g++ ccache jq
 check "only what is missing is installed" grep -q -- '--no-install-recommends ccache jq$' "$scratch/apt"
 check "without a server package the cluster setting is left alone" test ! -e "$QUEEN_CREATECLUSTER_DIR"
 
-ensure g++ postgresql-15
+ensure g++ postgresql
 check "Debian's cluster is ruled out while the server is installed" \
     grep -qx 'create_main_cluster = false' "$scratch/apt"
 check "and not afterwards" test ! -e "$QUEEN_CREATECLUSTER_DIR/queen-build.conf"
 
 touch "$scratch/apt-fails"
-if ensure postgresql-15; then refused=1; else refused=0; fi
+if ensure postgresql; then refused=1; else refused=0; fi
 check "a failed install ends the script" test "$refused" -eq 0
-check "with a line that names the packages" grep -q 'could not install postgresql-15' "$scratch/err"
+check "with a line that names the packages" grep -q 'could not install postgresql' "$scratch/err"
 check "and the cluster setting is taken back all the same" \
     test ! -e "$QUEEN_CREATECLUSTER_DIR/queen-build.conf"
 rm "$scratch/apt-fails"
+
+install -D /dev/null "$QUEEN_POSTGRESQL_ROOT/14/bin/initdb"
+ensure postgresql
+check "PostgreSQL 14 is not enough" grep -q 'install .* postgresql$' "$scratch/apt"
+install -D /dev/null "$QUEEN_POSTGRESQL_ROOT/17/bin/initdb"
+ensure postgresql
+check "an installed PostgreSQL 17 is used" test ! -s "$scratch/apt"
 
 # Who is not root goes through sudo.
 stand_in id <<'STUB'
