@@ -56,6 +56,7 @@ void collect_activity(Page& page, m::Activity& activity) {
     page.add(m::kProbes, {"no"}, number(pop.probes_none.value()));
     page.add(m::kProbes, {"unknown"}, number(pop.probes_failed.value()));
     page.add(m::kFillWaits, number(pop.fill_waits.value()));
+    page.add(m::kFillWaitSeconds, number(pop.fill_wait_micros.value()) / 1e6);
     page.add(m::kFillWaitMicros, number(pop.fill_wait_micros.value()));
     page.add(m::kGivenBack, number(pop.given_back.value()));
     const auto& ack = activity.ack;
@@ -93,11 +94,15 @@ void collect_activity(Page& page, m::Activity& activity) {
             page.add(m::kQueuePopLag, {queue, "avg"},
                      milliseconds(figures.lag_sum) / number(figures.pop_messages));
             page.add(m::kQueuePopLag, {queue, "max"}, milliseconds(figures.lag_max));
+            page.add(m::kQueuePopLagSeconds, {queue, "avg"},
+                     seconds(figures.lag_sum) / number(figures.pop_messages));
+            page.add(m::kQueuePopLagSeconds, {queue, "max"}, seconds(figures.lag_max));
         }
     }
 }
 
 void collect_rates(Page& page, const m::RateWatch& watch) {
+    page.add(m::kLoopLagAverageSeconds, seconds(watch.rates().loop_lag));
     page.add(m::kLoopLagAverage, milliseconds(watch.rates().loop_lag));
     for (const auto& [queue, parked] : watch.parked_at_minute()) {
         page.add(m::kQueueParked, {queue}, number(parked));

@@ -30,6 +30,7 @@ constexpr std::array kAll{
     &kQueuePopMessages,
     &kQueuePopEmpty,
     &kQueueAcks,
+    &kQueuePopLagSeconds,
     &kQueuePopLag,
     &kQueueParked,
     &kQueueMetricsAge,
@@ -84,6 +85,7 @@ constexpr std::array kAll{
     &kProbes,
     &kFirstContacts,
     &kFillWaits,
+    &kFillWaitSeconds,
     &kFillWaitMicros,
     &kGivenBack,
     &kPeeks,
@@ -157,6 +159,7 @@ constexpr std::array kAll{
     &kHttpRefused,
     &kHttpResponses,
     &kBodies,
+    &kLoopLagAverageSeconds,
     &kLoopLagAverage,
     &kLoopLag,
 };

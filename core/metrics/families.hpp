@@ -68,6 +68,8 @@ inline constexpr Family kQueuePopEmpty{"queen_queue_pop_empty_per_minute", Kind:
     "Pops that returned no messages in the last full minute."};
 inline constexpr Family kQueueAcks{"queen_queue_ack_per_minute", Kind::gauge, "queue result",
     "Messages acknowledged in the last full minute, by result."};
+inline constexpr Family kQueuePopLagSeconds{"queen_queue_pop_lag_seconds", Kind::gauge, "queue stat",
+    "Time from storage to delivery for messages delivered in the last full minute."};
 inline constexpr Family kQueuePopLag{"queen_queue_pop_lag_milliseconds", Kind::gauge, "queue stat",
     "Time from storage to delivery for messages delivered in the last full minute."};
 inline constexpr Family kQueueParked{"queen_queue_parked_consumers", Kind::gauge, "queue",
@@ -192,6 +194,8 @@ inline constexpr Family kFirstContacts{"queen_pop_first_contacts_total", Kind::c
     "Pop attempts by a consumer group whose registration was not cached on this broker."};
 inline constexpr Family kFillWaits{"queen_pop_fill_wait_total", Kind::counter, "",
     "Times a pop waited for a fuller batch, because its queue has a minPopWaitTime."};
+inline constexpr Family kFillWaitSeconds{"queen_pop_fill_wait_seconds_total", Kind::counter, "",
+    "Total time that pops waited for a fuller batch."};
 inline constexpr Family kFillWaitMicros{"queen_pop_fill_wait_microseconds_total", Kind::counter, "",
     "Total time that pops waited for a fuller batch."};
 inline constexpr Family kGivenBack{"queen_pop_given_back_total", Kind::counter, "",
@@ -351,6 +355,8 @@ inline constexpr Family kHttpResponses{"queen_http_responses_total", Kind::count
     "HTTP responses by status code."};
 inline constexpr Family kBodies{"queen_http_bodies_in_flight_bytes", Kind::gauge, "",
     "Size of the request bodies being received or processed."};
+inline constexpr Family kLoopLagAverageSeconds{"queen_event_loop_lag_avg_seconds", Kind::gauge, "",
+    "Mean time that responses waited for the network thread over the last 10 seconds."};
 inline constexpr Family kLoopLagAverage{"queen_event_loop_lag_avg_milliseconds", Kind::gauge, "",
     "Mean time that responses waited for the network thread over the last 10 seconds."};
 inline constexpr Family kLoopLag{"queen_event_loop_lag_seconds", Kind::histogram, "",

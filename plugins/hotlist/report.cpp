@@ -166,6 +166,9 @@ void Report::stats(plugin::Stats& out, const QueueMap& queues, const ReadyAges& 
     out.add("ready_age_p95_milliseconds", milliseconds(age.p95));
     const SteadyTime oldest(Nanoseconds(std::min(first, now.time_since_epoch().count())));
     out.add("oldest_ready_milliseconds", milliseconds(now - oldest));
+    out.add("ready_age_p50_seconds", milliseconds(age.p50) / 1e3);
+    out.add("ready_age_p95_seconds", milliseconds(age.p95) / 1e3);
+    out.add("oldest_ready_seconds", milliseconds(now - oldest) / 1e3);
     add("marks_local_total", counters_.marks_local.value());
     add("marks_remote_total", counters_.marks_remote.value());
     add("marks_refused_total", counters_.marks_refused.value());

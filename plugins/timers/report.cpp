@@ -92,6 +92,8 @@ void Sweeper::stats(plugin::Stats& out) {
     out.add("cycles_total", number(counts.cycles));
     out.add("cycle_milliseconds", seconds(counts.cycle_took) * 1e3);
     out.add("sleep_milliseconds", seconds(counts.sleep) * 1e3);
+    out.add("cycle_seconds", seconds(counts.cycle_took));
+    out.add("sleep_seconds", seconds(counts.sleep));
     out.add("pulled_forward_total", number(counts.pulled));
     out.add("rows_total", number(counts.rows));
     out.add("fired_total", number(counts.fired));

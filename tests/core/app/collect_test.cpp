@@ -356,6 +356,8 @@ TEST_F(Collect, EveryFigureStandsUnderItsName) {
         {"queen_queue_ack_per_minute{queue=\"q\",result=\"refused\"}", "9"},
         {"queen_queue_pop_lag_milliseconds{queue=\"q\",stat=\"avg\"}", "2500"},
         {"queen_queue_pop_lag_milliseconds{queue=\"q\",stat=\"max\"}", "4000"},
+        {"queen_queue_pop_lag_seconds{queue=\"q\",stat=\"avg\"}", "2.5"},
+        {"queen_queue_pop_lag_seconds{queue=\"q\",stat=\"max\"}", "4"},
         {"queen_queue_parked_consumers{queue=\"q\"}", "2"},
         {"queen_cluster_push_requests_total{scope=\"cluster\"}", "1"},
         {"queen_cluster_push_messages_total{scope=\"cluster\"}", "2"},
