@@ -38,28 +38,6 @@ Descriptor open_file(const fs::path& path, int flags) {
     return Descriptor(::open(path.c_str(), flags | O_CLOEXEC, 0600));
 }
 
-Result<void> sync_directory(const fs::path& path) {
-    const auto directory = open_file(path, O_RDONLY | O_DIRECTORY);
-    if (!directory || ::fsync(directory.get()) != 0) {
-        return io_error("sync", path);
-    }
-    return {};
-}
-
-/// Creates a directory and its missing parents durably.
-Result<void> make_directory(const fs::path& path, mode_t mode = 0700) {
-    if (path.empty() || ::access(path.c_str(), F_OK) == 0) {
-        return {};
-    }
-    if (auto parent = make_directory(path.parent_path(), 0755); !parent) {
-        return parent;
-    }
-    if (::mkdir(path.c_str(), mode) != 0 && errno != EEXIST) {
-        return io_error("create", path);
-    }
-    return sync_directory(path / "..");
-}
-
 Result<void> write_and_sync(const Descriptor& file, const fs::path& path, std::string_view bytes) {
     while (!bytes.empty()) {
         const auto written = ::write(file.get(), bytes.data(), bytes.size());
@@ -133,6 +111,61 @@ bool can_decrypt(const std::vector<Message>& messages, const Cipher* cipher) {
 
 } // namespace
 
+Result<void> sync_directory(const fs::path& path) {
+    const auto directory = open_file(path, O_RDONLY | O_DIRECTORY);
+    if (!directory || ::fsync(directory.get()) != 0) {
+        return io_error("sync", path);
+    }
+    return {};
+}
+
+Result<void> make_directory(const fs::path& path, mode_t mode) {
+    if (path.empty() || ::access(path.c_str(), F_OK) == 0) {
+        return {};
+    }
+    if (auto parent = make_directory(path.parent_path(), 0755); !parent) {
+        return parent;
+    }
+    if (::mkdir(path.c_str(), mode) != 0 && errno != EEXIST) {
+        return io_error("create", path);
+    }
+    return sync_directory(path / "..");
+}
+
+Result<Descriptor> lock_directory(const fs::path& directory) {
+    if (auto made = make_directory(directory); !made) {
+        return fail(made.error());
+    }
+    const auto lock_path = directory / "lock";
+    auto lock_file = open_file(lock_path, O_RDWR | O_CREAT);
+    if (!lock_file || ::flock(lock_file.get(), LOCK_EX | LOCK_NB) != 0) {
+        if (errno != EWOULDBLOCK) {
+            return io_error("lock", lock_path);
+        }
+        return fail(Errc::conflict, directory.string() + " is in use by another broker; give each "
+                                                         "broker its own spool.directory");
+    }
+    return lock_file;
+}
+
+Result<void> for_each_file(const fs::path& directory,
+                           const std::function<Result<void>(const fs::path&)>& visit) {
+    for (const auto& [subdirectory, extension] : {std::pair{"", kSpoolExtension},
+                                                  {kFailedDirectory, kSpoolExtension},
+                                                  {kFailedDirectory, kDamagedExtension}}) {
+        const auto files = list(directory / subdirectory, extension);
+        if (!files) {
+            return files.error().code == Errc::not_found ? Result<void>() : fail(files.error());
+        }
+        for (const auto& [number, path] : *files) {
+            if (auto visited = visit(subdirectory / path.filename()); !visited) {
+                return visited;
+            }
+        }
+    }
+    return {};
+}
+
 PartitionHash hash_partition(std::string_view tenant, std::string_view queue,
                              std::string_view partition) {
     PartitionHash key = 0;
@@ -151,21 +184,13 @@ Result<void> Files::open() {
     if (lock_) {
         return {};
     }
-    if (auto made = make_directory(directory_); !made) {
-        return made;
-    }
-    const auto lock_path = directory_ / "lock";
-    auto lock_file = open_file(lock_path, O_RDWR | O_CREAT);
-    if (!lock_file || ::flock(lock_file.get(), LOCK_EX | LOCK_NB) != 0) {
-        if (errno != EWOULDBLOCK) {
-            return io_error("lock", lock_path);
-        }
-        return fail(Errc::conflict, directory_.string() + " is in use by another broker; give each "
-                                                          "broker its own spool.directory");
+    auto lock_file = lock_directory(directory_);
+    if (!lock_file) {
+        return fail(lock_file.error());
     }
     auto loaded = load_failed().and_then([this] { return load_pending(); });
     if (loaded) {
-        lock_ = std::move(lock_file);
+        lock_ = std::move(*lock_file);
     } else {
         const std::lock_guard lock(mutex_);
         files_.clear();

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <deque>
 #include <filesystem>
+#include <functional>
 #include <mutex>
 #include <span>
 #include <string>
@@ -19,6 +20,16 @@ namespace queen::spool {
 using PartitionHash = std::uint64_t;
 PartitionHash hash_partition(std::string_view tenant, std::string_view queue,
                              std::string_view partition);
+
+Result<void> sync_directory(const std::filesystem::path& path);
+/// Creates a directory and its missing parents durably.
+Result<void> make_directory(const std::filesystem::path& path, mode_t mode = 0700);
+/// Creates a spool directory and locks it for the life of the descriptor. @errors conflict
+Result<Descriptor> lock_directory(const std::filesystem::path& directory);
+/// Visits the relative path of every file that holds messages. failed/ is listed after the other
+/// files are visited, so a message that a running broker moves there is not missed.
+Result<void> for_each_file(const std::filesystem::path& directory,
+                           const std::function<Result<void>(const std::filesystem::path&)>& visit);
 
 /// The spool directory: a FIFO of numbered files. Records are appended to the newest file, and the
 /// oldest is replayed and deleted as a whole. Files are small, so replay needs no checkpoint.

@@ -74,7 +74,8 @@ void default_signals() noexcept {
         }
     }
     const int output = command.output >= 0 ? command.output : null_device;
-    if (dup2(null_device, 0) < 0 || dup2(output, 1) < 0 || dup2(output, 2) < 0 || chdir("/") != 0) {
+    const int input = command.input >= 0 ? command.input : null_device;
+    if (dup2(input, 0) < 0 || dup2(output, 1) < 0 || dup2(output, 2) < 0 || chdir("/") != 0) {
         report(pipe, Step::output);
     }
     dup3(pipe, 3, O_CLOEXEC);
@@ -113,7 +114,7 @@ Result<Account> database_account() {
         found == nullptr) {
         return fail(Errc::unavailable,
                     "there is no user 'postgres', and PostgreSQL does not run as root: install "
-                    "the package postgresql-15, or start the broker as another user");
+                    "the package postgresql, or start the broker as another user");
     }
     Account account{found->pw_uid, found->pw_gid, std::vector<gid_t>(64), true};
     int count = static_cast<int>(account.groups.size());

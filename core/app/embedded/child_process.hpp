@@ -53,6 +53,7 @@ struct Command {
     /// Signal sent to the child when the THREAD that started it ends; 0: none. The kernel binds it
     /// to the thread, so start such children from one that lives as long as they shall.
     int death_signal = 0;
+    int input = -1; ///< becomes stdin; -1: /dev/null
 };
 
 /// Starts `command` in a session of its own (a terminal's Ctrl-C does not reach it), in `/`, with

@@ -61,14 +61,6 @@ bool is_zombie(pid_t pid) {
     return close != std::string::npos && close + 2 < text.size() && text[close + 2] == 'Z';
 }
 
-/// The command line tells a postmaster even where another user's /proc/N/cwd is closed to us:
-/// the server's children rewrite theirs, it keeps the one we gave it.
-bool is_postmaster_of(pid_t pid, const std::string& cluster) {
-    const std::string line = slurp("/proc/" + std::to_string(pid) + "/cmdline");
-    return line.find("/postgres") != std::string::npos &&
-           line.find(std::string("-D") + '\0' + cluster + '\0') != std::string::npos;
-}
-
 /// Every process of PostgreSQL works in its cluster's folder. At its end it lets go of memory and
 /// files before it lets go of that, so one that is not seen here can do no more harm; a zombie,
 /// which its parent may not collect for long, is not seen.
@@ -205,6 +197,14 @@ std::optional<PostmasterFile> read_postmaster_file(const std::string& cluster) {
         }
     }
     return file.pid > 0 ? std::optional(file) : std::nullopt;
+}
+
+/// The command line tells a postmaster even where another user's /proc/N/cwd is closed to us:
+/// the server's children rewrite theirs, it keeps the one we gave it.
+bool is_postmaster_of(pid_t pid, const std::string& cluster) {
+    const std::string line = slurp("/proc/" + std::to_string(pid) + "/cmdline");
+    return line.find("/postgres") != std::string::npos &&
+           line.find(std::string("-D") + '\0' + cluster + '\0') != std::string::npos;
 }
 
 Liveness cluster_liveness(const std::string& cluster, pid_t postmaster, const Account& account) {

@@ -29,6 +29,9 @@ struct PostmasterFile {
 };
 std::optional<PostmasterFile> read_postmaster_file(const std::string& cluster);
 
+/// Whether `pid` is the running server of `cluster`, a canonical path.
+bool is_postmaster_of(pid_t pid, const std::string& cluster);
+
 enum class Liveness {
     none,       ///< nobody works on the cluster; a zombie does not
     postmaster, ///< the process named in postmaster.pid is this cluster's postmaster

@@ -42,17 +42,6 @@ Poco::Logger& logger() {
     return Poco::Logger::get("postgres");
 }
 
-std::string conninfo_value(std::string_view value) {
-    std::string text = "'";
-    for (const char c : value) {
-        if (c == '\'' || c == '\\') {
-            text += '\\';
-        }
-        text += c;
-    }
-    return text + "'";
-}
-
 bool out_of_space(const std::string& folder) {
     struct statvfs info {};
     return statvfs(folder.c_str(), &info) == 0 &&
@@ -430,8 +419,7 @@ bool EmbeddedPostgres::answers() const {
 }
 
 std::string EmbeddedPostgres::conninfo(const std::string& database) const {
-    return "host=" + conninfo_value(socket_folder_) +
-           " port=5432 user=queen dbname=" + conninfo_value(database);
+    return embedded_conninfo(socket_folder_, database);
 }
 
 // --- ending and supervision -------------------------------------------------------------------

@@ -9,6 +9,8 @@
 #include <cstdint>
 #include <cstdlib>
 #include <functional>
+#include <iomanip>
+#include <sstream>
 #include <string_view>
 
 namespace queen::app {
@@ -59,6 +61,13 @@ Result<void> open_socket_folder(const std::string& folder, const Account& accoun
                                         "user: remove it");
     }
     return {};
+}
+
+std::string embedded_conninfo(const std::string& folder, const std::string& database) {
+    std::ostringstream text;
+    text << "host=" << std::quoted(folder, '\'')
+         << " port=5432 user=queen dbname=" << std::quoted(database, '\'');
+    return text.str();
 }
 
 } // namespace queen::app

@@ -16,4 +16,7 @@ std::string socket_folder_for(const std::string& data, const Account& account);
 /// @errors conflict when it is not
 Result<void> open_socket_folder(const std::string& folder, const Account& account);
 
+/// The libpq connection string for the embedded server that listens in `folder`.
+std::string embedded_conninfo(const std::string& folder, const std::string& database = "queen");
+
 } // namespace queen::app

@@ -106,7 +106,7 @@ Result<InstallReport> Installer::run() {
             return fail(std::move(locked.error()));
         }
     }
-    const auto found = look();
+    const auto found = inspect_schema(session_);
     if (!found) {
         return fail(found.error());
     }
@@ -226,12 +226,12 @@ std::string Installer::lock_holder() {
     return std::string(Row(*rows, 0).text(0));
 }
 
-Result<Installer::Found> Installer::look() {
-    const auto rows = session_.run(kLook, {});
+Result<SchemaState> inspect_schema(Session& session) {
+    const auto rows = session.run(kLook, {});
     if (!rows) {
         return fail(rows.error());
     }
-    Found found;
+    SchemaState found;
     if (rows->count() == 0) {
         return found;
     }
@@ -244,7 +244,7 @@ Result<Installer::Found> Installer::look() {
     return found;
 }
 
-Result<void> Installer::judge(const Found& found) const {
+Result<void> Installer::judge(const SchemaState& found) const {
     if (found.exists && !found.empty && !found.version) {
         return fail(
             Errc::conflict,
@@ -268,7 +268,7 @@ Result<void> Installer::judge(const Found& found) const {
     return {};
 }
 
-Result<void> Installer::check_encoding(const Found& found) const {
+Result<void> Installer::check_encoding(const SchemaState& found) const {
     const std::string encoding = session_.server_encoding();
     if (encoding == "UTF8") {
         return {};

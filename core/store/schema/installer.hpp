@@ -52,6 +52,14 @@ struct InstallReport {
     int retries = 0;
 };
 
+struct SchemaState {
+    bool exists = false;
+    bool empty = true;
+    std::optional<std::int64_t> version; ///< nullopt if no broker created the schema
+};
+
+Result<SchemaState> inspect_schema(Session& session);
+
 /// Whether the broker can live on such a server at all.
 /// @errors unsupported, unavailable
 /// @source DM-1
@@ -75,19 +83,12 @@ public:
     }
 
 private:
-    struct Found {
-        bool exists = false;
-        bool empty = true;
-        std::optional<std::int64_t> version; ///< nullopt: no mark of ours
-    };
-
     Result<void> lock();
     Result<bool> try_lock();
     void unlock();
-    Result<void> check_encoding(const Found& found) const;
+    Result<void> check_encoding(const SchemaState& found) const;
     std::string lock_holder();
-    Result<Found> look();
-    Result<void> judge(const Found& found) const;
+    Result<void> judge(const SchemaState& found) const;
     Result<void> mark(std::int64_t version, bool create);
     Result<void> apply(const SqlFile& file);
     Result<void> apply(const SqlStep& step);
