@@ -28,7 +28,7 @@ add_library(queen_ctl STATIC
 add_library(queen::ctl ALIAS queen_ctl)
 target_link_libraries(queen_ctl PRIVATE "$<LINK_LIBRARY:WHOLE_ARCHIVE,queen_conformance>")
 target_include_directories(queen_ctl PUBLIC "${PROJECT_SOURCE_DIR}/tools")
-target_link_libraries(queen_ctl PUBLIC queen::settings PRIVATE queen::pluginhost queen_warnings Poco::Net Poco::Foundation)
+target_link_libraries(queen_ctl PUBLIC queen::settings PRIVATE queen::pluginhost queen_warnings Poco::Net Poco::Util Poco::Foundation)
 
 add_executable(queenctl main.cpp)
 target_link_libraries(queenctl PRIVATE queen::ctl queen_warnings Poco::Foundation)

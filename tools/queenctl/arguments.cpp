@@ -2,7 +2,9 @@
 
 #include "settings/values.hpp"
 
-#include <algorithm>
+#include <Poco/Util/OptionException.h>
+#include <Poco/Util/OptionProcessor.h>
+#include <Poco/Util/OptionSet.h>
 
 namespace queen::ctl {
 namespace {
@@ -11,58 +13,74 @@ tl::unexpected<Error> usage(std::string message) {
     return fail(Errc::invalid_argument, std::move(message));
 }
 
-std::string unknown_option(std::string_view name, std::span<const Flag> flags) {
+using FlagsByName = std::map<std::string, Flag, std::less<>>;
+
+/// Poco also accepts abbreviations, any letter case and `--name:value`. They are rejected here, so
+/// that a new option cannot change the meaning of an existing script.
+Result<Flag> exact_flag(const std::string& word, const FlagsByName& flags) {
+    if (!word.starts_with("--")) {
+        return usage("unknown option " + word);
+    }
+    const std::string name = word.substr(2, word.find('=') - 2);
+    if (const auto found = flags.find(name); found != flags.end()) {
+        return found->second;
+    }
     std::vector<std::string> names;
-    for (const Flag& flag : flags) {
-        names.emplace_back(flag.name);
+    for (const auto& [known, flag] : flags) {
+        names.push_back(known);
     }
     const std::string meant = settings::nearest(name, names);
-    return "unknown option --" + std::string(name) +
-           (meant.empty() ? "" : "; did you mean --" + meant + "?");
+    return usage("unknown option --" + name +
+                 (meant.empty() ? "" : "; did you mean --" + meant + "?"));
+}
+
+/// Poco finds an exact name reliably only if it precedes the longer names that start with it.
+Poco::Util::OptionSet sorted_options(const FlagsByName& flags) {
+    Poco::Util::OptionSet options;
+    for (const auto& [name, flag] : flags) {
+        options.addOption(
+            Poco::Util::Option(name, "").argument(std::string(flag.value), !flag.value.empty()));
+    }
+    return options;
 }
 
 } // namespace
 
 Result<Arguments> Arguments::parse(std::span<const std::string> words,
                                    std::span<const Flag> flags) {
+    FlagsByName known;
+    for (const Flag& flag : flags) {
+        known.emplace(flag.name, flag);
+    }
+    const auto options = sorted_options(known);
+    Poco::Util::OptionProcessor processor(options);
     Arguments out;
-    bool options = true;
-    for (std::size_t i = 0; i < words.size(); ++i) {
-        const std::string_view word = words[i];
-        if (options && word == "--") {
-            options = false;
-            continue;
-        }
-        if (!options || word == "-" || !word.starts_with('-')) {
-            out.words_.emplace_back(word);
-            continue;
-        }
-        if (!word.starts_with("--")) {
-            return usage("unknown option " + std::string(word));
-        }
-        const std::size_t equals = word.find('=');
-        const std::string_view name = word.substr(2, equals - 2);
-        const auto flag = std::find_if(flags.begin(), flags.end(),
-                                       [&](const Flag& known) { return known.name == name; });
-        if (flag == flags.end()) {
-            return usage(unknown_option(name, flags));
-        }
-        std::string value;
-        if (flag->value.empty()) {
-            if (equals != std::string_view::npos) {
-                return usage("--" + std::string(name) + " takes no value");
+    std::optional<Flag> incomplete; // its value is the next word
+    for (const std::string& word : words) {
+        std::string name, value, problem;
+        try {
+            if (!processor.process(word, name, value)) {
+                out.words_.push_back(word);
+                continue;
             }
-        } else if (equals != std::string_view::npos) {
-            value = word.substr(equals + 1);
-        } else if (++i < words.size()) {
-            value = words[i];
-        } else {
-            return usage("--" + std::string(name) + " needs a value (" + std::string(flag->value) +
-                         ")");
+        } catch (const Poco::Util::DuplicateOptionException&) {
+            problem = " is given twice";
+        } catch (const Poco::Util::OptionException&) {
+            problem = " takes no value"; // or it is unknown, which exact_flag() reports
         }
-        if (!out.values_.emplace(std::string(name), std::move(value)).second) {
-            return usage("--" + std::string(name) + " is given twice");
+        if (!incomplete && word == "--") {
+            continue;
         }
+        const auto flag = incomplete ? *incomplete : exact_flag(word, known);
+        if (!flag || !problem.empty()) {
+            return flag ? usage("--" + std::string(flag->name) + problem) : fail(flag.error());
+        }
+        out.values_[std::string(flag->name)] = value;
+        incomplete = name.empty() ? std::optional(*flag) : std::nullopt;
+    }
+    if (incomplete) {
+        return usage("--" + std::string(incomplete->name) + " needs a value (" +
+                     std::string(incomplete->value) + ")");
     }
     return out;
 }

@@ -40,6 +40,24 @@ TEST(Arguments, FaultsAreOneSentence) {
     EXPECT_EQ(parse({"--="}).error().message, "unknown option --");
 }
 
+TEST(Arguments, OnlyExactNamesAreAccepted) {
+    for (const char* word : {"--ra", "--RAW", "--name:x", "-raw", "---raw", "-5"}) {
+        EXPECT_THAT(parse({word}).error().message, ::testing::StartsWith("unknown option"));
+    }
+    constexpr std::array kSimilar{Flag{"to-end", "", ""}, Flag{"token", "", ""},
+                                  Flag{"to", "", ""}};
+    EXPECT_TRUE(Arguments::parse(std::array{std::string("--to")}, kSimilar).value().has("to"));
+}
+
+TEST(Arguments, ValuesAndWordsAreNotInterpreted) {
+    for (const std::string text : {"", "--", "--raw", "a:b=c", " x ", "/name"}) {
+        const auto arguments = parse({"--name", text, "--batch=" + text, "", "--", text}).value();
+        EXPECT_EQ(arguments.text("name", "absent"), text);
+        EXPECT_EQ(arguments.text("batch", "absent"), text);
+        EXPECT_THAT(arguments.words(), ElementsAre("", text));
+    }
+}
+
 TEST(Arguments, NumbersTimesAndCountsAreChecked) {
     const auto arguments = parse({"a", "b", "--batch", "5", "--name", "30s"});
     EXPECT_EQ(arguments->whole("batch", 1, 1, 5), 5);
