@@ -1,5 +1,6 @@
 // queen-bench: the benchmark and fault-injection tool.
 #include "commands.hpp"
+#include "queenctl/queenctl.hpp"
 #include "scale.hpp"
 #include "scenario.hpp"
 #include "settings/values.hpp"
@@ -214,6 +215,10 @@ int run(const Command& command, const std::vector<std::string>& words) {
 
 int main(int argc, char** argv) {
     const std::vector<std::string> words(argv + 1, argv + argc);
+    if (!words.empty() && (words.front() == "--version" || words.front() == "-V")) {
+        std::cout << "queen-bench " << queen::ctl::version() << "\n";
+        return 0;
+    }
     const std::vector<Command> commands = all_commands();
     try {
         for (const std::string_view word : words) { // options may precede the command

@@ -5,6 +5,7 @@ add_library(queen_ctl STATIC
   candidates_command.cpp
   client.cpp
   command.cpp
+  complete_command.cpp
   config_commands.cpp
   groups_commands.cpp
   dlq_commands.cpp
@@ -13,6 +14,13 @@ add_library(queen_ctl STATIC
   mesh_command.cpp
   message_commands.cpp
   messages.cpp
+  operations/backup_commands.cpp
+  operations/backup_files.cpp
+  operations/database_checks.cpp
+  operations/doctor_command.cpp
+  operations/host_checks.cpp
+  operations/installation.cpp
+  operations/pg_tools.cpp
   plugin_commands.cpp
   plugin_new_command.cpp
   plugin_test_command.cpp
@@ -29,6 +37,8 @@ add_library(queen::ctl ALIAS queen_ctl)
 target_link_libraries(queen_ctl PRIVATE "$<LINK_LIBRARY:WHOLE_ARCHIVE,queen_conformance>")
 target_include_directories(queen_ctl PUBLIC "${PROJECT_SOURCE_DIR}/tools")
 target_link_libraries(queen_ctl PUBLIC queen::settings PRIVATE queen::pluginhost queen_warnings Poco::Net Poco::Util Poco::Foundation)
+target_link_libraries(queen_ctl PRIVATE queen::app PostgreSQL::PostgreSQL PkgConfig::xxhash) # operations/
+set_source_files_properties(queenctl.cpp PROPERTIES COMPILE_DEFINITIONS QUEEN_VERSION="${PROJECT_VERSION}")
 
 add_executable(queenctl main.cpp)
 target_link_libraries(queenctl PRIVATE queen::ctl queen_warnings Poco::Foundation)

@@ -209,6 +209,24 @@ std::span<const Command> commands() {
                 "Exit status: 0 healthy, 1 unhealthy, 3 broker unreachable.",
                 {},
                 health},
+        Command{"doctor", "", "Check the database and this machine for problems.",
+                "Run it on the broker's machine, with the broker's configuration and environment.\n"
+                "Exit status: 0 no errors (there may be warnings), 1 a check found an error.",
+                kDoctorFlags, doctor},
+        Command{"backup", "DIR", "Save the database and the spool in a new directory.",
+                "Run it on the broker's machine, with the broker's configuration and environment.\n"
+                "The broker can keep running. The configuration and encryption.key are not saved.",
+                kBackupFlags, backup},
+        Command{"restore", "DIR", "Load a backup into an empty database.",
+                "Run it as the broker's user, before the broker first starts on the new database.\n"
+                "It never overwrites data.",
+                kRestoreFlags, restore},
+        Command{"complete",
+                "-- WORD...",
+                "Print shell completions for the last word.",
+                "",
+                {},
+                complete},
         Command{
             "config check",
             "FILE",

@@ -72,6 +72,10 @@ Result<Exit> timers_switch(Session& session);
 Result<Exit> configure(Session& session);
 Result<Exit> delete_queue(Session& session);
 Result<Exit> health(Session& session);
+Result<Exit> doctor(Session& session);
+Result<Exit> backup(Session& session);
+Result<Exit> restore(Session& session);
+Result<Exit> complete(Session& session);
 Result<Exit> config_check(Session& session);
 Result<Exit> config_show(Session& session);
 Result<Exit> config_schema(Session& session);
@@ -81,6 +85,7 @@ Result<Exit> plugin_test(Session& session);
 Result<Exit> plugin_inspect(Session& session);
 Result<Exit> plugin_list(Session& session);
 
+extern const std::span<const Flag> kBackupFlags, kRestoreFlags, kDoctorFlags;
 extern const std::span<const Flag> kPushFlags, kPopFlags, kAckFlags, kConfigureFlags, kPageFlags,
     kDepthFlags, kCandidatesFlags, kOverviewFlags, kLaggingFlags, kSeekFlags, kDeleteGroupFlags,
     kMessagesFlags, kTailFlags, kDlqListFlags, kDlqReplayFlags, kDlqPurgeFlags, kScheduleFlags,

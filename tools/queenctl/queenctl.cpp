@@ -12,7 +12,6 @@ namespace queen::ctl {
 namespace {
 
 void print_flags(std::ostream& out, std::span<const Flag> flags) {
-    TextTable table({{""}, {""}, {""}});
     std::size_t width = 0;
     const auto left = [](const Flag& flag) {
         return "  --" + std::string(flag.name) +
@@ -44,7 +43,7 @@ void print_overview(std::ostream& out) {
     out << "\nGlobal options:\n";
     print_flags(out, global_flags());
     out << "\n"
-           "Run queenctl help COMMAND for details.\n"
+           "Run queenctl help COMMAND for details, or queenctl --version for the version.\n"
            "Exit status: 0 success, 1 failure, 2 usage error, 3 broker unreachable, 4 empty pop.\n";
 }
 
@@ -146,8 +145,16 @@ Exit help(std::vector<std::string> words, Terminal& terminal) {
 
 } // namespace
 
+std::string_view version() {
+    return QUEEN_VERSION;
+}
+
 Exit run(std::span<const std::string> words, Terminal& terminal) {
     std::vector<std::string> rest(words.begin(), words.end());
+    if (!rest.empty() && (rest.front() == "--version" || rest.front() == "-V")) {
+        terminal.out << "queenctl " << version() << "\n";
+        return Exit::ok;
+    }
     if (!rest.empty() && rest.front() == "help") {
         rest.erase(rest.begin());
         return help(std::move(rest), terminal);

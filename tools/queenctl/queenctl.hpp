@@ -3,8 +3,11 @@
 
 #include <span>
 #include <string>
+#include <string_view>
 
 namespace queen::ctl {
+
+std::string_view version();
 
 /// Runs one command line (without the program's name).
 Exit run(std::span<const std::string> words, Terminal& terminal);

@@ -1,0 +1,33 @@
+// The checks of `queenctl doctor`. They change nothing and need no special database privileges.
+#pragma once
+#include "queenctl/operations/installation.hpp"
+
+#include <chrono>
+#include <filesystem>
+#include <string>
+#include <vector>
+
+namespace queen::ctl {
+
+struct Finding {
+    enum class Status { ok, skipped, warning, error };
+
+    std::string check;
+    Status status;
+    std::string detail;
+    std::string advice{}; ///< empty if the status is ok
+};
+
+/// @param pool_size connections that one broker may open
+/// @param max_age of an open transaction
+std::vector<Finding> check_database(const Database& database, std::size_t pool_size,
+                                    std::chrono::seconds max_age);
+
+/// @param reserve bytes that may be written to `directory` at short notice
+Finding check_disk(const std::string& name, std::filesystem::path directory,
+                   std::uintmax_t reserve);
+
+/// @param connections the broker's limits.connections
+Finding check_descriptors(pid_t broker, std::int64_t connections);
+
+} // namespace queen::ctl

@@ -1,0 +1,26 @@
+// Runs pg_dump and pg_restore on the queen schema.
+#pragma once
+#include "queenctl/operations/installation.hpp"
+
+#include <cstdint>
+#include <functional>
+
+namespace queen::ctl {
+
+/// Called every second with the number of archive bytes written or read so far.
+using Progress = std::function<void(std::uintmax_t bytes)>;
+
+/// Writes one snapshot of the schema to `archive`, an absolute path, and syncs it.
+Result<void> dump_schema(const Database& database, const std::string& archive,
+                         const Progress& progress);
+
+/// Loads `archive`, an absolute path, in one transaction. The connected role owns the result.
+/// @param create_schema false if an empty schema exists already
+Result<void> restore_schema(const Database& database, const std::string& archive,
+                            bool create_schema, const Progress& progress);
+
+/// The start of a tool's command line, with the password in the environment instead of the
+/// arguments, which every local user can read.
+Result<app::Command> connecting_command(const std::string& program, const std::string& conninfo);
+
+} // namespace queen::ctl
