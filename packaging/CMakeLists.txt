@@ -1,0 +1,47 @@
+# The files that an installation needs besides the programs, and the two Debian packages.
+install(TARGETS queen-bench RUNTIME OPTIONAL) # ./run does not build it
+install(FILES queen.service DESTINATION lib/systemd/system)
+install(FILES queen.yaml DESTINATION share/queen)
+install(DIRECTORY monitoring DESTINATION share/queen)
+foreach(program queenctl queend queen-bench)
+  install(FILES completion/queen.bash DESTINATION share/bash-completion/completions RENAME ${program})
+endforeach()
+install(FILES completion/queenctl.zsh DESTINATION share/zsh/vendor-completions RENAME _queenctl)
+install(FILES completion/queenctl.fish DESTINATION share/fish/vendor_completions.d)
+install(DIRECTORY ../docs ../config DESTINATION share/doc/queen-broker)
+install(FILES ../README.md DESTINATION share/doc/queen-broker)
+install(FILES ../LICENSE DESTINATION share/doc/queen-broker RENAME copyright)
+install(FILES ../LICENSE DESTINATION share/doc/queen-plugin-dev RENAME copyright COMPONENT plugin-sdk)
+# Only dpkg writes to /etc. A plain `cmake --install` would overwrite the operator's edits.
+install(FILES queen.yaml DESTINATION /etc/queen COMPONENT conffiles EXCLUDE_FROM_ALL)
+
+set(CPACK_GENERATOR DEB)
+set(CPACK_PACKAGE_CONTACT "Queen broker maintainers" CACHE STRING "Maintainer field of the packages")
+set(CPACK_PACKAGE_DESCRIPTION_SUMMARY "Partitioned message broker on PostgreSQL")
+set(CPACK_PACKAGE_DIRECTORY "${CMAKE_BINARY_DIR}/packages")
+set(CPACK_STRIP_FILES ON)
+set(CPACK_VERBATIM_VARIABLES ON)
+set(CPACK_COMPONENTS_ALL runtime conffiles plugin-sdk)
+set(CPACK_DEB_COMPONENT_INSTALL ON)
+set(CPACK_DEBIAN_FILE_NAME DEB-DEFAULT)
+
+set(CPACK_DEBIAN_BROKER_PACKAGE_NAME queen-broker)
+set(CPACK_DEBIAN_BROKER_PACKAGE_SECTION net)
+set(CPACK_DEBIAN_BROKER_DESCRIPTION "The broker, its plugins and systemd service, queenctl and queen-bench.")
+set(CPACK_DEBIAN_BROKER_PACKAGE_SHLIBDEPS ON)
+# The alternatives accept a server that was installed without the metapackage.
+set(CPACK_DEBIAN_BROKER_PACKAGE_DEPENDS
+  "adduser, postgresql (>= 15) | postgresql-18 | postgresql-17 | postgresql-16 | postgresql-15")
+set(CPACK_DEBIAN_BROKER_PACKAGE_CONTROL_EXTRA conffiles postinst prerm postrm)
+list(TRANSFORM CPACK_DEBIAN_BROKER_PACKAGE_CONTROL_EXTRA PREPEND "${CMAKE_CURRENT_SOURCE_DIR}/debian/")
+set(CPACK_DEBIAN_BROKER_PACKAGE_CONTROL_STRICT_PERMISSION ON)
+
+set(CPACK_DEBIAN_SDK_PACKAGE_NAME queen-plugin-dev)
+set(CPACK_DEBIAN_SDK_PACKAGE_SECTION libdevel)
+set(CPACK_DEBIAN_SDK_DESCRIPTION "Headers, CMake package and conformance tests for writing plugins.")
+set(CPACK_DEBIAN_SDK_PACKAGE_SUGGESTS "queen-broker, cmake, g++, libgmock-dev")
+
+include(CPack)
+cpack_add_component(runtime GROUP broker)
+cpack_add_component(conffiles GROUP broker)
+cpack_add_component(plugin-sdk GROUP sdk)

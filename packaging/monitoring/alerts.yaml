@@ -1,0 +1,143 @@
+# Prometheus alert rules. The thresholds are starting points; adjust them to your workload.
+# QueenBrokerDown expects the job name "queen". The brokers of one job must share a database.
+groups:
+  - name: queen
+    rules:
+      - alert: QueenBrokerDown
+        expr: up{job="queen"} == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: Prometheus cannot scrape {{ $labels.instance }}.
+          description: Run `systemctl status queen` and read the log.
+
+      - alert: QueenBrokerRestarting
+        expr: resets(queen_uptime_seconds[30m]) > 2
+        labels: {severity: warning}
+        annotations:
+          summary: Broker {{ $labels.instance }} restarted more than twice in 30 minutes.
+          description: Read its log, and check for out-of-memory kills.
+
+      - alert: QueenDatabaseUnreachable
+        expr: queen_db_outage == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: Broker {{ $labels.instance }} cannot connect to PostgreSQL.
+          description: Run `queenctl doctor` on that machine.
+
+      - alert: QueenStatementTimeouts
+        expr: rate(queen_db_timeouts_total[2m]) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Statements of {{ $labels.instance }} keep timing out.
+          description: Check for locks, a slow disk or a missing synchronous standby.
+
+      - alert: QueenPoolSaturated
+        expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(queen_admission_wait_seconds_bucket[5m]))) > 0.5
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Statements of {{ $labels.instance }} wait over 0.5 s for a connection.
+          description: If PostgreSQL has spare CPU and I/O, raise database.sessions.
+
+      - alert: QueenServerErrors
+        expr: >-
+          sum by (job, instance) (rate(queen_http_responses_total{code=~"5.."}[5m]))
+          / sum by (job, instance) (rate(queen_http_responses_total[5m])) > 0.05
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: Over 5% of the responses of {{ $labels.instance }} are server errors.
+          description: Read its log and run `queenctl doctor`.
+
+      - alert: QueenPushesFailing
+        expr: rate(queen_process_push_failed_total[2m]) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: Broker {{ $labels.instance }} keeps failing to store messages.
+          description: The push responses and the log give the reason.
+
+      - alert: QueenConnectionsRejected
+        expr: increase(queen_connections_total{event="refused"}[5m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: Broker {{ $labels.instance }} has reached its connection limit.
+          description: Raise limits.connections or the file descriptor limit, or add a broker.
+
+      - alert: QueenConsumerLag
+        expr: max by (job, queue, group) (queen_group_lag_seconds) > 300
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Group {{ $labels.group }} is {{ $value | humanizeDuration }} behind on {{ $labels.queue }}.
+          description: Run `queenctl lagging`. Add consumers, or delete the group if it is unused.
+
+      - alert: QueenDeadLettersGrowing
+        expr: max by (job) (increase(queen_cluster_dlq_total[15m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: Messages were dead-lettered in the last 15 minutes.
+          description: Run `queenctl dlq list`, fix the cause, and replay them.
+
+      - alert: QueenMessagesDropped
+        expr: increase(queen_process_ack_dropped_total[15m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: Broker {{ $labels.instance }} dropped messages after their last retry.
+          description: Enable the dead-letter queue to keep such messages.
+
+      - alert: QueenTimersLate
+        expr: max by (job) (queen_timers_oldest_late_seconds) > 60
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The oldest due timer is {{ $value | humanizeDuration }} late.
+          description: Check `queenctl timers switch` and the log.
+
+      - alert: QueenSpoolNotDraining
+        expr: queen_file_buffer_pending > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: Messages exist only on the disk of {{ $labels.instance }}.
+          description: Run `queenctl spool status`, and turn push maintenance off.
+
+      - alert: QueenSpoolRejectingPushes
+        expr: increase(queen_file_buffer_write_failures_total[5m]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: The spool of {{ $labels.instance }} is full or not writable.
+          description: Free disk space or raise spool.max_size.
+
+      - alert: QueenSpoolNeedsRepair
+        expr: queen_file_buffer_failed + queen_file_buffer_damaged_files > 0
+        labels: {severity: critical}
+        annotations:
+          summary: Broker {{ $labels.instance }} could not replay confirmed messages.
+          description: They are in the failed/ directory of its spool. See docs/spool.md.
+
+      - alert: QueenMaintenanceFailing
+        expr: rate(queen_maintenance_turns_total{result="failed"}[5m]) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: Task {{ $labels.task }} keeps failing on {{ $labels.instance }}.
+          description: Read the log. The database grows while retention fails.
+
+      - alert: QueenStatisticsStale
+        expr: min by (job) (queen_statistics_age_seconds) > 300
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Queue statistics are stale, so the lag alert is unreliable.
+          description: Run `queenctl stats refresh` and check statistics.interval.
+
+      - alert: QueenPluginViolations
+        expr: increase(queen_plugin_faults_total[15m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: Plugin {{ $labels.plugin }} violated its contract on {{ $labels.instance }}.
+          description: Read the log, and fix or replace the plugin.
