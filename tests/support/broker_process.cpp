@@ -50,6 +50,13 @@ std::vector<std::string> environment(const BrokerOptions& options) {
     return result;
 }
 
+/// An installed queen-bench has no build tree, so the queend beside the running program comes
+/// first.
+std::string default_program() {
+    const auto beside = std::filesystem::read_symlink("/proc/self/exe").replace_filename("queend");
+    return std::filesystem::is_regular_file(beside) ? beside.string() : QUEEN_BIN_DIR "/queend";
+}
+
 int exit_status(int status) {
     return WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
 }
@@ -61,8 +68,7 @@ BrokerProcess::BrokerProcess(BrokerOptions options, Unready) : options_(std::mov
         options_.data_directory = std::filesystem::weakly_canonical(options_.data_directory);
     }
     app::Command command;
-    command.arguments.push_back(options_.program.empty() ? QUEEN_BIN_DIR "/queend"
-                                                         : options_.program);
+    command.arguments.push_back(options_.program.empty() ? default_program() : options_.program);
     if (!options_.config.empty()) {
         config_file_ = write_config(options_.config);
         command.arguments.insert(command.arguments.end(), {"--config", config_file_});
