@@ -20,11 +20,6 @@ SteadyTime now() {
     return SystemClock::instance().now();
 }
 
-std::uint16_t port_of(const Deployment& deployment) {
-    const std::string authority = deployment.endpoint().authority;
-    return static_cast<std::uint16_t>(std::stoi(authority.substr(authority.rfind(':') + 1)));
-}
-
 /// CPU seconds used so far by the broker and PostgreSQL.
 double server_cpu(const Deployment& deployment) {
     const CpuTimes times = deployment.cpu();
@@ -38,7 +33,7 @@ void check(bool condition, const std::string& problem) {
 }
 
 void lease_partitions(const Deployment& deployment, std::size_t count) {
-    test::Api api(port_of(deployment));
+    test::Api api(deployment.broker().port());
     test::SqlSession sql(deployment.conninfo());
     constexpr std::size_t kPerPush = 250;
     for (std::size_t first = 0; first < count; first += kPerPush) {
@@ -62,7 +57,7 @@ void lease_partitions(const Deployment& deployment, std::size_t count) {
 /// Pushes, pops and acknowledges one message at a time, and long-polls for 20 ms in between.
 /// @return server CPU seconds per message
 double deliver(const Deployment& deployment, const std::string& phase, Nanoseconds duration) {
-    test::Api api(port_of(deployment));
+    test::Api api(deployment.broker().port());
     Quantiles latency;
     const double before = server_cpu(deployment);
     for (const SteadyTime end = now() + duration; now() < end;) {
@@ -119,7 +114,7 @@ void timers(Deployment& deployment) {
     std::cout << "timers: " << fixed(rate, 0) << "/s, " << fixed(rate / unit, 2)
               << " U (target: 0.5 U; U is " << fixed(unit, 0) << "/s)\n";
 
-    test::Api api(port_of(deployment));
+    test::Api api(deployment.broker().port());
     for (int delivered = 0; delivered < kTimers;) {
         const auto popped = api.pop("q", "wait=true&autoAck=true&batch=100");
         check(!popped.messages.empty(), "timers were lost");
@@ -137,7 +132,7 @@ void idle(Deployment& deployment) {
     test::SqlSession sql(deployment.conninfo());
     sql.script("INSERT INTO queen.queues (name) SELECT generate_series(1, 24000)");
     const auto refreshed =
-        test::HttpClient(port_of(deployment)).post("/api/v1/stats/refresh", "{}");
+        test::HttpClient(deployment.broker().port()).post("/api/v1/stats/refresh", "{}");
     check(refreshed.status == 200, "cannot refresh the statistics: " + refreshed.body);
     sql.script("VACUUM ANALYZE"); // else autovacuum does this once, during the measurement
     const double before = server_cpu(deployment);
@@ -172,7 +167,7 @@ Command scale_command() {
     return {"scale",
             "measure many long leases, a timer backlog and many idle queues",
             {{"cases", "A,B", "cases to run (leases,timers,idle)"},
-             {"queend", "PATH", "broker program to start (the one of this build)"},
+             {"queend", "PATH", "broker program to start (the queend beside queen-bench)"},
              {"help", "", "show this help"}},
             run};
 }

@@ -1,4 +1,4 @@
-# The built-in workloads of `queen-bench load` and `queen-bench suite`. Use --file to run your own.
+# The built-in workloads of `queen-bench load`, `suite` and `ab`. Use --file to run your own.
 # Every message has a unique transaction id and a 256-byte JSON payload with 96 random hex digits.
 #
 #   option              default  meaning
@@ -8,6 +8,8 @@
 #                                if the workload has both producers and consumers.
 #   partitions          1        Partitions per queue. They are created before the timed phase.
 #   active_partitions   0        Partitions that receive messages; 0 means all.
+#   recent_percent      0        For `ab`: percentage of the partitions that count as recently
+#                                written, in addition to the active ones.
 #   zipf                0        Zipf exponent for choosing a partition; 0 means uniform.
 #   queue_options                A map that is sent to POST /api/v1/configure.
 #   hold_snapshot       false    Holds a database snapshot open after the first tenth of the run.
@@ -16,12 +18,20 @@
 #   push_batch          1        Messages per push.
 #   scatter             false    Chooses a partition for each message instead of each push.
 #   rate                0        Messages per second over all producers; 0 means a closed loop.
+#   max_backlog         0        A producer pauses while this many of its messages are undelivered;
+#                                0 means no limit.
+#   noisy_partitions    0        Adds a producer that keeps a backlog of 10 messages per partition in
+#                                this many partitions, named noisy-pN. The others are named pN, and
+#                                delivery latency covers only them.
 #   backlog_per_second  0        Messages stored in advance, per second of duration. A run without
 #                                producers ends early if they run out.
 #   backlog_segment     100      Messages per segment of that backlog.
 #   consumers           0        Connections that pop and acknowledge, per group and stage.
 #   pop_batch           1        Maximum messages per pop.
 #   pop_partitions      1        Maximum partitions per pop.
+#   poll_interval       0s       If set, pops do not wait, and a consumer pauses this long after an
+#                                empty one.
+#   work_time           0s       Time that a consumer holds each batch before it acknowledges it.
 #   ack_last_only       false    Acknowledges only the last message of each partition in a batch.
 #   groups              1        Consumer groups. Each receives every message.
 #   stages              1        Queues in a chain. The first group of a stage pushes each batch to
@@ -118,6 +128,68 @@ sparse:
   rate: 500
   consumers: 4
   pop_batch: 100
+
+# The next five are meant for `ab`. The hot-list reseeds at least once in 48 s.
+polling:
+  description: non-waiting pops at a fixed message rate, with many recently written partitions
+  duration: 48s
+  partitions: 50000
+  active_partitions: 100
+  recent_percent: 10
+  producers: 4
+  rate: 200
+  consumers: 4
+  pop_batch: 100
+  pop_partitions: 10
+  poll_interval: 20ms
+
+waiting:
+  description: long polls at a fixed message rate, with many recently written partitions
+  duration: 24s
+  partitions: 50000
+  active_partitions: 100
+  recent_percent: 10
+  producers: 4
+  rate: 200
+  consumers: 4
+  pop_batch: 100
+  pop_partitions: 10
+
+saturated:
+  description: producers push as fast as the consumers can follow, to all partitions
+  duration: 24s
+  partitions: 5000
+  producers: 4
+  push_batch: 10
+  scatter: true
+  max_backlog: 100
+  consumers: 16
+  pop_batch: 100
+  pop_partitions: 10
+
+noisy:
+  description: one customer keeps the consumers busy while the others push at a low rate
+  duration: 24s
+  partitions: 20
+  noisy_partitions: 200
+  producers: 2
+  rate: 100
+  consumers: 4
+  pop_batch: 10
+  work_time: 5ms
+
+partitions:
+  description: non-waiting pops at a fixed message rate; a fixed share of the partitions is recent
+  duration: 48s
+  partitions: 1000
+  active_partitions: 100
+  recent_percent: 10
+  producers: 4
+  rate: 200
+  consumers: 4
+  pop_batch: 100
+  pop_partitions: 10
+  poll_interval: 20ms
 
 zipf:
   description: 10,000 partitions with Zipf-distributed traffic

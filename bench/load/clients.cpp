@@ -7,6 +7,7 @@ namespace {
 
 // Much shorter than any Retry-After, so that an overloaded broker stays under pressure.
 constexpr std::chrono::milliseconds kRetryDelay{25};
+constexpr std::chrono::milliseconds kBacklogCheckInterval{2};
 
 } // namespace
 
@@ -67,6 +68,11 @@ void Producer::push() {
         context_.loop.at(due, [this] { push(); });
         return;
     }
+    if (options_.max_backlog > 0 &&
+        sent - context_.producers[id_].received >= options_.max_backlog) {
+        context_.loop.at(time + kBacklogCheckInterval, [this] { push(); });
+        return;
+    }
     due_ = options_.schedule.take(time);
     if (options_.timed) {
         context_.push_times[id_].due.push_back(due_);
@@ -75,7 +81,7 @@ void Producer::push() {
         if (sent % options_.segment == 0) {
             partition_ = options_.next_partition();
         }
-        messages_.push_back({id_, sent, partition_});
+        messages_.push_back({id_, sent, partition_, options_.noisy});
     }
     write_push(body_, options_.queue, messages_);
     connection_.send("POST", "/api/v1/push", body_, [this](const Response& r) { pushed(r); });
@@ -97,7 +103,9 @@ Consumer::Consumer(ClientContext& context, const Endpoint& endpoint, Group& grou
       pop_target_("/api/v1/pop/queue/" + group.queue + "?consumerGroup=" + group.name +
                   "&subscriptionMode=all&batch=" + std::to_string(options_.batch) +
                   "&partitions=" + std::to_string(options_.partitions) +
-                  "&wait=true&timeout=" + std::to_string(options_.wait.count())) {
+                  (options_.poll_interval.count() > 0
+                       ? "&wait=false"
+                       : "&wait=true&timeout=" + std::to_string(options_.wait.count()))) {
     pop();
 }
 
@@ -119,17 +127,22 @@ void Consumer::popped(const Response& response) {
     if (deliveries_.empty()) {
         ++context_.statistics.empty_pops;
         stopping_ = stopping_ || options_.done();
-        pop();
+        after(options_.poll_interval, &Consumer::pop);
         return;
     }
     context_.statistics.pop.add(received - sent_);
     verify(received);
     // The ack is written now because the deliveries point into the response.
     ack_items_ = write_ack(ack_body_, group_.name, deliveries_, options_.ack_last_only);
-    if (group_.forward_to.empty()) {
-        ack();
+    ++context_.open_batches;
+    after(options_.work_time, group_.forward_to.empty() ? &Consumer::ack : &Consumer::forward);
+}
+
+void Consumer::after(Nanoseconds delay, void (Consumer::*step)()) {
+    if (delay.count() > 0) {
+        context_.loop.at(now() + delay, [this, step] { (this->*step)(); });
     } else {
-        forward();
+        (this->*step)();
     }
 }
 
@@ -138,6 +151,7 @@ void Consumer::verify(SteadyTime received) {
         if (!group_.verifier.delivered(delivery, sent_) || !group_.last_stage) {
             continue;
         }
+        ++context_.producers[delivery.message.producer].received;
         const PushTimes& times = context_.push_times[delivery.message.producer];
         if (!times.due.empty()) {
             const SteadyTime due = times.due[delivery.message.sequence / times.batch];
@@ -170,6 +184,7 @@ void Consumer::acked(const Response& response) {
     if (!succeeded(response)) {
         return;
     }
+    --context_.open_batches;
     if (read_ack(response.body) == ack_items_) {
         const SteadyTime time = now();
         for (const Delivery& delivery : deliveries_) {

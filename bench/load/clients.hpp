@@ -37,6 +37,7 @@ struct ClientContext {
     std::vector<ProducerProgress> producers;
     std::vector<PushTimes> push_times; ///< by producer
     std::uint32_t kv_keys = 0;         ///< keys sent so far
+    std::int64_t open_batches = 0;     ///< popped and not yet acknowledged
 };
 
 /// A consumer group on one queue.
@@ -83,7 +84,9 @@ public:
         std::function<std::uint32_t()> next_partition;
         std::int64_t limit = std::numeric_limits<std::uint32_t>::max(); ///< messages in all
         Schedule schedule;
-        bool timed = false; ///< its messages count towards the end-to-end latency
+        bool timed = false;           ///< its messages count towards the end-to-end latency
+        std::int64_t max_backlog = 0; ///< pause at this many undelivered messages; 0 for never
+        bool noisy = false;           ///< see Message
     };
 
     Producer(ClientContext& context, const Endpoint& endpoint, Options options);
@@ -108,6 +111,9 @@ public:
         std::chrono::milliseconds wait{};
         /// Asked after an empty pop; the consumer finishes if it returns true.
         std::function<bool()> done = [] { return false; };
+        /// If set, pops do not wait, and the consumer pauses this long after an empty one.
+        Nanoseconds poll_interval{};
+        Nanoseconds work_time{}; ///< between receiving a batch and acknowledging it
     };
 
     Consumer(ClientContext& context, const Endpoint& endpoint, Group& group, Options options);
@@ -116,6 +122,7 @@ private:
     void pop();
     void popped(const Response& response);
     void verify(SteadyTime received);
+    void after(Nanoseconds delay, void (Consumer::*step)());
     void forward();
     void ack();
     void acked(const Response& response);

@@ -34,7 +34,7 @@ public:
     struct Options {
         std::string url;      ///< of a running broker
         std::string database; ///< libpq connection string of a running server
-        std::string queend;   ///< the program to start; empty for the one of this build
+        std::string queend;   ///< the program to start; empty for the default one
         std::string config;   ///< YAML for that program
         pid_t broker_pid = 0;
         pid_t postgres_pid = 0;
@@ -49,6 +49,8 @@ public:
     void restart_brokers(std::size_t count);
     void stop_brokers(); ///< see stop_broker()
 
+    /// The first of the brokers that this object started.
+    test::BrokerProcess& broker() const { return *brokers_.at(0); }
     Endpoint endpoint(std::size_t broker = 0) const;
     /// Empty if a URL was given without a database.
     std::string conninfo() const { return postgres_ ? postgres_->conninfo() : options_.database; }

@@ -91,7 +91,8 @@ void append_payload(std::string& out, const Message& message) {
 void write_push(std::string& body, std::string_view queue, std::span<const Message> messages) {
     body = R"({"items":[)";
     for (const Message& message : messages) {
-        body.append(R"({"queue":")").append(queue).append(R"(","partition":"p)");
+        body.append(R"({"queue":")").append(queue).append(R"(","partition":")");
+        body.append(message.noisy ? "noisy-p" : "p");
         append_number(body, message.partition);
         append_number(body.append(R"(","transactionId":")"), message.producer);
         append_number(body += '-', message.sequence);
@@ -151,7 +152,8 @@ void read_pop(std::string_view response, std::vector<Delivery>& deliveries) {
         id.after("-").number(delivery.message.sequence);
         const std::string_view payload = scanner.after(R"(data":)").rest;
         delivery.partition_id = scanner.after(R"(partitionId":")").string();
-        scanner.after(R"(partition":"p)").number(delivery.message.partition);
+        delivery.message.noisy = scanner.after(R"(partition":")").consume("noisy-");
+        scanner.after("p").number(delivery.message.partition);
         delivery.lease_id = scanner.after(R"(leaseId":")").string();
         scanner.after(R"(offset":)").number(delivery.offset);
         delivery.intact = payload.starts_with(

@@ -12,11 +12,12 @@ namespace queen::bench {
 inline constexpr std::size_t kPayloadBytes = 256;
 
 /// Identifies a message. Its transaction id is "PRODUCER-SEQUENCE", and its payload is a function
-/// of all three fields, so a consumer can check the payload without a stored copy.
+/// of its three numbers, so a consumer can check the payload without a stored copy.
 struct Message {
     std::uint32_t producer = 0;
     std::uint32_t sequence = 0; ///< counts one producer's messages from 0
     std::uint32_t partition = 0;
+    bool noisy = false; ///< the partition's name is "noisy-pN" instead of "pN"
 };
 
 /// One message of a pop response. The views point into the response.

@@ -17,14 +17,13 @@ constexpr std::int64_t kBulkPush = 500;
 constexpr std::int64_t kBulkPop = 5'000;
 constexpr std::int64_t kBulkPartitions = 200;
 
-std::int64_t active_partitions(const Workload& workload) {
-    return workload.active_partitions > 0 ? workload.active_partitions : workload.partitions;
-}
+// The noisy customer keeps this many messages waiting for each of its partitions.
+constexpr std::int64_t kNoisyBacklog = 10;
 
 std::function<std::uint32_t()> partition_chooser(const Workload& workload,
                                                  std::mt19937_64& random) {
     std::vector<double> weights;
-    for (std::int64_t rank = 1; rank <= active_partitions(workload); ++rank) {
+    for (std::int64_t rank = 1; rank <= workload.active(); ++rank) {
         weights.push_back(std::pow(static_cast<double>(rank), -workload.zipf));
     }
     const auto distribution =
@@ -54,7 +53,8 @@ void Traffic::add_group(std::size_t stage, std::string name, bool forwards) {
     const bool last = stage + 1 == queues_.size();
     groups_.push_back(
         {queues_[stage], std::move(name), forwards && !last ? queues_[stage + 1] : "", last,
-         Verifier(context_.producers, static_cast<std::size_t>(workload_.partitions))});
+         Verifier(context_.producers,
+                  static_cast<std::size_t>(workload_.partitions + workload_.noisy_partitions))});
 }
 
 void Traffic::add_audit_groups() {
@@ -63,7 +63,7 @@ void Traffic::add_audit_groups() {
     }
 }
 
-void Traffic::prepare() {
+void Traffic::configure_queues() {
     BlockingClient client(brokers_.front());
     client.call("GET", "/health"); // a wrong address fails here instead of being retried
     if (!workload_.queue_options.empty()) {
@@ -73,12 +73,16 @@ void Traffic::prepare() {
                             "}");
         }
     }
+}
+
+void Traffic::prepare() {
+    configure_queues();
     store(workload_.partitions, 1, workload_.partitions);
     start_drain();
     require_clients();
     store(std::llround(static_cast<double>(workload_.backlog_per_second) *
                        to_seconds(workload_.duration)),
-          workload_.backlog_segment, active_partitions(workload_));
+          workload_.backlog_segment, workload_.active());
 }
 
 /// Pushes segments to the partitions in rotation.
@@ -100,14 +104,40 @@ void Traffic::store(std::int64_t messages, std::int64_t segment, std::int64_t pa
 
 void Traffic::start() {
     context_.statistics = {};
-    const Consumer::Options options{workload_.pop_batch, workload_.pop_partitions,
-                                    workload_.ack_last_only, 500ms};
+    start_consumers();
+    start_producers();
+}
+
+bool Traffic::burst(Nanoseconds duration, Nanoseconds grace, std::uint64_t seed) {
+    random_.seed(seed);
+    context_.statistics = {};
+    if (!consuming_) {
+        start_consumers();
+    }
+    const std::size_t first = clients_.size();
+    start_producers();
+    const auto producers = std::span(clients_).subspan(first);
+    run_until(now() + duration, [] { return false; });
+    std::ranges::for_each(producers, &Client::stop);
+    return run_until(now() + grace, [&] {
+        return context_.open_batches == 0 && std::ranges::all_of(producers, &Client::finished) &&
+               drained();
+    });
+}
+
+void Traffic::start_consumers() {
+    consuming_ = true;
+    const Consumer::Options options{.batch = workload_.pop_batch,
+                                    .partitions = workload_.pop_partitions,
+                                    .ack_last_only = workload_.ack_last_only,
+                                    .wait = 500ms,
+                                    .poll_interval = workload_.poll_interval,
+                                    .work_time = workload_.work_time};
     for (Group& group : groups_) {
         for (std::int64_t i = 0; i < workload_.consumers; ++i) {
             clients_.push_back(std::make_unique<Consumer>(context_, next_broker(), group, options));
         }
     }
-    start_producers();
 }
 
 void Traffic::start_producers() {
@@ -115,7 +145,8 @@ void Traffic::start_producers() {
                               .batch = workload_.push_batch,
                               .segment = workload_.scatter ? 1 : workload_.push_batch,
                               .next_partition = partition_chooser(workload_, random_),
-                              .timed = workload_.consumers > 0};
+                              .timed = workload_.consumers > 0,
+                              .max_backlog = workload_.max_backlog};
     const SteadyTime start = now();
     for (std::int64_t i = 0; i < workload_.producers; ++i) {
         if (workload_.kv_put) {
@@ -129,6 +160,24 @@ void Traffic::start_producers() {
         }
         clients_.push_back(std::make_unique<Producer>(context_, next_broker(), options));
     }
+    if (workload_.noisy_partitions > 0) {
+        start_noisy_producer();
+    }
+}
+
+/// Its partitions are numbered after the others, and it writes to them in rotation.
+void Traffic::start_noisy_producer() {
+    const auto next_partition = [this, next = std::int64_t{0}]() mutable {
+        return static_cast<std::uint32_t>(workload_.partitions +
+                                          next++ % workload_.noisy_partitions);
+    };
+    const Producer::Options options{.queue = queues_.front(),
+                                    .batch = 10 * kNoisyBacklog,
+                                    .segment = kNoisyBacklog,
+                                    .next_partition = next_partition,
+                                    .max_backlog = kNoisyBacklog * workload_.noisy_partitions,
+                                    .noisy = true};
+    clients_.push_back(std::make_unique<Producer>(context_, next_broker(), options));
 }
 
 void Traffic::disconnect_clients() {
@@ -163,6 +212,11 @@ Verification Traffic::verify() {
         stop(); // if the broker still responds, the missing messages are lost
     }
     Verification total = verify_kv(brokers_.front(), queues_.front(), context_.kv_keys);
+    return total += verification();
+}
+
+Verification Traffic::verification() const {
+    Verification total;
     for (const Group& group : groups_) {
         Verification result = group.verifier.result();
         if (!result.clean()) {

@@ -21,11 +21,16 @@ public:
 
     /// Creates the queues, partitions and consumer groups, and stores the backlog.
     void prepare();
+    /// The first step of prepare(), for a caller that creates the partitions itself.
+    void configure_queues();
     /// Resets the statistics and starts the workload's producers and consumers.
     void start();
     bool run_until(SteadyTime deadline, const std::function<bool()>& done) {
         return context_.loop.run_until(deadline, done);
     }
+    /// A repeatable alternative to start() and stop(). Resets the statistics, runs the producers
+    /// for `duration` and lets the consumers catch up. @return false if they need more than `grace`
+    bool burst(Nanoseconds duration, Nanoseconds grace, std::uint64_t seed);
     /// Closes every connection. The clients reconnect and repeat their requests.
     void disconnect_clients();
     /// Starts no further batches.
@@ -36,16 +41,21 @@ public:
     void add_audit_groups();
     /// Consumes the remaining messages with large pops and checks all groups.
     Verification verify();
+    /// Checks all groups now. Messages that are still in a queue count as lost.
+    Verification verification() const;
     void delete_queues();
 
     /// Whether every group has received every message that was sent.
     bool drained() const;
     const Statistics& statistics() const noexcept { return context_.statistics; }
+    const std::deque<Group>& groups() const noexcept { return groups_; }
 
 private:
     void add_group(std::size_t stage, std::string name, bool forwards);
     void store(std::int64_t messages, std::int64_t segment, std::int64_t partitions);
+    void start_consumers();
     void start_producers();
+    void start_noisy_producer();
     void start_drain();
     bool await_clients();
     void require_clients();
@@ -57,6 +67,7 @@ private:
     const Nanoseconds stall_timeout_;
     std::mt19937_64 random_;
     std::vector<std::string> queues_; ///< by stage
+    bool consuming_ = false;
     ClientContext context_;
     std::deque<Group> groups_;
     /// Finished clients stay here because a timer may still refer to them.

@@ -13,6 +13,7 @@ namespace queen::bench {
 struct ProducerProgress {
     std::uint32_t sent = 0;
     std::uint32_t confirmed = 0;
+    std::uint32_t received = 0; ///< by the last stage, summed over its groups
 };
 
 struct Verification {

@@ -47,6 +47,11 @@ Setter number(double Workload::*field, int max) {
                             "a number from 0 to " + std::to_string(max));
 }
 
+Setter delay(Nanoseconds Workload::*field) {
+    return in_range<Nanoseconds>(field, settings::parse_duration, {}, std::chrono::seconds(10),
+                                 "a duration from 0s to 10s");
+}
+
 Setter boolean(bool Workload::*field) {
     return in_range(field, settings::parse_yaml_boolean, false, true, "true or false");
 }
@@ -65,6 +70,7 @@ const std::map<std::string_view, Setter>& setters() {
         {"target", number(&Workload::target, 1'000)},
         {"partitions", integer(&Workload::partitions, 1, 1'000'000)},
         {"active_partitions", integer(&Workload::active_partitions, 0, 1'000'000)},
+        {"recent_percent", integer(&Workload::recent_percent, 0, 100)},
         {"zipf", number(&Workload::zipf, 10)},
         {"hold_snapshot", boolean(&Workload::hold_snapshot)},
         {"producers", integer(&Workload::producers, 0, kMaxConnections)},
@@ -72,11 +78,15 @@ const std::map<std::string_view, Setter>& setters() {
         {"push_batch", integer(&Workload::push_batch, 1, 10'000)},
         {"scatter", boolean(&Workload::scatter)},
         {"rate", integer(&Workload::rate, 0, 10'000'000)},
+        {"max_backlog", integer(&Workload::max_backlog, 0, 1'000'000)},
+        {"noisy_partitions", integer(&Workload::noisy_partitions, 0, 100'000)},
         {"backlog_per_second", integer(&Workload::backlog_per_second, 0, 10'000'000)},
         {"backlog_segment", integer(&Workload::backlog_segment, 1, 1'000)},
         {"consumers", integer(&Workload::consumers, 0, kMaxConnections)},
         {"pop_batch", integer(&Workload::pop_batch, 1, 10'000)},
         {"pop_partitions", integer(&Workload::pop_partitions, 1, 1'000)},
+        {"poll_interval", delay(&Workload::poll_interval)},
+        {"work_time", delay(&Workload::work_time)},
         {"ack_last_only", boolean(&Workload::ack_last_only)},
         {"groups", integer(&Workload::groups, 1, 100)},
         {"stages", integer(&Workload::stages, 1, 100)},
@@ -168,6 +178,10 @@ Result<void> validate(const Workload& workload) {
     if (workload.kv_put &&
         (workload.consumers > 0 || workload.rate > 0 || workload.push_batch > 1)) {
         return invalid(name + " cannot combine kv_put with consumers, rate or push_batch");
+    }
+    if ((workload.max_backlog > 0 || workload.noisy_partitions > 0) &&
+        (workload.consumers == 0 || workload.groups > 1)) {
+        return invalid(name + " needs one group of consumers for max_backlog or noisy_partitions");
     }
     if (workload.active_partitions > workload.partitions) {
         return invalid(name + " has more active_partitions than partitions");

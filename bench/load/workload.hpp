@@ -18,6 +18,7 @@ struct Workload {
 
     std::int64_t partitions = 1;
     std::int64_t active_partitions = 0;
+    std::int64_t recent_percent = 0;
     double zipf = 0;
     std::string queue_options; ///< a JSON object, or empty for the defaults
     bool hold_snapshot = false;
@@ -27,15 +28,22 @@ struct Workload {
     std::int64_t push_batch = 1;
     bool scatter = false;
     std::int64_t rate = 0;
+    std::int64_t max_backlog = 0;
+    std::int64_t noisy_partitions = 0;
     std::int64_t backlog_per_second = 0;
     std::int64_t backlog_segment = 100;
 
     std::int64_t consumers = 0;
     std::int64_t pop_batch = 1;
     std::int64_t pop_partitions = 1;
+    Nanoseconds poll_interval{};
+    Nanoseconds work_time{};
     bool ack_last_only = false;
     std::int64_t groups = 1;
     std::int64_t stages = 1;
+
+    /// The number of partitions that the producers write to.
+    std::int64_t active() const { return active_partitions > 0 ? active_partitions : partitions; }
 };
 
 /// @param file the name to show in error messages
