@@ -17,8 +17,20 @@ add_library(queen_load STATIC
 target_include_directories(queen_load PUBLIC "${CMAKE_CURRENT_SOURCE_DIR}")
 target_link_libraries(queen_load PUBLIC queen::ctl queen::app PRIVATE queen_warnings Poco::Net)
 
+add_library(queen_ab_report STATIC
+  ab/analysis.cpp
+  ab/charts.cpp
+  ab/estimate.cpp
+  ab/html_report.cpp
+  ab/report.cpp)
+target_link_libraries(queen_ab_report PUBLIC queen_load PRIVATE queen_warnings Boost::headers Poco::Foundation)
+
 # Starts brokers and talks HTTP as the tests do, so it shares their support code.
 add_executable(queen-bench
+  ab/command.cpp
+  ab/fixtures.cpp
+  ab/load.cpp
+  ab/runner.cpp
   acked.cpp
   chaos/background_traffic.cpp
   chaos/chaos.cpp
@@ -28,6 +40,7 @@ add_executable(queen-bench
   chaos/small_disk.cpp
   chaos/testbed.cpp
   cluster.cpp
+  command_line.cpp
   commands.cpp
   load/deployment.cpp
   load/measurement.cpp
@@ -49,5 +62,5 @@ add_executable(queen-bench
   timed.cpp
   timer_client.cpp
   vacuumed.cpp)
-target_link_libraries(queen-bench PRIVATE queen_warnings queen_load queen_test_support yaml-cpp Poco::Net)
-add_dependencies(queen-bench queend hotlist sqlscan mesh meshpg timers)
+target_link_libraries(queen-bench PRIVATE queen_warnings queen_ab_report queen_load queen_test_support yaml-cpp Poco::Net)
+add_dependencies(queen-bench queend hotlist sqlscan ranked mesh meshpg timers)

@@ -1,13 +1,12 @@
 #include "commands.hpp"
 
-#include "base/text_input.hpp"
 #include "chaos/chaos.hpp"
+#include "command_line.hpp"
 #include "load/report.hpp"
 #include "queenctl/text_table.hpp"
 #include "settings/values.hpp"
 
 #include <algorithm>
-#include <filesystem>
 #include <iostream>
 #include <sstream>
 
@@ -18,12 +17,6 @@ using namespace std::chrono_literals;
 using ctl::Arguments;
 using ctl::Flag;
 
-constexpr Flag kCommonFlags[] = {
-    {"queend", "PATH", "broker program to start (the one of this build)"},
-    {"json", "", "print the results as JSON"},
-    {"quiet", "", "do not print progress to standard error"},
-    {"help", "", "show this help"},
-};
 constexpr Flag kDeploymentFlags[] = {
     {"config", "FILE", "broker configuration; database.url and server_id are overridden"},
     {"database", "CONNINFO", "use this database instead of a temporary PostgreSQL server"},
@@ -57,58 +50,6 @@ constexpr Flag kChaosFlags[] = {
     {"rate", "N", "messages pushed per second (150)"},
 };
 
-std::vector<Flag> join(std::initializer_list<std::span<const Flag>> lists) {
-    std::vector<Flag> flags;
-    for (const auto list : lists) {
-        flags.insert(flags.end(), list.begin(), list.end());
-    }
-    return flags;
-}
-
-/// Unwraps a result that depends on the user's input.
-template <class T>
-T valid(Result<T> result) {
-    return require<T, std::invalid_argument>(std::move(result));
-}
-
-void check_usage(bool ok, const std::string& message) {
-    if (!ok) {
-        throw std::invalid_argument(message);
-    }
-}
-
-std::string read_file(const std::string& path) {
-    constexpr std::size_t kMaxBytes = 1U << 20U;
-    auto text = read_input(path, kMaxBytes).and_then(decode_text);
-    if (!text) {
-        throw std::invalid_argument(ctl::printable(path) + ": " + text.error().message);
-    }
-    return std::move(*text);
-}
-
-std::ostream& progress(const Arguments& arguments) {
-    static std::ostream discard(nullptr);
-    return arguments.has("quiet") ? discard : std::cerr;
-}
-
-template <class Results>
-void report(const Arguments& arguments, const Results& results) {
-    if (arguments.has("json")) {
-        std::string text;
-        json::Writer writer(text);
-        write(writer, results);
-        std::cout << text << "\n";
-    } else {
-        print(std::cout, results);
-    }
-}
-
-/// The path is made absolute because the broker starts in the root directory.
-std::string queend_path(const Arguments& arguments) {
-    return arguments.has("queend") ? std::filesystem::absolute(arguments.text("queend")).string()
-                                   : "";
-}
-
 Deployment::Options deployment_options(const Arguments& arguments) {
     valid(arguments.exclusive({"url", "queend"}));
     valid(arguments.exclusive({"url", "config"}));
@@ -137,15 +78,10 @@ bool can_reach_database(const Arguments& arguments) {
 
 /// The workloads that --rows names, or all of them, with the command line's overrides applied.
 std::vector<Workload> chosen_workloads(const Arguments& arguments, bool only_with_target) {
-    const std::string file = arguments.text("file", "the built-in workloads");
-    const auto all = valid(read_workloads(
-        file, arguments.has("file") ? read_file(file) : std::string(built_in_workloads())));
+    const std::vector<Workload> all = known_workloads(arguments);
     std::vector<Workload> chosen;
     for (const std::string& name : split(arguments.text("rows"))) {
-        const auto found = std::ranges::find(all, name, &Workload::name);
-        check_usage(found != all.end(),
-                    "unknown workload " + settings::shown(name) + "; see --list");
-        chosen.push_back(*found);
+        chosen.push_back(find_workload(all, name));
     }
     if (!arguments.has("rows")) {
         std::ranges::copy_if(all, std::back_inserter(chosen),
@@ -153,29 +89,12 @@ std::vector<Workload> chosen_workloads(const Arguments& arguments, bool only_wit
     }
     check_usage(!chosen.empty(), "no workload is selected; name one with --rows");
     for (Workload& workload : chosen) {
-        if (arguments.has("duration")) {
-            valid(set_option(workload, "duration", arguments.text("duration")));
-        }
-        for (const std::string& setting : split(arguments.text("set"))) {
-            const std::size_t equals = setting.find('=');
-            check_usage(equals != std::string::npos, "--set expects KEY=VALUE");
-            valid(set_option(workload, setting.substr(0, equals), setting.substr(equals + 1)));
-        }
+        apply_overrides(arguments, workload);
         valid(validate(workload));
         check_usage(!workload.hold_snapshot || can_reach_database(arguments),
                     "hold_snapshot with --url requires --database");
     }
     return chosen;
-}
-
-int list(const std::vector<Workload>& workloads) {
-    ctl::TextTable table({{"workload"}, {"duration", true}, {"description"}});
-    for (const Workload& workload : workloads) {
-        table.add(
-            {workload.name, settings::format_duration(workload.duration), workload.description});
-    }
-    table.print(std::cout);
-    return 0;
 }
 
 int load(const Arguments& arguments) {

@@ -1,4 +1,5 @@
 // queen-bench: the benchmark and fault-injection tool.
+#include "ab/command.hpp"
 #include "commands.hpp"
 #include "queenctl/queenctl.hpp"
 #include "scale.hpp"
@@ -164,6 +165,7 @@ int vacuumed(const Arguments& arguments) {
 
 std::vector<Command> all_commands() {
     std::vector<Command> commands = queen::bench::load_commands();
+    commands.insert(commands.begin(), queen::bench::ab::command());
     commands.push_back(queen::bench::scale_command());
     const auto add = [&](std::string_view name, std::string_view summary, auto run) {
         commands.push_back({name, summary, kScenarioFlags, run});

@@ -1,0 +1,246 @@
+#include "ab/analysis.hpp"
+
+#include <Poco/NumberFormatter.h>
+
+#include <algorithm>
+#include <cmath>
+
+namespace queen::bench::ab {
+namespace {
+
+constexpr double kIdleTargetPercent = 2;
+
+double cpu(const Round& round) {
+    return round.broker_cpu + round.postgres_cpu;
+}
+
+std::vector<Metric> metrics_of(const Case& test) {
+    using R = const Round&;
+    if (test.idle()) {
+        const std::string unit = "% of a core";
+        return {
+            {"cpu", "CPU use", unit, [](R r) { return 100 * cpu(r) / r.seconds; }},
+            {"broker", "broker CPU", unit, [](R r) { return 100 * r.broker_cpu / r.seconds; }},
+            {"postgres", "PostgreSQL CPU", unit,
+             [](R r) { return 100 * r.postgres_cpu / r.seconds; }},
+            {"statements", "statements per second", "",
+             [](R r) { return r.statements / r.seconds; }},
+        };
+    }
+    const std::string latency =
+        test.workload.noisy_partitions > 0 ? " latency of other customers" : " delivery latency";
+    return {
+        {"throughput", "throughput", "msg/s", [](R r) { return r.messages / r.traffic_seconds; },
+         true},
+        {"cpu", "CPU per message", "ms", [](R r) { return 1000 * cpu(r) / r.messages; }},
+        {"p50", "p50" + latency, "ms", [](R r) { return r.p50_ms; }},
+        {"p99", "p99" + latency, "ms", [](R r) { return r.p99_ms; }},
+        {"statements", "statements per message", "", [](R r) { return r.statements / r.messages; }},
+        {"scans", "scans per message", "", [](R r) { return r.scans / r.messages; }},
+    };
+}
+
+Row compare(const Case& test, const Metric& metric) {
+    Row row{.metric = metric};
+    std::array<std::vector<double>, 2> samples;
+    for (const std::size_t side : {0U, 1U}) {
+        if (const Outcome& outcome = test.outcomes[side]; outcome.completed()) {
+            std::ranges::transform(outcome.rounds, std::back_inserter(samples[side]), metric.of);
+            row.sides[side] = estimate_mean(samples[side]);
+        }
+    }
+    if (row.sides[0] && row.sides[1]) {
+        row.ratio = estimate_ratio(samples[0], samples[1]);
+    }
+    if (row.ratio && significant(*row.ratio)) {
+        row.better = (row.ratio->value > 1) == metric.higher_is_better ? 1 : 0;
+    }
+    return row;
+}
+
+Row row_of(const Case& test, std::string_view key) {
+    const std::vector<Metric> metrics = metrics_of(test);
+    return compare(test, *std::ranges::find(metrics, key, &Metric::key));
+}
+
+/// The kind of workload determines the metric. Choosing whichever of six metrics happens to differ
+/// would often declare a winner by chance.
+Row deciding_row(const Case& test) {
+    if (test.idle()) {
+        return row_of(test, "cpu");
+    }
+    if (test.workload.noisy_partitions > 0) {
+        return row_of(test, "p99");
+    }
+    // At a fixed rate, throughput differs only if one side falls behind.
+    const Row throughput = row_of(test, "throughput");
+    return test.workload.rate == 0 || throughput.better ? throughput : row_of(test, "cpu");
+}
+
+std::string count(std::int64_t value) {
+    return format_number(static_cast<double>(value));
+}
+
+std::string format(const Estimate& estimate) {
+    return format_number(estimate.value) + " [" + format_number(estimate.low) + " to " +
+           format_number(estimate.high) + "]";
+}
+
+} // namespace
+
+std::vector<Row> rows_of(const Case& test) {
+    std::vector<Row> rows;
+    for (const Metric& metric : metrics_of(test)) {
+        rows.push_back(compare(test, metric));
+    }
+    return rows;
+}
+
+Verdict verdict_of(const Experiment& experiment, const Case& test) {
+    const auto winner = [&](std::size_t side, const std::string& reason) {
+        return Verdict{side, experiment.sides[side].label + " is better: " + reason};
+    };
+    const auto& [a, b] = test.outcomes;
+    if (!a.completed() && !b.completed()) {
+        return {.text = "no result: neither side completed"};
+    }
+    if (!a.completed() || !b.completed()) {
+        const std::size_t loser = a.completed() ? 1 : 0;
+        const bool slow = test.outcomes[loser].status == Status::too_slow;
+        return winner(1 - loser,
+                      experiment.sides[loser].label + (slow ? " was too slow" : " failed"));
+    }
+    const Row row = deciding_row(test);
+    if (!row.better) {
+        return {.text = "no difference in " + row.metric.name};
+    }
+    return winner(*row.better, format_number(std::max(row.ratio->value, 1 / row.ratio->value)) +
+                                   (row.metric.higher_is_better ? "× higher " : "× lower ") +
+                                   row.metric.name);
+}
+
+std::string overall_verdict(const Experiment& experiment) {
+    std::vector<Verdict> verdicts;
+    std::int64_t no_result = 0;
+    for (const Series& series : experiment.series) {
+        for (const Case& test : series.cases) {
+            verdicts.push_back(verdict_of(experiment, test));
+            no_result += std::ranges::none_of(test.outcomes, &Outcome::completed);
+        }
+    }
+    if (verdicts.size() == 1) {
+        return verdicts.front().text;
+    }
+    const auto won_by = [&](std::optional<std::size_t> side) {
+        return std::ranges::count(verdicts, side, &Verdict::better);
+    };
+    std::string text;
+    const auto add = [&](const std::string& finding, std::int64_t cases) {
+        if (cases > 0) {
+            const std::string part = finding + " in " + count(cases);
+            text +=
+                text.empty() ? part + " of " + count(std::ssize(verdicts)) + " cases" : "; " + part;
+        }
+    };
+    add(experiment.sides[0].label + " is better", won_by(0));
+    add(experiment.sides[1].label + " is better", won_by(1));
+    add("no difference", won_by(std::nullopt) - no_result);
+    add("no result", no_result);
+    return text;
+}
+
+std::vector<std::string> notes_on(const Experiment& experiment, const Case& test) {
+    std::vector<std::string> notes;
+    for (const std::size_t side : {0U, 1U}) {
+        const Outcome& outcome = test.outcomes[side];
+        std::string note = outcome.completed() ? "reseeds measured: " + count(outcome.reseeds)
+                                               : to_string(outcome.status) + ": " + outcome.reason;
+        if (outcome.completed() && !outcome.warm) {
+            note += "; still reseeding after the warm-up (raise --grace)";
+        }
+        if (outcome.verified > 0) {
+            note += "; deliveries verified: " + count(outcome.verified);
+        }
+        if (outcome.failed_requests > 0) {
+            note += "; failed requests: " + count(outcome.failed_requests);
+        }
+        for (const auto& [kind, times] : outcome.contract_violations) {
+            note += "; contract violations (" + kind + "): " + format_number(times);
+        }
+        notes.push_back(experiment.sides[side].label + ": " + note);
+    }
+    return notes;
+}
+
+std::vector<Scaling> scaling_of(const Experiment& experiment, const Series& series) {
+    const Case& smallest = series.cases.front();
+    const Case& largest = series.cases.back();
+    std::vector<Scaling> results;
+    for (const std::size_t side : {0U, 1U}) {
+        const auto from = row_of(smallest, "cpu").sides[side];
+        const auto to = row_of(largest, "cpu").sides[side];
+        const std::string& label = experiment.sides[side].label;
+        if (to && largest.idle()) {
+            const double ratio = to->value / kIdleTargetPercent;
+            results.push_back({side, ratio,
+                               label + ": " + count(largest.size()) + " idle consumers use " +
+                                   format_number(to->value) + "% of a core, " +
+                                   format_number(ratio) + "× the hot-list target (" +
+                                   format_number(kIdleTargetPercent) + "% for 5,000)"});
+        } else if (to && from && from->value > 0 && series.cases.size() > 1) {
+            const double ratio = to->value / from->value;
+            results.push_back({side, ratio,
+                               label + ": CPU per message at " + count(largest.size()) +
+                                   " partitions is " + format_number(ratio) + "× that at " +
+                                   count(smallest.size()) +
+                                   " (hot-list target: at most 1.2× from 1,000 to 1,000,000)"});
+        }
+    }
+    return results;
+}
+
+std::vector<std::vector<std::string>> table_of(const Experiment& experiment, const Case& test) {
+    const auto& sides = experiment.sides;
+    std::vector<std::vector<std::string>> table{
+        {"metric", sides[0].label, sides[1].label, "B / A", "better"}};
+    for (const Row& row : rows_of(test)) {
+        const auto cell = [&](std::size_t side) {
+            return row.sides[side] ? format(*row.sides[side])
+                                   : to_string(test.outcomes[side].status);
+        };
+        table.push_back({row.metric.title(), cell(0), cell(1), row.ratio ? format(*row.ratio) : "-",
+                         row.better ? sides[*row.better].label : "-"});
+    }
+    return table;
+}
+
+std::string title_of(const Series& series, const Case& test) {
+    return series.axis.empty() ? test.workload.name : count(test.size()) + " " + series.axis;
+}
+
+std::string to_string(Status status) {
+    switch (status) {
+    case Status::completed:
+        return "completed";
+    case Status::too_slow:
+        return "too slow";
+    case Status::failed:
+        break;
+    }
+    return "failed";
+}
+
+std::string format_number(double value) {
+    const int magnitude = value > 0 ? static_cast<int>(std::floor(std::log10(value))) : 0;
+    const int decimals = std::clamp(2 - magnitude, 0, 6);
+    std::string text = Poco::NumberFormatter::format(decimals > 0 ? value : std::round(value),
+                                                     std::max(decimals, 1));
+    const std::size_t point = std::min(text.find('.'), text.size());
+    text.erase(std::max(point, text.find_last_not_of("0.") + 1));
+    for (std::size_t end = point; end > 3; end -= 3) {
+        text.insert(end - 3, 1, ',');
+    }
+    return text;
+}
+
+} // namespace queen::bench::ab

@@ -1,0 +1,9 @@
+#pragma once
+#include "commands.hpp"
+
+namespace queen::bench::ab {
+
+/// `queen-bench ab`, which docs/comparing.md describes.
+Command command();
+
+} // namespace queen::bench::ab

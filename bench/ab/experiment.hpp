@@ -1,0 +1,77 @@
+// The plan and the raw results of an A/B comparison. In every pair, A comes first.
+#pragma once
+#include "load/workload.hpp"
+
+#include <array>
+#include <map>
+
+namespace queen::bench::ab {
+
+struct Side {
+    std::string label;   ///< printable, and different from the other side's
+    std::string plugin;  ///< path of the library, as the broker's configuration takes it
+    std::string options; ///< a YAML map
+    std::string config;  ///< the complete broker configuration
+};
+
+/// One side's measurements in one round. The costs cover the whole round, so they include
+/// background work that the side does while the other side has the traffic.
+struct Round {
+    double seconds = 0;
+    double traffic_seconds = 0; ///< from the first push to the last acknowledgement
+    double messages = 0;
+    double p50_ms = 0, p99_ms = 0;
+    double statements = 0;
+    double scans = 0;                        ///< statements that searched for a pop's partitions
+    double broker_cpu = 0, postgres_cpu = 0; ///< seconds
+};
+
+enum class Status { completed, too_slow, failed };
+
+/// One side's results in one case.
+struct Outcome {
+    Status status = Status::completed;
+    std::string reason; ///< why it did not complete
+    bool warm = false;  ///< the source had read its initial state before the first round
+    std::vector<Round> rounds;
+    std::int64_t verified = 0; ///< deliveries, including those of the warm-up
+    std::int64_t reseeds = 0;
+    std::int64_t failed_requests = 0;
+    std::map<std::string, double> contract_violations; ///< by kind
+    std::map<std::string, double> statement_seconds;   ///< by statement name
+
+    bool completed() const noexcept { return status == Status::completed; }
+};
+
+/// A workload, or one point of a sweep.
+struct Case {
+    Workload workload;               ///< its duration covers all rounds of both sides
+    std::int64_t idle_consumers = 0; ///< if set, they replace the workload's traffic
+    std::array<Outcome, 2> outcomes;
+
+    bool idle() const noexcept { return idle_consumers > 0; }
+    /// The position on the axis of a sweep.
+    std::int64_t size() const noexcept { return idle() ? idle_consumers : workload.partitions; }
+};
+
+/// A single case, or the cases of a sweep in ascending order of size.
+struct Series {
+    std::string axis; ///< what a sweep varies, such as "partitions"; empty for a single case
+    std::vector<Case> cases;
+};
+
+struct Experiment {
+    std::array<Side, 2> sides;
+    std::string queend; ///< see Deployment::Options
+    std::uint64_t seed = 0;
+    std::int64_t rounds = 0;
+    Nanoseconds grace{}; ///< time to deliver the remaining messages at the end of a round
+    std::string machine;
+    std::string command; ///< a shell command that repeats the experiment
+    std::vector<Series> series;
+
+    /// How long one side's producers run in one round.
+    Nanoseconds slice(const Case& test) const { return test.workload.duration / (2 * rounds); }
+};
+
+} // namespace queen::bench::ab

@@ -1,0 +1,102 @@
+#include "ab/load.hpp"
+
+#include "ab/fixtures.hpp"
+#include "load/traffic.hpp"
+#include "settings/values.hpp"
+
+namespace queen::bench::ab {
+namespace {
+
+using namespace std::chrono_literals;
+
+class MessageLoad final : public Load {
+public:
+    MessageLoad(const Deployment& deployment, const Workload& workload, std::uint64_t seed)
+        : seed_(seed), traffic_(workload, {deployment.endpoint()}, seed, {}) {
+        traffic_.configure_queues();
+        create_groups(deployment.conninfo(), traffic_.groups());
+        create_partitions(deployment.conninfo(), workload);
+    }
+
+    void run(Nanoseconds duration, Nanoseconds grace, Round& round, Outcome& outcome) override {
+        const SteadyTime start = now();
+        // A seed per round keeps the sides in step after one has sent more than the other.
+        const bool finished = traffic_.burst(duration, grace, seed_ + outcome.rounds.size());
+        const Statistics& statistics = traffic_.statistics();
+        round.traffic_seconds = to_seconds(now() - start);
+        round.messages = static_cast<double>(statistics.pushed);
+        round.p50_ms = statistics.end_to_end.milliseconds(0.5);
+        round.p99_ms = statistics.end_to_end.milliseconds(0.99);
+
+        Verification verification = traffic_.verification();
+        outcome.verified = verification.verified;
+        outcome.failed_requests += statistics.errors;
+        const std::int64_t undelivered = std::exchange(verification.lost, 0);
+        if (!verification.clean()) {
+            throw std::runtime_error(verification.first_violation);
+        }
+        if (!finished) {
+            throw TooSlow(
+                (undelivered > 0 ? std::to_string(undelivered) + " deliveries" : "requests") +
+                " were still outstanding " + settings::format_duration(grace) +
+                " after the producers stopped");
+        }
+    }
+
+private:
+    const std::uint64_t seed_;
+    Traffic traffic_;
+};
+
+/// Consumers that each wait on an empty queue of their own.
+class IdleLoad final : public Load {
+public:
+    IdleLoad(const Deployment& deployment, std::int64_t consumers)
+        : endpoint_(deployment.endpoint()) {
+        for (std::int64_t i = 0; i < consumers; ++i) {
+            groups_.push_back({.queue = "idle" + std::to_string(i),
+                               .name = "group",
+                               .verifier = Verifier(context_.producers, 0)});
+        }
+        create_groups(deployment.conninfo(), groups_);
+        create_partitions(deployment.conninfo(), {.partitions = 1});
+        // The first refresh writes a row for every queue, which is not a recurring cost.
+        BlockingClient(endpoint_).call("POST", "/api/v1/stats/refresh", "{}");
+    }
+
+    void run(Nanoseconds duration, Nanoseconds /*grace*/, Round& /*round*/,
+             Outcome& outcome) override {
+        while (consumers_.size() < groups_.size()) {
+            consumers_.emplace_back(context_, endpoint_, groups_[consumers_.size()],
+                                    Consumer::Options{.wait = kPopTimeout});
+            run_for(kConnectInterval);
+        }
+        run_for(duration);
+        outcome.failed_requests = context_.statistics.errors;
+    }
+
+private:
+    static constexpr auto kPopTimeout = 30s;        ///< the broker's default
+    static constexpr auto kConnectInterval = 500us; ///< keeps the listen queue from overflowing
+
+    void run_for(Nanoseconds time) {
+        context_.loop.run_until(now() + time, [] { return false; });
+    }
+
+    const Endpoint endpoint_;
+    ClientContext context_;
+    std::deque<Group> groups_;
+    std::deque<Consumer> consumers_;
+};
+
+} // namespace
+
+std::unique_ptr<Load> prepare_load(const Deployment& deployment, const Case& test,
+                                   std::uint64_t seed) {
+    if (test.idle()) {
+        return std::make_unique<IdleLoad>(deployment, test.idle_consumers);
+    }
+    return std::make_unique<MessageLoad>(deployment, test.workload, seed);
+}
+
+} // namespace queen::bench::ab

@@ -1,0 +1,83 @@
+#include "command_line.hpp"
+
+#include "base/text_input.hpp"
+#include "commands.hpp"
+#include "queenctl/text_table.hpp"
+#include "settings/values.hpp"
+
+#include <algorithm>
+#include <filesystem>
+
+namespace queen::bench {
+
+using ctl::Arguments;
+using ctl::Flag;
+
+std::vector<Flag> join(std::initializer_list<std::span<const Flag>> lists) {
+    std::vector<Flag> flags;
+    for (const auto list : lists) {
+        flags.insert(flags.end(), list.begin(), list.end());
+    }
+    return flags;
+}
+
+void check_usage(bool ok, const std::string& message) {
+    if (!ok) {
+        throw std::invalid_argument(message);
+    }
+}
+
+std::string read_file(const std::string& path) {
+    constexpr std::size_t kMaxBytes = 1U << 20U;
+    auto text = read_input(path, kMaxBytes).and_then(decode_text);
+    if (!text) {
+        throw std::invalid_argument(ctl::printable(path) + ": " + text.error().message);
+    }
+    return std::move(*text);
+}
+
+std::ostream& progress(const Arguments& arguments) {
+    static std::ostream discard(nullptr);
+    return arguments.has("quiet") ? discard : std::cerr;
+}
+
+/// The path is made absolute because the broker starts in the root directory.
+std::string queend_path(const Arguments& arguments) {
+    return arguments.has("queend") ? std::filesystem::absolute(arguments.text("queend")).string()
+                                   : "";
+}
+
+std::vector<Workload> known_workloads(const Arguments& arguments) {
+    const std::string file = arguments.text("file", "the built-in workloads");
+    return valid(read_workloads(file, arguments.has("file") ? read_file(file)
+                                                            : std::string(built_in_workloads())));
+}
+
+Workload find_workload(const std::vector<Workload>& all, const std::string& name) {
+    const auto found = std::ranges::find(all, name, &Workload::name);
+    check_usage(found != all.end(), "unknown workload " + settings::shown(name) + "; see --list");
+    return *found;
+}
+
+void apply_overrides(const Arguments& arguments, Workload& workload) {
+    if (arguments.has("duration")) {
+        valid(set_option(workload, "duration", arguments.text("duration")));
+    }
+    for (const std::string& setting : split(arguments.text("set"))) {
+        const std::size_t equals = setting.find('=');
+        check_usage(equals != std::string::npos, "--set expects KEY=VALUE");
+        valid(set_option(workload, setting.substr(0, equals), setting.substr(equals + 1)));
+    }
+}
+
+int list(const std::vector<Workload>& workloads) {
+    ctl::TextTable table({{"workload"}, {"duration", true}, {"description"}});
+    for (const Workload& workload : workloads) {
+        table.add(
+            {workload.name, settings::format_duration(workload.duration), workload.description});
+    }
+    table.print(std::cout);
+    return 0;
+}
+
+} // namespace queen::bench

@@ -1,0 +1,54 @@
+// Option handling that several commands share. A usage error is a std::invalid_argument.
+#pragma once
+#include "base/json.hpp"
+#include "load/deployment.hpp"
+#include "load/workload.hpp"
+#include "queenctl/arguments.hpp"
+
+#include <iostream>
+
+namespace queen::bench {
+
+inline constexpr ctl::Flag kCommonFlags[] = {
+    {"queend", "PATH", "broker program to start (the queend beside queen-bench)"},
+    {"json", "", "print the results as JSON"},
+    {"quiet", "", "do not print progress to standard error"},
+    {"help", "", "show this help"},
+};
+
+std::vector<ctl::Flag> join(std::initializer_list<std::span<const ctl::Flag>> lists);
+
+/// Unwraps a result that depends on the user's input.
+template <class T>
+T valid(Result<T> result) {
+    return require<T, std::invalid_argument>(std::move(result));
+}
+
+void check_usage(bool ok, const std::string& message);
+std::string read_file(const std::string& path);
+std::string queend_path(const ctl::Arguments& arguments);
+
+/// The workloads in --file, or the built-in ones.
+std::vector<Workload> known_workloads(const ctl::Arguments& arguments);
+Workload find_workload(const std::vector<Workload>& all, const std::string& name);
+/// Applies --duration and --set.
+void apply_overrides(const ctl::Arguments& arguments, Workload& workload);
+/// Prints the table for --list. @return the exit status
+int list(const std::vector<Workload>& workloads);
+
+/// Standard error, unless --quiet is given.
+std::ostream& progress(const ctl::Arguments& arguments);
+
+template <class Results>
+void report(const ctl::Arguments& arguments, const Results& results) {
+    if (arguments.has("json")) {
+        std::string text;
+        json::Writer writer(text);
+        write(writer, results);
+        std::cout << text << "\n";
+    } else {
+        print(std::cout, results);
+    }
+}
+
+} // namespace queen::bench
