@@ -516,7 +516,7 @@ SteadyTime HotList::tick(SteadyTime now) {
         }
     }
     if (impl_->report.summary_due(now)) {
-        impl_->report.summary(now, impl_->queues);
+        impl_->report.summary(now, impl_->queues, impl_->options.log_top);
     }
     const SteadyTime next = impl_->agenda.end();
     return impl_->unhurried == 0 ? next : std::min(next, now + Agenda::kSpacing);

@@ -28,6 +28,7 @@ struct Options {
     /// MB.
     std::size_t hearsay = 10'000;
     std::string trace; ///< queues whose name begins so leave breadcrumbs in the log; empty: none
+    std::size_t log_top = 10; ///< the number of rings in a log summary
 };
 
 /// Where log lines go. @thread any

@@ -40,6 +40,10 @@ constexpr queen_option kOptions[] = {
     plugin::duration("unserved_trim",
                      {.fallback = "30s", .max = 24h, .env = "QUEEN_HOTLIST_UNSERVED_TRIM_MS"},
                      "Evict a ring that has served no pop for this long. 0 disables eviction."),
+    plugin::integer(
+        "log_top",
+        {.unit = "rings", .fallback = "10", .min = 0, .max = 1000, .env = "QUEEN_LOG_TOPN_QUEUES"},
+        "Number of rings in the periodic log summary, largest first."),
     plugin::text(
         "trace", {.fallback = "", .env = "QUEEN_HOTLIST_TRACE"},
         "Log trace events for queues with this name prefix. An empty value disables tracing."),
@@ -55,6 +59,7 @@ std::unique_ptr<plugin::CandidateSource> make(plugin::Host& host) {
     options.reseed_window = host.duration("reseed_window");
     options.idle_sweep = host.duration("idle_sweep");
     options.unserved_trim = host.duration("unserved_trim");
+    options.log_top = host.size("log_top");
     options.trace = host.string("trace");
     const auto log = [&host](plugin::LogLevel level, std::string_view line) {
         host.log(level, line);

@@ -96,7 +96,7 @@ bool Report::summary_due(SteadyTime now) {
     return now >= last_summary_ + kSummaryEvery && activity() != last_activity_;
 }
 
-void Report::summary(SteadyTime now, const QueueMap& queues) {
+void Report::summary(SteadyTime now, const QueueMap& queues, std::size_t top) {
     struct Busy {
         RingPtr ring;
         Ring::Depth depth;
@@ -126,7 +126,7 @@ void Report::summary(SteadyTime now, const QueueMap& queues) {
     line.field("marks_remote", counters_.marks_remote.value());
     log_(plugin::LogLevel::info, line.text());
 
-    const auto named = std::min(busy.size(), kRingsNamed);
+    const auto named = std::min(busy.size(), top);
     std::partial_sort(busy.begin(), busy.begin() + static_cast<std::ptrdiff_t>(named), busy.end(),
                       [](const Busy& a, const Busy& b) {
                           return a.depth.ready + a.depth.wheel > b.depth.ready + b.depth.wheel;

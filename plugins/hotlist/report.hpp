@@ -18,8 +18,6 @@ class Report {
 public:
     /// Between two summaries, which are written only when something happened.
     static constexpr Nanoseconds kSummaryEvery = std::chrono::seconds(30);
-    /// Rings named in a summary, those with most entries first.
-    static constexpr std::size_t kRingsNamed = 10;
     /// Failed walks of a ring in a row from which on a warning is written, at powers of two.
     static constexpr std::uint32_t kFirstWarning = 3;
 
@@ -39,7 +37,7 @@ public:
     void walk_failed(const Ring& ring, std::uint32_t failures);
     /// @thread ticker
     bool summary_due(SteadyTime now);
-    void summary(SteadyTime now, const QueueMap& queues);
+    void summary(SteadyTime now, const QueueMap& queues, std::size_t top);
     /// @thread any
     void stats(plugin::Stats& out, const QueueMap& queues, const ReadyAges& ages, SteadyTime now);
 

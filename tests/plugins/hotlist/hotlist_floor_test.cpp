@@ -473,7 +473,10 @@ TEST_F(HotListFloorTest, ASummaryIsWrittenEachHalfMinuteAndOnlyWhenSomethingHapp
     EXPECT_EQ(summaries(), before);
 }
 
-TEST_F(HotListFloorTest, ASummaryNamesTheTenBusiestRings) {
+TEST_F(HotListFloorTest, ASummaryNamesTheConfiguredNumberOfBusiestRings) {
+    Options options;
+    options.log_top = 12;
+    remake(options);
     for (int i = 0; i < 15; ++i) {
         const std::string name = "q" + std::to_string(i), key = "t\x1f" + name;
         const plugin::Queue queue{key, "t", name};
@@ -496,7 +499,7 @@ TEST_F(HotListFloorTest, ASummaryNamesTheTenBusiestRings) {
             rings.push_back(line);
         }
     }
-    ASSERT_EQ(rings.size(), 10u);
+    ASSERT_EQ(rings.size(), 12u);
     EXPECT_NE(rings[0].find("queue=q14 group=g ready=15"), std::string::npos) << rings[0];
     EXPECT_NE(rings[9].find("queue=q5 "), std::string::npos) << rings[9];
 }
