@@ -186,13 +186,15 @@ bool Reseeder::many_went(const Walk& walk) {
         return false;
     }
     const std::lock_guard lock(mutex_);
-    if (seen_.size() >= kMostSeen) {
-        seen_.clear();
-    }
+    pruner_.prune(seen_, [&](const Seen& other) { return other.expires < walk.read_at; });
     std::string key = walk.source_name;
     key.append(1, kKeySeparator).append(walk.key);
     const auto [at, is_new] = seen_.emplace(std::move(key), *walk.last);
     Seen& seen = at->second;
+    // An expired entry hides the deletions before the next scan, so only a small queue that has
+    // never lost a partition may expire. The time is four default reseed intervals.
+    const bool may_expire = walk.pages == 1 && walk.last->deleted == 0;
+    seen.expires = may_expire ? walk.read_at + std::chrono::minutes(2) : SteadyTime::max();
     const bool anew = seen.queue_id != walk.last->queue_id;
     if (is_new ||
         (!anew && walk.last->deleted - seen.deleted < options_.gone * std::int64_t{walk.pages})) {

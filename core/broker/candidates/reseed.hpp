@@ -25,6 +25,7 @@
 #pragma once
 #include "base/workers.hpp"
 #include "broker/candidates/sources.hpp"
+#include "broker/pop/cache_pruner.hpp"
 #include "ports/store.hpp"
 
 #include <queen/plugin/candidates.hpp>
@@ -110,9 +111,8 @@ private:
     struct Seen {
         Uuid queue_id;
         std::int64_t deleted = 0; ///< as it began to know the queue
+        SteadyTime expires = SteadyTime::max();
     };
-    /// Beyond that all are forgotten, and what went until then stays where it is known. A guess.
-    static constexpr std::size_t kMostSeen = 100'000;
 
     Store& store_;
     Workers& workers_;
@@ -124,6 +124,7 @@ private:
     State state_ = State::fresh;
     std::deque<WalkPtr> waiting_;
     std::unordered_map<std::string, Seen> seen_; ///< by source and queue
+    CachePruner pruner_;
     Stats stats_; ///< `walking` is kept here; `waiting` is the deque's size
 };
 

@@ -9,9 +9,6 @@
 namespace queen::broker {
 namespace {
 
-/// Names an untrusted client can invent are not remembered without bound.
-constexpr std::size_t kMaxAsked = 100'000;
-
 std::string key_of(const PendingQuery& query) {
     auto key = queue_key(query.tenant, query.queue);
     key.append(1, kKeySeparator);
@@ -83,9 +80,7 @@ void PendingProbe::run(const std::string& key, const PendingQuery& query) {
 bool PendingProbe::due(const PendingQuery& query, std::chrono::milliseconds interval) {
     const auto now = clock_.now();
     const std::lock_guard lock(mutex_);
-    if (asked_.size() >= kMaxAsked) {
-        asked_.clear(); // costs one early probe per scope
-    }
+    pruner_.prune(asked_, [&](SteadyTime asked) { return now - asked >= interval; });
     const auto [at, fresh] = asked_.try_emplace(key_of(query), now);
     if (!fresh && now - at->second < interval) {
         return false;

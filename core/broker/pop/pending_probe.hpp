@@ -1,4 +1,5 @@
 #pragma once
+#include "broker/pop/cache_pruner.hpp"
 #include "metrics/activity.hpp"
 #include "ports/store.hpp"
 
@@ -51,6 +52,7 @@ private:
     std::mutex mutex_;
     std::unordered_map<std::string, Running> running_;
     std::unordered_map<std::string, SteadyTime> asked_;
+    CachePruner pruner_;
 };
 
 } // namespace queen::broker

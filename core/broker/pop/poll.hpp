@@ -23,7 +23,7 @@ struct PopContext {
     const std::shared_ptr<metrics::Activity> activity =
         metrics::Activity::or_own(options.activity, clock);
     PendingProbe probe{store, clock, options.wait, activity->pop};
-    SeededGroups seeded{};
+    SeededGroups seeded{clock};
     QueueConfigs configs{};
     Uuid7 ids{};
     std::atomic<SteadyTime> next_warning{};

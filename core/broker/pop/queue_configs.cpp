@@ -14,9 +14,13 @@ void QueueConfigs::learn(const std::string& queue_key, const QueueSettings& sett
         }
         return;
     }
-    if (settings_.size() >= kMaxQueues) {
-        settings_.clear();
-    }
+    // Pops need a window or a minimum wait before they claim, so those entries do not expire.
+    constexpr std::chrono::minutes kMaxAge{1};
+    pruner_.prune(settings_, [&](const QueueSettings& other) {
+        return settings.visible.read_at - other.visible.read_at > kMaxAge &&
+               other.visible.window == Nanoseconds::zero() &&
+               other.min_pop_wait == Nanoseconds::zero();
+    });
     settings_.emplace(queue_key, settings);
 }
 

@@ -1,5 +1,6 @@
 #pragma once
 #include "broker/cluster/queue_holders.hpp"
+#include "broker/pop/cache_pruner.hpp"
 
 #include <queen/plugin/candidates.hpp>
 
@@ -34,12 +35,13 @@ public:
     /// Adds the tenants of whose queues something is known. Locks for a part at a time.
     void add_holders(QueueHolders& holders) const;
 
-    static constexpr std::size_t kMaxQueues = 100'000; ///< beyond: start over
+    static constexpr std::size_t kMaxQueues = CachePruner::kMaxSize;
 
 private:
     std::atomic<bool> any_min_pop_wait_{false}; ///< set once, never cleared
     mutable std::mutex mutex_;
     std::unordered_map<std::string, QueueSettings> settings_;
+    CachePruner pruner_;
 };
 
 } // namespace queen::broker

@@ -1,47 +1,49 @@
 #include "broker/pop/seeded_groups.hpp"
 
+#include "model/names.hpp"
+
 namespace queen::broker {
+namespace {
+
+/// A group that has not polled for this long may have to register again. A guess.
+constexpr std::chrono::minutes kMaxIdle{1};
+
+std::string key_of(const std::string& queue_key, const std::string& group) {
+    return queue_key + kKeySeparator + group;
+}
+
+} // namespace
 
 std::optional<bool> SeededGroups::conflates(const std::string& queue_key,
                                             const std::string& group) const {
+    const auto key = key_of(queue_key, group);
+    const auto now = clock_.now();
     const std::lock_guard lock(mutex_);
-    const auto queue = groups_.find(queue_key);
-    if (queue == groups_.end()) {
+    const auto known = groups_.find(key);
+    if (known == groups_.end()) {
         return std::nullopt;
     }
-    const auto known = queue->second.find(group);
-    return known == queue->second.end() ? std::nullopt : std::optional(known->second);
+    known->second.used = now;
+    return known->second.conflates;
 }
 
 void SeededGroups::add(const std::string& queue_key, const std::string& group, bool conflates) {
+    const auto key = key_of(queue_key, group);
+    const auto now = clock_.now();
     const std::lock_guard lock(mutex_);
-    if (size_ >= kMaxGroups) {
-        groups_.clear();
-        size_ = 0;
-    }
-    if (groups_[queue_key].insert_or_assign(group, conflates).second) {
-        ++size_;
-    }
+    pruner_.prune(groups_, [&](const Group& other) { return now - other.used > kMaxIdle; });
+    groups_[key] = {conflates, now};
 }
 
 void SeededGroups::forget(const std::string& queue_key, const std::string& group) {
     const std::lock_guard lock(mutex_);
-    const auto queue = groups_.find(queue_key);
-    if (queue != groups_.end()) {
-        size_ -= queue->second.erase(group);
-        if (queue->second.empty()) {
-            groups_.erase(queue);
-        }
-    }
+    groups_.erase(key_of(queue_key, group));
 }
 
 void SeededGroups::forget(const std::string& queue_key) {
+    const auto prefix = key_of(queue_key, "");
     const std::lock_guard lock(mutex_);
-    const auto queue = groups_.find(queue_key);
-    if (queue != groups_.end()) {
-        size_ -= queue->second.size();
-        groups_.erase(queue);
-    }
+    std::erase_if(groups_, [&](const auto& entry) { return entry.first.starts_with(prefix); });
 }
 
 } // namespace queen::broker

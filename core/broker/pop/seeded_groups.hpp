@@ -1,4 +1,8 @@
 #pragma once
+#include "broker/pop/cache_pruner.hpp"
+
+#include <queen/plugin/types.hpp>
+
 #include <mutex>
 #include <optional>
 #include <string>
@@ -14,6 +18,8 @@ namespace queen::broker {
 /// @thread any
 class SeededGroups {
 public:
+    explicit SeededGroups(const Clock& clock) : clock_(clock) {}
+
     /// Whether the group conflates; nullopt: no first contact.
     std::optional<bool> conflates(const std::string& queue_key, const std::string& group) const;
     void add(const std::string& queue_key, const std::string& group, bool conflates);
@@ -21,10 +27,15 @@ public:
     void forget(const std::string& queue_key);
 
 private:
-    static constexpr std::size_t kMaxGroups = 100'000; ///< beyond: start over, one scan per group
+    struct Group {
+        bool conflates = false;
+        mutable SteadyTime used;
+    };
+
+    const Clock& clock_;
     mutable std::mutex mutex_;
-    std::unordered_map<std::string, std::unordered_map<std::string, bool>> groups_;
-    std::size_t size_ = 0;
+    std::unordered_map<std::string, Group> groups_; ///< by queue key and group
+    CachePruner pruner_;
 };
 
 } // namespace queen::broker

@@ -1,4 +1,6 @@
 #include "broker/pop/queue_configs.hpp"
+#include "broker/pop/seeded_groups.hpp"
+#include "support/manual_clock.hpp"
 
 #include <gtest/gtest.h>
 
@@ -25,6 +27,32 @@ TEST(QueueConfigs, AKnownQueueNeverCostsTheOthersTheirPlace) {
     EXPECT_TRUE(configs.known("q1", SteadyTime(2s), 30s));
     configs.learn("one more", {{0s, 1s, SteadyTime(2s)}, 0s});
     EXPECT_FALSE(configs.known("q1", SteadyTime(2s), 30s)) << "bounded";
+}
+
+TEST(QueueChurn, TheCachesLevelOffAndKeepWhatIsInUse) {
+    constexpr int kQueues = 10'000;
+    test::ManualClock clock;
+    QueueConfigs configs;
+    SeededGroups groups(clock);
+    configs.learn("waits", {{0s, 0s, clock.now()}, 250ms});
+    groups.add("busy", "g", false);
+    for (int i = 0; i < kQueues; ++i) { // 600 new queues a minute
+        clock.advance(100ms);
+        configs.learn(std::to_string(i), {{0s, 0s, clock.now()}, 0s});
+        groups.add(std::to_string(i), "g", false);
+        ASSERT_TRUE(groups.conflates("busy", "g").has_value());
+    }
+    int cached_configs = 0;
+    int cached_groups = 0;
+    for (int i = 0; i < kQueues; ++i) {
+        cached_configs += configs.known(std::to_string(i), clock.now(), 24h) ? 1 : 0;
+        cached_groups += groups.conflates(std::to_string(i), "g") ? 1 : 0;
+    }
+    for (const int cached : {cached_configs, cached_groups}) {
+        EXPECT_GE(cached, 600);
+        EXPECT_LE(cached, 1210);
+    }
+    EXPECT_EQ(configs.min_pop_wait("waits"), 250ms);
 }
 
 // MW-2
