@@ -189,9 +189,15 @@ plugins:
   - {name: sqlscan, path: sqlscan.so}
   - {name: timers, path: timers.so}
 
+# Plugins to load in addition. An entry replaces the entry of the same name in plugins.
+extra_plugins: []
+
 candidates:
-  # Name of the plugin that selects the partitions for a pop.
+  # Name of the plugin that selects the partitions for a pop if no route matches.
   default: hotlist
+  # Candidate sources by queue name. The first match wins. An entry has a queue pattern, optionally
+  # a tenant, and either source: NAME or split: {a: NAME, b: NAME, percent: SHARE_OF_B}.
+  routes: []
 
 # Directories searched, in order, for relative plugin paths. An empty list means ../plugins and
 # ../lib/queen/plugins, relative to the executable.

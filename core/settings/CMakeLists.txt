@@ -7,12 +7,15 @@ configure_file(builtin.cpp.in "${CMAKE_CURRENT_BINARY_DIR}/builtin.cpp" @ONLY)
 queen_library(settings
   SOURCES
     address.cpp
+    changes.cpp
     connection.cpp
     document.cpp
     environment.cpp
     layers.cpp
     load.cpp
     option_value.cpp
+    plugin_options.cpp
+    routes.cpp
     schema.cpp
     secrets.cpp
     security_options.cpp

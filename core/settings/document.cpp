@@ -35,6 +35,7 @@ std::string comment_of(const Option& option) {
     case Type::connection:
     case Type::secret:
     case Type::texts:
+    case Type::routes:
     case Type::plugins:
         break;
     }
@@ -108,7 +109,7 @@ std::string default_document() {
         }
         out += std::string(indent) +
                std::string(nested ? option.name.substr(dot + 1) : option.name) + ":";
-        if (option.type == Type::plugins) {
+        if (option.type == Type::plugins && option.fallback != "[]") {
             out += "\n" + plugin_lines(option.fallback);
         } else {
             out += " " + std::string(option.fallback) + "\n";

@@ -5,6 +5,7 @@
 #include "settings/builtin.hpp"
 #include "settings/connection.hpp"
 #include "settings/environment.hpp"
+#include "settings/routes.hpp"
 #include "settings/secrets.hpp"
 #include "settings/values.hpp"
 
@@ -18,13 +19,6 @@ using yaml::Node;
 
 constexpr std::string_view kDatabase = "database";
 constexpr std::string_view kDatabaseUrl = "database.url";
-
-/// Parts of the configuration language that later versions read.
-struct Later {
-    std::string_view name, meaning;
-};
-constexpr std::array kLater{Later{"candidates.routes", "sources by queue name"},
-                            Later{"candidates.split", "two sources side by side"}};
 
 bool is_section(std::string_view name) {
     const auto all = options();
@@ -167,14 +161,6 @@ void Layers::read_section(const Node& map, const std::string& prefix) {
 }
 
 void Layers::read_member(const Node& member, const std::string& name, const std::string& prefix) {
-    for (const Later& later : kLater) {
-        if (name == later.name) {
-            complain(member.key_place, name,
-                     "is not supported by this version (" + std::string(later.meaning) +
-                         "); allowed: only candidates.default");
-            return;
-        }
-    }
     if (const Option* option = find_option(name)) {
         read_option(*option, member);
     } else if (name == kDatabase && member.is(Node::Kind::scalar)) {
@@ -201,8 +187,7 @@ void Layers::unknown(const Node& member, const std::string& name, const std::str
 }
 
 void Layers::read_option(const Option& option, const Node& node) {
-    const bool list = option.type == Type::plugins || option.type == Type::texts;
-    if (!node.is(list ? Node::Kind::list : Node::Kind::scalar)) {
+    if (!node.is(is_list(option.type) ? Node::Kind::list : Node::Kind::scalar)) {
         complain(node.place, option.name,
                  (node.is(Node::Kind::null) ? "has " : "is ") + std::string(describe(node)) +
                      "; allowed: " + allowed(option));
@@ -214,7 +199,13 @@ void Layers::read_option(const Option& option, const Node& node) {
     }
     if (option.type == Type::plugins) {
         Value value;
-        value.plugins = read_plugins(node);
+        value.plugins = read_plugins(std::string(option.name), node);
+        put(option.name, std::move(value), node.place);
+        return;
+    }
+    if (option.type == Type::routes) {
+        Value value;
+        value.routes = read_routes(*this, node);
         put(option.name, std::move(value), node.place);
         return;
     }
@@ -288,22 +279,22 @@ void Layers::read_connection(const Node& node, std::string text) {
     held(kDatabaseUrl).reference = std::move(reference);
 }
 
-std::vector<PluginSettings> Layers::read_plugins(const Node& list) {
+std::vector<PluginSettings> Layers::read_plugins(const std::string& list_name, const Node& list) {
     std::vector<PluginSettings> plugins;
     for (const Node& item : list.items) {
         if (!item.is(Node::Kind::map)) {
-            complain(item.place, "plugins",
+            complain(item.place, list_name,
                      "an entry is " + std::string(describe(item)) +
                          "; allowed: {name: NAME, path: FILE.so, options: {...}}");
             continue;
         }
-        PluginSettings plugin = read_plugin(item);
+        PluginSettings plugin = read_plugin(list_name, item);
         const auto twin =
             std::find_if(plugins.begin(), plugins.end(), [&](const PluginSettings& other) {
                 return !plugin.name.empty() && other.name == plugin.name;
             });
         if (twin != plugins.end()) {
-            complain(plugin.place, "plugins",
+            complain(plugin.place, list_name,
                      "the name " + shown(plugin.name) + " is repeated, first at line " +
                          std::to_string(twin->place.line) + "; give each plugin a unique name");
         }
@@ -312,13 +303,13 @@ std::vector<PluginSettings> Layers::read_plugins(const Node& list) {
     return plugins;
 }
 
-PluginSettings Layers::read_plugin(const Node& map) {
+PluginSettings Layers::read_plugin(const std::string& list_name, const Node& map) {
     static const std::vector<std::string> kKeys{"name", "path", "options"};
     PluginSettings plugin;
     plugin.place = map.place;
     std::map<std::string_view, const Node*> seen;
     for (const Node& member : map.members) {
-        const std::string name = "plugins." + member.key;
+        const std::string name = list_name + "." + member.key;
         const auto [first, fresh] = seen.emplace(member.key, &member);
         if (!fresh) {
             complain(member.key_place, name,
@@ -358,7 +349,7 @@ PluginSettings Layers::read_plugin(const Node& map) {
     }
     for (const char* key : {"name", "path"}) {
         if (!seen.contains(key)) {
-            complain(map.place, "plugins", "an entry has no " + std::string(key));
+            complain(map.place, list_name, "an entry has no " + std::string(key));
         }
     }
     return plugin;
@@ -381,7 +372,7 @@ void Layers::add_overrides(const std::map<std::string, std::string>& overrides) 
             continue;
         }
         Node node;
-        if (option->type == Type::plugins || option->type == Type::texts) {
+        if (is_list(option->type)) {
             Problems faults;
             node = yaml::read("command line", text, faults);
             if (!faults.empty()) {
@@ -432,6 +423,7 @@ void Layers::add_environment(const Environment& env) {
         Value value;
         value.text = kScanSource;
         put("candidates.default", std::move(value), place);
+        put("candidates.routes", {}, place);
         warnings_.push_back(to_string(place) +
                             ": candidates.default: every queue takes its "
                             "candidates from " +

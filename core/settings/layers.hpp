@@ -15,8 +15,9 @@ namespace queen::settings {
 struct Held {
     Value value;
     Place place;
-    bool built_in = true;  ///< nobody wrote it
-    std::string reference; ///< `file:PATH` the value was read from
+    bool built_in = true;   ///< nobody wrote it
+    std::string reference;  ///< `file:PATH` the value was read from
+    bool generated = false; ///< random, so it differs on every load
 };
 
 class Layers {
@@ -45,8 +46,8 @@ private:
     void read_option(const Option& option, const yaml::Node& node);
     void read_secret(const Option& option, const Place& place, const std::string& text);
     void read_connection(const yaml::Node& node, std::string text);
-    std::vector<PluginSettings> read_plugins(const yaml::Node& list);
-    PluginSettings read_plugin(const yaml::Node& map);
+    std::vector<PluginSettings> read_plugins(const std::string& list_name, const yaml::Node& list);
+    PluginSettings read_plugin(const std::string& list_name, const yaml::Node& map);
     void unknown(const yaml::Node& member, const std::string& name, const std::string& prefix);
     void read_variable(const Option& option, std::string_view variable, const std::string& text);
     /// The port of an address alone; its host stays what it was.

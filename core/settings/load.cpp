@@ -3,6 +3,8 @@
 #include "settings/address.hpp"
 #include "settings/connection.hpp"
 #include "settings/layers.hpp"
+#include "settings/plugin_options.hpp"
+#include "settings/routes.hpp"
 #include "settings/security_options.hpp"
 #include "settings/spool_options.hpp"
 #include "settings/values.hpp"
@@ -52,24 +54,6 @@ void check_order(Layers& layers, std::string_view small, std::string_view large)
     }
 }
 
-void check_source(Layers& layers) {
-    if (layers.faulty("plugins") || layers.faulty("candidates.default")) {
-        return;
-    }
-    const Held& source = layers.held("candidates.default");
-    const Held& plugins = layers.held("plugins");
-    std::string names;
-    for (const PluginSettings& plugin : plugins.value.plugins) {
-        if (plugin.name == source.value.text) {
-            return;
-        }
-        names += (names.empty() ? "" : ", ") + plugin.name;
-    }
-    layers.complain(written_place(source, plugins), "candidates.default",
-                    source.value.text + " is not a configured plugin; allowed: " +
-                        (names.empty() ? "the name of a plugin under plugins" : names));
-}
-
 void resolve_data(Layers& layers, const Environment& env) {
     Held& data = layers.held("data");
     std::string& path = data.value.text;
@@ -117,6 +101,7 @@ void resolve_server_id(Layers& layers, const Environment& env) {
         std::array<char, 16> digits{};
         std::snprintf(digits.data(), digits.size(), "%08x", static_cast<unsigned>(device()));
         id = "queen-" + std::string(digits.data());
+        layers.held("server_id").generated = true;
     }
 }
 
@@ -155,6 +140,7 @@ std::string text_of(const Option& option, const Value& value) {
     case Type::connection:
         return value.text == "embedded" ? value.text : masked_connection(value.text);
     case Type::texts:
+    case Type::routes:
     case Type::plugins: {
         std::string out;
         for (const std::string& item : value.texts) {
@@ -174,26 +160,50 @@ bool secret_name(std::string_view name) {
     });
 }
 
+std::size_t fingerprint(const std::string& text) {
+    return std::hash<std::string>{}(text);
+}
+
+std::size_t fingerprint(const Option& option, const Held& held) {
+    if (held.generated) {
+        return 0;
+    }
+    // The broker rereads a connection file by itself, so only its path counts.
+    const Value& value = held.value;
+    return fingerprint(value.file.empty() ? text_of(option, value) + value.text : value.file);
+}
+
 std::vector<Effective> effective_of(const Layers& layers) {
     std::vector<Effective> out;
     for (const Option& option : options()) {
         const Held& held = layers.held(option.name);
         const std::string source = to_string(held.place);
+        if (option.type == Type::routes) {
+            std::size_t index = 0;
+            for (const RouteSettings& route : held.value.routes) {
+                const auto text = format_route(route);
+                out.push_back({std::string(option.name) + "[" + std::to_string(index++) + "]", text,
+                               to_string(route.place), fingerprint(text)});
+            }
+            continue;
+        }
         if (option.type != Type::plugins) {
             out.push_back({std::string(option.name), text_of(option, held.value),
-                           source + (held.reference.empty() ? "" : ", " + held.reference)});
+                           source + (held.reference.empty() ? "" : ", " + held.reference),
+                           fingerprint(option, held)});
             continue;
         }
         for (const PluginSettings& plugin : held.value.plugins) {
             const std::string name = "plugins." + plugin.name;
-            const std::string place = held.built_in ? source : to_string(plugin.place);
-            out.push_back({name + ".path", plugin.path, place});
+            const bool built_in = held.built_in && plugin.place.file == held.place.file;
+            const std::string place = built_in ? source : to_string(plugin.place);
+            out.push_back({name + ".path", plugin.path, place, fingerprint(plugin.path)});
             for (const auto& [key, value] : plugin.options) {
                 out.push_back({name + ".options." + key,
                                secret_name(key) ? "***"
                                : value.scalar   ? value.text
                                                 : "(not a single value)",
-                               to_string(value.place)});
+                               to_string(value.place), fingerprint(value.text)});
             }
         }
     }
@@ -205,7 +215,7 @@ tl::expected<Loaded, Problems> finish(Layers& layers, const Environment& env) {
     check_order(layers, "limits.body", "limits.bodies_in_flight");
     check_order(layers, "pop.backoff_initial", "pop.backoff_max");
     check_order(layers, "pop.default_timeout", "limits.max_wait");
-    check_source(layers);
+    resolve_plugins(layers);
     check_security(layers);
     resolve_data(layers, env);
     resolve_spool(layers, env);

@@ -79,6 +79,7 @@ Result<Value> check(const Option& option, std::string_view text) {
         value.text = text;
         return value;
     case Type::texts:
+    case Type::routes:
     case Type::plugins: // read from the tree (load.cpp), never from one text
         return fail(Errc::invalid_argument, "is a single value");
     case Type::whole: {
@@ -206,6 +207,8 @@ std::string allowed(const Option& option) {
         return "a string without control characters";
     case Type::texts:
         return "a list of strings";
+    case Type::routes:
+        return "a list of {queue: PATTERN, source: NAME}";
     case Type::plugins:
         return "a list of {name: NAME, path: FILE.so, options: {...}}";
     }
@@ -227,6 +230,7 @@ std::string_view env_unit(const Option& option) {
     case Type::choice:
     case Type::connection:
     case Type::secret:
+    case Type::routes:
     case Type::plugins:
         break;
     case Type::texts:
@@ -278,6 +282,7 @@ Result<Value> read_env_value(const Option& option, std::string_view text) {
     case Type::real:
     case Type::connection:
     case Type::secret:
+    case Type::routes:
     case Type::plugins:
         break;
     }

@@ -1,4 +1,5 @@
 #include "base/json.hpp"
+#include "settings/routes.hpp"
 #include "settings/table.hpp"
 #include "settings/yaml.hpp"
 
@@ -93,6 +94,9 @@ void write_type(json::Writer& out, const Option& option) {
         write_text_type(out);
         out.end_object();
         break;
+    case Type::routes:
+        out.key("type").string("array").key("items").raw(kRouteSchema);
+        break;
     case Type::plugins:
         write_plugins(out);
         break;
@@ -119,6 +123,7 @@ void write_default(json::Writer& out, const Option& option) {
     case Type::whole:
     case Type::real:
     case Type::boolean:
+    case Type::routes:
         out.raw(option.fallback);
         break;
     case Type::texts: {

@@ -130,6 +130,15 @@ struct PluginSettings {
     std::vector<std::pair<std::string, Value>> options; ///< in order, repeated ones included
 };
 
+/// An entry of candidates.routes.
+struct RouteSettings {
+    std::string queue{};                ///< `*` matches any sequence of characters
+    std::string tenant{};               ///< empty: all tenants
+    std::vector<std::string> sources{}; ///< one plugin name, or arms a and b of a split
+    int percent = 50;                   ///< the share of arm b
+    Place place{};
+};
+
 struct Settings {
     std::string listen_address = "127.0.0.1";
     std::uint16_t port = 6632;
@@ -152,15 +161,17 @@ struct Settings {
     TenancySettings tenancy;
     std::string log_level = "information";
     bool log_json = false;
-    std::vector<PluginSettings> plugins;
-    std::string default_source; ///< name of a plugin
+    std::vector<PluginSettings> plugins; ///< including extra_plugins
+    std::string default_source;          ///< name of a plugin
     Place default_source_place;
+    std::vector<RouteSettings> routes;
     std::vector<std::string> plugin_folders; ///< searched in order for relative paths
 };
 
 /// What `queenctl config show` prints: effective value and where it came from, secrets masked.
 struct Effective {
     std::string name, value, source;
+    std::size_t fingerprint = 0; ///< changes with the configured value, even if `value` masks it
 };
 
 struct Loaded {

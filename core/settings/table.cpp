@@ -1,5 +1,6 @@
 #include "settings/table.hpp"
 
+#include "settings/plugin_options.hpp"
 #include "settings/security_options.hpp"
 #include "settings/spool_options.hpp"
 #include "settings/timer_options.hpp"
@@ -535,40 +536,6 @@ constexpr std::array kOptions{
            "Write log lines as JSON objects instead of key=value pairs.",
            {"QUEEN_LOG_JSON"},
            [](Settings& s, Value v) { s.log_json = v.flag; }},
-
-    Option{"plugins",
-           Type::plugins,
-           "",
-           "[{name: hotlist, path: hotlist.so}, {name: sqlscan, path: sqlscan.so}, "
-           "{name: timers, path: timers.so}]",
-           0,
-           0,
-           "",
-           "Plugins to load. Each entry has a unique name, the path of the library and, "
-           "optionally, options.",
-           {},
-           [](Settings& s, Value v) { s.plugins = std::move(v.plugins); }},
-    Option{"candidates.default",
-           Type::text,
-           "",
-           "hotlist",
-           0,
-           0,
-           "",
-           "Name of the plugin that selects the partitions for a pop.",
-           {},
-           [](Settings& s, Value v) { s.default_source = std::move(v.text); }},
-    Option{"plugin_folders",
-           Type::texts,
-           "",
-           "[]",
-           0,
-           0,
-           "",
-           "Directories searched, in order, for relative plugin paths. An empty list means "
-           "../plugins and ../lib/queen/plugins, relative to the executable.",
-           {},
-           [](Settings& s, Value v) { s.plugin_folders = std::move(v.texts); }},
 };
 
 } // namespace
@@ -576,6 +543,7 @@ constexpr std::array kOptions{
 std::span<const Option> options() {
     static const std::vector<Option> kAll = [] {
         std::vector<Option> all(kOptions.begin(), kOptions.end());
+        all.insert(all.end(), plugin_options().begin(), plugin_options().end());
         all.insert(all.end(), timer_options().begin(), timer_options().end());
         all.insert(all.end(), spool_options().begin(), spool_options().end());
         all.insert(all.end(), security_options().begin(), security_options().end());

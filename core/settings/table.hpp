@@ -24,8 +24,13 @@ enum class Type {
     connection, ///< `embedded`, a libpq URI or keyword list, or file:PATH; may hold a password
     secret,     ///< text that is never shown, or file:PATH to read it from
     texts,      ///< a list of texts
+    routes,     ///< a list of {queue, tenant, source or split}
     plugins     ///< a list of {name, path, options}
 };
+
+constexpr bool is_list(Type type) noexcept {
+    return type == Type::texts || type == Type::routes || type == Type::plugins;
+}
 
 /// A checked value. `number` is whole, milliseconds, bytes or a port by the option's type.
 struct Value {
@@ -35,6 +40,7 @@ struct Value {
     std::string text;
     std::vector<std::string> texts;
     std::vector<PluginSettings> plugins;
+    std::vector<RouteSettings> routes;
     std::string file; ///< of a connection: the absolute path that `text` was read from
 };
 

@@ -108,8 +108,7 @@ q.yaml:22:5: plugins: an entry is a single value; allowed: {name: NAME, path: FI
 q.yaml:23:27: plugins.path: is repeated, first at line 23; allowed: once
 q.yaml:23:48: plugins.options: is a single value; allowed: a map of the plugin's options
 q.yaml:23:12: plugins: the name "x" is repeated, first at line 20; give each plugin a unique name
-q.yaml:26:3: candidates.routes: is not supported by this version (sources by queue name); allowed: only candidates.default
-q.yaml:27:3: candidates.split: is not supported by this version (two sources side by side); allowed: only candidates.default
+q.yaml:27:3: candidates.split: is unknown; allowed here: default, routes
 q.yaml:28:6: log: is a single value; allowed: a map of level, json
 q.yaml:29:1: data: has no value; allowed: a string without control characters
 )");
@@ -122,7 +121,8 @@ TEST(Load, WhatIsNotYamlNamesTheLine) {
     EXPECT_EQ(faults("- a\n"),
               "q.yaml:1:1: is a list; allowed: a map of listen, data, server_id, database, limits, "
               "pop, groups, segments, ack, dedup, statistics, metrics, switches, maintenance, "
-              "compat, log, plugins, candidates, plugin_folders, timers, spool, encryption, auth, "
+              "compat, log, plugins, extra_plugins, candidates, plugin_folders, timers, spool, "
+              "encryption, auth, "
               "tenancy\n");
 }
 

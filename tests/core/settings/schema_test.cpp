@@ -50,6 +50,7 @@ TEST(Schema, NamesEveryOptionWithItsTypeBoundsAndDefault) {
             EXPECT_GE(schema["enum"].size(), 2u) << option.name;
             break;
         case Type::texts:
+        case Type::routes:
         case Type::plugins:
             EXPECT_EQ(schema["type"].string(), "array") << option.name;
             break;

@@ -31,7 +31,7 @@ TEST(Table, TheShippedFileReadsBackAsTheTablesDefaults) {
         const Option* option = find_option(name);
         ASSERT_NE(option, nullptr) << name;
         EXPECT_TRUE(seen.insert(name).second) << name;
-        if (option->type != Type::texts && option->type != Type::plugins) {
+        if (!is_list(option->type)) {
             EXPECT_EQ(node.text, option->fallback) << name;
         }
     };
@@ -61,7 +61,7 @@ TEST(Table, EveryRowIsWhole) {
         for (const std::string_view variable : option.env) {
             EXPECT_TRUE(variable.empty() || variables.insert(variable).second) << variable;
         }
-        if (option.type != Type::texts && option.type != Type::plugins) {
+        if (!is_list(option.type)) {
             EXPECT_TRUE(read_value(option, option.fallback).has_value()) << option.name;
         }
     }
@@ -85,6 +85,7 @@ TEST(Table, BoundsAreInclusiveOnBothSides) {
             case Type::connection:
             case Type::secret:
             case Type::texts:
+            case Type::routes:
             case Type::plugins:
                 break;
             }
@@ -105,6 +106,9 @@ TEST(Table, BoundsAreInclusiveOnBothSides) {
 TEST(Table, EveryOptionReachesItsField) {
     // Two settings filled from different values must differ in every field that an option has.
     for (const Option& option : options()) {
+        if (option.name == "extra_plugins") {
+            continue; // merged into plugins
+        }
         Settings one{}, two{};
         Value a, b;
         a.number = 7;
@@ -121,6 +125,7 @@ TEST(Table, EveryOptionReachesItsField) {
         b.texts = {"y"};
         a.plugins.resize(1);
         b.plugins.resize(2);
+        b.routes.resize(1);
         option.put(one, a);
         option.put(two, b);
         const auto image = [](const Settings& s) {
@@ -173,6 +178,7 @@ TEST(Table, EveryOptionReachesItsField) {
                                               s.dedup.cache_bytes,
                                               static_cast<std::int64_t>(s.dedup.cache),
                                               static_cast<std::int64_t>(s.plugins.size()),
+                                              static_cast<std::int64_t>(s.routes.size()),
                                               static_cast<std::int64_t>(s.database.apply_schema),
                                               static_cast<std::int64_t>(s.pop.pending_gate),
                                               static_cast<std::int64_t>(s.configure_merges),

@@ -1,0 +1,177 @@
+#include "settings/routes.hpp"
+
+#include "base/json.hpp"
+#include "base/text.hpp"
+#include "model/names.hpp"
+#include "settings/layers.hpp"
+#include "settings/values.hpp"
+
+#include <algorithm>
+
+namespace queen::settings {
+namespace {
+
+using yaml::Node;
+
+constexpr std::string_view kOption = "candidates.routes";
+
+/// A YAML map with a fixed set of keys. Reports unknown, repeated and missing ones.
+class Fields {
+public:
+    Fields(Layers& layers, const Node& map, std::initializer_list<std::string_view> keys)
+        : layers_(layers), map_(map) {
+        std::string allowed;
+        for (const auto key : keys) {
+            allowed.append(allowed.empty() ? "" : ", ").append(key);
+        }
+        if (!map.is(Node::Kind::map)) {
+            layers.complain(map.place, kOption, "expected a map of " + allowed);
+        }
+        for (const Node& member : map.members) {
+            if (std::ranges::find(keys, member.key) == keys.end()) {
+                layers.complain(member.key_place, kOption,
+                                shown(member.key) + " is unknown; allowed here: " + allowed);
+            } else if (find(member.key) != &member) {
+                layers.complain(member.key_place, kOption, member.key + " is repeated");
+            }
+        }
+    }
+
+    const Node* find(std::string_view key) const {
+        const auto found = std::ranges::find(map_.members, key, &Node::key);
+        return found == map_.members.end() ? nullptr : &*found;
+    }
+
+    /// The value of a required key that holds a name.
+    std::string name(const std::string& key) const {
+        const Node* node = find(key);
+        if (node == nullptr) {
+            reject(key, key + " is missing");
+            return {};
+        }
+        if (!node->is(Node::Kind::scalar)) {
+            reject(key, key + " must be a string");
+        } else if (const auto valid = check_name(key, node->text); !valid) {
+            reject(key, valid.error().message);
+        }
+        return node->text;
+    }
+
+    void reject(std::string_view key, const std::string& message) const {
+        if (map_.is(Node::Kind::map)) { // otherwise the constructor has reported the cause
+            const Node* node = find(key);
+            layers_.complain(node != nullptr ? node->place : map_.place, kOption, message);
+        }
+    }
+
+private:
+    Layers& layers_;
+    const Node& map_;
+};
+
+void read_split(const Fields& split, RouteSettings& route) {
+    route.sources = {split.name("a"), split.name("b")};
+    if (const Node* node = split.find("percent")) {
+        const auto percent = parse_whole(node->text);
+        if (percent && *percent >= 0 && *percent <= 100) {
+            route.percent = static_cast<int>(*percent);
+        } else {
+            split.reject("percent", "percent must be a whole number from 0 to 100");
+        }
+    }
+}
+
+RouteSettings read_route(Layers& layers, const Node& entry) {
+    const Fields fields(layers, entry, {"queue", "tenant", "source", "split"});
+    RouteSettings route{.queue = fields.name("queue"), .place = entry.place};
+    if (const Node* tenant = fields.find("tenant")) {
+        if (const auto id = parse_uuid(tenant->text)) {
+            route.tenant = queen::to_string(*id);
+        } else {
+            fields.reject("tenant", "tenant must be a UUID");
+        }
+    }
+    const Node* split = fields.find("split");
+    if ((split == nullptr) == (fields.find("source") == nullptr)) {
+        fields.reject("split", "a route needs exactly one of source and split");
+    } else if (split != nullptr) {
+        read_split(Fields(layers, *split, {"a", "b", "percent"}), route);
+    } else {
+        route.sources = {fields.name("source")};
+    }
+    return route;
+}
+
+/// Whether `earlier` matches every queue that `later` matches. Matching the later pattern as a name
+/// works because only a wildcard can match its wildcards.
+bool shadows(const RouteSettings& earlier, const RouteSettings& later) {
+    return (earlier.tenant.empty() || earlier.tenant == later.tenant) &&
+           matches_pattern(earlier.queue, later.queue);
+}
+
+} // namespace
+
+constinit const std::string_view kRouteSchema =
+    R"({"type":"object","additionalProperties":false,"required":["queue"],)"
+    R"("oneOf":[{"required":["source"]},{"required":["split"]}],"properties":{)"
+    R"("queue":{"type":"string"},"tenant":{"type":"string","format":"uuid"},)"
+    R"("source":{"type":"string"},)"
+    R"("split":{"type":"object","additionalProperties":false,"required":["a","b"],"properties":{)"
+    R"("a":{"type":"string"},"b":{"type":"string"},)"
+    R"("percent":{"type":"integer","minimum":0,"maximum":100,"default":50}}}}})";
+
+std::vector<RouteSettings> read_routes(Layers& layers, const Node& list) {
+    std::vector<RouteSettings> routes;
+    for (const Node& entry : list.items) {
+        const auto errors = layers.problems().size();
+        auto route = read_route(layers, entry);
+        if (layers.problems().size() > errors) {
+            continue;
+        }
+        const auto earlier =
+            std::ranges::find_if(routes, [&](const auto& other) { return shadows(other, route); });
+        if (earlier != routes.end()) {
+            layers.warnings().push_back(to_string(route.place) +
+                                        ": candidates.routes: this route is never used, "
+                                        "because the route at line " +
+                                        std::to_string(earlier->place.line) + " matches first");
+        }
+        routes.push_back(std::move(route));
+    }
+    return routes;
+}
+
+std::string format_route(const RouteSettings& route) {
+    std::string text = "{queue: " + json::quoted(route.queue);
+    if (!route.tenant.empty()) {
+        text += ", tenant: " + route.tenant;
+    }
+    if (route.sources.size() == 1) {
+        return text + ", source: " + route.sources[0] + "}";
+    }
+    return text + ", split: {a: " + route.sources[0] + ", b: " + route.sources[1] +
+           ", percent: " + std::to_string(route.percent) + "}}";
+}
+
+bool matches_pattern(std::string_view pattern, std::string_view name) noexcept {
+    constexpr auto kNotFound = std::string_view::npos;
+    auto star = pattern.find('*');
+    if (star == kNotFound) {
+        return pattern == name;
+    }
+    if (!name.starts_with(pattern.substr(0, star))) {
+        return false;
+    }
+    // Each literal between two wildcards takes its first occurrence, so nothing is retried.
+    for (; star != kNotFound; star = pattern.find('*')) {
+        const auto at = name.find(pattern.substr(0, star));
+        if (at == kNotFound) {
+            return false;
+        }
+        name.remove_prefix(at + star);
+        pattern.remove_prefix(star + 1);
+    }
+    return name.ends_with(pattern);
+}
+
+} // namespace queen::settings
