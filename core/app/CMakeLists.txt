@@ -17,6 +17,8 @@ queen_library(app
     mesh_report.cpp
     part_options.cpp
     plugin_services.cpp
+    reload.cpp
+    reload_requests.cpp
     stop_signal.cpp
     wire_admin.cpp
     wire_http.cpp

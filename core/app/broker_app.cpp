@@ -31,8 +31,9 @@ BrokerApp::~BrokerApp() {
 }
 
 Result<std::unique_ptr<BrokerApp>> BrokerApp::start(const settings::Loaded& loaded,
+                                                    ReloadRequests& reloads,
                                                     const std::stop_token& stop) {
-    std::unique_ptr<BrokerApp> app(new BrokerApp(std::make_unique<Parts>(loaded)));
+    std::unique_ptr<BrokerApp> app(new BrokerApp(std::make_unique<Parts>(loaded, reloads)));
     auto& parts = *app->parts_;
     for (const auto step : {&Parts::judge_plugins, &Parts::prepare_security, &Parts::open_database,
                             &Parts::load_plugins, &Parts::plan_maintenance, &Parts::open_network}) {
@@ -51,11 +52,16 @@ std::uint16_t BrokerApp::port() const noexcept {
     return parts_->front->port();
 }
 
+Result<std::string> BrokerApp::reload(const Configuration& loaded) {
+    return parts_->reload(loaded);
+}
+
 void BrokerApp::stop(std::chrono::milliseconds grace) {
     if (!parts_) {
         return;
     }
     auto& parts = *parts_;
+    parts.reloads.close();
     if (parts.pop) {
         parts.pop->close(); // parked pops look once more; their answers are among those in flight
     }

@@ -1,4 +1,5 @@
 #pragma once
+#include "app/reload_requests.hpp"
 #include "base/result.hpp"
 #include "settings/settings.hpp"
 
@@ -11,16 +12,24 @@ namespace queen::app {
 /// The whole broker: database, plugins, pop path, network. start() to stop(), once.
 class BrokerApp {
 public:
+    using Configuration = tl::expected<settings::Loaded, settings::Problems>;
+
+    /// @param reloads receives the reload requests that arrive over HTTP; outlives the broker
     /// @param stop asked for: the start ends as soon as it can, what it began is taken down
     /// @errors one clear line each, joined by newlines when several plugins do not fit;
     /// shutting_down when `stop` ended it
-    static Result<std::unique_ptr<BrokerApp>> start(const settings::Loaded& loaded,
-                                                    const std::stop_token& stop);
+    static Result<std::unique_ptr<BrokerApp>>
+    start(const settings::Loaded& loaded, ReloadRequests& reloads, const std::stop_token& stop);
     ~BrokerApp(); ///< stop() with no grace when it was not called
     BrokerApp(const BrokerApp&) = delete;
     BrokerApp& operator=(const BrokerApp&) = delete;
 
     std::uint16_t port() const noexcept;
+    /// Applies the routes and candidate sources of a configuration, and logs the outcome.
+    /// @return the response body of POST /api/v1/system/reload
+    /// @errors invalid_argument, with one line per problem; nothing has changed then
+    /// @thread main
+    Result<std::string> reload(const Configuration& loaded);
     /// Parked pops are answered empty, answers in flight go out, statements that run end; then the
     /// threads and an embedded database stop. What takes longer than `grace` is cut off.
     void stop(std::chrono::milliseconds grace);

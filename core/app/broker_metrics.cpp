@@ -35,9 +35,7 @@ std::string BrokerMetrics::prometheus(const ClusterFigures* cluster) const {
     if (parts_.dedup != nullptr) {
         collect_dedup(page, parts_.dedup->stats());
     }
-    for (const auto& [name, source] : parts_.sources) {
-        collect_source(page, name, *source);
-    }
+    collect_sources(page, *parts_.sources.table());
     collect_meshes(page, parts_.meshes, parts_.peer_hints.stats(), parts_.peer_hints.waiting());
     collect_reseeds(page, parts_.reseeds());
     collect_plugins(page, parts_.plugins());

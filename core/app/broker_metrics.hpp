@@ -17,10 +17,6 @@ namespace queen::app {
 /// @source MET-2
 class BrokerMetrics {
 public:
-    struct NamedSource {
-        std::string name; ///< as in YAML
-        std::shared_ptr<broker::CountedSource> source;
-    };
     /// What is read; all of it outlives this.
     struct Parts {
         std::shared_ptr<metrics::Activity> activity;
@@ -29,7 +25,7 @@ public:
         const spool::Spool& spool;
         const broker::AckRegistry* ack_registry; ///< null when switched off
         const broker::DedupCache* dedup;         ///< null when switched off
-        std::vector<NamedSource> sources;
+        const broker::Sources& sources;
         const broker::Meshes& meshes;
         const broker::PeerHints& peer_hints;
         std::function<broker::Reseeder::Stats()> reseeds;

@@ -7,7 +7,6 @@
 #include "broker/maintenance/kv_sweep.hpp"
 #include "model/uuid7.hpp"
 #include "pluginhost/plugin_check.hpp"
-#include "settings/environment.hpp"
 #include "settings/secrets.hpp"
 #include "store/pool/conninfo.hpp"
 #include "store/pool/pg_session.hpp"
@@ -16,7 +15,6 @@
 #include <Poco/Logger.h>
 
 #include <future>
-#include <set>
 
 namespace queen::app {
 namespace {
@@ -41,21 +39,8 @@ std::string joined(const settings::Problems& problems) {
 
 /// Before anything is started: a plugin that does not fit must not cost a new cluster.
 Result<void> BrokerApp::Parts::judge_plugins(const std::stop_token&) {
-    settings::Problems problems;
-    const auto environment = settings::process_environment();
-    std::set<std::string> variables;
-    for (const auto& check : pluginhost::check_plugins({settings, effective, {}}, environment)) {
-        for (const auto& option : check.inspection.options) {
-            variables.insert(option.env);
-        }
-        if (!check.inspection.fits) {
-            problems.push_back(
-                pluginhost::problem(check.place, check.name, "", check.inspection.verdict));
-        }
-        problems.insert(problems.end(), check.problems.begin(), check.problems.end());
-    }
-    std::vector<std::string> warnings;
-    settings::check_plugin_variables(environment, variables, problems, warnings);
+    const auto [problems, warnings] =
+        pluginhost::check_configuration({settings, effective, {}}, settings::process_environment());
     for (const auto& warning : warnings) {
         Poco::Logger::get("queend").warning(warning);
     }
@@ -171,21 +156,8 @@ Result<void> BrokerApp::Parts::load_plugins(const std::stop_token&) {
     if (!problems.empty()) {
         return fail(Errc::invalid_argument, joined(problems));
     }
-    std::vector<broker::Sources::Entry> entries;
-    for (auto& loaded : plugins->sources()) {
-        auto counted = std::make_shared<broker::CountedSource>(loaded.source);
-        counted_sources.push_back({loaded.name, counted});
-        entries.push_back({loaded.name, std::move(counted)});
-    }
-    if (!plugins->source(settings.default_source)) {
-        const auto& place = settings.default_source_place;
-        return fail(
-            Errc::invalid_argument,
-            place.file + ":" + std::to_string(place.line) + ":" + std::to_string(place.column) +
-                ": candidates.default: plugin '" + settings.default_source +
-                "' is not a candidate source; run queenctl plugin list to see each plugin's kind");
-    }
-    sources = std::make_unique<broker::Sources>(std::move(entries), settings.default_source);
+    route_sources(settings);
+    log_plugins();
     std::vector<broker::Meshes::Entry> links;
     for (auto& loaded : plugins->meshes()) {
         links.push_back({loaded.name, std::move(loaded.mesh)});
@@ -216,9 +188,6 @@ void BrokerApp::Parts::open_mesh() {
 void BrokerApp::Parts::open_timers() {
     timer_driver = plugins->timer_driver();
     if (!timer_driver) {
-        Poco::Logger::get("queend").warning(
-            "no timer plugin is loaded: this broker accepts timers "
-            "but does not fire them; add a timer plugin to the plugins setting");
         return;
     }
     timer_firing = std::make_shared<broker::TimerFiring>(

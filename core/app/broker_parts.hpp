@@ -57,8 +57,8 @@ namespace queen::app {
 
 /// In the order in which they are made; stop() takes them down in the order that shutdown needs.
 struct BrokerApp::Parts {
-    explicit Parts(const settings::Loaded& loaded)
-        : settings(loaded.settings), effective(loaded.effective) {}
+    Parts(const settings::Loaded& loaded, ReloadRequests& requests)
+        : settings(loaded.settings), effective(loaded.effective), reloads(requests) {}
 
     Result<void> judge_plugins(const std::stop_token& stop);
     Result<void> prepare_security(const std::stop_token& stop);
@@ -79,9 +79,13 @@ struct BrokerApp::Parts {
     void open_timers();
     Result<void> start_meshes();
     void read_switches();
+    void route_sources(const settings::Settings& wanted);
+    void log_plugins() const;
+    Result<std::string> reload(const Configuration& loaded);
 
-    const settings::Settings settings;
-    const std::vector<settings::Effective> effective; ///< what options of plugins inherit from
+    const settings::Settings settings;          ///< as of startup
+    std::vector<settings::Effective> effective; ///< as of the last reload; main thread only
+    ReloadRequests& reloads;
     const SystemClock& clock = SystemClock::instance();
     std::unique_ptr<EmbeddedPostgres> postgres;
     std::shared_ptr<store::DatabaseAddress> database;
@@ -102,7 +106,6 @@ struct BrokerApp::Parts {
     std::unique_ptr<broker::Parking> parking;
     std::unique_ptr<PluginServices> plugin_services;
     std::unique_ptr<pluginhost::PluginHost> plugins;
-    std::vector<BrokerMetrics::NamedSource> counted_sources;
     std::unique_ptr<broker::Sources> sources;
     std::unique_ptr<broker::Meshes> meshes;
     std::shared_ptr<const Cipher> cipher; ///< null: no key

@@ -1,15 +1,12 @@
 #include "app/candidates_report.hpp"
 
+#include "broker/candidates/counted_source.hpp"
+
 #include <algorithm>
 #include <cmath>
 
 namespace queen::app {
 namespace {
-
-bool is_source(const pluginhost::PluginStatus& status) {
-    return std::find(status.kinds.begin(), status.kinds.end(), QUEEN_CANDIDATES) !=
-           status.kinds.end();
-}
 
 /// {kind: count} of what a plugin did wrong; what never happened is left out.
 void write_faults(json::Writer& writer, const pluginhost::FaultCounts& faults) {
@@ -21,6 +18,62 @@ void write_faults(json::Writer& writer, const pluginhost::FaultCounts& faults) {
         }
     }
     writer.end_object();
+}
+
+void write_plugin_fields(json::Writer& writer, const pluginhost::PluginStatus& status,
+                         const CandidateFigures& figures) {
+    writer.key("name").string(status.name).key("id").string(status.id);
+    writer.key("version").string(status.version).key("loaded").boolean(status.loaded);
+    writer.key("paused").boolean(status.paused).key("verdict").string(status.verdict);
+    write_faults(writer.key("faults"), status.faults);
+    figures.write(writer.key("stats"));
+}
+
+void write_cost_fields(json::Writer& writer, const broker::PopCost& cost) {
+    const auto count = [&](std::string_view name, const Counter& counter) {
+        writer.key(name).integer(static_cast<std::int64_t>(counter.value()));
+    };
+    count("polls", cost.polls);
+    count("probes", cost.probes);
+    count("claims", cost.claims);
+    count("scans", cost.scans);
+    count("emptyClaims", cost.empty_claims);
+    count("messages", cost.messages);
+    writer.key("claimSeconds").number(cost.claim_seconds);
+    writer.key("lagSeconds").number(cost.lag_seconds);
+}
+
+void write_arm(json::Writer& writer, std::string_view arm, const broker::Serving& serving,
+               int percent) {
+    writer.begin_object().key("arm").string(arm).key("source").string(serving.name);
+    writer.key("percent").integer(percent).key("cost").begin_object();
+    write_cost_fields(writer, serving.cost);
+    writer.end_object().end_object();
+}
+
+void write_route(json::Writer& writer, const broker::Sources::Route& route) {
+    writer.begin_object().key("queue").string(route.queue);
+    writer.key("tenant").raw(route.tenant.empty() ? "null" : json::quoted(route.tenant));
+    if (route.b) {
+        writer.key("split").begin_array();
+        write_arm(writer, "a", *route.a, 100 - route.percent);
+        write_arm(writer, "b", *route.b, route.percent);
+        writer.end_array();
+    } else {
+        writer.key("source").string(route.a->name);
+    }
+    writer.end_object();
+}
+
+void write_source(json::Writer& writer, broker::CountedSource& source,
+                  const pluginhost::PluginStatus& status) {
+    CandidateFigures figures;
+    source.stats(figures);
+    write_plugin_fields(writer.begin_object(), status, figures);
+    write_cost_fields(writer.key("cost").begin_object(), source.cost());
+    writer.key("reseedPages").integer(static_cast<std::int64_t>(status.reseed_pages));
+    writer.key("pluginSeconds").number(std::chrono::duration<double>(status.busy).count());
+    writer.end_object().end_object();
 }
 
 } // namespace
@@ -59,29 +112,24 @@ void CandidateFigures::write(json::Writer& writer) const {
 
 void write_plugin(json::Writer& writer, const pluginhost::PluginStatus& status,
                   const CandidateFigures& figures) {
-    writer.begin_object().key("name").string(status.name).key("id").string(status.id);
-    writer.key("version").string(status.version).key("loaded").boolean(status.loaded);
-    writer.key("paused").boolean(status.paused).key("verdict").string(status.verdict);
-    writer.key("faults");
-    write_faults(writer, status.faults);
-    writer.key("stats");
-    figures.write(writer);
+    write_plugin_fields(writer.begin_object(), status, figures);
     writer.end_object();
 }
 
-void write_candidates(json::Writer& writer, std::string_view default_source,
-                      const pluginhost::PluginHost& plugins) {
-    writer.begin_object().key("default").string(default_source).key("sources").begin_array();
-    for (const auto& status : plugins.status()) {
-        // Of a refused plugin nobody knows what it would have been.
-        if (status.loaded && !is_source(status)) {
-            continue;
+void write_candidates(json::Writer& writer, const broker::Sources::Table& sources,
+                      const std::vector<pluginhost::PluginStatus>& plugins) {
+    writer.begin_object().key("default").string(sources.fallback->name);
+    writer.key("sources").begin_array();
+    for (const auto& serving : sources.unsplit) {
+        const auto status =
+            std::ranges::find(plugins, serving->name, &pluginhost::PluginStatus::name);
+        if (status != plugins.end()) { // a reload may just have removed it
+            write_source(writer, serving->counted, *status);
         }
-        CandidateFigures figures;
-        if (const auto source = plugins.source(status.name)) {
-            source->stats(figures);
-        }
-        write_plugin(writer, status, figures);
+    }
+    writer.end_array().key("routes").begin_array();
+    for (const auto& route : sources.routes) {
+        write_route(writer, route);
     }
     writer.end_array().end_object();
 }

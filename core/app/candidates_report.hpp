@@ -1,5 +1,6 @@
 #pragma once
 #include "base/json.hpp"
+#include "broker/candidates/sources.hpp"
 #include "pluginhost/plugin_host.hpp"
 
 #include <optional>
@@ -26,12 +27,10 @@ private:
     std::vector<std::pair<std::string, double>> all_;
 };
 
-/// The answer of GET /api/v1/system/candidates: {default, sources: [{name, id, version, loaded,
-/// paused, verdict, faults: {kind: count}, stats: {name: number}}]}, in YAML's order. Asks each
-/// source for its figures; a paused one is not asked and has none.
+/// The response of GET /api/v1/system/candidates; see docs/api/system.md.
 /// @thread any but the network's: it calls plugins
-void write_candidates(json::Writer& writer, std::string_view default_source,
-                      const pluginhost::PluginHost& plugins);
+void write_candidates(json::Writer& writer, const broker::Sources::Table& sources,
+                      const std::vector<pluginhost::PluginStatus>& plugins);
 
 /// What became of each plugin, and what it did wrong since: the value of `plugins` in GET /status.
 void write_status(json::Writer& writer, const std::vector<pluginhost::PluginStatus>& plugins);

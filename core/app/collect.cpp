@@ -247,6 +247,24 @@ void collect_dedup(Page& page, const broker::DedupCache::Stats& dedup) {
     page.add(m::kDedupSurprises, number(dedup.surprises));
 }
 
+namespace {
+
+void collect_cost(Page& page, const broker::Serving& serving, std::string_view split,
+                  std::string_view arm) {
+    const auto add = [&](const m::Family& family, double value) {
+        page.add(family, {serving.name, split, arm}, value);
+    };
+    const auto& cost = serving.cost;
+    add(m::kSourcePolls, number(cost.polls.value()));
+    add(m::kSourceProbes, number(cost.probes.value()));
+    add(m::kSourceClaims, number(cost.claims.value()));
+    add(m::kSourceScans, number(cost.scans.value()));
+    add(m::kSourceEmptyClaims, number(cost.empty_claims.value()));
+    add(m::kSourceMessages, number(cost.messages.value()));
+    add(m::kSourceClaimSeconds, cost.claim_seconds);
+    add(m::kSourceLagSeconds, cost.lag_seconds);
+}
+
 void collect_source(Page& page, std::string_view name, broker::CountedSource& source) {
     const auto& counters = source.counters();
     for (std::size_t i = 0; i < broker::kReadyStates; ++i) {
@@ -267,6 +285,23 @@ void collect_source(Page& page, std::string_view name, broker::CountedSource& so
     m::PluginFigures figures(page, m::kSourceFigures, name);
     source.stats(figures);
     page.add(m::kFiguresDropped, {name}, number(figures.dropped()));
+}
+
+} // namespace
+
+void collect_sources(Page& page, const broker::Sources::Table& sources) {
+    for (const auto& serving : sources.unsplit) {
+        collect_source(page, serving->name, serving->counted);
+        collect_cost(page, *serving, "", "");
+    }
+    for (const auto& route : sources.routes) {
+        if (route.b) {
+            const auto split =
+                route.tenant.empty() ? route.queue : route.tenant + "/" + route.queue;
+            collect_cost(page, *route.a, split, "a");
+            collect_cost(page, *route.b, split, "b");
+        }
+    }
 }
 
 void collect_meshes(Page& page, const broker::Meshes& meshes, const broker::PeerHints::Stats& stats,
@@ -309,6 +344,7 @@ void collect_plugins(Page& page, const std::vector<pluginhost::PluginStatus>& pl
             continue;
         }
         page.add(m::kPaused, {plugin.name}, plugin.paused ? 1 : 0);
+        page.add(m::kPluginSeconds, {plugin.name}, seconds(plugin.busy));
         for (std::size_t i = 0; i < pluginhost::kFaultKinds; ++i) {
             page.add(m::kFaults,
                      {plugin.name, pluginhost::to_string(static_cast<pluginhost::Fault>(i))},

@@ -49,8 +49,8 @@ void collect_ack_registry(metrics::Page& page, const broker::AckRegistry::Stats&
 void collect_permits(metrics::Page& page, std::string_view statement,
                      const Permits::Stats& permits);
 void collect_dedup(metrics::Page& page, const broker::DedupCache::Stats& dedup);
-/// Asks the source for its own figures: a call into a plugin, measured as all are.
-void collect_source(metrics::Page& page, std::string_view name, broker::CountedSource& source);
+/// Asks each source for its own figures: a call into a plugin, measured as all are.
+void collect_sources(metrics::Page& page, const broker::Sources::Table& sources);
 /// What was told to other brokers and heard of them. Asks each mesh for its own figures, as above.
 void collect_meshes(metrics::Page& page, const broker::Meshes& meshes,
                     const broker::PeerHints::Stats& stats, std::size_t waiting);

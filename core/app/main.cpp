@@ -14,6 +14,7 @@
 
 #include <csignal>
 #include <cstdio>
+#include <filesystem>
 #include <iostream>
 #include <map>
 #include <optional>
@@ -98,8 +99,22 @@ void print_ready(const settings::Settings& settings, std::uint16_t port) {
               << std::endl;
 }
 
+BrokerApp::Configuration load(const CommandLine& line) {
+    return settings::load(line.config, settings::process_environment(), line.overrides);
+}
+
+/// A second read of a pipe would block, or return nothing and so reset every option.
+BrokerApp::Configuration load_again(const CommandLine& line) {
+    std::error_code ignored;
+    if (line.config && std::filesystem::is_other(*line.config, ignored)) {
+        return tl::unexpected(
+            settings::Problems{*line.config + ": only a regular file can be reloaded"});
+    }
+    return load(line);
+}
+
 int run(const CommandLine& line) {
-    auto loaded = settings::load(line.config, settings::process_environment(), line.overrides);
+    auto loaded = load(line);
     if (!loaded) {
         for (const auto& problem : loaded.error()) {
             std::cerr << problem << '\n';
@@ -114,9 +129,10 @@ int run(const CommandLine& line) {
     }
 
     std::signal(SIGPIPE, SIG_IGN);
-    StopSignal stop;
+    ReloadRequests reloads;
+    StopSignal stop([&reloads] { reloads.add([](const auto&) {}); }); // the outcome is logged
 
-    auto broker = BrokerApp::start(*loaded, stop.token());
+    auto broker = BrokerApp::start(*loaded, reloads, stop.token());
     if (!broker && broker.error().code == Errc::shutting_down) {
         logger.information("stopped before it was ready");
         return 0;
@@ -127,6 +143,7 @@ int run(const CommandLine& line) {
     }
     print_ready(settings, (*broker)->port());
 
+    reloads.serve(stop.token(), [&] { return (*broker)->reload(load_again(line)); });
     logger.information("stopping on signal " + std::to_string(stop.wait()));
     (*broker)->stop(kGrace);
     logger.information("stopped");

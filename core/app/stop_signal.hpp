@@ -1,20 +1,21 @@
 #pragma once
 #include <csignal>
+#include <functional>
 #include <future>
 #include <stop_token>
 #include <thread>
 
 namespace queen::app {
 
-/// The signals that end the program: INT, TERM and, unless it is ignored, HUP (a terminal that
-/// closes must not leave the database behind). A thread waits for the first of them from before the
-/// start, so that a start that takes long, as for other installers of the schema, can be stopped
-/// too.
+/// Waits for the signal that ends the program, on its own thread so that a slow startup can be
+/// interrupted. SIGINT and SIGTERM always end it. SIGHUP requests a reload, unless the terminal has
+/// closed: that ends the program too (except under nohup), so that no database is left behind.
 ///
 /// Made before any other thread: they inherit the mask, so that only ours sees the signals.
 class StopSignal {
 public:
-    StopSignal();
+    /// @param reload called on the signal thread
+    explicit StopSignal(std::function<void()> reload);
     ~StopSignal();
     StopSignal(const StopSignal&) = delete;
     StopSignal& operator=(const StopSignal&) = delete;

@@ -36,7 +36,7 @@ void BrokerApp::Parts::make_metrics() {
                              .spool = *spool,
                              .ack_registry = ack_registry.get(),
                              .dedup = dedup.get(),
-                             .sources = counted_sources,
+                             .sources = *sources,
                              .meshes = *meshes,
                              .peer_hints = *peer_hints,
                              .reseeds = [this] { return plugin_services->reseeds(); },
@@ -77,8 +77,9 @@ void BrokerApp::Parts::make_routes() {
         .plugins = [this](json::Writer& writer) { write_status(writer, plugins->status()); },
         .candidates =
             [this](json::Writer& writer) {
-                write_candidates(writer, settings.default_source, *plugins);
+                write_candidates(writer, *sources->table(), plugins->status());
             },
+        .reload = std::bind_front(&ReloadRequests::add, &reloads),
         .mesh =
             [this](json::Writer& writer) {
                 write_mesh(writer, *meshes, peer_hints->stats(), peer_hints->waiting(),

@@ -50,5 +50,6 @@ queen_library(broker
     timers/timer_outcome.cpp
     timers/timer_packing.cpp
     timers/timers.cpp
-  DEPENDS queen::ports queen::model queen::metrics queen::plugin_api)
+  DEPENDS queen::ports queen::model queen::metrics queen::plugin_api
+  PRIVATE_DEPENDS queen::settings)
 add_subdirectory(maintenance)

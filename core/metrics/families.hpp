@@ -212,6 +212,22 @@ inline constexpr Family kClaims{"queen_candidates_claims_total", Kind::counter, 
     "Claim results reported to a candidate source."};
 inline constexpr Family kMarks{"queen_candidates_marks_total", Kind::counter, "source",
     "Notifications to a candidate source that a partition received messages."};
+inline constexpr Family kSourcePolls{"queen_source_polls_total", Kind::counter, "source split arm",
+    "Pop attempts, by candidate source."};
+inline constexpr Family kSourceProbes{"queen_source_probes_total", Kind::counter, "source split arm",
+    "Checks for pending messages in the database, by candidate source."};
+inline constexpr Family kSourceClaims{"queen_source_claims_total", Kind::counter, "source split arm",
+    "Claim calls to the database, by candidate source."};
+inline constexpr Family kSourceScans{"queen_source_scans_total", Kind::counter, "source split arm",
+    "Claims in which the database chose the partitions, by candidate source."};
+inline constexpr Family kSourceEmptyClaims{"queen_source_empty_claims_total", Kind::counter, "source split arm",
+    "Claims that returned no message, by candidate source."};
+inline constexpr Family kSourceMessages{"queen_source_messages_total", Kind::counter, "source split arm",
+    "Messages claimed, by candidate source."};
+inline constexpr Family kSourceClaimSeconds{"queen_source_claim_seconds_total", Kind::counter, "source split arm",
+    "Total duration of claims, by candidate source."};
+inline constexpr Family kSourceLagSeconds{"queen_source_lag_seconds_total", Kind::counter, "source split arm",
+    "Total age of messages when they were claimed, by candidate source."};
 inline constexpr Family kFiguresDropped{"queen_candidates_figures_dropped", Kind::gauge, "source",
     "Candidate source metrics that could not be exported."};
 
@@ -246,6 +262,8 @@ inline constexpr Family kForgotten{"queen_reseed_forgotten_total", Kind::counter
     "Queues reset in a candidate source because many of their partitions were deleted."};
 inline constexpr Family kFaults{"queen_plugin_faults_total", Kind::counter, "plugin kind",
     "Plugin contract violations, by kind."};
+inline constexpr Family kPluginSeconds{"queen_plugin_call_seconds_total", Kind::counter, "plugin",
+    "Time spent in calls into a plugin."};
 inline constexpr Family kPaused{"queen_plugin_paused", Kind::gauge, "plugin",
     "1 while a plugin is paused because its calls were slow."};
 

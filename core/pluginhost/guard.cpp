@@ -133,6 +133,10 @@ bool Guard::stale(std::string_view queue_key, std::string_view group) {
 
 void Guard::measured(Call call, Nanoseconds spent, std::optional<Nanoseconds> used,
                      std::size_t things) noexcept {
+    busy_nanoseconds_.add(static_cast<std::uint64_t>(spent.count()));
+    if (call == Call::reseed_page) {
+        reseed_pages_.add();
+    }
     auto& streak = slow_in_a_row_[static_cast<std::size_t>(call)];
     const auto thousands =
         static_cast<std::int64_t>((std::max<std::size_t>(things, 1) + 999) / 1000);

@@ -14,6 +14,7 @@
 //
 // A call that takes far longer by the clock, as one that waits for a network, is slow in any case.
 #pragma once
+#include "base/counter.hpp"
 #include "pluginhost/host_services.hpp"
 
 #include <array>
@@ -130,6 +131,9 @@ public:
 
     void count(Fault fault, std::string_view detail, std::uint64_t times = 1) noexcept;
     FaultCounts counts() const noexcept;
+    /// The elapsed time of all calls into the plugin.
+    Nanoseconds busy() const noexcept { return Nanoseconds(busy_nanoseconds_.value()); }
+    std::uint64_t reseed_pages() const noexcept { return reseed_pages_.value(); }
 
 private:
     /// @param used of the processor; nothing when that was not read
@@ -149,6 +153,7 @@ private:
     const HostServices& services_;
     std::array<std::atomic<std::uint64_t>, kFaultKinds> faults_{};
     std::array<std::atomic<std::uint32_t>, kCalls> slow_in_a_row_{};
+    Counter busy_nanoseconds_, reseed_pages_;
     std::atomic<std::int64_t> paused_until_{INT64_MIN};
     std::atomic<std::uint64_t> pauses_{0};
     std::atomic<std::uint64_t> outdated_{0}; ///< times: by pauses and otherwise

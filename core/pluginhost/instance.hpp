@@ -46,6 +46,7 @@ public:
 
     const std::string& name() const noexcept { return parts_.name; }
     const Library& library() const noexcept { return *parts_.library; }
+    const OptionValues& options() const noexcept { return parts_.options; }
     void* self() const noexcept { return self_; }
     Guard& guard() noexcept { return guard_; }
     const Clock& clock() const noexcept { return *parts_.services.clock; }

@@ -3,8 +3,8 @@
 // what runs is what was judged even if the path is replaced in between.
 //
 // Nothing is ever unmapped: code of a plugin may still be on some thread's stack, and a plugin's
-// thread-local destructors run when threads end. A new build of a plugin needs a new start of the
-// broker. The descriptor stays open as long, because the loader knows the library by its name
+// thread-local destructors run when threads end. A new build of a plugin is mapped beside the old
+// one. The descriptor stays open too, because the loader knows the library by its name
 // /proc/self/fd/N and must not meet that name again for another file.
 #pragma once
 #include "base/result.hpp"

@@ -1,18 +1,33 @@
 #include "pluginhost/plugin_check.hpp"
 
 #include "pluginhost/plugin_host.hpp"
+#include "settings/environment.hpp"
 
+#include <algorithm>
 #include <filesystem>
 #include <utility>
 
 namespace queen::pluginhost {
+namespace {
 
-std::vector<PluginCheck> check_plugins(const settings::Loaded& loaded,
-                                       const settings::Environment& environment) {
+Inherited inherited_from(const settings::Loaded& loaded) {
     Inherited inherited;
     for (const settings::Effective& entry : loaded.effective) {
         inherited[entry.name] = entry.value;
     }
+    return inherited;
+}
+
+/// True also if the kind is unknown, because the library is missing or incompatible.
+bool may_be(const PluginCheck& check, std::string_view kind) {
+    return !check.inspection.fits || check.inspection.kinds.front() == kind;
+}
+
+} // namespace
+
+std::vector<PluginCheck> check_plugins(const settings::Loaded& loaded,
+                                       const settings::Environment& environment) {
+    const Inherited inherited = inherited_from(loaded);
     std::vector<PluginCheck> checks;
     const settings::PluginSettings* driver = nullptr;
     for (const settings::PluginSettings& plugin : loaded.settings.plugins) {
@@ -44,6 +59,56 @@ std::vector<PluginCheck> check_plugins(const settings::Loaded& loaded,
         checks.push_back(std::move(check));
     }
     return checks;
+}
+
+Findings check_configuration(const settings::Loaded& loaded,
+                             const settings::Environment& environment, MissingLibrary missing) {
+    Findings found;
+    const auto checks = check_plugins(loaded, environment);
+    std::set<std::string> variables;
+    for (const PluginCheck& check : checks) {
+        for (const auto& option : check.inspection.options) {
+            variables.insert(option.env);
+        }
+        const auto verdict = problem(check.place, check.name, "", check.inspection.verdict);
+        if (!check.found && missing == MissingLibrary::warning) {
+            found.warnings.push_back(verdict + ", so it and its options are not checked");
+        } else if (!check.inspection.fits) {
+            found.problems.push_back(verdict);
+        }
+        std::ranges::copy(check.problems, std::back_inserter(found.problems));
+    }
+    const auto is_source = [&](const std::string& name) {
+        return may_be(*std::ranges::find(checks, name, &PluginCheck::name), QUEEN_CANDIDATES);
+    };
+    std::ranges::copy(check_routes(loaded.settings, is_source), std::back_inserter(found.problems));
+    settings::check_plugin_variables(environment, variables, found.problems, found.warnings);
+    if (std::ranges::none_of(checks,
+                             [](const auto& check) { return may_be(check, QUEEN_TIMERS); })) {
+        found.warnings.emplace_back(
+            "no timer plugin is loaded: this broker accepts timers "
+            "but does not fire them; add a timer plugin to the plugins setting");
+    }
+    return found;
+}
+
+settings::Problems try_plugins(const settings::Loaded& loaded) {
+    std::atomic<bool> wants_database = false;
+    HostServices services;
+    services.clock = &SystemClock::instance();
+    services.conninfo = [&wants_database] {
+        wants_database = true;
+        return std::string();
+    };
+    PluginHost host({loaded.settings.plugin_folders, {}, inherited_from(loaded), {}}, services);
+    settings::Problems all;
+    for (const auto& plugin : loaded.settings.plugins) {
+        const auto problems = host.load({plugin});
+        if (!wants_database.exchange(false)) {
+            std::ranges::copy(problems, std::back_inserter(all));
+        }
+    }
+    return all;
 }
 
 } // namespace queen::pluginhost

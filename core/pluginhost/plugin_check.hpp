@@ -23,4 +23,22 @@ struct PluginCheck {
 std::vector<PluginCheck> check_plugins(const settings::Loaded& loaded,
                                        const settings::Environment& environment);
 
+struct Findings {
+    settings::Problems problems;
+    std::vector<std::string> warnings;
+};
+enum class MissingLibrary { error, warning };
+
+/// Validates the plugins, the routes and the plugins' environment variables without creating an
+/// instance. Startup, a reload and `queenctl config check` all begin with this.
+/// @thread main
+Findings check_configuration(const settings::Loaded& loaded,
+                             const settings::Environment& environment,
+                             MissingLibrary missing = MissingLibrary::error);
+
+/// Creates and destroys an instance of each plugin, to find the errors that only the plugin can
+/// detect. Nothing is started, and a plugin that asks for the database is not validated.
+/// @thread main
+settings::Problems try_plugins(const settings::Loaded& loaded);
+
 } // namespace queen::pluginhost

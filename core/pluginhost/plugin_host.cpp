@@ -1,6 +1,7 @@
 #include "pluginhost/plugin_host.hpp"
 
 #include "base/assert.hpp"
+#include "pluginhost/reseed_gate.hpp"
 
 #include <algorithm>
 
@@ -16,11 +17,38 @@ std::string joined(const settings::Problems& problems) {
     return text;
 }
 
+bool same_values(const OptionValues& a, const OptionValues& b) {
+    return std::ranges::equal(a, b, [](const auto& x, const auto& y) {
+        return x.first == y.first && x.second.text == y.second.text &&
+               x.second.number == y.second.number;
+    });
+}
+
 } // namespace
 
 std::string second_driver(std::string_view first, const settings::Place& place) {
     return "is a second timer driver after '" + std::string(first) + "' (" + to_string(place) +
            "); remove one of them";
+}
+
+settings::Problems check_routes(const settings::Settings& settings,
+                                const std::function<bool(const std::string&)>& is_source) {
+    settings::Problems problems;
+    const auto check = [&](const settings::Place& place, const char* option,
+                           const std::string& name) {
+        if (!is_source(name)) {
+            problems.push_back(
+                to_string(place) + ": " + option + ": plugin '" + name +
+                "' is not a candidate source; run queenctl plugin list to see each plugin's kind");
+        }
+    };
+    check(settings.default_source_place, "candidates.default", settings.default_source);
+    for (const auto& route : settings.routes) {
+        for (const auto& name : route.sources) {
+            check(route.place, "candidates.routes", name);
+        }
+    }
+    return problems;
 }
 
 PluginHost::PluginHost(Config config, HostServices services)
@@ -30,26 +58,27 @@ PluginHost::PluginHost(Config config, HostServices services)
 
 PluginHost::~PluginHost() = default;
 
-tl::expected<PluginHost::Plugin, settings::Problems>
-PluginHost::load_one(const settings::PluginSettings& settings, std::string& found_path) const {
+tl::expected<Instance::Parts, settings::Problems>
+PluginHost::prepare(const settings::PluginSettings& settings,
+                    const std::vector<std::string>& folders,
+                    const std::vector<Plugin>& others) const {
     const auto refused = [&](const std::string& why) {
         return tl::unexpected(settings::Problems{problem(settings.place, settings.name, "", why)});
     };
-    for (const Plugin& other : plugins_) {
+    for (const Plugin& other : others) {
         if (other.name == settings.name) {
             return refused("the name is already used at " + to_string(other.place));
         }
     }
-    const auto path = find_library(config_.folders, settings.path);
+    const auto path = find_library(folders, settings.path);
     if (!path) {
         return refused(path.error().message);
     }
-    found_path = *path;
     auto library = Library::open(*path, config_.build);
     if (!library) {
         return refused(library.error().message);
     }
-    if (const std::string clash = clash_of(**library); !clash.empty()) {
+    if (const std::string clash = clash_of(**library, others); !clash.empty()) {
         return refused(clash);
     }
     auto values =
@@ -57,10 +86,16 @@ PluginHost::load_one(const settings::PluginSettings& settings, std::string& foun
     if (!values) {
         return tl::unexpected(std::move(values.error()));
     }
-    const std::string kind = (*library)->kind();
-    Plugin plugin{settings.name, settings.place, {}, {}, {}, {}};
-    Instance::Parts parts{settings.name,      settings.place, std::move(*library),
-                          std::move(*values), config_.limits, services_};
+    return Instance::Parts{settings.name,      settings.place, std::move(*library),
+                           std::move(*values), config_.limits, services_};
+}
+
+tl::expected<PluginHost::Plugin, settings::Problems>
+PluginHost::create(Instance::Parts parts) const {
+    const std::string kind = parts.library->kind();
+    Plugin plugin{parts.name, parts.place, {}, {}, {}, {}};
+    plugin.reseeds = std::make_shared<ReseedGate>(services_.reseed);
+    parts.services.reseed = std::bind_front(&ReseedGate::request, plugin.reseeds);
     /// Keeps what was made, and says why nothing was.
     const auto keep = [&](auto made, auto wrap) -> std::optional<std::string> {
         if (!made) {
@@ -90,9 +125,9 @@ PluginHost::load_one(const settings::PluginSettings& settings, std::string& foun
     return plugin;
 }
 
-std::string PluginHost::clash_of(const Library& library) const {
+std::string PluginHost::clash_of(const Library& library, const std::vector<Plugin>& others) {
     const Stamp& stamp = library.stamp();
-    for (const Plugin& other : plugins_) {
+    for (const Plugin& other : others) {
         if (other.instance == nullptr) {
             continue;
         }
@@ -114,8 +149,13 @@ std::string PluginHost::clash_of(const Library& library) const {
 settings::Problems PluginHost::load(const std::vector<settings::PluginSettings>& plugins) {
     settings::Problems all;
     for (const settings::PluginSettings& settings : plugins) {
-        std::string path = settings.path;
-        auto loaded = load_one(settings, path);
+        auto loaded =
+            prepare(settings, config_.folders, plugins_).and_then([this](Instance::Parts parts) {
+                return create(std::move(parts));
+            });
+        if (loaded) {
+            loaded->reseeds->open();
+        }
         const std::lock_guard lock(mutex_);
         std::erase_if(plugins_, [&](const Plugin& plugin) { // refused earlier, tried again
             return plugin.instance == nullptr && plugin.refused.name == settings.name;
@@ -127,12 +167,98 @@ settings::Problems PluginHost::load(const std::vector<settings::PluginSettings>&
         Plugin refused{};
         refused.place = settings.place;
         refused.refused.name = settings.name;
-        refused.refused.path = path;
+        refused.refused.path = find_library(config_.folders, settings.path).value_or(settings.path);
         refused.refused.verdict = joined(loaded.error());
         plugins_.push_back(std::move(refused));
         all.insert(all.end(), loaded.error().begin(), loaded.error().end());
     }
     return all;
+}
+
+tl::expected<PluginHost::Reloaded, settings::Problems>
+PluginHost::reload(const settings::Settings& settings) {
+    Reloaded result;
+    settings::Problems all;
+    std::vector<Plugin> next;
+    for (const auto& plugin : settings.plugins) {
+        auto parts = prepare(plugin, settings.plugin_folders, next);
+        const auto problems = parts ? stage(std::move(*parts), next, result) : parts.error();
+        all.insert(all.end(), problems.begin(), problems.end());
+    }
+    if (!all.empty()) {
+        return tl::unexpected(std::move(all));
+    }
+    for (const Plugin& plugin : plugins_) {
+        if ((plugin.mesh || plugin.driver) &&
+            std::ranges::count(next, plugin.name, &Plugin::name) == 0) {
+            next.push_back(plugin);
+            result.fixed.push_back(plugin.name);
+        }
+    }
+    // Checked against the staged instances, because a file may have changed since any earlier
+    // check.
+    all = check_routes(settings, [&](const std::string& name) {
+        const auto found = std::ranges::find(next, name, &Plugin::name);
+        return found != next.end() && found->source != nullptr;
+    });
+    if (!all.empty()) {
+        return tl::unexpected(std::move(all));
+    }
+    commit(std::move(next));
+    return result;
+}
+
+settings::Problems PluginHost::stage(Instance::Parts parts, std::vector<Plugin>& next,
+                                     Reloaded& result) const {
+    const Library& library = *parts.library;
+    const bool is_source = library.kind() == QUEEN_CANDIDATES;
+    if (!is_source) {
+        result.fixed.push_back(parts.name);
+    }
+    if (const auto old = std::ranges::find(plugins_, parts.name, &Plugin::name);
+        old != plugins_.end()) {
+        const Library& loaded = old->instance->library();
+        if (loaded.kind() != library.kind()) {
+            return {problem(parts.place, parts.name, "",
+                            "is loaded as " + loaded.kind() +
+                                "; use another name, or restart the broker")};
+        }
+        const bool same_file = loaded.same_file(library);
+        if (!same_file && loaded.path() == library.path()) {
+            result.rebuilt.push_back(
+                {parts.name, loaded.stamp().plugin_version, library.stamp().plugin_version});
+        }
+        if (!is_source || (same_file && same_values(old->instance->options(), parts.options))) {
+            next.push_back(*old);
+            return {};
+        }
+    }
+    if (is_source) {
+        auto created = create(std::move(parts));
+        if (!created) {
+            return created.error();
+        }
+        next.push_back(std::move(*created));
+    }
+    return {};
+}
+
+void PluginHost::commit(std::vector<Plugin> next) {
+    for (const Plugin& old : plugins_) {
+        if (old.source && std::ranges::count(next, old.source, &Plugin::source) == 0) {
+            old.reseeds->close();
+        }
+    }
+    {
+        const std::lock_guard lock(mutex_);
+        plugins_.swap(next);
+    }
+    for (const Plugin& plugin : plugins_) {
+        plugin.reseeds->open();
+    }
+    if (services_.tick_at) { // the first tick of a new instance is due at once
+        services_.tick_at(services_.clock->now());
+    }
 }
 
 bool PluginHost::unload(std::string_view name) {
@@ -212,7 +338,9 @@ std::vector<PluginStatus> PluginHost::status() const {
                        true,
                        plugin.instance->guard().paused(),
                        "loaded",
-                       plugin.instance->guard().counts()});
+                       plugin.instance->guard().counts(),
+                       plugin.instance->guard().busy(),
+                       plugin.instance->guard().reseed_pages()});
     }
     return out;
 }

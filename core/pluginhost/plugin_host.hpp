@@ -18,6 +18,8 @@
 
 namespace queen::pluginhost {
 
+class ReseedGate;
+
 struct NamedSource {
     std::string name; ///< as in YAML
     std::shared_ptr<plugin::CandidateSource> source;
@@ -38,12 +40,18 @@ struct PluginStatus {
     bool paused = false; ///< slow three times in a row and left alone for now
     std::string verdict; ///< "loaded", or the sentence of the refusal
     FaultCounts faults;
+    Nanoseconds busy{0}; ///< spent in calls into the plugin
+    std::uint64_t reseed_pages = 0;
 };
 
 /// What is wrong with a second driver of timers.
 std::string second_driver(std::string_view first, const settings::Place& place);
 
-/// @thread load() and unload() main; the rest any
+/// One problem for each name in the candidates section that `is_source` rejects.
+settings::Problems check_routes(const settings::Settings& settings,
+                                const std::function<bool(const std::string&)>& is_source);
+
+/// @thread load(), reload() and unload() main; the rest any
 /// Locks: `mutex_` is a leaf; no plugin and no service is called while it is held.
 /// @source PLG-2 to PLG-13, K38
 class PluginHost {
@@ -66,6 +74,20 @@ public:
     /// are refused.
     /// @return all problems, ready to print; empty when everything is loaded
     settings::Problems load(const std::vector<settings::PluginSettings>& plugins);
+
+    struct Reloaded {
+        /// A plugin whose path now leads to a different file.
+        struct Rebuilt {
+            std::string name, old_version, new_version;
+        };
+        std::vector<Rebuilt> rebuilt;
+        /// The meshes and timer drivers, loaded or listed. A reload leaves them as they are.
+        std::vector<std::string> fixed;
+    };
+    /// Makes the candidate sources match `settings`. A source whose library and options are
+    /// unchanged keeps its instance. A replaced one lives until its last selection has settled.
+    /// @errors all problems, ready to print; nothing has changed then
+    tl::expected<Reloaded, settings::Problems> reload(const settings::Settings& settings);
 
     /// Drops a plugin: it ends when nobody holds it any more and its last selection has settled. A
     /// mesh or a driver that runs is stopped then.
@@ -103,12 +125,19 @@ private:
         std::shared_ptr<plugin::MeshLink> mesh;
         std::shared_ptr<plugin::TimerDriver> driver;
         PluginStatus refused = {}; ///< when there is no instance
+        std::shared_ptr<ReseedGate> reseeds = {};
     };
-    /// @return the plugin, or its problem, ready to print
-    tl::expected<Plugin, settings::Problems> load_one(const settings::PluginSettings& settings,
-                                                      std::string& found_path) const;
-    /// Why the library cannot stand beside what is loaded already; "" when it can.
-    std::string clash_of(const Library& library) const;
+    /// Opens the library and validates the options of a plugin that is to join `others`.
+    tl::expected<Instance::Parts, settings::Problems>
+    prepare(const settings::PluginSettings& settings, const std::vector<std::string>& folders,
+            const std::vector<Plugin>& others) const;
+    tl::expected<Plugin, settings::Problems> create(Instance::Parts parts) const;
+    /// Adds one plugin to `next`, the list that reload() is building.
+    settings::Problems stage(Instance::Parts parts, std::vector<Plugin>& next,
+                             Reloaded& result) const;
+    void commit(std::vector<Plugin> next);
+    /// Why the library cannot be loaded together with `others`; "" if it can.
+    static std::string clash_of(const Library& library, const std::vector<Plugin>& others);
     std::vector<std::shared_ptr<Instance>> instances() const;
 
     const Config config_;

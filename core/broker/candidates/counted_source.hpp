@@ -34,6 +34,8 @@ class CountedSource final : public plugin::CandidateSource {
 public:
     explicit CountedSource(SourcePtr source) : source_(std::move(source)) {}
     const SourceCounters& counters() const noexcept { return counters_; }
+    PopCost& cost() noexcept { return cost_; }
+    bool wraps(const SourcePtr& source) const noexcept { return source == source_; }
 
     plugin::Readiness peek(const plugin::Scope& scope) override;
     plugin::Selection take(const plugin::Take& take, plugin::Names& out) override;
@@ -73,6 +75,7 @@ public:
 private:
     const SourcePtr source_;
     SourceCounters counters_;
+    PopCost cost_;
 };
 
 } // namespace queen::broker

@@ -1,21 +1,146 @@
 #include "broker/candidates/sources.hpp"
 
 #include "base/assert.hpp"
+#include "base/clock.hpp"
+#include "broker/candidates/counted_source.hpp"
+#include "ports/store.hpp"
+#include "settings/routes.hpp"
 
 #include <algorithm>
 
 namespace queen::broker {
+namespace {
 
-Sources::Sources(std::vector<Entry> entries, std::string_view default_name)
-    : entries_(std::move(entries)) {
-    const auto found = std::find_if(entries_.begin(), entries_.end(),
-                                    [&](const Entry& entry) { return entry.name == default_name; });
-    QUEEN_ASSERT(found != entries_.end(), "the default candidate source is not loaded");
-    default_ = static_cast<std::size_t>(found - entries_.begin());
+using Seconds = std::chrono::duration<double>;
+
+/// The n-th output of SplitMix64. Taking turns instead could fall in step with the consumers, and
+/// give one arm all the empty polls.
+std::uint64_t draw(std::uint64_t n) noexcept {
+    n *= 0x9e3779b97f4a7c15U;
+    n = (n ^ (n >> 30U)) * 0xbf58476d1ce4e5b9U;
+    n = (n ^ (n >> 27U)) * 0x94d049bb133111ebU;
+    return n ^ (n >> 31U);
 }
 
-const SourcePtr& Sources::serving(std::string_view, std::string_view) const noexcept {
-    return entries_[default_].source;
+const ServingPtr& named(const Sources::Table& table, std::string_view name) {
+    const auto found = std::ranges::find(table.unsplit, name, &Serving::name);
+    QUEEN_ASSERT(found != table.unsplit.end(), "a route names a source that is not loaded");
+    return *found;
+}
+
+ServingPtr make_unsplit(const Sources::Entry& entry, const Sources::Table& old) {
+    for (const auto& serving : old.unsplit) {
+        if (serving->name == entry.name && serving->counted.wraps(entry.source)) {
+            return serving;
+        }
+    }
+    return std::make_shared<Serving>(entry.name, std::make_shared<CountedSource>(entry.source));
+}
+
+ServingPtr make_arm(const Serving& unsplit) {
+    return std::make_shared<Serving>(unsplit.name,
+                                     std::static_pointer_cast<CountedSource>(unsplit.source));
+}
+
+Sources::Route make_route(const settings::RouteSettings& route, const Sources::Table& table,
+                          const Sources::Table& old) {
+    const auto& a = named(table, route.sources.front());
+    if (route.sources.size() == 1) {
+        return {route.queue, route.tenant, a, nullptr, 0};
+    }
+    const auto& b = named(table, route.sources.back());
+    for (const auto& split : old.routes) {
+        if (split.b && split.queue == route.queue && split.tenant == route.tenant &&
+            split.percent == route.percent && split.a->source == a->source &&
+            split.b->source == b->source) {
+            return split;
+        }
+    }
+    return {route.queue, route.tenant, make_arm(*a), make_arm(*b), route.percent};
+}
+
+} // namespace
+
+Serving::Serving(std::string plugin_name, const std::shared_ptr<CountedSource>& counted_source)
+    : name(std::move(plugin_name)), source(counted_source), counted(*counted_source) {}
+
+void Serving::count_probe() const noexcept {
+    cost.probes.add();
+    counted.cost().probes.add();
+}
+
+void Serving::count_claim(plugin::Pick pick, const PopResult& result,
+                          Nanoseconds elapsed) const noexcept {
+    const auto now = SystemClock::wall();
+    std::uint64_t messages = 0;
+    Seconds lag{0};
+    for (const auto& partition : result.partitions) {
+        for (const auto& segment : partition.segments) {
+            messages += segment.take;
+            lag += std::max<Seconds>(now - segment.created_at, Seconds{0}) * segment.take;
+        }
+    }
+    for (PopCost* sum : {&cost, &counted.cost()}) {
+        sum->claims.add();
+        sum->scans.add(pick == plugin::Pick::scan ? 1 : 0);
+        sum->empty_claims.add(messages == 0 ? 1 : 0);
+        sum->messages.add(messages);
+        sum->claim_seconds.fetch_add(Seconds(elapsed).count(), std::memory_order_relaxed);
+        sum->lag_seconds.fetch_add(lag.count(), std::memory_order_relaxed);
+    }
+}
+
+Sources::Sources(const std::vector<Entry>& entries, std::string_view default_name,
+                 HasWindow has_window)
+    : has_window_(std::move(has_window)) {
+    replace(entries, default_name, {});
+}
+
+void Sources::replace(const std::vector<Entry>& entries, std::string_view default_name,
+                      const std::vector<settings::RouteSettings>& routes) {
+    const auto old = table(); // outlives the lock, because releasing it may destroy a plugin
+    auto next = std::make_shared<Table>();
+    for (const Entry& entry : entries) {
+        next->unsplit.push_back(make_unsplit(entry, *old));
+        next->entries.push_back({entry.name, next->unsplit.back()->source});
+    }
+    next->fallback = named(*next, default_name);
+    for (const auto& route : routes) {
+        next->routes.push_back(make_route(route, *next, *old));
+    }
+    const std::lock_guard lock(mutex_);
+    table_ = std::move(next);
+}
+
+std::shared_ptr<const Sources::Table> Sources::table() const {
+    const std::lock_guard lock(mutex_);
+    return table_;
+}
+
+ServingPtr Sources::serving(const plugin::Scope& scope) const {
+    ServingPtr chosen = choose(*table(), scope.queue);
+    chosen->cost.polls.add();
+    chosen->counted.cost().polls.add();
+    return chosen;
+}
+
+const ServingPtr& Sources::choose(const Table& table, const plugin::Queue& queue) const {
+    const auto route = std::ranges::find_if(table.routes, [&](const Route& candidate) {
+        return (candidate.tenant.empty() || candidate.tenant == queue.tenant) &&
+               settings::matches_pattern(candidate.queue, queue.name);
+    });
+    if (route == table.routes.end()) {
+        return table.fallback;
+    }
+    if (!route->b) {
+        return route->a;
+    }
+    // Sources time a windowBuffer differently, so such a queue would distort the comparison.
+    if (has_window_ && has_window_(queue.key)) {
+        return named(table, route->a->name);
+    }
+    const auto roll = static_cast<int>(draw(draws_.fetch_add(1, std::memory_order_relaxed)) % 100);
+    return roll < route->percent ? route->b : route->a;
 }
 
 } // namespace queen::broker

@@ -1,31 +1,111 @@
 #pragma once
+#include "base/counter.hpp"
+
 #include <queen/plugin/candidates.hpp>
 
+#include <atomic>
+#include <functional>
 #include <memory>
+#include <mutex>
 #include <string>
 #include <string_view>
 #include <vector>
 
+namespace queen {
+struct PopResult;
+}
+namespace queen::settings {
+struct RouteSettings;
+}
+
 namespace queen::broker {
 
+class CountedSource;
 using SourcePtr = std::shared_ptr<plugin::CandidateSource>;
 
-/// The loaded candidate sources and which of them serves a queue. Fixed after start; queue routes
-/// and A/B arms will choose here.
+/// The cost and the yield of pops. The broker measures them, so they are comparable across sources.
+struct PopCost {
+    Counter polls;
+    Counter probes;
+    Counter claims; ///< includes the next two
+    Counter scans;
+    Counter empty_claims;
+    Counter messages;
+    std::atomic<double> claim_seconds{0};
+    std::atomic<double> lag_seconds{0}; ///< from stored to claimed, summed over the messages
+};
+
+/// A candidate source as a pop sees it: either on its own or as one arm of a split.
+/// @thread any
+struct Serving {
+    Serving(std::string plugin_name, const std::shared_ptr<CountedSource>& counted_source);
+
+    void count_probe() const noexcept;
+    /// @param pick Pick::scan if the database chose the partitions
+    void count_claim(plugin::Pick pick, const PopResult& result,
+                     Nanoseconds elapsed) const noexcept;
+
+    const std::string name; ///< of the plugin in YAML
+    const SourcePtr source;
+    CountedSource& counted; ///< the same object as `source`
+    mutable PopCost cost;   ///< of this use only; `counted` has the total of the source
+};
+using ServingPtr = std::shared_ptr<const Serving>;
+
+/// The loaded candidate sources, and the routes that assign queues to them.
+///
+/// Readers work on an immutable table, and replace() publishes a new one. No message is missed in
+/// between: marks follow their commit, so a mark that still goes to the old table concerns a
+/// message that a new source finds with its first scan.
+///
+/// Locks: `mutex_` is a leaf.
+/// @thread any; replace() from one thread at a time
 class Sources {
 public:
     struct Entry {
         std::string name; ///< of the plugin in YAML
         SourcePtr source;
     };
-    Sources(std::vector<Entry> entries, std::string_view default_name);
-    /// Never null. A selection settles with the source that made it: keep the pointer.
-    const SourcePtr& serving(std::string_view tenant, std::string_view queue) const noexcept;
-    const std::vector<Entry>& all() const noexcept { return entries_; }
+    struct Route {
+        std::string queue, tenant;
+        ServingPtr a;
+        ServingPtr b;    ///< null unless the route is a split
+        int percent = 0; ///< the share of `b`
+    };
+    struct Table {
+        std::vector<Entry> entries;
+        std::vector<ServingPtr> unsplit; ///< one per entry
+        std::vector<Route> routes;
+        ServingPtr fallback;
+    };
+    /// A range of entries that stays valid across replace().
+    struct Snapshot {
+        std::shared_ptr<const Table> table;
+        auto begin() const noexcept { return table->entries.begin(); }
+        auto end() const noexcept { return table->entries.end(); }
+    };
+    /// Whether the queue with this key has a windowBuffer.
+    using HasWindow = std::function<bool(std::string_view queue_key)>;
+
+    Sources(const std::vector<Entry>& entries, std::string_view default_name,
+            HasWindow has_window = {});
+
+    /// Every name must be among `entries`. Unchanged sources and splits keep their counters.
+    void replace(const std::vector<Entry>& entries, std::string_view default_name,
+                 const std::vector<settings::RouteSettings>& routes);
+
+    /// Chooses the source for one attempt of a pop, and counts the attempt. Never null.
+    ServingPtr serving(const plugin::Scope& scope) const;
+    Snapshot all() const { return {table()}; }
+    std::shared_ptr<const Table> table() const;
 
 private:
-    std::vector<Entry> entries_;
-    std::size_t default_ = 0;
+    const ServingPtr& choose(const Table& table, const plugin::Queue& queue) const;
+
+    const HasWindow has_window_;
+    mutable std::atomic<std::uint64_t> draws_{0};
+    mutable std::mutex mutex_;
+    std::shared_ptr<const Table> table_ = std::make_shared<Table>();
 };
 
 } // namespace queen::broker

@@ -49,6 +49,7 @@ private:
                 select_when_full(0);
             } else {
                 probed_ = true;
+                serving_->count_probe();
                 if_pending([this] { select_when_full(0); });
             }
             break;
@@ -131,6 +132,7 @@ private:
     void source_exhausted(SteadyTime next_due) {
         if (!request_.wait && !probed_ &&
             context_.probe.due(pending_query(request_), context_.options.probe_interval)) {
+            serving_->count_probe();
             if_pending([this] { scan(); });
         } else {
             end({.next_due = next_due});
@@ -145,6 +147,8 @@ private:
 
     /// Reports the verdicts to the source, and notes whether the group is registered.
     void record(const PopResult& result) {
+        serving_->count_claim(selection_ ? selection_->pick() : plugin::Pick::scan, result,
+                              context_.clock.now() - claimed_at_);
         if (selection_) {
             selection_->settle(result, request_.auto_ack, claimed_at_);
             selection_.reset();
@@ -184,7 +188,8 @@ private:
                selection_->window_held() == config->visible.window;
     }
 
-    const SourcePtr source_ = context_.sources.serving(request_.tenant, request_.queue);
+    const ServingPtr serving_ = context_.sources.serving(scope());
+    const SourcePtr& source_ = serving_->source;
     std::optional<HeldSelection> selection_; ///< requeues its candidates if the claim fails
     std::uint32_t round_ = 0;
     bool conflates_ = false;

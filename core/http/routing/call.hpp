@@ -56,6 +56,8 @@ struct Services {
     std::function<void(json::Writer&)> plugins;
     /// Writes the whole answer of GET /api/v1/system/candidates.
     std::function<void(json::Writer&)> candidates;
+    /// Reloads the configuration. The result is the response body.
+    std::function<void(Done<std::string>)> reload{};
     /// Writes the whole answer of GET /internal/api/inter-instance/stats.
     std::function<void(json::Writer&)> mesh;
     /// Whether this broker fires timers; null: it does not.

@@ -74,6 +74,12 @@ void candidates(const std::shared_ptr<Call>& call) {
     call->reply(json_reply(std::move(body)));
 }
 
+void reload(const std::shared_ptr<Call>& call) {
+    call->services().reload([call](Result<std::string> report) {
+        call->reply(report ? json_reply(std::move(*report)) : error_reply(report.error()));
+    });
+}
+
 void mesh(const std::shared_ptr<Call>& call) {
     std::string body;
     json::Writer writer(body);

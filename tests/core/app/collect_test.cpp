@@ -93,9 +93,9 @@ protected:
         switches.pause_pops(true, [](const Result<SwitchStates>&) {});
         collect_switches(page, switches);
         collect_spool(page, {{2, 3, 4, 5, 6}, 7, 8, false, true});
-        broker::CountedSource source(std::make_shared<ChattySource>());
-        static_cast<void>(source.peek({}));
-        collect_source(page, "mine", source);
+        const broker::Sources sources({{"mine", std::make_shared<ChattySource>()}}, "mine");
+        static_cast<void>(sources.serving({})->source->peek({}));
+        collect_sources(page, *sources.table());
         auto mesh = std::make_shared<test::RecordingMesh>();
         mesh->figures = {{"frames_sent_total", 21}, {"figures_dropped", 1}};
         broker::Meshes meshes({{"net", mesh}});

@@ -94,6 +94,7 @@ struct Api::Broker {
                .plugins = [](json::Writer& writer) { writer.begin_array().integer(7).end_array(); },
                .candidates =
                    [](json::Writer& writer) { writer.raw(R"({"default":"cold","sources":[]})"); },
+               .reload = [](const Done<std::string>& done) { done(std::string("{}")); },
                .mesh = [](json::Writer& writer) { writer.raw(R"({"peers":[]})"); },
                .metrics =
                    [](json::Writer& writer) {

@@ -1,0 +1,161 @@
+// Applies a changed configuration to the running broker.
+#include "app/broker_parts.hpp"
+#include "base/json.hpp"
+#include "pluginhost/plugin_check.hpp"
+#include "settings/changes.hpp"
+#include "settings/routes.hpp"
+
+#include <Poco/Logger.h>
+
+#include <algorithm>
+
+namespace queen::app {
+namespace {
+
+using settings::Change;
+
+/// Name prefixes of the options that a reload applies. All others need a restart.
+constexpr std::string_view kReloadable[] = {"candidates.", "plugins.", "plugin_folders"};
+
+Poco::Logger& logger() {
+    return Poco::Logger::get("queend");
+}
+
+bool is_reloadable(const std::string& option, const std::vector<std::string>& fixed_plugins) {
+    const auto belongs_to = [&](const std::string& plugin) {
+        const auto prefix = "plugins." + plugin;
+        return option == prefix + ".path" || option == prefix + ".build" ||
+               option.starts_with(prefix + ".options.");
+    };
+    return std::ranges::any_of(kReloadable,
+                               [&](auto prefix) { return option.starts_with(prefix); }) &&
+           std::ranges::none_of(fixed_plugins, belongs_to);
+}
+
+tl::unexpected<Error> reject(const settings::Problems& problems) {
+    std::string text;
+    for (const auto& problem : problems) {
+        logger().error("reload rejected, nothing changed: " + problem);
+        text += (text.empty() ? "" : "\n") + problem;
+    }
+    return fail(Errc::invalid_argument, text);
+}
+
+struct Report {
+    std::vector<Change> applied, restart_required;
+    std::vector<std::string> warnings;
+};
+
+void log(const Report& report) {
+    const auto describe = [](const Change& change) {
+        return change.option + " from " + change.from.value_or("(unset)") + " to " +
+               change.to.value_or("(unset)");
+    };
+    for (const auto& warning : report.warnings) {
+        logger().warning(warning);
+    }
+    for (const auto& change : report.applied) {
+        logger().information("changed " + describe(change));
+    }
+    for (const auto& change : report.restart_required) {
+        logger().warning("restart the broker to change " + describe(change));
+    }
+    logger().information("configuration reloaded");
+}
+
+void write_changes(json::Writer& writer, const std::vector<Change>& changes) {
+    const auto quoted = [](const std::optional<std::string>& value) {
+        return value ? json::quoted(*value) : "null";
+    };
+    writer.begin_array();
+    for (const auto& change : changes) {
+        writer.begin_object().key("option").string(change.option);
+        writer.key("from").raw(quoted(change.from)).key("to").raw(quoted(change.to)).end_object();
+    }
+    writer.end_array();
+}
+
+std::string to_json(const Report& report) {
+    std::string text;
+    json::Writer writer(text);
+    write_changes(writer.begin_object().key("applied"), report.applied);
+    write_changes(writer.key("restartRequired"), report.restart_required);
+    writer.key("warnings").begin_array();
+    for (const auto& warning : report.warnings) {
+        writer.string(warning);
+    }
+    writer.end_array().end_object();
+    return text;
+}
+
+} // namespace
+
+void BrokerApp::Parts::route_sources(const settings::Settings& wanted) {
+    std::vector<broker::Sources::Entry> entries;
+    for (auto& loaded : plugins->sources()) {
+        entries.push_back({std::move(loaded.name), std::move(loaded.source)});
+    }
+    if (!sources) {
+        const auto has_window = [this](std::string_view key) {
+            const auto config =
+                pop->configs().known(std::string(key), clock.now(), Nanoseconds::max());
+            return config && config->visible.window > Nanoseconds{0};
+        };
+        sources = std::make_unique<broker::Sources>(entries, wanted.default_source, has_window);
+    }
+    sources->replace(entries, wanted.default_source, wanted.routes);
+}
+
+void BrokerApp::Parts::log_plugins() const {
+    for (const auto& plugin : plugins->status()) {
+        logger().information("plugin loaded name=" + plugin.name + " kind=" + plugin.kinds.front() +
+                             " id=" + plugin.id + " version=" + plugin.version +
+                             " path=" + plugin.path);
+    }
+    for (const auto& route : settings.routes) {
+        logger().information("candidate route " + settings::format_route(route));
+    }
+    logger().information("default candidate source " + settings.default_source);
+}
+
+Result<std::string> BrokerApp::Parts::reload(const Configuration& loaded) {
+    // Prepare. A step here may fail, and must not change the running broker.
+    if (!loaded) {
+        return reject(loaded.error());
+    }
+    const auto findings = pluginhost::check_configuration(*loaded, settings::process_environment());
+    if (!findings.problems.empty()) {
+        return reject(findings.problems);
+    }
+
+    // Apply. Only the first step may fail, and it changes nothing if it does.
+    const auto reloaded = plugins->reload(loaded->settings);
+    if (!reloaded) {
+        return reject(reloaded.error());
+    }
+    route_sources(loaded->settings);
+    parking->wake_each_scope(); // a new source learns of a scope from its first pop
+
+    const auto reloadable = [&](const std::string& option) {
+        return is_reloadable(option, reloaded->fixed);
+    };
+    auto changes = settings::compare(effective, loaded->effective);
+    for (const auto& plugin : reloaded->rebuilt) {
+        changes.push_back({"plugins." + plugin.name + ".build", plugin.old_version,
+                           plugin.new_version + " (new file)"});
+    }
+    Report report{{}, {}, loaded->warnings};
+    std::ranges::copy(findings.warnings, std::back_inserter(report.warnings));
+    std::ranges::partition_copy(changes, std::back_inserter(report.applied),
+                                std::back_inserter(report.restart_required), reloadable,
+                                &Change::option);
+
+    // The other options keep their old values, so that every reload reports them until the restart.
+    std::erase_if(effective, [&](const auto& option) { return reloadable(option.name); });
+    std::ranges::copy_if(loaded->effective, std::back_inserter(effective), reloadable,
+                         &settings::Effective::name);
+    log(report);
+    return to_json(report);
+}
+
+} // namespace queen::app
