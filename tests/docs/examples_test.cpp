@@ -74,7 +74,7 @@ TEST_F(ManualExamples, YamlExamplesPassConfigCheckAndKeepTheTimerDriver) {
         for (const std::string& yaml : code_blocks(page, "yaml")) {
             SCOPED_TRACE(path + "\n" + yaml);
             write("example.yaml", yaml);
-            const auto result = shell("queenctl config check example.yaml");
+            const auto result = shell("queenctl config check --other-host example.yaml");
             EXPECT_TRUE(result.succeeded()) << result.output;
             if (!matches(yaml, "^plugins:").empty()) {
                 EXPECT_THAT(yaml, HasSubstr("timers.so"));

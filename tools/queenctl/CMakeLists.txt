@@ -29,6 +29,7 @@ add_library(queen_ctl STATIC
   pusher.cpp
   queenctl.cpp
   queue_commands.cpp
+  reload_command.cpp
   resource_commands.cpp
   system_commands.cpp
   text_table.cpp
@@ -36,7 +37,7 @@ add_library(queen_ctl STATIC
 add_library(queen::ctl ALIAS queen_ctl)
 target_link_libraries(queen_ctl PRIVATE "$<LINK_LIBRARY:WHOLE_ARCHIVE,queen_conformance>")
 target_include_directories(queen_ctl PUBLIC "${PROJECT_SOURCE_DIR}/tools")
-target_link_libraries(queen_ctl PUBLIC queen::settings PRIVATE queen::pluginhost queen_warnings Poco::Net Poco::Util Poco::Foundation)
+target_link_libraries(queen_ctl PUBLIC queen::settings PRIVATE queen::auth queen::pluginhost queen_warnings Poco::Net Poco::Util Poco::Foundation)
 target_link_libraries(queen_ctl PRIVATE queen::app PostgreSQL::PostgreSQL PkgConfig::xxhash) # operations/
 set_source_files_properties(queenctl.cpp PROPERTIES COMPILE_DEFINITIONS QUEEN_VERSION="${PROJECT_VERSION}")
 

@@ -102,6 +102,68 @@ std::vector<std::string> names_of(json::Value sources) {
     return names;
 }
 
+void print_routes(std::ostream& out, json::Value root) {
+    TextTable table({{"QUEUE"}, {"TENANT"}, {"SERVED BY"}});
+    const auto share = [](json::Value arm) {
+        return to_plain(arm["source"]) + " " + to_plain(arm["percent"]) + "%";
+    };
+    for (std::size_t i = 0; i < root["routes"].size(); ++i) {
+        const json::Value route = root["routes"].at(i);
+        const json::Value split = route["split"];
+        const std::string tenant = to_plain(route["tenant"]);
+        table.add({to_plain(route["queue"]), tenant.empty() ? "any" : tenant,
+                   split.size() == 2 ? share(split.at(0)) + ", " + share(split.at(1))
+                                     : to_plain(route["source"])});
+    }
+    table.add({"(default)", "any", to_plain(root["default"])});
+    table.print(out);
+}
+
+std::vector<std::string> cost_row(const std::string& title, json::Value cost) {
+    const double messages = number(cost["messages"]);
+    const auto per_message = [&](const char* name, double scale) -> std::string {
+        if (messages == 0 || !cost[name].is(json::Kind::number)) {
+            return "-";
+        }
+        std::array<char, 64> text{};
+        std::snprintf(text.data(), text.size(), "%.3f", number(cost[name]) * scale / messages);
+        return text.data();
+    };
+    return {title,
+            to_plain(cost["messages"]),
+            per_message("probes", 1),
+            per_message("claims", 1),
+            per_message("scans", 1),
+            per_message("reseedPages", 1),
+            per_message("claimSeconds", 1e3),
+            per_message("pluginSeconds", 1e3),
+            per_message("lagSeconds", 1e3)};
+}
+
+/// One row for each source and for each arm of a split.
+void print_costs(std::ostream& out, json::Value root) {
+    std::vector<TextTable::Column> columns{{"COST PER MESSAGE"}};
+    for (const char* title :
+         {"MESSAGES", "PROBES", "CLAIMS", "SCANS", "RESEEDS", "CLAIM MS", "PLUGIN MS", "LAG MS"}) {
+        columns.push_back({title, true});
+    }
+    TextTable table(std::move(columns));
+    for (std::size_t i = 0; i < root["sources"].size(); ++i) {
+        const json::Value source = root["sources"].at(i);
+        table.add(cost_row(to_plain(source["name"]), source["cost"]));
+    }
+    for (std::size_t i = 0; i < root["routes"].size(); ++i) {
+        const json::Value route = root["routes"].at(i);
+        for (std::size_t j = 0; j < route["split"].size(); ++j) {
+            const json::Value arm = route["split"].at(j);
+            table.add(cost_row(to_plain(route["queue"]) + " " + to_plain(arm["arm"]) + ": " +
+                                   to_plain(arm["source"]),
+                               arm["cost"]));
+        }
+    }
+    table.print(out);
+}
+
 void print(std::ostream& out, json::Value root, const std::optional<Look>& before, const Look& now,
            bool rates) {
     const json::Value sources = root["sources"];
@@ -139,6 +201,10 @@ void print(std::ostream& out, json::Value root, const std::optional<Look>& befor
             [&](json::Value source) { return rate(before, now, to_plain(source["name"]), name); });
     }
     table.print(out);
+    if (root["routes"].is(json::Kind::array)) { // older brokers report neither routes nor costs
+        print_routes(out << "\n", root);
+        print_costs(out << "\n", root);
+    }
 }
 
 } // namespace

@@ -117,12 +117,20 @@ std::span<const Command> commands() {
                 "Existing cursors do not change. Use seek to move them.",
                 {},
                 subscription},
-        Command{"candidates", "", "Compare the metrics of the candidate sources.",
-                "Metrics that end in _total count from broker startup. --watch runs until Ctrl-C "
+        Command{"candidates", "", "Show the routes and compare the candidate sources.",
+                "Metrics that end in _total count from plugin startup. --watch runs until Ctrl-C "
                 "and adds\n"
                 "the /s column, the rate since the previous sample. With --json, each sample is "
                 "one line.",
                 kCandidatesFlags, candidates},
+        Command{
+            "reload",
+            "",
+            "Make the broker reload its configuration file.",
+            "Applies changes to routes and candidate sources, and lists the changes that need a\n"
+            "restart. An invalid file changes nothing.",
+            {},
+            reload},
         Command{"mesh",
                 "",
                 "Show the mesh peers and their traffic.",
@@ -228,14 +236,10 @@ std::span<const Command> commands() {
                 {},
                 complete},
         Command{
-            "config check",
-            "FILE",
-            "Validate a configuration file.",
-            "Prints every error as FILE:LINE:COLUMN: OPTION: MESSAGE. A plugin and its options "
-            "are\n"
-            "checked only if its library is on this machine. Environment variables are ignored.",
-            {},
-            config_check},
+            "config check", "FILE", "Validate a configuration file.",
+            "Prints every error as FILE:LINE:COLUMN: OPTION: MESSAGE. Loads the plugins, but does\n"
+            "not connect to the database. Environment variables are ignored.",
+            kConfigCheckFlags, config_check},
         Command{
             "config show",
             "[FILE]",

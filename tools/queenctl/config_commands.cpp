@@ -1,13 +1,20 @@
+#include "auth/authenticator.hpp"
+#include "base/ticker.hpp"
 #include "pluginhost/plugin_check.hpp"
 #include "queenctl/command.hpp"
 #include "queenctl/text_table.hpp"
 #include "settings/document.hpp"
 #include "settings/settings.hpp"
 
+#include <array>
 #include <ostream>
 
 namespace queen::ctl {
 namespace {
+
+constexpr std::array kCheckFlags{
+    Flag{"other-host", "", "The file is for another machine: only warn about missing plugins."},
+};
 
 std::optional<std::string> file_of(const Arguments& arguments) {
     return arguments.words().empty() ? std::nullopt : std::optional(arguments.words()[0]);
@@ -27,7 +34,23 @@ void print_warnings(Session& session, const std::vector<std::string>& warnings) 
     }
 }
 
+/// Validates the configured keys as startup does, without downloading a key set.
+Result<void> check_keys(settings::AuthSettings keys) {
+    if (!keys.enabled || keys.public_key.empty()) {
+        return {};
+    }
+    if (!keys.jwks_url.empty()) {
+        keys.jwks_url.clear();
+        keys.algorithm = "auto"; // the key set may hold the key for the configured algorithm
+    }
+    const auto& clock = SystemClock::instance();
+    TickerThread ticker(clock);
+    return auth::make_verifier(keys, {ticker, clock, {}}).map([](const auto&) {});
+}
+
 } // namespace
+
+constinit const std::span<const Flag> kConfigCheckFlags = kCheckFlags;
 
 Result<Exit> config_check(Session& session) {
     if (auto words = session.arguments.expect(1, 1, "FILE"); !words) {
@@ -39,16 +62,16 @@ Result<Exit> config_check(Session& session) {
         return print_problems(session, loaded.error());
     }
     print_warnings(session, loaded->warnings);
-    settings::Problems problems;
-    for (const pluginhost::PluginCheck& check : pluginhost::check_plugins(*loaded, {})) {
-        const auto verdict =
-            pluginhost::problem(check.place, check.name, "", check.inspection.verdict);
-        if (!check.found) { // the file may be meant for another machine
-            print_warnings(session, {verdict + ", so it and its options are not checked"});
-        } else if (!check.inspection.fits) {
-            problems.push_back(verdict);
-        }
-        problems.insert(problems.end(), check.problems.begin(), check.problems.end());
+    using pluginhost::MissingLibrary;
+    const bool other_host = session.arguments.has("other-host");
+    auto [problems, warnings] = pluginhost::check_configuration(
+        *loaded, {}, other_host ? MissingLibrary::warning : MissingLibrary::error);
+    print_warnings(session, warnings);
+    if (problems.empty() && !other_host) {
+        problems = pluginhost::try_plugins(*loaded);
+    }
+    if (const auto keys = check_keys(loaded->settings.auth); !keys) {
+        problems.push_back(session.arguments.words()[0] + ": " + keys.error().message);
     }
     if (!problems.empty()) {
         return print_problems(session, problems);

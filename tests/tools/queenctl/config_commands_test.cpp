@@ -59,7 +59,8 @@ TEST_F(ConfigCommands, CheckJudgesThePluginsThatAreThere) {
     EXPECT_THAT(outcome.err, HasSubstr(path_ + ":4:12: plugin 'text': " + path_ + " is not a"));
 
     write(folders + "plugins:\n  - {name: mine, path: mine.so}\ncandidates: {default: mine}\n");
-    const Outcome elsewhere = command_line({"config", "check", path_});
+    EXPECT_EQ(command_line({"config", "check", path_}).exit, Exit::failed);
+    const Outcome elsewhere = command_line({"config", "check", "--other-host", path_});
     EXPECT_EQ(elsewhere.exit, Exit::ok);
     EXPECT_THAT(elsewhere.err,
                 HasSubstr("warning: " + path_ + ":3:12: plugin 'mine': mine.so was not found in"));
