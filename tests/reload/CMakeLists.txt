@@ -1,0 +1,18 @@
+queen_test(routing_test WHOLE LABELS unit
+  SOURCES routing_test.cpp
+  DEPENDS queen::broker queen::settings)
+
+queen_test(reload_test WHOLE PATHS LABELS plugin
+  SOURCES reload_test.cpp
+  DEPENDS queen_test_support queen::model)
+add_dependencies(reload_test queend queenctl hotlist sqlscan timers meshpg fixture_plain_c fixture_bad_create)
+
+add_test(NAME reload_test.hundred_swaps COMMAND reload_test --gtest_filter=*UnderLoad*)
+set_tests_properties(reload_test.hundred_swaps PROPERTIES
+  LABELS slow TIMEOUT 900 ENVIRONMENT QUEEN_SWAP_ROUNDS=100)
+queen_label_program(reload_test slow)
+
+# The swap uses the plugin that tests/abi builds out of tree, against the installed package.
+set_tests_properties(reload_test reload_test.hundred_swaps PROPERTIES FIXTURES_REQUIRED vendor_same_compiler)
+set_property(TEST reload_test reload_test.hundred_swaps APPEND PROPERTY ENVIRONMENT
+  "QUEEN_SWAP_PLUGIN=${CMAKE_BINARY_DIR}/tests/abi/vendor_same_compiler/build/acme_recent.so")

@@ -1,0 +1,261 @@
+// Reloads a running queend as an operator does: edit the file, then signal, POST or queenctl.
+#include "base/clock.hpp"
+#include "base/descriptor.hpp"
+#include "reload/verified_load.hpp"
+#include "support/broker_process.hpp"
+#include "support/exposition.hpp"
+#include "support/postgres.hpp"
+
+#include <fcntl.h>
+
+#include <csignal>
+#include <filesystem>
+#include <fstream>
+#include <future>
+
+namespace queen::test {
+namespace {
+
+using namespace std::chrono_literals;
+using testing::ContainsRegex;
+using testing::ElementsAre;
+using testing::HasSubstr;
+
+constexpr const char* kPlainSource = QUEEN_TEST_FIXTURE_DIR "/plain_c.so";
+
+std::string variable(const char* name, const char* fallback) {
+    const char* value = std::getenv(name);
+    return value != nullptr ? value : fallback;
+}
+
+std::string route_to(const std::string& source) {
+    return "candidates: {routes: [{queue: ord*, source: " + source + "}]}\n";
+}
+
+std::string extra(const std::string& name, const std::string& path,
+                  const std::string& options = "") {
+    return "extra_plugins: [{name: " + name + ", path: " + path + ", options: {" + options +
+           "}}]\n";
+}
+
+app::Finished queenctl(std::vector<std::string> words) {
+    words.insert(words.begin(), QUEEN_BIN_DIR "/queenctl");
+    return app::run({.arguments = std::move(words)}).value();
+}
+
+class Reload : public testing::Test {
+protected:
+    void write(const std::string& yaml) const {
+        std::ofstream(file_) << yaml << "database: {sessions: 8, url: \"" << database_ << "\"}\n";
+    }
+    void start(const std::string& yaml = "", const std::string& program = "") {
+        write(yaml);
+        broker_ = std::make_unique<BrokerProcess>(
+            BrokerOptions{.config = "",
+                          .data_directory = directory_.path() + "/data",
+                          .arguments = {"--config", file_},
+                          .program = program});
+    }
+    Api api() const { return Api(broker_->port()); }
+    app::Finished command(const std::string& name) const {
+        return queenctl({name, "--url", "http://127.0.0.1:" + std::to_string(broker_->port())});
+    }
+    HttpResponse reload(const std::string& yaml) const {
+        write(yaml);
+        return api().http.post("/api/v1/system/reload", "");
+    }
+    json::Document report() const {
+        return json::Document::parse(api().http.get("/api/v1/system/candidates").body).value();
+    }
+    /// -1 if the source is not loaded.
+    std::int64_t cost(std::string_view source, std::string_view counter = "messages") const {
+        const auto document = report();
+        const auto sources = document.root()["sources"];
+        for (std::size_t i = 0; i < sources.size(); ++i) {
+            if (sources.at(i)["name"].string() == source) {
+                return sources.at(i)["cost"][counter].integer().value_or(-1);
+            }
+        }
+        return -1;
+    }
+    void deliver(const std::string& id) const {
+        api().push_ids("orders", "p", {id});
+        EXPECT_THAT(api().pop("orders", "autoAck=true&wait=true").ids(), ElementsAre(id));
+    }
+    template <class Condition>
+    static bool eventually(Condition holds) {
+        const auto deadline = SystemClock::instance().now() + 60s;
+        while (!holds()) {
+            if (SystemClock::instance().now() > deadline) {
+                return false;
+            }
+        }
+        return true;
+    }
+
+    TempDirectory directory_;
+    const std::string file_ = directory_.path() + "/queen.yaml";
+    const std::string database_ =
+        TestPostgres::shared().conninfo(TestPostgres::shared().create_database());
+    std::unique_ptr<BrokerProcess> broker_;
+};
+
+TEST_F(Reload, AQueueChangesItsSourceUnderLoad) {
+    const auto vendor = extra("vendor", variable("QUEEN_SWAP_PLUGIN", kPlainSource));
+    start();
+    VerifiedLoad load(broker_->port());
+    ASSERT_TRUE(load.advance());
+    for (int round = std::stoi(variable("QUEEN_SWAP_ROUNDS", "4")); round > 0; --round) {
+        // The queue returns alternately to a hot-list with stale state and to a new instance.
+        const auto tuned = round % 2 == 0 ? "" : extra("hotlist", "hotlist.so", "shards: 2");
+        const std::pair<std::string, std::string> steps[] = {
+            {"sqlscan", ""}, {"vendor", vendor}, {"hotlist", tuned}};
+        for (const auto& step : steps) {
+            const auto response = reload(step.second + route_to(step.first));
+            ASSERT_EQ(response.status, 200) << response.body;
+            const auto before = cost(step.first);
+            ASSERT_TRUE(eventually([&] {
+                return load.advance() && cost(step.first) >= before + 60;
+            })) << step.first;
+        }
+        ASSERT_EQ(cost("vendor"), -1);
+    }
+    EXPECT_TRUE(load.drain());
+}
+
+TEST_F(Reload, ASplitDeliversEverythingAndCountsEachArm) {
+    start(
+        "candidates: {routes: [{queue: orders, split: {a: hotlist, b: sqlscan, percent: 30}}]}\n");
+    api().push_ids("other", "p", {"1"});
+    ASSERT_EQ(api().pop("other").messages.size(), 1U);
+    VerifiedLoad load(broker_->port());
+    ASSERT_TRUE(eventually(
+        [&] { return load.advance() && std::min(cost("hotlist"), cost("sqlscan")) > 100; }));
+    ASSERT_TRUE(load.drain());
+
+    const auto document = report();
+    const auto arms = document.root()["routes"].at(0)["split"];
+    EXPECT_EQ(arms.at(0)["cost"]["messages"].integer(), cost("hotlist") - 1);
+    EXPECT_EQ(arms.at(1)["cost"]["messages"].integer(), cost("sqlscan"));
+    const auto page = parse_exposition(api().http.get("/metrics/prometheus").body);
+    EXPECT_EQ(page.value(R"(queen_source_messages_total{source="sqlscan",split="orders",arm="b"})"),
+              std::to_string(cost("sqlscan")));
+    const auto table = command("candidates").output;
+    EXPECT_THAT(table, ContainsRegex("orders +any +hotlist 70%, sqlscan 30%"));
+    EXPECT_THAT(table, ContainsRegex("orders b: sqlscan +" + std::to_string(cost("sqlscan"))));
+}
+
+TEST_F(Reload, AWaitingPopOutlivesItsSourceAcrossAHangUp) {
+    start(extra("old", "hotlist.so") + route_to("old"));
+    EXPECT_THAT(broker_->output(), HasSubstr("name=old kind=queen.candidates/1 id=queen.hotlist"));
+    EXPECT_THAT(broker_->output(), ContainsRegex("candidate route .*ord.*source: old"));
+    auto waiting = std::async(std::launch::async,
+                              [this] { return api().pop("orders", "wait=true&timeout=60000"); });
+    ASSERT_TRUE(eventually([&] { return cost("old", "polls") > 1; }));
+
+    write(extra("new", "hotlist.so") + route_to("new"));
+    broker_->signal(SIGHUP);
+    ASSERT_TRUE(eventually([&] { return cost("new", "polls") > 0; }));
+    api().push_ids("orders", "p", {"1"});
+    EXPECT_THAT(waiting.get().ids(), ElementsAre("1"));
+    EXPECT_EQ(cost("new"), 1);
+    EXPECT_EQ(cost("old"), -1);
+    EXPECT_EQ(broker_->stop(), 0);
+}
+
+TEST_F(Reload, AnInvalidFileChangesNothingAndFailsConfigCheckToo) {
+    const auto copy = directory_.path() + "/copy.so";
+    std::filesystem::copy(QUEEN_PLUGIN_DIR "/sqlscan.so", copy);
+    start(route_to("sqlscan"));
+    deliver("1");
+    const std::pair<std::string, const char*> cases[] = {
+        {"candidates: {defualt: sqlscan}\n", "queen.yaml:1:14: candidates.defualt: is unknown"},
+        {"candidates: {default: timers}\n", "'timers' is not a candidate source"},
+        {route_to("timers"), "'timers' is not a candidate source"},
+        {extra("x", "absent.so"), "absent.so was not found"},
+        {extra("x", copy), "has the plugin id 'queen.sqlscan'"},
+        {extra("hotlist", "hotlist.so", "shards: 0"), "plugin 'hotlist': shards"},
+        {"extra_plugins: [{name: sqlscan, path: sqlscan.so, options: {hints: 2}},"
+         "{name: x, path: " QUEEN_TEST_FIXTURE_DIR "/bad_create.so}]\n",
+         "plugin 'x'"}};
+    for (const auto& [yaml, message] : cases) {
+        write(yaml);
+        for (const auto& result : {command("reload"), queenctl({"config", "check", file_})}) {
+            EXPECT_FALSE(result.succeeded()) << yaml;
+            EXPECT_THAT(result.output, HasSubstr(message));
+        }
+    }
+    EXPECT_THAT(reload(extra("timers", "hotlist.so")).body, HasSubstr("use another name"));
+    std::filesystem::remove(file_);
+    broker_->signal(SIGHUP);
+    EXPECT_TRUE(broker_->printed("nothing changed: " + file_ + ": ", 60s));
+    deliver("2");
+    EXPECT_EQ(cost("sqlscan"), 2);
+    write(route_to("sqlscan"));
+    EXPECT_EQ(command("reload").output, "No changes.\n");
+}
+
+TEST_F(Reload, TheDiffSeparatesAppliedChangesFromThoseThatNeedARestart) {
+    start();
+    deliver("1");
+    write("segments: {zstd_level: 5}\n" + extra("peers", "meshpg.so") + route_to("sqlscan"));
+    const std::string pending = "Needs a restart:\n"
+                                "- segments.zstd_level: 3\n"
+                                "+ segments.zstd_level: 5\n"
+                                "+ plugins.peers.path: meshpg.so\n";
+    EXPECT_EQ(command("reload").output,
+              "Applied:\n+ candidates.routes[0]: {queue: \"ord*\", source: sqlscan}\n" + pending);
+    EXPECT_EQ(command("reload").output, pending);
+    EXPECT_EQ(cost("hotlist"), 1) << "an unchanged source keeps its instance";
+    EXPECT_TRUE(queenctl({"config", "check", file_}).succeeded());
+
+    write("plugins: [{name: hotlist, path: hotlist.so, options: {shards: 2}}]\n");
+    EXPECT_THAT(command("reload").output, HasSubstr("Needs a restart:\n- plugins.timers.path"));
+    EXPECT_EQ(cost("hotlist"), 0);
+    EXPECT_THAT(api().http.get("/status").body, HasSubstr("queen.timers"));
+    EXPECT_THAT(queenctl({"config", "check", file_}).output, HasSubstr("warning: no timer plugin"));
+}
+
+TEST_F(Reload, AReplacedLibraryFileIsLoaded) {
+    const auto library = directory_.path() + "/mine.so";
+    const auto yaml =
+        "plugins: [{name: mine, path: " + library + "}]\ncandidates: {default: mine}\n";
+    std::filesystem::copy(kPlainSource, library);
+    start(yaml);
+    for (const char* id : {"1", "2"}) { // the second build has the plugin id of the first
+        std::filesystem::remove(library);
+        std::filesystem::copy(QUEEN_PLUGIN_DIR "/sqlscan.so", library);
+        EXPECT_THAT(reload(yaml).body, HasSubstr(R"("applied":[{"option":"plugins.mine.build")"));
+        EXPECT_EQ(report().root()["sources"].at(0)["id"].string(), "queen.sqlscan");
+        deliver(id);
+        EXPECT_EQ(cost("mine"), 1);
+    }
+}
+
+TEST_F(Reload, ClosingTheTerminalStopsTheBroker) {
+    {
+        const Descriptor terminal(posix_openpt(O_RDWR | O_NOCTTY | O_CLOEXEC));
+        ASSERT_EQ(unlockpt(terminal.get()), 0);
+        // The child is a session leader, so opening the terminal makes it the controlling one.
+        const auto script = directory_.path() + "/in-terminal";
+        std::ofstream(script) << "#!/bin/sh\nexec env --default-signal=HUP '" QUEEN_BIN_DIR
+                                 "/queend' \"$@\" <"
+                              << ptsname(terminal.get());
+        std::filesystem::permissions(script, std::filesystem::perms::owner_all);
+        start("", script);
+        broker_->signal(SIGHUP);
+        ASSERT_TRUE(broker_->printed("configuration reloaded", 60s));
+    }
+    EXPECT_EQ(broker_->wait(60s), 0);
+}
+
+TEST_F(Reload, ConfigCheckRejectsAnUnusablePublicKey) {
+    write("auth: {enabled: true, algorithm: RS256, public_key: \"-----BEGIN PUBLIC "
+          "KEY-----\\nAAAA\"}\n");
+    const auto result = queenctl({"config", "check", file_});
+    EXPECT_FALSE(result.succeeded());
+    EXPECT_THAT(result.output, HasSubstr("auth.public_key"));
+}
+
+} // namespace
+} // namespace queen::test

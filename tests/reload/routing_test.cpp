@@ -1,0 +1,187 @@
+// From the candidates section of a configuration to the source that a pop gets.
+#include "broker/candidates/counted_source.hpp"
+#include "pluginhost/reseed_gate.hpp"
+#include "settings/changes.hpp"
+#include "settings/routes.hpp"
+#include "support/idle_source.hpp"
+
+#include <fnmatch.h>
+#include <gmock/gmock.h>
+
+#include <random>
+
+namespace queen {
+namespace {
+
+using testing::ElementsAre;
+using testing::HasSubstr;
+using testing::IsEmpty;
+
+auto load(const std::string& yaml, settings::Environment environment = {}) {
+    environment["HOME"] = "/";
+    return settings::load_text("q.yaml", yaml, environment, {});
+}
+
+std::string routes(const std::string& entries) {
+    return "candidates: {routes: [" + entries + "]}";
+}
+
+TEST(RouteSyntax, PatternsMatchLikeFnmatchButOnlyTheStarIsSpecial) {
+    std::mt19937 random(1);
+    const auto word = [&](std::string_view alphabet) {
+        std::string text(random() % 8, ' ');
+        std::ranges::generate(text, [&] { return alphabet[random() % alphabet.size()]; });
+        return text;
+    };
+    for (int i = 0; i < 20'000; ++i) {
+        const auto pattern = word("ab*");
+        const auto name = word("ab");
+        ASSERT_EQ(settings::matches_pattern(pattern, name),
+                  fnmatch(pattern.c_str(), name.c_str(), 0) == 0)
+            << pattern << " " << name;
+    }
+    EXPECT_FALSE(settings::matches_pattern("a?", "ab"));
+    EXPECT_FALSE(settings::matches_pattern("A*", "ab"));
+    EXPECT_TRUE(settings::matches_pattern("[a]*", "[a]/b"));
+}
+
+TEST(RouteSyntax, EachMistakeGivesOneError) {
+    const std::pair<const char*, const char*> cases[] = {
+        {"orders", "1:23: candidates.routes: expected a map"},
+        {"{source: hotlist}", "queue is missing"},
+        {"{queue: [a], source: hotlist}", "queue must be a string"},
+        {"{queue: '', source: hotlist}", "1:31: candidates.routes: queue"},
+        {"{queue: a}", "exactly one of source and split"},
+        {"{queue: a, source: hotlist, split: {}}", "exactly one of source and split"},
+        {"{queue: a, queue: b, source: hotlist}", "queue is repeated"},
+        {"{queue: a, source: hotlist, group: g}", "\"group\" is unknown"},
+        {"{queue: a, source: hotlist, tenant: acme}", "tenant must be a UUID"},
+        {"{queue: a, source: absent}", "absent is not a configured plugin"},
+        {"{queue: a, split: 50}", "expected a map of a, b, percent"},
+        {"{queue: a, split: {a: hotlist}}", "b is missing"},
+        {"{queue: a, split: {a: hotlist, b: sqlscan, percent: 101}}", "from 0 to 100"}};
+    for (const auto& [entry, message] : cases) {
+        const auto loaded = load(routes(entry));
+        ASSERT_FALSE(loaded) << entry;
+        EXPECT_THAT(loaded.error(), ElementsAre(HasSubstr(message)));
+    }
+}
+
+TEST(RouteSyntax, AnUnreachableRouteGivesAWarning) {
+    const std::string wide = "{queue: a*, source: hotlist},";
+    const std::string narrow = "{queue: ab*, source: sqlscan},";
+    EXPECT_THAT(load(routes(wide + narrow)).value().warnings, ElementsAre(HasSubstr("never used")));
+    EXPECT_THAT(load(routes(narrow + wide)).value().warnings, IsEmpty());
+}
+
+TEST(RouteSyntax, DisablingTheHotListOverridesTheRoutes) {
+    const auto loaded = load(routes("{queue: a, source: hotlist}"), {{"QUEEN_HOTLIST", "0"}});
+    EXPECT_THAT(loaded.value().settings.routes, IsEmpty());
+}
+
+TEST(ExtraPlugins, AddToTheListOrReplaceTheEntryOfTheSameName) {
+    const auto loaded = load("extra_plugins: [{name: x, path: x.so}, {name: sqlscan, path: y.so}]");
+    std::vector<std::string> paths;
+    for (const auto& plugin : loaded.value().settings.plugins) {
+        paths.push_back(plugin.path);
+    }
+    EXPECT_THAT(paths, ElementsAre("hotlist.so", "y.so", "timers.so", "x.so"));
+}
+
+TEST(Changes, IncludeSecretsMaskedButNotAGeneratedServerIdOrAnotherSpelling) {
+    const auto with = [](char key, const std::string& wait) {
+        return load("encryption: {key: " + std::string(64, key) + "}\nlimits: {max_wait: " + wait +
+                    "}")
+            .value()
+            .effective;
+    };
+    const auto changes = settings::compare(with('a', "1m"), with('b', "60s"));
+    ASSERT_EQ(changes.size(), 1U);
+    EXPECT_EQ(changes[0].option, "encryption.key");
+    EXPECT_EQ(changes[0].to, "***");
+}
+
+class Routing : public testing::Test {
+protected:
+    void route(const std::string& entries) {
+        sources_.replace(entries_, "hotlist", load(routes(entries)).value().settings.routes);
+    }
+    void split(int percent) {
+        route("{queue: '*', split: {a: hotlist, b: sqlscan, percent: " + std::to_string(percent) +
+              "}}");
+    }
+    broker::ServingPtr serving(std::string_view queue, std::string_view tenant = "t") const {
+        return sources_.serving({{queue, tenant, queue}, "g"});
+    }
+    broker::Sources::Route first_route() const { return sources_.table()->routes.at(0); }
+
+    std::vector<broker::Sources::Entry> entries_{{"hotlist", std::make_shared<test::IdleSource>()},
+                                                 {"sqlscan", std::make_shared<test::IdleSource>()}};
+    broker::Sources sources_{entries_, "hotlist", [](auto key) { return key == "windowed"; }};
+};
+
+TEST_F(Routing, TheFirstMatchWins) {
+    route("{queue: audit.eu, tenant: 00000000-0000-0000-0000-00000000000A, source: hotlist},"
+          "{queue: audit.*, source: sqlscan}");
+    EXPECT_EQ(serving("audit.eu", "00000000-0000-0000-0000-00000000000a")->name, "hotlist");
+    EXPECT_EQ(serving("audit.eu")->name, "sqlscan");
+    EXPECT_EQ(serving("orders")->name, "hotlist");
+}
+
+TEST_F(Routing, ASplitGivesArmBItsShare) {
+    for (const int percent : {0, 10, 50, 100}) {
+        split(percent);
+        for (int i = 0; i < 10'000; ++i) {
+            serving("orders");
+        }
+        const auto b = first_route().b->cost.polls.value();
+        EXPECT_NEAR(static_cast<double>(b), percent * 100, percent % 100 == 0 ? 0 : 150);
+        EXPECT_EQ(first_route().a->cost.polls.value() + b, 10'000U);
+    }
+}
+
+TEST_F(Routing, AQueueWithAWindowStaysOutOfASplit) {
+    split(100);
+    EXPECT_EQ(serving("windowed")->name, "hotlist");
+    EXPECT_EQ(first_route().a->cost.polls.value(), 0U);
+}
+
+TEST_F(Routing, CountersLastUntilTheSplitOrTheSourceChanges) {
+    split(100);
+    serving("orders");
+    split(100);
+    EXPECT_EQ(first_route().b->cost.polls.value(), 1U);
+    split(99);
+    EXPECT_EQ(first_route().b->cost.polls.value(), 0U);
+    EXPECT_EQ(first_route().b->counted.cost().polls.value(), 1U);
+    entries_[1].source = std::make_shared<test::IdleSource>();
+    split(99);
+    EXPECT_EQ(first_route().b->counted.cost().polls.value(), 0U);
+}
+
+TEST_F(Routing, AReplacedSourceLivesAsLongAsItsLastPoll) {
+    const std::weak_ptr old = entries_[0].source;
+    auto poll = serving("orders");
+    entries_[0].source = std::make_shared<test::IdleSource>();
+    route("");
+    EXPECT_FALSE(old.expired());
+    poll.reset();
+    EXPECT_TRUE(old.expired());
+}
+
+TEST(ReseedGate, HoldsEarlyRequestsAndDropsLateOnes) {
+    std::vector<std::string> groups;
+    pluginhost::ReseedGate gate(
+        [&](auto, const plugin::Scope& scope, auto...) { groups.emplace_back(scope.group); });
+    const auto request = [&](const std::string& group) { gate.request("s", {{}, group}, 1, {}); };
+    request("early");
+    EXPECT_THAT(groups, IsEmpty());
+    gate.open();
+    request("loaded");
+    gate.close();
+    request("late");
+    EXPECT_THAT(groups, ElementsAre("early", "loaded"));
+}
+
+} // namespace
+} // namespace queen
