@@ -64,11 +64,13 @@ public:
     void wake() noexcept { wakeup_.wake(); } ///< ends a turn's wait. @thread any
 
     bool listened() const noexcept { return outbox_.listened(); } ///< @thread any
-    void publish(std::span<const plugin::Hint> hints);            ///< @thread any
-    void stats(plugin::Stats& out) const;                         ///< @thread any
-    void peers(plugin::Peers& out) const;                         ///< @thread any
-    const Figures& figures() const noexcept { return figures_; }  ///< @thread any
-    std::size_t alive() const;                                    ///< other brokers. @thread any
+    /// Whether the connection is open and no statement is running on it.
+    bool idle() const { return session_.state() == Session::State::idle; }
+    void publish(std::span<const plugin::Hint> hints);           ///< @thread any
+    void stats(plugin::Stats& out) const;                        ///< @thread any
+    void peers(plugin::Peers& out) const;                        ///< @thread any
+    const Figures& figures() const noexcept { return figures_; } ///< @thread any
+    std::size_t alive() const;                                   ///< other brokers. @thread any
 
 private:
     struct Server {

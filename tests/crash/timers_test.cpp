@@ -79,6 +79,7 @@ TEST_F(TimersOfTheDead, AClaimOfADeadBrokerIsAnothersAfterItsLease) {
         << "claimed, and not fired";
     cluster.start(kB);
     sql.wait_for(kNoTimer);
+    cluster.await(kB, kFired, 1); // counted after the commit
     EXPECT_EQ(cluster.metric(kB, kFired), 1);
     EXPECT_EQ(cluster.metric(kB, "queen_timers_poisoned_total"), 0);
     EXPECT_THAT(delivered(cluster), ElementsAre("first", "t"));
@@ -162,6 +163,8 @@ EXECUTE FUNCTION public.note();)");
         EXPECT_EQ(cluster.metric(at, "queen_timers_poisoned_total"), 0);
         EXPECT_EQ(cluster.metric(at, "queen_timers_dlq_total"), 0);
     }
+    // If a fired all the timers, b may not have reconnected yet.
+    cluster.await_body(kB, "/api/v1/resources/queues", R"("queues")");
     EXPECT_THAT(delivered(cluster), UnorderedElementsAreArray(ids));
 }
 

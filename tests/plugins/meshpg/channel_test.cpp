@@ -82,9 +82,30 @@ protected:
             node->channel.turn(1ms);
         }
     }
-    /// Two that know of each other.
+    /// Runs until two nodes know of each other and their greetings have all arrived.
     bool meet(Node& a, Node& b) {
-        return until([&] { return a.channel.listened() && b.channel.listened(); });
+        return until([&] { return a.channel.listened() && b.channel.listened(); }) && settle(a, b);
+    }
+    /// Runs until nothing is due or in flight. Notifications arrive in commit order, so a node that
+    /// has counted a malformed one has received everything that was sent before it.
+    bool settle(Node& a, Node& b) {
+        const auto total = [&](auto counter) {
+            return (a.channel.figures().*counter).value() + (b.channel.figures().*counter).value();
+        };
+        using Figures = std::remove_cvref_t<decltype(a.channel.figures())>;
+        turn();
+        while (until([&] { return a.channel.idle() && b.channel.idle(); })) {
+            const auto sent = total(&Figures::notifications_sent);
+            const auto bad = total(&Figures::bad);
+            notify("barrier");
+            if (!until([&] { return total(&Figures::bad) == bad + 2; })) {
+                break;
+            }
+            if (total(&Figures::notifications_sent) == sent) {
+                return true;
+            }
+        }
+        return false;
     }
     static void publish(Node& node, const Hint& hint) { node.channel.publish(std::span(&hint, 1)); }
     void notify(const std::string& payload) {
@@ -137,10 +158,7 @@ TEST_F(ChannelTest, AfterEachNewSessionAndEachNewBrokerHintsMayHaveBeenMissed) {
     ASSERT_TRUE(meet(a, b));
     EXPECT_TRUE(until([&] { return a.host.times_missed() >= 2; })) << "another broker came";
     clock_.advance(a.options.heartbeat);
-    ASSERT_TRUE(until([&] {
-        return a.channel.figures().notifications_received.value() >= 2 &&
-               b.channel.figures().notifications_received.value() >= 2;
-    }));
+    ASSERT_TRUE(settle(a, b));
     const auto before = b.host.times_missed();
     clock_.advance(a.options.heartbeat);
     const auto received = b.channel.figures().notifications_received.value();
@@ -165,12 +183,8 @@ TEST_F(ChannelTest, WhoLostHintsForOthersTellsThem) {
     ASSERT_TRUE(until([&] { return a.channel.figures().connected.load(); })); // the oldest session
     Node& b = add("b");
     ASSERT_TRUE(meet(a, b));
-    for (Node* node : {&a, &b}) { // past what brokers that meet say
-        clock_.advance(node->options.heartbeat);
-        const auto received = node->channel.figures().notifications_received.value();
-        ASSERT_TRUE(until(
-            [&] { return node->channel.figures().notifications_received.value() > received; }));
-    }
+    clock_.advance(a.options.heartbeat); // a new peer's second message also reports missed hints
+    ASSERT_TRUE(settle(a, b));
     auto before = b.host.times_missed();
     publish(a, stored("q", "first"));
     ASSERT_TRUE(until([&] { return b.heard("first") == 1; }));
@@ -277,6 +291,7 @@ TEST_F(ChannelTest, ALostSessionIsMadeAnewAndWhatWaitedIsDiscarded) {
     clock_.advance(6s);
     publish(a, stored("q", "before"));
     ASSERT_TRUE(until([&] { return b.heard("before") == 1; }));
+    ASSERT_TRUE(settle(a, b));
     publish(a, stored("q", "waits"));
     postgres_.execute(database_,
                       "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE "
