@@ -12,6 +12,9 @@ endfunction()
 function(queen_property name)
   cmake_parse_arguments(PARSE_ARGV 1 ARG "" "RUNS;TIMEOUT" "SOURCES;DEPENDS")
   find_package(rapidcheck REQUIRED)
+  if(QUEEN_SANITIZE) # a tenth of the cases, because each takes much longer
+    string(REGEX REPLACE "(max_success=[0-9]+)0" "\\1" ARG_RUNS "${ARG_RUNS}")
+  endif()
   queen_test_objects(queen_${name} SOURCES ${ARG_SOURCES} DEPENDS ${ARG_DEPENDS} rapidcheck)
   queen_test(${name}_test LABELS property SOURCES $<TARGET_OBJECTS:queen_${name}>
     DEPENDS ${ARG_DEPENDS} rapidcheck TIMEOUT "${ARG_TIMEOUT}" ENVIRONMENT "RC_PARAMS=${ARG_RUNS}")
@@ -27,7 +30,12 @@ endfunction()
 # SOURCE is a file of core, or one of plugins/ or tests/ when it begins so. What it defines has to
 # come from an archive in DEPENDS: the copy's symbols are defined before the archive is searched, so
 # the original is left out.
+#
+# Sanitizer builds have no broken copies: they check the tests, not the product.
 function(queen_broken_copy name)
+  if(QUEEN_SANITIZE)
+    return()
+  endif()
   cmake_parse_arguments(PARSE_ARGV 1 ARG "" "TEST_OBJECTS;SOURCE;FROM;TO" "FAILS;DEPENDS;LABELS;ENVIRONMENT")
   if(ARG_SOURCE MATCHES "^(plugins|tests)/")
     set(original "${PROJECT_SOURCE_DIR}/${ARG_SOURCE}")

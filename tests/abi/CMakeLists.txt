@@ -52,7 +52,9 @@ target_compile_definitions(queen_adapter_tests PRIVATE QUEEN_TEST_FIXTURE_DIR="$
 function(broken_adapter name source from to fails)
   queen_broken_copy(${name} TEST_OBJECTS queen_adapter_tests SOURCE pluginhost/${source}
     FROM "${from}" TO "${to}" FAILS ${fails} DEPENDS queen::pluginhost LABELS plugin)
-  add_dependencies(${name} ${QUEEN_FIXTURES})
+  if(TARGET ${name})
+    add_dependencies(${name} ${QUEEN_FIXTURES})
+  endif()
 endfunction()
 
 broken_adapter(hints_heard_too_early mesh_adapter.cpp

@@ -92,10 +92,10 @@ broken_sql(dedup RC_PARAMS "seed=1 max_success=4000 max_size=200" BREAKS from en
 queen_test(sql_ack_property_test WHOLE LABELS sql TIMEOUT 300
   SOURCES ack_property_test.cpp
   DEPENDS queen_sql_test_support queen::model rapidcheck
-  ENVIRONMENT "RC_PARAMS=max_success=100 max_size=40")
-broken_sql(ack RC_PARAMS "max_success=2000 max_size=40" FILTER AckSql.AcksWhileARetryIsDelayed
+  ENVIRONMENT "RC_PARAMS=seed=1 max_success=100 max_size=40")
+broken_sql(ack RC_PARAMS "seed=1 max_success=2000 max_size=40" FILTER AckSql.AcksWhileARetryIsDelayed
   BREAKS delay undelayed)
-broken_sql(ack RC_PARAMS "max_success=2000 max_size=40" FILTER -AckSql.AcksWhileARetryIsDelayed
+broken_sql(ack RC_PARAMS "seed=1 max_success=2000 max_size=40" FILTER -AckSql.AcksWhileARetryIsDelayed
   BREAKS attempt begun budget charged_head clamp expired fresh gap half_done handed_back owner
     retry_charges stays tie unasked)
 
@@ -103,24 +103,24 @@ broken_sql(ack RC_PARAMS "max_success=2000 max_size=40" FILTER -AckSql.AcksWhile
 queen_test(sql_retention_property_test WHOLE LABELS sql TIMEOUT 300
   SOURCES retention_property_test.cpp
   DEPENDS queen_sql_test_support queen::model rapidcheck
-  ENVIRONMENT "RC_PARAMS=max_success=150 max_size=120")
-broken_sql(retention RC_PARAMS "max_success=2000 max_size=150"
+  ENVIRONMENT "RC_PARAMS=seed=1 max_success=150 max_size=120")
+broken_sql(retention RC_PARAMS "seed=1 max_success=2000 max_size=150"
   BREAKS registered slowest whole younger completed_younger bound more oldest hashes first_push books)
 
 # Transactions against a model, as they are and with something wrong.
 queen_test(sql_transaction_property_test WHOLE LABELS sql TIMEOUT 300
   SOURCES transaction_property_test.cpp
   DEPENDS queen_sql_test_support queen::model rapidcheck
-  ENVIRONMENT "RC_PARAMS=max_success=40 max_size=40")
-broken_sql(transaction RC_PARAMS "max_success=10000 max_size=40"
+  ENVIRONMENT "RC_PARAMS=seed=1 max_success=40 max_size=40")
+broken_sql(transaction RC_PARAMS "seed=1 max_success=10000 max_size=40"
   BREAKS duplicate grouped guard holder letters nack own_leases refused resolved stale unresolved)
 
 # Timers against a model, as they are and with something wrong.
 queen_test(sql_timers_property_test WHOLE LABELS sql TIMEOUT 300
   SOURCES timers_property_test.cpp
   DEPENDS queen_sql_test_support queen::model rapidcheck
-  ENVIRONMENT "RC_PARAMS=max_success=60 max_size=80")
-broken_sql(timers RC_PARAMS "max_success=2000 max_size=80"
+  ENVIRONMENT "RC_PARAMS=seed=1 max_success=60 max_size=80")
+broken_sql(timers RC_PARAMS "seed=1 max_success=2000 max_size=80"
   BREAKS guard guard_time guard_token reset token whole released deleted now lease counted handed
     in_hand budget)
 

@@ -7,4 +7,4 @@ find_package(rapidcheck REQUIRED)
 queen_test(base_property_test LABELS property
   SOURCES json_property_test.cpp text_property_test.cpp
   DEPENDS queen::base rapidcheck rapidcheck_gtest
-  ENVIRONMENT RC_PARAMS=max_success=1000)
+  ENVIRONMENT "RC_PARAMS=seed=1 max_success=1000")

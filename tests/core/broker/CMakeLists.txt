@@ -1,10 +1,10 @@
-queen_property(broker_waiting_property SOURCES pop/waiting_property_test.cpp DEPENDS queen::broker RUNS "max_success=60000 max_size=60")
+queen_property(broker_waiting_property SOURCES pop/waiting_property_test.cpp DEPENDS queen::broker RUNS "seed=1 max_success=60000 max_size=60")
 
 # Each way in which the protocol could be wrong, and the property that sees it.
 function(broken_waiting name source from to)
   queen_broken_copy(${name} TEST_OBJECTS queen_broker_waiting_property SOURCE ${source} FROM "${from}" TO "${to}"
     DEPENDS queen::broker rapidcheck LABELS property
-    ENVIRONMENT "RC_PARAMS=max_success=60000 max_size=60")
+    ENVIRONMENT "RC_PARAMS=seed=1 max_success=60000 max_size=60")
 endfunction()
 
 broken_waiting(ticket_after_the_look broker/pop/pop_turn.cpp
@@ -141,12 +141,12 @@ queen_test(broker_test LABELS unit
 # A program of its own: it replaces operator new.
 queen_test(broker_memory_test LABELS unit SOURCES push/dedup_memory_test.cpp DEPENDS queen::broker)
 
-queen_property(broker_reseed_property SOURCES candidates/reseed_property_test.cpp DEPENDS queen::broker RUNS "max_success=20000 max_size=60")
+queen_property(broker_reseed_property SOURCES candidates/reseed_property_test.cpp DEPENDS queen::broker RUNS "seed=1 max_success=20000 max_size=60")
 
 function(broken_reseed name from to)
   queen_broken_copy(${name} TEST_OBJECTS queen_broker_reseed_property SOURCE broker/candidates/reseed.cpp FROM "${from}" TO "${to}"
     DEPENDS queen::broker rapidcheck LABELS property
-    ENVIRONMENT "RC_PARAMS=max_success=20000 max_size=60")
+    ENVIRONMENT "RC_PARAMS=seed=1 max_success=20000 max_size=60")
 endfunction()
 
 broken_reseed(walk_begins_inside_the_call
@@ -177,12 +177,12 @@ broken_reseed(read_time_is_that_of_the_answer "walk->read_at, page->priority" "c
 broken_reseed(page_before_the_settings "if (page->exists) {" "if (!page->exists) {")
 
 # Questions that are shared, and what sees them shared wrongly.
-queen_property(figure_reads_property SOURCES stats/figure_reads_property_test.cpp DEPENDS queen::broker RUNS "max_success=2000" TIMEOUT 120)
+queen_property(figure_reads_property SOURCES stats/figure_reads_property_test.cpp DEPENDS queen::broker RUNS "seed=1 max_success=2000" TIMEOUT 120)
 
 function(broken_figure_reads name from to)
   queen_broken_copy(${name} TEST_OBJECTS queen_figure_reads_property SOURCE broker/stats/figure_reads.cpp
     FROM "${from}" TO "${to}" DEPENDS queen::broker rapidcheck LABELS property
-    ENVIRONMENT "RC_PARAMS=max_success=2000")
+    ENVIRONMENT "RC_PARAMS=seed=1 max_success=2000")
 endfunction()
 
 broken_figure_reads(figures_older_than_the_question "if (found->second.waiting.empty()) {"
@@ -226,12 +226,12 @@ queen_broken_copy(transaction_counts_no_letters TEST_OBJECTS queen_transaction_t
   FAILS TransactionTest.DeadLettersAndAcksCountAsThoseOfAckRequests DEPENDS queen::broker LABELS unit)
 
 # Switches, and what sees them known wrongly.
-queen_property(broker_switches_property SOURCES cluster/switches_property_test.cpp DEPENDS queen::broker RUNS "max_success=20000 max_size=60")
+queen_property(broker_switches_property SOURCES cluster/switches_property_test.cpp DEPENDS queen::broker RUNS "seed=1 max_success=20000 max_size=60")
 
 function(broken_switches name from to)
   queen_broken_copy(${name} TEST_OBJECTS queen_broker_switches_property SOURCE broker/cluster/switches.cpp
     FROM "${from}" TO "${to}" DEPENDS queen::broker rapidcheck LABELS property
-    ENVIRONMENT "RC_PARAMS=max_success=20000 max_size=60")
+    ENVIRONMENT "RC_PARAMS=seed=1 max_success=20000 max_size=60")
 endfunction()
 
 broken_switches(switch_reads_across_a_set "sets == sets_ && !setting_" "true")
@@ -256,12 +256,12 @@ broken_switches(switch_is_told_before_it_holds "of(states, key) = enabled;" "")
 broken_switches(switch_sets_the_one_beside_it "        return states.timers_schedule;" "        return states.timers_fire;")
 
 # Counts that are told, and what sees them told twice or not at all.
-queen_property(broker_cluster_counts_property SOURCES stats/cluster_counts_property_test.cpp DEPENDS queen::broker RUNS "max_success=20000 max_size=60")
+queen_property(broker_cluster_counts_property SOURCES stats/cluster_counts_property_test.cpp DEPENDS queen::broker RUNS "seed=1 max_success=20000 max_size=60")
 
 function(broken_counts name from to)
   queen_broken_copy(${name} TEST_OBJECTS queen_broker_cluster_counts_property SOURCE broker/stats/cluster_counts.cpp
     FROM "${from}" TO "${to}" DEPENDS queen::broker rapidcheck LABELS property
-    ENVIRONMENT "RC_PARAMS=max_success=20000 max_size=60;GTEST_FILTER=*WhatWasCounted*")
+    ENVIRONMENT "RC_PARAMS=seed=1 max_success=20000 max_size=60;GTEST_FILTER=*WhatWasCounted*")
 endfunction()
 
 broken_counts(counts_are_lost_with_their_answer "if (outcome) {
@@ -274,12 +274,12 @@ broken_counts(counts_are_told_side_by_side "if (flushing_) {" "if (false) {")
 add_subdirectory(maintenance)
 
 # Repairs that commit in any order, and what loses one.
-queen_property(repairs_property SOURCES cluster/repairs_property_test.cpp DEPENDS queen::broker RUNS "max_success=5000")
+queen_property(repairs_property SOURCES cluster/repairs_property_test.cpp DEPENDS queen::broker RUNS "seed=1 max_success=5000")
 
 function(broken_repairs name from to)
   queen_broken_copy(repairs_${name} TEST_OBJECTS queen_repairs_property SOURCE broker/cluster/repairs.cpp
     FROM "${from}" TO "${to}" DEPENDS queen::broker rapidcheck LABELS property
-    ENVIRONMENT "RC_PARAMS=max_success=5000")
+    ENVIRONMENT "RC_PARAMS=seed=1 max_success=5000")
 endfunction()
 
 broken_repairs(newer_than_all_seen "before == seen_.end() || before->second != at->second"

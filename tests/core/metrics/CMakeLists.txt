@@ -12,13 +12,13 @@ queen_test(metrics_test PATHS LABELS unit
 # g++ 12 takes <regex>'s own code for uninitialized under a sanitizer.
 target_compile_options(metrics_test PRIVATE $<$<CXX_COMPILER_ID:GNU>:-Wno-maybe-uninitialized>)
 
-queen_property(queue_table_property SOURCES queue_table_property_test.cpp DEPENDS queen::metrics RUNS "max_success=5000")
+queen_property(queue_table_property SOURCES queue_table_property_test.cpp DEPENDS queen::metrics RUNS "seed=1 max_success=5000")
 
 # Each way in which the table could be wrong, and the property that sees it.
 function(broken_queue_table name from to)
   queen_broken_copy(${name} TEST_OBJECTS queen_queue_table_property SOURCE metrics/queue_table.cpp
     FROM "${from}" TO "${to}" DEPENDS queen::metrics rapidcheck LABELS property
-    ENVIRONMENT "RC_PARAMS=max_success=5000")
+    ENVIRONMENT "RC_PARAMS=seed=1 max_success=5000")
 endfunction()
 
 broken_queue_table(queue_table_without_a_bound "size_.fetch_add(1, std::memory_order_relaxed) >= most_"

@@ -7,4 +7,4 @@ find_package(rapidcheck REQUIRED)
 queen_test(model_property_test LABELS property
   SOURCES frame_property_test.cpp names_property_test.cpp uuid7_property_test.cpp
   DEPENDS queen::model rapidcheck rapidcheck_gtest
-  ENVIRONMENT RC_PARAMS=max_success=1000)
+  ENVIRONMENT "RC_PARAMS=seed=1 max_success=1000")

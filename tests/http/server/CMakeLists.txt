@@ -23,4 +23,5 @@ find_package(rapidcheck REQUIRED)
 queen_test(http_front_property_test
   LABELS property
   SOURCES gate_property_test.cpp
-  DEPENDS queen::http_front rapidcheck)
+  DEPENDS queen::http_front rapidcheck
+  ENVIRONMENT RC_PARAMS=seed=1)

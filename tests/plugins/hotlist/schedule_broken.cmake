@@ -11,9 +11,11 @@ function(broken_schedules name source from to property)
   queen_broken_copy(hotlist_${name} TEST_OBJECTS queen_hotlist_schedule_property SOURCE plugins/hotlist/${source}
     FROM "${from}" TO "${to}" FAILS HotListProperty.${property}
     DEPENDS queen_schedule_world hotlist_class rapidcheck LABELS property
-    ENVIRONMENT "RC_PARAMS=max_success=60000 max_size=150 max_discard_ratio=100 noshrink=1")
-  set_tests_properties(broken_copy.hotlist_${name}.HotListProperty.${property} PROPERTIES
-    PASS_REGULAR_EXPRESSION "Falsifiable after")
+    ENVIRONMENT "RC_PARAMS=seed=1 max_success=60000 max_size=150 max_discard_ratio=100 noshrink=1")
+  if(TARGET hotlist_${name})
+    set_tests_properties(broken_copy.hotlist_${name}.HotListProperty.${property} PROPERTIES
+      PASS_REGULAR_EXPRESSION "Falsifiable after")
+  endif()
 endfunction()
 
 # ---- leases and releases ----

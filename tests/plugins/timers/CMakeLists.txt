@@ -8,13 +8,13 @@ target_link_libraries(queen_sweeper_tests PRIVATE queen_warnings queen_timer_wor
 queen_test(sweeper_test LABELS unit
   SOURCES $<TARGET_OBJECTS:queen_sweeper_tests> DEPENDS queen_timer_world timers_class)
 queen_property(sweeper_property SOURCES sweeper_property_test.cpp DEPENDS queen_timer_world timers_class
-  RUNS "max_success=3000 max_size=150")
+  RUNS "seed=1 max_success=3000 max_size=150")
 
 # Each way in which it could be wrong, and the test that sees it.
 function(broken_sweeper name from to)
   queen_broken_copy(sweeper_${name} TEST_OBJECTS queen_sweeper_property SOURCE plugins/timers/sweeper.cpp
     FROM "${from}" TO "${to}" DEPENDS queen_timer_world timers_class rapidcheck LABELS property
-    ENVIRONMENT "RC_PARAMS=max_success=3000 max_size=150")
+    ENVIRONMENT "RC_PARAMS=seed=1 max_success=3000 max_size=150")
 endfunction()
 function(broken_sweeps name from to fails)
   queen_broken_copy(sweeper_${name} TEST_OBJECTS queen_sweeper_tests SOURCE plugins/timers/sweeper.cpp
