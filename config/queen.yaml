@@ -89,6 +89,8 @@ pop:
   # Maximum polling interval. [1ms to 1m]
   # Environment: POP_WAIT_MAX_INTERVAL_MS (ms)
   backoff_max: 1s
+  # Time within which the broker serves a partition that its source skips; 0s: never. [0s to 1h]
+  starvation_limit: 1m
   # Check the database for pending messages before a waiting pop attempts a claim.
   # Environment: QUEEN_POP_PENDING_GATE
   pending_gate: true

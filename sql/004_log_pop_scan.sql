@@ -80,13 +80,47 @@ CREATE OR REPLACE FUNCTION queen._max_advisory_locks() RETURNS integer
 LANGUAGE sql IMMUTABLE AS $$ SELECT 128 $$;
 
 -- @
--- Scans queues that the group is registered with for candidates, and claims among them. Random order
--- spreads consumers over the partitions. The watermark keeps a consumer that has caught up from
--- reading every partition. The number of candidates is limited, so partitions that a delay or a
--- window holds back are left out: they would hide the ones that are due.
+-- A lower bound of last_write_at that at most 10,000 partitions of the queue reach. It keeps the
+-- broker's periodic checks cheap on a queue of any size.
+CREATE OR REPLACE FUNCTION queen._recent_floor(p_qid uuid) RETURNS timestamptz
+LANGUAGE plpgsql STABLE
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_sort = off AS $$
+BEGIN
+    RETURN coalesce((SELECT p.last_write_at + interval '1 microsecond' FROM queen.log_partitions p
+                     WHERE p.queue_id = p_qid ORDER BY p.last_write_at DESC OFFSET 10000 LIMIT 1),
+                    '-infinity');
+END $$;
+
+-- @
+-- The partitions of a queue from which a group can claim now: messages are pending, no lease covers
+-- them, and neither the queue's delay nor its window holds them back. The planner inlines this.
+CREATE OR REPLACE FUNCTION queen._claimable(
+    p_qid uuid, p_delay integer, p_window integer, p_group text, p_now timestamptz)
+RETURNS TABLE (id uuid, name text, last_write_at timestamptz, committed bigint, attempts integer)
+LANGUAGE sql STABLE AS $$
+    SELECT p.id, p.name, p.last_write_at, c.committed, c.attempt_count
+    FROM queen.log_partitions p
+    LEFT JOIN queen.log_consumers c ON c.partition_id = p.id AND c.consumer_group = p_group
+    WHERE p.queue_id = p_qid
+      AND (c.partition_id IS NULL OR p.last_offset > c.committed)
+      AND (c.worker_id IS NULL OR c.lease_expires_at IS NULL OR c.lease_expires_at < p_now)
+      AND (p.newest_at > queen._older(p_now, p_window)) IS NOT TRUE
+      AND (p.newest_at > queen._older(p_now, p_delay)
+           AND (SELECT n.created_at > queen._older(p_now, p_delay)
+                FROM queen._next_segment(p.id, coalesce(c.committed + 1, 0)) n)) IS NOT TRUE
+$$;
+
+-- @
+-- Scans queues that the group is registered with for candidates. Random order spreads consumers over
+-- the partitions. The watermark keeps a consumer that has caught up from reading every partition.
+--
+--   p_scan  full    claims among the candidates
+--           recent  the same, for recently written partitions only
+--           queues  claims nothing, and returns a row with the verdict `pending` for each queue
+--                   that has a candidate
 CREATE OR REPLACE FUNCTION queen._claim_scanned(
     p_qids uuid[], p_tenant uuid, p_group text, p_worker text, p_messages integer,
-    p_max_partitions integer, p_bytes bigint, p_lease_s integer, p_auto_ack boolean)
+    p_max_partitions integer, p_bytes bigint, p_lease_s integer, p_auto_ack boolean, p_scan text)
 RETURNS SETOF queen.claim_result
 LANGUAGE plpgsql SET jit = off AS $$
 DECLARE
@@ -95,31 +129,32 @@ DECLARE
                              THEN greatest(p_max_partitions * 4, 64) ELSE 512 END;
     v_queues text[];
     v_names  text[];
+    v_row    queen.claim_result;
 BEGIN
     -- OFFSET 0 makes the planner scan each queue's own index range.
     SELECT array_agg(s.queue), array_agg(s.name) INTO v_queues, v_names
     FROM (SELECT q.name AS queue, l.name
           FROM unnest(p_qids) AS u (qid),
                LATERAL (SELECT q.name, q.delayed_processing AS delay, q.window_buffer AS wait,
-                               queen._scan_floor(q.id, p_group, v_now) AS floor
+                               greatest(queen._scan_floor(q.id, p_group, v_now),
+                                        CASE p_scan WHEN 'recent' THEN queen._recent_floor(q.id) END)
+                                   AS floor
                         FROM queen.queues q WHERE q.id = u.qid OFFSET 0) q,
-               LATERAL (
-                   SELECT p.id, p.name, p.newest_at, c.committed
-                   FROM queen.log_partitions p
-                   LEFT JOIN queen.log_consumers c
-                     ON c.partition_id = p.id AND c.consumer_group = p_group
-                   WHERE p.queue_id = u.qid AND p.last_write_at >= q.floor
-                     AND (c.partition_id IS NULL OR p.last_offset > c.committed)
-                     AND (c.worker_id IS NULL OR c.lease_expires_at IS NULL
-                          OR c.lease_expires_at < v_now)
-                   OFFSET 0) l
-          WHERE (l.newest_at > queen._older(v_now, q.wait)) IS NOT TRUE
-            AND (l.newest_at > queen._older(v_now, q.delay)
-                 AND (SELECT n.created_at > queen._older(v_now, q.delay)
-                      FROM queen._next_segment(l.id, coalesce(l.committed + 1, 0)) n)) IS NOT TRUE
+               LATERAL (SELECT c.name FROM queen._claimable(u.qid, q.delay, q.wait, p_group, v_now) c
+                        WHERE c.last_write_at >= q.floor
+                        OFFSET 0 LIMIT CASE p_scan WHEN 'queues' THEN 1 END) l
           ORDER BY random()
           LIMIT v_limit) s;
-    IF v_names IS NOT NULL THEN
+    IF v_names IS NOT NULL AND p_scan = 'queues' THEN
+        v_row.claim.pop := 1;
+        v_row.claim.verdict := 'pending';
+        FOR i IN 1..cardinality(v_queues) LOOP
+            v_row.claim.candidate := i;
+            v_row.claim.queue := v_queues[i];
+            RETURN NEXT v_row;
+        END LOOP;
+        RETURN;
+    ELSIF v_names IS NOT NULL THEN
         RETURN QUERY
         SELECT * FROM queen.log_claim_v1(
             v_queues, v_names, ARRAY[cardinality(v_names)], ARRAY[p_tenant], ARRAY[p_group],
@@ -127,19 +162,19 @@ BEGIN
             ARRAY[p_lease_s], ARRAY[p_auto_ack], '{all}', '{""}', NULL, '{f}') r
         WHERE (r.claim).verdict = 'took';
     END IF;
-    IF v_names IS NULL OR NOT FOUND THEN
+    IF (v_names IS NULL OR NOT FOUND) AND p_scan <> 'recent' THEN
         PERFORM queen._note_empty_scan(p_qids, p_group, v_now);
     END IF;
 END $$;
 
 -- @
 -- Pops across the partitions of a queue, after registering the group. Returns a header row with the
--- settings of the queue and the group, and the rows of log_claim_v1 for what it took.
+-- settings of the queue and the group, and the rows of _claim_scanned.
 CREATE OR REPLACE FUNCTION queen.log_claim_queue_v1(
     p_queue text,
     p_tenant uuid, p_group text, p_worker text, p_messages integer, p_max_partitions integer,
     p_bytes bigint, p_lease_s integer, p_auto_ack boolean, p_sub_mode text, p_sub_from text,
-    p_conflate boolean)
+    p_conflate boolean, p_scan text DEFAULT 'full')
 RETURNS SETOF queen.claim_result
 LANGUAGE plpgsql SET work_mem = '256MB' AS $$
 DECLARE
@@ -159,7 +194,7 @@ BEGIN
     IF v_group.conflates IS NOT NULL THEN
         RETURN QUERY SELECT * FROM queen._claim_scanned(
             ARRAY[(v_group.queue).id], p_tenant, p_group, p_worker, p_messages, p_max_partitions,
-            p_bytes, p_lease_s, p_auto_ack);
+            p_bytes, p_lease_s, p_auto_ack, p_scan);
     END IF;
 END $$;
 
@@ -175,7 +210,7 @@ CREATE OR REPLACE FUNCTION queen.log_claim_labels_v1(
     p_namespace text, p_task text,
     p_tenant uuid, p_group text, p_worker text, p_messages integer, p_max_partitions integer,
     p_bytes bigint, p_lease_s integer, p_auto_ack boolean, p_sub_mode text, p_sub_from text,
-    p_conflate boolean)
+    p_conflate boolean, p_scan text DEFAULT 'full')
 RETURNS SETOF queen.claim_result
 LANGUAGE plpgsql SET work_mem = '256MB' SET enable_seqscan = off SET jit = off AS $$
 DECLARE
@@ -220,7 +255,7 @@ BEGIN
     RETURN NEXT v_header;
     RETURN QUERY SELECT * FROM queen._claim_scanned(
         v_qids, p_tenant, p_group, p_worker, p_messages, p_max_partitions, p_bytes, p_lease_s,
-        p_auto_ack);
+        p_auto_ack, p_scan);
 END $$;
 
 -- @
@@ -269,6 +304,25 @@ BEGIN
 END $$;
 
 -- @
+-- The same probe for recently written partitions only.
+CREATE OR REPLACE FUNCTION queen.log_recent_has_pending_v1(p_queue text, p_group text, p_tenant uuid)
+RETURNS boolean
+LANGUAGE plpgsql STABLE SET jit = off SET enable_seqscan = off SET enable_mergejoin = off
+SET enable_hashjoin = off AS $$
+DECLARE
+    v_now   timestamptz := queen._clock();
+    v_qid   uuid := (SELECT q.id FROM queen.queues q
+                     JOIN queen.consumer_groups_metadata m ON m.queue_id = q.id
+                     WHERE q.tenant_id = p_tenant AND q.name = p_queue AND m.consumer_group = p_group
+                     LIMIT 1);
+    v_floor timestamptz := greatest(queen._scan_floor(v_qid, p_group, v_now),
+                                    queen._recent_floor(v_qid));
+BEGIN
+    RETURN v_qid IS NULL OR EXISTS (SELECT FROM queen._claimable(v_qid, 0, 0, p_group, v_now) c
+                                    WHERE c.last_write_at >= v_floor);
+END $$;
+
+-- @
 -- Probe of a pinned scope. What retention took does not count; no such partition, or no cursor in
 -- it yet, is pending.
 CREATE OR REPLACE FUNCTION queen.log_partition_has_pending_v1(
@@ -312,13 +366,16 @@ SELECT queen._keep_only(ARRAY[
     '_scan_floor(uuid, text, timestamptz)',
     '_note_empty_scan(uuid[], text, timestamptz)',
     '_max_advisory_locks()',
+    '_recent_floor(uuid)',
+    '_claimable(uuid, integer, integer, text, timestamptz)',
     '_claim_scanned(uuid[], uuid, text, text, integer, integer, bigint, integer, '
-        || 'boolean)',
+        || 'boolean, text)',
     'log_claim_queue_v1(text, uuid, text, text, integer, integer, bigint, integer, '
-        || 'boolean, text, text, boolean)',
+        || 'boolean, text, text, boolean, text)',
     'log_claim_labels_v1(text, text, uuid, text, text, integer, integer, bigint, integer, '
-        || 'boolean, text, text, boolean)',
+        || 'boolean, text, text, boolean, text)',
     '_any_pending(uuid[], text)',
     'log_has_pending_v1(text, text, uuid)',
+    'log_recent_has_pending_v1(text, text, uuid)',
     'log_partition_has_pending_v1(text, text, text, uuid)',
     'log_discover_has_pending_v1(text, text, text, uuid)']);

@@ -58,6 +58,7 @@ void BrokerApp::Parts::make_pop_and_ack() {
                              .paused = [this] { return switches->pops_paused(); },
                              .activity = activity,
                              .max_bytes = settings.limits.answer_bytes,
+                             .starvation_limit = settings.pop.starvation_limit,
                              .warn = warn});
     if (settings.ack.registry) {
         ack_registry = std::make_unique<broker::AckRegistry>(

@@ -21,10 +21,11 @@ queen_library(broker
     cluster/peer_hints.cpp
     cluster/repairs.cpp
     cluster/switches.cpp
-    pop/direct_poll.cpp
+    pop/discovery_poll.cpp
     pop/fill_wait.cpp
     pop/parking.cpp
     pop/pending_probe.cpp
+    pop/pinned_poll.cpp
     pop/poll.cpp
     pop/pop.cpp
     pop/pop_size.cpp
@@ -32,6 +33,7 @@ queen_library(broker
     pop/queue_configs.cpp
     pop/seeded_groups.cpp
     pop/source_poll.cpp
+    pop/starvation_guard.cpp
     push/dedup_cache.cpp
     push/encryption.cpp
     push/flush_queue.cpp

@@ -91,6 +91,7 @@ constexpr std::array kAll{
     &kPeeks,
     &kTakes,
     &kNames,
+    &kStarved,
     &kClaims,
     &kMarks,
     &kSourcePolls,

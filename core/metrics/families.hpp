@@ -208,6 +208,8 @@ inline constexpr Family kTakes{"queen_candidates_takes_total", Kind::counter, "s
     "Take calls to a candidate source, by result."};
 inline constexpr Family kNames{"queen_candidates_names_total", Kind::counter, "source",
     "Partitions that a candidate source offered."};
+inline constexpr Family kStarved{"queen_candidates_starved_total", Kind::counter, "source",
+    "Partitions that the broker served because their candidate source kept them waiting."};
 inline constexpr Family kClaims{"queen_candidates_claims_total", Kind::counter, "source verdict",
     "Claim results reported to a candidate source."};
 inline constexpr Family kMarks{"queen_candidates_marks_total", Kind::counter, "source",

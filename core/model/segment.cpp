@@ -95,6 +95,11 @@ std::string compress_segment(std::string_view frames, int level) {
     return blob;
 }
 
+std::size_t stated_segment_size(std::string_view blob) noexcept {
+    const auto stated = ZSTD_getFrameContentSize(blob.data(), blob.size());
+    return stated <= kMaxSegmentBytes ? static_cast<std::size_t>(stated) : blob.size();
+}
+
 Result<std::string> decompress_segment(std::string_view blob, std::size_t limit) {
     constexpr std::string_view kMagic = "\x28\xB5\x2F\xFD";
     if (!blob.starts_with(kMagic)) { // also keeps out zstd's skippable frames, which read as empty

@@ -18,5 +18,7 @@ std::string compress_segment(std::string_view frames, int level = kDefaultZstdLe
 /// @thread any
 /// @errors corrupt
 Result<std::string> decompress_segment(std::string_view blob, std::size_t limit = kMaxSegmentBytes);
+/// The uncompressed size that the blob's header states, or else the blob's own size.
+std::size_t stated_segment_size(std::string_view blob) noexcept;
 
 } // namespace queen

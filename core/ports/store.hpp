@@ -93,6 +93,13 @@ struct StoredSegment {
 
 /// How the store is asked to pop. Names are checked before.
 struct PopArgs {
+    /// What a wildcard or discovery pop does after it has registered the group.
+    enum class Scan {
+        full,   ///< claims among all partitions
+        recent, ///< claims among the 10,000 most recently written partitions
+        queues  ///< claims nothing and fills PopResult::pending_queues
+    };
+
     std::string tenant;
     std::string queue; ///< empty for discovery
     std::string group;
@@ -107,6 +114,7 @@ struct PopArgs {
     std::optional<bool> conflate{};                  ///< nullopt: whatever the group has
     std::int64_t max_bytes = std::int64_t{64} << 20; ///< uncompressed, over all partitions
     bool backlog = false; ///< list pops: also read CandidateState::backlog
+    Scan scan = Scan::full;
 };
 
 struct PoppedSegment {
@@ -145,6 +153,7 @@ struct PopResult {
     std::chrono::milliseconds min_pop_wait{0}; ///< the queue's; 0 for discovery
     bool conflates = false;                    ///< the group takes the newest of a partition alone
     bool conflation_conflict = false;          ///< and the pop wanted something else
+    std::vector<std::string> pending_queues{}; ///< with claimable messages, in random order
 };
 
 enum class AckStatus { completed, failed, retry, dlq };
@@ -225,6 +234,22 @@ struct PendingQuery {
     std::string tenant, queue, group;
     std::optional<std::string> partition;                      ///< pinned
     std::optional<std::pair<std::string, std::string>> labels; ///< discovery: namespace, task
+    bool recent_only = false; ///< wildcard: as PopArgs::Scan::recent
+};
+
+/// Asks for the claimable partitions of a group, among one page and the recently written ones.
+struct AuditQuery {
+    std::string tenant, queue, group;
+    Uuid after{}; ///< the end of the previous page; zero for the first
+};
+
+struct AuditPage {
+    struct Row {
+        std::string partition;
+        std::int64_t fingerprint = 0; ///< changes with every delivery from the partition
+    };
+    std::vector<Row> claimable;
+    Uuid end{}; ///< zero on the last page
 };
 
 /// Where a page of a walk ended, as it said. Whoever asks for the next one only passes it on.
@@ -293,6 +318,8 @@ public:
     virtual void subscribe(Deadline, PendingQuery scope, std::string mode,
                            std::optional<bool> conflate, Done<void>) = 0;
     virtual void has_pending(Deadline, PendingQuery, Done<bool>) = 0;
+    /// Results are in input order.
+    virtual void audit(Deadline, std::vector<AuditQuery>, Done<std::vector<AuditPage>>) = 0;
     /// Hands a leased batch back as if it had not been delivered; false when the lease is gone.
     virtual void release_undelivered(Deadline, Uuid partition_id, std::string group,
                                      std::string worker, Done<bool>) = 0;

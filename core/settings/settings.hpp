@@ -77,6 +77,7 @@ struct PopSettings {
     Subscription::Mode default_subscription = Subscription::Mode::all;
     std::int64_t default_batch = 200;
     bool pending_gate = true;
+    std::chrono::milliseconds starvation_limit{60'000}; ///< 0: no limit
 };
 
 struct EncryptionSettings {

@@ -28,6 +28,7 @@ struct RecordingSource final : plugin::CandidateSource {
             out.add(name, token++);
         }
         selection.pick = names.empty() ? empty_pick : plugin::Pick::names;
+        selection.loading = loading;
         selection.holds_window = held_window > Nanoseconds{0};
         selection.window = held_window;
         selection.cookie = std::make_unique<Owned>(live_cookies);
@@ -72,6 +73,7 @@ struct RecordingSource final : plugin::CandidateSource {
     }
 
     plugin::Readiness readiness;
+    bool loading = false;
     bool throws = false;                          ///< marks find no memory
     plugin::Pick empty_pick = plugin::Pick::none; ///< when no names are offered
     Nanoseconds held_window{0}; ///< claimed to have been waited for, when not zero

@@ -20,6 +20,7 @@ public:
     Hook<PopArgs, std::string, Done<PopResult>> on_pop_specific;
     Hook<PopArgs, std::string, std::string, Done<PopResult>> on_pop_discover;
     Hook<PendingQuery, Done<bool>> on_has_pending;
+    Hook<std::vector<AuditQuery>, Done<std::vector<AuditPage>>> on_audit;
     Hook<Uuid, std::string, std::string, Done<bool>> on_release_undelivered;
     Hook<HashAcks, Done<HashAckOutcome>> on_ack_by_hash;
     Hook<std::vector<PositionAck>, Done<std::vector<PositionAckOutcome>>> on_ack_positions;
@@ -64,6 +65,10 @@ public:
                       Done<PopResult> done) override {
         call_hook(on_pop_discover, std::move(args), std::move(ns), std::move(task),
                   std::move(done));
+    }
+    void audit(Deadline, std::vector<AuditQuery> queries,
+               Done<std::vector<AuditPage>> done) override {
+        call_hook(on_audit, std::move(queries), std::move(done));
     }
     void has_pending(Deadline, PendingQuery query, Done<bool> done) override {
         call_hook(on_has_pending, std::move(query), std::move(done));

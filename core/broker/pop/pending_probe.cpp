@@ -13,6 +13,7 @@ std::string key_of(const PendingQuery& query) {
     auto key = queue_key(query.tenant, query.queue);
     key.append(1, kKeySeparator);
     key.append(scope_member(query.group, query.partition, query.labels));
+    key.append(query.recent_only ? 1 : 0, kKeySeparator);
     return key;
 }
 

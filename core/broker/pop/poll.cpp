@@ -1,7 +1,6 @@
 #include "broker/pop/poll.hpp"
 
 #include "base/json.hpp"
-#include "base/text.hpp"
 #include "model/names.hpp"
 
 #include <algorithm>
@@ -16,9 +15,12 @@ constexpr std::chrono::seconds kWarningInterval{1};
 
 } // namespace
 
-PopState::PopState(PopContext& shared, PopRequest pop)
+PopState::PopState(PopContext& shared, PopRequest pop, std::string lease)
     : context(shared), request(std::move(pop)), key(queue_key(request.tenant, request.queue)),
-      lease_id(to_string(context.ids.next())), deadline(context.clock.now() + request.timeout),
+      lease_id(std::move(lease)), deadline(context.clock.now() + request.timeout),
+      watch(request.shape == PopRequest::Shape::wildcard
+                ? context.guard.watch(request.tenant, request.queue, request.group)
+                : nullptr),
       fill(deadline, context.activity->pop) {}
 
 Poll::Poll(std::shared_ptr<PopState> state, End end)
@@ -61,17 +63,19 @@ bool Poll::hold_for_fuller_batch(std::optional<std::uint64_t> ready) {
     return until.has_value();
 }
 
-void Poll::if_pending(Step next) {
-    context_.probe.ask(pending_query(request_), [self = shared_from_this(), next = std::move(next)](
-                                                    const Result<bool>& pending) {
-        if (!pending) {
-            self->fail(pending.error());
-        } else if (*pending) {
-            next();
-        } else {
-            self->end({});
-        }
-    });
+void Poll::if_pending(Step next, bool recent_only) {
+    auto query = pending_query(request_);
+    query.recent_only = recent_only;
+    context_.probe.ask(
+        query, [self = shared_from_this(), next = std::move(next)](const Result<bool>& pending) {
+            if (!pending) {
+                self->fail(pending.error());
+            } else if (*pending) {
+                next();
+            } else {
+                self->end({});
+            }
+        });
 }
 
 void Poll::subscribe(std::string mode, Step next) {
@@ -111,7 +115,7 @@ PopArgs Poll::claim_args(bool skip_window) const {
             .sub_from = request_.subscription.sql_from(),
             .skip_window = skip_window,
             .conflate = request_.conflation,
-            .max_bytes = context_.options.max_bytes};
+            .max_bytes = state_->max_bytes};
 }
 
 Done<PopResult> Poll::on_claim(std::function<void(PopResult&)> next) {
@@ -141,11 +145,8 @@ Done<PopResult> Poll::on_claim(std::function<void(PopResult&)> next) {
 
 void Poll::deliver(PopResult& result, bool more) {
     for (const auto& partition : result.partitions) {
-        const auto& queue = partition.queue.empty() ? request_.queue : partition.queue;
-        const auto key = queue_key(request_.tenant, queue);
         for (const auto& entry : context_.sources.all()) {
-            entry.source->learn({key, request_.tenant, queue}, partition.partition,
-                                partition.partition_id);
+            entry.source->learn(scope().queue, partition.partition, partition.partition_id);
         }
     }
     state_->batch.partitions = std::move(result.partitions);

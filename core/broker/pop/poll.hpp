@@ -4,6 +4,7 @@
 #include "broker/pop/pop.hpp"
 #include "broker/pop/pop_turn.hpp"
 #include "broker/pop/seeded_groups.hpp"
+#include "broker/pop/starvation_guard.hpp"
 #include "model/uuid7.hpp"
 
 #include <atomic>
@@ -23,6 +24,7 @@ struct PopContext {
     const std::shared_ptr<metrics::Activity> activity =
         metrics::Activity::or_own(options.activity, clock);
     PendingProbe probe{store, clock, options.wait, activity->pop};
+    StarvationGuard guard{store, ticker, clock, options.starvation_limit, options.warn};
     SeededGroups seeded{clock};
     QueueConfigs configs{};
     Uuid7 ids{};
@@ -31,13 +33,16 @@ struct PopContext {
 
 /// The state of one pop request across its polls.
 struct PopState {
-    PopState(PopContext& shared, PopRequest pop);
+    PopState(PopContext& shared, PopRequest pop, std::string lease);
 
     PopContext& context;
     const PopRequest request;
     const std::string key; ///< of the queue
     const std::string lease_id;
-    const SteadyTime deadline; ///< of a waiting pop
+    const SteadyTime deadline;               ///< of a waiting pop
+    const std::shared_ptr<GroupWatch> watch; ///< of a wildcard pop, unless the guard is off
+    std::int64_t max_bytes = context.options.max_bytes;
+    std::optional<SteadyTime> loading_until; ///< when to stop waiting for a source that is loading
     FillWait fill;
     PopBatch batch;
     bool conflation_known = false; ///< a claim has set the conflation flags of `batch`
@@ -67,7 +72,7 @@ protected:
     /// @param ready the number of pending messages, if it is known
     bool hold_for_fuller_batch(std::optional<std::uint64_t> ready);
     /// Asks the database whether anything is pending. Runs `next` if so, and ends the poll if not.
-    void if_pending(Step next);
+    void if_pending(Step next, bool recent_only = false);
     /// Records where the group starts, then runs `next`.
     void subscribe(std::string mode, Step next);
     /// Whether the start of a new group depends on the time of its first pop.
@@ -81,6 +86,7 @@ protected:
 
     /// Ends the poll with messages. @param more another waiting pop may find some too
     void deliver(PopResult& result, bool more);
+    void fail(const Error& error) const;
     void end(LookOutcome outcome) const { end_(std::move(outcome)); }
 
     plugin::Scope scope() const {
@@ -94,14 +100,16 @@ protected:
     SteadyTime claimed_at_{}; ///< when the latest claim was sent
 
 private:
-    void fail(const Error& error) const;
-
     const End end_;
 };
 
-/// A poll of one named partition, or of the queues that match a namespace and task.
-std::shared_ptr<Poll> make_direct_poll(std::shared_ptr<PopState> state, Poll::End end);
+/// A poll of one named partition.
+std::shared_ptr<Poll> make_pinned_poll(std::shared_ptr<PopState> state, Poll::End end);
 /// A poll of a whole queue, with candidates from the queue's CandidateSource.
 std::shared_ptr<Poll> make_source_poll(std::shared_ptr<PopState> state, Poll::End end);
+/// The same for a queue in which the database has just found messages for the group.
+std::shared_ptr<Poll> make_pending_queue_poll(std::shared_ptr<PopState> state, Poll::End end);
+/// A poll of the queues that match a namespace and task.
+std::shared_ptr<Poll> make_discovery_poll(std::shared_ptr<PopState> state, Poll::End end);
 
 } // namespace queen::broker

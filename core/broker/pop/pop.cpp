@@ -1,5 +1,6 @@
 #include "broker/pop/pop.hpp"
 
+#include "base/text.hpp"
 #include "broker/pop/poll.hpp"
 #include "model/names.hpp"
 
@@ -127,9 +128,11 @@ Pop::~Pop() = default;
 std::shared_ptr<PopCall> Pop::pop(PopRequest request, Done<PopBatch> done) {
     auto& context = *context_;
     context.activity->pop.requests.add();
-    auto pop = std::make_shared<RunningPop>(context, std::move(request));
-    const auto make_poll =
-        pop->request.shape == Shape::wildcard ? make_source_poll : make_direct_poll;
+    auto pop =
+        std::make_shared<RunningPop>(context, std::move(request), to_string(context.ids.next()));
+    const auto make_poll = pop->request.shape == Shape::wildcard ? make_source_poll
+                           : pop->request.shape == Shape::pinned ? make_pinned_poll
+                                                                 : make_discovery_poll;
     const auto turn = std::make_shared<PopTurn>(
         context.parking, context.workers, context.ticker, context.clock, wait_scope(*pop),
         PopTurn::Waiting{pop->request.wait, pop->deadline, context.options.parked},
@@ -176,6 +179,10 @@ void Pop::undelivered(const PopRequest& request, const PopBatch& batch) {
                 }
             });
     }
+}
+
+std::uint64_t Pop::starved(const std::string& source) const {
+    return context_->guard.starved(source);
 }
 
 void Pop::close() {

@@ -69,6 +69,7 @@ public:
         std::function<bool()> paused{}; ///< pops are answered with nothing while it says so
         std::shared_ptr<metrics::Activity> activity{};   ///< what is counted into; null: its own
         std::int64_t max_bytes = std::int64_t{64} << 20; ///< of one batch, uncompressed
+        std::chrono::milliseconds starvation_limit{0};   ///< see StarvationGuard; 0: none
         /// Reports failures that a waiting client does not see. Called at most once a second.
         std::function<void(const std::string&)> warn{};
     };
@@ -91,6 +92,8 @@ public:
     void forget(std::string_view tenant, std::string_view queue);
     /// Whether the group is known there is open again: its next pop makes first contact.
     void forget(std::string_view tenant, std::string_view queue, std::string_view group);
+    /// How many partitions were served because this source kept them waiting.
+    std::uint64_t starved(const std::string& source) const;
 
 private:
     const std::unique_ptr<PopContext> context_;

@@ -47,12 +47,12 @@ void PopTurn::looked(const LookOutcome& outcome) {
         finish(End::empty);
         return;
     }
-    if (!waiting_.wait) {
+    if (!waiting_.wait && !outcome.hold_until) {
         finish(outcome.error ? End::failed : End::empty, outcome.error);
         return;
     }
     // A failed look of a waiting pop is not an answer (a 5xx ends the client's consumer): it stays.
-    if (parking_.closed() || clock_.now() >= waiting_.deadline) {
+    if (parking_.closed() || (waiting_.wait && clock_.now() >= waiting_.deadline)) {
         if (outcome.error) {
             parking_.pass_on(*place_); // it could not tell whether something is ready
         }

@@ -18,7 +18,8 @@ struct LookOutcome {
     bool over = false; ///< nothing taken, and nothing to wait for: the answer is due at once
     std::optional<Error> error;
     SteadyTime next_due = SteadyTime::max(); ///< nothing taken: when the source expects something
-    /// Something is there that was not taken, since more may come until then (MW-1).
+    /// Something is there that was not taken, since more may come until then (MW-1), or the
+    /// source is loading. Only the latter holds a pop that does not wait.
     std::optional<SteadyTime> hold_until;
     std::uint64_t need = 0; ///< with hold_until: how much is wanted
 };

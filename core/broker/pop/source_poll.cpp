@@ -20,23 +20,74 @@ constexpr std::uint64_t kMaxCandidates = 256;
 constexpr std::chrono::milliseconds kRetryPause{10};
 /// A source's wait for windowBuffer counts only if the setting was read this recently.
 constexpr std::chrono::seconds kMaxSettingsAge{30};
+/// How often a pop asks a source that is loading, unless the source wakes it first.
+constexpr std::chrono::milliseconds kLoadingPause{20};
 
 class SourcePoll final : public Poll {
 public:
-    using Poll::Poll;
+    SourcePoll(std::shared_ptr<PopState> state, End end, bool known_pending)
+        : Poll(std::move(state), std::move(end)), known_pending_(known_pending) {}
 
 private:
     void run(bool) override {
         const auto registered = context_.seeded.conflates(state_->key, request_.group);
         conflates_ = registered.value_or(request_.conflation.value_or(false));
-        if (!registered) {
-            context_.activity->pop.first_contacts.add();
-            choose_size({}, conflates_);
-            scan(); // registers the group
-            return;
+        if (registered || known_pending_) {
+            serve();
+        } else {
+            register_group();
         }
+    }
+
+    /// The group's cursors must exist before the source reads its backlog.
+    void register_group() {
+        context_.activity->pop.first_contacts.add();
+        choose_size({}, conflates_);
+        auto args = claim_args();
+        args.scan = PopArgs::Scan::queues;
+        context_.store.pop_wildcard(store_deadline(), std::move(args),
+                                    on_claim([this](PopResult& result) {
+                                        record(result);
+                                        known_pending_ = !result.pending_queues.empty();
+                                        if (known_pending_) {
+                                            serve();
+                                        } else {
+                                            end_empty();
+                                        }
+                                    }));
+    }
+
+    void serve() {
         const auto ready = source_->peek(scope());
+        const bool idle = ready.state == ReadyState::nothing;
         choose_size(ready, conflates_);
+        auto overdue =
+            state_->watch
+                ? state_->watch->take_overdue(static_cast<std::size_t>(size_.partitions), idle)
+                : std::vector<std::string>{};
+        if (overdue.empty()) {
+            ask_source(ready);
+        } else {
+            claim_overdue(std::move(overdue), idle);
+        }
+    }
+
+    void claim_overdue(std::vector<std::string> partitions, bool source_idle) {
+        auto done = on_claim([this, source_idle](PopResult& result) {
+            record(result);
+            if (result.partitions.empty()) {
+                serve();
+                return;
+            }
+            context_.guard.served(*state_->watch, serving_->name, result.partitions.size(),
+                                  source_idle);
+            deliver(result, true);
+        });
+        context_.store.pop_list(store_deadline(), claim_args(), std::move(partitions),
+                                std::move(done));
+    }
+
+    void ask_source(const plugin::Readiness& ready) {
         switch (ready.state) {
         case ReadyState::ready:
             select_when_full(conflates_ ? ready.partitions : ready.messages);
@@ -45,7 +96,7 @@ private:
             select();
             break;
         case ReadyState::ask_store:
-            if (state_->fill.waits()) { // an earlier poll found messages
+            if (known_pending_ || state_->fill.waits()) { // or an earlier poll found messages
                 select_when_full(0);
             } else {
                 probed_ = true;
@@ -84,6 +135,9 @@ private:
                                                  kMaxCandidates)});
         if (selection_->pick() == plugin::Pick::scan) {
             scan();
+        } else if (selection_->loading()) {
+            selection_.reset();
+            wait_for_source();
         } else if (selection_->pick() == plugin::Pick::none || selection_->names().empty()) {
             selection_.reset();
             source_exhausted(source_->peek(scope()).next_due);
@@ -92,6 +146,18 @@ private:
             args.backlog = source_->wants_backlog();
             context_.store.pop_list(store_deadline(), std::move(args), selection_->names(),
                                     on_claim([this](PopResult& result) { claimed(result); }));
+        }
+    }
+
+    void wait_for_source() {
+        const auto now = context_.clock.now();
+        if (!state_->loading_until) {
+            state_->loading_until = std::min(now + plugin::kMaxLoadingWait, state_->deadline);
+        }
+        if (now < *state_->loading_until) {
+            end({.hold_until = now + kLoadingPause});
+        } else {
+            scan();
         }
     }
 
@@ -109,8 +175,10 @@ private:
     }
 
     /// Lets the database find the candidates.
-    void scan() {
-        context_.store.pop_wildcard(store_deadline(), claim_args(),
+    void scan(PopArgs::Scan extent = PopArgs::Scan::full) {
+        auto args = claim_args();
+        args.scan = extent;
+        context_.store.pop_wildcard(store_deadline(), std::move(args),
                                     on_claim([this](PopResult& result) { scanned(result); }));
     }
 
@@ -130,10 +198,15 @@ private:
     /// Without a mesh, the source learns of a push to another broker only at its next reseed. A pop
     /// that does not wait therefore asks the database now and then.
     void source_exhausted(SteadyTime next_due) {
-        if (!request_.wait && !probed_ &&
-            context_.probe.due(pending_query(request_), context_.options.probe_interval)) {
+        if (known_pending_) {
+            scan();
+        } else if (state_->watch && state_->watch->source_distrusted()) {
             serving_->count_probe();
             if_pending([this] { scan(); });
+        } else if (!request_.wait && !probed_ &&
+                   context_.probe.due(pending_query(request_), context_.options.probe_interval)) {
+            serving_->count_probe();
+            if_pending([this] { scan(PopArgs::Scan::recent); }, /*recent_only=*/true);
         } else {
             end({.next_due = next_due});
         }
@@ -194,12 +267,17 @@ private:
     std::uint32_t round_ = 0;
     bool conflates_ = false;
     bool probed_ = false;
+    bool known_pending_; ///< the database has just found messages, whatever the source reports
 };
 
 } // namespace
 
 std::shared_ptr<Poll> make_source_poll(std::shared_ptr<PopState> state, Poll::End end) {
-    return std::make_shared<SourcePoll>(std::move(state), std::move(end));
+    return std::make_shared<SourcePoll>(std::move(state), std::move(end), false);
+}
+
+std::shared_ptr<Poll> make_pending_queue_poll(std::shared_ptr<PopState> state, Poll::End end) {
+    return std::make_shared<SourcePoll>(std::move(state), std::move(end), true);
 }
 
 } // namespace queen::broker

@@ -105,8 +105,7 @@ CandidateState read_state(Row& row, bool has_backlog) {
 PoppedPartition read_batch(Row& row, const PopArgs& args) {
     const auto start = row.integer(kBatchStart);
     const auto end = row.integer(kBatchEnd);
-    PoppedPartition batch{.queue = std::string(args.queue.empty() ? row.text(kQueue) : ""),
-                          .partition = std::string(row.text(kPartition)),
+    PoppedPartition batch{.partition = std::string(row.text(kPartition)),
                           .partition_id = row.uuid(kPartitionId),
                           .attempt = static_cast<std::int32_t>(row.integer(kAttempt)),
                           .drained = end >= row.integer(kLastOffset)};
@@ -160,9 +159,11 @@ ListClaims::decode(const Rows& rows, std::span<const Request> requests) {
         if (!result) {
             result = read_settings(row);
         }
-        if (candidate > 0 &&
-            result->states.emplace_back(read_state(row, rows.columns() > kBacklog)).kind ==
-                CandidateState::Kind::took) {
+        if (candidate > 0 && requests[pop].args.scan == PopArgs::Scan::queues) {
+            result->pending_queues.emplace_back(row.text(kQueue));
+        } else if (candidate > 0 &&
+                   result->states.emplace_back(read_state(row, rows.columns() > kBacklog)).kind ==
+                       CandidateState::Kind::took) {
             result->partitions.push_back(read_batch(row, requests[pop].args));
         }
         if (auto status = row.status(); !status) {

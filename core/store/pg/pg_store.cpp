@@ -108,6 +108,9 @@ struct Scan {
         parameters.boolean(args.auto_ack).text(args.sub_mode).text(args.sub_from);
         parameters.accept_unreplicated(args.auto_ack);
         add_conflate(parameters, args.conflate);
+        parameters.text(args.scan == PopArgs::Scan::full     ? "full"
+                        : args.scan == PopArgs::Scan::recent ? "recent"
+                                                             : "queues");
         return session.run(statement, parameters);
     }
 };
@@ -179,7 +182,38 @@ Result<Rows> run_pending(Session& session, const PendingQuery& query) {
         return session.run(sql::kPartitionHasPending, parameters);
     }
     parameters.text(query.group).uuid(*tenant);
-    return session.run(sql::kHasPending, parameters);
+    return session.run(query.recent_only ? sql::kRecentHasPending : sql::kHasPending, parameters);
+}
+
+Result<Rows> run_audit(Session& session, const std::vector<AuditQuery>& queries) {
+    std::vector<Uuid> tenants, after;
+    std::vector<std::string_view> queues, groups;
+    for (const auto& query : queries) {
+        const auto tenant = tenant_id(query.tenant);
+        if (!tenant) {
+            return fail(tenant.error());
+        }
+        tenants.push_back(*tenant);
+        queues.push_back(query.queue);
+        groups.push_back(query.group);
+        after.push_back(query.after);
+    }
+    Parameters parameters;
+    parameters.uuid_array(tenants).text_array(queues).text_array(groups).uuid_array(after);
+    return session.run(sql::kAudit, parameters);
+}
+
+AuditPage read_audit_row(Row& row) {
+    enum Column { kEnd = 1, kNames, kFingerprints };
+    AuditPage page{.end = row.null(kEnd) ? Uuid{} : row.uuid(kEnd)};
+    if (!row.null(kNames)) {
+        const auto names = row.text_array(kNames);
+        const auto fingerprints = row.int8_array(kFingerprints);
+        for (std::size_t i = 0; i < names.size(); ++i) {
+            page.claimable.push_back({std::string(names[i]), fingerprints.at(i)});
+        }
+    }
+    return page;
 }
 
 } // namespace
@@ -260,6 +294,21 @@ void PgStore::has_pending(Deadline deadline, PendingQuery query, Done<bool> done
         Lane::pop, deadline,
         [query = std::move(query)](Session& session) { return run_pending(session, query); },
         decode_bool, std::move(done), Repeat::once);
+}
+
+void PgStore::audit(Deadline deadline, std::vector<AuditQuery> queries,
+                    Done<std::vector<AuditPage>> done) {
+    const auto count = queries.size();
+    asker_.ask<std::vector<AuditPage>>(
+        Lane::admin, deadline,
+        [queries = std::move(queries)](Session& session) { return run_audit(session, queries); },
+        [count](const Rows& rows) {
+            std::vector<AuditPage> pages(count);
+            return read_numbered(rows, count,
+                                 [&](std::size_t i, Row& row) { pages[i] = read_audit_row(row); })
+                .map([&] { return std::move(pages); });
+        },
+        std::move(done), Repeat::once);
 }
 
 void PgStore::release_undelivered(Deadline deadline, Uuid partition_id, std::string group,

@@ -41,6 +41,7 @@ public:
                       Done<PopResult>) override;
     void subscribe(Deadline, PendingQuery scope, std::string mode, std::optional<bool> conflate,
                    Done<void>) override;
+    void audit(Deadline, std::vector<AuditQuery>, Done<std::vector<AuditPage>>) override;
     void has_pending(Deadline, PendingQuery, Done<bool>) override;
     void release_undelivered(Deadline, Uuid partition_id, std::string group, std::string worker,
                              Done<bool>) override;

@@ -31,13 +31,13 @@ const Statement kPopSpecific{"pop_specific", kClaim};
 const Statement kPopWildcard{
     "pop_wildcard",
     QUEEN_SELECT_CLAIMS_FROM
-    "queen.log_claim_queue_v1($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12)",
+    "queen.log_claim_queue_v1($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13)",
     StatementClass::seed};
 
 const Statement kPopDiscover{
     "pop_discover",
     QUEEN_SELECT_CLAIMS_FROM
-    "queen.log_claim_labels_v1($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13)",
+    "queen.log_claim_labels_v1($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14)",
     StatementClass::seed};
 
 const Statement kSubscribe{"subscribe",
@@ -45,6 +45,11 @@ const Statement kSubscribe{"subscribe",
                            StatementClass::seed};
 
 const Statement kHasPending{"has_pending", "select queen.log_has_pending_v1($1, $2, $3)"};
+
+const Statement kRecentHasPending{"recent_has_pending",
+                                  "select queen.log_recent_has_pending_v1($1, $2, $3)"};
+
+const Statement kAudit{"audit", "select * from queen.log_audit_v1($1, $2, $3, $4)"};
 
 const Statement kPartitionHasPending{"partition_has_pending",
                                      "select queen.log_partition_has_pending_v1($1, $2, $3, $4)"};

@@ -26,6 +26,8 @@ extern const Statement kPopWildcard;
 extern const Statement kPopSpecific;
 extern const Statement kPopDiscover;
 extern const Statement kHasPending;
+extern const Statement kRecentHasPending;
+extern const Statement kAudit;
 extern const Statement kPartitionHasPending;
 extern const Statement kDiscoverHasPending;
 extern const Statement kReleaseUndelivered;

@@ -127,6 +127,7 @@ queen_test(broker_test LABELS unit
     pop/pop_size_test.cpp
     pop/pop_test.cpp
     pop/queue_configs_test.cpp
+    pop/source_order_test.cpp
     push/dedup_cache_test.cpp
     push/group_commit_test.cpp
     push/hash_window_test.cpp

@@ -72,8 +72,11 @@ PopResult FakeStore::take(const PopArgs& args, const std::optional<std::string>&
             (partition && name.second != *partition)) {
             continue;
         }
+        if (args.scan == PopArgs::Scan::queues) {
+            result.pending_queues.push_back(name.first);
+            continue;
+        }
         PoppedPartition popped;
-        popped.queue = args.queue.empty() ? name.first : std::string();
         popped.partition = name.second;
         popped.partition_id = partition_id(name.first, name.second);
         popped.drained = true;
@@ -81,7 +84,7 @@ PopResult FakeStore::take(const PopArgs& args, const std::optional<std::string>&
         lane.waiting.clear();
         result.partitions.push_back(std::move(popped));
     }
-    if (spoil_pop) {
+    if (spoil_pop && result.pending_queues.empty()) {
         spoil_pop(result);
     }
     return result;

@@ -72,6 +72,9 @@ public:
     void pop_wildcard(Deadline, PopArgs, Done<PopResult>) override;
     void pop_specific(Deadline, PopArgs, std::string, Done<PopResult>) override;
     void pop_discover(Deadline, PopArgs, std::string, std::string, Done<PopResult>) override;
+    void audit(Deadline, std::vector<AuditQuery>, Done<std::vector<AuditPage>> done) override {
+        done(fail(Errc::unsupported, "the route tests run without the starvation guard"));
+    }
     void has_pending(Deadline, PendingQuery, Done<bool>) override;
     void release_undelivered(Deadline, Uuid, std::string, std::string, Done<bool>) override;
     void ack_by_hash(Deadline, HashAcks, Done<HashAckOutcome>) override;

@@ -210,8 +210,8 @@ TEST(PopRoute, DiscoveryHasAnEmptyQueueAndNeedsALabel) {
     const auto reply = api.ask("GET", "/api/v1/pop?namespace=bikes&task=rent");
     EXPECT_EQ(reply.status, 200);
     EXPECT_EQ(at(reply.body, "queue"), "");
-    EXPECT_EQ(api.store.pops.back().ns, "bikes");
-    EXPECT_EQ(api.store.pops.back().task, "rent");
+    EXPECT_EQ(api.store.pops.front().ns, "bikes");
+    EXPECT_EQ(api.store.pops.front().task, "rent");
     for (const char* target :
          {"/api/v1/pop", "/api/v1/pop?namespace=&task=", "/api/v1/pop?batch=1"}) {
         const auto refused = api.ask("GET", target);

@@ -141,6 +141,7 @@ TEST_F(SwitchesTest, WhatWasClaimedBeforeIsDelivered) {
         answer = std::move(done);
     };
     const auto batch = pop(request());
+    std::exchange(answer, nullptr)(PopResult{.pending_queues = {"q"}}); // registers the group
     set(true);
     PopResult result;
     result.partitions.emplace_back().partition = "p";

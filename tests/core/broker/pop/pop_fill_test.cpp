@@ -224,7 +224,7 @@ TEST_F(PopFillTest, ADiscoveryNeverWaitsForMore) {
     store_.on_pop_discover = [&](const auto&, const auto&, const auto&, const auto& done) {
         ++claims;
         source_->readiness.state = plugin::ReadyState::ready;
-        done(take());
+        done(PopResult{.pending_queues = {"q"}});
     };
     auto discovery = wanting(10);
     discovery.shape = PopRequest::Shape::discovery;

@@ -103,7 +103,9 @@ TEST_F(CountingTest, APushCountsWhatWasStoredByQueue) {
 }
 
 TEST_F(CountingTest, APopCountsMessagesAndTheirLag) {
-    store_.on_pop_wildcard = [](const PopArgs&, const auto& done) { done(took(5, 2h)); };
+    store_.on_pop_wildcard = [](const PopArgs& args, const auto& done) {
+        done(args.scan == PopArgs::Scan::queues ? PopResult{.pending_queues = {"q"}} : took(5, 2h));
+    };
     pop(wanted());
     ASSERT_TRUE(last_ && *last_);
     store_.on_pop_wildcard = [](const PopArgs&, const auto& done) { done(took(1, -1h)); };

@@ -232,13 +232,11 @@ TEST_F(PgStoreTest, PinnedAndDiscoveryPops) {
     EXPECT_TRUE(pending({kTenant, "", "g", {}, std::pair<std::string, std::string>{"ns", "tk"}}));
 
     PopArgs args = pop_args("", "w2");
-    args.auto_ack = true;
+    args.scan = PopArgs::Scan::queues;
     const PopResult found = value(
         wait_for<PopResult>([&](auto done) { store->pop_discover(kNever, args, "ns", "", done); }));
-    ASSERT_THAT(found.partitions, SizeIs(1));
-    EXPECT_EQ(found.partitions[0].queue, "disc");
-    EXPECT_EQ(found.partitions[0].partition, "p1");
-    EXPECT_FALSE(found.partitions[0].lease_left);
+    EXPECT_THAT(found.partitions, SizeIs(0));
+    EXPECT_THAT(found.pending_queues, testing::ElementsAre("disc"));
 }
 
 TEST_F(PgStoreTest, APartitionOfAnotherTenantCannotBeAcked) {

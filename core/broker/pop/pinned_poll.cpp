@@ -1,17 +1,14 @@
-// Polls that use no candidate source: the client names the partition, or the database scans the
-// queues that match a namespace and task.
+// Polls the partition that the client names. No candidate source is involved.
 #include "broker/pop/poll.hpp"
 
 namespace queen::broker {
 namespace {
 
-class DirectPoll final : public Poll {
+class PinnedPoll final : public Poll {
 public:
     using Poll::Poll;
 
 private:
-    bool pinned() const { return request_.shape == PopRequest::Shape::pinned; }
-
     void run(bool again) override {
         choose_size({}, false);
         // Nothing counts the pending messages here, so minPopWaitTime is waited out in full.
@@ -22,7 +19,7 @@ private:
         };
         if (state_->fill.waits()) {
             claim_after_wait();
-        } else if (pinned() && request_.wait &&
+        } else if (request_.wait &&
                    context_.configs.min_pop_wait(state_->key) > Nanoseconds::zero()) {
             if_pending(claim_after_wait);
         } else if (again && context_.options.pending_gate) {
@@ -33,22 +30,16 @@ private:
     }
 
     void claim() {
-        auto done = on_claim([this](PopResult& result) { claimed(result); });
-        if (pinned()) {
-            context_.store.pop_specific(store_deadline(), claim_args(), request_.partition,
-                                        std::move(done));
-        } else {
-            context_.store.pop_discover(store_deadline(), claim_args(), request_.ns, request_.task,
-                                        std::move(done));
-        }
+        context_.store.pop_specific(store_deadline(), claim_args(), request_.partition,
+                                    on_claim([this](PopResult& result) { claimed(result); }));
     }
 
     void claimed(PopResult& result) {
         const bool partition_missing =
-            pinned() && !result.states.empty() && !result.states.front().partition_id.known();
+            !result.states.empty() && !result.states.front().partition_id.known();
         if (!result.partitions.empty()) {
             // A group holds one lease per partition, so only auto-ack leaves work for others there.
-            deliver(result, !pinned() || (request_.auto_ack && !result.partitions.front().drained));
+            deliver(result, request_.auto_ack && !result.partitions.front().drained);
         } else if (partition_missing && !result.seeded && wants_only_new_messages()) {
             // Every message that this partition will ever have is new to the group.
             subscribe("all", [this] { end({}); });
@@ -60,8 +51,8 @@ private:
 
 } // namespace
 
-std::shared_ptr<Poll> make_direct_poll(std::shared_ptr<PopState> state, Poll::End end) {
-    return std::make_shared<DirectPoll>(std::move(state), std::move(end));
+std::shared_ptr<Poll> make_pinned_poll(std::shared_ptr<PopState> state, Poll::End end) {
+    return std::make_shared<PinnedPoll>(std::move(state), std::move(end));
 }
 
 } // namespace queen::broker

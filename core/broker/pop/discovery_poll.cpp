@@ -1,0 +1,97 @@
+// Polls the queues that match a namespace and task. The database lists those that have messages,
+// and each of them is then polled through its candidate source until the batch is full.
+#include "broker/pop/poll.hpp"
+#include "model/segment.hpp"
+
+namespace queen::broker {
+namespace {
+
+class DiscoveryPoll final : public Poll {
+public:
+    using Poll::Poll;
+
+private:
+    void run(bool again) override {
+        choose_size({}, false);
+        if (again && context_.options.pending_gate) {
+            if_pending([this] { list_queues(); });
+        } else {
+            list_queues();
+        }
+    }
+
+    void list_queues() {
+        auto args = claim_args();
+        args.scan = PopArgs::Scan::queues;
+        context_.store.pop_discover(store_deadline(), std::move(args), request_.ns, request_.task,
+                                    on_claim([this](PopResult& result) {
+                                        queues_ = std::move(result.pending_queues);
+                                        poll_next_queue();
+                                    }));
+    }
+
+    void poll_next_queue() {
+        const bool full = size_.batch <= 0 || size_.partitions <= 0 || bytes_left_ <= 0;
+        if (full || queues_.empty()) {
+            finish();
+            return;
+        }
+        auto request = request_;
+        request.shape = PopRequest::Shape::wildcard;
+        request.queue = std::move(queues_.back());
+        request.batch = size_.batch;
+        request.partitions = size_.partitions;
+        request.autopilot.reset();
+        request.wait = false;
+        queues_.pop_back();
+
+        auto part = std::make_shared<PopState>(context_, std::move(request), state_->lease_id);
+        part->max_bytes = bytes_left_;
+        part->loading_until = state_->loading_until;
+        make_pending_queue_poll(part, [this, self = shared_from_this(), part](LookOutcome outcome) {
+            polled(*part, std::move(outcome));
+        })->start(false);
+    }
+
+    void polled(PopState& part, LookOutcome outcome) {
+        for (auto& partition : part.batch.partitions) {
+            --size_.partitions;
+            for (const auto& segment : partition.segments) {
+                size_.batch -= static_cast<std::int32_t>(segment.take);
+                bytes_left_ -= static_cast<std::int64_t>(stated_segment_size(segment.blob));
+            }
+            partition.queue = part.request.queue;
+            state_->batch.partitions.push_back(std::move(partition));
+            state_->batch.lease_id = part.batch.lease_id;
+        }
+        state_->loading_until = part.loading_until;
+        if (outcome.error || outcome.hold_until || outcome.over) {
+            finish(std::move(outcome));
+        } else {
+            poll_next_queue();
+        }
+    }
+
+    /// @param otherwise the outcome if nothing was claimed
+    void finish(LookOutcome otherwise = {}) {
+        if (!state_->batch.partitions.empty()) {
+            end({.took = true, .more = true});
+        } else if (otherwise.error) {
+            fail(*otherwise.error);
+        } else {
+            state_->batch.paused = otherwise.over;
+            end(std::move(otherwise));
+        }
+    }
+
+    std::vector<std::string> queues_; ///< not polled yet
+    std::int64_t bytes_left_ = state_->max_bytes;
+};
+
+} // namespace
+
+std::shared_ptr<Poll> make_discovery_poll(std::shared_ptr<PopState> state, Poll::End end) {
+    return std::make_shared<DiscoveryPoll>(std::move(state), std::move(end));
+}
+
+} // namespace queen::broker

@@ -1,0 +1,153 @@
+#include "broker/pop/starvation_guard.hpp"
+
+#include "base/json.hpp"
+#include "model/names.hpp"
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+namespace queen::broker {
+namespace {
+
+constexpr std::size_t kGroupsPerStatement = 64;
+constexpr std::chrono::seconds kStoreWait{30};
+/// For how many audits an idle source is checked after it has missed a partition.
+constexpr int kDistrustedAudits = 10;
+
+template <class Item>
+std::vector<Item> take_last(std::vector<Item>& items, std::size_t count) {
+    const auto first = items.end() - static_cast<std::ptrdiff_t>(std::min(count, items.size()));
+    std::vector<Item> taken(std::make_move_iterator(first), std::make_move_iterator(items.end()));
+    items.erase(first, items.end());
+    return taken;
+}
+
+} // namespace
+
+std::vector<std::string> GroupWatch::take_overdue(std::size_t count, bool source_idle) {
+    const std::lock_guard lock(mutex_);
+    if (overdue_.empty() || (!source_idle && std::exchange(sources_turn_, !sources_turn_))) {
+        return {};
+    }
+    return take_last(overdue_, count);
+}
+
+void GroupWatch::record(AuditPage page) {
+    std::vector<std::string> overdue;
+    std::vector<std::int64_t> fingerprints;
+    for (auto& row : page.claimable) {
+        fingerprints.push_back(row.fingerprint);
+        if (std::ranges::binary_search(fingerprints_, row.fingerprint)) {
+            overdue.push_back(std::move(row.partition));
+        }
+    }
+    std::ranges::sort(fingerprints);
+    fingerprints_ = std::move(fingerprints);
+    if (std::exchange(page_seen_, !page_seen_)) {
+        query_.after = page.end;
+    }
+    if (source_distrusted()) {
+        --distrusted_audits_;
+    }
+    const std::lock_guard lock(mutex_);
+    overdue_ = std::move(overdue);
+}
+
+StarvationGuard::StarvationGuard(Store& store, Ticker& ticker, const Clock& clock,
+                                 Nanoseconds limit, Warn warn)
+    : store_(store), ticker_(ticker), clock_(clock), interval_(limit / 2), warn_(std::move(warn)) {}
+
+std::shared_ptr<GroupWatch> StarvationGuard::watch(const std::string& tenant,
+                                                   const std::string& queue,
+                                                   const std::string& group) {
+    if (interval_ == Nanoseconds::zero()) {
+        return nullptr;
+    }
+    const auto key = queue_key(tenant, queue) + kKeySeparator + group;
+    const std::lock_guard lock(mutex_);
+    auto found = watches_.find(key);
+    if (found == watches_.end()) {
+        found =
+            watches_.emplace(key, std::make_shared<GroupWatch>(AuditQuery{tenant, queue, group}))
+                .first;
+    }
+    found->second->polled_ = true;
+    if (!scheduled_) {
+        schedule();
+    }
+    return found->second;
+}
+
+void StarvationGuard::schedule() {
+    scheduled_ = !watches_.empty();
+    if (scheduled_) {
+        ticker_.at(clock_.now() + interval_, [this] { begin_audit(); });
+    }
+}
+
+void StarvationGuard::begin_audit() {
+    Watches polling;
+    {
+        const std::lock_guard lock(mutex_);
+        std::erase_if(watches_, [](const auto& entry) {
+            return !entry.second->polled_ && entry.second.use_count() == 1;
+        });
+        for (const auto& [key, watch] : watches_) {
+            watch->polled_ = false;
+            polling.push_back(watch);
+        }
+    }
+    audit(std::move(polling));
+}
+
+void StarvationGuard::audit(Watches remaining) {
+    if (remaining.empty()) {
+        const std::lock_guard lock(mutex_);
+        schedule();
+        return;
+    }
+    auto batch = take_last(remaining, kGroupsPerStatement);
+    std::vector<AuditQuery> queries;
+    for (const auto& watch : batch) {
+        queries.push_back(watch->query_);
+    }
+    store_.audit(clock_.now() + kStoreWait, std::move(queries),
+                 [this, batch = std::move(batch),
+                  remaining = std::move(remaining)](Result<std::vector<AuditPage>> pages) mutable {
+                     // After an error, the next audit compares with the last successful one.
+                     for (std::size_t i = 0; pages && i < batch.size(); ++i) {
+                         batch[i]->record(std::move(pages->at(i)));
+                     }
+                     audit(std::move(remaining));
+                 });
+}
+
+void StarvationGuard::served(GroupWatch& watch, const std::string& source, std::size_t partitions,
+                             bool source_idle) {
+    if (source_idle) {
+        watch.distrusted_audits_ = kDistrustedAudits;
+    }
+    {
+        const std::lock_guard lock(mutex_);
+        auto& record = sources_[source];
+        record.starved += partitions;
+        if (!warn_ || clock_.now() < record.next_warning) {
+            return;
+        }
+        record.next_warning = clock_.now() + interval_;
+    }
+    warn_(std::string("the broker served a partition that its candidate source had not offered: ") +
+          (source_idle ? "the source reported nothing pending"
+                       : "consumers are behind, or the source skips the partition") +
+          " plugin=" + json::quoted(source) + " queue=" + json::quoted(watch.query_.queue) +
+          " group=" + json::quoted(watch.query_.group));
+}
+
+std::uint64_t StarvationGuard::starved(const std::string& source) const {
+    const std::lock_guard lock(mutex_);
+    const auto found = sources_.find(source);
+    return found == sources_.end() ? 0 : found->second.starved;
+}
+
+} // namespace queen::broker

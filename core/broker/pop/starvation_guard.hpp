@@ -1,0 +1,92 @@
+// The delivery guarantee: finds partitions that a candidate source keeps waiting.
+//
+// Twice per limit, the guard asks the database for the claimable partitions of every group that is
+// polling. A partition that two audits in a row return, with no delivery in between, is overdue,
+// and the group's pops claim it without the source.
+#pragma once
+#include "base/workers.hpp"
+#include "ports/store.hpp"
+
+#include <atomic>
+#include <functional>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <unordered_map>
+#include <vector>
+
+namespace queen::broker {
+
+/// What the audits have found for one group of one queue.
+/// @thread any
+class GroupWatch {
+public:
+    explicit GroupWatch(AuditQuery query) : query_(std::move(query)) {}
+
+    /// Removes and returns up to `count` overdue partitions. While the source has candidates of its
+    /// own, every second call returns none, so the source keeps half of the pops.
+    std::vector<std::string> take_overdue(std::size_t count, bool source_idle);
+    /// Whether the source has recently reported nothing while a partition was overdue. Pops then
+    /// check its reports against the database.
+    bool source_distrusted() const noexcept { return distrusted_audits_.load() > 0; }
+
+private:
+    friend class StarvationGuard;
+    void record(AuditPage page);
+
+    // Only one audit runs at a time, so these need no lock.
+    AuditQuery query_;
+    std::vector<std::int64_t> fingerprints_; ///< of the previous audit, sorted
+    bool page_seen_ = false;                 ///< each page is audited twice
+
+    bool polled_ = true; ///< since the previous audit; guarded by StarvationGuard::mutex_
+    std::atomic<int> distrusted_audits_{0};
+
+    std::mutex mutex_;
+    std::vector<std::string> overdue_;
+    bool sources_turn_ = false;
+};
+
+/// Must outlive the tasks that it has given to the ticker and the store.
+/// Locks: mutex_, then the ticker's.
+/// @thread any
+class StarvationGuard {
+public:
+    using Warn = std::function<void(const std::string&)>;
+
+    /// @param limit zero turns the guard off
+    StarvationGuard(Store& store, Ticker& ticker, const Clock& clock, Nanoseconds limit, Warn warn);
+
+    /// The group is audited while the result is held, and once more. Null if the guard is off.
+    std::shared_ptr<GroupWatch> watch(const std::string& tenant, const std::string& queue,
+                                      const std::string& group);
+    /// Counts overdue partitions that a pop has delivered. Logs once per source and audit.
+    void served(GroupWatch& watch, const std::string& source, std::size_t partitions,
+                bool source_idle);
+    std::uint64_t starved(const std::string& source) const;
+
+private:
+    using Watches = std::vector<std::shared_ptr<GroupWatch>>;
+    struct SourceRecord {
+        std::uint64_t starved = 0;
+        SteadyTime next_warning{};
+    };
+
+    void schedule(); // Requires mutex_.
+    void begin_audit();
+    void audit(Watches remaining);
+
+    Store& store_;
+    Ticker& ticker_;
+    const Clock& clock_;
+    const Nanoseconds interval_;
+    const Warn warn_;
+
+    mutable std::mutex mutex_;
+    std::unordered_map<std::string, std::shared_ptr<GroupWatch>> watches_;
+    std::map<std::string, SourceRecord> sources_;
+    bool scheduled_ = false; ///< or running
+};
+
+} // namespace queen::broker
