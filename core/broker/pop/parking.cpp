@@ -20,6 +20,11 @@ constexpr std::chrono::milliseconds kFloorGrid{50};
 /// guess.
 constexpr std::size_t kLooksTogether = 64;
 
+/// Scopes with an idle source share 500 polls per second. The source wakes them when it has work,
+/// so their polls only cover for a faulty one.
+constexpr std::chrono::milliseconds kIdleFloorPerScope{2};
+constexpr std::chrono::seconds kMaxIdleFloor{10};
+
 SteadyTime floor_after(SteadyTime now, Nanoseconds interval) {
     const auto due = now + interval;
     return interval < 10 * kFloorGrid ? due
@@ -71,7 +76,8 @@ struct Parking::Scope {
     std::map<std::pair<std::uint64_t, std::uint64_t>, std::shared_ptr<Waiter>>
         held; ///< by need and seat
     std::int64_t attempt = 1;
-    Ticker::Id timer = 0; ///< 0: none
+    bool source_idle = false; ///< as of the last pop that parked
+    Ticker::Id timer = 0;     ///< 0: none
     SteadyTime due{};
 };
 
@@ -199,6 +205,7 @@ std::unique_ptr<Parking::Place> Parking::enter(const WaitScope& wanted) {
     auto& scope = gate->scopes[member];
     if (!scope) {
         scope = std::make_unique<Scope>();
+        ++scopes_;
         scope->member = std::move(member);
         scope->group = wanted.group;
         scope->partition = wanted.partition;
@@ -224,6 +231,7 @@ void Parking::exit(Place& place) {
         if (--scope.places > 0) {
             return;
         }
+        --scopes_;
         timer = scope.timer;
         if (scope.partition) {
             const auto at = gate.pinned.find(*scope.partition);
@@ -249,7 +257,13 @@ void Parking::ticket(Place& place) {
     place.ticket_ = place.scope_.version;
 }
 
-bool Parking::park(Place& place, std::shared_ptr<Waiter> waiter, SteadyTime next_due) {
+Nanoseconds Parking::floor_of(const Scope& scope) const noexcept {
+    const auto shared = std::min<Nanoseconds>(scopes_.load() * kIdleFloorPerScope, kMaxIdleFloor);
+    return scope.source_idle && shared > backoff_.max ? shared : backoff_.interval(scope.attempt);
+}
+
+bool Parking::park(Place& place, std::shared_ptr<Waiter> waiter, SteadyTime next_due,
+                   bool source_idle) {
     auto& scope = place.scope_;
     const auto now = clock_.now();
     SteadyTime due;
@@ -263,7 +277,8 @@ bool Parking::park(Place& place, std::shared_ptr<Waiter> waiter, SteadyTime next
         scope.waiters.emplace(place.seat_, std::move(waiter));
         parked_.fetch_add(1, std::memory_order_relaxed);
         ++place.gate_.parked;
-        due = std::min(floor_after(now, backoff_.interval(scope.attempt)), std::max(next_due, now));
+        scope.source_idle = source_idle;
+        due = std::min(floor_after(now, floor_of(scope)), std::max(next_due, now));
         if (scope.timer != 0 && scope.due <= due) {
             return true;
         }
@@ -426,7 +441,7 @@ void Parking::floor_due(Shard& shard, const std::string& key, const std::string&
         ++scope.attempt;
         left(*gate, take_waiters(scope.waiters, 1, resumes));
         if (!scope.waiters.empty()) {
-            scope.due = floor_after(now, backoff_.interval(scope.attempt));
+            scope.due = floor_after(now, floor_of(scope));
             scope.timer = ticker_.at(
                 scope.due, [this, &shard, key, member] { floor_due(shard, key, member); });
         }

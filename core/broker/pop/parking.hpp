@@ -128,8 +128,11 @@ public:
     /// Registers interest: a wake after this call makes park() refuse. Take it before each look.
     void ticket(Place& place);
     /// Parks until resumed. `next_due`: when the source expects something, pulls the floor forward.
+    /// @param source_idle the source reported nothing pending. With many scopes, the floor of such
+    /// a scope grows beyond the backoff, so that idle consumers cost a bounded number of polls.
     /// @return false when a wake came since the ticket, or the parking is closed: look again
-    bool park(Place& place, std::shared_ptr<Waiter> waiter, SteadyTime next_due);
+    bool park(Place& place, std::shared_ptr<Waiter> waiter, SteadyTime next_due,
+              bool source_idle = false);
     /// Holds a waiter until more is there: `need` is how much it wants. Whoever calls it resumes
     /// the waiter when the time is over.
     /// @return as park()
@@ -187,8 +190,9 @@ private:
     Shard& shard_of(std::string_view gate) noexcept;
     Resumes take_everyone();
     void exit(Place& place);
-    void left(Gate& gate, std::size_t waiters) noexcept; // Requires the shard's mutex.
-    std::shared_ptr<Waiter> remove(Place& place);        // Requires the shard's mutex.
+    void left(Gate& gate, std::size_t waiters) noexcept;     // Requires the shard's mutex.
+    std::shared_ptr<Waiter> remove(Place& place);            // Requires the shard's mutex.
+    Nanoseconds floor_of(const Scope& scope) const noexcept; // Requires the shard's mutex.
     void floor_due(Shard& shard, const std::string& gate, const std::string& member);
     void look_soon(Resumes resumes);
     void look_together();
@@ -202,6 +206,7 @@ private:
     std::mutex floor_mutex_;
     Resumes floor_waiters_; ///< whose floor has come, until the rest of the burst is known
     std::atomic<std::size_t> parked_{0};
+    std::atomic<std::int64_t> scopes_{0};
     Counter woken_, passed_on_, floor_looks_, park_refused_;
 };
 

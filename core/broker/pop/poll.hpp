@@ -24,7 +24,7 @@ struct PopContext {
     const std::shared_ptr<metrics::Activity> activity =
         metrics::Activity::or_own(options.activity, clock);
     PendingProbe probe{store, clock, options.wait, activity->pop};
-    StarvationGuard guard{store, ticker, clock, options.starvation_limit, options.warn};
+    StarvationGuard guard{store, parking, ticker, clock, options.starvation_limit, options.warn};
     SeededGroups seeded{clock};
     QueueConfigs configs{};
     Uuid7 ids{};

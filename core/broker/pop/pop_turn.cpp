@@ -67,13 +67,13 @@ void PopTurn::looked(const LookOutcome& outcome) {
     if (outcome.hold_until) {
         hold(*outcome.hold_until, outcome.need);
     } else {
-        park(outcome.next_due);
+        park(outcome.next_due, outcome.source_idle);
     }
 }
 
-void PopTurn::park(SteadyTime next_due) {
+void PopTurn::park(SteadyTime next_due, bool source_idle) {
     held_.store(false);
-    if (!parking_.park(*place_, shared_from_this(), next_due)) {
+    if (!parking_.park(*place_, shared_from_this(), next_due, source_idle)) {
         resume(); // something happened during the look; through the queue, so that stacks stay flat
         return;
     }

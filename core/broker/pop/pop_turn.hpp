@@ -21,7 +21,8 @@ struct LookOutcome {
     /// Something is there that was not taken, since more may come until then (MW-1), or the
     /// source is loading. Only the latter holds a pop that does not wait.
     std::optional<SteadyTime> hold_until;
-    std::uint64_t need = 0; ///< with hold_until: how much is wanted
+    std::uint64_t need = 0;   ///< with hold_until: how much is wanted
+    bool source_idle = false; ///< see Parking::park()
 };
 
 /// One pop's way through its scope: ticket, look, answer or park, until something was taken, the
@@ -58,7 +59,7 @@ private:
     void look() override;
     void begin_look(bool again);
     void looked(const LookOutcome& outcome);
-    void park(SteadyTime next_due);
+    void park(SteadyTime next_due, bool source_idle);
     void hold(SteadyTime until, std::uint64_t need);
     void hold_over();
     void expire();

@@ -106,7 +106,7 @@ private:
             break;
         case ReadyState::nothing:
             state_->fill.end(context_.clock.now());
-            source_exhausted(ready.next_due);
+            source_exhausted(ready);
             break;
         }
     }
@@ -140,7 +140,7 @@ private:
             wait_for_source();
         } else if (selection_->pick() == plugin::Pick::none || selection_->names().empty()) {
             selection_.reset();
-            source_exhausted(source_->peek(scope()).next_due);
+            source_exhausted(source_->peek(scope()));
         } else {
             auto args = claim_args(source_waited_for_window());
             args.backlog = source_->wants_backlog();
@@ -170,7 +170,7 @@ private:
         } else if (request_.wait) {
             end_empty();
         } else {
-            source_exhausted(source_->peek(scope()).next_due);
+            source_exhausted(source_->peek(scope()));
         }
     }
 
@@ -197,7 +197,7 @@ private:
 
     /// Without a mesh, the source learns of a push to another broker only at its next reseed. A pop
     /// that does not wait therefore asks the database now and then.
-    void source_exhausted(SteadyTime next_due) {
+    void source_exhausted(const plugin::Readiness& ready) {
         if (known_pending_) {
             scan();
         } else if (state_->watch && state_->watch->source_distrusted()) {
@@ -208,7 +208,7 @@ private:
             serving_->count_probe();
             if_pending([this] { scan(PopArgs::Scan::recent); }, /*recent_only=*/true);
         } else {
-            end({.next_due = next_due});
+            end({.next_due = ready.next_due, .source_idle = ready.state == ReadyState::nothing});
         }
     }
 

@@ -33,7 +33,7 @@ std::vector<std::string> GroupWatch::take_overdue(std::size_t count, bool source
     return take_last(overdue_, count);
 }
 
-void GroupWatch::record(AuditPage page) {
+bool GroupWatch::record(AuditPage page) {
     std::vector<std::string> overdue;
     std::vector<std::int64_t> fingerprints;
     for (auto& row : page.claimable) {
@@ -52,11 +52,13 @@ void GroupWatch::record(AuditPage page) {
     }
     const std::lock_guard lock(mutex_);
     overdue_ = std::move(overdue);
+    return !overdue_.empty();
 }
 
-StarvationGuard::StarvationGuard(Store& store, Ticker& ticker, const Clock& clock,
+StarvationGuard::StarvationGuard(Store& store, Parking& parking, Ticker& ticker, const Clock& clock,
                                  Nanoseconds limit, Warn warn)
-    : store_(store), ticker_(ticker), clock_(clock), interval_(limit / 2), warn_(std::move(warn)) {}
+    : store_(store), parking_(parking), ticker_(ticker), clock_(clock), interval_(limit / 2),
+      warn_(std::move(warn)) {}
 
 std::shared_ptr<GroupWatch> StarvationGuard::watch(const std::string& tenant,
                                                    const std::string& queue,
@@ -117,7 +119,11 @@ void StarvationGuard::audit(Watches remaining) {
                   remaining = std::move(remaining)](Result<std::vector<AuditPage>> pages) mutable {
                      // After an error, the next audit compares with the last successful one.
                      for (std::size_t i = 0; pages && i < batch.size(); ++i) {
-                         batch[i]->record(std::move(pages->at(i)));
+                         const auto& query = batch[i]->query_;
+                         if (batch[i]->record(std::move(pages->at(i)))) {
+                             parking_.wake_wildcards(queue_key(query.tenant, query.queue),
+                                                     query.group, 1);
+                         }
                      }
                      audit(std::move(remaining));
                  });

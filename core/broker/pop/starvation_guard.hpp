@@ -5,6 +5,7 @@
 // and the group's pops claim it without the source.
 #pragma once
 #include "base/workers.hpp"
+#include "broker/pop/parking.hpp"
 #include "ports/store.hpp"
 
 #include <atomic>
@@ -33,7 +34,8 @@ public:
 
 private:
     friend class StarvationGuard;
-    void record(AuditPage page);
+    /// @return whether a partition is overdue
+    bool record(AuditPage page);
 
     // Only one audit runs at a time, so these need no lock.
     AuditQuery query_;
@@ -56,7 +58,8 @@ public:
     using Warn = std::function<void(const std::string&)>;
 
     /// @param limit zero turns the guard off
-    StarvationGuard(Store& store, Ticker& ticker, const Clock& clock, Nanoseconds limit, Warn warn);
+    StarvationGuard(Store& store, Parking& parking, Ticker& ticker, const Clock& clock,
+                    Nanoseconds limit, Warn warn);
 
     /// The group is audited while the result is held, and once more. Null if the guard is off.
     std::shared_ptr<GroupWatch> watch(const std::string& tenant, const std::string& queue,
@@ -78,6 +81,7 @@ private:
     void audit(Watches remaining);
 
     Store& store_;
+    Parking& parking_;
     Ticker& ticker_;
     const Clock& clock_;
     const Nanoseconds interval_;

@@ -8,9 +8,9 @@ function(broken_waiting name source from to)
 endfunction()
 
 broken_waiting(ticket_after_the_look broker/pop/pop_turn.cpp
-  "if (!parking_.park(*place_, shared_from_this(), next_due)) {"
+  "if (!parking_.park(*place_, shared_from_this(), next_due, source_idle)) {"
   "parking_.ticket(*place_);
-    if (!parking_.park(*place_, shared_from_this(), next_due)) {")
+    if (!parking_.park(*place_, shared_from_this(), next_due, source_idle)) {")
 broken_waiting(park_ignores_the_ticket broker/pop/parking.cpp
   "closed() || scope.version != place.ticket_" "closed()")
 broken_waiting(hold_ignores_the_ticket broker/pop/parking.cpp

@@ -332,6 +332,27 @@ TEST_F(PopTest, TheFloorLooksAtEachParkedScopeWithinASecondForever) {
     EXPECT_LE(probes, 40) << "and not more often than the backoff says";
 }
 
+TEST_F(PopTest, IdleGroupsShareABoundedNumberOfPolls) {
+    store_.on_pop_wildcard = [](const PopArgs&, const auto& done) { done(PopResult{}); };
+    for (int i = 0; i < 2'000; ++i) {
+        auto wanted = waiting();
+        wanted.group = std::to_string(i);
+        start(wanted);
+    }
+    const auto polls_in = [&](int seconds) {
+        const auto before = parking_.statistics().floor_looks;
+        for (int i = 0; i < seconds; ++i) {
+            ticker_.advance(1s);
+            run_all();
+        }
+        return parking_.statistics().floor_looks - before;
+    };
+    polls_in(1);
+    EXPECT_EQ(polls_in(20), 20u * 500);
+    pops_.close();
+    run_all();
+}
+
 TEST_F(PopTest, AnAbandonedPopIsNeverAnswered) {
     const auto call = start(waiting());
     call->abandon();
