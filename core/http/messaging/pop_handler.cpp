@@ -22,10 +22,15 @@ namespace {
 
 using Shape = broker::PopRequest::Shape;
 
-Reply nothing() {
-    Reply reply;
-    reply.status = 204;
+// A pop is a GET that changes state, so a cache must never replay its response.
+Reply uncached(std::string body, int status = 200) {
+    Reply reply = json_reply(std::move(body), status);
+    reply.headers.emplace_back("Cache-Control", "no-store");
     return reply;
+}
+
+Reply nothing() {
+    return uncached({}, 204);
 }
 
 // Pops are in maintenance. Who asked for the newest messages only is told so: to them 204 would
@@ -34,24 +39,13 @@ Reply paused(const broker::PopRequest& request) {
     if (!request.conflation.value_or(false)) {
         return nothing();
     }
-    Reply reply;
-    json::Writer(reply.body)
-        .begin_object()
-        .key("messages")
-        .begin_array()
-        .end_array()
-        .key("paused")
-        .boolean(true)
-        .key("conflation")
-        .boolean(true)
-        .end_object();
-    return reply;
+    return uncached(R"({"messages":[],"paused":true,"conflation":true})");
 }
 
 // An empty pop is 204, unless there is something to say of conflation: consumers that conflate take
 // an answer without it for a broker that cannot.
 Reply nothing(const broker::PopRequest& request, const broker::PopBatch& batch) {
-    return batch.conflates || batch.conflict ? json_reply(render_empty_pop(request, batch))
+    return batch.conflates || batch.conflict ? uncached(render_empty_pop(request, batch))
                                              : nothing();
 }
 
@@ -175,7 +169,7 @@ void answer(const std::shared_ptr<Call>& call, const std::shared_ptr<broker::Pop
         }
     }
     // Not the call: the exchange keeps this function, and the call keeps the exchange.
-    call->reply(json_reply(std::move(rendered->body)), [services = &services, request, batch] {
+    call->reply(uncached(std::move(rendered->body)), [services = &services, request, batch] {
         services->workers.post(
             [services, request, batch] { services->pop.undelivered(*request, *batch); });
     });

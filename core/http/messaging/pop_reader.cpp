@@ -1,9 +1,11 @@
 #include "http/messaging/pop_reader.hpp"
 
+#include "base/text.hpp"
 #include "http/parsing/request_names.hpp"
 #include "model/names.hpp"
 
 #include <algorithm>
+#include <limits>
 #include <string>
 
 namespace queen::http {
@@ -11,47 +13,35 @@ namespace {
 
 using std::chrono::milliseconds;
 
-constexpr std::string_view kPartitionsAllowed = "a whole number from 1 to 1000";
-static_assert(kMaxPartitions == 1'000);
-
-// A number that must lie in [min, max]; the fallback when it is not given.
-Result<std::int32_t> bounded(const Query& query, std::string_view name, std::int32_t fallback,
-                             std::int32_t min, std::int32_t max) {
-    const std::string allowed =
-        "a whole number from " + std::to_string(min) + " to " + std::to_string(max);
-    const auto value = query.integer(name, allowed);
-    if (!value) {
-        return fail(value.error());
+// Clients report a rejected pop as an empty one, so a number out of range is not an error.
+Result<std::optional<std::int32_t>> clamped(const Query& query, std::string_view name,
+                                            std::int32_t min, std::int32_t max) {
+    const auto text = query.text(name);
+    if (!text) {
+        return fail(text.error());
     }
-    if (!*value) {
-        return fallback;
+    if (!*text) {
+        return std::nullopt;
     }
-    if (**value < min || **value > max) {
-        return fail(not_allowed(name, allowed, std::to_string(**value)));
+    const auto number = parse_int(**text);
+    if (!number) {
+        return fail(not_allowed(name, "a whole number", **text));
     }
-    return **value;
+    return static_cast<std::int32_t>(std::clamp<std::int64_t>(*number, min, max));
 }
 
 Result<void> read_numbers(const Query& query, const settings::Settings& settings,
                           broker::PopRequest& request) {
-    // A batch below 1 is 1 by contract, so its lower bound is that of the type.
-    const auto batch = query.integer("batch", "a whole number from 1 to 10000");
-    if (!batch) {
-        return fail(batch.error());
+    const auto batch = clamped(query, "batch", 1, kMaxBatch);
+    const auto partitions = clamped(query, "partitions", 1, kMaxPartitions);
+    const auto lease = clamped(query, "leaseSeconds", 0, kMaxLeaseSeconds);
+    const auto timeout = clamped(query, "timeout", 0, std::numeric_limits<std::int32_t>::max());
+    for (const auto* number : {&batch, &partitions, &lease, &timeout}) {
+        if (!*number) {
+            return fail(number->error());
+        }
     }
-    request.batch =
-        std::max(batch->value_or(static_cast<std::int32_t>(settings.pop.default_batch)), 1);
-    if (request.batch > kMaxBatch) {
-        return fail(
-            not_allowed("batch", "a whole number from 1 to 10000", std::to_string(request.batch)));
-    }
-    const auto partitions = query.integer("partitions", kPartitionsAllowed);
-    if (!partitions) {
-        return fail(partitions.error());
-    }
-    if (*partitions && (**partitions < 1 || **partitions > kMaxPartitions)) {
-        return fail(not_allowed("partitions", kPartitionsAllowed, std::to_string(**partitions)));
-    }
+    request.batch = batch->value_or(static_cast<std::int32_t>(settings.pop.default_batch));
     // Of a group that conflates each message comes from another partition.
     request.partitions = partitions->value_or(
         request.conflation.value_or(false) ? std::min(request.batch, broker::kMostChosenPartitions)
@@ -61,16 +51,7 @@ Result<void> read_numbers(const Query& query, const settings::Settings& settings
             .batch = !*batch,
             .partitions = !*partitions && request.shape != broker::PopRequest::Shape::pinned};
     }
-    const auto lease = bounded(query, "leaseSeconds", 0, 0, kMaxLeaseSeconds);
-    if (!lease) {
-        return fail(lease.error());
-    }
-    request.lease_seconds = *lease;
-    const auto timeout =
-        query.integer("timeout", "a whole number of milliseconds, at most 2147483647");
-    if (!timeout) {
-        return fail(timeout.error());
-    }
+    request.lease_seconds = lease->value_or(0);
     request.timeout = *timeout ? milliseconds{**timeout} : settings.pop.default_timeout;
     request.timeout = std::min(request.timeout, settings.limits.max_wait);
     return {};

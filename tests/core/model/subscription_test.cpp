@@ -21,6 +21,14 @@ TEST(SubscriptionTest, NothingSaidIsTheFallback) {
     EXPECT_EQ(subscription("", "", Mode::fresh).mode, Mode::fresh);
 }
 
+TEST(SubscriptionTest, WordsIgnoreCaseAndSurroundingSpace) {
+    for (const std::string_view mode : {"ALL", " all", "from_beginning", "From_Beginning\n"}) {
+        EXPECT_EQ(subscription(mode, "", Mode::fresh).mode, Mode::all) << mode;
+    }
+    EXPECT_EQ(subscription("New ", "").mode, Mode::fresh);
+    EXPECT_EQ(subscription(" ", " NOW").mode, Mode::fresh);
+}
+
 // POP-3
 TEST(SubscriptionTest, NewHasFourSpellings) {
     for (const std::string_view mode : {"new", "new-only", "new_only", "newonly"}) {
@@ -50,8 +58,7 @@ TEST(SubscriptionTest, ATimeWinsOverTheMode) {
 
 // K19: what cannot be read is an error; it is never taken as "everything".
 TEST(SubscriptionTest, UnreadableWordsAreErrorsThatNameTheField) {
-    for (const std::string_view mode :
-         {"New", "NEW", "ALL", "latest", "earliest", "new ", " all", "from", "0", "now"}) {
+    for (const std::string_view mode : {"latest", "earliest", "n ew", "from", "0", "now"}) {
         const auto parsed = parse_subscription(mode, "", Mode::all);
         ASSERT_FALSE(parsed.has_value()) << mode;
         EXPECT_EQ(parsed.error().code, Errc::invalid_argument);
@@ -59,8 +66,8 @@ TEST(SubscriptionTest, UnreadableWordsAreErrorsThatNameTheField) {
         EXPECT_FALSE(parse_subscription(mode, "2026-01-31T09:30:00Z", Mode::all).has_value());
     }
     for (const std::string_view from :
-         {"yesterday", "NOW", "Now", "all", "new", "1769851800000", "0", " ",
-          "2026-13-01T00:00:00Z", "2026-01-31T25:00:00Z", "10000-01-01T00:00:00Z"}) {
+         {"yesterday", "all", "new", "1769851800000", "0", " ", "2026-13-01T00:00:00Z",
+          "2026-01-31T25:00:00Z", "10000-01-01T00:00:00Z"}) {
         for (const std::string_view mode : {"", "all", "new"}) {
             const auto parsed = parse_subscription(mode, from, Mode::all);
             ASSERT_FALSE(parsed.has_value()) << from;

@@ -204,11 +204,20 @@ TEST_F(PopContract, AWaitingPopIsAnsweredByAPush) {
     }
 }
 
+TEST_F(PopContract, ResponsesForbidCaching) {
+    push(queue(), "p", {"1"});
+    for (const int status : {200, 204}) {
+        const auto popped = get(pop_path(queue(), "autoAck=true"));
+        EXPECT_EQ(popped.status(), status);
+        EXPECT_EQ(popped.response().header("Cache-Control"), "no-store");
+    }
+}
+
 TEST_F(PopContract, MalformedParametersAreRefusedByName) {
     for (const std::string query :
-         {"batch=x", "batch=", "batch=1.5", "partitions=0", "partitions=1001", "autoAck=yes",
-          "wait=1", "timeout=soon", "leaseSeconds=-1", "leaseSeconds=x", "subscriptionMode=newest",
-          "subscriptionFrom=yesterday", "consumerGroup=..", "conflation=maybe"}) {
+         {"batch=x", "batch=", "batch=1.5", "partitions=x", "autoAck=yes", "wait=1", "timeout=soon",
+          "leaseSeconds=x", "subscriptionMode=newest", "subscriptionFrom=yesterday",
+          "consumerGroup=..", "conflation=maybe"}) {
         const auto answer = get(pop_path(queue(), query));
         EXPECT_EQ(answer.status(), 400) << query << " " << testing::PrintToString(answer);
         EXPECT_THAT(answer.at("error"), HasSubstr(query.substr(0, query.find('='))));

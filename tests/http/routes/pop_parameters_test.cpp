@@ -71,28 +71,25 @@ TEST_F(PopParameters, DefaultsComeFromTheSettings) {
     EXPECT_EQ(args("?consumerGroup=g&subscriptionMode=all").sub_mode, "all");
 }
 
-TEST_F(PopParameters, ABatchBelowOneIsOne) {
-    EXPECT_EQ(args("?batch=0").budget, 1);
-    EXPECT_EQ(args("?batch=-5").budget, 1);
+TEST_F(PopParameters, NumbersOutOfRangeAreClamped) {
+    const PopArgs low = args("?batch=-5&partitions=0&leaseSeconds=-1");
+    EXPECT_EQ(low.budget, 1);
+    EXPECT_EQ(low.max_partitions, 1);
+    EXPECT_EQ(low.lease_seconds, 0);
+    const PopArgs high =
+        args("?batch=9007199254740991&partitions=1001&leaseSeconds=604801&timeout=2147483648");
+    EXPECT_EQ(high.budget, 10'000);
+    EXPECT_EQ(high.max_partitions, 1'000);
+    EXPECT_EQ(high.lease_seconds, 604'800);
 }
 
-TEST_F(PopParameters, MalformedOrOutOfBoundsIsRefusedByNameWithWhatIsAllowed) {
-    EXPECT_EQ(refusal("batch=abc"), "batch must be a whole number from 1 to 10000, got \"abc\"");
-    EXPECT_EQ(refusal("batch=10001"),
-              "batch must be a whole number from 1 to 10000, got \"10001\"");
-    for (const char* value : {"", "1.5", "1e3", "0x10", "%201", "1%20", "%2B1", "+1", "2147483648",
-                              "-2147483649", "99999999999999999999", "true", "null", "%C2%B2"}) {
-        EXPECT_THAT(refusal(std::string("batch=") + value), HasSubstr("batch must be")) << value;
-        EXPECT_THAT(refusal(std::string("timeout=") + value), HasSubstr("timeout must be"))
-            << value;
-    }
-    for (const char* value : {"0", "-1", "1001", "x", ""}) {
-        EXPECT_THAT(refusal(std::string("partitions=") + value),
-                    HasSubstr("partitions must be a whole number from 1 to 1000"));
-    }
-    for (const char* value : {"-1", "604801", "x", ""}) {
-        EXPECT_THAT(refusal(std::string("leaseSeconds=") + value),
-                    HasSubstr("leaseSeconds must be a whole number from 0 to 604800"));
+TEST_F(PopParameters, MalformedValuesAreRejectedByName) {
+    for (const std::string name : {"batch", "partitions", "leaseSeconds", "timeout"}) {
+        for (const char* value : {"", "1.5", "1e3", "0x10", "%201", "1%20", "%2B1", "+1",
+                                  "99999999999999999999", "true", "null", "%C2%B2"}) {
+            EXPECT_THAT(refusal(name + "=" + value), HasSubstr(name + " must be a whole number"))
+                << value;
+        }
     }
     for (const char* name : {"wait", "autoAck", "conflation", "autopilot"}) {
         for (const char* value : {"", "1", "0", "yes", "True", "FALSE", "true%20"}) {
@@ -104,8 +101,7 @@ TEST_F(PopParameters, MalformedOrOutOfBoundsIsRefusedByNameWithWhatIsAllowed) {
 }
 
 TEST_F(PopParameters, ABadValueIsEchoedEscapedAndCut) {
-    EXPECT_EQ(refusal("batch=%22%0A"),
-              "batch must be a whole number from 1 to 10000, got \"\"\n\"");
+    EXPECT_EQ(refusal("batch=%22%0A"), "batch must be a whole number, got \"\"\n\"");
     const std::string cut = refusal("batch=" + std::string(63, 'x') + "%C3%A9");
     EXPECT_THAT(cut, HasSubstr(std::string(63, 'x') + "...\""));
 }
