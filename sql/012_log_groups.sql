@@ -310,9 +310,7 @@ $$;
 -- attempt counters start anew. Result: {error} and nothing moved, or {partitionsUpdated,
 -- partitionId (of one partition), waits}.
 --
--- A group that is nobody's is refused: a name mistyped must not make cursors that hold data back.
--- Known is who has a subscription to the queue or to labels that it has, or a cursor in it; queue
--- mode always is.
+-- The group need not exist yet. Its first pop registers it and keeps these cursors.
 --
 -- Plans: as for the claim, every step goes from the queue's partitions by primary key (F-54).
 -- Measured over 100,000 partitions with two segments each, on 2 busy cores: see docs/performance.md.
@@ -344,7 +342,7 @@ BEGIN
     WHERE q.tenant_id = p_tenant AND q.name = p_queue;
     IF FOUND THEN
         PERFORM pg_advisory_xact_lock(queen._group_lock(v_queue.id, p_group));
-        SELECT q.id, q.namespace, q.task, q.delayed_processing > 0 OR q.window_buffer > 0 AS waits
+        SELECT q.id, q.delayed_processing > 0 OR q.window_buffer > 0 AS waits
         INTO v_queue
         FROM queen.queues q WHERE q.id = v_queue.id FOR KEY SHARE;
     END IF;
@@ -360,13 +358,6 @@ BEGIN
         v_pids := ARRAY[v_pid];
     ELSE
         v_pids := ARRAY(SELECT p.id FROM queen.log_partitions p WHERE p.queue_id = v_queue.id);
-    END IF;
-    IF p_group <> '__QUEUE_MODE__' AND NOT queen._group_uses(v_queue.id, p_group)
-       AND NOT EXISTS (SELECT 1 FROM queen.consumer_groups_metadata m
-                       WHERE m.tenant_id = p_tenant AND m.consumer_group = p_group
-                         AND m.queue_id IS NULL AND m.namespace IN ('', v_queue.namespace)
-                         AND m.task IN ('', v_queue.task)) THEN
-        RETURN jsonb_build_object('error', 'Consumer group not found');
     END IF;
 
     -- The lock waits for a running retention step; else a pop could lease what that step deletes.

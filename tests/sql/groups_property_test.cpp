@@ -102,11 +102,6 @@ public:
         at->second = {.committed = lease.end, .worker = {}, .batch_end = -1, .until = 0};
         return true;
     }
-    bool known(const std::string& group) const {
-        return group == kQueueMode || records.contains(group) ||
-               std::any_of(cursors.begin(), cursors.end(),
-                           [&](const auto& c) { return c.first.second == group; });
-    }
     void seek(const std::string& partition, const std::string& group, std::optional<double> to) {
         const auto& of = partitions[partition];
         cursors[{partition, group}] = {.committed = to ? of.before(*to) : of.last(),
@@ -213,7 +208,6 @@ protected:
             const std::string partition = any(names);
             const std::string group = any(groups);
             const std::string worker = "w" + std::to_string(step);
-            const bool is_known = model.known(group);
             const std::string what = std::to_string(step) + "@" +
                                      std::to_string(static_cast<int>(model.now)) + " " + group +
                                      "/" + partition + " ";
@@ -297,7 +291,7 @@ protected:
                 const double to = some_time();
                 const std::string said = end ? seek_end(group) : seek(to, group);
                 log += what + "seek " + (end ? "end" : std::to_string(to)) + ": " + said + "\n";
-                if (!model.partitions.empty() && is_known) {
+                if (!model.partitions.empty()) {
                     for (const auto& [name, unused] : model.partitions) {
                         model.seek(name, group, end ? std::nullopt : std::optional(to));
                     }
@@ -308,7 +302,7 @@ protected:
                 const double to = some_time();
                 const std::string said = seek_partition(to, partition, group);
                 log += what + "seek of one " + std::to_string(to) + ": " + said + "\n";
-                if (stored && is_known) {
+                if (stored) {
                     model.seek(partition, group, to);
                 }
                 break;
@@ -389,8 +383,6 @@ TEST_F(GroupsProperty, EveryBrokenVariantIsFalsified) {
         {"_seek", "FROM unnest(v_new)", "FROM unnest(v_new[:0])"},
         // what retention took is sought
         {"_seek", "p.log_start - 1, p.last_offset)", "-1, p.last_offset)"},
-        // anybody's name makes cursors
-        {"_seek", "p_group <> '__QUEUE_MODE__'", "false"},
         // the scan goes on to look at what was written lately
         {"_seek", "DELETE FROM queen.consumer_watermarks w",
          "DELETE FROM queen.consumer_watermarks w USING (SELECT 1 WHERE false) f"},

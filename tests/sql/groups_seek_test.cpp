@@ -74,8 +74,6 @@ TEST_F(Seek, UnknownOnesAreRefusedAndNothingMoves) {
     EXPECT_EQ(seek_end("g", "bare"), "Queue not found or has no partitions");
     EXPECT_EQ(seek_partition_end("p", "g", "nope"), "Queue not found or has no partitions");
     EXPECT_EQ(seek_partition_end("nope"), "Partition not found");
-    EXPECT_EQ(seek_end("nobody"), "Consumer group not found");
-    EXPECT_EQ(seek_partition_end("p", "nobody"), "Consumer group not found");
     EXPECT_EQ(told(sql.one("select queen.log_seek_consumer_group_v1('g', 'q', false)")),
               "Must specify toEnd=true or a timestamp");
     EXPECT_EQ(told(sql.one("select queen.log_seek_consumer_group_v1('g', 'q', true, 'now')")),
@@ -84,28 +82,17 @@ TEST_F(Seek, UnknownOnesAreRefusedAndNothingMoves) {
                            {kOtherTenant})),
               "Queue not found or has no partitions");
     EXPECT_EQ(cursors(), "p=2 r=0");
-    EXPECT_EQ(cursors("nobody"), "");
     EXPECT_EQ(repairs(), "");
 }
 
-TEST_F(Seek, AGroupIsKnownByItsSubscriptionItsLabelsOrACursor) {
+TEST_F(Seek, PlacesAGroupBeforeItsFirstPop) {
     clock(1);
-    push("a.b", "p", {"x"});
-    push("a.b", "r", {"y"});
-    EXPECT_EQ(seek_end("g", "a.b"), "Consumer group not found");
-    pop({.queue = "a.b", .partition = "p", .budget = 1}); // a cursor and no subscription
-    EXPECT_EQ(seek_end("g", "a.b"), "moved 2");
-    wildcard({.queue = "a.b", .group = "w"});
-    EXPECT_EQ(seek_end("w", "a.b"), "moved 2");
-    // A discovery subscribed to labels before the queue was there.
-    sql.query("select queen.log_pop_discover_bin_v1('n', '', 'd', 1, 0, 'w')");
-    sql.query("select queen.log_pop_discover_bin_v1('m', '', 'e', 1, 0, 'w')");
-    configure("q", R"({"namespace": "n", "task": "t"})");
     push("q", "p", {"x"});
-    EXPECT_EQ(seek_end("e"), "Consumer group not found");
-    EXPECT_EQ(seek_end("d"), "moved 1");
-    EXPECT_EQ(cursors("d"), "p=0");
-    EXPECT_EQ(seek_end("__QUEUE_MODE__"), "moved 1") << "every queue has that";
+    clock(2);
+    EXPECT_EQ(seek_end("late"), "moved 1");
+    EXPECT_EQ(wildcard({.group = "late", .mode = "all"}), "");
+    EXPECT_EQ(seek(0, "early"), "moved 1");
+    EXPECT_NE(wildcard({.group = "early", .mode = "new"}), "");
 }
 
 TEST_F(Seek, CreatesTheCursorsThatAreMissing) {

@@ -168,7 +168,7 @@ TEST_F(GroupsOfTwoBrokers, K48_OnePartitionTheEndTheFutureAndTheUnknown) {
     EXPECT_EQ(seek(*a_, to("2000-01-01")).status, 200);
     EXPECT_EQ(seek(*b_, R"({"toEnd":true})").status, 200);
     nothing();
-    EXPECT_EQ(seek(*a_, to("2000-01-01"), "nobody").status, 404);
+    EXPECT_EQ(seek(*a_, to("2000-01-01"), "newcomer").status, 200);
     EXPECT_EQ(seek(*a_, to("2000-01-01"), "g", "nope").status, 404);
     EXPECT_EQ(
         a_->api.http.post("/api/v1/consumer-groups/g/queues/nope/seek", to("2000-01-01")).status,

@@ -101,8 +101,7 @@ TEST_F(PgGroupStoreTest, WhatASeekDoesNotFindIsNotFound) {
               "Queue not found or has no partitions");
     EXPECT_EQ(says({.tenant = kTenant, .queue = "q", .group = "g", .partition = "nope"}),
               "Partition not found");
-    EXPECT_EQ(says({.tenant = kTenant, .queue = "q", .group = "nobody", .partition = {}}),
-              "Consumer group not found");
+    EXPECT_EQ(says({.tenant = kTenant, .queue = "q", .group = "nobody", .partition = {}}), "moved");
     EXPECT_EQ(says({.tenant = kOtherTenant, .queue = "q", .group = "g", .partition = {}}),
               "Queue not found or has no partitions");
     EXPECT_EQ(seek({.tenant = "x", .queue = "q", .group = "g", .partition = {}}).error().code,
