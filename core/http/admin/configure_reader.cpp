@@ -241,7 +241,7 @@ read_configuration(std::string_view tenant, std::string_view body, bool merges, 
     if (!root["queue"].is(Kind::string)) {
         return refuse("queue must be a string");
     }
-    auto queue = read_queue(root["queue"].string());
+    auto queue = read_label("queue", root["queue"].string());
     if (!queue) {
         return refuse(queue.error());
     }

@@ -11,7 +11,7 @@ inline constexpr std::size_t kMaxConfigureBodyBytes = std::size_t{1} << 20;
 /// A checked configure request. `options_json` is what Admin::configure takes: `mode`, `namespace`,
 /// `task` and the options given; with merge a null stands for "back to the default".
 struct Configuration {
-    std::string queue;
+    std::string queue; ///< may be empty
     std::string options_json;
 };
 

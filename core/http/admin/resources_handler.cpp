@@ -115,6 +115,11 @@ void configure(const std::shared_ptr<Call>& call) {
         call->reply(refused(read.error()));
         return;
     }
+    if (read->queue.empty()) { // Queen MQ accepts this name, and its clients expect success
+        call->reply(json_reply(R"({"configured":true,"queue":"",)"
+                               R"("warning":"the queue name is empty, so nothing was stored"})"));
+        return;
+    }
     call->services().admin.configure(
         std::string(call->tenant()), std::move(read->queue), std::move(read->options_json),
         [call](Result<std::string> answer) {

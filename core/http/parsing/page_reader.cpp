@@ -77,7 +77,7 @@ Result<std::optional<std::string>> read_filter(const Query& query, std::string_v
 Result<Uuid> read_id(std::string_view field, std::string_view text) {
     const auto id = parse_uuid(text);
     if (!id) {
-        return fail(not_allowed(field, "a UUID", text));
+        return fail(Errc::not_found, not_allowed(field, "a UUID", text).message);
     }
     return *id;
 }

@@ -29,7 +29,7 @@ Result<PageQuery> read_page(const Query& query, std::int32_t default_limit);
 Result<std::optional<std::string>> read_filter(const Query& query, std::string_view name);
 
 /// An id in a path.
-/// @errors invalid_argument
+/// @errors not_found: no resource has an id that is not a UUID
 Result<Uuid> read_id(std::string_view field, std::string_view text);
 
 } // namespace queen::http

@@ -135,7 +135,6 @@ TEST_F(ConfigureContract, WhatIsNoConfigurationIsRefused) {
     const auto none = post("/api/v1/configure", "{}");
     EXPECT_EQ(none.status(), 400);
     EXPECT_EQ(none.at("error"), "queue is required");
-    EXPECT_EQ(post("/api/v1/configure", R"({"queue":""})").status(), 400);
     const auto mode = configure(R"("mode":"append")");
     EXPECT_EQ(mode.status(), 400);
     EXPECT_THAT(mode.at("error"),

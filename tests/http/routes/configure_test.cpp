@@ -40,6 +40,14 @@ TEST_F(ConfigureRoute, WhatTheSdkSendsIsAReplace) {
     EXPECT_EQ(api.store.configured.at(0).queue, "q");
 }
 
+TEST_F(ConfigureRoute, AnEmptyNameSucceedsWithAWarningAndStoresNothing) {
+    const auto reply = api.ask("POST", "/api/v1/configure", R"({"queue":"","namespace":"n"})");
+    EXPECT_EQ(reply.status, 200);
+    EXPECT_EQ(at(reply.body, "configured"), "true");
+    EXPECT_THAT(at(reply.body, "warning"), StartsWith("the queue name is empty"));
+    EXPECT_TRUE(api.store.configured.empty());
+}
+
 TEST_F(ConfigureRoute, TheStoresAnswerIsPassedOnUnchanged) {
     api.store.configure_answer = R"({"configured":true, "options":{"leaseTime":5}})";
     EXPECT_EQ(api.ask("POST", "/api/v1/configure", R"({"queue":"q"})").body,

@@ -67,10 +67,10 @@ TEST(LettersRoutes, WhatCannotBeReadIs400AndTouchesNoStore) {
         EXPECT_EQ(at(reply.body, "code"), "bad_request");
         EXPECT_EQ(api.ask("GET", "/api/v1/messages?" + bad).status, 400) << bad;
     }
-    EXPECT_EQ(api.ask("POST", "/api/v1/dlq/7/replay").status, 400);
-    EXPECT_EQ(api.ask("GET", "/api/v1/messages/p/t").status, 400);
-    EXPECT_EQ(api.ask("DELETE", "/api/v1/messages/p/t").status, 400);
-    EXPECT_EQ(api.ask("POST", "/api/v1/messages/p/t/retry").status, 400);
+    EXPECT_EQ(api.ask("POST", "/api/v1/dlq/7/replay").status, 404);
+    EXPECT_EQ(api.ask("GET", "/api/v1/messages/p/t").status, 404);
+    EXPECT_EQ(api.ask("DELETE", "/api/v1/messages/p/t").status, 404);
+    EXPECT_EQ(api.ask("POST", "/api/v1/messages/p/t/retry").status, 404);
     EXPECT_EQ(api.ask("GET", "/api/v1/messages/" + std::string(kPartitionId) + "/a%00b").status,
               400);
     EXPECT_THAT(api.ask("GET", "/api/v1/messages?status=done").body,

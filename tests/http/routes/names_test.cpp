@@ -158,7 +158,7 @@ constexpr const char* kFrom = R"({"subscriptionTimestamp":"2026-11-03"})";
 
 void expect_queue(const std::string& name, const Verdict& expected) {
     EXPECT_EQ(queue_by_push(name), expected);
-    EXPECT_EQ(queue_by_configure(name), expected);
+    EXPECT_EQ(queue_by_configure(name), (name.empty() ? Verdict{0, ""} : expected));
     EXPECT_EQ(queue_by_pop(name), expected);
     EXPECT_EQ(queue_by_pinned_pop(name), expected);
     EXPECT_EQ(queue_by_detail(name), expected);
