@@ -452,7 +452,7 @@ END $$;
 
 -- @
 -- Whether a partition may go: made and last written before p_cutoff, nothing of it is left (no
--- segment, no dead letter), no id of it is inside the dedup window, nobody holds a lease, and no
+-- segment, dead letter or stream state), no id of it is in the dedup window, nobody holds a lease, no
 -- cursor was made, leased or left to expire since the cutoff (RT-13). A lease that ran out long ago
 -- keeps nothing. A named group that is not registered with the queue keeps the partitions it read:
 -- it only ever popped by partition name, and where it would begin in a partition made anew is
@@ -472,6 +472,7 @@ LANGUAGE sql STABLE AS $$
                OR p.newest_at < queen._clock() - make_interval(secs => q.dedup_window_seconds))
           AND NOT EXISTS (SELECT 1 FROM queen.log_segments s WHERE s.partition_id = p.id)
           AND NOT EXISTS (SELECT 1 FROM queen.log_dlq d WHERE d.partition_id = p.id)
+          AND NOT EXISTS (SELECT 1 FROM queen.stream_state t WHERE t.partition_id = p.id)
           AND NOT EXISTS (
               SELECT 1 FROM queen.log_consumers c
               WHERE c.partition_id = p.id

@@ -127,6 +127,7 @@ Result<void> BrokerApp::Parts::open_database(const std::stop_token& stop) {
     retention_store = std::make_unique<store::PgRetentionStore>(*asker);
     group_store = std::make_unique<store::PgGroupStore>(*asker);
     transaction_store = std::make_unique<store::PgTransactionStore>(*asker);
+    stream_store = std::make_unique<store::PgStreamStore>(*asker);
     timer_store = std::make_unique<store::PgTimerStore>(*asker);
     kv_store =
         std::make_unique<store::PgKvStore>(*asker, clock, settings.database.statement_timeout);

@@ -27,6 +27,7 @@
 #include "broker/stats/cluster_figures.hpp"
 #include "broker/stats/figure_reads.hpp"
 #include "broker/stats/statistics.hpp"
+#include "broker/streams/streams.hpp"
 #include "broker/timers/timer_firing.hpp"
 #include "broker/timers/timers.hpp"
 #include "http/routing/router.hpp"
@@ -40,6 +41,7 @@
 #include "store/pg/pg_message_store.hpp"
 #include "store/pg/pg_retention_store.hpp"
 #include "store/pg/pg_store.hpp"
+#include "store/pg/pg_stream_store.hpp"
 #include "store/pg/pg_system_store.hpp"
 #include "store/pg/pg_task_store.hpp"
 #include "store/pg/pg_timer_store.hpp"
@@ -97,6 +99,7 @@ struct BrokerApp::Parts {
     std::unique_ptr<store::PgRetentionStore> retention_store;
     std::unique_ptr<store::PgGroupStore> group_store;
     std::unique_ptr<store::PgTransactionStore> transaction_store;
+    std::unique_ptr<store::PgStreamStore> stream_store;
     std::unique_ptr<store::PgTimerStore> timer_store;
     std::unique_ptr<store::PgKvStore> kv_store;
     std::unique_ptr<store::PgFormStore> form_store;
@@ -122,6 +125,7 @@ struct BrokerApp::Parts {
     std::unique_ptr<broker::AckRegistry> ack_registry; ///< null when switched off
     std::unique_ptr<broker::Acks> acks;
     std::unique_ptr<broker::Transactions> transactions;
+    std::unique_ptr<broker::Streams> streams;
     std::shared_ptr<plugin::TimerDriver> timer_driver; ///< null: timers wait
     std::shared_ptr<broker::TimerFiring> timer_firing; ///< likewise
     std::unique_ptr<broker::Timers> timers;

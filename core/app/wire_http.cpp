@@ -71,6 +71,7 @@ void BrokerApp::Parts::make_routes() {
         .acks = *acks,
         .transactions = *transactions,
         .timers = *timers,
+        .streams = streams.get(),
         .admin = *admin,
         .readiness = *readiness,
         .statistics = *statistics,

@@ -84,6 +84,7 @@ void BrokerApp::Parts::make_transactions_and_timers() {
                                       .encryption = encryption,
                                       .scheduled = wake_driver},
         dedup.get(), ack_registry.get());
+    streams = std::make_unique<broker::Streams>(*stream_store, *transactions, clock, wait);
     timers = std::make_unique<broker::Timers>(
         *timer_store, *form_store, clock,
         broker::Timers::Options{.wait = wait,

@@ -47,6 +47,7 @@ queen_library(broker
     stats/cluster_figures.cpp
     stats/figure_reads.cpp
     stats/statistics.cpp
+    streams/streams.cpp
     timers/timer_firing.cpp
     timers/timer_hand_back.cpp
     timers/timer_outcome.cpp

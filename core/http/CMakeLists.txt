@@ -19,6 +19,7 @@ queen_library(http
     messaging/ack_handler.cpp
     messaging/ack_reader.cpp
     messaging/lease_handler.cpp
+    parsing/body_object.cpp
     parsing/page_reader.cpp
     routing/access.cpp
     routing/body_decoder.cpp
@@ -47,6 +48,8 @@ queen_library(http
     parsing/request_names.cpp
     routing/route_table.cpp
     routing/router.cpp
+    streams/stream_reader.cpp
+    streams/streams_handler.cpp
     system/system_handler.cpp
   DEPENDS queen::auth queen::broker queen::spool queen::model queen::base
   PRIVATE_DEPENDS Poco::Foundation ZLIB::ZLIB)

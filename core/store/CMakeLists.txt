@@ -31,6 +31,7 @@ queen_library(store
     pg/pg_retention_store.cpp
     pg/pg_store.cpp
     pg/pg_store_admin.cpp
+    pg/pg_stream_store.cpp
     pg/pg_system_store.cpp
     pg/pg_task_store.cpp
     pg/pg_timer_store.cpp

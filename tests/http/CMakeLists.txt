@@ -1,4 +1,5 @@
 add_subdirectory(server)
 add_subdirectory(routes)
+add_subdirectory(streams)
 add_subdirectory(broker)
 add_subdirectory(conformance)

@@ -89,6 +89,11 @@ TEST_F(Cleanup, WhatKeepsAPartition) {
         {"insert into queen.log_dlq (queue_id, partition_id, consumer_group, \"offset\") select "
          "queue_id, id, 'g', 0 from queen.log_partitions",
          "a dead letter"},
+        {"with q as (insert into queen.stream_queries (tenant_id, name, source_queue, config_hash) "
+         "select tenant_id, 's', name, 'h' from queen.queues returning id) "
+         "insert into queen.stream_state select p.id, q.id, 'k', '1', null, 'epoch' "
+         "from queen.log_partitions p, q",
+         "stream state"},
         {"update queen.log_consumers set batch_end = 0, worker_id = 'w', lease_expires_at = "
          "queen._clock() + interval '1 s'",
          "a live lease"},

@@ -91,7 +91,7 @@ struct Transactions::Job : std::enable_shared_from_this<Transactions::Job> {
         }
         if (!strange.empty()) {
             refuse(Verdict::rejected_ack, "QTXN: " + listed(strange));
-        } else if (request.pushes.empty() && request.acks.empty() &&
+        } else if (!request.commit && request.pushes.empty() && request.acks.empty() &&
                    request.required_leases.empty() && request.timers.empty() &&
                    request.kv.empty()) {
             finish();
@@ -126,10 +126,13 @@ struct Transactions::Job : std::enable_shared_from_this<Transactions::Job> {
         call.producer_sub = request.producer_sub;
         call.letters = letters;
         call.no_further_letters = !letters_complete;
-        owner.store_.transact(owner.clock_.now() + owner.options_.wait, std::move(call),
-                              [self = shared_from_this()](const Result<Outcome>& outcome) {
-                                  self->answered(outcome);
-                              });
+        const auto deadline = owner.clock_.now() + owner.options_.wait;
+        auto next = std::bind_front(&Job::answered, shared_from_this());
+        if (request.commit) {
+            request.commit(deadline, std::move(call), std::move(next));
+        } else {
+            owner.store_.transact(deadline, std::move(call), std::move(next));
+        }
     }
 
     void answered(const Result<Outcome>& outcome) {
@@ -351,12 +354,12 @@ struct Transactions::Job : std::enable_shared_from_this<Transactions::Job> {
                 ++figures.acks[word];
                 owner.activity_->ack.by_result[word].add();
             }
+            owner.activity_->ack.messages.add(settled.acks.size());
             owner.activity_->ack.dead_letters.add(settled.filed.size());
             owner.activity_->ack.dropped.add(settled.dropped_items.size());
         }
         owner.activity_->push.messages.add(messages);
         owner.activity_->push.duplicates.add(request.pushes.size() - messages);
-        owner.activity_->ack.messages.add(request.acks.size());
         for (const auto& [queue, figures] : by_queue) {
             owner.activity_->queues.add(queue, figures);
         }

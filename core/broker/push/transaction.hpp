@@ -30,6 +30,9 @@ struct TransactionRequest {
     std::string producer_sub{};              ///< of the token it came with; empty: none (PUSH-6)
     std::vector<TimerOp> timers{};           ///< as TimerStore::apply() takes them
     std::vector<KvOp> kv{};
+    /// If set, replaces TransactionStore::transact(), so that the caller can commit its own changes
+    /// in the same database transaction.
+    std::function<void(SteadyTime, TransactionCall, Done<TransactionOutcome>)> commit{};
 };
 
 struct TransactionResult {

@@ -29,6 +29,10 @@
 #include <utility>
 #include <vector>
 
+namespace queen::broker {
+class Streams;
+}
+
 namespace queen::spool {
 class Spool;
 }
@@ -42,6 +46,7 @@ struct Services {
     broker::Acks& acks;
     broker::Transactions& transactions;
     broker::Timers& timers;
+    broker::Streams* streams = nullptr;
     broker::Admin& admin;
     broker::Readiness& readiness;
     broker::Statistics& statistics;

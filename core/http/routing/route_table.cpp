@@ -14,7 +14,6 @@ constexpr std::string_view kPositions = "positions of consumer groups";
 constexpr std::string_view kStatistics = "statistics and dashboards";
 constexpr std::string_view kSystem = "maintenance and system switches";
 constexpr std::string_view kTraces = "traces";
-constexpr std::string_view kStreams = "streams";
 constexpr std::string_view kEphemeral = "ephemeral queues";
 constexpr std::string_view kFetch = "reading the log by offset";
 constexpr std::string_view kMesh = "hints over HTTP (use a mesh plugin)";
@@ -111,9 +110,9 @@ constexpr Route kRoutes[] = {
     {"POST", "/api/v1/resources/kv/list", kv::list_keys, {}},
     {"POST", "/api/v1/locks", kv::locks, {}},
 
-    {"POST", "/streams/v1/queries", nullptr, kStreams},
-    {"POST", "/streams/v1/state/get", nullptr, kStreams},
-    {"POST", "/streams/v1/cycle", nullptr, kStreams},
+    {"POST", "/streams/v1/queries", register_stream_query, {}},
+    {"POST", "/streams/v1/state/get", get_stream_state, {}},
+    {"POST", "/streams/v1/cycle", commit_stream_cycle, {}},
 
     {"POST", "/api/v1/fetch", nullptr, kFetch},
     {"POST", "/api/v1/partitions/changed", nullptr, kFetch},

@@ -18,6 +18,7 @@ struct Learnt {
     std::string queue, partition, partition_id, transaction_id, message_id, lease_id, dead;
     std::string name_space, task; ///< of the queue
     std::string partitions;       ///< how many the tenant has
+    std::string stream_id;
 };
 
 /// How each route is asked with the ids of somebody else. `:queue` and the other names of a pattern
@@ -56,6 +57,12 @@ const std::map<std::string, Probe>& probes() {
         {"POST /api/v1/transaction",
          {"", R"({"operations":[{"type":"ack","transactionId":"$txn","partitionId":"$pid",)"
               R"("consumerGroup":"g","status":"completed"}],"requiredLeases":["$lease"]})"}},
+        {"POST /streams/v1/queries",
+         {"", R"({"name":"$queue","source_queue":"q","config_hash":"new","reset":true})"}},
+        {"POST /streams/v1/state/get", {"", R"({"query_id":"$stream","partition_id":"$pid"})"}},
+        {"POST /streams/v1/cycle",
+         {"", R"({"query_id":"$stream","partition_id":"$pid",)"
+              R"("state_ops":[{"type":"delete","key":"k"}]})"}},
         {"GET /api/v1/messages", {}},
         {"GET /api/v1/messages/:partitionId/:transactionId", {}},
         {"DELETE /api/v1/messages/:partitionId/:transactionId", {}},
@@ -117,6 +124,7 @@ std::string filled(std::string text, const Learnt& learnt) {
                                       {"$txn", learnt.transaction_id},
                                       {"$namespace", learnt.name_space},
                                       {"$task", learnt.task},
+                                      {"$stream", learnt.stream_id},
                                       {"$count", learnt.partitions},
                                       {"$lease", learnt.lease_id}}) {
         for (std::size_t at = 0; (at = text.find(name, at)) != std::string::npos;) {
@@ -169,7 +177,7 @@ std::string rows_of(SqlSession& sql, const std::string& tenant) {
                    {tenant});
     out += sql.one("select array_agg(k order by version) from queen.kv k where tenant_id = $1",
                    {tenant});
-    for (const std::string table : {"log_segments", "log_consumers", "log_txns"}) {
+    for (const std::string table : {"log_segments", "log_consumers", "log_txns", "stream_state"}) {
         out += sql.one("select coalesce(string_agg(t::text, E'\\n' order by t::text), '') from "
                        "queen." +
                            table +
@@ -208,6 +216,10 @@ protected:
         learnt.transaction_id = held.messages.at(0).transaction_id;
         learnt.message_id = held.messages.at(0).id;
         learnt.lease_id = held.lease_id;
+        learnt.stream_id = session.one(
+            "insert into queen.stream_state select $3, query_id, 'k', '\"sesame\"', null, now() "
+            "from queen.stream_register_v1($1, $2, $2, '', 'old', false) returning query_id",
+            {kOne, queue, learnt.partition_id});
         // A dead letter, as a route that makes one would leave it.
         learnt.dead = session.one(
             "insert into queen.log_dlq (queue_id, partition_id, consumer_group, \"offset\", "
@@ -304,6 +316,11 @@ TEST_F(TenantsTest, TEN3_IdsOfAnotherTenantAreUnknownIds) {
                 HasSubstr(R"("success":false,"renewed":0)"));
     EXPECT_THAT(told("POST", "/api/v1/transaction", probes().at("POST /api/v1/transaction").body),
                 HasSubstr(R"("reason":"rejected_ack")"));
+    const auto own_stream = session.one(
+        "select query_id from queen.stream_register_v1($1, 's', 'q', '', 'h', false)", {kTwo});
+    EXPECT_THAT(told("POST", "/streams/v1/cycle",
+                     R"({"query_id":")" + own_stream + R"(","partition_id":"$pid"})"),
+                HasSubstr("partition not found"));
     EXPECT_THAT(told("GET", message), testing::StartsWith("404 "));
     EXPECT_THAT(told("DELETE", message), testing::StartsWith("404 "));
     EXPECT_THAT(told("POST", message + "/retry"), testing::StartsWith("404 "));

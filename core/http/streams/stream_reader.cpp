@@ -1,0 +1,168 @@
+#include "http/streams/stream_reader.hpp"
+
+#include "base/text.hpp"
+#include "http/messaging/ack_fields.hpp"
+#include "http/messaging/ack_reader.hpp"
+#include "http/messaging/push_reader.hpp"
+#include "http/parsing/body_object.hpp"
+#include "http/parsing/request_names.hpp"
+#include "model/names.hpp"
+
+#include <algorithm>
+#include <cmath>
+#include <limits>
+
+namespace queen::http {
+namespace {
+
+/// A key and two UUIDs must fit into PostgreSQL's index entry of 2,704 bytes.
+constexpr std::size_t kMaxKeyBytes = 2600;
+constexpr std::size_t kMaxElements = kMaxPushItems;
+
+/// Unlike names, keys may contain control characters: the clients use them as separators.
+Result<std::string> read_key(const std::string& name, const BodyField& field) {
+    if (!field.is_string || field.text.find('\0') != std::string::npos) {
+        return fail(Errc::invalid_argument, name + " must be a string without NUL");
+    }
+    if (field.text.size() > kMaxKeyBytes) {
+        return fail(Errc::too_large, name + " exceeds " + std::to_string(kMaxKeyBytes) + " bytes");
+    }
+    return field.text;
+}
+
+std::optional<std::int64_t> whole_millis(std::optional<double> time) {
+    constexpr double kLimit = 9e18; // within int64
+    if (!time) {
+        return std::nullopt;
+    }
+    return static_cast<std::int64_t>(std::clamp(*time, -kLimit, kLimit));
+}
+
+std::string read_name(BodyObject& object, std::string_view field) {
+    auto name = object.required(field);
+    object.check(check_name(field, name));
+    return name;
+}
+
+Result<void> add_state_op(std::string_view json, StreamCycle& cycle) {
+    BodyObject op(json, {"type", "key", "value"});
+    const auto type = op.required("type");
+    auto& change = cycle.changes[op.check(read_key("key", op["key"]))];
+    if (type == "upsert") {
+        const auto value = op["value"].given ? op["value"].bytes : "null";
+        const auto window_end = BodyObject(value, {"windowEnd"}).number("windowEnd");
+        change = StateValue{std::string(value), whole_millis(window_end)};
+    } else if (type == "delete") {
+        change.reset();
+    } else {
+        op.reject(R"(type must be "upsert" or "delete")");
+    }
+    return op.finish();
+}
+
+Result<void> add_push(std::string_view json, broker::TransactionRequest& transaction) {
+    BodyObject fields(
+        json, {"queue", "partition", "payload", "data", "transactionId", "messageId", "traceId"});
+    broker::PushItem& item = transaction.pushes.emplace_back();
+    item.queue = read_name(fields, "queue");
+    item.partition = fields.check(read_partition(fields.string("partition")));
+    fields.check(check_fit(transaction.tenant, item.queue, {}, item.partition));
+    item.transaction_id = fields.string("transactionId");
+    if (!item.transaction_id.empty()) {
+        fields.check(check_transaction_id("transactionId", item.transaction_id));
+    }
+    if (fields["messageId"].given) {
+        item.message_id = fields.uuid("messageId");
+    }
+    item.trace_id = parse_uuid(fields["traceId"].text).value_or(Uuid{});
+    const auto payload = fields[fields["payload"].bytes.empty() ? "data" : "payload"].bytes;
+    item.payload = payload.empty() ? "{}" : payload;
+    return fields.finish();
+}
+
+Result<void> add_ack(std::string_view json, std::string group, CycleBody& body) {
+    BodyObject fields(json, {"transactionId", "leaseId", "status", "count", "error"});
+    broker::AckItem item;
+    item.partition_id = to_string(body.cycle.partition_id);
+    item.transaction_id = fields.required("transactionId");
+    item.lease_id = read_lease_id(fields.required("leaseId"));
+    if (fields["status"].given) {
+        fields.check(read_ack_status(fields.string("status"), item));
+    }
+    // Treating an unknown word as failed would store the output and redeliver the input.
+    if (!item.unknown_word.empty()) {
+        fields.reject(bad_ack_status().message);
+    }
+    if (const auto error = fields.string("error"); !error.empty()) {
+        const auto reason = json::Document::parse(fields["error"].bytes);
+        item.error = reason ? read_reason(reason->root()) : std::string();
+    }
+    const double count = fields.number("count").value_or(0);
+    if (count < 0 || count > std::numeric_limits<std::int32_t>::max() ||
+        count != std::floor(count)) {
+        fields.reject("count must be a whole number from 0 to 2147483647");
+    } else {
+        body.cycle.ack_count = static_cast<std::int32_t>(count);
+    }
+    body.transaction.acks.push_back({std::move(item), std::move(group)});
+    return fields.finish();
+}
+
+} // namespace
+
+Result<StreamQuery> read_stream_query(std::string_view tenant, std::string_view body) {
+    BodyObject root(body, {"name", "source_queue", "sink_queue", "config_hash", "reset"});
+    StreamQuery query;
+    query.tenant = tenant;
+    query.name = read_name(root, "name");
+    query.source_queue = read_name(root, "source_queue");
+    query.config_hash = read_name(root, "config_hash");
+    query.sink_queue = root.check(read_label("sink_queue", root.string("sink_queue")));
+    query.reset = root.boolean("reset", false);
+    return root.finish(std::move(query));
+}
+
+Result<StateFilter> read_state_filter(std::string_view tenant, std::string_view body) {
+    BodyObject root(body, {"query_id", "partition_id", "keys", "key_prefix", "ripe_at_or_before"});
+    StateFilter filter;
+    filter.tenant = tenant;
+    filter.query_id = root.uuid("query_id");
+    filter.partition_id = root.uuid("partition_id");
+    root.each("keys", kMaxElements, [&](const BodyField& element) {
+        return read_key("key", element).map([&](std::string key) {
+            filter.keys.push_back(std::move(key));
+        });
+    });
+    if (root["key_prefix"].given) {
+        filter.key_prefix = root.check(read_key("key_prefix", root["key_prefix"]));
+    }
+    filter.ripe_at = whole_millis(root.number("ripe_at_or_before"));
+    return root.finish(std::move(filter));
+}
+
+Result<CycleBody> read_cycle(std::string_view tenant, std::shared_ptr<const std::string> body) {
+    BodyObject root(*body, {"query_id", "partition_id", "consumer_group", "state_ops", "push_items",
+                            "ack", "release_lease"});
+    CycleBody read;
+    read.transaction.tenant = tenant;
+    read.transaction.hold = std::move(body);
+    read.cycle.query_id = root.uuid("query_id");
+    read.cycle.partition_id = root.uuid("partition_id");
+    read.cycle.release_lease = root.boolean("release_lease", true);
+    root.each("state_ops", kMaxElements, [&](const BodyField& op) {
+        ++read.state_ops;
+        return add_state_op(op.bytes, read.cycle);
+    });
+    root.each("push_items", kMaxElements,
+              [&](const BodyField& item) { return add_push(item.bytes, read.transaction); });
+    auto group = root.string("consumer_group").empty() ? std::string(kQueueModeGroup)
+                                                       : read_name(root, "consumer_group");
+    if (root["ack"].given) {
+        if (const auto ok = add_ack(root["ack"].bytes, std::move(group), read); !ok) {
+            root.reject("ack: " + ok.error().message, ok.error().code);
+        }
+    }
+    return root.finish(std::move(read));
+}
+
+} // namespace queen::http
