@@ -2,6 +2,9 @@
 --
 -- A cycle is one statement that calls stream_cycle_v1 and passes its result to log_transaction_v1.
 -- The state changes, the output messages and the ack therefore commit or roll back together.
+--
+-- A flush is a cycle without an ack that emits windows and only deletes state. Clients run it on a
+-- timer, concurrently with their batches and without a lease, so _flush_conflict protects it instead.
 
 CREATE TABLE IF NOT EXISTS queen.stream_queries (
     id           uuid PRIMARY KEY DEFAULT gen_random_uuid(),
@@ -27,6 +30,7 @@ CREATE TABLE IF NOT EXISTS queen.stream_state (
     value        json NOT NULL,
     window_end   bigint,
     updated_at   timestamptz NOT NULL,
+    flush_stale  boolean,  -- whether it changed since it was read as ripe; null before such a read
     PRIMARY KEY (partition_id, query_id, key)
 ) WITH (fillfactor = 50, vacuum_truncate = false);
 
@@ -61,6 +65,11 @@ BEGIN
 END $$;
 
 -- @
+-- Orders the reads and cycles of a query in a partition, so that none sees another half done.
+CREATE OR REPLACE FUNCTION queen._lock_stream(p_query uuid, p_pid uuid) RETURNS void
+LANGUAGE sql AS $$ SELECT pg_advisory_xact_lock(hashtextextended(p_query || '/' || p_pid, 46)) $$;
+
+-- @
 -- A query's state in one partition, as a JSON array in key order. The filters combine, and an empty
 -- or null filter matches every row. Returns no row for an unknown query, and null instead of an
 -- array of more than p_max_bytes.
@@ -68,11 +77,13 @@ CREATE OR REPLACE FUNCTION queen.stream_state_v1(
     p_tenant uuid, p_query uuid, p_pid uuid, p_keys text[], p_prefix text, p_ripe_at bigint,
     p_max_bytes bigint)
 RETURNS SETOF text
-LANGUAGE plpgsql STABLE
+LANGUAGE plpgsql
 -- A custom plan turns the keys or the prefix into an index condition.
 SET plan_cache_mode = force_custom_plan SET enable_seqscan = off SET jit = off AS $$
 DECLARE
+    v_key   text;
     v_row   text;
+    v_keys  text[] := '{}';
     v_rows  text[] := '{}';
     v_bytes bigint := 0;
 BEGIN
@@ -80,8 +91,10 @@ BEGIN
     IF NOT FOUND THEN
         RETURN;
     END IF;
-    FOR v_row IN
-        SELECT format('{"key":%s,"value":%s,"updated_at":"%s"}',
+    PERFORM queen._lock_stream(p_query, p_pid);
+    FOR v_key, v_row IN
+        SELECT s.key,
+               format('{"key":%s,"value":%s,"updated_at":"%s"}',
                       to_json(s.key), s.value, queen._iso(s.updated_at))
         FROM queen.stream_state s
         WHERE s.partition_id = p_pid AND s.query_id = p_query
@@ -96,7 +109,12 @@ BEGIN
             RETURN;
         END IF;
         v_rows := array_append(v_rows, v_row);
+        v_keys := array_append(v_keys, v_key);
     END LOOP;
+    IF p_ripe_at IS NOT NULL AND v_keys <> '{}' THEN
+        UPDATE queen.stream_state s SET flush_stale = false
+        WHERE s.partition_id = p_pid AND s.query_id = p_query AND s.key = ANY (v_keys);
+    END IF;
     RETURN NEXT '[' || array_to_string(v_rows, ',') || ']';
 END $$;
 
@@ -153,8 +171,27 @@ BEGIN
 END $$;
 
 -- @
+-- The reason why a flush of these keys would lose or repeat results, or null if it is safe.
+CREATE OR REPLACE FUNCTION queen._flush_conflict(p_query uuid, p_pid uuid, p_group text, p_keys text[])
+RETURNS text
+LANGUAGE sql AS $$
+    SELECT CASE
+        WHEN bool_or(s.key IS NULL) THEN 'a window was already flushed'
+        WHEN bool_or(s.flush_stale) THEN 'a window changed after it was read'
+        -- The lease holder may have read the windows, and would write them back.
+        WHEN EXISTS (SELECT FROM queen._cursor(p_pid, p_group) c
+                     WHERE c.worker_id <> '' AND c.lease_expires_at > queen._clock())
+            THEN 'a batch is being processed' END
+    FROM unnest(p_keys) AS k (key)
+    LEFT JOIN LATERAL (SELECT s.key, s.flush_stale FROM queen.stream_state s
+                       WHERE s.partition_id = p_pid AND s.query_id = p_query AND s.key = k.key
+                       OFFSET 0) s ON true
+$$;
+
+-- @
 -- Validates a cycle, applies its state changes and returns the ack arrays for log_transaction_v1,
 -- which checks the lease again under the cursor's lock. With `error` set, nothing was written.
+-- `skipped` then means that the cycle was a flush with a conflict.
 --
 -- p_keys, p_values and p_window_ends are the upserts, and the largest bigint means no window. Each
 -- key occurs once in p_keys and p_deletes together. A null p_worker means a cycle without an ack.
@@ -163,8 +200,8 @@ CREATE OR REPLACE FUNCTION queen.stream_cycle_v1(
     p_keys text[], p_values text[], p_window_ends bigint[], p_deletes text[],
     p_group text, p_worker text, p_hash bytea, p_status text, p_reason text, p_count integer,
     p_release boolean, p_has_output boolean,
-    OUT error text, OUT queue text, OUT acked integer, OUT pids uuid[], OUT groups text[],
-    OUT workers text[], OUT hashes bytea[], OUT statuses text[], OUT reasons text[])
+    OUT error text, OUT skipped boolean, OUT queue text, OUT acked integer, OUT pids uuid[],
+    OUT groups text[], OUT workers text[], OUT hashes bytea[], OUT statuses text[], OUT reasons text[])
 LANGUAGE plpgsql
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET jit = off AS $$
 DECLARE
@@ -179,7 +216,7 @@ BEGIN
         RETURN;
     END IF;
     -- A resent cycle waits here for the original, and then sees its changes.
-    PERFORM pg_advisory_xact_lock(hashtextextended(p_query || '/' || p_pid, 46));
+    PERFORM queen._lock_stream(p_query, p_pid);
     SELECT q.name INTO queue FROM queen.queues q
     WHERE q.id = (SELECT p.queue_id FROM queen.log_partitions p WHERE p.id = p_pid)
       AND q.tenant_id = p_tenant
@@ -206,32 +243,32 @@ BEGIN
                array_agg(CASE WHEN i = 1 THEN p_reason END ORDER BY i)
         INTO pids, groups, workers, reasons
         FROM generate_subscripts(hashes, 1) i;
-    ELSIF p_has_output AND EXISTS (
-        SELECT FROM unnest(p_deletes) AS d (key)
-        WHERE NOT EXISTS (SELECT FROM queen.stream_state s
-                          WHERE s.partition_id = p_pid AND s.query_id = p_query AND s.key = d.key
-                          OFFSET 0)) THEN
-        -- A flush has no lease. Only the missing state shows that its output was already stored.
-        error := 'the state to delete was already flushed';
-        RETURN;
+    ELSIF p_has_output AND p_keys = '{}' AND p_deletes <> '{}' THEN
+        error := queen._flush_conflict(p_query, p_pid, p_group, p_deletes);
+        skipped := error IS NOT NULL;
+        IF skipped THEN
+            RETURN;
+        END IF;
     END IF;
 
     FOREACH v_key IN ARRAY p_deletes LOOP
         DELETE FROM queen.stream_state s
         WHERE s.partition_id = p_pid AND s.query_id = p_query AND s.key = v_key;
     END LOOP;
-    INSERT INTO queen.stream_state (partition_id, query_id, key, value, window_end, updated_at)
+    INSERT INTO queen.stream_state AS s (partition_id, query_id, key, value, window_end, updated_at)
     SELECT p_pid, p_query, u.key, u.value::json, nullif(u.window_end, 9223372036854775807),
            queen._clock()
     FROM unnest(p_keys, p_values, p_window_ends) AS u (key, value, window_end)
     ON CONFLICT (partition_id, query_id, key) DO UPDATE
-    SET value = excluded.value, window_end = excluded.window_end, updated_at = excluded.updated_at;
+    SET value = excluded.value, window_end = excluded.window_end, updated_at = excluded.updated_at,
+        flush_stale = CASE WHEN s.flush_stale IS NOT NULL THEN true END;
 END $$;
 
 -- @
 SELECT queen._keep_only(ARRAY[
     'stream_register_v1(uuid, text, text, text, text, boolean)',
     'stream_state_v1(uuid, uuid, uuid, text[], text, bigint, bigint)',
+    '_lock_stream(uuid, uuid)', '_flush_conflict(uuid, uuid, text, text[])',
     '_leased_hashes(uuid, text, text)',
     '_stream_acks(bytea[], bytea, integer, text, boolean)',
     'stream_cycle_v1(uuid, uuid, uuid, text[], text[], bigint[], text[], text, text, bytea, text, '

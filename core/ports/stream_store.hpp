@@ -46,6 +46,7 @@ struct StateValue {
 struct StreamCycle {
     Uuid query_id;
     Uuid partition_id;
+    std::string group;
     std::map<std::string, std::optional<StateValue>> changes; ///< by key; nullopt deletes it
     std::int32_t ack_count = 0; ///< messages that the client processed; 0 if unknown
     bool release_lease = true;
@@ -56,6 +57,7 @@ struct CycleOutcome {
     TransactionOutcome transaction;
     std::string source_queue;
     std::string rejection; ///< set if the cycle was rejected before its transaction ran
+    bool skipped = false;  ///< the rejected cycle was a flush that conflicted with another cycle
 };
 
 /// @thread any

@@ -7,6 +7,7 @@ CycleResult result_of(TransactionResult transaction, const CycleOutcome& outcome
     CycleResult result{std::move(transaction), outcome.source_queue};
     if (!outcome.rejection.empty()) {
         result.transaction.error.message = outcome.rejection;
+        result.skipped = outcome.skipped;
     }
     if (const auto& settled = outcome.transaction.settled; !settled.empty()) {
         result.acked = settled.front().acks.size();

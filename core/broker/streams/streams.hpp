@@ -9,6 +9,7 @@ struct CycleResult {
     std::string source_queue;
     std::size_t acked = 0; ///< messages that the ack covered
     bool lease_released = false;
+    bool skipped = false; ///< a flush gave way to another cycle; the transaction's error says why
 };
 
 /// The broker's side of stream processing. The operators run in the client.

@@ -80,7 +80,7 @@ Result<void> add_push(std::string_view json, broker::TransactionRequest& transac
     return fields.finish();
 }
 
-Result<void> add_ack(std::string_view json, std::string group, CycleBody& body) {
+Result<void> add_ack(std::string_view json, CycleBody& body) {
     BodyObject fields(json, {"transactionId", "leaseId", "status", "count", "error"});
     broker::AckItem item;
     item.partition_id = to_string(body.cycle.partition_id);
@@ -104,7 +104,7 @@ Result<void> add_ack(std::string_view json, std::string group, CycleBody& body) 
     } else {
         body.cycle.ack_count = static_cast<std::int32_t>(count);
     }
-    body.transaction.acks.push_back({std::move(item), std::move(group)});
+    body.transaction.acks.push_back({std::move(item), body.cycle.group});
     return fields.finish();
 }
 
@@ -155,10 +155,10 @@ Result<CycleBody> read_cycle(std::string_view tenant, std::shared_ptr<const std:
     });
     root.each("push_items", kMaxElements,
               [&](const BodyField& item) { return add_push(item.bytes, read.transaction); });
-    auto group = root.string("consumer_group").empty() ? std::string(kQueueModeGroup)
-                                                       : read_name(root, "consumer_group");
+    read.cycle.group = root.string("consumer_group").empty() ? std::string(kQueueModeGroup)
+                                                             : read_name(root, "consumer_group");
     if (root["ack"].given) {
-        if (const auto ok = add_ack(root["ack"].bytes, std::move(group), read); !ok) {
+        if (const auto ok = add_ack(root["ack"].bytes, read); !ok) {
             root.reject("ack: " + ok.error().message, ok.error().code);
         }
     }

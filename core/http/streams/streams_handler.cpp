@@ -70,13 +70,13 @@ Reply cycle_reply(const CycleEcho& echo, const broker::CycleResult& result) {
     const bool committed = transaction.verdict == Verdict::committed;
     Reply reply;
     json::Writer out(reply.body);
-    out.begin_object().key("success").boolean(committed);
+    out.begin_object().key("success").boolean(committed || result.skipped);
     out.key("query_id").string(to_string(echo.query_id));
     out.key("partition_id").string(to_string(echo.partition_id));
     if (committed) {
         out.key("queueName").string(result.source_queue);
     } else {
-        out.key("error").string(transaction.error.message);
+        out.key(result.skipped ? "skipped" : "error").string(transaction.error.message);
     }
     out.key("state_ops_applied").integer(committed ? static_cast<std::int64_t>(echo.state_ops) : 0);
     write_push_results(out.key("push_results"), echo, transaction);

@@ -21,7 +21,7 @@ const Statement kState{"stream_state",
 
 const Statement kCycle{
     "stream_cycle",
-    "select c.error, c.queue, c.acked, r.t -> 'pushes', r.t -> 'acks' "
+    "select c.error, c.queue, c.acked, r.t -> 'pushes', r.t -> 'acks', c.skipped is true "
     "from queen.stream_cycle_v1($1::uuid, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, "
     "    cardinality($15) > 0) c "
     "left join lateral (select queen.log_transaction_v1("
@@ -49,13 +49,13 @@ void add_changes(Parameters& parameters, const StreamCycle& cycle) {
 
 void add_ack(Parameters& parameters, const TransactionCall& call) {
     if (call.acks.empty()) {
-        for (const auto type : {oid::kText, oid::kText, oid::kBytea, oid::kText, oid::kText}) {
+        for (const auto type : {oid::kText, oid::kBytea, oid::kText, oid::kText}) {
             parameters.null(type);
         }
         return;
     }
     const TransactionAck& ack = call.acks.front();
-    parameters.text(ack.group).text(ack.lease_id).bytea(ack.hash.view());
+    parameters.text(ack.lease_id).bytea(ack.hash.view());
     parameters.text(status_text(ack.status)).text(ack.reason);
 }
 
@@ -73,6 +73,7 @@ Result<Rows> run_cycle(Session& session, const StreamCycle& cycle, const Transac
     Parameters parameters;
     parameters.text(call.tenant).uuid(cycle.query_id).uuid(cycle.partition_id);
     add_changes(parameters, cycle);
+    parameters.text(cycle.group);
     add_ack(parameters, call);
     parameters.int4(cycle.ack_count).boolean(cycle.release_lease);
     segments->add_segments(parameters);
@@ -90,6 +91,7 @@ Result<CycleOutcome> decode_cycle(const Rows& rows, std::size_t segments) {
     if (!row.null(0)) {
         outcome.transaction.kind = TransactionOutcome::Kind::rejected;
         outcome.rejection = row.text(0);
+        outcome.skipped = row.boolean(5);
         return checked(row, std::move(outcome));
     }
     outcome.source_queue = row.text(1);

@@ -260,12 +260,36 @@ TEST_F(Streams, APartialCycleResentWhileItRunsCommitsOnce) {
     EXPECT_THAT(output(), ElementsAre("1"));
 }
 
-TEST_F(Streams, AResentFlushEmitsOnce) {
-    cycle(upsert("window", "7"));
-    const auto flush = emit("7") + R"(,"ack":null,"state_ops":[{"type":"delete","key":"window"}])";
-    EXPECT_THAT(cycle(flush), StartsWith(kCommitted));
-    EXPECT_THAT(cycle(flush), HasSubstr("already flushed"));
-    EXPECT_THAT(output(), ElementsAre("7"));
+TEST_F(Streams, AFlushGivesWayToBatchesAndEmitsOnce) {
+    const auto read_ripe = [&] {
+        EXPECT_THAT(keys(R"(,"ripe_at_or_before":5)"), ElementsAre("w"));
+    };
+    const auto flush = [&](const std::string& sum) {
+        const auto response = api().http.post(
+            kCycle, body(emit(sum) + R"(,"consumer_group":"g","ack":null,)"
+                                     R"("state_ops":[{"type":"delete","key":"w"}])"));
+        EXPECT_THAT(response.body, StartsWith(kCommitted));
+        return field(response, "skipped");
+    };
+    cycle(upsert("w", R"({"windowEnd":5,"sum":7})"));
+    read_ripe();
+    EXPECT_EQ(flush("7"), "a batch is being processed");
+    cycle(upsert("w", R"({"windowEnd":5,"sum":10})") + ack(batch[2], 3));
+    EXPECT_EQ(flush("7"), "a window changed after it was read");
+    read_ripe();
+    EXPECT_EQ(flush("10"), "");
+    EXPECT_EQ(flush("10"), "a window was already flushed");
+    EXPECT_THAT(output(), ElementsAre("10"));
+}
+
+TEST_F(Streams, AStateReadWaitsForARunningCycle) {
+    SqlSession holder(conninfo);
+    const Api writer = start_blocked(holder, upsert("k", "7") + ack(batch[2], 3));
+    Api reader = api();
+    reader.http.start("POST", kState, body(""));
+    sql.wait_for("count(*) > 0 from pg_stat_activity where wait_event = 'advisory'");
+    holder.script("commit");
+    EXPECT_THAT(reader.http.read().body, HasSubstr(R"("value":7)"));
 }
 
 TEST_F(Streams, ADuplicateResultRollsTheCycleBack) {
