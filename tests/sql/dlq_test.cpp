@@ -8,7 +8,6 @@ namespace queen::test {
 namespace {
 
 constexpr std::string_view kOther = "00000000-0000-0000-0000-000000000002";
-constexpr std::string_view kNobody = "00000000-0000-0000-0000-0000000000ff";
 
 class Dlq : public SqlTest {
 protected:
