@@ -2,6 +2,7 @@
 #include "base/counter.hpp"
 #include "base/histogram.hpp"
 #include "metrics/queue_table.hpp"
+#include "metrics/traffic.hpp"
 
 #include <array>
 #include <memory>
@@ -75,6 +76,14 @@ struct Activity {
     TransactionCounters transaction; ///< their messages count as those of pushes and acks
     TimerCounters timers;
     QueueTable queues;
+    TrafficTable traffic;
+
+    /// Counts a queue's messages for both the metrics and the time series.
+    void count(std::string_view tenant, std::string_view queue, const QueueFigures& messages,
+               const RequestCounts& requests = {}) {
+        queues.add(queue, messages);
+        traffic.add(tenant, queue, messages, requests);
+    }
 
     /// `given`, or one that nobody reads: those who count need not ask whether anybody does.
     static std::shared_ptr<Activity> or_own(std::shared_ptr<Activity> given, const Clock& clock) {

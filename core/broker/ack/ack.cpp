@@ -325,7 +325,9 @@ struct Acks::Job : std::enable_shared_from_this<Acks::Job> {
             acks.activity_->ack.dropped.add(outcome->dropped_items.size());
         }
         if (outcome && !outcome->queue.empty()) {
-            acks.activity_->queues.add(outcome->queue, figures);
+            acks.activity_->count(request.tenant, outcome->queue, figures,
+                                  {.acks = group.items.front() == 0 ? 1U : 0U,
+                                   .dead_letters = outcome->filed.size()});
         }
     }
 

@@ -548,6 +548,14 @@ Parking::Statistics Parking::statistics() const noexcept {
 }
 
 std::vector<std::pair<std::string, std::uint64_t>> Parking::parked_by_queue() const {
+    auto counts = parked_by_gate();
+    for (auto& [key, count] : counts) {
+        key.erase(0, key.find(kKeySeparator) + 1);
+    }
+    return counts;
+}
+
+std::vector<std::pair<std::string, std::uint64_t>> Parking::parked_by_gate() const {
     std::vector<std::pair<std::string, std::uint64_t>> out;
     for (const auto& shard : shards_) {
         const auto before = out.size();
@@ -555,7 +563,7 @@ std::vector<std::pair<std::string, std::uint64_t>> Parking::parked_by_queue() co
             const std::string_view key = entry.first;
             const auto queue = key.substr(key.find(kKeySeparator) + 1);
             if (entry.second->parked > 0 && !queue.empty()) {
-                out.emplace_back(queue, entry.second->parked);
+                out.emplace_back(key, entry.second->parked);
             }
         };
         visit_in_slices(

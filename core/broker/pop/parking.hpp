@@ -181,6 +181,8 @@ public:
     /// for all of it, and a gate that comes or goes meanwhile may be missing or counted twice.
     /// @thread any
     std::vector<std::pair<std::string, std::uint64_t>> parked_by_queue() const;
+    /// The same, keyed by queue_key(). @thread any
+    std::vector<std::pair<std::string, std::uint64_t>> parked_by_gate() const;
     /// Adds the tenants of whom somebody waits at a queue that is asked for; locks as above.
     /// @thread any
     void add_holders(QueueHolders& holders) const;

@@ -51,8 +51,9 @@ void count_delivered(const PopState& pop) {
             figures.lag_max = std::max(figures.lag_max, lag);
         }
         counters.messages.add(figures.pop_messages);
-        pop.context.activity->queues.add(
-            partition.queue.empty() ? pop.request.queue : partition.queue, figures);
+        pop.context.activity->count(
+            pop.request.tenant, partition.queue.empty() ? pop.request.queue : partition.queue,
+            figures, {.pops = &partition == pop.batch.partitions.data() ? 1U : 0U});
     }
 }
 
@@ -92,7 +93,7 @@ struct RunningPop final : PopCall, PopState {
         case PopTurn::End::empty:
             activity.pop.empty.add();
             if (request.shape != Shape::discovery) {
-                activity.queues.add(request.queue, {.pop_empty = 1});
+                activity.count(request.tenant, request.queue, {.pop_empty = 1});
             }
             respond(std::move(batch));
             break;

@@ -136,7 +136,7 @@ void PushJob::count() const {
     counters.duplicates.add(duplicates);
     counters.failed.add(failed);
     for (const auto& [queue, count] : stored) {
-        context_.activity.queues.add(queue, {.push_requests = 1, .push_messages = count});
+        context_.activity.count(tenant(), queue, {.push_requests = 1, .push_messages = count});
     }
 }
 

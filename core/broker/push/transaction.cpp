@@ -340,14 +340,15 @@ struct Transactions::Job : std::enable_shared_from_this<Transactions::Job> {
     }
 
     void count(const Outcome& outcome) const {
-        std::map<std::string_view, metrics::QueueFigures> by_queue;
+        std::map<std::string_view, metrics::TrafficTable::Counts> by_queue;
         std::uint64_t messages = 0;
         for (const auto& group : layout.groups) {
-            by_queue[group.queue].push_messages += group.items.size();
+            by_queue[group.queue].messages.push_messages += group.items.size();
             messages += group.items.size();
         }
         for (const auto& settled : outcome.settled) {
-            auto& figures = by_queue[settled.queue];
+            auto& [figures, requests] = by_queue[settled.queue];
+            requests.dead_letters += settled.filed.size();
             for (const auto i : settled.acks) {
                 const auto status = request.acks[i].item.status;
                 const auto word = static_cast<std::size_t>(ack_result(status));
@@ -360,8 +361,9 @@ struct Transactions::Job : std::enable_shared_from_this<Transactions::Job> {
         }
         owner.activity_->push.messages.add(messages);
         owner.activity_->push.duplicates.add(request.pushes.size() - messages);
-        for (const auto& [queue, figures] : by_queue) {
-            owner.activity_->queues.add(queue, figures);
+        for (auto& [queue, counts] : by_queue) {
+            counts.requests.transactions = 1;
+            owner.activity_->count(request.tenant, queue, counts.messages, counts.requests);
         }
     }
 

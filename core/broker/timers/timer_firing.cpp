@@ -213,7 +213,7 @@ void TimerFiring::fired(TimerCall call, Batch& batch, const Places& places,
             messages += arrival.frames;
         }
         activity_->push.messages.add(messages);
-        activity_->queues.add(queue.second, {.push_messages = messages});
+        activity_->count(queue.first, queue.second, {.push_messages = messages});
     }
     TimerAnswer answered;
     answered.results = results;
