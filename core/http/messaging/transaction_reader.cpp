@@ -78,6 +78,11 @@ public:
 
     /// After the whole document was read.
     Result<TransactionBody> take() {
+        if (has_positions_) { // ignoring them would report a commit that did not happen
+            return fail(
+                Errc::invalid_argument,
+                "positions cannot be set in a transaction; use acks, or store offsets with kv");
+        }
         if (!has_operations_ && kv_.empty() && !has_timers_) {
             return fail(Errc::invalid_argument, "transaction requires an operations array (or a "
                                                 "top-level kv/timers array)");
@@ -90,7 +95,7 @@ public:
 
 private:
     enum class Place { outside, root, operations, leases, timers, timer, operation, items, item };
-    enum class Root { ignored, operations, leases, kv, timers };
+    enum class Root { ignored, operations, leases, kv, timers, positions };
 
     std::string_view root_name() const noexcept {
         switch (root_) {
@@ -102,6 +107,8 @@ private:
             return "kv";
         case Root::timers:
             return "timers";
+        case Root::positions:
+            return "positions";
         case Root::ignored:
             break;
         }
@@ -123,6 +130,7 @@ private:
                     : name == "requiredLeases" ? Root::leases
                     : name == "kv"             ? Root::kv
                     : name == "timers"         ? Root::timers
+                    : name == "positions"      ? Root::positions
                                                : Root::ignored;
             break;
         case Place::operation:
@@ -209,6 +217,7 @@ private:
                 place_ = Place::leases;
                 return true;
             case Root::kv:
+            case Root::positions:
                 return skip(begin);
             case Root::timers:
                 timers.clear();
@@ -300,6 +309,7 @@ private:
             timers.clear();
             has_timers_ = false;
             break;
+        case Root::positions:
         case Root::ignored:
             break;
         }
@@ -334,6 +344,9 @@ private:
     void skipped(std::string_view bytes) override {
         if (place_ == Place::root && root_ == Root::kv) {
             kv_ = bytes;
+        }
+        if (place_ == Place::root && root_ == Root::positions) {
+            has_positions_ = bytes.find('{') != std::string_view::npos;
         }
         if (place_ == Place::timer) {
             timers.value(bytes, Scalar::other, {});
@@ -474,6 +487,7 @@ private:
     Operation operation_;
     std::string_view kv_;
     bool has_timers_ = false;
+    bool has_positions_ = false;
     std::vector<std::string> leases_;
     TransactionBody body_of_;
 };
