@@ -227,6 +227,24 @@ spool:
   # Size at which the spool rejects pushes with status 429. [1KiB to 1TiB]
   max_size: 1GiB
 
+analytics:
+  # Record this broker's traffic for the time series of the analytics routes.
+  # Environment: QUEEN_ANALYTICS
+  enabled: true
+  # Interval at which the current minute is updated in the database. [100ms to 1m]
+  interval: 15s
+  # How long the time series are kept. [5m to 365d]
+  retention: 7d
+  # Number of rows above which the oldest minutes are deleted. Each broker stores one row per minute
+  # and active queue. [1 to 1000000000]
+  max_rows: 2000000
+
+traces:
+  # How long message traces are kept. [1m to 365d]
+  retention: 7d
+  # Number of traces above which the oldest are deleted. [1 to 1000000000]
+  max_rows: 1000000
+
 encryption:
   # Key for the payloads of encrypted queues: 64 hex digits (256 bits), or file:PATH.
   # Environment: QUEEN_ENCRYPTION_KEY

@@ -21,6 +21,7 @@ queen_library(app
     reload_requests.cpp
     stop_signal.cpp
     wire_admin.cpp
+    wire_analytics.cpp
     wire_http.cpp
     wire_messaging.cpp
   DEPENDS queen::base queen::settings queen::pluginhost queen::broker queen::broker_maintenance queen::metrics queen::spool queen::store Threads::Threads

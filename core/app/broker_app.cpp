@@ -101,6 +101,9 @@ void BrokerApp::stop(std::chrono::milliseconds grace) {
     if (parts.cluster_counts && grace.count() > 0) {
         stop_and_wait(grace, [&](auto over) { parts.cluster_counts->stop(std::move(over)); });
     }
+    if (parts.recorder) {
+        stop_and_wait(grace, [&](auto over) { parts.recorder->stop(std::move(over)); });
+    }
     if (parts.executor) {
         parts.executor->stop(grace);
     }

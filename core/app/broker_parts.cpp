@@ -283,6 +283,7 @@ Result<void> BrokerApp::Parts::open_network(const std::stop_token&) {
     make_pop_and_ack();
     make_transactions_and_timers();
     make_admin();
+    make_analytics();
     open_system();
     open_mesh();
     make_metrics();
@@ -300,6 +301,9 @@ Result<void> BrokerApp::Parts::open_network(const std::stop_token&) {
     front = std::move(*listening);
     metrics->start();
     cluster_counts->start();
+    if (recorder) {
+        recorder->start();
+    }
     repairs->start();
     front->start();
     if (auto started = start_meshes(); !started) {

@@ -9,6 +9,7 @@
 #include "broker/admin/admin.hpp"
 #include "broker/admin/groups.hpp"
 #include "broker/admin/message_browser.hpp"
+#include "broker/analytics/recorder.hpp"
 #include "broker/candidates/counted_source.hpp"
 #include "broker/cluster/announce.hpp"
 #include "broker/cluster/meshes.hpp"
@@ -16,6 +17,7 @@
 #include "broker/cluster/peer_hints.hpp"
 #include "broker/cluster/repairs.hpp"
 #include "broker/cluster/switches.hpp"
+#include "broker/fetch/fetcher.hpp"
 #include "broker/maintenance/retention.hpp"
 #include "broker/maintenance/scheduler.hpp"
 #include "broker/pop/parking.hpp"
@@ -33,6 +35,8 @@
 #include "http/routing/router.hpp"
 #include "http/server/front.hpp"
 #include "pluginhost/plugin_host.hpp"
+#include "ports/tenant_store.hpp"
+#include "ports/trace_store.hpp"
 #include "spool/spool.hpp"
 #include "store/kv/pg_kv_store.hpp"
 #include "store/pg/pg_form_store.hpp"
@@ -74,6 +78,7 @@ struct BrokerApp::Parts {
     void make_pop_and_ack();
     void make_transactions_and_timers();
     void make_admin();
+    void make_analytics();
     void make_metrics();
     void make_routes();
     void open_system();
@@ -145,6 +150,12 @@ struct BrokerApp::Parts {
     std::unique_ptr<broker::FigureReads> browsing; ///< lists of messages and of dead letters
     std::unique_ptr<broker::DeadLetters> letters;
     std::unique_ptr<broker::MessageBrowser> messages;
+    std::unique_ptr<FetchStore> fetch_store;
+    std::unique_ptr<broker::Fetcher> fetcher;
+    std::unique_ptr<TenantStore> tenant_store;
+    std::unique_ptr<TraceStore> trace_store;
+    std::unique_ptr<AnalyticsStore> analytics_store;
+    std::unique_ptr<broker::AnalyticsRecorder> recorder; ///< null when switched off
     std::unique_ptr<BrokerMetrics> metrics;
     std::unique_ptr<http::Routes> routes;
     std::unique_ptr<http::Front> front;

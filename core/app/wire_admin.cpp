@@ -1,5 +1,7 @@
 // Constructs the parts behind the administration routes.
 #include "app/broker_parts.hpp"
+#include "store/fetch/pg_fetch_store.hpp"
+#include "store/tenants/pg_tenant_store.hpp"
 
 #include <Poco/Logger.h>
 
@@ -47,6 +49,14 @@ void BrokerApp::Parts::make_admin() {
                                      .encryption = encryption});
     messages = std::make_unique<broker::MessageBrowser>(*message_store, *letter_store, *browsing,
                                                         clock, cipher.get());
+    const store::StatementRunner runner(*asker, Lane::admin, clock, wait);
+    tenant_store = store::make_tenant_store(runner);
+    fetch_store = store::make_fetch_store(runner);
+    fetcher = std::make_unique<broker::Fetcher>(
+        *fetch_store, *parking, *executor, *ticker, clock,
+        broker::Fetcher::Options{.max_bytes = settings.limits.answer_bytes,
+                                 .max_parked = static_cast<std::size_t>(settings.limits.parked),
+                                 .cipher = cipher.get()});
 }
 
 } // namespace queen::app

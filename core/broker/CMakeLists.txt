@@ -11,6 +11,8 @@ queen_library(broker
     admin/message_view.cpp
     admin/page_cursor.cpp
     admin/readiness.cpp
+    analytics/recorder.cpp
+    analytics/sample.cpp
     candidates/counted_source.cpp
     candidates/reseed.cpp
     candidates/selection.cpp
@@ -21,6 +23,8 @@ queen_library(broker
     cluster/peer_hints.cpp
     cluster/repairs.cpp
     cluster/switches.cpp
+    fetch/fetch_response.cpp
+    fetch/fetcher.cpp
     pop/discovery_poll.cpp
     pop/fill_wait.cpp
     pop/parking.cpp
@@ -48,6 +52,7 @@ queen_library(broker
     stats/figure_reads.cpp
     stats/statistics.cpp
     streams/streams.cpp
+    tenants/delete_tenant.cpp
     timers/timer_firing.cpp
     timers/timer_hand_back.cpp
     timers/timer_outcome.cpp

@@ -11,6 +11,9 @@ queen_library(http
     admin/groups_handler.cpp
     admin/groups_reader.cpp
     admin/messages_handler.cpp
+    analytics/analytics_handler.cpp
+    fetch/fetch_handler.cpp
+    fetch/fetch_reader.cpp
     kv/fields.cpp
     kv/kv_handler.cpp
     kv/kv_reader.cpp
@@ -51,6 +54,8 @@ queen_library(http
     streams/stream_reader.cpp
     streams/streams_handler.cpp
     system/system_handler.cpp
+    tenants/tenant_handler.cpp
+    traces/traces_handler.cpp
   DEPENDS queen::auth queen::broker queen::spool queen::model queen::base
   PRIVATE_DEPENDS Poco::Foundation ZLIB::ZLIB)
 

@@ -7,6 +7,7 @@ configure_file(builtin.cpp.in "${CMAKE_CURRENT_BINARY_DIR}/builtin.cpp" @ONLY)
 queen_library(settings
   SOURCES
     address.cpp
+    analytics_options.cpp
     changes.cpp
     connection.cpp
     document.cpp

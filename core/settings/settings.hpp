@@ -64,6 +64,18 @@ struct SpoolSettings {
     std::int64_t max_bytes = 0;
 };
 
+struct AnalyticsSettings {
+    bool enabled = false;
+    std::chrono::milliseconds interval{0};
+    std::chrono::milliseconds retention{0};
+    std::int64_t max_rows = 0;
+};
+
+struct TraceSettings {
+    std::chrono::milliseconds retention{0};
+    std::int64_t max_rows = 0;
+};
+
 struct GroupSettings {
     std::chrono::milliseconds repair_interval{5'000};
 };
@@ -155,6 +167,8 @@ struct Settings {
     SystemSettings system;
     TimerSettings timers;
     SpoolSettings spool;
+    AnalyticsSettings analytics;
+    TraceSettings traces;
     MaintenanceSettings maintenance;
     bool configure_merges = false; ///< compat.configure_default: merge
     EncryptionSettings encryption;

@@ -1,5 +1,6 @@
 #include "settings/table.hpp"
 
+#include "settings/analytics_options.hpp"
 #include "settings/plugin_options.hpp"
 #include "settings/security_options.hpp"
 #include "settings/spool_options.hpp"
@@ -556,6 +557,7 @@ std::span<const Option> options() {
         all.insert(all.end(), plugin_options().begin(), plugin_options().end());
         all.insert(all.end(), timer_options().begin(), timer_options().end());
         all.insert(all.end(), spool_options().begin(), spool_options().end());
+        all.insert(all.end(), analytics_options().begin(), analytics_options().end());
         all.insert(all.end(), security_options().begin(), security_options().end());
         return all;
     }();

@@ -19,6 +19,8 @@ add_custom_command(
 
 queen_library(store
   SOURCES
+    analytics/pg_analytics_store.cpp
+    fetch/pg_fetch_store.cpp
     kv/kv_codec.cpp
     kv/pg_kv_store.cpp
     pg/answers.cpp
@@ -52,6 +54,8 @@ queen_library(store
     pool/statements.cpp
     schema/installer.cpp
     schema/sql_script.cpp
+    tenants/pg_tenant_store.cpp
+    traces/pg_trace_store.cpp
     "${queen_sql_source}"
   DEPENDS queen::ports queen::model
   PRIVATE_DEPENDS Poco::DataPostgreSQL PostgreSQL::PostgreSQL)

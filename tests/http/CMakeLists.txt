@@ -1,5 +1,6 @@
 add_subdirectory(server)
 add_subdirectory(routes)
 add_subdirectory(streams)
+add_subdirectory(analytics)
 add_subdirectory(broker)
 add_subdirectory(conformance)

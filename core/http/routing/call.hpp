@@ -24,14 +24,23 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <stdexcept>
 #include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
 
+namespace queen {
+class AnalyticsStore;
+class FetchStore;
+class TenantStore;
+class TraceStore;
+} // namespace queen
+
 namespace queen::broker {
+class Fetcher;
 class Streams;
-}
+} // namespace queen::broker
 
 namespace queen::spool {
 class Spool;
@@ -54,6 +63,11 @@ struct Services {
     broker::Groups& groups;
     broker::DeadLetters& letters;
     broker::MessageBrowser& messages;
+    broker::Fetcher* fetcher = nullptr;
+    FetchStore* offsets = nullptr;
+    AnalyticsStore* analytics = nullptr;
+    TraceStore* traces = nullptr;
+    TenantStore* tenants = nullptr;
     Workers& workers;
     const settings::Settings& settings;
     std::string version;
@@ -77,6 +91,16 @@ struct Services {
     /// Checks tokens; null: authentication is off.
     const auth::Verifier* verifier = nullptr;
 };
+
+/// A service that the broker always has but a test may leave out. Call::guard turns the exception
+/// into status 500.
+template <class Service>
+Service& required(Service* service) {
+    if (service == nullptr) {
+        throw std::logic_error("the route's service is missing");
+    }
+    return *service;
+}
 
 /// One request on its way through a route: owes the answer, gives it at most once.
 class Call : public std::enable_shared_from_this<Call> {

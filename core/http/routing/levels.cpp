@@ -42,6 +42,8 @@ constexpr Line kLines[] = {
     {"GET", "/api/v1/timers", Level::read_only},
     {"GET", "/api/v1/ephemeral/queues", Level::read_only},
     {"POST", "/api/v1/fetch", Level::read_only},
+    {"POST", "/api/v1/partitions/changed", Level::read_only},
+    {"POST", "/api/v1/consumer-groups/positions", Level::read_only},
     {"POST", "/streams/v1/state/get", Level::read_only},
 
     {"POST", "/api/v1/push", Level::write_only},

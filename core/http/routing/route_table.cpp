@@ -10,12 +10,8 @@ namespace queen::http {
 namespace {
 
 // What later routes wait for, as an answer names it.
-constexpr std::string_view kPositions = "positions of consumer groups";
-constexpr std::string_view kStatistics = "statistics and dashboards";
 constexpr std::string_view kSystem = "maintenance and system switches";
-constexpr std::string_view kTraces = "traces";
 constexpr std::string_view kEphemeral = "ephemeral queues";
-constexpr std::string_view kFetch = "reading the log by offset";
 constexpr std::string_view kMesh = "hints over HTTP (use a mesh plugin)";
 constexpr std::string_view kConnectors = "connectors";
 constexpr std::string_view kReplication = "built-in replication (use PostgreSQL replication)";
@@ -62,7 +58,7 @@ constexpr Route kRoutes[] = {
 
     {"GET", "/api/v1/consumer-groups", list_groups, {}},
     {"GET", "/api/v1/consumer-groups/lagging", lagging_groups, {}},
-    {"POST", "/api/v1/consumer-groups/positions", nullptr, kPositions},
+    {"POST", "/api/v1/consumer-groups/positions", group_positions, {}},
     {"GET", "/api/v1/consumer-groups/:group", group_detail, {}},
     {"DELETE", "/api/v1/consumer-groups/:group", delete_group, {}},
     {"DELETE", "/api/v1/consumer-groups/:group/queues/:queue", delete_group_in_queue, {}},
@@ -81,12 +77,12 @@ constexpr Route kRoutes[] = {
     {"POST", "/api/v1/system/kv-timers", set_kv_timers, {}},
 
     {"POST", "/api/v1/stats/refresh", refresh_statistics, {}},
-    {"GET", "/api/v1/status", nullptr, kStatistics},
-    {"GET", "/api/v1/status/queues", nullptr, kStatistics},
-    {"GET", "/api/v1/status/queues/:queue", nullptr, kStatistics},
-    {"GET", "/api/v1/status/analytics", nullptr, kStatistics},
+    {"GET", "/api/v1/status", status_summary, {}},
+    {"GET", "/api/v1/status/queues", status_queues, {}},
+    {"GET", "/api/v1/status/queues/:queue", status_queue, {}},
+    {"GET", "/api/v1/status/analytics", status_pushes, {}},
     {"GET", "/api/v1/status/buffers", spool_status, {}},
-    {"GET", "/api/v1/analytics/:view", nullptr, kStatistics},
+    {"GET", "/api/v1/analytics/:view", analytics_view, {}},
 
     {"GET", "/api/v1/system/maintenance", get_maintenance, {}},
     {"POST", "/api/v1/system/maintenance", set_maintenance, {}},
@@ -97,10 +93,10 @@ constexpr Route kRoutes[] = {
     {"*", "/api/v1/system/raft/*rest", nullptr, kReplication},
     {"*", "/api/v1/system/*rest", nullptr, kSystem},
 
-    {"POST", "/api/v1/traces", nullptr, kTraces},
-    {"GET", "/api/v1/traces/names", nullptr, kTraces},
-    {"GET", "/api/v1/traces/by-name/:name", nullptr, kTraces},
-    {"GET", "/api/v1/traces/:partitionId/:transactionId", nullptr, kTraces},
+    {"POST", "/api/v1/traces", add_trace, {}},
+    {"GET", "/api/v1/traces/names", trace_names, {}},
+    {"GET", "/api/v1/traces/by-name/:name", traces_by_name, {}},
+    {"GET", "/api/v1/traces/:partitionId/:transactionId", traces_of_message, {}},
 
     {"POST", "/api/v1/kv", kv::batch, {}},
     {"GET", "/api/v1/kv/:ns/*key", kv::get_key, {}},
@@ -114,8 +110,8 @@ constexpr Route kRoutes[] = {
     {"POST", "/streams/v1/state/get", get_stream_state, {}},
     {"POST", "/streams/v1/cycle", commit_stream_cycle, {}},
 
-    {"POST", "/api/v1/fetch", nullptr, kFetch},
-    {"POST", "/api/v1/partitions/changed", nullptr, kFetch},
+    {"POST", "/api/v1/fetch", fetch, {}},
+    {"POST", "/api/v1/partitions/changed", changed_partitions, {}},
 
     {"POST", "/api/v1/ephemeral/push", nullptr, kEphemeral},
     {"*", "/api/v1/ephemeral/*rest", nullptr, kEphemeral},
@@ -129,7 +125,7 @@ constexpr Route kRoutes[] = {
     {"*", "/api/v1/connectors/*rest", nullptr, kConnectors},
     {"*", "/api/v1/raft/*rest", nullptr, kReplication},
     {"GET", "/api/v1/resources/quota", nullptr, kQuota},
-    {"DELETE", "/api/v1/resources/tenant", nullptr, kQuota},
+    {"DELETE", "/api/v1/resources/tenant", delete_tenant, {}},
 };
 
 std::vector<std::string_view> split(std::string_view pattern) {

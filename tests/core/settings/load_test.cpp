@@ -122,6 +122,7 @@ TEST(Load, WhatIsNotYamlNamesTheLine) {
               "q.yaml:1:1: is a list; allowed: a map of listen, data, server_id, database, limits, "
               "pop, groups, segments, ack, dedup, statistics, metrics, switches, maintenance, "
               "compat, log, plugins, extra_plugins, candidates, plugin_folders, timers, spool, "
+              "analytics, traces, "
               "encryption, auth, "
               "tenancy\n");
 }

@@ -1,6 +1,8 @@
 // What one tenant learnt, tried by another on every route of a real broker.
+#include "broker/analytics/sample.hpp"
 #include "http/broker/security_fixture.hpp"
 #include "http/routing/route_table.hpp"
+#include "model/names.hpp"
 
 #include <map>
 
@@ -33,7 +35,6 @@ struct Probe {
 const std::map<std::string, Probe>& probes() {
     const std::string ack = R"({"transactionId":"$txn","partitionId":"$pid","leaseId":"$lease",)"
                             R"("consumerGroup":"g","status":"completed"})";
-    const std::string address = R"({"transactionId":"$txn","partitionId":"$pid"})";
     static const std::map<std::string, Probe> kProbes{
         {"POST /api/v1/push",
          {"", R"({"items":[{"queue":"$queue","partition":"$part","transactionId":"$txn",)"
@@ -72,8 +73,7 @@ const std::map<std::string, Probe>& probes() {
         {"POST /api/v1/dlq/:id/replay", {}},
         {"GET /api/v1/consumer-groups", {}},
         {"GET /api/v1/consumer-groups/lagging", {"minLagSeconds=0"}},
-        {"POST /api/v1/consumer-groups/positions",
-         {"", R"({"group":"g","consumerGroup":"g","queue":"$queue","partitionIds":["$pid"]})"}},
+        {"POST /api/v1/consumer-groups/positions", {"", R"({"consumerGroup":"g"})", "$queue"}},
         {"GET /api/v1/consumer-groups/:group", {}},
         {"DELETE /api/v1/consumer-groups/:group", {}},
         {"DELETE /api/v1/consumer-groups/:group/queues/:queue", {}},
@@ -98,12 +98,17 @@ const std::map<std::string, Probe>& probes() {
         {"GET /api/v1/status", {}},
         {"GET /api/v1/status/queues", {}},
         {"GET /api/v1/status/queues/:queue", {}},
-        {"GET /api/v1/status/analytics", {}},
-        {"GET /api/v1/analytics/:view", {}},
-        {"GET /api/v1/traces/names", {}},
+        {"GET /api/v1/status/analytics", {"queue=$queue&to=2200-01-01", "", "4242"}},
+        {"GET /api/v1/analytics/:view", {"to=2200-01-01", "", "$queue"}},
+        {"GET /api/v1/traces/names", {"", "", R"("n")"}},
         {"GET /api/v1/traces/by-name/:name", {}},
         {"GET /api/v1/traces/:partitionId/:transactionId", {}},
-        {"POST /api/v1/traces", {"", address}},
+        {"POST /api/v1/traces", {"", R"({"transactionId":"$txn","partitionId":"$pid","data":1})"}},
+        {"POST /api/v1/fetch",
+         {"", R"({"entries":[{"queue":"$queue","partition":"$part","offset":0}]})"}},
+        {"POST /api/v1/partitions/changed",
+         {"", R"({"entries":[{"queue":"$queue"}]})", R"("$part")"}},
+        {"DELETE /api/v1/resources/tenant", {}},
     };
     return kProbes;
 }
@@ -162,8 +167,8 @@ std::string path_of(const http::Route& route, const Learnt& learnt) {
 /// Rows of a tenant, of every table that hangs on its queues, as one text.
 std::string rows_of(SqlSession& sql, const std::string& tenant) {
     std::string out;
-    for (const std::string table :
-         {"log_partitions", "log_dlq", "consumer_groups_metadata", "consumer_watermarks"}) {
+    for (const std::string table : {"log_partitions", "log_dlq", "consumer_groups_metadata",
+                                    "consumer_watermarks", "traces"}) {
         out += sql.one("select coalesce(string_agg(t::text, E'\\n' order by t::text), '') from "
                        "queen." +
                            table +
@@ -228,6 +233,17 @@ protected:
             {learnt.partition_id});
         http.request("PUT", "/api/v1/kv/" + queue + "/k", R"({"value":"sesame","forever":true})",
                      one);
+        session.query(
+            "select queen.trace_add_v1($1, $2, $3, 'g', 'info', '{n}', '\"sesame\"', 'b')",
+            {kOne, learnt.partition_id, learnt.transaction_id});
+        const broker::BrokerReading reading{.at = parse_time("2200-01-01").value()};
+        session.query("select queen.analytics_record_v1($1)",
+                      {broker::encode_sample(
+                          {.broker = "b",
+                           .process = parse_uuid(learnt.partition_id).value(),
+                           .before = reading,
+                           .after = reading,
+                           .traffic = {{queue_key(kOne, queue), {{.push_messages = 4242}, {}}}}})});
         // A timer whose message is "sesame" as well.
         EXPECT_EQ(http.request("POST", "/api/v1/timers",
                                R"([{"op":"schedule","queue":")" + queue +

@@ -12,27 +12,14 @@ struct Asked {
 
 // What clients and dashboards ask for, served or not.
 constexpr Asked kLater[] = {
-    {"POST", "/api/v1/consumer-groups/positions"},
-    {"GET", "/api/v1/status"},
-    {"GET", "/api/v1/status/queues"},
-    {"GET", "/api/v1/status/queues/q"},
-    {"GET", "/api/v1/status/analytics"},
-    {"GET", "/api/v1/analytics/queue-lag"},
     {"PUT", "/api/v1/system/anything/else"},
     {"GET", "/api/v1/system/raft/membership"},
-    {"POST", "/api/v1/traces"},
-    {"GET", "/api/v1/traces/names"},
-    {"GET", "/api/v1/traces/by-name/n"},
-    {"GET", "/api/v1/traces/p/t"},
-    {"POST", "/api/v1/fetch"},
-    {"POST", "/api/v1/partitions/changed"},
     {"POST", "/api/v1/ephemeral/push"},
     {"GET", "/api/v1/ephemeral/queues/q/depth"},
     {"POST", "/internal/api/notify"},
     {"GET", "/api/v1/connectors"},
     {"GET", "/api/v1/raft/status"},
     {"GET", "/api/v1/resources/quota"},
-    {"DELETE", "/api/v1/resources/tenant"},
 };
 
 constexpr Asked kServed[] = {
@@ -128,8 +115,8 @@ TEST(Router, TheTableNamesEachRouteOnceAndSaysWhatItWaitsFor) {
 
 TEST(Router, ARouteOfALaterVersionNamesTheFeatureAndTouchesNoStore) {
     Api api;
-    const auto reply = api.ask("POST", "/api/v1/traces", "not even JSON");
-    EXPECT_EQ(reply.body, R"({"error":"this version of the broker does not have traces",)"
+    const auto reply = api.ask("POST", "/api/v1/connectors", "not even JSON");
+    EXPECT_EQ(reply.body, R"({"error":"this version of the broker does not have connectors",)"
                           R"("code":"not_implemented"})");
     EXPECT_EQ(api.store.calls, 0u);
 }

@@ -1,0 +1,92 @@
+#include "broker/fetch/fetch_response.hpp"
+
+#include "base/json.hpp"
+#include "base/text.hpp"
+#include "model/frame.hpp"
+#include "model/segment.hpp"
+
+namespace queen::broker {
+namespace {
+
+/// Roughly the JSON around a record. Counting it bounds a response of many tiny messages.
+constexpr std::int64_t kRecordOverhead = 80;
+
+struct Written {
+    std::int64_t next = 0; ///< the offset after the last record
+    std::int64_t bytes = 0;
+    std::string_view error{};
+};
+
+Written write_records(json::Writer& out, const LogSlice& slice, std::int64_t from,
+                      std::int64_t max_bytes, const Cipher* cipher) {
+    if (!slice.found) {
+        return {.error = "UNKNOWN_TOPIC_OR_PARTITION"};
+    }
+    if (from < slice.start || from > slice.end) {
+        return {.error = "OFFSET_OUT_OF_RANGE"};
+    }
+    Written written{.next = from};
+    std::string scratch;
+    for (const auto& segment : slice.segments) {
+        if (written.bytes >= max_bytes) {
+            break;
+        }
+        const auto bytes = decompress_segment(segment.blob);
+        const auto frames = bytes.and_then(parse_frames);
+        if (!frames || segment.base > written.next) {
+            written.error = "CORRUPT_MESSAGE";
+            break;
+        }
+        const auto time = format_micros(segment.created_at);
+        for (auto i = static_cast<std::size_t>(written.next - segment.base); i < frames->size();
+             ++i) {
+            const Frame& frame = (*frames)[i];
+            const auto payload =
+                render_payload(frame.payload, frame.encrypted, cipher, scratch).json;
+            const auto size =
+                std::ssize(payload) + std::ssize(frame.transaction_id) + kRecordOverhead;
+            if (written.next > from && written.bytes + size > max_bytes) {
+                return written;
+            }
+            out.begin_object().key("offset").integer(written.next++);
+            out.key("transactionId").string(frame.transaction_id);
+            out.key("payload").raw(payload).key("ts").string(time).end_object();
+            written.bytes += size;
+        }
+    }
+    return written;
+}
+
+} // namespace
+
+FetchResponse write_fetch_response(std::span<const FetchEntry> entries,
+                                   std::span<const LogSlice> slices, std::int64_t total_bytes,
+                                   const Cipher* cipher) {
+    FetchResponse response;
+    json::Writer out(response.body);
+    out.begin_object().key("entries").begin_array();
+    for (std::size_t i = 0; i < entries.size(); ++i) {
+        const FetchEntry& entry = entries[i];
+        const LogSlice& slice = slices[i];
+        out.begin_object()
+            .key("queue")
+            .string(entry.queue)
+            .key("partition")
+            .string(entry.partition);
+        out.key("highWatermark").integer(slice.end).key("logStartOffset").integer(slice.start);
+        out.key("records").begin_array();
+        const auto room = std::min(entry.max_bytes, total_bytes - response.bytes);
+        const Written written = write_records(out, slice, entry.offset, room, cipher);
+        out.end_array();
+        if (!written.error.empty()) {
+            out.key("error").string(written.error);
+        }
+        out.end_object();
+        response.bytes += written.bytes;
+        response.caught_up &= written.error.empty() && written.next == slice.end;
+    }
+    out.end_array().end_object();
+    return response;
+}
+
+} // namespace queen::broker
