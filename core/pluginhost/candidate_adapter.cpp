@@ -79,6 +79,12 @@ private:
     std::array<std::uint64_t, 2 * kMostNames> seen_{};
 };
 
+/// Scales the CPU budget of a call. A source that ranks has to sort its partitions, which was
+/// measured at up to 7 microseconds each in a set of 300,000.
+std::size_t budgeted(const CandidateInstance& source, std::size_t partitions) {
+    return source.wants_backlog() ? 30 * partitions : partitions;
+}
+
 /// The backlogs of verdicts or reseed rows, as the parallel array of abi.h.
 template <class Item>
 std::vector<queen_backlog> backlogs_of(std::span<const Item> items) {
@@ -116,17 +122,20 @@ public:
         }
         CandidateInstance& instance = *instance_;
         // Inside the guard: converting many verdicts allocates.
-        instance.guard().run(Call::settle, [&] {
-            const queen_scope scope{{to_c(key_), to_c(tenant_), to_c(name_)}, to_c(group_)};
-            const Converted<queen_verdict> converted(verdicts);
-            if (instance.wants_backlog() && instance.table().settle_v2 != nullptr) {
-                return instance.table().settle_v2(instance.self(), &scope, cookie_,
-                                                  converted.data(), backlogs_of(verdicts).data(),
-                                                  converted.size());
-            }
-            return instance.table().settle(instance.self(), &scope, cookie_, converted.data(),
-                                           converted.size());
-        });
+        instance.guard().run(
+            Call::settle,
+            [&] {
+                const queen_scope scope{{to_c(key_), to_c(tenant_), to_c(name_)}, to_c(group_)};
+                const Converted<queen_verdict> converted(verdicts);
+                if (instance.wants_backlog() && instance.table().settle_v2 != nullptr) {
+                    return instance.table().settle_v2(
+                        instance.self(), &scope, cookie_, converted.data(),
+                        backlogs_of(verdicts).data(), converted.size());
+                }
+                return instance.table().settle(instance.self(), &scope, cookie_, converted.data(),
+                                               converted.size());
+            },
+            0, budgeted(instance, verdicts.size()));
     }
 
 private:
@@ -135,12 +144,6 @@ private:
     void* cookie_ = nullptr;
     bool owed_ = false;
 };
-
-/// A source that ranks has to sort its marks and rows, so it gets ten times the CPU budget for
-/// them.
-std::size_t budgeted(const plugin::CandidateSource& source, std::size_t items) {
-    return source.wants_backlog() ? 10 * items : items;
-}
 
 plugin::Selection scan() {
     plugin::Selection selection;
@@ -218,9 +221,10 @@ plugin::Selection CandidateAdapter::take(const plugin::Take& take, plugin::Names
                             std::min(take.limit, kMostNames)};
     const queen_name_sink c_sink = sink.as_c();
     queen_selection made{};
-    if (guard.run(Call::take, [&] {
-            return instance_->table().take(instance_->self(), &c_take, &c_sink, &made);
-        }) != 0) {
+    if (guard.run(
+            Call::take,
+            [&] { return instance_->table().take(instance_->self(), &c_take, &c_sink, &made); }, 0,
+            budgeted(*instance_, c_take.limit)) != 0) {
         return scan(); // a failed take hands nothing over, so there is nothing to settle
     }
     if (made.cookie != nullptr || sink.accepted() > 0) {
@@ -288,7 +292,7 @@ void CandidateAdapter::mark(const plugin::Queue& queue, std::string_view group,
                     instance_->self(), &c_queue, group.empty() ? nullptr : &c_group,
                     static_cast<std::int32_t>(origin), converted.data(), converted.size());
             },
-            0, budgeted(*this, marks.size())) != 0) {
+            0, budgeted(*instance_, marks.size())) != 0) {
         broadcast_failed(queue, group);
     }
 }
@@ -371,7 +375,7 @@ bool CandidateAdapter::reseed_page(const plugin::Scope& scope, plugin::Ticket ti
                    return instance_->table().reseed_page(instance_->self(), &c_scope, ticket,
                                                          converted.data(), converted.size());
                },
-               QUEEN_RESEED_ENOUGH, budgeted(*this, rows.size())) == 0;
+               QUEEN_RESEED_ENOUGH, budgeted(*instance_, rows.size())) == 0;
 }
 
 /// Also during a pause: the plugin counts on it exactly once per reseed() it asked for.

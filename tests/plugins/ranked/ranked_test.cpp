@@ -141,6 +141,21 @@ TEST_F(RankedTest, AShareThatRunsEmptyKeepsItsDebt) {
     EXPECT_EQ(pops(2), "ba");
 }
 
+TEST_F(RankedTest, AShareInUseSurvivesTheChurnOfOthers) {
+    start({.order = "fair"});
+    push("a");
+    pop();
+    push("a", 2);
+    pop(VerdictKind::took_leased);
+    for (int i = 0; i < 600; ++i) {
+        push(std::to_string(i));
+        ASSERT_EQ(pop(), std::to_string(i));
+    }
+    source_->released(kQueue, "g", id_of("a"), true);
+    EXPECT_EQ(pops(2), "a");
+    EXPECT_EQ(metric("partitions"), 0);
+}
+
 TEST_F(RankedTest, AnOverduePartitionGetsTheEighthPop) {
     start({.order = "backlog", .timing = {.max_wait = 5s}});
     push("small");

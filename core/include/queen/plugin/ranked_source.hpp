@@ -132,7 +132,6 @@ public:
         visit(scope, [&](Tracked& tracked, SteadyTime now) {
             if (tracked.reseeds.running(ticket)) {
                 tracked.reseeds.finish(complete, now);
-                tracked.partitions.prune();
             }
         });
         host_.wake(scope.queue, scope.group, std::max<std::uint64_t>(peek(scope).partitions, 1));

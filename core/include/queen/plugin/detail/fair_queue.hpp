@@ -3,9 +3,11 @@
 #include <queen/plugin/ranking.hpp>
 
 #include <algorithm>
+#include <deque>
 #include <set>
 #include <tuple>
 #include <unordered_map>
+#include <utility>
 
 namespace queen::plugin::detail {
 
@@ -27,6 +29,7 @@ public:
         double weight = 1;
         double service = 0; ///< messages divided by weight
         std::size_t members = 0;
+        bool retired = false; ///< listed in `retired_`
         std::set<Item*, ByKey> queued{};
 
         auto key() const { return std::tie(service, name); }
@@ -40,10 +43,19 @@ public:
         ++account.members;
         return account;
     }
-    void leave(Account& account) { --account.members; }
-    /// Frees unused accounts. leave() does not, or a share could clear its debt by running empty.
-    void prune() {
-        std::erase_if(accounts_, [](const auto& entry) { return entry.second.members == 0; });
+    /// An unused account is kept for a while, or a share could clear its debt by running empty.
+    void leave(Account& account) {
+        if (--account.members == 0 && !std::exchange(account.retired, true)) {
+            retired_.push_back(&account);
+        }
+        if (retired_.size() > kMaxRetired) {
+            Account& oldest = *retired_.front();
+            retired_.pop_front();
+            oldest.retired = false;
+            if (oldest.members == 0) {
+                accounts_.erase(std::string(oldest.name));
+            }
+        }
     }
 
     /// The item's key must not change until erase().
@@ -74,8 +86,11 @@ public:
     }
 
 private:
+    static constexpr std::size_t kMaxRetired = 256; ///< a guess
+
     std::unordered_map<std::string, Account> accounts_;
     std::set<Account*, ByKey> active_;
+    std::deque<Account*> retired_;
     double virtual_time_ = 0;
 };
 

@@ -131,9 +131,13 @@ public:
         if (entry.marked_at >= started) {
             backlog.messages = std::max(backlog.messages, entry.backlog.messages);
         }
-        set_backlog(entry, backlog, now);
+        // Most rows change nothing, apart from the rounding of their time.
+        if (entry.state == State::added || backlog.messages != entry.backlog.messages ||
+            std::chrono::abs(backlog.oldest - entry.backlog.oldest) >
+                std::chrono::milliseconds(1)) {
+            set_backlog(entry, backlog, now);
+        }
     }
-    void prune() { order_.prune(); }
 
     void configure(const QueueConfig& config, SteadyTime now) {
         const auto before = std::tuple(config_.delay, config_.window, priority_);
@@ -162,7 +166,7 @@ private:
     /// Overdue partitions get one pop in this many, so that the ranking survives an overload.
     static constexpr std::uint64_t kOverduePeriod = 8;
     /// Keeps one take() within its CPU budget.
-    static constexpr int kMaxUnblocked = 256;
+    static constexpr int kMaxUnblocked = 64;
 
     enum class State { added, ready, claiming, blocked };
 
@@ -174,7 +178,8 @@ private:
         Backlog backlog; ///< without `batch`; while claiming, only the marks since take()
         Backlog batch;   ///< leased through this source
         double rank = 0;
-        SteadyTime ready_at; ///< when it became ready, or will
+        SteadyTime ready_at;        ///< when it became ready, or will
+        std::uint64_t sequence = 0; ///< orders entries with the same `ready_at`
         SteadyTime marked_at = SteadyTime::min();
         SteadyTime settled_at = SteadyTime::min();
         int misses = 0;          ///< consecutive claims that delivered nothing
@@ -186,7 +191,7 @@ private:
     };
     struct ByReadyTime {
         bool operator()(const Entry* a, const Entry* b) const {
-            return std::tie(a->ready_at, a->name) < std::tie(b->ready_at, b->name);
+            return std::tie(a->ready_at, a->sequence) < std::tie(b->ready_at, b->sequence);
         }
     };
 
@@ -203,6 +208,7 @@ private:
             auto entry = std::make_unique<Entry>();
             entry->name = name;
             entry->ready_at = now;
+            entry->sequence = ++added_;
             entry->account = &order_.join(ranking_.share(scope_, name));
             const std::string_view key = entry->name;
             found = entries_.emplace(key, std::move(entry)).first;
@@ -322,7 +328,7 @@ private:
         entry.state = State::ready;
         entry.rank = rank_of(entry);
         order_.insert(*entry.account, entry);
-        ready_.insert(&entry);
+        ready_.insert(ready_.end(), &entry);
         ready_messages_ += entry.backlog.messages;
     }
 
@@ -366,6 +372,7 @@ private:
     std::set<Entry*, ByReadyTime> blocked_;
     std::uint64_t ready_messages_ = 0;
     std::uint64_t overdue_pops_ = 0;
+    std::uint64_t added_ = 0;
 };
 
 } // namespace queen::plugin::detail
