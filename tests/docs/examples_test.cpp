@@ -86,7 +86,7 @@ TEST_F(ManualExamples, YamlExamplesPassConfigCheckAndKeepTheTimerDriver) {
 }
 
 TEST_F(ManualExamples, InspectFindsShippedPluginsByFileName) {
-    for (const std::string name : {"hotlist", "sqlscan", "timers", "mesh", "meshpg"}) {
+    for (const std::string name : {"hotlist", "sqlscan", "ranked", "timers", "mesh", "meshpg"}) {
         EXPECT_EQ(shell("queenctl plugin inspect " + name + ".so --json | jq -r .id").output,
                   "queen." + name + "\n");
     }
