@@ -43,6 +43,17 @@ protected:
     int pushed_ = 0;
 };
 
+TEST_F(RankedBroker, KeepsTheOrderFromTheFirstPopAndAfterARestart) {
+    restart("{order: oldest}");
+    push("dbdcab"
+         "abbbbbbbbcccccccccccc");
+    EXPECT_EQ(pops(6), "dbdcab");
+    restart("{order: backlog}");
+    EXPECT_EQ(pops(4), "cccc");
+    restart("{order: fair, weights: [b=2, 'c=4']}");
+    EXPECT_EQ(pops(7), "abccbcc");
+}
+
 TEST_F(RankedBroker, TheStoreReadsBacklogsOnlyOnRequest) {
     restart("{}");
     api_->configure("q", R"({"priority":7})");
