@@ -115,16 +115,26 @@ public:
     }
 
     bool reseed_page(const Scope& scope, Ticket ticket, std::span<const ReseedRow> rows) final {
+        // A page can take tens of milliseconds, so pushes and pops get the lock between slices.
+        constexpr std::size_t kSlice = 128;
         bool wanted = false;
-        visit(scope, [&](Tracked& tracked, SteadyTime now) {
-            wanted = tracked.reseeds.running(ticket);
-            if (wanted) {
-                tracked.reseeds.count_page();
-                for (const ReseedRow& row : rows) {
+        do {
+            const auto slice = rows.first(std::min(kSlice, rows.size()));
+            rows = rows.subspan(slice.size());
+            wanted = false;
+            visit(scope, [&](Tracked& tracked, SteadyTime now) {
+                wanted = tracked.reseeds.running(ticket);
+                if (!wanted) {
+                    return;
+                }
+                for (const ReseedRow& row : slice) {
                     tracked.partitions.reseed(row, tracked.reseeds.started(), now);
                 }
-            }
-        });
+                if (rows.empty()) {
+                    tracked.reseeds.count_page();
+                }
+            });
+        } while (wanted && !rows.empty());
         return wanted;
     }
 
@@ -170,6 +180,19 @@ public:
     }
 
 private:
+    /// A thread that unlocks this mutex cannot lock it again ahead of the next waiter.
+    class TurnstileMutex {
+    public:
+        void lock() {
+            const std::lock_guard next_in_line(turnstile_);
+            mutex_.lock();
+        }
+        void unlock() { mutex_.unlock(); }
+
+    private:
+        std::mutex turnstile_;
+        std::mutex mutex_;
+    };
     /// The state of one scope.
     struct Tracked {
         Tracked(RankedSource& source, const Scope& of)
@@ -179,7 +202,7 @@ private:
         Scope scope() const { return {{key, tenant, queue}, group}; }
 
         const std::string key, tenant, queue, group;
-        std::mutex mutex;
+        TurnstileMutex mutex;
         detail::RankedPartitions partitions;
         detail::ReseedSchedule reseeds;
     };
