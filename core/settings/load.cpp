@@ -200,9 +200,9 @@ std::vector<Effective> effective_of(const Layers& layers) {
             out.push_back({name + ".path", plugin.path, place, fingerprint(plugin.path)});
             for (const auto& [key, value] : plugin.options) {
                 out.push_back({name + ".options." + key,
-                               secret_name(key) ? "***"
-                               : value.scalar   ? value.text
-                                                : "(not a single value)",
+                               secret_name(key)              ? "***"
+                               : value.scalar || value.items ? value.text
+                                                             : "(not a single value)",
                                to_string(value.place), fingerprint(value.text)});
             }
         }
