@@ -24,7 +24,7 @@ queen_test(plugin_kit_test
 set(flags "-Werror $<$<BOOL:${QUEEN_SANITIZE}>:-fsanitize=${QUEEN_SANITIZE}>")
 target_compile_definitions(plugin_kit_test PRIVATE
   "QUEEN_VENDOR_FLAGS=\"-DCMAKE_CXX_COMPILER=${CMAKE_CXX_COMPILER} '-DCMAKE_CXX_FLAGS=${flags}'\"")
-add_dependencies(plugin_kit_test queenctl fixture_faulty meshpg ranked)
+add_dependencies(plugin_kit_test queenctl queend fixture_faulty meshpg ranked)
 
 # The suites over the vendor's mesh and driver of tests/abi, whole and broken: a suite that nothing
 # fails says nothing.

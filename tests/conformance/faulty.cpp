@@ -8,11 +8,16 @@ namespace {
 
 using namespace queen::plugin;
 
-constexpr queen_option kOptions[] = {text("then", {}, "stall, throw, exit or die.")};
+constexpr queen_option kOptions[] = {
+    text("then", {}, "stall, throw, exit or die."),
+    duration("after", {.fallback = "60s"}, "How long it works."),
+};
 
 class Faulty final : public CandidateSource {
 public:
-    explicit Faulty(Host& host) : clock_(host.clock()), then_(host.string("then")) {}
+    explicit Faulty(Host& host)
+        : clock_(host.clock()), then_(host.string("then")),
+          fails_at_(clock_.now() + host.duration("after")) {}
 
     Readiness peek(const Scope&) override { return {ReadyState::ask_store}; }
     Selection take(const Take&, Names&) override {
@@ -35,7 +40,7 @@ public:
 private:
     const queen::Clock& clock_;
     const std::string then_;
-    const queen::SteadyTime fails_at_ = clock_.now() + std::chrono::minutes(1);
+    const queen::SteadyTime fails_at_;
 };
 
 std::unique_ptr<CandidateSource> make(Host& host) {

@@ -1,5 +1,7 @@
 // `queenctl plugin new` and `queenctl plugin test`, run as a vendor runs them.
 #include "app/embedded/child_process.hpp"
+#include "support/api.hpp"
+#include "support/broker_process.hpp"
 #include "support/postgres.hpp"
 
 #include <gmock/gmock.h>
@@ -51,6 +53,29 @@ TEST_F(PluginKit, ReportsASourceThatStopsWorking) {
     EXPECT_THAT(shell(command + "'then: exit'", 1), HasSubstr("exited with status 0"));
     EXPECT_THAT(shell(command + "'then: die' --json", 1),
                 HasSubstr(R"("passed":false,"failures":["crashed: Killed"])"));
+}
+
+TEST_F(PluginKit, TheBrokerServesAndCountsWhatAStalledSourceNeverOffers) {
+    auto& server = test::TestPostgres::shared();
+    const test::BrokerProcess broker(
+        {.config = "database: {url: " + json::quoted(server.conninfo(server.create_database())) +
+                   "}\n"
+                   "pop: {starvation_limit: 200ms}\ncandidates: {default: faulty}\n"
+                   "plugins: [{name: faulty, options: {then: stall, after: 0s}, path: " +
+                   json::quoted(QUEEN_TEST_FIXTURE_DIR "/faulty.so") + "}]\n",
+         .data_directory = directory_.path() + "/data"});
+    test::Api api(broker.port());
+    api.pop("q", "wait=false"); // a group's first pop would fall back to a scan
+    api.push_ids("q", "p", {"starved"});
+    EXPECT_THAT(api.pop("q", "wait=true&timeout=20000").ids(), testing::ElementsAre("starved"));
+    EXPECT_THAT(api.http.get("/metrics/prometheus").body,
+                HasSubstr("queen_candidates_starved_total{source=\"faulty\"} 1\n"));
+}
+
+TEST_F(PluginKit, ConfigShowPrintsListOptions) {
+    shell("queenctl plugin new mine");
+    EXPECT_THAT(shell("HOME=$PWD queenctl config show mine/queen.yaml"),
+                HasSubstr(R"(["urgent-"])"));
 }
 
 TEST_F(PluginKit, ExplainsWhyAPluginCannotBeTested) {

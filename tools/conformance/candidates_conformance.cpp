@@ -310,7 +310,7 @@ QUEEN_CHECK(CandidateConformance, CallsMayRunConcurrently) {
                 source().released(queue.view(), scope.group, id_of(7), true);
                 break;
             case 2:
-                clock().advance(1ms);
+                clock().advance(1s); // enough for a loading source to start offering names
                 break;
             case 3:
             case 4: {

@@ -26,10 +26,11 @@ protected:
         }
     }
     /// Pops without waiting, acknowledges, and returns the partitions.
-    std::string pops(int count) {
+    std::string pops(int count, const std::string& target = "/api/v1/pop/queue/q?") {
         std::string letters;
         for (int i = 0; i < count; ++i) {
-            for (const auto& message : api_->pop("q", "batch=1&wait=false").messages) {
+            const auto response = api_->http.get(target + "batch=1&wait=false");
+            for (const auto& message : test::Api::read_pop(response).messages) {
                 letters += message.partition;
                 EXPECT_EQ(api_->ack(message), "true");
             }
@@ -52,6 +53,13 @@ TEST_F(RankedBroker, KeepsTheOrderFromTheFirstPopAndAfterARestart) {
     EXPECT_EQ(pops(4), "cccc");
     restart("{order: fair, weights: [b=2, 'c=4']}");
     EXPECT_EQ(pops(7), "abccbcc");
+}
+
+TEST_F(RankedBroker, NamespacePopsFollowTheOrder) {
+    restart("{order: backlog}");
+    api_->configure("q", R"({"namespace":"shop"})");
+    push("abccccccde");
+    EXPECT_EQ(pops(5, "/api/v1/pop?namespace=shop&"), "ccccc");
 }
 
 TEST_F(RankedBroker, TheStoreReadsBacklogsOnlyOnRequest) {
