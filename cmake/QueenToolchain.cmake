@@ -46,6 +46,7 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
   target_compile_options(queen_warnings INTERFACE -Wno-overlength-strings) # embedded files
   if(QUEEN_SANITIZE MATCHES "address")
     add_compile_options(-g1 -D__SANITIZE_ADDRESS__) # GCC defines the macro itself
+    add_compile_options(-fsanitize-ignorelist=${PROJECT_SOURCE_DIR}/tests/fuzz/sanitizer_ignorelist.txt)
   endif()
   return()
 endif()
