@@ -59,14 +59,22 @@ Workload find_workload(const std::vector<Workload>& all, const std::string& name
     return *found;
 }
 
-void apply_overrides(const Arguments& arguments, Workload& workload) {
+Overrides overrides_of(const Arguments& arguments) {
+    Overrides overrides;
     if (arguments.has("duration")) {
-        valid(set_option(workload, "duration", arguments.text("duration")));
+        overrides.emplace_back("duration", arguments.text("duration"));
     }
     for (const std::string& setting : split(arguments.text("set"))) {
         const std::size_t equals = setting.find('=');
         check_usage(equals != std::string::npos, "--set expects KEY=VALUE");
-        valid(set_option(workload, setting.substr(0, equals), setting.substr(equals + 1)));
+        overrides.emplace_back(setting.substr(0, equals), setting.substr(equals + 1));
+    }
+    return overrides;
+}
+
+void apply_overrides(const Overrides& overrides, Workload& workload) {
+    for (const auto& [key, value] : overrides) {
+        valid(set_option(workload, key, value));
     }
 }
 

@@ -31,8 +31,10 @@ std::string queend_path(const ctl::Arguments& arguments);
 /// The workloads in --file, or the built-in ones.
 std::vector<Workload> known_workloads(const ctl::Arguments& arguments);
 Workload find_workload(const std::vector<Workload>& all, const std::string& name);
-/// Applies --duration and --set.
-void apply_overrides(const ctl::Arguments& arguments, Workload& workload);
+using Overrides = std::vector<std::pair<std::string, std::string>>;
+/// The keys and values of --duration and --set.
+Overrides overrides_of(const ctl::Arguments& arguments);
+void apply_overrides(const Overrides& overrides, Workload& workload);
 /// Prints the table for --list. @return the exit status
 int list(const std::vector<Workload>& workloads);
 

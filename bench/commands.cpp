@@ -89,7 +89,7 @@ std::vector<Workload> chosen_workloads(const Arguments& arguments, bool only_wit
     }
     check_usage(!chosen.empty(), "no workload is selected; name one with --rows");
     for (Workload& workload : chosen) {
-        apply_overrides(arguments, workload);
+        apply_overrides(overrides_of(arguments), workload);
         valid(validate(workload));
         check_usage(!workload.hold_snapshot || can_reach_database(arguments),
                     "hold_snapshot with --url requires --database");

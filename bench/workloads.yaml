@@ -184,9 +184,9 @@ partitions:
   partitions: 1000
   active_partitions: 100
   recent_percent: 10
-  producers: 4
-  rate: 200
-  consumers: 4
+  producers: 16
+  rate: 1000
+  consumers: 8
   pop_batch: 100
   pop_partitions: 10
   poll_interval: 20ms

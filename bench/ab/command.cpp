@@ -36,7 +36,7 @@ constexpr ctl::Flag kFlags[] = {
     {"idle", "N,M", "run the idle sweep with this many consumers (50,500,5000)"},
     {"list", "", "list the workloads and sweeps, and exit"},
     {"file", "FILE", "read workloads from a YAML file"},
-    {"set", "KEY=VALUE,...", "override workload options, for example rate=1000"},
+    {"set", "KEY=VALUE,...", "workload or broker options: rate=1000,statistics.interval=1h"},
     {"duration", "TIME", "length of each case, for both sides together (the workload's own)"},
     {"rounds", "N", "rounds that the duration is divided into (6)"},
     {"grace", "TIME", "a side is too slow if it needs more than this to finish a round (5s)"},
@@ -90,12 +90,25 @@ Side read_side(const Arguments& arguments, const std::string& flag, const std::s
         check_usage(!option.second.IsNull(), "--" + flag + "-options expects 'KEY: VALUE, ...'");
     }
     YAML::Node config = parse_map(base_config, "config");
+    for (const auto& [key, value] : overrides_of(arguments)) {
+        if (const std::size_t dot = key.find('.'); dot != std::string::npos) {
+            config[key.substr(0, dot)][key.substr(dot + 1)] = value;
+        }
+    }
     config["plugins"] = YAML::Load("[{name: " + flag + "}, {name: timers, path: timers.so}]");
     config["plugins"][0]["path"] = side.plugin;
     config["plugins"][0]["options"] = options;
     config["candidates"] = YAML::Load("{default: " + flag + "}");
     side.config = YAML::Dump(config);
     return side;
+}
+
+/// Leaves out the keys with a dot, which are broker options.
+Overrides workload_overrides(const Arguments& arguments) {
+    Overrides overrides = overrides_of(arguments);
+    std::erase_if(overrides,
+                  [](const auto& entry) { return entry.first.find('.') != std::string::npos; });
+    return overrides;
 }
 
 /// A round has to end with every message delivered, so the backlog must be bounded.
@@ -126,7 +139,7 @@ std::set<std::int64_t> sizes_of(const Arguments& arguments, const Sweep& sweep) 
 
 Series idle_series(const Arguments& arguments) {
     Workload workload = idle_workload();
-    apply_overrides(arguments, workload);
+    apply_overrides(workload_overrides(arguments), workload);
     Series series{.axis = kIdleSweep.axis};
     for (const std::int64_t size : sizes_of(arguments, kIdleSweep)) {
         const std::int64_t files = 2 * size + 500;
@@ -139,7 +152,7 @@ Series idle_series(const Arguments& arguments) {
 }
 
 Series traffic_series(const Arguments& arguments, Workload workload) {
-    apply_overrides(arguments, workload);
+    apply_overrides(workload_overrides(arguments), workload);
     check_usage(comparable(workload),
                 "workload " + settings::shown(workload.name) +
                     " needs producers, consumers, and rate or max_backlog; it cannot use "

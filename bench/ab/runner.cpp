@@ -92,9 +92,11 @@ public:
 
         const Scrape before = std::exchange(counters_, scrape());
         const Scrape added = counters_.since(before);
-        auto statements = added.by("queen_store_statements_total", "statement");
         round_.statements = added.sum("queen_store_statements_total");
-        round_.scans = statements["pop_wildcard"] + statements["has_pending"];
+        round_.scans = 0;
+        for (const auto& [name, count] : added.by("queen_store_statements_total", "statement")) {
+            round_.scans += name == "pop_wildcard" || name.ends_with("has_pending") ? count : 0;
+        }
         outcome_.rounds.push_back(round_);
 
         const Scrape total = counters_.since(first_counters_);

@@ -135,7 +135,7 @@ TEST_F(AbProgram, ComparesAShippedSourceWithALibrary) {
     std::filesystem::copy_file(QUEEN_PLUGIN_DIR "/sqlscan.so", library);
     const auto result =
         run({"--b", library, "--b-options", "hints: 1", "--partitions=500", "--grace=1m",
-             "--set=noisy_partitions=10", "--charts", directory.path()});
+             "--set=noisy_partitions=10,statistics.interval=1h", "--charts", directory.path()});
     for (const char* side : {"a", "b"}) {
         ASSERT_EQ(result[side]["reason"].string(), "");
         EXPECT_EQ(result[side]["rounds"].size(), 2U);
@@ -159,6 +159,13 @@ TEST_F(AbProgram, ACaseThatNeverDeliversEndsAndTheNextOneRuns) {
     const auto idle = report->root()["workloads"].at(1)["cases"].at(0);
     EXPECT_EQ(idle["a"]["rounds"].size(), 2U);
     EXPECT_EQ(idle["b"]["rounds"].size(), 2U);
+}
+
+TEST_F(AbProgram, TheBrokerValidatesItsOwnOptions) {
+    const auto finished =
+        run_bench({"ab", "--set=rate=10,statistics.interval=soon", "--report", page});
+    EXPECT_EQ(WEXITSTATUS(finished.status), 1);
+    EXPECT_THAT(finished.output, testing::ContainsRegex("statistics.interval: .* is not valid"));
 }
 
 TEST_F(AbProgram, BadArgumentsAreRejectedBeforeAnythingRuns) {
