@@ -123,8 +123,8 @@ Result<std::string> Database::text(const store::Statement& query,
         return fail(rows.error());
     }
     store::Row row(*rows, 0);
-    const std::string value(rows->count() == 0 || row.null(0) ? "" : row.text(0));
-    return row.status().map([&] { return value; });
+    const std::string_view value(rows->count() == 0 || row.null(0) ? "" : row.text(0));
+    return row.status().map([&] { return std::string(value); });
 }
 
 std::string rounded_size(std::uintmax_t bytes) {
