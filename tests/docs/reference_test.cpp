@@ -64,9 +64,7 @@ std::set<std::string> anchors(const std::string& page) {
 TEST(ManualReference, ListsExactlyTheServedRoutes) {
     std::set<std::string> served;
     for (const http::Route& route : http::all_routes()) {
-        if (route.handle != nullptr) {
-            served.insert(std::string(route.method) + " " + std::string(route.pattern));
-        }
+        served.insert(std::string(route.method) + " " + std::string(route.pattern));
     }
     std::set<std::string> documented;
     for (const auto& [path, page] : pages()) {

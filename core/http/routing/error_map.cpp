@@ -56,7 +56,7 @@ ErrorRule rule_for(Errc code) noexcept {
     case Errc::corrupt:
         return {500, "corrupt"};
     case Errc::unsupported:
-        return {501, "not_implemented"};
+        return {500, "unsupported"};
     case Errc::overloaded:
         return {503, "overloaded", seconds{1}};
     case Errc::internal:

@@ -40,7 +40,6 @@ constexpr Line kLines[] = {
     {"GET", "/api/v1/kv", Level::read_only},
     {"POST", "/api/v1/resources/kv/list", Level::read_only},
     {"GET", "/api/v1/timers", Level::read_only},
-    {"GET", "/api/v1/ephemeral/queues", Level::read_only},
     {"POST", "/api/v1/fetch", Level::read_only},
     {"POST", "/api/v1/partitions/changed", Level::read_only},
     {"POST", "/api/v1/consumer-groups/positions", Level::read_only},
@@ -48,7 +47,6 @@ constexpr Line kLines[] = {
 
     {"POST", "/api/v1/push", Level::write_only},
     {"POST", "/api/v1/timers", Level::write_only},
-    {"POST", "/api/v1/ephemeral/push", Level::write_only},
 };
 
 bool fits(const Line& line, const Route& route) {

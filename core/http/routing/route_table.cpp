@@ -9,14 +9,6 @@
 namespace queen::http {
 namespace {
 
-// What later routes wait for, as an answer names it.
-constexpr std::string_view kSystem = "maintenance and system switches";
-constexpr std::string_view kEphemeral = "ephemeral queues";
-constexpr std::string_view kMesh = "hints over HTTP (use a mesh plugin)";
-constexpr std::string_view kConnectors = "connectors";
-constexpr std::string_view kReplication = "built-in replication (use PostgreSQL replication)";
-constexpr std::string_view kQuota = "quotas";
-
 // The pop routes refuse HEAD: it would lease, or with autoAck consume, messages nobody is shown.
 constexpr Route kRoutes[] = {
     {"POST", "/api/v1/push", push, {}},
@@ -89,9 +81,6 @@ constexpr Route kRoutes[] = {
     {"GET", "/api/v1/system/maintenance/pop", get_pop_maintenance, {}},
     {"POST", "/api/v1/system/maintenance/pop", set_pop_maintenance, {}},
     {"GET", "/api/v1/system/shared-state", shared_state, {}},
-    {"POST", "/api/v1/system/reload", nullptr, kSystem},
-    {"*", "/api/v1/system/raft/*rest", nullptr, kReplication},
-    {"*", "/api/v1/system/*rest", nullptr, kSystem},
 
     {"POST", "/api/v1/traces", add_trace, {}},
     {"GET", "/api/v1/traces/names", trace_names, {}},
@@ -113,18 +102,10 @@ constexpr Route kRoutes[] = {
     {"POST", "/api/v1/fetch", fetch, {}},
     {"POST", "/api/v1/partitions/changed", changed_partitions, {}},
 
-    {"POST", "/api/v1/ephemeral/push", nullptr, kEphemeral},
-    {"*", "/api/v1/ephemeral/*rest", nullptr, kEphemeral},
-
     {"GET", "/auth/me", auth_me, {}},
     {"GET", "/auth/login", auth_login, {}},
     {"POST", "/auth/logout", auth_logout, {}},
 
-    {"*", "/internal/api/*rest", nullptr, kMesh},
-    {"*", "/api/v1/connectors", nullptr, kConnectors},
-    {"*", "/api/v1/connectors/*rest", nullptr, kConnectors},
-    {"*", "/api/v1/raft/*rest", nullptr, kReplication},
-    {"GET", "/api/v1/resources/quota", nullptr, kQuota},
     {"DELETE", "/api/v1/resources/tenant", delete_tenant, {}},
 };
 
@@ -193,7 +174,7 @@ RouteTable::Match RouteTable::find(std::string_view method,
         }
         const Route& route = *entry.route;
         const bool head = route.method == "GET" && route.head;
-        if (route.method == "*" || route.method == method || (head && method == "HEAD")) {
+        if (route.method == method || (head && method == "HEAD")) {
             match.route = &route;
             match.parameters = parameters_of(entry, segments);
             match.allowed.clear();

@@ -279,7 +279,7 @@ TEST_F(TenantsTest, TEN3_WhatOneTenantLearntDoesNothingForAnother) {
     std::size_t walked = 0;
     for (const http::Route& route : http::all_routes()) {
         const std::string name = std::string(route.method) + " " + std::string(route.pattern);
-        if (route.handle == nullptr || is_of_the_broker(route)) {
+        if (is_of_the_broker(route)) {
             continue;
         }
         SCOPED_TRACE(name);

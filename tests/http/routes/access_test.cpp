@@ -96,8 +96,6 @@ const std::map<std::string, Level>& documented() {
         {"POST /api/v1/system/maintenance/pop", Level::admin},
         {"GET /api/v1/system/shared-state", Level::admin},
         {"POST /api/v1/system/reload", Level::admin},
-        {"* /api/v1/system/raft/*rest", Level::admin},
-        {"* /api/v1/system/*rest", Level::admin},
         {"POST /api/v1/traces", Level::read_write},
         {"GET /api/v1/traces/names", Level::read_only},
         {"GET /api/v1/traces/by-name/:name", Level::read_only},
@@ -114,16 +112,9 @@ const std::map<std::string, Level>& documented() {
         {"POST /api/v1/fetch", Level::read_only},
         {"POST /api/v1/partitions/changed", Level::read_only},
         {"POST /api/v1/locks", Level::read_write},
-        {"POST /api/v1/ephemeral/push", Level::write_only},
-        {"* /api/v1/ephemeral/*rest", Level::read_write},
         {"GET /auth/me", Level::open},
         {"GET /auth/login", Level::open},
         {"POST /auth/logout", Level::open},
-        {"* /internal/api/*rest", Level::admin},
-        {"* /api/v1/connectors", Level::read_write},
-        {"* /api/v1/connectors/*rest", Level::read_write},
-        {"* /api/v1/raft/*rest", Level::read_write},
-        {"GET /api/v1/resources/quota", Level::read_only},
         {"DELETE /api/v1/resources/tenant", Level::admin},
     };
     return kMatrix;
@@ -192,7 +183,7 @@ TEST(Access, K39_EachRoleMeetsEachRouteAsTheMatrixSays) {
                              : level == Level::read_write ? caller.both
                                                           : caller.admin;
             const int wanted = may ? 0 : caller.role == "-" ? 401 : 403;
-            const std::string method(route.method == "*" ? "POST" : route.method);
+            const std::string method(route.method);
             EXPECT_EQ(refusal(api, method, path_of(route), headers), wanted)
                 << caller.role << " at " << name_of(route);
             if (method == "GET" && route.head) {

@@ -27,7 +27,7 @@ constexpr Mapped kMap[] = {
     {Errc::transient, 503, "retry", 1},
     {Errc::store_failed, 500, "store_failed", 0},
     {Errc::corrupt, 500, "corrupt", 0},
-    {Errc::unsupported, 501, "not_implemented", 0},
+    {Errc::unsupported, 500, "unsupported", 0},
     {Errc::overloaded, 503, "overloaded", 1},
     {Errc::internal, 500, "internal", 0},
     {Errc::too_large, 413, "too_large", 0},

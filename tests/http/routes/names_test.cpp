@@ -19,7 +19,7 @@ void PrintTo(const Verdict& v, std::ostream* out) {
 }
 
 int taken(int status) {
-    return status < 300 || status == 501 ? 0 : status;
+    return status < 300 ? 0 : status;
 }
 
 // --- the ways in -----------------------------------------------------------------------------
@@ -168,7 +168,7 @@ void expect_queue(const std::string& name, const Verdict& expected) {
     EXPECT_EQ(queue_by_timer_peek(name), expected);
     EXPECT_EQ(queue_by_timer_cancel(name), expected);
     EXPECT_EQ(status_of("GET", "/api/v1/resources/queues/" + encoded + "/depth"), expected.status);
-    EXPECT_EQ(status_of("GET", "/api/v1/status/queues/" + encoded), expected.status);
+    EXPECT_EQ(status_of("GET", "/api/v1/resources/queues/" + encoded + "/sizes"), expected.status);
     EXPECT_EQ(status_of("POST", "/api/v1/consumer-groups/g/queues/" + encoded + "/seek", kToEnd),
               expected.status);
     EXPECT_EQ(status_of("DELETE", "/api/v1/consumer-groups/g/queues/" + encoded), expected.status);

@@ -65,9 +65,7 @@ TEST_F(OpenApiTest, DescribesExactlyTheRoutesThatAreServed) {
     std::set<std::string> described, served;
     each([&](const std::string& name, json::Value) { described.insert(name); });
     for (const auto& route : http::all_routes()) {
-        if (route.handle != nullptr) {
-            served.insert(operation(route.method, route.pattern));
-        }
+        served.insert(operation(route.method, route.pattern));
     }
     EXPECT_THAT(described, ElementsAreArray(served));
 }
@@ -121,9 +119,7 @@ TEST_F(OpenApiTest, EachOperationNamesTheLevelOfItsRoute) {
         described[name] = operation_of["x-level"].string();
     });
     for (const auto& route : http::all_routes()) {
-        if (route.handle != nullptr) {
-            asked[operation(route.method, route.pattern)] = word(http::level_of(route));
-        }
+        asked[operation(route.method, route.pattern)] = word(http::level_of(route));
     }
     EXPECT_EQ(described, asked);
 }

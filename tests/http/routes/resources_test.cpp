@@ -202,7 +202,7 @@ TEST(Mesh, IsTheReportOfTheMeshesAndAsksNoStore) {
     const auto reply = api.ask("GET", "/internal/api/inter-instance/stats");
     EXPECT_EQ(reply.status, 200);
     EXPECT_EQ(reply.body, R"({"peers":[]})");
-    EXPECT_EQ(api.ask("POST", "/internal/api/notify", "{}").status, 501);
+    EXPECT_EQ(api.ask("POST", "/internal/api/notify", "{}").status, 404);
     EXPECT_EQ(api.store.calls, 0u);
 }
 

@@ -10,16 +10,12 @@ struct Asked {
     const char* path;
 };
 
-// What clients and dashboards ask for, served or not.
-constexpr Asked kLater[] = {
-    {"PUT", "/api/v1/system/anything/else"},
-    {"GET", "/api/v1/system/raft/membership"},
-    {"POST", "/api/v1/ephemeral/push"},
-    {"GET", "/api/v1/ephemeral/queues/q/depth"},
-    {"POST", "/internal/api/notify"},
-    {"GET", "/api/v1/connectors"},
-    {"GET", "/api/v1/raft/status"},
-    {"GET", "/api/v1/resources/quota"},
+// Queen MQ routes that this broker does not have.
+constexpr Asked kOutOfScope[] = {
+    {"PUT", "/api/v1/system/anything/else"}, {"GET", "/api/v1/system/raft/membership"},
+    {"POST", "/api/v1/ephemeral/push"},      {"GET", "/api/v1/ephemeral/queues/q/depth"},
+    {"POST", "/internal/api/notify"},        {"GET", "/api/v1/connectors"},
+    {"GET", "/api/v1/raft/status"},          {"GET", "/api/v1/resources/quota"},
 };
 
 constexpr Asked kServed[] = {
@@ -84,7 +80,6 @@ constexpr Asked kServed[] = {
 
 TEST(Router, EveryRouteOfTheApiHasAnEntry) {
     Api api;
-    // What a scripted store was not told to expect it calls unsupported, which is a 501 as well.
     api.system.on_refresh_statistics = [](const auto&, std::int32_t, const auto& done) {
         done(StatisticsStep{});
     };
@@ -97,28 +92,19 @@ TEST(Router, EveryRouteOfTheApiHasAnEntry) {
                     at(reply.body, "code") == "not_found")
             << asked.method << " " << asked.path << ": " << status;
     }
-    for (const Asked& asked : kLater) {
+    for (const Asked& asked : kOutOfScope) {
         const auto reply = api.ask(asked.method, asked.path, "{}");
-        EXPECT_EQ(reply.status, 501) << asked.method << " " << asked.path;
-        EXPECT_EQ(at(reply.body, "code"), "not_implemented");
+        EXPECT_EQ(reply.status, 404) << asked.method << " " << asked.path;
+        EXPECT_EQ(at(reply.body, "code"), "no_such_route");
     }
 }
 
-TEST(Router, TheTableNamesEachRouteOnceAndSaysWhatItWaitsFor) {
+TEST(Router, TheTableNamesEachRouteOnce) {
     std::set<std::pair<std::string_view, std::string_view>> seen;
     for (const http::Route& route : http::all_routes()) {
         EXPECT_TRUE(seen.emplace(route.method, route.pattern).second) << route.pattern;
-        EXPECT_EQ(route.handle == nullptr, !route.feature.empty()) << route.pattern;
+        EXPECT_NE(route.handle, nullptr) << route.pattern;
     }
-    EXPECT_GE(seen.size(), std::size(kServed) + std::size(kLater) - 12); // some share a `*` line
-}
-
-TEST(Router, ARouteOfALaterVersionNamesTheFeatureAndTouchesNoStore) {
-    Api api;
-    const auto reply = api.ask("POST", "/api/v1/connectors", "not even JSON");
-    EXPECT_EQ(reply.body, R"({"error":"this version of the broker does not have connectors",)"
-                          R"("code":"not_implemented"})");
-    EXPECT_EQ(api.store.calls, 0u);
 }
 
 TEST(Router, AnUnknownRouteIsAJson404) {
