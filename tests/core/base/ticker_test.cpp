@@ -136,6 +136,7 @@ TEST(TickerThread, DestroyingATaskMayCallTheTicker) {
     ManualClock clock;
     TickerThread ticker(clock);
     struct Canceller {
+        explicit Canceller(TickerThread& owner) : ticker(owner) {}
         TickerThread& ticker;
         ~Canceller() { ticker.cancel(1); }
     };
