@@ -1,102 +1,97 @@
+// The document is RapidJSON's tree, built from the events of json::parse.
+//
+// RapidJSON cannot keep a number as text and still distinguish it from a string. The tree therefore
+// stores both as strings, and a real string keeps its opening quote.
 #include "base/json.hpp"
 #include "base/text.hpp"
 
+#include <rapidjson/document.h>
+
 #include <algorithm>
 #include <array>
-#include <memory_resource>
 #include <utility>
 
 namespace queen::json {
 
-/// One value. Nodes and what they point at live in the document's arena and have no destructors, so
-/// that freeing a document never recurses.
-struct Node {
-    Kind kind = Kind::missing;
-    bool flag = false;
-    std::string_view key;  ///< inside an object
-    std::string_view text; ///< decoded string, or the number as written
-    const Node* children = nullptr;
-    std::size_t count = 0;
-};
-
 struct Document::Impl {
-    explicit Impl(std::string_view source) : text(source) {}
-    const std::string text; ///< numbers and strings without escapes are slices of it
-    std::pmr::monotonic_buffer_resource arena;
-    Node root;
+    /// RapidJSON's default of 64 KiB is far more than most documents need.
+    static constexpr std::size_t kChunkBytes = 1000;
+
+    explicit Impl(std::string_view source)
+        : text(source), pool(std::max(kChunkBytes, source.size())) {}
+
+    const std::string text;                ///< numbers and strings without escapes are slices of it
+    rapidjson::MemoryPoolAllocator<> pool; ///< frees the tree without recursion
+    rapidjson::Document tree{&pool};
 };
 
 namespace {
 
-/// Builds the tree from events: values wait in `pending_` until their container ends, which then
-/// takes its children over in one contiguous run.
+using rapidjson::SizeType;
+
+// Node is an opaque handle, which keeps RapidJSON out of the header.
+const Node* wrap(const rapidjson::Value& value) {
+    return reinterpret_cast<const Node*>(&value);
+}
+const rapidjson::Value& unwrap(const Node* node) {
+    return *reinterpret_cast<const rapidjson::Value*>(node);
+}
+
+std::string_view text_of(const rapidjson::Value& value) {
+    return {value.GetString(), value.GetStringLength()};
+}
+
+/// Forwards events to RapidJSON, which also needs the number of values in each container.
 class Builder final : public Events {
 public:
-    Builder(std::string_view text, std::pmr::memory_resource& arena) : text_(text), arena_(arena) {}
+    Builder(std::string_view text, rapidjson::Document& tree) : text_(text), tree_(tree) {}
 
-    bool null(std::size_t, std::size_t) override { return add({.kind = Kind::null}); }
+    bool null(std::size_t, std::size_t) override {
+        ++count_;
+        return tree_.Null();
+    }
     bool boolean(bool value, std::size_t, std::size_t) override {
-        return add({.kind = Kind::boolean, .flag = value});
+        ++count_;
+        return tree_.Bool(value);
     }
     bool number(std::string_view text, std::size_t, std::size_t) override {
-        return add({.kind = Kind::number, .text = text});
+        return add_text(text, /*copy=*/false);
     }
     bool string(std::string_view value, std::size_t begin, std::size_t end) override {
         const bool escaped = value.size() != end - begin - 2;
-        return add({.kind = Kind::string,
-                    .text = escaped ? keep(value) : text_.substr(begin + 1, value.size())});
+        return escaped ? add_text(std::string(1, '"').append(value), /*copy=*/true)
+                       : add_text(text_.substr(begin, value.size() + 1), /*copy=*/false);
     }
     bool key(std::string_view name) override {
-        key_ = keep(name);
-        return true;
+        return tree_.Key(name.data(), static_cast<SizeType>(name.size()), /*copy=*/true);
     }
-    bool begin_object(std::size_t) override { return open(Kind::object); }
-    bool end_object(std::size_t) override { return close(); }
-    bool begin_array(std::size_t) override { return open(Kind::array); }
-    bool end_array(std::size_t) override { return close(); }
-
-    const Node& root() const { return pending_.front(); }
+    bool begin_object(std::size_t) override {
+        open();
+        return tree_.StartObject();
+    }
+    bool end_object(std::size_t) override { return tree_.EndObject(close()); }
+    bool begin_array(std::size_t) override {
+        open();
+        return tree_.StartArray();
+    }
+    bool end_array(std::size_t) override { return tree_.EndArray(close()); }
 
 private:
-    bool add(Node node) {
-        node.key = std::exchange(key_, {});
-        pending_.push_back(node);
-        return true;
+    bool add_text(std::string_view text, bool copy) {
+        ++count_;
+        return tree_.String(text.data(), static_cast<SizeType>(text.size()), copy);
     }
-    bool open(Kind kind) {
-        add({.kind = kind});
-        open_.push_back(pending_.size());
-        return true;
-    }
-    bool close() {
-        const std::size_t first = open_.back();
-        open_.pop_back();
-        const std::size_t count = pending_.size() - first;
-        if (count > 0) {
-            auto* children =
-                static_cast<Node*>(arena_.allocate(count * sizeof(Node), alignof(Node)));
-            std::uninitialized_copy_n(pending_.begin() + static_cast<std::ptrdiff_t>(first), count,
-                                      children);
-            pending_.resize(first);
-            pending_.back().children = children;
-            pending_.back().count = count;
-        }
-        return true;
-    }
-    std::string_view keep(std::string_view text) {
-        if (text.empty()) {
-            return {};
-        }
-        auto* copy = static_cast<char*>(arena_.allocate(text.size(), 1));
-        std::copy(text.begin(), text.end(), copy);
-        return {copy, text.size()};
+    void open() { outer_counts_.push_back(std::exchange(count_, 0)); }
+    SizeType close() {
+        const SizeType count = std::exchange(count_, outer_counts_.back() + 1);
+        outer_counts_.pop_back();
+        return count;
     }
 
     std::string_view text_;
-    std::pmr::memory_resource& arena_;
-    std::vector<Node> pending_;
-    std::vector<std::size_t> open_; ///< where in pending_ the children of each open container begin
-    std::string_view key_;
+    rapidjson::Document& tree_;
+    SizeType count_ = 0; ///< values in the innermost open container
+    std::vector<SizeType> outer_counts_;
 };
 
 /// The exponent of a JSON number; one beyond any that matters is cut, as only zero survives it.
@@ -150,16 +145,28 @@ std::optional<std::int64_t> whole_number(std::string_view text) noexcept {
 } // namespace
 
 Kind Value::kind() const noexcept {
-    return node_ != nullptr ? node_->kind : Kind::missing;
+    if (node_ == nullptr) {
+        return Kind::missing;
+    }
+    const auto& value = unwrap(node_);
+    if (value.IsString()) {
+        return *value.GetString() == '"' ? Kind::string : Kind::number;
+    }
+    return value.IsObject()  ? Kind::object
+           : value.IsArray() ? Kind::array
+           : value.IsBool()  ? Kind::boolean
+                             : Kind::null;
 }
 
 Value Value::operator[](std::string_view key) const noexcept {
     if (!is(Kind::object)) {
         return {};
     }
-    for (std::size_t i = node_->count; i > 0; --i) {
-        if (node_->children[i - 1].key == key) {
-            return Value(&node_->children[i - 1]);
+    // FindMember() would return the first of repeated keys.
+    const auto members = unwrap(node_).MemberBegin();
+    for (std::ptrdiff_t i = unwrap(node_).MemberCount(); i > 0; --i) {
+        if (text_of(members[i - 1].name) == key) {
+            return Value(wrap(members[i - 1].value));
         }
     }
     return {};
@@ -170,31 +177,40 @@ Value Value::at(std::size_t index) const noexcept {
 }
 
 std::size_t Value::size() const noexcept {
-    return node_ != nullptr ? node_->count : 0;
+    return is(Kind::array)    ? unwrap(node_).Size()
+           : is(Kind::object) ? unwrap(node_).MemberCount()
+                              : 0;
 }
 
 std::string_view Value::key_at(std::size_t index) const noexcept {
-    return index < size() ? node_->children[index].key : std::string_view{};
+    return is(Kind::object) && index < size()
+               ? text_of(unwrap(node_).MemberBegin()[static_cast<SizeType>(index)].name)
+               : std::string_view{};
 }
 
 Value Value::value_at(std::size_t index) const noexcept {
-    return index < size() ? Value(&node_->children[index]) : Value{};
+    if (index >= size()) {
+        return {};
+    }
+    const auto& parent = unwrap(node_);
+    const auto position = static_cast<SizeType>(index);
+    return Value(wrap(parent.IsArray() ? parent[position] : parent.MemberBegin()[position].value));
 }
 
 std::string_view Value::string() const noexcept {
-    return is(Kind::string) ? node_->text : std::string_view{};
+    return is(Kind::string) ? text_of(unwrap(node_)).substr(1) : std::string_view{};
 }
 
 std::string_view Value::raw_number() const noexcept {
-    return is(Kind::number) ? node_->text : std::string_view{};
+    return is(Kind::number) ? text_of(unwrap(node_)) : std::string_view{};
 }
 
 std::optional<std::int64_t> Value::integer() const noexcept {
-    return is(Kind::number) ? whole_number(node_->text) : std::nullopt;
+    return is(Kind::number) ? whole_number(raw_number()) : std::nullopt;
 }
 
 std::optional<bool> Value::boolean() const noexcept {
-    return is(Kind::boolean) ? std::optional(node_->flag) : std::nullopt;
+    return is(Kind::boolean) ? std::optional(unwrap(node_).GetBool()) : std::nullopt;
 }
 
 Document::Document(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
@@ -204,16 +220,21 @@ Document::~Document() = default;
 
 Result<Document> Document::parse(std::string_view text) {
     auto impl = std::make_unique<Impl>(text);
-    Builder builder(impl->text, impl->arena);
-    if (auto parsed = json::parse(impl->text, builder); !parsed) {
+    Result<void> parsed;
+    auto generate = [&](rapidjson::Document& tree) {
+        Builder builder(impl->text, tree);
+        parsed = json::parse(impl->text, builder);
+        return parsed.has_value();
+    };
+    impl->tree.Populate(generate);
+    if (!parsed) {
         return fail(std::move(parsed.error()));
     }
-    impl->root = builder.root();
     return Document(std::move(impl));
 }
 
 Value Document::root() const noexcept {
-    return impl_ != nullptr ? Value(&impl_->root) : Value{};
+    return impl_ != nullptr ? Value(wrap(impl_->tree)) : Value{};
 }
 
 } // namespace queen::json

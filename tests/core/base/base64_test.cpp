@@ -46,8 +46,9 @@ TEST(Base64, AllBytesComeBack) {
 }
 
 TEST(Base64, OneValueHasOneText) {
-    for (const std::string_view text : {"Zg", "Zg=", "Zg===", "Z", "====", "Zh==", "Zm9=", "Zm 8=",
-                                        "Zm8=\n", "-_-_", "Zg==Zg=="}) {
+    for (const std::string_view text :
+         {"Zg", "Zg=", "Zg===", "Z", "====", "Zh==", "Zm9=", "Zm 8=", "Zm8=\n", "-_-_",
+          "Zg==Zg==", "    Zm9v", "Zm9v\r\n\r\n", "Zm9v----", "    ", "Z=g=", "A==="}) {
         EXPECT_EQ(from_base64(text), std::nullopt) << text;
     }
     EXPECT_EQ(from_base64url("Zh"), std::nullopt) << "bits that belong to no byte";
