@@ -16,8 +16,22 @@ struct evp_pkey_st;
 namespace queen::auth {
 
 /// The algorithms of RFC 7518 and RFC 8037 that tokens may be signed with.
-enum class Algorithm { hs256, hs384, hs512, rs256, rs384, rs512, eddsa };
-enum class Family { hmac, rsa, ed25519 };
+enum class Algorithm {
+    hs256,
+    hs384,
+    hs512,
+    rs256,
+    rs384,
+    rs512,
+    ps256,
+    ps384,
+    ps512,
+    es256,
+    es384,
+    es512,
+    eddsa
+};
+enum class Family { hmac, rsa, p256, p384, p521, ed25519 };
 
 std::optional<Algorithm> algorithm_of(std::string_view name); ///< exact spelling; nullopt: unknown
 std::string_view name_of(Algorithm algorithm);
@@ -28,12 +42,14 @@ Family family_of(Algorithm algorithm);
 class Key {
 public:
     static Key secret(std::string_view bytes);
-    /// An RSA key of at least 2048 bits, or an Ed25519 key.
+    /// An RSA key of at least 2048 bits, an EC key on P-256, P-384 or P-521, or an Ed25519 key.
     /// @errors invalid_argument: "invalid RSA public key PEM", "invalid Ed public key PEM" when the
     /// text says which it was meant to be, or another sentence; never the key
     static Result<Key> from_pem(std::string_view pem);
     static Result<Key> rsa(std::string_view modulus, std::string_view exponent); ///< big-endian
     static Result<Key> ed25519(std::string_view raw);                            ///< 32 bytes
+    /// A point on the curve "P-256", "P-384" or "P-521", with big-endian coordinates.
+    static Result<Key> ec(std::string_view curve_name, std::string_view x, std::string_view y);
 
     Family family() const noexcept { return family_; }
     /// In constant time where there is a secret. False for an algorithm of another family.

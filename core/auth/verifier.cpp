@@ -46,11 +46,28 @@ bool names(const Value& audience, std::string_view wanted) {
     return false;
 }
 
-void add_role(Roles& roles, const Value& name, const Rules& rules) {
-    if (!name.is(Kind::string)) {
+/// The claim with this name or, failing that, at this dotted path. Names may contain dots, as in
+/// `resource_access.queen.example.roles`, so the longest name that exists wins at each level.
+Value find_claim(Value object, std::string_view path) {
+    while (object[path].is(Kind::missing)) {
+        std::string_view parent = path;
+        do {
+            const std::size_t dot = parent.rfind('.');
+            if (dot == std::string_view::npos) {
+                return {};
+            }
+            parent = parent.substr(0, dot);
+        } while (!object[parent].is(Kind::object));
+        object = object[parent];
+        path.remove_prefix(parent.size() + 1);
+    }
+    return object[path];
+}
+
+void add_role(Roles& roles, std::string_view text, const Rules& rules) {
+    if (text.empty()) { // also a claim that is missing or not a string
         return;
     }
-    const std::string_view text = name.string();
     if (text == rules.admin) {
         roles.add(Role::admin);
     } else if (text == rules.read_write) {
@@ -62,15 +79,27 @@ void add_role(Roles& roles, const Value& name, const Rules& rules) {
     }
 }
 
+/// Only scopes are split at spaces. In any other claim, "billing admin" must not grant "admin".
+void add_string_claim(Roles& roles, std::string_view claim, std::string_view text,
+                      const Rules& rules) {
+    add_role(roles, text, rules);
+    if (claim != "scope" && claim != "scp") {
+        return;
+    }
+    while (!text.empty()) {
+        const std::string_view scope = text.substr(0, text.find(' '));
+        add_role(roles, scope, rules);
+        text.remove_prefix(std::min(scope.size() + 1, text.size()));
+    }
+}
+
 Roles roles_of(const Value& claims, const Rules& rules) {
     Roles roles;
-    add_role(roles, claims[rules.role_claim], rules);
-    const Value list = claims[rules.roles_claim];
-    if (list.is(Kind::string)) { // one that was not put into a list
-        add_role(roles, list, rules);
-    }
+    add_string_claim(roles, rules.role_claim, find_claim(claims, rules.role_claim).string(), rules);
+    const Value list = find_claim(claims, rules.roles_claim);
+    add_string_claim(roles, rules.roles_claim, list.string(), rules);
     for (std::size_t i = 0; list.is(Kind::array) && i < list.size(); ++i) {
-        add_role(roles, list.at(i), rules);
+        add_role(roles, list.at(i).string(), rules);
     }
     return roles;
 }

@@ -17,7 +17,8 @@
 
 namespace queen::auth {
 
-inline constexpr std::size_t kMaxTokenBytes = 8192; ///< a guess: tokens have 0.3 to 2 KB
+/// Room for about 1,200 group UUIDs. By default, limits.head is the tighter limit.
+inline constexpr std::size_t kMaxTokenBytes = 64 << 10;
 
 /// What a token must be. Texts that may be absent are "" then.
 struct Rules {

@@ -53,14 +53,30 @@ bool usable_name(std::string_view name) noexcept {
     return *split_field(line).problem == '\0';
 }
 
+/// The head without the end of each line that is too long for Poco.
+std::string shorten_fields(std::string_view bytes, const Head& head) {
+    std::string text(bytes.substr(head.begin, head.fields_begin - head.begin));
+    for (std::size_t at = head.fields_begin; at < head.end;) {
+        const std::size_t length = bytes.find("\r\n", at) - at;
+        text.append(bytes.substr(at, std::min(length, Gate::kValueBytes))).append("\r\n");
+        at += length + 2;
+    }
+    return text;
+}
+
 } // namespace
 
 Result<Request> parse_head(std::string_view bytes, const Head& head) {
     const std::string_view method = bytes.substr(head.begin, head.method_bytes);
     const std::string_view target = bytes.substr(head.target_begin, head.target_bytes);
+    std::string_view text = bytes.substr(head.begin, head.end - head.begin);
+    std::string shortened;
+    if (text.size() > Gate::kValueBytes) { // the request still gets the whole values, from `bytes`
+        shortened = shorten_fields(bytes, head);
+        text = shortened;
+    }
     try {
-        Poco::MemoryInputStream in(bytes.data() + head.begin,
-                                   static_cast<std::streamsize>(head.end - head.begin));
+        Poco::MemoryInputStream in(text.data(), std::ssize(text));
         Poco::Net::HTTPRequest parsed;
         parsed.setFieldLimit(0); // the gate counted
         parsed.read(in);

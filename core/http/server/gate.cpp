@@ -116,7 +116,8 @@ Field split_field(std::string_view line) noexcept {
         field.problem = "a header name is longer than 256 bytes";
         field.status = 431;
     } else if (!field.value.empty() && // with the blanks behind it, as the parser counts
-               line.data() + line.size() - field.value.data() > std::ptrdiff_t{Gate::kValueBytes}) {
+               line.data() + line.size() - field.value.data() > std::ptrdiff_t{Gate::kValueBytes} &&
+               !same_word(field.name, "authorization")) {
         field.problem = "a header value is longer than 8192 bytes";
         field.status = 431;
     }

@@ -55,6 +55,7 @@ public:
     enum class Verdict : std::uint8_t { more, passed, refused };
 
     /// The largest field name and value the parser behind takes (Poco's MessageHeader::Limits).
+    /// Only Authorization may have a longer value.
     static constexpr std::size_t kNameBytes = 256;
     static constexpr std::size_t kValueBytes = 8192;
     static constexpr std::size_t kUriBytes = 16384; ///< Poco's HTTPRequest::Limits

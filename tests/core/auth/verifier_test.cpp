@@ -2,6 +2,7 @@
 #include "auth/verifier.hpp"
 #include "base/base64.hpp"
 #include "base/text.hpp"
+#include "core/auth/ec_pss_vectors.hpp"
 #include "core/auth/vectors.hpp"
 #include "support/tokens.hpp"
 
@@ -69,7 +70,7 @@ TEST(KeySet, UsableKeysAreTakenAndOthersLeftOut) {
         R"({"keys":[{)" + rsa + R"(","kid":"a","use":"sig","alg":"RS256"},{)" + rsa +
         R"(","kid":"b"},{)" + rsa + R"(","kid":"for encryption","use":"enc"},{)" + rsa +
         R"(","kid":"another family","alg":"EdDSA"},{)" + rsa +
-        R"(","kid":"unknown algorithm","alg":"PS256"},{)" + shorter +
+        R"(","kid":"unknown algorithm","alg":"RSA-OAEP"},{)" + shorter +
         R"(","kid":"short"},{"kty":"oct","k":"c2VjcmV0","kid":"secret"},)"
         R"({"kty":"EC","crv":"P-256","kid":"ec"},{"kty":"OKP","crv":"Ed25519","kid":"c","x":")" +
         std::string(vectors::kEdX) + R"("},{"kty":"OKP","crv":"Ed25519","x":"AA"},7]})";
@@ -112,7 +113,7 @@ TEST(Verifier, AUTH3_NoAlgorithmIsTakenThatTheSettingsDoNotNameOrNoKeyIsFor) {
     }
     for (const std::string_view header :
          {R"({"alg":"none"})", R"({"alg":"None"})", R"({"alg":""})", R"({"alg":"hs256"})",
-          R"({"alg":"PS256"})", R"({"alg":"ES256"})"}) {
+          R"({"alg":"ES256K"})", R"({"alg":"ES256"})"}) {
         EXPECT_EQ(outcome(verifier({rsa, hmac}), signed_token(header, claims, kSecret)),
                   "Unsupported token algorithm")
             << header;
@@ -154,9 +155,9 @@ TEST(Verifier, WhatIsNoTokenIsABadHeader) {
     const std::string good = signed_token(kHs256, "{}", kSecret);
     for (const std::string& text :
          {std::string(), std::string("x"), std::string(".."), std::string("a.b.c"), good + ".",
-          good + ".x", "." + good, good.substr(0, good.rfind('.')), good + std::string(9000, 'A'),
-          signed_token("7", "{}", kSecret), signed_token("{}", "{}", kSecret),
-          signed_token(R"({"alg":7})", "{}", kSecret),
+          good + ".x", "." + good, good.substr(0, good.rfind('.')),
+          good + std::string(kMaxTokenBytes, 'A'), signed_token("7", "{}", kSecret),
+          signed_token("{}", "{}", kSecret), signed_token(R"({"alg":7})", "{}", kSecret),
           signed_token(R"({"alg":"HS256","kid":7})", "{}", kSecret),
           signed_token(R"({"alg":"HS256","crit":["b64"]})", "{}", kSecret),
           signed_token(kHs256, "[]", kSecret), signed_token(kHs256, "{", kSecret)}) {
@@ -221,6 +222,32 @@ TEST(Verifier, RolesComeFromEitherClaimUnderTheNamesOfTheSettings) {
     EXPECT_TRUE(roles(R"({"role":"admin","r":"admin"})", named).none());
 }
 
+Roles roles_at(const std::string& claim, std::string_view claims) {
+    return verifier({Key::secret(kSecret)}, {.roles_claim = claim})
+        .verify(signed_token(kHs256, claims, kSecret))
+        .value()
+        .roles;
+}
+
+TEST(Verifier, FindsRolesInNestedClaimsAndInNamesWithDots) {
+    const Roles admin = Roles().add(Role::admin);
+    EXPECT_EQ(roles_at("realm_access.roles", R"({"realm_access":{"roles":["x","admin"]}})"), admin);
+    EXPECT_EQ(roles_at("https://a.example/roles", R"({"https://a.example/roles":["admin"]})"),
+              admin);
+    EXPECT_EQ(roles_at("a.b.c.roles", R"({"a":{"b":{},"b.c":{"roles":["admin"]}}})"), admin);
+    EXPECT_TRUE(roles_at("a.b", R"({"a.b":[],"a":{"b":["admin"]}})").none());
+    EXPECT_TRUE(roles_at("a.b", R"({"a":["admin"],"b":["admin"]})").none());
+    EXPECT_TRUE(roles_at("..", R"({"":{"":{}}})").none());
+}
+
+TEST(Verifier, SplitsOnlyConfiguredScopesAtSpaces) {
+    EXPECT_EQ(roles_at("scope", R"({"scope":"openid read-only  write-only"})"),
+              Roles().add(Role::read_only).add(Role::write_only));
+    EXPECT_EQ(roles_at("scp", R"({"scp":"admin email"})"), Roles().add(Role::admin));
+    EXPECT_TRUE(roles_at("scope", R"({"scope":"administrator billing:admin"})").none());
+    EXPECT_TRUE(roles_at("roles", R"({"roles":"billing admin","scope":"admin"})").none());
+}
+
 TEST(Verifier, AUTH2_WhichRoleMayWhat) {
     struct Row {
         Role role;
@@ -254,6 +281,35 @@ public:
 private:
     std::shared_ptr<const std::vector<NamedKey>> keys_;
 };
+
+TEST(Verifier, VerifiesEcdsaAndPssWithPemAndPublishedKeys) {
+    const Verifier published(
+        {}, {}, std::make_shared<FixedKeys>(read_key_set(vectors::kEcAndPssKeySet).value()));
+    for (const auto& [algorithm, pem, token] : vectors::kEcAndPssTokens) {
+        SCOPED_TRACE(algorithm);
+        const Key key = Key::from_pem(pem).value();
+        EXPECT_EQ(outcome(verifier({key}, {.algorithm = algorithm_of(algorithm)}), token), "ada");
+        EXPECT_EQ(outcome(published, token), "ada");
+
+        const std::string text(token.substr(0, token.rfind('.')));
+        const std::string good = from_base64url(token.substr(text.size() + 1)).value();
+        const std::string zero(1, '\0');
+        const std::size_t half = good.size() / 2;
+        for (const std::string& bad :
+             {std::string(), std::string(good.size(), '\0'), good.substr(1),
+              zero + good.substr(0, half) + zero + good.substr(half)}) {
+            EXPECT_EQ(outcome(published, text + "." + to_base64url(bad)),
+                      "Invalid token signature");
+        }
+        EXPECT_FALSE(key.verifies(algorithm_of(algorithm).value(), text + "A", good));
+        EXPECT_FALSE(key.verifies(Algorithm::rs256, text, good));
+    }
+}
+
+TEST(Key, RejectsAPointThatIsNotOnItsCurve) {
+    EXPECT_FALSE(Key::ec("P-256", std::string(32, 'x'), std::string(32, 'y')));
+    EXPECT_FALSE(Key::ec("P-256", std::string(33, 'x'), ""));
+}
 
 TEST(Verifier, PublishedKeysAreFoundByTheirId) {
     const auto keys = std::make_shared<FixedKeys>(
