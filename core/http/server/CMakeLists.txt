@@ -5,11 +5,13 @@ queen_library(http_front
     codec.cpp
     front.cpp
     gate.cpp
+    handshake.cpp
     listener.cpp
     loop.cpp
     mailbox.cpp
     message.cpp
     reader.cpp
+    tls_stream.cpp
     transfer.cpp
   DEPENDS queen::base Threads::Threads
-  PRIVATE_DEPENDS Poco::Net Poco::Foundation)
+  PRIVATE_DEPENDS OpenSSL::SSL Poco::Net Poco::Foundation)

@@ -4,6 +4,7 @@
 #include "http/server/listener.hpp"
 #include "http/server/mailbox.hpp"
 #include "http/server/reader.hpp"
+#include "http/server/tls_stream.hpp"
 
 #include <cstddef>
 #include <cstdint>
@@ -30,6 +31,7 @@ struct Connection : DeadlineEntry {
         : socket(std::move(descriptor)), id(place), reader(limits, head_limits, budget) {}
 
     Descriptor socket;
+    std::unique_ptr<TlsStream> tls; ///< null for plain HTTP, and while lingering
     ConnectionId id;
     State state = State::reading;
     bool peer_closed = false; ///< its FIN came; bytes before it may still be unread
@@ -55,6 +57,10 @@ struct Connection : DeadlineEntry {
     SteadyTime linger_until{};
     std::size_t linger_left = 0; ///< bytes
 
+    /// The TLS handshake is the first part of `reading`.
+    bool in_handshake() const noexcept { return tls && !tls->established(); }
+    /// Whether there is input that epoll does not report.
+    bool has_buffered_input() const noexcept { return tls && tls->has_buffered_input(); }
     bool has_output() const noexcept { return out_sent < out_head.size() + out_body.size(); }
 };
 

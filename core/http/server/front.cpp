@@ -21,6 +21,10 @@ public:
         : loop_(std::move(loop)), port_(port) {}
     ~EpollFront() override { stop(std::chrono::milliseconds(0)); }
 
+    void use_tls(std::shared_ptr<ssl_ctx_st> context) override {
+        loop_->use_tls(std::move(context));
+    }
+
     void start() override {
         if (thread_.joinable() || stopped_) {
             return;

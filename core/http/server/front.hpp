@@ -12,6 +12,8 @@
 #include <utility>
 #include <vector>
 
+struct ssl_ctx_st;
+
 namespace queen::http {
 
 /// Stated limits of the front; all in YAML under `limits`, with the reasons in docs/http-api.md.
@@ -58,6 +60,9 @@ public:
                                                  Limits limits, Handler& handler,
                                                  const Clock& clock = SystemClock::instance());
     virtual ~Front() = default;
+    /// Serves new connections over TLS with this context. Open connections are not affected.
+    /// @thread any
+    virtual void use_tls(std::shared_ptr<ssl_ctx_st> context) = 0;
     virtual void start() = 0;
     virtual std::uint16_t port() const noexcept = 0; ///< the real one when 0 was asked for
     /// Stops accepting and reading (a request half read is told 503), lets answers in flight go out

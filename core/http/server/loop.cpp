@@ -179,14 +179,14 @@ void Loop::refuse_without_descriptor(int listener) {
     {
         const Descriptor socket(
             ::accept4(listener, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC));
-        if (socket) {
+        counters_.refused.fetch_add(socket ? 1 : 0, std::memory_order_relaxed);
+        if (socket && !tls_context()) { // a TLS client would need a handshake first
             const Reply reply = refusal_reply({503, "the broker is out of descriptors", true});
             const std::string text = build_head(reply, {.close = true}) + reply.body;
             static_cast<void>(
                 ::send(socket.get(), text.data(), text.size(), MSG_DONTWAIT | MSG_NOSIGNAL));
             ::shutdown(socket.get(), SHUT_WR);
             static_cast<void>(::recv(socket.get(), scratch_.data(), scratch_.size(), MSG_DONTWAIT));
-            counters_.refused.fetch_add(1, std::memory_order_relaxed);
             counters_.response(503);
         }
     }
@@ -246,15 +246,27 @@ void Loop::admit(Descriptor socket) {
         ++refused_open_;
         connection.refused = true;
         counters_.refused.fetch_add(1, std::memory_order_relaxed);
+    } else {
+        ++open_;
+        counters_.accepted.fetch_add(1, std::memory_order_relaxed);
+        counters_.open.store(open_, std::memory_order_relaxed);
+    }
+    if (const auto context = tls_context()) {
+        connection.tls = std::make_unique<TlsStream>(*context, connection.socket.get());
+        start_wait(connection, Wait::head); // limits the whole handshake
+    } else {
+        begin_serving(connection);
+    }
+}
+
+void Loop::begin_serving(Connection& connection) {
+    if (connection.refused) {
         refuse(connection, {503,
                             "the broker has reached its limit of " +
                                 std::to_string(connection_limit_) + " connections",
                             true});
         return;
     }
-    ++open_;
-    counters_.accepted.fetch_add(1, std::memory_order_relaxed);
-    counters_.open.store(open_, std::memory_order_relaxed);
     start_wait(connection, Wait::idle);
 }
 
@@ -293,6 +305,7 @@ void Loop::close(Connection& connection) {
     deadlines_.end(connection);
     // A child process may share the socket between fork and exec; the set must forget it anyway.
     static_cast<void>(::epoll_ctl(epoll_.get(), EPOLL_CTL_DEL, connection.socket.get(), nullptr));
+    connection.tls.reset();
     connection.socket.reset();
     if (connection.refused) {
         --refused_open_;
@@ -323,6 +336,10 @@ void Loop::expire(Connection& connection) {
     const Wait wait = connection.wait;
     if (wait != Wait::linger && wait != Wait::idle) {
         counters_.timed_out.fetch_add(1, std::memory_order_relaxed);
+    }
+    if (connection.in_handshake()) {
+        close(connection);
+        return;
     }
     const auto seconds = [](std::chrono::milliseconds time) {
         return std::to_string(time.count()) + " ms";

@@ -22,6 +22,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <string_view>
 #include <vector>
@@ -46,6 +47,7 @@ struct Counters {
 
 /// Invariant: callbacks of exchanges and the handler run on the loop's thread, and never while a
 /// connection is half changed. @thread the front's, but for the mailbox and the counters
+/// Locks: tls_mutex_ is a leaf.
 class Loop {
 public:
     static constexpr std::size_t kScratchBytes = 64 * 1024;
@@ -79,6 +81,8 @@ public:
     void run();
     /// @thread any
     void request_stop(std::chrono::milliseconds grace);
+    /// @thread any
+    void use_tls(std::shared_ptr<ssl_ctx_st> context);
     const Counters& counters() const noexcept { return counters_; }
 
 private:
@@ -96,6 +100,7 @@ private:
     void resume_accepting();
     void arm_listeners(std::uint32_t events, int operation);
     void admit(Descriptor socket);
+    void begin_serving(Connection& connection);
     Connection* find(ConnectionId id) noexcept;
     void close(Connection& connection);
     void enter(Connection& connection, Connection::State state) noexcept;
@@ -104,6 +109,10 @@ private:
     bool stop_is_done();
     void finish();
     void run_guarded(const std::function<void()>& callback);
+
+    // handshake.cpp
+    std::shared_ptr<ssl_ctx_st> tls_context() const;
+    void continue_handshake(Connection& connection);
 
     // transfer.cpp: bytes in, requests out, answers in, bytes out
     void on_event(Connection& connection, std::uint32_t events);
@@ -142,7 +151,10 @@ private:
     std::uint64_t requests_ = 0;
     std::size_t open_ = 0, refused_open_ = 0, lingering_ = 0;
     std::optional<SteadyTime> accept_paused_until_;
-    SteadyTime next_shortage_line_{};
+    SteadyTime next_shortage_line_{}, next_handshake_line_{};
+
+    mutable std::mutex tls_mutex_;
+    std::shared_ptr<ssl_ctx_st> tls_context_; ///< null: plain HTTP
 
     std::atomic<bool> stop_requested_{false};
     std::atomic<std::chrono::milliseconds::rep> stop_grace_{0};

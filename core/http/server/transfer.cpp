@@ -21,10 +21,34 @@ using State = Connection::State;
 
 constexpr std::string_view kContinue = "HTTP/1.1 100 Continue\r\n\r\n";
 
-/// The peer's FIN or RST is here, whether epoll told us already or not.
-bool hung_up(int socket) noexcept {
-    pollfd poll{.fd = socket, .events = POLLRDHUP, .revents = 0};
+/// Whether the peer's FIN, RST or TLS close_notify has arrived, even if epoll has not reported it.
+bool hung_up(Connection& connection) {
+    if (connection.tls && connection.tls->at_end()) {
+        return true;
+    }
+    pollfd poll{.fd = connection.socket.get(), .events = POLLRDHUP, .revents = 0};
     return ::poll(&poll, 1, 0) > 0 && (poll.revents & (POLLRDHUP | POLLHUP | POLLERR)) != 0;
+}
+
+ssize_t receive(Connection& connection, std::span<char> space) {
+    return connection.tls
+               ? connection.tls->receive(space)
+               : ::recv(connection.socket.get(), space.data(), space.size(), MSG_DONTWAIT);
+}
+
+/// Sends some of the remaining output. @return as sendmsg(2)
+ssize_t send_output(Connection& connection) {
+    const std::size_t head_sent = std::min(connection.out_sent, connection.out_head.size());
+    const auto head = std::span(connection.out_head).subspan(head_sent);
+    const auto body = std::span(connection.out_body).subspan(connection.out_sent - head_sent);
+    if (connection.tls) {
+        return connection.tls->send({head.data(), head.size()}, {body.data(), body.size()});
+    }
+    iovec parts[2] = {{head.data(), head.size()}, {body.data(), body.size()}};
+    msghdr message{};
+    message.msg_iov = parts;
+    message.msg_iovlen = 2;
+    return ::sendmsg(connection.socket.get(), &message, MSG_DONTWAIT | MSG_NOSIGNAL);
 }
 
 } // namespace
@@ -52,7 +76,14 @@ void Loop::on_event(Connection& connection, std::uint32_t events) {
         close(connection);
         return;
     }
-    if ((events & EPOLLRDHUP) != 0 && !connection.peer_closed) {
+    if (connection.in_handshake()) {
+        continue_handshake(connection);
+        return;
+    }
+    const bool ended =
+        (events & EPOLLRDHUP) != 0 ||
+        (connection.tls && connection.state == State::in_flight && connection.tls->at_end());
+    if (ended && !connection.peer_closed) {
         connection.peer_closed = true;
         if (connection.state == State::in_flight && connection.on_gone) {
             close(connection);
@@ -80,14 +111,17 @@ void Loop::on_event(Connection& connection, std::uint32_t events) {
 
 void Loop::on_readable(Connection& connection) {
     std::size_t total = 0;
-    while (connection.state == State::reading && total < kReadsPerTurn) {
+    while (connection.state == State::reading &&
+           (total < kReadsPerTurn || connection.has_buffered_input())) {
         std::span<char> space = connection.reader.body_space();
         const bool in_place = !space.empty();
         if (!in_place) {
             space = scratch_;
         }
-        const ssize_t got =
-            ::recv(connection.socket.get(), space.data(), space.size(), MSG_DONTWAIT);
+        if (connection.tls) { // so that a full record does not count as a short read
+            space = space.first(std::min(space.size(), TlsStream::kRecordBytes));
+        }
+        const ssize_t got = receive(connection, space);
         if (got < 0) {
             if (errno == EINTR) {
                 continue;
@@ -196,7 +230,7 @@ void Loop::deliver(Message& message) {
     case Message::Kind::answer:
         // A client that waited may have gone in this very moment; what it would have got is better
         // given to the next one than sent into a closed socket (K28).
-        if (connection != nullptr && connection->on_gone && hung_up(connection->socket.get())) {
+        if (connection != nullptr && connection->on_gone && hung_up(*connection)) {
             close(*connection);
             connection = nullptr;
         }
@@ -239,17 +273,7 @@ void Loop::answer(Connection& connection, Reply reply, std::function<void()> und
 
 void Loop::flush(Connection& connection) {
     while (connection.has_output()) {
-        const std::size_t head_size = connection.out_head.size();
-        const std::size_t head_sent = std::min(connection.out_sent, head_size);
-        const std::size_t body_sent = connection.out_sent - head_sent;
-        iovec parts[2] = {
-            {connection.out_head.data() + head_sent, head_size - head_sent},
-            {connection.out_body.data() + body_sent, connection.out_body.size() - body_sent}};
-        msghdr message{};
-        message.msg_iov = parts;
-        message.msg_iovlen = 2;
-        const ssize_t sent =
-            ::sendmsg(connection.socket.get(), &message, MSG_DONTWAIT | MSG_NOSIGNAL);
+        const ssize_t sent = send_output(connection);
         if (sent < 0) {
             if (errno == EINTR) {
                 continue;
@@ -281,12 +305,16 @@ void Loop::answered(Connection& connection) {
     }
     enter(connection, State::reading);
     step(connection, connection.reader.next());
+    if (connection.has_buffered_input()) {
+        on_readable(connection);
+    }
     if (connection.state == State::reading) {
         arm(connection, listening_events(connection));
     }
 }
 
 void Loop::linger(Connection& connection) {
+    connection.tls.reset();
     ::shutdown(connection.socket.get(), SHUT_WR);
     enter(connection, State::lingering);
     connection.reader.abandon();
