@@ -245,6 +245,19 @@ traces:
   # Number of traces above which the oldest are deleted. [1 to 1000000000]
   max_rows: 1000000
 
+tls:
+  # PEM certificate chain of the listener, or file:PATH. With a certificate, the broker serves only
+  # HTTPS.
+  # Environment: QUEEN_TLS_CERTIFICATE
+  certificate: none
+  # Unencrypted PEM private key of the certificate, or file:PATH.
+  # Environment: QUEEN_TLS_KEY
+  key: none
+  # PEM certificate authorities, or file:PATH. If set, every client needs a certificate from one of
+  # them.
+  # Environment: QUEEN_TLS_CLIENT_CA
+  client_ca: none
+
 encryption:
   # Key for the payloads of encrypted queues: 64 hex digits (256 bits), or file:PATH.
   # Environment: QUEEN_ENCRYPTION_KEY
@@ -255,13 +268,14 @@ auth:
   # Environment: JWT_ENABLED
   enabled: false
   # Token signature algorithm. With auto, the broker accepts every algorithm for which it has a key.
-  # [HS256, HS384, HS512, RS256, RS384, RS512, EdDSA, auto]
+  # [HS256, HS384, HS512, RS256, RS384, RS512, PS256, PS384, PS512, ES256, ES384, ES512, EdDSA,
+  # auto]
   # Environment: JWT_ALGORITHM
   algorithm: HS256
   # Shared secret for HS256, HS384 and HS512, or file:PATH.
   # Environment: JWT_SECRET
   secret: none
-  # PEM public key for RS256, RS384, RS512 or EdDSA, or file:PATH.
+  # PEM public key for the RS, PS, ES and EdDSA algorithms, or file:PATH.
   # Environment: JWT_PUBLIC_KEY
   public_key: none
   # URL of the JSON Web Key Set (JWKS). Use https:// unless the network is private.
@@ -289,7 +303,7 @@ auth:
   # Token claim that contains a single role.
   # Environment: JWT_ROLES_CLAIM
   role_claim: role
-  # Token claim that contains a list of roles.
+  # Token claim that contains a list of roles: a name, a path such as realm_access.roles, or scope.
   # Environment: JWT_ROLES_ARRAY_CLAIM
   roles_claim: roles
   # Name of the role that has full access.

@@ -4,6 +4,7 @@
 
 #include "app/part_options.hpp"
 #include "auth/authenticator.hpp"
+#include "auth/tls_context.hpp"
 #include "broker/maintenance/kv_sweep.hpp"
 #include "model/uuid7.hpp"
 #include "pluginhost/plugin_check.hpp"
@@ -53,6 +54,15 @@ Result<void> BrokerApp::Parts::judge_plugins(const std::stop_token&) {
 /// What protects messages and who may ask for them: before anything listens.
 Result<void> BrokerApp::Parts::prepare_security(const std::stop_token&) {
     auto& logger = Poco::Logger::get("queend");
+    const auto listener_tls = auth::make_server_tls(settings.tls);
+    if (!listener_tls) {
+        return fail(listener_tls.error());
+    }
+    tls = listener_tls->context;
+    logger.information(listener_tls->summary);
+    for (const auto& warning : listener_tls->warnings) {
+        logger.warning(warning);
+    }
     if (!settings.encryption.key.empty()) {
         auto made = Cipher::from_hex(settings.encryption.key);
         if (!made) {
@@ -299,6 +309,7 @@ Result<void> BrokerApp::Parts::open_network(const std::stop_token&) {
         return fail(std::move(listening).error());
     }
     front = std::move(*listening);
+    front->use_tls(std::move(tls));
     metrics->start();
     cluster_counts->start();
     if (recorder) {

@@ -116,6 +116,7 @@ struct BrokerApp::Parts {
     std::unique_ptr<pluginhost::PluginHost> plugins;
     std::unique_ptr<broker::Sources> sources;
     std::unique_ptr<broker::Meshes> meshes;
+    std::shared_ptr<ssl_ctx_st> tls;      ///< until the HTTP server takes it; null: plain HTTP
     std::shared_ptr<const Cipher> cipher; ///< null: no key
     std::shared_ptr<broker::Encryption> encryption;
     std::unique_ptr<TickerThread> key_reader; ///< reads published keys, which may take seconds

@@ -93,7 +93,8 @@ void print_help() {
 void print_ready(const settings::Settings& settings, std::uint16_t port) {
     const bool v6 = settings.listen_address.find(':') != std::string::npos;
     const auto host = v6 ? "[" + settings.listen_address + "]" : settings.listen_address;
-    const auto url = "http://" + host + ":" + std::to_string(port);
+    const auto url =
+        (settings.tls.enabled() ? "https://" : "http://") + host + ":" + std::to_string(port);
     std::cout << "queend ready on " << url << "  try: curl -s " << url
               << R"(/api/v1/push -d '{"items":[{"queue":"hello","payload":"world"}]}')"
               << std::endl;

@@ -1,5 +1,6 @@
 // Applies a changed configuration to the running broker.
 #include "app/broker_parts.hpp"
+#include "auth/tls_context.hpp"
 #include "base/json.hpp"
 #include "pluginhost/plugin_check.hpp"
 #include "settings/changes.hpp"
@@ -14,7 +15,7 @@ namespace {
 
 using settings::Change;
 
-/// Name prefixes of the options that a reload applies. All others need a restart.
+/// Name prefixes of the options that a reload applies, apart from the TLS certificates.
 constexpr std::string_view kReloadable[] = {"candidates.", "plugins.", "plugin_folders"};
 
 Poco::Logger& logger() {
@@ -127,6 +128,10 @@ Result<std::string> BrokerApp::Parts::reload(const Configuration& loaded) {
     if (!findings.problems.empty()) {
         return reject(findings.problems);
     }
+    const auto new_tls = auth::make_server_tls(loaded->settings.tls);
+    if (!new_tls) {
+        return reject({new_tls.error().message});
+    }
 
     // Apply. Only the first step may fail, and it changes nothing if it does.
     const auto reloaded = plugins->reload(loaded->settings);
@@ -135,9 +140,15 @@ Result<std::string> BrokerApp::Parts::reload(const Configuration& loaded) {
     }
     route_sources(loaded->settings);
     parking->wake_each_scope(); // a new source learns of a scope from its first pop
+    // Turning TLS on or off changes every client's URL, so it needs a restart.
+    const bool renews_tls = settings.tls.enabled() && loaded->settings.tls.enabled();
+    if (renews_tls) {
+        front->use_tls(new_tls->context);
+        logger().information(new_tls->summary);
+    }
 
     const auto reloadable = [&](const std::string& option) {
-        return is_reloadable(option, reloaded->fixed);
+        return option.starts_with("tls.") ? renews_tls : is_reloadable(option, reloaded->fixed);
     };
     auto changes = settings::compare(effective, loaded->effective);
     for (const auto& plugin : reloaded->rebuilt) {
@@ -146,6 +157,7 @@ Result<std::string> BrokerApp::Parts::reload(const Configuration& loaded) {
     }
     Report report{{}, {}, loaded->warnings};
     std::ranges::copy(findings.warnings, std::back_inserter(report.warnings));
+    std::ranges::copy(new_tls->warnings, std::back_inserter(report.warnings));
     std::ranges::partition_copy(changes, std::back_inserter(report.applied),
                                 std::back_inserter(report.restart_required), reloadable,
                                 &Change::option);

@@ -228,7 +228,8 @@ tl::expected<Loaded, Problems> finish(Layers& layers, const Environment& env) {
     loaded.effective = effective_of(layers);
     const Held& listen = layers.held("listen");
     const Address address{listen.value.text, static_cast<std::uint16_t>(listen.value.number)};
-    if (!address.loopback() && !layers.held("auth.enabled").value.flag) {
+    if (!address.loopback() && !layers.held("auth.enabled").value.flag &&
+        layers.held("tls.client_ca").value.text == kNone) {
         layers.warnings().push_back(
             to_string(listen.place) + ": listen: " + format_address(address) +
             " is reachable from other machines and authentication is disabled; set auth.enabled to "

@@ -24,6 +24,43 @@ std::string with_line_breaks(std::string text) {
 }
 
 constexpr std::array kSecurity{
+    Option{"tls.certificate",
+           Type::secret,
+           "",
+           "none",
+           0,
+           0,
+           "",
+           "PEM certificate chain of the listener, or file:PATH. With a certificate, the broker "
+           "serves only HTTPS.",
+           {"QUEEN_TLS_CERTIFICATE"},
+           [](Settings& s, Value v) {
+               s.tls.certificate = with_line_breaks(if_any(std::move(v.text)));
+           }},
+    Option{"tls.key",
+           Type::secret,
+           "",
+           "none",
+           0,
+           0,
+           "",
+           "Unencrypted PEM private key of the certificate, or file:PATH.",
+           {"QUEEN_TLS_KEY"},
+           [](Settings& s, Value v) { s.tls.key = with_line_breaks(if_any(std::move(v.text))); }},
+    Option{"tls.client_ca",
+           Type::secret,
+           "",
+           "none",
+           0,
+           0,
+           "",
+           "PEM certificate authorities, or file:PATH. If set, every client needs a certificate "
+           "from one of them.",
+           {"QUEEN_TLS_CLIENT_CA"},
+           [](Settings& s, Value v) {
+               s.tls.client_ca = with_line_breaks(if_any(std::move(v.text)));
+           }},
+
     Option{"encryption.key",
            Type::secret,
            "",
@@ -51,7 +88,7 @@ constexpr std::array kSecurity{
            "HS256",
            0,
            0,
-           "HS256|HS384|HS512|RS256|RS384|RS512|EdDSA|auto",
+           "HS256|HS384|HS512|RS256|RS384|RS512|PS256|PS384|PS512|ES256|ES384|ES512|EdDSA|auto",
            "Token signature algorithm. With auto, the broker accepts every algorithm for which it "
            "has a key.",
            {"JWT_ALGORITHM"},
@@ -73,7 +110,7 @@ constexpr std::array kSecurity{
            0,
            0,
            "",
-           "PEM public key for RS256, RS384, RS512 or EdDSA, or file:PATH.",
+           "PEM public key for the RS, PS, ES and EdDSA algorithms, or file:PATH.",
            {"JWT_PUBLIC_KEY"},
            [](Settings& s, Value v) {
                s.auth.public_key = with_line_breaks(if_any(std::move(v.text)));
@@ -166,7 +203,8 @@ constexpr std::array kSecurity{
            0,
            0,
            "",
-           "Token claim that contains a list of roles.",
+           "Token claim that contains a list of roles: a name, a path such as realm_access.roles, "
+           "or scope.",
            {"JWT_ROLES_ARRAY_CLAIM"},
            [](Settings& s, Value v) { s.auth.roles_claim = std::move(v.text); }},
     Option{"auth.role_admin",
@@ -237,6 +275,23 @@ bool is_hex_key(std::string_view text) {
     return text.size() == 64 && text.find_first_not_of("0123456789abcdefABCDEF") == text.npos;
 }
 
+void check_tls(Layers& layers) {
+    for (const auto& [option, needs] :
+         {std::pair{"tls.certificate", "tls.key"}, std::pair{"tls.key", "tls.certificate"},
+          std::pair{"tls.client_ca", "tls.certificate"}}) {
+        const Held& held = layers.held(option);
+        if (held.value.text == kNone) {
+            continue;
+        }
+        if (held.value.text.find("-----BEGIN ") == std::string::npos) {
+            layers.complain(held.place, option,
+                            "is not in PEM format; allowed: PEM text, or file:PATH of a PEM file");
+        } else if (layers.held(needs).value.text == kNone && !layers.faulty(needs)) {
+            layers.complain(held.place, option, std::string("needs ") + needs);
+        }
+    }
+}
+
 void check_keys(Layers& layers) {
     const auto given = [&](std::string_view option) {
         return layers.held(option).value.text != kNone;
@@ -272,12 +327,19 @@ void check_keys(Layers& layers) {
     const Place& place = algorithm.built_in ? enabled.place : algorithm.place;
     if (name.starts_with("HS") && !shared) {
         layers.complain(place, "auth.algorithm",
-                        std::string(name) + " needs auth.secret; allowed with the configured key: "
-                                            "RS256, RS384, RS512, EdDSA, auto");
-    } else if ((name.starts_with("RS") || name == "EdDSA") && !asymmetric) {
+                        std::string(name) +
+                            " needs auth.secret; allowed with the configured key: "
+                            "RS256 to RS512, PS256 to PS512, ES256 to ES512, EdDSA, auto");
+    } else if (!name.starts_with("HS") && name != "auto" && !asymmetric) {
         layers.complain(place, "auth.algorithm",
                         std::string(name) + " needs auth.public_key or auth.jwks_url; allowed with "
                                             "the configured key: HS256, HS384, HS512, auto");
+    }
+    if (given("auth.jwks_url") && !given("auth.audience")) {
+        layers.warnings().push_back(
+            to_string(layers.held("auth.jwks_url").place) +
+            ": auth.jwks_url: without auth.audience, the broker also accepts tokens that the "
+            "provider issued for other applications; set auth.audience");
     }
     constexpr std::size_t kShortSecret = 32; // RFC 7518, 3.2: as long as the hash's output
     if (shared && layers.held("auth.secret").value.text.size() < kShortSecret) {
@@ -349,6 +411,7 @@ void check_security(Layers& layers) {
         layers.complain(key.place, "encryption.key",
                         "is not a valid key; allowed: 64 hex digits (256 bits), or file:PATH");
     }
+    check_tls(layers);
     check_keys(layers);
     check_url(layers);
     check_paths(layers);

@@ -92,6 +92,13 @@ struct PopSettings {
     std::chrono::milliseconds starvation_limit{60'000}; ///< 0: no limit
 };
 
+/// PEM text; empty if not set.
+struct TlsSettings {
+    std::string certificate{}, key{}, client_ca{};
+
+    bool enabled() const noexcept { return !certificate.empty(); }
+};
+
 struct EncryptionSettings {
     std::string key; ///< 64 hex digits; "": none
 };
@@ -99,7 +106,7 @@ struct EncryptionSettings {
 /// What a request's token must be. Texts that may be absent are "" then.
 struct AuthSettings {
     bool enabled = false;
-    std::string algorithm; ///< HS256 to HS512, RS256 to RS512, EdDSA, auto
+    std::string algorithm; ///< a JWS algorithm name, or auto
     std::string secret, public_key, jwks_url;
     std::chrono::milliseconds jwks_refresh{3'600'000}, jwks_timeout{5'000};
     std::string issuer, audience;
@@ -171,6 +178,7 @@ struct Settings {
     TraceSettings traces;
     MaintenanceSettings maintenance;
     bool configure_merges = false; ///< compat.configure_default: merge
+    TlsSettings tls;
     EncryptionSettings encryption;
     AuthSettings auth;
     TenancySettings tenancy;

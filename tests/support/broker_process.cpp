@@ -21,7 +21,7 @@ using namespace std::chrono_literals;
 
 namespace {
 
-constexpr std::string_view kReady = "queend ready on http://";
+constexpr std::string_view kReady = "queend ready on http"; // or https
 
 std::string write_config(const std::string& text) {
     const char* folder = std::getenv("TMPDIR");
@@ -109,7 +109,7 @@ BrokerProcess::BrokerProcess(BrokerOptions options) : BrokerProcess(std::move(op
     }
     const std::string text = output();
     const std::size_t line = text.find(kReady);
-    const std::size_t colon = text.find(':', line + kReady.size());
+    const std::size_t colon = text.find(':', text.find("//", line));
     std::from_chars(text.data() + colon + 1, text.data() + text.size(), port_);
     if (port_ == 0) {
         throw std::runtime_error("the ready line names no port:\n" + text);

@@ -158,7 +158,7 @@ TEST(Environment, CFG10_AProtectionThatCannotTakeEffectStopsTheBoot) {
               "configured; set auth.secret, auth.public_key or auth.jwks_url\n");
     EXPECT_EQ(faults("", with({{"JWT_ENABLED", "1"}, {"JWT_PUBLIC_KEY", "x"}})),
               "environment JWT_ENABLED: auth.algorithm: HS256 needs auth.secret; allowed with the "
-              "configured key: RS256, RS384, RS512, EdDSA, auto\n")
+              "configured key: RS256 to RS512, PS256 to PS512, ES256 to ES512, EdDSA, auto\n")
         << "the default algorithm is said to be at fault where authentication was asked for";
     EXPECT_EQ(faults("", with({{"JWT_ENABLED", "1"},
                                {"JWT_SECRET", std::string(32, 's')},
@@ -242,9 +242,11 @@ TEST(Environment, WhatIsWeakOrPreparedAndSwitchedOffIsWarnedAbout) {
                                    {"JWT_ALGORITHM", "auto"},
                                    {"JWT_JWKS_URL", "http://keys.example/x"}}))
                     .warnings,
-                ElementsAre(HasSubstr("auth.jwks_url: does not use TLS")));
+                ElementsAre(HasSubstr("auth.jwks_url: without auth.audience"),
+                            HasSubstr("auth.jwks_url: does not use TLS")));
     EXPECT_THAT(accepted("", with({{"JWT_ENABLED", "1"},
                                    {"JWT_ALGORITHM", "auto"},
+                                   {"JWT_AUDIENCE", "queen"},
                                    {"JWT_JWKS_URL", "http://127.0.0.1:9/x"}}))
                     .warnings,
                 IsEmpty());
