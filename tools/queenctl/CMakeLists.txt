@@ -39,6 +39,7 @@ target_link_libraries(queen_ctl PRIVATE "$<LINK_LIBRARY:WHOLE_ARCHIVE,queen_conf
 target_include_directories(queen_ctl PUBLIC "${PROJECT_SOURCE_DIR}/tools")
 target_link_libraries(queen_ctl PUBLIC queen::settings PRIVATE queen::auth queen::pluginhost queen_warnings Poco::Net Poco::Util Poco::Foundation)
 target_link_libraries(queen_ctl PRIVATE queen::app PostgreSQL::PostgreSQL PkgConfig::xxhash) # operations/
+target_link_libraries(queen_ctl PRIVATE Poco::NetSSL OpenSSL::SSL)
 set_source_files_properties(queenctl.cpp PROPERTIES COMPILE_DEFINITIONS QUEEN_VERSION="${PROJECT_VERSION}")
 
 add_executable(queenctl main.cpp)

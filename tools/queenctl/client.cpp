@@ -1,7 +1,9 @@
 #include "queenctl/client.hpp"
 
+#include "auth/tls_context.hpp"
 #include "base/json.hpp"
 #include "base/text.hpp"
+#include "base/text_input.hpp"
 #include "queenctl/text_table.hpp"
 #include "settings/values.hpp"
 
@@ -9,6 +11,7 @@
 #include <Poco/Net/HTTPClientSession.h>
 #include <Poco/Net/HTTPRequest.h>
 #include <Poco/Net/HTTPResponse.h>
+#include <Poco/Net/HTTPSClientSession.h>
 #include <Poco/StreamCopier.h>
 #include <Poco/Timespan.h>
 #include <Poco/URI.h>
@@ -33,10 +36,47 @@ std::string target_of(const std::string& prefix, const std::string& path, const 
     return target;
 }
 
+/// Empty for an empty path.
+Result<std::string> read_pem(const std::string& path) {
+    constexpr std::size_t kMaxBytes = 4 << 20;
+    if (path.empty()) {
+        return std::string();
+    }
+    auto text = read_input(path, kMaxBytes);
+    if (!text || text->empty()) {
+        return fail(Errc::invalid_argument,
+                    settings::shown(path) + " " + (text ? "is empty" : text.error().message));
+    }
+    return text;
+}
+
+Result<Poco::Net::Context::Ptr> tls_context(const std::string& host, const TlsFiles& files) {
+    if (files.certificate.empty() && !files.key.empty()) {
+        return fail(Errc::invalid_argument, "--key-file needs --cert-file");
+    }
+    const auto ca = read_pem(files.ca);
+    const auto certificate = read_pem(files.certificate);
+    const auto key = files.key.empty() ? certificate : read_pem(files.key);
+    for (const auto* text : {&ca, &certificate, &key}) {
+        if (!*text) {
+            return fail(text->error());
+        }
+    }
+    return auth::make_client_tls({host, *ca, *certificate, *key});
+}
+
+/// Verifies a chain as OpenSSL does, and stores the error code, which Poco's exception omits.
+int verify_and_record(X509_STORE_CTX* store, void* error) {
+    const int result = X509_verify_cert(store);
+    *static_cast<int*>(error) = X509_STORE_CTX_get_error(store);
+    return result;
+}
+
 } // namespace
 
 struct Client::Impl {
-    Poco::Net::HTTPClientSession session;
+    int certificate_error = X509_V_OK;
+    std::unique_ptr<Poco::Net::HTTPClientSession> session;
     std::string url, prefix;
     std::vector<std::pair<std::string, std::string>> fields; ///< of every request
     std::chrono::milliseconds timeout{0};
@@ -47,22 +87,35 @@ Client::Client(Client&&) noexcept = default;
 Client& Client::operator=(Client&&) noexcept = default;
 Client::~Client() = default;
 
-Result<Client> Client::open(const std::string& url, std::chrono::milliseconds timeout) {
+Result<Client> Client::open(const std::string& url, std::chrono::milliseconds timeout,
+                            const TlsFiles& tls) {
     auto impl = std::make_unique<Impl>();
     try {
         const Poco::URI uri(url);
-        if (uri.getScheme() != "http" || uri.getHost().empty() || !uri.getQuery().empty() ||
-            !uri.getFragment().empty() || !uri.getUserInfo().empty()) {
+        const bool secure = uri.getScheme() == "https";
+        if ((!secure && uri.getScheme() != "http") || uri.getHost().empty() ||
+            !uri.getQuery().empty() || !uri.getFragment().empty() || !uri.getUserInfo().empty()) {
             return fail(Errc::invalid_argument,
-                        "--url " + settings::shown(url) + ": expected http://HOST:PORT[/PATH]");
+                        "--url " + settings::shown(url) + ": expected http[s]://HOST:PORT[/PATH]");
         }
         impl->prefix = uri.getPath();
         while (impl->prefix.ends_with('/')) {
             impl->prefix.pop_back();
         }
-        impl->session.setHost(uri.getHost());
-        impl->session.setPort(uri.getPort());
-        impl->session.setKeepAlive(true);
+        if (secure) {
+            const auto context = tls_context(uri.getHost(), tls);
+            if (!context) {
+                return fail(context.error());
+            }
+            SSL_CTX_set_cert_verify_callback((*context)->sslContext(), verify_and_record,
+                                             &impl->certificate_error);
+            impl->session = std::make_unique<Poco::Net::HTTPSClientSession>(*context);
+        } else {
+            impl->session = std::make_unique<Poco::Net::HTTPClientSession>();
+        }
+        impl->session->setHost(uri.getHost());
+        impl->session->setPort(uri.getPort());
+        impl->session->setKeepAlive(true);
         impl->url = url;
         impl->timeout = timeout;
         return Client(std::move(impl));
@@ -78,7 +131,7 @@ void Client::bear(std::string name, std::string value) {
 
 Result<Answer> Client::call(const std::string& method, const std::string& path, const Query& query,
                             const std::string& body, std::chrono::milliseconds extra) {
-    auto& session = impl_->session;
+    auto& session = *impl_->session;
     try {
         session.setTimeout(timespan(impl_->timeout), timespan(impl_->timeout),
                            timespan(impl_->timeout + extra));
@@ -108,6 +161,12 @@ Result<Answer> Client::call(const std::string& method, const std::string& path, 
         return answer;
     } catch (const Poco::Exception& e) {
         session.reset();
+        if (const int error = std::exchange(impl_->certificate_error, X509_V_OK);
+            error != X509_V_OK) {
+            return fail(Errc::unavailable,
+                        impl_->url + ": the broker's certificate is not trusted: " +
+                            X509_verify_cert_error_string(error) + "; check --url and --ca-file");
+        }
         return fail(Errc::unavailable, impl_->url + ": " + e.displayText());
     }
 }

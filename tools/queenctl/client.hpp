@@ -17,14 +17,22 @@ struct Answer {
 
 using Query = std::vector<std::pair<std::string, std::string>>;
 
+/// Paths of the PEM files for an https URL.
+struct TlsFiles {
+    std::string ca{};          ///< empty: trust the system's roots
+    std::string certificate{}; ///< empty: no client certificate
+    std::string key{};         ///< empty: the key is in the certificate file
+};
+
 /// One kept-alive connection to a broker. Sends each request once: whether a lost answer may be
 /// asked for again is the command's business.
 /// @thread one
 class Client {
 public:
-    /// @param url http://host:port, with a path when a proxy stands before the broker
+    /// @param url http(s)://host:port, with a path when a proxy stands before the broker
     /// @errors invalid_argument
-    static Result<Client> open(const std::string& url, std::chrono::milliseconds timeout);
+    static Result<Client> open(const std::string& url, std::chrono::milliseconds timeout,
+                               const TlsFiles& tls = {});
     Client(Client&&) noexcept;
     Client& operator=(Client&&) noexcept;
     ~Client();

@@ -1,5 +1,6 @@
 #include "queenctl/command.hpp"
 
+#include "auth/verifier.hpp"
 #include "base/text_input.hpp"
 #include "settings/values.hpp"
 
@@ -15,6 +16,9 @@ constexpr std::string_view kDefaultUrl = "http://127.0.0.1:6632";
 constexpr std::array kGlobalFlags{
     Flag{"url", "URL", "Broker URL (default: QUEEN_URL or http://127.0.0.1:6632)."},
     Flag{"token-file", "FILE", "Read the bearer token from FILE instead of QUEEN_TOKEN."},
+    Flag{"ca-file", "FILE", "Trusted CAs for https (default: QUEEN_CA_FILE or the system's)."},
+    Flag{"cert-file", "FILE", "Client certificate for https (default: QUEEN_CERT_FILE)."},
+    Flag{"key-file", "FILE", "Key of the client certificate (default: QUEEN_KEY_FILE)."},
     Flag{"tenant", "UUID", "Tenant to send in the x-queen-tenant header."},
     Flag{"json", "", "Print the broker's JSON instead of a table."},
     Flag{"request-timeout", "TIME", "Response timeout, added to a pop's --timeout (default: 30s)."},
@@ -22,7 +26,15 @@ constexpr std::array kGlobalFlags{
 
 constexpr std::string_view kBlanks = " \t\r\n";
 constexpr std::size_t kMaxTokenFileBytes = 1 << 20;
-constexpr std::size_t kMostTokenBytes = 8192; ///< what a broker takes
+
+/// The value of the option, or else of the environment variable, or else `fallback`.
+std::string option_or_variable(const Session& session, std::string_view option,
+                               const std::string& variable, std::string_view fallback = {}) {
+    const auto& environment = session.terminal.environment;
+    const auto found = environment.find(variable);
+    const bool set = found != environment.end() && !found->second.empty();
+    return session.arguments.text(option, set ? found->second : std::string(fallback));
+}
 
 /// "": none.
 Result<std::string> token_of(const Session& session) {
@@ -41,9 +53,12 @@ Result<std::string> token_of(const Session& session) {
         token = text->substr(begin, text->find('\n', begin) - begin);
     }
     token.erase(token.find_last_not_of(kBlanks) + 1);
+    if (token.size() > auth::kMaxTokenBytes) {
+        return fail(Errc::invalid_argument,
+                    "the token is longer than " + std::to_string(auth::kMaxTokenBytes) + " bytes");
+    }
     // Else it could end the field and begin another one.
-    if (token.size() > kMostTokenBytes ||
-        std::any_of(token.begin(), token.end(), [](char c) { return c <= ' ' || c > '~'; })) {
+    if (std::any_of(token.begin(), token.end(), [](char c) { return c <= ' ' || c > '~'; })) {
         return fail(Errc::invalid_argument, "the token contains invalid characters; allowed: one "
                                             "line of letters, digits, '.', '-', '_'");
     }
@@ -294,11 +309,7 @@ Result<Client> Session::client() const {
     if (!limit) {
         return fail(limit.error());
     }
-    const auto from_environment = terminal.environment.find("QUEEN_URL");
-    const std::string url = arguments.text("url", from_environment == terminal.environment.end() ||
-                                                          from_environment->second.empty()
-                                                      ? std::string(kDefaultUrl)
-                                                      : from_environment->second);
+    const std::string url = option_or_variable(*this, "url", "QUEEN_URL", kDefaultUrl);
     const auto timeout = std::chrono::duration_cast<std::chrono::milliseconds>(
         limit->value_or(std::chrono::seconds(30)));
     if (timeout <= std::chrono::milliseconds::zero()) {
@@ -308,7 +319,11 @@ Result<Client> Session::client() const {
     if (!token) {
         return fail(token.error());
     }
-    auto client = Client::open(url, timeout);
+    auto client =
+        Client::open(url, timeout,
+                     {.ca = option_or_variable(*this, "ca-file", "QUEEN_CA_FILE"),
+                      .certificate = option_or_variable(*this, "cert-file", "QUEEN_CERT_FILE"),
+                      .key = option_or_variable(*this, "key-file", "QUEEN_KEY_FILE")});
     if (client && !token->empty()) {
         client->bear("Authorization", "Bearer " + *token);
     }

@@ -1,4 +1,5 @@
 #include "auth/authenticator.hpp"
+#include "auth/tls_context.hpp"
 #include "base/ticker.hpp"
 #include "pluginhost/plugin_check.hpp"
 #include "queenctl/command.hpp"
@@ -72,6 +73,11 @@ Result<Exit> config_check(Session& session) {
     }
     if (const auto keys = check_keys(loaded->settings.auth); !keys) {
         problems.push_back(session.arguments.words()[0] + ": " + keys.error().message);
+    }
+    if (const auto tls = auth::make_server_tls(loaded->settings.tls)) {
+        print_warnings(session, tls->warnings);
+    } else {
+        problems.push_back(session.arguments.words()[0] + ": " + tls.error().message);
     }
     if (!problems.empty()) {
         return print_problems(session, problems);

@@ -12,7 +12,7 @@ namespace {
 using namespace std::chrono_literals;
 
 TEST(Client, RefusesUrlsItCannotServe) {
-    for (const char* url : {"", "localhost:6632", "https://a", "http://", "http://a:x", "ftp://a",
+    for (const char* url : {"", "localhost:6632", "https://", "http://", "http://a:x", "ftp://a",
                             "http://u:p@a", "http://a?x=1", "http://a#f", "unix:/run/q"}) {
         const auto client = Client::open(url, 1s);
         ASSERT_FALSE(client.has_value()) << url;

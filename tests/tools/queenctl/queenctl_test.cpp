@@ -67,7 +67,7 @@ TEST(Queenctl, WhatIsUnknownIsOneLineAndExitTwo) {
         {{"health", "x"}, "queenctl health: unexpected argument: \"x\"\n"},
         {{"queue"}, "queenctl queue: QUEUE is missing\n"},
         {{"health", "--url", "nonsense"},
-         "queenctl health: --url \"nonsense\": expected http://HOST:PORT[/PATH]\n"},
+         "queenctl health: --url \"nonsense\": expected http[s]://HOST:PORT[/PATH]\n"},
         {{"health", "--request-timeout", "0s"},
          "queenctl health: --request-timeout must be at least 1ms\n"},
         {{"help", "psuh"}, "queenctl help: unknown command \"psuh\"; did you mean push?\n"},
