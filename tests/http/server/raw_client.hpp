@@ -82,7 +82,7 @@ public:
             throw Ended("cannot connect");
         }
     }
-    ~RawClient() { close(); }
+    virtual ~RawClient() { close(); }
     RawClient(RawClient&& other) noexcept
         : socket_(std::exchange(other.socket_, -1)), held_(std::move(other.held_)) {}
     RawClient& operator=(RawClient&&) = delete;
@@ -90,7 +90,7 @@ public:
     /// @return false when the peer took no more (it closed or reset)
     bool send(std::string_view bytes) {
         while (!bytes.empty()) {
-            const ssize_t sent = ::send(socket_, bytes.data(), bytes.size(), MSG_NOSIGNAL);
+            const ssize_t sent = write_bytes(bytes);
             if (sent <= 0) {
                 return false;
             }
@@ -128,12 +128,12 @@ public:
     /// True when the peer ends the connection in order, with nothing more to read.
     bool ended() {
         char byte = 0;
-        return held_.empty() && ::recv(socket_, &byte, 1, 0) == 0;
+        return held_.empty() && read_bytes(&byte, 1) == 0;
     }
     /// Some bytes, to show that the reader is alive; "" at the end.
     std::string read_some(std::size_t most) {
         std::string bytes(most, '\0');
-        const ssize_t got = ::recv(socket_, bytes.data(), most, 0);
+        const ssize_t got = read_bytes(bytes.data(), most);
         bytes.resize(got > 0 ? static_cast<std::size_t>(got) : 0);
         return bytes;
     }
@@ -142,7 +142,7 @@ public:
         std::string all = std::exchange(held_, {});
         while (true) {
             char bytes[65536];
-            const ssize_t got = ::recv(socket_, bytes, sizeof bytes, 0);
+            const ssize_t got = read_bytes(bytes, sizeof bytes);
             if (got < 0) {
                 throw Ended("reset or timed out");
             }
@@ -168,9 +168,16 @@ public:
     int descriptor() const { return socket_; }
 
 private:
+    virtual ssize_t write_bytes(std::string_view bytes) {
+        return ::send(socket_, bytes.data(), bytes.size(), MSG_NOSIGNAL);
+    }
+    virtual ssize_t read_bytes(char* space, std::size_t size) {
+        return ::recv(socket_, space, size, 0);
+    }
+
     void fill() {
         char bytes[65536];
-        const ssize_t got = ::recv(socket_, bytes, sizeof bytes, 0);
+        const ssize_t got = read_bytes(bytes, sizeof bytes);
         if (got < 0) {
             throw Ended("reset or timed out");
         }
