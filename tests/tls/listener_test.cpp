@@ -46,6 +46,7 @@ TEST_P(TlsListener, KeepsTheConnectionAliveAndClosesItCleanly) {
     auto client = secure();
     EXPECT_EQ(client.ask(post("/echo", "one")).body, "POST /echo?\none");
     EXPECT_EQ(SSL_version(client.ssl()), GetParam());
+    EXPECT_EQ(SSL_get_negotiated_group(client.ssl()), NID_X25519);
     EXPECT_EQ(client.ask(get("/empty")).status, 204);
     EXPECT_EQ(client.ask(get("/close")).status, 200);
     EXPECT_TRUE(client.receives_close_notify());
