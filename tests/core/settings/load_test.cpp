@@ -123,7 +123,7 @@ TEST(Load, WhatIsNotYamlNamesTheLine) {
               "pop, groups, segments, ack, dedup, statistics, metrics, switches, maintenance, "
               "compat, log, plugins, extra_plugins, candidates, plugin_folders, timers, spool, "
               "analytics, traces, "
-              "encryption, auth, "
+              "tls, encryption, auth, "
               "tenancy\n");
 }
 
