@@ -46,7 +46,7 @@ $$;
 
 -- @
 -- Slices of a partition, newest first: of its stored offsets p_low to p_high those of p_from or
--- later, until they hold p_most messages; with p_dead only messages that have a letter. Walks down
+-- later, until they hold p_most messages; with p_dead only dead or dropped messages. Walks down
 -- the primary key, or the letters, and stops by itself: a bound on the age inside a query would be
 -- a filter, and read to the partition's beginning.
 CREATE OR REPLACE FUNCTION queen._message_slices(
@@ -63,8 +63,14 @@ BEGIN
     IF p_dead THEN
         FOR low, base_offset, created_at, bytes IN
             SELECT d.at, s.base_offset, s.created_at, s.bytes
-            FROM (SELECT DISTINCT l."offset" AS at FROM queen.log_dlq l
-                  WHERE l.partition_id = p_pid AND l."offset" >= p_low AND l."offset" <= p_high
+            FROM ((SELECT DISTINCT l."offset" AS at FROM queen.log_dlq l
+                   WHERE l.partition_id = p_pid AND l."offset" >= p_low AND l."offset" <= p_high
+                   ORDER BY 1 DESC LIMIT p_most)
+                  UNION
+                  (SELECT o."offset" FROM queen.log_dropped o
+                   WHERE o.queue_id = (SELECT p.queue_id FROM queen.log_partitions p WHERE p.id = p_pid)
+                     AND o.partition_id = p_pid AND o."offset" BETWEEN p_low AND p_high
+                   ORDER BY 1 DESC LIMIT p_most)
                   ORDER BY 1 DESC) d
             CROSS JOIN LATERAL (
                 SELECT g.base_offset, g.created_at, octet_length(g.blob) AS bytes
@@ -116,11 +122,19 @@ $$;
 
 -- @
 -- What an answer says of a partition: names, settings and cursors. Times as microseconds.
-CREATE OR REPLACE FUNCTION queen._message_place(p_pid uuid, p_now timestamptz) RETURNS jsonb
+-- `dropped` lists the dropped offsets from p_low to p_high. The defaults serve callers that an
+-- upgrade has not replaced yet.
+DROP FUNCTION IF EXISTS queen._message_place(uuid, timestamptz);
+CREATE OR REPLACE FUNCTION queen._message_place(
+    p_pid uuid, p_now timestamptz, p_low bigint DEFAULT NULL, p_high bigint DEFAULT NULL)
+RETURNS jsonb
 LANGUAGE sql STABLE AS $$
     SELECT jsonb_build_object(
         'id', p.id, 'partition', p.name, 'queue', q.name, 'namespace', coalesce(q.namespace, ''),
         'task', coalesce(q.task, ''), 'priority', q.priority,
+        'dropped', ARRAY(SELECT o."offset" FROM queen.log_dropped o
+                         WHERE o.queue_id = q.id AND o.partition_id = p.id
+                           AND o."offset" BETWEEN p_low AND p_high),
         'groups', (SELECT coalesce(jsonb_agg(jsonb_build_object(
                               'name', g.name, 'committed', g.committed, 'leasedTo', g.leased_to,
                               'expires', (extract(epoch FROM g.expires_at) * 1000000)::bigint)
@@ -138,7 +152,7 @@ $$;
 -- of the segment's blob]], dead: [[index of the place, offset]]}. The slices are in the order of
 -- the list, the highest offset of each first, and hold p_want messages or a few more of the last
 -- segment; fewer: there are no more. A status leaves out what cannot have it; what the slices hold
--- may still have another.
+-- may still have another. Each place also lists the `dropped` offsets of its slices.
 -- p_from null: an hour before p_to or now; p_to is exclusive, null is now.
 CREATE OR REPLACE FUNCTION queen.log_messages_v1(
     p_tenant uuid, p_queue text, p_partition text, p_namespace text, p_task text, p_status text,
@@ -165,7 +179,7 @@ DECLARE
     v_floor    timestamptz := v_from;
     v_keep     uuid[];
     v_answer   jsonb;
-    v_dead     boolean := p_status IS NOT DISTINCT FROM 'dead_letter';
+    v_dead     boolean := coalesce(p_status IN ('dead_letter', 'dropped'), false);
 BEGIN
     IF p_queue IS NOT NULL THEN
         v_qids := ARRAY(SELECT q.id FROM queen.queues q
@@ -271,12 +285,12 @@ BEGIN
         SELECT r.* FROM queen._message_round(
             v_pids, v_lows, v_highs, v_floor, p_want, p_want, v_dead) r),
     places AS MATERIALIZED (
-        SELECT d.pid, row_number() OVER (ORDER BY d.pid) - 1 AS nth
-        FROM (SELECT DISTINCT s.pid FROM slices s) d)
+        SELECT d.pid, row_number() OVER (ORDER BY d.pid) - 1 AS nth, d.low, d.high
+        FROM (SELECT s.pid, min(s.low) AS low, max(s.high) AS high FROM slices s GROUP BY s.pid) d)
     SELECT jsonb_build_object(
         'complete', v_complete,
-        'places', (SELECT coalesce(jsonb_agg(queen._message_place(p.pid, v_now) ORDER BY p.nth),
-                                   '[]')
+        'places', (SELECT coalesce(jsonb_agg(queen._message_place(p.pid, v_now, p.low, p.high)
+                                             ORDER BY p.nth), '[]')
                    FROM places p),
         'slices', (SELECT coalesce(jsonb_agg(jsonb_build_array(
                               p.nth, s.base_offset,
@@ -313,7 +327,7 @@ CREATE OR REPLACE FUNCTION queen.log_message_v1(p_tenant uuid, p_pid uuid, p_has
 RETURNS TABLE (place jsonb, options jsonb, "offset" bigint, base_offset bigint,
                created_at timestamptz, blob bytea)
 LANGUAGE sql STABLE AS $$
-    SELECT queen._message_place(p.id, queen._clock()),
+    SELECT queen._message_place(p.id, queen._clock(), t.at, t.at),
            q.options - 'namespace' - 'task', t.at, s.base_offset, s.created_at, s.blob
     FROM queen.log_partitions p
     JOIN LATERAL (SELECT q.tenant_id, queen._options_of(q) AS options FROM queen.queues q
@@ -336,7 +350,7 @@ SELECT queen._keep_only(ARRAY[
     '_message_groups(uuid, uuid, bigint, bigint, timestamptz, timestamptz)',
     '_message_slices(uuid, bigint, bigint, timestamptz, integer, boolean)',
     '_message_round(uuid[], bigint[], bigint[], timestamptz, integer, integer, boolean)',
-    '_message_place(uuid, timestamptz)',
+    '_message_place(uuid, timestamptz, bigint, bigint)',
     'log_messages_v1(uuid, text, text, text, text, text, timestamptz, timestamptz, timestamptz, '
         || 'uuid, bigint, integer)',
     'log_segments_v1(uuid[], bigint[])', 'log_message_v1(uuid, uuid, bytea)']);

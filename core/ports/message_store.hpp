@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -12,7 +13,7 @@
 namespace queen {
 
 /// Where a message stands with its consumers (ST-5).
-enum class MessageStatus { pending, processing, completed, dead_letter };
+enum class MessageStatus { pending, processing, completed, dead_letter, dropped };
 
 /// As the API and the procedures call it.
 constexpr std::string_view word_of(MessageStatus status) noexcept {
@@ -25,6 +26,8 @@ constexpr std::string_view word_of(MessageStatus status) noexcept {
         return "completed";
     case MessageStatus::dead_letter:
         return "dead_letter";
+    case MessageStatus::dropped:
+        return "dropped";
     }
     return {};
 }
@@ -63,6 +66,7 @@ struct MessagePlace {
     std::string partition, queue, name_space, task;
     std::int64_t priority = 0;
     std::vector<GroupPosition> groups; ///< by name; registered ones without a cursor too
+    std::set<Offset> dropped{};        ///< the requested messages that a group dropped
 };
 
 /// A run of messages inside one segment.

@@ -19,7 +19,7 @@ constexpr std::size_t kDataColumns = 60; ///< of a payload in the table, without
 
 constexpr std::array kList{
     Flag{"partition", "NAME", "Filter by partition."},
-    Flag{"status", "STATUS", "pending, processing, completed or dead_letter."},
+    Flag{"status", "STATUS", "pending, processing, completed, dropped or dead_letter."},
     Flag{"from", "TIME", "Earliest creation time (default: one hour ago)."},
     Flag{"to", "TIME", "Latest creation time, rounded up to the end of the minute."},
     Flag{"limit", "N", "Page size, 1 to 1000 (default: 200)."},

@@ -36,16 +36,19 @@ Standing standing_of(const MessagePlace& place, Offset offset, bool dead) {
     }
     const bool completed =
         standing.named_groups > 0 ? standing.consumed_by == standing.named_groups : queue_mode_done;
+    const auto consumed =
+        place.dropped.contains(offset) ? MessageStatus::dropped : MessageStatus::completed;
     standing.status = dead        ? MessageStatus::dead_letter
-                      : completed ? MessageStatus::completed
+                      : completed ? consumed
                       : held      ? MessageStatus::processing
                                   : MessageStatus::pending;
     return standing;
 }
 
 std::optional<MessageStatus> parse_message_status(std::string_view word) noexcept {
-    for (const auto status : {MessageStatus::pending, MessageStatus::processing,
-                              MessageStatus::completed, MessageStatus::dead_letter}) {
+    for (const auto status :
+         {MessageStatus::pending, MessageStatus::processing, MessageStatus::completed,
+          MessageStatus::dead_letter, MessageStatus::dropped}) {
         if (word_of(status) == word) {
             return status;
         }

@@ -20,6 +20,7 @@ struct Standing {
 
 /// A dead letter is one whatever else is true; a message is completed when all named groups are
 /// past it, or queue mode where no group is named; else processing while any live lease holds it.
+/// A message that would be completed is dropped if any group dropped it.
 /// @source ST-5
 Standing standing_of(const MessagePlace& place, Offset offset, bool dead);
 

@@ -49,8 +49,8 @@ Result<broker::BrowseQuery> read_list(const Call& call) {
     if (*status && !(*status)->empty()) {
         filter.status = broker::parse_message_status(**status);
         if (!filter.status) {
-            return fail(
-                not_allowed("status", "pending, processing, completed or dead_letter", **status));
+            return fail(not_allowed(
+                "status", "pending, processing, completed, dropped or dead_letter", **status));
         }
     }
     filter.from = page->from;

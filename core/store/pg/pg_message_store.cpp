@@ -50,6 +50,10 @@ Result<MessagePlace> read_place(Value value) {
         }
         place.groups.push_back(std::move(position));
     }
+    const Value dropped = value["dropped"];
+    for (std::size_t i = 0; i < dropped.size(); ++i) {
+        place.dropped.insert(Offset{dropped.at(i).integer().value_or(-1)});
+    }
     return place;
 }
 

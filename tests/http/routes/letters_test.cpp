@@ -74,7 +74,7 @@ TEST(LettersRoutes, WhatCannotBeReadIs400AndTouchesNoStore) {
     EXPECT_EQ(api.ask("GET", "/api/v1/messages/" + std::string(kPartitionId) + "/a%00b").status,
               400);
     EXPECT_THAT(api.ask("GET", "/api/v1/messages?status=done").body,
-                HasSubstr("pending, processing, completed or dead_letter"));
+                HasSubstr("pending, processing, completed, dropped or dead_letter"));
 }
 
 // A limit out of bounds is moved, as clients of this API expect; so it is told.
