@@ -144,6 +144,7 @@ Result<void> BrokerApp::Parts::open_database(const std::stop_token& stop) {
         std::make_unique<store::PgKvStore>(*asker, clock, settings.database.statement_timeout);
     form_store = std::make_unique<store::PgFormStore>(*asker);
     letter_store = std::make_unique<store::PgLetterStore>(*asker);
+    search_store = std::make_unique<store::PgSearchStore>(*asker);
     message_store = std::make_unique<store::PgMessageStore>(*asker);
     Poco::Logger::get("queend").information("database " + store::describe_conninfo(*complete) +
                                             " sessions=" + std::to_string(sessions));

@@ -44,6 +44,7 @@
 #include "store/pg/pg_letter_store.hpp"
 #include "store/pg/pg_message_store.hpp"
 #include "store/pg/pg_retention_store.hpp"
+#include "store/pg/pg_search_store.hpp"
 #include "store/pg/pg_store.hpp"
 #include "store/pg/pg_stream_store.hpp"
 #include "store/pg/pg_system_store.hpp"
@@ -109,6 +110,7 @@ struct BrokerApp::Parts {
     std::unique_ptr<store::PgKvStore> kv_store;
     std::unique_ptr<store::PgFormStore> form_store;
     std::unique_ptr<store::PgLetterStore> letter_store;
+    std::unique_ptr<store::PgSearchStore> search_store;
     std::unique_ptr<store::PgMessageStore> message_store;
     std::unique_ptr<TickerThread> ticker;
     std::unique_ptr<broker::Parking> parking;

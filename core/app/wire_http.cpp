@@ -84,6 +84,7 @@ void BrokerApp::Parts::make_routes() {
         .analytics = analytics_store.get(),
         .traces = trace_store.get(),
         .tenants = tenant_store.get(),
+        .search = search_store.get(),
         .workers = *executor,
         .settings = settings,
         .version = QUEEN_VERSION,

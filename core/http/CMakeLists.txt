@@ -36,6 +36,7 @@ queen_library(http
     "${CMAKE_CURRENT_BINARY_DIR}/openapi.cpp"
     admin/replay_writer.cpp
     admin/resources_handler.cpp
+    admin/search_handler.cpp
     messaging/pop_handler.cpp
     messaging/pop_reader.cpp
     messaging/pop_writer.cpp

@@ -31,6 +31,7 @@ queen_library(store
     pg/pg_letter_store.cpp
     pg/pg_message_store.cpp
     pg/pg_retention_store.cpp
+    pg/pg_search_store.cpp
     pg/pg_store.cpp
     pg/pg_store_admin.cpp
     pg/pg_stream_store.cpp

@@ -33,6 +33,7 @@
 namespace queen {
 class AnalyticsStore;
 class FetchStore;
+class SearchStore;
 class TenantStore;
 class TraceStore;
 } // namespace queen
@@ -68,6 +69,7 @@ struct Services {
     AnalyticsStore* analytics = nullptr;
     TraceStore* traces = nullptr;
     TenantStore* tenants = nullptr;
+    SearchStore* search = nullptr;
     Workers& workers;
     const settings::Settings& settings;
     std::string version;

@@ -21,6 +21,7 @@ void configure(const std::shared_ptr<Call>& call);
 void list_queues(const std::shared_ptr<Call>& call);
 void list_namespaces(const std::shared_ptr<Call>& call);
 void list_tasks(const std::shared_ptr<Call>& call);
+void search_resources(const std::shared_ptr<Call>& call);
 void overview(const std::shared_ptr<Call>& call);
 void queue_detail(const std::shared_ptr<Call>& call);
 void queue_depth(const std::shared_ptr<Call>& call);

@@ -28,6 +28,7 @@ constexpr Route kRoutes[] = {
     {"GET", "/api/v1/resources/overview", overview, {}},
     {"GET", "/api/v1/resources/namespaces", list_namespaces, {}},
     {"GET", "/api/v1/resources/tasks", list_tasks, {}},
+    {"GET", "/api/v1/resources/search/:list", search_resources, {}},
     {"GET", "/api/v1/system/candidates", candidates, {}},
     {"POST", "/api/v1/system/reload", reload, {}},
     {"GET", "/internal/api/inter-instance/stats", mesh, {}},

@@ -54,6 +54,7 @@ const std::map<std::string, Probe>& probes() {
         {"GET /api/v1/resources/queues/:queue/sizes", {}},
         {"GET /api/v1/resources/overview", {"", "", R"("partitions": $count)"}},
         {"GET /api/v1/resources/namespaces", {"", "", R"("$namespace")"}},
+        {"GET /api/v1/resources/search/:list", {"q=$queue"}},
         {"GET /api/v1/resources/tasks", {"", "", R"("$task")"}},
         {"POST /api/v1/transaction",
          {"", R"({"operations":[{"type":"ack","transactionId":"$txn","partitionId":"$pid",)"
@@ -145,6 +146,7 @@ std::string path_of(const http::Route& route, const Learnt& learnt) {
                                                          {":leaseId", learnt.lease_id},
                                                          {":partitionId", learnt.partition_id},
                                                          {":group", "g"},
+                                                         {":list", "queues"},
                                                          {":transactionId", learnt.transaction_id},
                                                          {":id", learnt.dead},
                                                          {":ns", learnt.queue},

@@ -49,6 +49,7 @@ const std::map<std::string, Level>& documented() {
         {"GET /api/v1/resources/overview", Level::read_only},
         {"GET /api/v1/resources/namespaces", Level::read_only},
         {"GET /api/v1/resources/tasks", Level::read_only},
+        {"GET /api/v1/resources/search/:list", Level::read_only},
         {"GET /api/v1/system/candidates", Level::admin},
         {"POST /api/v1/system/reload", Level::admin},
         {"GET /internal/api/inter-instance/stats", Level::admin},
