@@ -227,6 +227,38 @@ BEGIN
 END $$;
 
 -- @
+-- The next dead letters of a bulk replay: those in p_ids or, if it is empty, those of p_queue. One
+-- ack can fail several messages at the same time, so the offset breaks ties. The last four arguments
+-- are the last row of the previous call, or null.
+CREATE OR REPLACE FUNCTION queen.log_dlq_oldest_v1(
+    p_tenant uuid, p_queue text, p_group text, p_partition text, p_ids uuid[], p_limit integer,
+    p_until timestamptz, p_after_at timestamptz, p_after_offset bigint, p_after_id uuid)
+RETURNS TABLE (until timestamptz, failed_at timestamptz, "offset" bigint, id uuid)
+LANGUAGE plpgsql STABLE  -- without statistics, the planner would sort the whole queue for each batch
+SET enable_seqscan = off SET enable_sort = off SET jit = off
+SET plan_cache_mode = force_custom_plan AS $$
+DECLARE
+    v_until timestamptz := coalesce(p_until, queen._clock());
+    v_qid   uuid := (SELECT q.id FROM queen.queues q
+                     WHERE q.tenant_id = p_tenant AND q.name = p_queue);
+BEGIN
+    RETURN QUERY
+    SELECT v_until, l.failed_at, l."offset", l.id
+    FROM queen.log_dlq l
+    WHERE CASE WHEN p_queue IS NOT NULL THEN l.queue_id = v_qid
+               ELSE p_tenant = (SELECT q.tenant_id FROM queen.queues q WHERE q.id = l.queue_id) END
+      AND (cardinality(p_ids) = 0 OR l.id = ANY (p_ids))
+      AND l.failed_at BETWEEN coalesce(p_after_at, '-infinity') AND v_until
+      AND (p_after_at IS NULL
+           OR (l.failed_at, l."offset", l.id) > (p_after_at, p_after_offset, p_after_id))
+      AND (p_group IS NULL OR l.consumer_group = p_group)
+      AND (p_partition IS NULL OR p_partition = coalesce(
+               (SELECT p.name FROM queen.log_partitions p WHERE p.id = l.partition_id),
+               l.partition_name))
+    ORDER BY l.failed_at, l."offset", l.id LIMIT p_limit;
+END $$;
+
+-- @
 -- Puts a letter back into a queue and removes it, both or neither (DQ-4): appends p_blob, one frame
 -- whose hash is p_hashes, to the destination, which is made if need be, like a push. The frame's
 -- transaction id is 'dlq:' and the letter's, so whatever was replayed once is a duplicate later,
@@ -289,4 +321,6 @@ SELECT queen._keep_only(ARRAY[
         || 'integer, bigint)',
     'log_dlq_find_v1(uuid, uuid)', 'log_dlq_newest_v1(uuid, uuid, text)',
     'delete_message_v1(uuid, uuid, text)', 'purge_dlq_v1(uuid, text, text)',
+    'log_dlq_oldest_v1(uuid, text, text, text, uuid[], integer, timestamptz, timestamptz, bigint, '
+        || 'uuid)',
     'log_dlq_move_v1(uuid, uuid, text, text, bytea, bytea, boolean)']);

@@ -6,6 +6,7 @@ configure_file(system/openapi.cpp.in "${CMAKE_CURRENT_BINARY_DIR}/openapi.cpp" @
 
 queen_library(http
   SOURCES
+    admin/bulk_replay_handler.cpp
     admin/configure_reader.cpp
     admin/dlq_handler.cpp
     admin/groups_handler.cpp

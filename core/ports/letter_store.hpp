@@ -57,6 +57,25 @@ struct LetterPage {
     std::vector<DeadLetter> letters; ///< newest first
 };
 
+/// A position in a bulk replay, which runs in the order (failed_at, offset, id).
+struct ReplayKey {
+    /// When the replay began. Later failures are excluded, so that a replay ends even if consumers
+    /// keep failing its messages.
+    WallTime until{};
+    WallTime failed_at{};
+    Offset offset{-1};
+    Uuid id;
+};
+
+/// The dead letters to replay. Needs `queue` or `ids`; an absent filter matches everything.
+struct ReplayQuery {
+    std::string tenant;
+    std::optional<std::string> queue, group, partition;
+    std::vector<Uuid> ids;
+    std::optional<ReplayKey> after;
+    std::int32_t limit = 0;
+};
+
 /// One frame for a queue in place of a letter.
 struct LetterMove {
     std::string tenant;
@@ -89,6 +108,8 @@ public:
 
     /// Newest first (log_dlq_list_v1).
     virtual void list(Deadline, LetterQuery, Done<LetterPage>) = 0;
+    /// The next dead letters of a bulk replay, oldest first (log_dlq_oldest_v1).
+    virtual void oldest(Deadline, ReplayQuery, Done<std::vector<ReplayKey>>) = 0;
     /// nullopt: the tenant has none of that id (log_dlq_find_v1).
     virtual void find(Deadline, std::string tenant, Uuid id, Done<std::optional<DeadLetter>>) = 0;
     /// The newest of a message, whichever group's (log_dlq_newest_v1).

@@ -13,6 +13,7 @@ namespace queen::test {
 class ScriptedLetterStore final : public LetterStore {
 public:
     Hook<LetterQuery, Done<LetterPage>> on_list;
+    Hook<ReplayQuery, Done<std::vector<ReplayKey>>> on_oldest;
     Hook<std::string, Uuid, Done<std::optional<DeadLetter>>> on_find;
     Hook<std::string, Uuid, std::string, Done<std::optional<DeadLetter>>> on_newest;
     Hook<std::string, Uuid, std::string, Done<std::int64_t>> on_remove;
@@ -21,6 +22,9 @@ public:
 
     void list(Deadline, LetterQuery query, Done<LetterPage> done) override {
         call_hook(on_list, std::move(query), std::move(done));
+    }
+    void oldest(Deadline, ReplayQuery query, Done<std::vector<ReplayKey>> done) override {
+        call_hook(on_oldest, std::move(query), std::move(done));
     }
     void find(Deadline, std::string tenant, Uuid id,
               Done<std::optional<DeadLetter>> done) override {

@@ -175,6 +175,64 @@ void DeadLetters::replay(std::string tenant, Uuid letter_id, ReplayTarget target
         [this, move](Result<std::optional<DeadLetter>> letter) { begin(move, std::move(letter)); });
 }
 
+struct DeadLetters::Batch {
+    std::string tenant;
+    std::function<void(const BulkReplay&)> done;
+    std::vector<ReplayKey> keys;
+    bool last = false;
+    BulkReplay result;
+};
+
+void DeadLetters::replay_many(const ReplayQuery& query,
+                              std::function<void(const BulkReplay&)> done) {
+    auto batch = std::make_shared<Batch>();
+    batch->tenant = query.tenant;
+    batch->done = std::move(done);
+    batch->result.next = query.after;
+    store_.oldest(clock_.now() + options_.wait, query,
+                  [this, batch, limit = query.limit](Result<std::vector<ReplayKey>> keys) {
+                      if (keys) {
+                          batch->last = std::ssize(*keys) < limit;
+                          batch->keys = std::move(*keys);
+                      } else {
+                          batch->result.error = std::move(keys).error();
+                      }
+                      replay_from(batch, 0);
+                  });
+}
+
+void DeadLetters::replay_from(const std::shared_ptr<Batch>& batch, std::size_t index) {
+    if (index == batch->keys.size()) {
+        if (batch->last) {
+            batch->result.next.reset();
+        }
+        batch->done(batch->result);
+        return;
+    }
+    replay(batch->tenant, batch->keys[index].id, {}, [this, batch, index](const Replay& one) {
+        BulkReplay& result = batch->result;
+        switch (one.result) {
+        case Replay::Result::moved:
+            ++result.replayed;
+            break;
+        case Replay::Result::gone:
+            break;
+        case Replay::Result::duplicate:
+            result.skipped.emplace_back(one.letter_id, "the queue already has this message");
+            break;
+        case Replay::Result::refused:
+            result.skipped.emplace_back(one.letter_id, one.error.message);
+            break;
+        case Replay::Result::failed:
+            result.error = one.error;
+            batch->done(result);
+            return;
+        }
+        result.next = batch->keys[index];
+        replay_from(batch, index + 1);
+    });
+}
+
 void DeadLetters::retry(std::string tenant, Uuid partition_id, std::string transaction_id,
                         std::function<void(Replay)> done) {
     auto move = std::make_shared<Move>();

@@ -40,6 +40,14 @@ struct Replay {
     Offset offset{-1};
 };
 
+/// The result of one batch of a bulk replay.
+struct BulkReplay {
+    std::int64_t replayed = 0;
+    std::vector<std::pair<Uuid, std::string>> skipped; ///< dead letters that stay, and why
+    std::optional<ReplayKey> next;                     ///< where to continue; absent at the end
+    std::optional<Error> error;                        ///< the failure that ended the batch early
+};
+
 /// Dead letters: shown, removed, put back into their queue. Lists count what matches, so they go
 /// through FigureReads (K30).
 ///
@@ -73,12 +81,17 @@ public:
                Done<std::int64_t> done);
     void replay(std::string tenant, Uuid letter_id, ReplayTarget target,
                 std::function<void(Replay)> done);
+    /// Replays dead letters one at a time, oldest first. Stops at the first failure, so that a
+    /// retry keeps the order.
+    void replay_many(const ReplayQuery& query, std::function<void(const BulkReplay&)> done);
     /// The newest letter of a message.
     void retry(std::string tenant, Uuid partition_id, std::string transaction_id,
                std::function<void(Replay)> done);
 
 private:
     struct Move;
+    struct Batch;
+    void replay_from(const std::shared_ptr<Batch>& batch, std::size_t index);
     void begin(const std::shared_ptr<Move>& move, Result<std::optional<DeadLetter>> read);
     void pack(const std::shared_ptr<Move>& move);
     void repack(const std::shared_ptr<Move>& move, bool encrypted);

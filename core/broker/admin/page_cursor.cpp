@@ -38,6 +38,11 @@ std::string write_cursor(const LetterKey& key) {
     return micros(key.failed_at) + "." + to_string(key.id);
 }
 
+std::string write_cursor(const ReplayKey& key) {
+    return micros(key.until) + "." + std::to_string(key.offset.value()) + "." +
+           write_cursor(LetterKey{key.failed_at, key.id});
+}
+
 std::optional<MessageKey> read_message_cursor(std::string_view text) {
     const auto at = take_time(text);
     const auto id = parse_uuid(take_part(text));
@@ -55,6 +60,16 @@ std::optional<LetterKey> read_letter_cursor(std::string_view text) {
         return std::nullopt;
     }
     return LetterKey{*at, *id};
+}
+
+std::optional<ReplayKey> read_replay_cursor(std::string_view text) {
+    const auto until = take_time(text);
+    const auto offset = parse_int(take_part(text));
+    const auto letter = read_letter_cursor(text);
+    if (!until || !offset || !letter) {
+        return std::nullopt;
+    }
+    return ReplayKey{*until, letter->failed_at, Offset{*offset}, letter->id};
 }
 
 } // namespace queen::broker

@@ -55,6 +55,7 @@ void retry_message(const std::shared_ptr<Call>& call);
 void list_letters(const std::shared_ptr<Call>& call);
 void purge_letters(const std::shared_ptr<Call>& call);
 void replay_letter(const std::shared_ptr<Call>& call);
+void replay_letters(const std::shared_ptr<Call>& call);
 void change_timers(const std::shared_ptr<Call>& call);
 void list_timers(const std::shared_ptr<Call>& call);
 void peek_timer(const std::shared_ptr<Call>& call);

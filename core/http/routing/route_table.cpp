@@ -47,6 +47,7 @@ constexpr Route kRoutes[] = {
 
     {"GET", "/api/v1/dlq", list_letters, {}},
     {"DELETE", "/api/v1/dlq", purge_letters, {}},
+    {"POST", "/api/v1/dlq/replay", replay_letters, {}},
     {"POST", "/api/v1/dlq/:id/replay", replay_letter, {}},
 
     {"GET", "/api/v1/consumer-groups", list_groups, {}},

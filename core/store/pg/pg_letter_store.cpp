@@ -8,6 +8,9 @@ namespace {
 
 namespace sql = statements;
 
+const Statement kDlqOldest{
+    "dlq_oldest", "select * from queen.log_dlq_oldest_v1($1, $2, $3, $4, $5, $6, $7, $8, $9, $10)"};
+
 /// The columns of queen._letters, from `first` on.
 DeadLetter read_letter(Row& row, int first) {
     const auto text = [&](int column) {
@@ -144,6 +147,31 @@ void PgLetterStore::list(Deadline deadline, LetterQuery query, Done<LetterPage> 
                       parameters.int4(query.limit).int4(query.offset).int8(query.bytes);
                   }),
         decode_page, std::move(done), Repeat::once);
+}
+
+void PgLetterStore::oldest(Deadline deadline, ReplayQuery query,
+                           Done<std::vector<ReplayKey>> done) {
+    std::string tenant = query.tenant;
+    auto arguments = [query = std::move(query)](Parameters& parameters) {
+        parameters.text_or_null(query.queue).text_or_null(query.group);
+        parameters.text_or_null(query.partition).uuid_array(query.ids).int4(query.limit);
+        if (const auto& after = query.after) {
+            parameters.timestamptz_or_null(after->until).timestamptz_or_null(after->failed_at);
+            parameters.int8(after->offset.value()).uuid(after->id);
+        } else {
+            parameters.null(oid::kTimestamptz).null(oid::kTimestamptz);
+            parameters.null(oid::kInt8).null(oid::kUuid);
+        }
+    };
+    asker_.ask<std::vector<ReplayKey>>(
+        Lane::admin, deadline, of_tenant(kDlqOldest, std::move(tenant), std::move(arguments)),
+        [](const Rows& rows) {
+            return read_each<ReplayKey>(rows, [](Row& row) {
+                return ReplayKey{row.timestamptz(0), row.timestamptz(1), Offset{row.integer(2)},
+                                 row.uuid(3)};
+            });
+        },
+        std::move(done), Repeat::once);
 }
 
 void PgLetterStore::find(Deadline deadline, std::string tenant, Uuid id,

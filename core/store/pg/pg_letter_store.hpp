@@ -10,6 +10,7 @@ public:
     explicit PgLetterStore(Asker asker) : asker_(std::move(asker)) {}
 
     void list(Deadline, LetterQuery, Done<LetterPage>) override;
+    void oldest(Deadline, ReplayQuery, Done<std::vector<ReplayKey>>) override;
     void find(Deadline, std::string tenant, Uuid id, Done<std::optional<DeadLetter>>) override;
     void newest(Deadline, std::string tenant, Uuid partition_id, std::string transaction_id,
                 Done<std::optional<DeadLetter>>) override;

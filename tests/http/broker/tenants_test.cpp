@@ -71,6 +71,7 @@ const std::map<std::string, Probe>& probes() {
         {"POST /api/v1/messages/:partitionId/:transactionId/retry", {}},
         {"GET /api/v1/dlq", {}},
         {"DELETE /api/v1/dlq", {"queue=$queue"}},
+        {"POST /api/v1/dlq/replay", {"", R"({"queue":"$queue"})"}},
         {"POST /api/v1/dlq/:id/replay", {}},
         {"GET /api/v1/consumer-groups", {}},
         {"GET /api/v1/consumer-groups/lagging", {"minLagSeconds=0"}},

@@ -67,6 +67,7 @@ const std::map<std::string, Level>& documented() {
         {"POST /api/v1/messages/:partitionId/:transactionId/retry", Level::read_write},
         {"GET /api/v1/dlq", Level::read_only},
         {"DELETE /api/v1/dlq", Level::read_write},
+        {"POST /api/v1/dlq/replay", Level::read_write},
         {"POST /api/v1/dlq/:id/replay", Level::read_write},
         {"GET /api/v1/consumer-groups", Level::read_only},
         {"GET /api/v1/consumer-groups/lagging", Level::read_only},
