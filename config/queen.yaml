@@ -300,6 +300,9 @@ auth:
   # Paths that are served without a token. Each must match exactly.
   # Environment: JWT_SKIP_PATHS (separated by commas)
   skip_paths: [/health, /metrics/prometheus, /metrics, /]
+  # Web origins that may use the API without a token, such as http://queen.example:6632.
+  # Environment: QUEEN_ALLOWED_ORIGINS (separated by commas)
+  allowed_origins: []
   # Token claim that contains a single role.
   # Environment: JWT_ROLES_CLAIM
   role_claim: role

@@ -27,6 +27,7 @@ queen_library(http
     parsing/page_reader.cpp
     routing/access.cpp
     routing/body_decoder.cpp
+    routing/browser_guard.cpp
     routing/call.cpp
     routing/error_map.cpp
     routing/levels.cpp

@@ -186,6 +186,16 @@ constexpr std::array kSecurity{
            "Paths that are served without a token. Each must match exactly.",
            {"JWT_SKIP_PATHS"},
            [](Settings& s, Value v) { s.auth.skip_paths = std::move(v.texts); }},
+    Option{"auth.allowed_origins",
+           Type::texts,
+           "",
+           "[]",
+           0,
+           0,
+           "",
+           "Web origins that may use the API without a token, such as http://queen.example:6632.",
+           {"QUEEN_ALLOWED_ORIGINS"},
+           [](Settings& s, Value v) { s.auth.allowed_origins = std::move(v.texts); }},
     Option{"auth.role_claim",
            Type::text,
            "",
@@ -384,6 +394,25 @@ void check_paths(Layers& layers) {
     }
 }
 
+/// Origins are compared as strings, so each must be written as a browser sends it.
+void check_origins(Layers& layers) {
+    const Held& origins = layers.held("auth.allowed_origins");
+    for (const std::string& origin : origins.value.texts) {
+        const auto valid = [&](std::string_view scheme, std::string_view default_port) {
+            constexpr std::string_view kAuthority = "abcdefghijklmnopqrstuvwxyz0123456789.-_:[]";
+            return origin.starts_with(scheme) && origin != scheme &&
+                   !origin.ends_with(default_port) &&
+                   origin.find_first_not_of(kAuthority, scheme.size()) == std::string::npos;
+        };
+        if (!valid("http://", ":80") && !valid("https://", ":443")) {
+            layers.complain(origins.place, "auth.allowed_origins",
+                            shown(origin) +
+                                " is not a valid origin; allowed: http(s)://HOST[:PORT] in lower "
+                                "case, without a path, a wildcard or the default port");
+        }
+    }
+}
+
 void check_roles(Layers& layers) {
     constexpr std::array<std::string_view, 4> kRoles{"auth.role_admin", "auth.role_read_write",
                                                      "auth.role_read_only", "auth.role_write_only"};
@@ -415,6 +444,7 @@ void check_security(Layers& layers) {
     check_keys(layers);
     check_url(layers);
     check_paths(layers);
+    check_origins(layers);
     check_roles(layers);
     const Held& header = layers.held("tenancy.header");
     if (header.value.flag && !layers.faulty("tenancy.trusted_proxy") &&

@@ -111,7 +111,7 @@ struct AuthSettings {
     std::chrono::milliseconds jwks_refresh{3'600'000}, jwks_timeout{5'000};
     std::string issuer, audience;
     std::chrono::milliseconds clock_skew{30'000};
-    std::vector<std::string> skip_paths;
+    std::vector<std::string> skip_paths, allowed_origins;
     std::string role_claim, roles_claim;
     std::string role_admin, role_read_write, role_read_only, role_write_only;
 };

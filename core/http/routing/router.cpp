@@ -1,6 +1,7 @@
 #include "http/routing/router.hpp"
 
 #include "http/parsing/path.hpp"
+#include "http/routing/browser_guard.hpp"
 #include "http/routing/error_map.hpp"
 
 namespace queen::http {
@@ -61,6 +62,12 @@ void Routes::handle(Request request, std::shared_ptr<Exchange> exchange) {
             auto admitted = access_.admit(call->request(), segments, route);
             if (!admitted) {
                 call->reply(std::move(admitted.error()));
+                return;
+            }
+            if (auto rejected =
+                    reject_foreign_page(call->request(), *route, admitted->identity.roles,
+                                        services_.settings.auth.allowed_origins)) {
+                call->reply(std::move(*rejected));
                 return;
             }
             call->admit(std::move(*admitted));

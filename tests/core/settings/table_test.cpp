@@ -206,6 +206,9 @@ TEST(Table, EveryOptionReachesItsField) {
                   static_cast<std::int64_t>(s.tenancy.trusted_proxy)}) {
                 out += "|" + std::to_string(number);
             }
+            for (const std::string& origin : s.auth.allowed_origins) {
+                out += "|" + origin;
+            }
             for (const std::string& path : s.auth.skip_paths) {
                 out += "|" + path;
             }
