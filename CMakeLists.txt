@@ -3,6 +3,7 @@ cmake_minimum_required(VERSION 3.25)
 project(queen VERSION 0.1.0 LANGUAGES C CXX)
 
 option(QUEEN_BUILD_TESTS "Build the test programs" ON)
+option(QUEEN_BUILD_CONSOLE "Build the web console, which needs Node.js and npm" ON)
 set(QUEEN_SANITIZE "" CACHE STRING "Sanitizers of this build: empty, 'address,undefined' or 'thread'")
 
 set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME runtime)
@@ -14,6 +15,7 @@ include(QueenPlugin)
 include(QueenDependencies)
 include(QueenPrecompiled)
 
+add_subdirectory(console)
 add_subdirectory(core)
 add_subdirectory(plugins)
 add_subdirectory(tools)

@@ -336,6 +336,8 @@ BEGIN
         'retainedBytes', v_is.bytes,
         'segments', jsonb_build_object('segments', v_is.segments,
                                        'messages', coalesce(v_is.total, 0)),
+        'unsetOptions', array_remove(ARRAY[CASE WHEN v_queue.retry_delay IS NULL THEN 'retryDelay' END,
+                                           CASE WHEN v_queue.ttl IS NULL THEN 'ttl' END], NULL),
         'options', queen._options_of(v_queue) - 'namespace' - 'task');
 END $$;
 

@@ -13,6 +13,7 @@ QUEEN_BUILD_PACKAGES=(
 QUEEN_TEST_PACKAGES=(
     libgtest-dev libgmock-dev librapidcheck-dev
     clang-14 libclang-rt-14-dev clang-format-14 clang-tidy-14
+    chromium
     curl jq libfaketime openssl pgbouncer
 )
 
@@ -20,7 +21,7 @@ QUEEN_TEST_PACKAGES=(
 QUEEN_RUN_TARGETS=(queend queenctl shipped_plugins)
 QUEEN_PRODUCT_TARGETS=({core,plugins,tools,examples,bench}/all)
 
-# Node and npm for tests/sdk; a Node that did not come from Debian is as good, and brings its npm.
+# Node and npm build the console and run its tests and tests/sdk. They need not come from Debian.
 ensure_node() {
     local missing=()
     command -v node >/dev/null || missing+=(nodejs)

@@ -4,6 +4,7 @@
 #include "app/mesh_report.hpp"
 #include "app/part_options.hpp"
 #include "base/json.hpp"
+#include "console_files.hpp"
 
 #include <Poco/Logger.h>
 
@@ -88,6 +89,7 @@ void BrokerApp::Parts::make_routes() {
         .workers = *executor,
         .settings = settings,
         .version = QUEEN_VERSION,
+        .console_file = console::file,
         .plugins = [this](json::Writer& writer) { write_status(writer, plugins->status()); },
         .candidates =
             [this](json::Writer& writer) {

@@ -31,6 +31,7 @@ queen_library(http
     routing/call.cpp
     routing/error_map.cpp
     routing/levels.cpp
+    system/console_handler.cpp
     system/health_handler.cpp
     system/identity_handler.cpp
     system/metrics_handler.cpp

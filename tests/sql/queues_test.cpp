@@ -93,7 +93,7 @@ TEST_F(Queues, DetailNamesPartitionsWithTheirTimesAndOptions) {
                       "queen.queue_detail_v1($1, 'q')) k",
                       {kTenant}),
               "createdAt id name namespace next options partitionCount partitions retainedBytes "
-              "segments task totals");
+              "segments task totals unsetOptions");
     EXPECT_EQ(detail("{partitions,0,oldestMessage}") + " " + detail("{partitions,0,newestMessage}"),
               "2030-01-01T00:00:00.000Z 2030-01-01T00:00:01.500Z");
     EXPECT_EQ(detail("{partitions,0,stats}"),

@@ -73,6 +73,8 @@ struct Services {
     Workers& workers;
     const settings::Settings& settings;
     std::string version;
+    /// Returns a file of the web console, or "" for an unknown path.
+    std::function<std::string_view(std::string_view path)> console_file{};
     /// Writes the value of `plugins` in GET /status: an array, one object a plugin.
     std::function<void(json::Writer&)> plugins;
     /// Writes the whole answer of GET /api/v1/system/candidates.

@@ -60,6 +60,8 @@ void change_timers(const std::shared_ptr<Call>& call);
 void list_timers(const std::shared_ptr<Call>& call);
 void peek_timer(const std::shared_ptr<Call>& call);
 void cancel_timer(const std::shared_ptr<Call>& call);
+void console_page(const std::shared_ptr<Call>& call);
+void console_asset(const std::shared_ptr<Call>& call);
 void auth_login(const std::shared_ptr<Call>& call);
 void auth_logout(const std::shared_ptr<Call>& call);
 void auth_me(const std::shared_ptr<Call>& call);

@@ -17,6 +17,8 @@ struct Line {
 constexpr Line kLines[] = {
     {"*", "/auth", Level::open},
     {"GET", "/openapi.json", Level::open},
+    {"GET", "/", Level::open}, // only the root itself
+    {"GET", "/console", Level::open},
     {"GET", "/health/live", Level::open},
     {"GET", "/health/ready", Level::open},
     {"GET", "/health", Level::page},

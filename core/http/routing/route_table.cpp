@@ -39,6 +39,8 @@ constexpr Route kRoutes[] = {
     {"GET", "/metrics", metrics, {}},
     {"GET", "/metrics/prometheus", metrics_prometheus, {}},
     {"GET", "/openapi.json", openapi, {}},
+    {"GET", "/", console_page, {}},
+    {"GET", "/console/:file", console_asset, {}},
 
     {"GET", "/api/v1/messages", list_messages, {}},
     {"GET", "/api/v1/messages/:partitionId/:transactionId", message_detail, {}},

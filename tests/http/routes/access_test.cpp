@@ -54,6 +54,8 @@ const std::map<std::string, Level>& documented() {
         {"POST /api/v1/system/reload", Level::admin},
         {"GET /internal/api/inter-instance/stats", Level::admin},
         {"GET /openapi.json", Level::open},
+        {"GET /", Level::open},
+        {"GET /console/:file", Level::open},
         {"GET /health", Level::page},
         {"GET /health/live", Level::open},
         {"GET /health/ready", Level::open},

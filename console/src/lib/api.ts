@@ -1,0 +1,73 @@
+import { Store, useStore } from './store';
+
+export interface Identity {
+  user_id: string;
+  role: string;
+  standalone: boolean;
+}
+
+/** `identity` is null until the broker has accepted the token; `problem` says why it did not. */
+export const session = new Store<{ identity: Identity | null; problem?: ApiError }>({ identity: null });
+const TOKEN = 'queen.token';
+
+export class ApiError extends Error {
+  /** `status` is 0 if there was no response. */
+  constructor(
+    readonly status: number,
+    message: string,
+  ) {
+    super(message);
+  }
+}
+
+function errorText(response: Response, body: string): string {
+  try {
+    // A push reports its errors per item.
+    const [first] = [JSON.parse(body)].flat() as Record<string, string>[];
+    const text = first?.detail ?? first?.error ?? first?.reason;
+    if (text) return text;
+  } catch {
+    // A proxy's error page is not JSON, so the status has to do.
+  }
+  return `HTTP ${response.status} ${response.statusText}`;
+}
+
+export async function request(url: string, init: RequestInit = {}): Promise<string> {
+  const token = sessionStorage.getItem(TOKEN);
+  const headers = { 'X-Queen-Console': '1', ...(token && { Authorization: `Bearer ${token}` }) };
+  let response, body;
+  try {
+    response = await fetch(url, { ...init, headers, cache: 'no-store' });
+    body = await response.text();
+  } catch {
+    throw new ApiError(0, 'The broker did not respond.');
+  }
+  if (response.ok) return body;
+  const error = new ApiError(response.status, errorText(response, body));
+  if (response.status === 401 && session.value.identity) session.set({ identity: null, problem: error });
+  throw error;
+}
+
+/** A string `body` is sent as it is. */
+export async function send<T>(method: 'GET' | 'POST' | 'DELETE', url: string, body?: object | string): Promise<T> {
+  return JSON.parse(await request(url, { method, body: typeof body === 'string' ? body : JSON.stringify(body) })) as T;
+}
+
+/** Asks the broker who the user is. An empty token signs out. */
+export async function signIn(token = sessionStorage.getItem(TOKEN) ?? '') {
+  sessionStorage.setItem(TOKEN, token.replace(/^\s*bearer\s|[^!-~]/gi, ''));
+  try {
+    if (token) await request('status'); // unlike auth/me, it says what is wrong with a token
+    session.set({ identity: await send<Identity>('GET', 'auth/me') });
+  } catch (error) {
+    const problem = error as ApiError;
+    session.set({ identity: null, problem: problem.status === 401 && !token ? new ApiError(401, '') : problem });
+  }
+}
+
+export type Role = 'read-write' | 'admin';
+
+export function useRole(needed: Role): boolean {
+  const role = useStore(session).identity?.role;
+  return role === 'admin' || role === needed;
+}

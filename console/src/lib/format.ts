@@ -1,0 +1,53 @@
+const whole = new Intl.NumberFormat('en');
+const short = new Intl.NumberFormat('en', { notation: 'compact', maximumSignificantDigits: 3 });
+
+export const NONE = '–';
+
+function orNone<T>(format: (value: T) => string) {
+  return (value: T | null | undefined) => (value == null || Number.isNaN(value) ? NONE : format(value));
+}
+
+/** Formats a value in the largest unit that it reaches. The units are in descending order. */
+function scaled(units: [size: number, name: string][], zero: string) {
+  return orNone((value: number) => {
+    const unit = units.find(([size]) => value >= size);
+    return unit ? `${Number((value / unit[0]).toPrecision(3))} ${unit[1]}` : zero;
+  });
+}
+
+export const count = orNone((value: number) => whole.format(value));
+export const compact = orNone((value: number) => short.format(value));
+export const perSecond = orNone((value: number) => `${short.format(value)}/s`);
+export const percent = orNone((value: number) => `${short.format(value)}%`);
+export const bytes = scaled(
+  [
+    [2 ** 40, 'TiB'],
+    [2 ** 30, 'GiB'],
+    [2 ** 20, 'MiB'],
+    [2 ** 10, 'KiB'],
+    [1, 'B'],
+  ],
+  '0 B',
+);
+export const mebibytes = orNone((value: number) => bytes(value * 2 ** 20));
+export const seconds = scaled(
+  [
+    [86400, 'd'],
+    [3600, 'h'],
+    [60, 'min'],
+    [1, 's'],
+    [1e-3, 'ms'],
+    [1e-6, 'µs'],
+  ],
+  '0 s',
+);
+
+/** Local time as "2026-01-31 14:05:09", which is the Swedish format. */
+export const time = orNone((iso: string) => new Date(iso).toLocaleString('sv'));
+
+export const plural = (n: number, noun: string) => `${count(n)} ${noun}${n === 1 ? '' : 's'}`;
+export const groupName = (name: string) => (name === '__QUEUE_MODE__' ? '(queue mode)' : name);
+export const clip = (text: string, length: number) => (text.length > length ? `${text.slice(0, length)}…` : text);
+
+/** Converts the value of a datetime-local input. The API reports an invalid one. */
+export const toIso = (local?: string) => local && (new Date(local).toJSON() ?? local);

@@ -1,0 +1,112 @@
+import { send } from '../lib/api';
+import { count, groupName, seconds } from '../lib/format';
+import { usePoll } from '../lib/poll';
+import { navigate, useParams } from '../lib/router';
+import { v1 } from '../lib/url';
+import { Action } from '../ui/dialog';
+import { GroupLink, Loaded, Page, QueueLink, Tiles } from '../ui/layout';
+import { SearchTable } from '../ui/search-table';
+import { numeric, type Column } from '../ui/table';
+import { BacklogChart } from './backlog';
+import { Partitions } from './partitions';
+import { Seek } from './seek';
+
+export interface GroupRow {
+  name: string;
+  queue: string;
+  lag: number;
+  lagSeconds: number;
+}
+
+export const groupColumns: Column<GroupRow>[] = [
+  { title: 'Group', sort: 'name', cell: (row) => <GroupLink group={row.name} queue={row.queue} /> },
+  { title: 'Queue', cell: (row) => <QueueLink queue={row.queue} /> },
+  numeric('Unconsumed', 'lag'),
+  numeric('Oldest waiting', 'lagSeconds', seconds),
+];
+
+export function GroupTable({ queue }: { queue?: string }) {
+  return (
+    <SearchTable
+      title={queue ? 'Consumer groups' : 'All groups'}
+      list="groups"
+      filter={{ queue }}
+      columns={groupColumns}
+      empty="A group appears here shortly after its first pop."
+    />
+  );
+}
+
+export function Groups() {
+  return (
+    <Page title="Consumer groups">
+      <GroupTable />
+    </Page>
+  );
+}
+
+function DeleteGroup({ group, queue }: { group: string; queue: string }) {
+  async function run() {
+    await send('DELETE', v1`consumer-groups/${group}/queues/${queue}`);
+    // The list of groups is cached. If this refresh fails, the next periodic one removes the group.
+    await send('POST', v1`stats/refresh`).catch(() => undefined);
+    navigate('groups');
+    return `Deleted ${groupName(group)} from ${queue}.`;
+  }
+  return (
+    <Action label="Delete group" needs="admin" danger run={run}>
+      <p>
+        This deletes the position of <b>{groupName(group)}</b> in <b>{queue}</b>. A consumer that is still running
+        recreates the group, and may receive every stored message again.
+      </p>
+    </Action>
+  );
+}
+
+type Depth = Record<'pending' | 'processing' | 'ready' | 'partitionsPending' | 'partitionsReady', number> & {
+  conflation: boolean;
+};
+
+export function Group() {
+  const { group = '', queue = '' } = useParams();
+  const depth = usePoll<Depth>(v1`resources/queues/${queue}/depth?limit=1&group=${group}`);
+  return (
+    <Page
+      title={groupName(group)}
+      note={
+        <>
+          Consumer group of <QueueLink queue={queue} />
+        </>
+      }
+      actions={
+        depth.data && (
+          <>
+            <Seek group={group} queue={queue} />
+            <DeleteGroup group={group} queue={queue} />
+          </>
+        )
+      }
+    >
+      <Loaded from={depth}>
+        {(counts) => (
+          <>
+            <Tiles
+              items={{
+                Pending: count(counts.pending),
+                Deliverable: count(counts.ready),
+                Processing: count(counts.processing),
+                'Partitions behind': count(counts.partitionsPending),
+                'Partitions ready': count(counts.partitionsReady),
+                Conflation: counts.conflation ? 'On' : 'Off',
+              }}
+            />
+            <div class="card charts">
+              <BacklogChart counts={counts} />
+            </div>
+            <Partitions queue={queue} group={group} />
+          </>
+        )}
+      </Loaded>
+    </Page>
+  );
+}

@@ -1,0 +1,163 @@
+import { clip, count, time, toIso } from '../lib/format';
+import { parseExact } from '../lib/json';
+import { usePoll } from '../lib/poll';
+import { href, useParams } from '../lib/router';
+import { query, v1 } from '../lib/url';
+import { Choice, Field, Filters } from '../ui/form';
+import {
+  Badge,
+  Card,
+  Facts,
+  GroupLink,
+  Json,
+  Loaded,
+  MessageLink,
+  Page,
+  Preview,
+  QueueLink,
+  type MessageAddress,
+  type Tone,
+} from '../ui/layout';
+import { PAGE_SIZE, Table, useCursor, type Column } from '../ui/table';
+import { PushMessage } from './queue-actions';
+import { TraceEvents } from './traces';
+
+const STATUSES: Record<string, [label: string, tone?: Tone]> = {
+  pending: ['Pending'],
+  processing: ['Processing', 'info'],
+  completed: ['Completed', 'good'],
+  dropped: ['Dropped', 'warn'],
+  dead_letter: ['Dead letter', 'bad'],
+};
+const STATUS_OPTIONS = [['', 'Any'], ...Object.entries(STATUSES).map(([value, [label]]) => [value, label])];
+
+function StatusBadge({ status }: { status: string }) {
+  const [label, tone] = STATUSES[status] ?? [status];
+  return <Badge tone={tone}>{label}</Badge>;
+}
+
+interface StoredMessage extends MessageAddress {
+  id: string;
+  queue: string;
+  partition: string;
+  offset: number;
+  status: string;
+  createdAt: string;
+  data: unknown;
+  payloadAvailable: boolean;
+}
+
+const columns: Column<StoredMessage>[] = [
+  { title: 'Stored', cell: (row) => time(row.createdAt) },
+  { title: 'Transaction id', cell: (row) => <MessageLink to={row} /> },
+  { title: 'Queue', cell: (row) => <QueueLink queue={row.queue} /> },
+  { title: 'Partition', cell: (row) => row.partition },
+  { title: 'Offset', kind: 'number', cell: (row) => count(row.offset) },
+  { title: 'Status', cell: (row) => <StatusBadge status={row.status} /> },
+  {
+    title: 'Payload',
+    kind: 'fill',
+    cell: (row) => (row.payloadAvailable ? <Preview value={row.data} /> : 'Not loaded'),
+  },
+];
+
+/** Lists of messages refresh only on request, so that rows do not move while the user reads them. */
+export const BROWSING = { parse: parseExact, atLeast: Infinity };
+
+export function Messages() {
+  const { queue, partition, status = '', from, to } = useParams();
+  const filter = { queue, partition, status, from: toIso(from) ?? new Date(0).toISOString(), to: toIso(to) };
+  const { after, pager } = useCursor(query(filter));
+  const page = usePoll<{ messages: StoredMessage[]; complete: boolean; pagination: { next: string | null } }>(
+    v1`messages` + query({ ...filter, after, limit: PAGE_SIZE }),
+    BROWSING,
+  );
+  return (
+    <Page title="Messages" note="Browsing does not consume messages." actions={<PushMessage queue={queue} />}>
+      <Filters>
+        <Field label="Queue" name="queue" defaultValue={queue} />
+        <Field label="Partition" name="partition" defaultValue={partition} />
+        <Choice label="Status" name="status" options={STATUS_OPTIONS} initial={status} />
+        <Field label="From" name="from" type="datetime-local" defaultValue={from} />
+        <Field label="To" name="to" type="datetime-local" defaultValue={to} />
+      </Filters>
+      <Card
+        title="Newest first"
+        note={
+          page.data?.complete === false && 'The search reached its work limit. Narrow the filter to see every match.'
+        }
+      >
+        <Loaded from={page}>
+          {({ messages, pagination }) => (
+            <>
+              <Table rows={messages} columns={columns} empty="No messages match." />
+              {pager(pagination.next)}
+            </>
+          )}
+        </Loaded>
+      </Card>
+    </Page>
+  );
+}
+
+interface Detail extends StoredMessage {
+  traceId: string | null;
+  producerSub: string | null;
+  errorMessage?: string | null;
+  consumerGroups?: { name: string; consumed: boolean; leaseExpiresAt: string | null }[];
+}
+
+function Properties({ message }: { message: Detail }) {
+  const { queue, partition } = message;
+  return (
+    <Card title="Properties">
+      <Facts
+        items={{
+          Status: <StatusBadge status={message.status} />,
+          Queue: <QueueLink queue={queue} />,
+          Partition: <a href={href('messages', { queue, partition })}>{partition}</a>,
+          Offset: count(message.offset),
+          Stored: time(message.createdAt),
+          'Message id': message.id,
+          'Trace id': message.traceId,
+          Producer: message.producerSub,
+          ...(message.errorMessage && { Error: message.errorMessage }),
+        }}
+      />
+    </Card>
+  );
+}
+
+export function Message() {
+  const { partitionId = '', transactionId = '' } = useParams();
+  const detail = usePoll<Detail>(v1`messages/${partitionId}/${transactionId}`, BROWSING);
+  const traces = v1`traces/${partitionId}/${transactionId}`;
+  return (
+    <Page title={clip(transactionId, 200)} note="Message">
+      <Loaded from={detail}>
+        {(message) => (
+          <>
+            <div class="columns">
+              <Properties message={message} />
+              <Card title="Payload">
+                <Json value={message.data} />
+              </Card>
+            </div>
+            <Card title="Consumer groups">
+              <Table
+                rows={message.consumerGroups ?? []}
+                empty="No group reads this partition yet."
+                columns={[
+                  { title: 'Group', cell: (row) => <GroupLink group={row.name} queue={message.queue} /> },
+                  { title: 'Consumed', cell: (row) => (row.consumed ? 'Yes' : 'No') },
+                  { title: 'Leased until', cell: (row) => time(row.leaseExpiresAt) },
+                ]}
+              />
+            </Card>
+          </>
+        )}
+      </Loaded>
+      <TraceEvents key={traces} url={traces} />
+    </Page>
+  );
+}

@@ -1,0 +1,138 @@
+import { send, useRole } from '../lib/api';
+import { count } from '../lib/format';
+import { usePoll } from '../lib/poll';
+import { v1 } from '../lib/url';
+import { Action } from '../ui/dialog';
+import { Badge, Card, Empty, Facts, Loaded, Page } from '../ui/layout';
+import { Table, type Column } from '../ui/table';
+import { violations, type Plugin, type Status } from './health';
+import { armLabel, costColumns, Split, type Arm, type Cost } from './split';
+
+interface Route {
+  queue: string;
+  tenant?: string | null;
+  source?: string;
+  split?: Arm[];
+}
+
+interface Source {
+  name: string;
+  cost: Cost & { reseedPages: number };
+  stats?: Record<string, number>;
+}
+
+const target = (route: Route) => route.source ?? route.split?.map(armLabel).join(', ');
+
+const routeColumns: Column<Route>[] = [
+  { title: 'Queues', cell: (row) => row.queue },
+  { title: 'Tenant', cell: (row) => row.tenant ?? 'Any' },
+  { title: 'Candidate source', cell: target },
+];
+
+const sourceColumns: Column<Source>[] = [
+  { title: 'Source', cell: (row) => row.name },
+  ...costColumns,
+  { title: 'Reseed pages', kind: 'number', cell: (row) => count(row.cost.reseedPages) },
+  {
+    title: '',
+    kind: 'controls',
+    cell: ({ name, stats }) => (
+      <Action
+        label="Metrics"
+        title={`Metrics of ${name}`}
+        unavailable={Object.keys(stats ?? {}).length > 0 ? undefined : 'The plugin reports no metrics'}
+      >
+        <Facts items={stats ?? {}} />
+      </Action>
+    ),
+  },
+];
+
+function Routing() {
+  return (
+    <Loaded from={usePoll<{ default: string; routes: Route[]; sources: Source[] }>(v1`system/candidates`)}>
+      {({ default: fallback, routes, sources }) => (
+        <>
+          {routes.map(
+            (route) =>
+              route.split && (
+                <Split key={[route.queue, route.tenant, target(route)].join()} queue={route.queue} arms={route.split} />
+              ),
+          )}
+          <Card title="Routes" note="The first match wins">
+            <Table rows={[...routes, { queue: '* (default)', source: fallback }]} columns={routeColumns} empty="" />
+            {!routes.some((route) => route.split) && (
+              <Empty>
+                To compare two sources live, add a <code>split</code> to <code>candidates.routes</code> and reload the
+                configuration.
+              </Empty>
+            )}
+          </Card>
+          <Card title="Candidate sources" note="Totals since each was loaded">
+            <Table rows={sources} columns={sourceColumns} empty="No candidate source is loaded." />
+          </Card>
+        </>
+      )}
+    </Loaded>
+  );
+}
+
+function pluginState({ loaded, paused, verdict }: Plugin) {
+  if (!loaded) return <Badge tone="bad">{verdict}</Badge>;
+  return paused ? <Badge tone="warn">Paused</Badge> : <Badge tone="good">Running</Badge>;
+}
+
+const pluginColumns: Column<Plugin>[] = [
+  { title: 'Name', cell: (row) => row.name },
+  { title: 'State', cell: pluginState },
+  { title: 'Provides', cell: (row) => row.kinds.join(', ') },
+  { title: 'Plugin', cell: (row) => `${row.id} ${row.version}` },
+  { title: 'Library', kind: 'fill', cell: (row) => <code>{row.path}</code> },
+  {
+    title: 'Violations',
+    cell: (row) =>
+      violations(row)
+        .map(([kind, times]) => `${kind}: ${count(times)}`)
+        .join(', ') || 'None',
+  },
+];
+
+async function reload() {
+  type Changes = { option: string }[];
+  const result = await send<{ applied: Changes; restartRequired: Changes; warnings: string[] }>(
+    'POST',
+    v1`system/reload`,
+  );
+  const line = (label: string, changes: Changes) =>
+    changes.length > 0 ? [`${label}: ${changes.map(({ option }) => option).join(', ')}.`] : [];
+  const lines = [
+    ...line('Applied', result.applied),
+    ...line('Needs a restart', result.restartRequired),
+    ...result.warnings,
+  ];
+  return lines.join('\n') || 'The configuration has not changed.';
+}
+
+export function Strategies() {
+  const admin = useRole('admin');
+  return (
+    <Page
+      title="Strategies"
+      note="The plugins of this broker, and the queues that each one serves."
+      actions={
+        <Action label="Reload configuration" needs="admin" run={reload}>
+          <p>
+            This broker reads its configuration file again and applies the changes. An invalid file changes nothing.
+          </p>
+        </Action>
+      }
+    >
+      {admin ? <Routing /> : <Empty>Routes and splits require the admin role.</Empty>}
+      <Card title="Plugins">
+        <Loaded from={usePoll<Status>('status')}>
+          {({ plugins }) => <Table rows={plugins} columns={pluginColumns} empty="No plugin is loaded." />}
+        </Loaded>
+      </Card>
+    </Page>
+  );
+}

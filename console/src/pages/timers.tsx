@@ -1,0 +1,165 @@
+import { send } from '../lib/api';
+import { time } from '../lib/format';
+import { parseExact, validPayload } from '../lib/json';
+import { usePoll } from '../lib/poll';
+import { href, useParams } from '../lib/router';
+import { query, v1 } from '../lib/url';
+import { Action } from '../ui/dialog';
+import { Field, Filters, PayloadField, type Values } from '../ui/form';
+import { Badge, Card, Facts, Json, Loaded, Page } from '../ui/layout';
+import { SearchTable } from '../ui/search-table';
+import { numeric, PAGE_SIZE, Table, useCursor, type Column } from '../ui/table';
+
+interface Timer {
+  timerKey: string;
+  partition: string;
+  deliverAt: string;
+  txn: string;
+  attempts: number;
+  lastError: string | null;
+  claimed: boolean;
+}
+
+interface Result {
+  ok: boolean;
+  status: string;
+  deliverAt?: string;
+}
+
+const GONE = 'The timer has fired or was cancelled.';
+
+function check({ ok, status }: Result) {
+  if (!ok) throw new Error(status === 'too_late' ? 'The timer is firing now.' : GONE);
+}
+
+const toBase64 = (text: string) =>
+  btoa(Array.from(new TextEncoder().encode(text), (byte) => String.fromCharCode(byte)).join(''));
+const fromBase64 = (text: string) =>
+  new TextDecoder().decode(Uint8Array.from(atob(text), (char) => char.charCodeAt(0)));
+
+async function schedule({ delay, payload = '', ...names }: Values) {
+  const txn = `console-${crypto.getRandomValues(new BigUint64Array(1)).join()}`;
+  const operation = {
+    op: 'schedule',
+    ...names,
+    txn,
+    delayMs: Number(delay) * 1000,
+    payload: toBase64(validPayload(payload)),
+  };
+  const { results } = await send<{ results: [Result] }>('POST', v1`timers`, [operation]);
+  check(results[0]);
+  return `The timer is ${results[0].status} for ${time(results[0].deliverAt)}.`;
+}
+
+function Schedule({ queue }: { queue?: string }) {
+  return (
+    <Action label="Schedule timer" run={schedule}>
+      <p>A timer replaces any pending timer with the same queue and key.</p>
+      <div class="pairs">
+        <Field label="Queue" name="queue" defaultValue={queue} required />
+        <Field label="Partition" name="partition" defaultValue="Default" required />
+        <Field label="Key" name="timerKey" required />
+        <Field label="Delay (s)" name="delay" type="number" min={0} defaultValue="60" required />
+      </div>
+      <PayloadField />
+    </Action>
+  );
+}
+
+function TimerDetail({ url }: { url: string }) {
+  type Detail = Timer & { found: boolean; payload: string; payloadZstd: boolean; encrypted: boolean };
+  return (
+    <Loaded from={usePoll<Detail>(url, { atLeast: Infinity })}>
+      {(timer) =>
+        timer.found ? (
+          <>
+            <Facts items={{ Due: time(timer.deliverAt), 'Transaction id': timer.txn, 'Last error': timer.lastError }} />
+            {timer.encrypted || timer.payloadZstd ? (
+              <p>The payload is {timer.encrypted ? 'encrypted' : 'compressed'}.</p>
+            ) : (
+              <Json value={parseExact(fromBase64(timer.payload))} />
+            )}
+          </>
+        ) : (
+          <p>{GONE}</p>
+        )
+      }
+    </Loaded>
+  );
+}
+
+function RowActions({ queue, timerKey }: { queue: string; timerKey: string }) {
+  const url = v1`timers/${queue}/${timerKey}`;
+  async function run() {
+    check(await send<Result>('DELETE', url));
+    return `Deleted timer ${timerKey}.`;
+  }
+  return (
+    <>
+      <Action label="View" title={timerKey}>
+        <TimerDetail url={url} />
+      </Action>
+      <Action label="Delete" danger run={run}>
+        <p>
+          This cancels the timer <b>{timerKey}</b>. Its message will not be delivered.
+        </p>
+      </Action>
+    </>
+  );
+}
+
+function state({ claimed, attempts }: Timer) {
+  if (claimed) return <Badge tone="info">Firing</Badge>;
+  return attempts > 0 ? <Badge tone="warn">Retrying</Badge> : <Badge>Waiting</Badge>;
+}
+
+function QueueTimers({ queue, start }: { queue: string; start?: string }) {
+  const { after = start, pager } = useCursor(query({ queue, start }));
+  const page = usePoll<{ rows: Timer[]; truncated: boolean; nextAfter: string | null }>(
+    v1`timers/${queue}` + query({ after, limit: PAGE_SIZE }),
+  );
+  const columns: Column<Timer>[] = [
+    { title: 'Key', cell: (row) => row.timerKey },
+    { title: 'Partition', cell: (row) => row.partition },
+    { title: 'Due', cell: (row) => time(row.deliverAt) },
+    { title: 'State', cell: state },
+    { title: '', kind: 'controls', cell: (row) => <RowActions queue={queue} timerKey={row.timerKey} /> },
+  ];
+  return (
+    <>
+      <Filters>
+        <Field label="Queue" name="queue" defaultValue={queue} />
+        <Field label="Keys after" name="start" defaultValue={start} />
+      </Filters>
+      <Card title="Pending timers" note="By key">
+        <Loaded from={page}>
+          {({ rows, truncated, nextAfter }) => (
+            <>
+              <Table rows={rows} columns={columns} empty="No timers match." />
+              {pager(truncated ? nextAfter : null)}
+            </>
+          )}
+        </Loaded>
+      </Card>
+    </>
+  );
+}
+
+const queueColumns: Column<{ name: string; timers: number; nextDue: string }>[] = [
+  { title: 'Queue', sort: 'name', cell: ({ name }) => <a href={href('timers', { queue: name })}>{name}</a> },
+  numeric('Timers', 'timers'),
+  { title: 'Next due', kind: 'number', cell: (row) => time(row.nextDue) },
+];
+
+export function Timers() {
+  const { queue, start } = useParams();
+  return (
+    <Page title="Timers" actions={<Schedule queue={queue} />}>
+      {queue ? (
+        <QueueTimers queue={queue} start={start} />
+      ) : (
+        <SearchTable title="Queues with timers" list="timers" columns={queueColumns} empty="No timers are pending." />
+      )}
+    </Page>
+  );
+}

@@ -1,0 +1,100 @@
+import type { ComponentChildren } from 'preact';
+import { perSecond, seconds } from '../lib/format';
+import { bucketTimes, bucketValues, useHistory, type History } from '../lib/history';
+import { rates, usePoll, useSamples } from '../lib/poll';
+import { setParams, useParams } from '../lib/router';
+import { Chart } from '../ui/chart';
+import { Card, Loaded } from '../ui/layout';
+
+type Counters = Map<string | undefined, number>;
+
+function parseCounters(text: string): Counters {
+  return new Map([...text.matchAll(/^queen_process_(\w+) (\S+)$/gm)].map(([, name, value]) => [name, Number(value)]));
+}
+
+const counter = (name: string) => (counters: Counters) => counters.get(name) ?? NaN;
+
+function LiveTraffic() {
+  const counters = usePoll<Counters>('metrics/prometheus', { parse: parseCounters });
+  const samples = useSamples(counters.data);
+  const times = samples.map((sample) => sample.time);
+  const messages = (verb: string) => rates(samples, counter(`${verb}_messages_total`));
+  const lag = rates(samples, counter('pop_lag_seconds_sum'), counter('pop_lag_seconds_count'));
+  return (
+    <Loaded from={counters}>
+      {() => (
+        <>
+          <Chart
+            title="Throughput"
+            times={times}
+            format={perSecond}
+            series={{ Pushed: messages('push'), Delivered: messages('pop'), Acknowledged: messages('ack') }}
+          />
+          <Chart title="Delivery lag" times={times} format={seconds} series={{ Mean: lag }} />
+        </>
+      )}
+    </Loaded>
+  );
+}
+
+type Metric = 'pushPerSecond' | 'popPerSecond' | 'ackPerSecond' | 'avgLagMs' | 'maxLagMs';
+interface TrafficHistory extends History {
+  timeSeries: ({ timestamp: string } & Record<Metric, number | null>)[];
+}
+
+function RecordedTraffic({ hours, queue }: { hours: number; queue?: string }) {
+  return (
+    <Loaded from={useHistory<TrafficHistory>('worker-metrics', hours, { queue })}>
+      {(history) => {
+        const times = bucketTimes(history);
+        const line = (metric: Metric, scale = 1) =>
+          bucketValues(times, history.timeSeries, (point) => point[metric] && point[metric] * scale);
+        return (
+          <>
+            <Chart
+              title="Throughput"
+              times={times}
+              format={perSecond}
+              series={{
+                Pushed: line('pushPerSecond'),
+                Delivered: line('popPerSecond'),
+                Acknowledged: line('ackPerSecond'),
+              }}
+            />
+            <Chart
+              title="Delivery lag"
+              times={times}
+              format={seconds}
+              series={{ Mean: line('avgLagMs', 1e-3), Maximum: line('maxLagMs', 1e-3) }}
+            />
+          </>
+        );
+      }}
+    </Loaded>
+  );
+}
+
+const RANGES = Object.entries({ Live: 0, '1 h': 1, '6 h': 6, '24 h': 24, '7 d': 168 });
+
+/** Throughput and lag of one queue or of all, followed by any other charts. */
+export function Traffic({ queue, children }: { queue?: string; children?: ComponentChildren }) {
+  const ranges = queue ? RANGES.slice(1) : RANGES; // there are no live counters per queue
+  const chosen = Number(useParams().hours);
+  const hours = (ranges.find(([, value]) => value === chosen) ?? ranges[0])?.[1];
+  return (
+    <Card
+      title="Traffic"
+      note={hours ? 'All brokers' : 'This broker'}
+      actions={ranges.map(([label, value]) => (
+        <button aria-pressed={value === hours} onClick={() => setParams({ hours: value })}>
+          {label}
+        </button>
+      ))}
+    >
+      <div class="charts">
+        {hours ? <RecordedTraffic key={hours} hours={hours} queue={queue} /> : <LiveTraffic />}
+        {children}
+      </div>
+    </Card>
+  );
+}

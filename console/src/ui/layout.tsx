@@ -1,0 +1,131 @@
+import { Fragment, type ComponentChildren } from 'preact';
+import { useEffect } from 'preact/hooks';
+import { clip, groupName, NONE } from '../lib/format';
+import { refresh, type Resource } from '../lib/poll';
+import { href } from '../lib/router';
+
+interface Section {
+  title: string;
+  note?: ComponentChildren;
+  actions?: ComponentChildren;
+  children?: ComponentChildren;
+}
+
+export function Page({ title, note, actions, children }: Section) {
+  useEffect(() => {
+    document.title = `${title} · Queen`;
+  }, [title]);
+  return (
+    <main>
+      <header>
+        <div>
+          <h1>{title}</h1>
+          {note && <p class="muted">{note}</p>}
+        </div>
+        <div class="actions">{actions}</div>
+      </header>
+      {children}
+    </main>
+  );
+}
+
+export function Card({ title, note, actions, children }: Section) {
+  return (
+    <section class="card" aria-label={title}>
+      <header>
+        <h2>
+          {title} <small>{note}</small>
+        </h2>
+        <div class="actions">{actions}</div>
+      </header>
+      {children}
+    </section>
+  );
+}
+
+export const Empty = ({ children }: { children: ComponentChildren }) => <p class="empty">{children}</p>;
+
+/** Renders the loading and error states of a resource, and its data once there is any. */
+export function Loaded<T>({
+  from: { data, error },
+  children,
+}: {
+  from: Resource<T>;
+  children: (data: T) => ComponentChildren;
+}) {
+  return (
+    <>
+      {error && (
+        <p class="error" role="alert">
+          <span>
+            {error.message} {data !== undefined && <em>The data below may be out of date.</em>}
+          </span>
+          <button type="button" onClick={refresh}>
+            Retry
+          </button>
+        </p>
+      )}
+      {data !== undefined ? children(data) : !error && <Empty>Loading…</Empty>}
+    </>
+  );
+}
+
+type Labelled = { items: Record<string, ComponentChildren> };
+
+export function Tiles({ items }: Labelled) {
+  return (
+    <dl class="tiles">
+      {Object.entries(items).map(([label, value]) => (
+        <div key={label}>
+          <dt>{label}</dt>
+          <dd>{value}</dd>
+        </div>
+      ))}
+    </dl>
+  );
+}
+
+export function Facts({ items }: Labelled) {
+  return (
+    <dl class="facts">
+      {Object.entries(items).map(([label, value]) => (
+        <Fragment key={label}>
+          <dt>{label}</dt>
+          <dd>{value ?? NONE}</dd>
+        </Fragment>
+      ))}
+    </dl>
+  );
+}
+
+export type Tone = 'good' | 'warn' | 'bad' | 'info';
+
+export function Badge({ tone, children }: { tone?: Tone; children: ComponentChildren }) {
+  return <span class={`badge ${tone ?? ''}`}>{children}</span>;
+}
+
+/** Laying out more text than this stalls the tab. */
+const MAX_SHOWN = 200_000;
+
+export function Json({ value }: { value: unknown }) {
+  return <pre>{clip(JSON.stringify(value ?? null, null, 2), MAX_SHOWN)}</pre>;
+}
+
+export function Preview({ value }: { value: unknown }) {
+  return <code>{clip(JSON.stringify(value ?? null), 200)}</code>;
+}
+
+export const QueueLink = ({ queue }: { queue: string }) => <a href={href('queue', { queue })}>{queue}</a>;
+
+export function GroupLink({ group, queue }: { group: string; queue: string }) {
+  return <a href={href('group', { group, queue })}>{groupName(group)}</a>;
+}
+
+export interface MessageAddress {
+  partitionId: string;
+  transactionId: string;
+}
+
+export function MessageLink({ to: { partitionId, transactionId } }: { to: MessageAddress }) {
+  return <a href={href('message', { partitionId, transactionId })}>{transactionId}</a>;
+}

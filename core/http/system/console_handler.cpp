@@ -1,0 +1,48 @@
+#include "http/routing/error_map.hpp"
+#include "http/routing/handlers.hpp"
+
+#include <algorithm>
+#include <array>
+
+namespace queen::http {
+namespace {
+
+// With Trusted Types and no policy, the browser rejects every attempt to parse a string as HTML.
+constexpr const char* kContentSecurityPolicy =
+    "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; "
+    "base-uri 'none'; form-action 'none'; frame-ancestors 'none'; "
+    "require-trusted-types-for 'script'; trusted-types 'none'";
+
+std::string content_type(std::string_view name) {
+    constexpr std::array kTypes{std::pair{".html", "text/html"}, std::pair{".css", "text/css"},
+                                std::pair{".js", "text/javascript"},
+                                std::pair{".svg", "image/svg+xml"}};
+    const auto* type = std::find_if(kTypes.begin(), kTypes.end(),
+                                    [&](const auto& each) { return name.ends_with(each.first); });
+    return std::string(type == kTypes.end() ? "text/plain" : type->second) + "; charset=utf-8";
+}
+
+Reply serve(const Services& services, std::string_view name) {
+    const std::string_view bytes = services.console_file ? services.console_file(name) : "";
+    if (bytes.empty()) {
+        return error_reply(404, "no_such_route", "Not Found");
+    }
+    return {.body = std::string(bytes),
+            .content_type = content_type(name),
+            .headers = {{"Content-Security-Policy", kContentSecurityPolicy},
+                        {"X-Content-Type-Options", "nosniff"},
+                        {"Referrer-Policy", "same-origin"},
+                        {"Cache-Control", "no-cache"}}};
+}
+
+} // namespace
+
+void console_page(const std::shared_ptr<Call>& call) {
+    call->reply(serve(call->services(), "index.html"));
+}
+
+void console_asset(const std::shared_ptr<Call>& call) {
+    call->reply(serve(call->services(), "console/" + std::string(call->parameter("file"))));
+}
+
+} // namespace queen::http

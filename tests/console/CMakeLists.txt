@@ -1,0 +1,12 @@
+# The web console and the routes behind it, tested from Node against a real broker.
+foreach(step packages types lint format api pages security)
+  add_test(NAME console.${step} COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/run" "${CMAKE_CURRENT_BINARY_DIR}/work" ${step})
+  if(step STREQUAL "packages")
+    set(fixture FIXTURES_SETUP)
+  else()
+    set(fixture FIXTURES_REQUIRED)
+  endif()
+  set_tests_properties(console.${step} PROPERTIES LABELS console ${fixture} console_packages TIMEOUT 300
+    ENVIRONMENT "QUEEND=$<TARGET_FILE:queend>")
+endforeach()
+queen_label_program(queend console)

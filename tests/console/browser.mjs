@@ -1,0 +1,55 @@
+import assert from 'node:assert/strict';
+import { execSync } from 'node:child_process';
+import { chromium } from 'playwright-core';
+
+/** Starts Chromium. Names under .test resolve to loopback, and no other name resolves. */
+export function launch() {
+  return chromium.launch({
+    executablePath: process.env.CHROMIUM ?? execSync('command -v chromium', { encoding: 'utf8' }).trim(),
+    args: [
+      '--disable-gpu',
+      '--disable-quic',
+      '--no-proxy-server',
+      '--host-resolver-rules=MAP *.test 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1',
+    ],
+  });
+}
+
+/** A tab with the console in it. Each method waits until its element exists. */
+export class Tab {
+  problems = [];
+
+  constructor(page, url) {
+    Object.assign(this, { page, url });
+    page.on('pageerror', (error) => this.problems.push(error.stack));
+    page.on('console', (message) => {
+      if (/Content.Security.Policy|Trusted/i.test(message.text())) this.problems.push(message.text());
+    });
+  }
+
+  /** Fails if a script threw or violated the Content-Security-Policy since the last call. */
+  check = () => assert.deepEqual(this.problems.splice(0), []);
+
+  open = (name, params) => this.page.goto(`${this.url}/#/${name}?${new URLSearchParams(params)}`);
+  sees = (text, within = this.page) => within.getByText(text, { exact: true }).first().waitFor();
+  card = (name) => this.page.getByRole('region', { name, exact: true });
+  row = (text) => this.page.getByRole('row').filter({ has: this.page.getByText(text, { exact: true }) });
+  tile = (name) => this.page.locator(`.tiles dt:text-is("${name}") + dd`);
+  button = (name, within = this.page) => within.getByRole('button', { name, exact: true });
+  follow = (name) => this.page.getByRole('link', { name, exact: true }).first().click();
+
+  get dialog() {
+    return this.page.getByRole('dialog');
+  }
+
+  /** Opens the dialog of a button, fills in fields by label (true checks one), and submits it. */
+  async act(name, fields = {}, within = this.page) {
+    await this.dialog.waitFor({ state: 'detached' });
+    await this.button(name, within).click();
+    for (const [label, value] of Object.entries(fields)) {
+      const field = this.dialog.getByLabel(label);
+      await (value === true ? field.check() : field.fill(value));
+    }
+    await this.button(name, this.dialog).click();
+  }
+}

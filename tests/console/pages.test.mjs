@@ -1,0 +1,244 @@
+// Uses every page as an operator would, and checks the effects through the API.
+import assert from 'node:assert/strict';
+import { appendFileSync } from 'node:fs';
+import { after, afterEach, before, describe, it } from 'node:test';
+import { Broker } from '../sdk/broker.mjs';
+import { launch, Tab } from './browser.mjs';
+import { Api, payloads, range } from './support.mjs';
+
+const CONFIG = `
+server_id: first-broker
+analytics: {interval: 200ms}
+`;
+
+/** A name that breaks HTML, URLs and paths unless it is escaped. */
+const MARKUP = '<img src=x onerror=alert(1)>"/?#&%é';
+
+describe('the console', () => {
+  let api, browser, page, tab;
+  before(async () => {
+    api = new Api(await Broker.start({ config: CONFIG }));
+    browser = await launch();
+    page = await browser.newPage();
+    // These words appear when a response does not have the shape that a page expects.
+    await page.addInitScript(() => {
+      new MutationObserver(() => {
+        const garbage = /.{0,40}(NaN|undefined|Invalid Date|\[object)/.exec(document.body?.textContent ?? '');
+        if (garbage) throw new Error(`The page shows "${garbage[0]}"`);
+      }).observe(document, { subtree: true, childList: true, characterData: true });
+    });
+    tab = new Tab(page, api.broker.url);
+  });
+  afterEach(() => tab.check());
+  after(() => Promise.all([browser?.close(), api.broker.stop()]));
+
+  /** Repeats `traffic` and refreshes until a chart's legend shows a value above zero for `series`. */
+  async function charted(title, series, traffic) {
+    const value = page.getByRole('figure', { name: title }).locator('li', { hasText: series }).locator('b');
+    while (!/[1-9]/.test(await value.textContent())) {
+      await traffic();
+      const loaded = page.waitForEvent('requestfinished', (request) => /metrics|candidates/.test(request.url()));
+      await Promise.all([loaded, tab.button('Refresh').click()]);
+    }
+  }
+
+  it('explains every empty page', async () => {
+    const texts = {
+      overview: /Nothing has consumed/,
+      queues: /no queues yet/,
+      groups: /after its first pop/,
+      messages: /No messages/,
+      traces: /No consumer has recorded/,
+      'dead-letters': /No dead letters/,
+      timers: /No timers/,
+      brokers: /No mesh plugin/,
+      strategies: /To compare two sources/,
+      nowhere: /Page not found/,
+    };
+    for (const [name, text] of Object.entries(texts)) {
+      await tab.open(name);
+      await tab.sees(text);
+    }
+  });
+
+  it('creates, configures and deletes a queue', async () => {
+    await tab.open('queues');
+    await tab.act('Create queue', { Name: 'made' });
+    await tab.act('Change options', { 'Retry limit': '7' });
+    await tab.sees('7', tab.card('Options'));
+    await tab.sees('Off', page.locator('dt:text("Time to live") + dd'));
+    assert.equal(api.sql("select retry_limit, ttl is null from queen.queues where name = 'made'"), '7|t\n');
+
+    await tab.button('Delete queue').click();
+    assert.ok(await tab.button('Delete queue', tab.dialog).isDisabled());
+    await tab.button('Cancel').click();
+    assert.equal((await api.totals('made')).total, 0);
+    await tab.act('Delete queue', { 'to confirm': 'made' });
+    await tab.sees('Deleted queue made.');
+    await tab.open('queue', { queue: 'made' });
+    await tab.sees('Queue not found');
+  });
+
+  it('pushes a payload exactly, and keeps the form after an error', async () => {
+    await tab.open('messages', { queue: 'exact' });
+    await tab.act('Push message', { 'Transaction id': 'big', Payload: '{' });
+    await tab.sees(/not valid JSON/);
+    await tab.dialog.getByLabel('Payload').fill('{"id":12345678901234567891}');
+    await tab.button('Push message', tab.dialog).click();
+    await tab.follow('big');
+    await tab.sees('{ "id": 12345678901234567891 }');
+  });
+
+  it('searches, pages and sorts', async () => {
+    await api.post('push', {
+      items: [...range(30), 17].map((n) => ({ queue: 'wide', partition: `p${10 + n}`, payload: n })),
+    });
+    await tab.open('queue', { queue: 'wide' });
+    await tab.button('Next').click();
+    await tab.sees('26–30 of 30');
+    await tab.button('Pending').click();
+    const rows = tab.card('Partitions').locator('tbody tr');
+    await tab.sees('p27', rows.first());
+    await page.getByLabel('Search partitions').fill('P38');
+    await tab.sees('p38', rows.first());
+    assert.equal(await rows.count(), 1);
+
+    await tab.follow('Browse messages');
+    await tab.button('Next').click();
+    await tab.sees('Page 2');
+    assert.equal(await page.locator('tbody tr').count(), 6);
+    await page.getByLabel('Status').selectOption('completed');
+    await tab.button('Filter').click();
+    await tab.sees('No messages match.');
+  });
+
+  it('seeks and deletes a group', async () => {
+    await api.push('history', range(3));
+    await api.consume('history', { consumerGroup: 'readers' });
+    await api.post('stats/refresh');
+    await tab.open('groups');
+    await tab.follow('readers');
+    await tab.act('Seek all partitions', { 'The beginning': true });
+    await tab.sees('3', tab.tile('Pending'));
+    await tab.act('Seek', { 'The end': true });
+    await tab.sees('0', tab.tile('Pending'));
+    await tab.act('Seek', { 'A point in time': true, 'Local time': '2001-01-01T00:00' });
+    await tab.sees('3', tab.tile('Pending'));
+    await tab.act('Delete group');
+    await tab.sees('Deleted readers from history.');
+    assert.equal((await api.request('GET', 'consumer-groups/readers')).status, 404);
+  });
+
+  it('replays and deletes dead letters', async () => {
+    const queue = 'failing';
+    await api.push(queue, range(102));
+    await api.consume(queue, { status: 'dlq' });
+    await api.push(queue, ['chosen'], { transactionId: 'chosen' });
+    await api.consume(queue, { status: 'dlq' });
+    await tab.open('dead-letters', { queue });
+    await page.getByLabel('Select chosen').check();
+    await tab.act('Replay selected');
+    await tab.sees('102 dead letters');
+    await tab.act('Replay all');
+    await tab.sees('Replayed 102 dead letters.');
+    assert.deepEqual(payloads(await api.consume(queue, { status: 'dlq' })), ['chosen', ...range(102)]);
+
+    await tab.button('Refresh').click();
+    await tab.sees('103 dead letters');
+    await tab.act('Delete', {}, page.locator('tbody tr').first());
+    await tab.sees('102 dead letters');
+    await tab.act('Delete all', { 'to confirm': queue });
+    await tab.sees('No dead letters match.');
+  });
+
+  it('schedules, shows and deletes a timer', async () => {
+    await tab.open('timers');
+    await tab.act('Schedule timer', { Queue: 'later', Key: MARKUP, Delay: '86400', Payload: '"żółw"' });
+    await tab.follow('later');
+    await tab.button('View', tab.row(MARKUP)).click();
+    await tab.sees('"żółw"');
+    await tab.button('Close').click();
+    await tab.act('Delete');
+    await tab.sees('No timers match.');
+  });
+
+  it('renders names, payloads, errors and traces as text', async () => {
+    const names = { partition: MARKUP, transactionId: MARKUP, consumerGroup: MARKUP };
+    await api.push(MARKUP, [MARKUP], names);
+    const [{ partitionId }] = await api.consume(MARKUP, { ...names, status: 'dlq', error: MARKUP });
+    await api.post('traces', {
+      ...names,
+      partitionId,
+      traceNames: [MARKUP],
+      eventType: 'charged',
+      data: { text: MARKUP },
+    });
+    const link = (card, index = 0) => tab.card(card).getByRole('link', { name: MARKUP }).nth(index).click();
+    await tab.open('traces');
+    await link('All traces');
+    await link('Trace events');
+    await tab.sees(JSON.stringify(MARKUP), tab.card('Payload'));
+    await tab.sees('charged');
+    await link('Consumer groups');
+    await link('Partitions');
+    await link('Newest first', 1);
+    await tab.tile('Dead letters').getByRole('link').click();
+    await tab.sees(MARKUP, page.locator('td.fill'));
+    assert.equal(await page.locator('main img').count(), 0);
+  });
+
+  it('does not let a link steer a request to another route', async () => {
+    await tab.open('message', { partitionId: '..', transactionId: 'pop' });
+    await tab.sees('A browser cannot use “..” in a path.');
+  });
+
+  it('charts live and recorded throughput', async () => {
+    const traffic = () => api.push('busy', range(10));
+    await tab.open('overview');
+    await tab.sees('Connected');
+    await charted('Throughput', 'Pushed', traffic);
+    await tab.button('1 h').click();
+    await charted('Throughput', 'Pushed', traffic);
+  });
+
+  it('lists brokers, and pauses delivery', async () => {
+    await tab.open('brokers');
+    await tab.row('first-broker').waitFor();
+    await tab.act('Pause', {}, tab.row('Delivery'));
+    await tab.sees('Paused');
+    assert.equal((await api.get('system/maintenance/pop')).popMaintenanceMode, true);
+    await tab.open('overview');
+    await tab.sees('Paused', tab.card('Health'));
+    await tab.open('brokers');
+    await tab.act('Resume');
+    await tab.sees('Delivery is running.');
+  });
+
+  it('reloads the configuration and charts both arms of a split', async () => {
+    appendFileSync(
+      api.broker.file,
+      'candidates: {routes: [{queue: trial, split: {a: hotlist, b: sqlscan, percent: 50}}]}',
+    );
+    await tab.open('strategies');
+    await tab.act('Reload configuration');
+    await tab.sees(/^Applied: candidates.routes/);
+    for (const arm of ['A: hotlist (50%)', 'B: sqlscan (50%)']) {
+      await charted('Messages delivered', arm, async () => {
+        await api.push('trial', range(8));
+        for (const n of range(8)) await api.get(`pop/queue/trial?autoAck=true&consumerGroup=g${n}`);
+      });
+    }
+  });
+
+  it('keeps its data through a lost connection, and recovers', async () => {
+    await tab.open('queues');
+    await tab.sees('wide');
+    await page.context().setOffline(true);
+    await tab.button('Refresh').click();
+    await tab.sees(/The broker did not respond/);
+    await tab.sees('wide');
+    await page.context().setOffline(false);
+    await tab.button('Refresh').click();
+    await page.getByRole('alert').waitFor({ state: 'detached' });
+  });
+});
