@@ -17,12 +17,11 @@ using Handle = void (*)(const std::shared_ptr<Call>& call);
 
 /// One line of the API.
 struct Route {
-    std::string_view method; ///< "GET", or "*": every method
+    std::string_view method;
     std::string_view
         pattern; ///< literal segments, `:name` for one, `*name` last for all that follow
-    Handle handle = nullptr;  ///< null: not in this version
-    std::string_view feature; ///< what a route without `handle` waits for
-    bool head = true;         ///< a GET may be asked as HEAD: it changes nothing
+    Handle handle = nullptr;
+    bool head = true; ///< a GET may be asked as HEAD: it changes nothing
 };
 
 /// The whole API, one table. Of two patterns that fit a path the earlier wins.

@@ -19,11 +19,6 @@ Reply wrong_method(const std::vector<std::string_view>& allowed) {
     return reply;
 }
 
-Reply not_built(const Route& route) {
-    return error_reply(501, "not_implemented",
-                       "this version of the broker does not have " + std::string(route.feature));
-}
-
 } // namespace
 
 Routes::Routes(Services services)
@@ -75,8 +70,6 @@ void Routes::handle(Request request, std::shared_ptr<Exchange> exchange) {
                 call->reply(error_reply(names.error()));
             } else if (auto query = call->check_query(); !query) {
                 call->reply(error_reply(query.error()));
-            } else if (route->handle == nullptr) {
-                call->reply(not_built(*route));
             } else if (auto body = bodies_.decode(call->request()); !body) {
                 call->reply(std::move(body.error()));
             } else {
