@@ -72,20 +72,24 @@ PopResult FakeStore::take(const PopArgs& args, const std::optional<std::string>&
             (partition && name.second != *partition)) {
             continue;
         }
-        if (args.scan == PopArgs::Scan::queues) {
-            result.pending_queues.push_back(name.first);
-            continue;
-        }
         PoppedPartition popped;
+        popped.queue = name.first;
         popped.partition = name.second;
         popped.partition_id = partition_id(name.first, name.second);
         popped.drained = true;
         popped.segments.assign(lane.waiting.begin(), lane.waiting.end());
-        lane.waiting.clear();
+        if (args.scan != PopArgs::Scan::queues) {
+            lane.waiting.clear();
+        }
         result.partitions.push_back(std::move(popped));
     }
-    if (spoil_pop && result.pending_queues.empty()) {
+    if (spoil_pop) {
         spoil_pop(result);
+    }
+    if (args.scan == PopArgs::Scan::queues) {
+        for (const auto& partition : std::exchange(result.partitions, {})) {
+            result.pending_queues.push_back(partition.queue);
+        }
     }
     return result;
 }
