@@ -102,7 +102,7 @@ Result<Context::Ptr> make_context(Context::Usage usage, const Pem& ca, const Pem
     params.loadDefaultCAs = client && ca.text.empty();
     params.cipherList = "ECDHE+AESGCM:ECDHE+CHACHA20"; // for TLS 1.2
     params.dhUse2048Bits = true; // unused, but OpenSSL may reject Poco's shorter default
-    // Poco's default lacks X25519, which costs most clients a second round trip and a slow curve.
+    // Poco's default order starts with the slower X448, and puts P-256 last.
     params.ecdhCurve = "X25519:P-256:P-384:P-521";
     Context::Ptr context;
     try {
@@ -168,8 +168,6 @@ Result<Context::Ptr> make_client_tls(const ClientTlsOptions& options) {
     if (!context) {
         return context;
     }
-    // Otherwise Poco waits for the close_notify of a server that has already timed out.
-    SSL_CTX_set_quiet_shutdown((*context)->sslContext(), 1);
     // OpenSSL checks the host during the handshake. Poco would check it only afterwards.
     (*context)->enableExtendedCertificateVerification(false);
     X509_VERIFY_PARAM* const checks = SSL_CTX_get0_param((*context)->sslContext());

@@ -53,7 +53,6 @@ TlsClient::TlsClient(std::uint16_t port, const TlsClientOptions& options)
     ssl_.reset(SSL_new(auth::make_client_tls(tls).value()->sslContext()));
     SSL_set_max_proto_version(ssl(), options.max_version);
     SSL_set_session(ssl(), options.resume);
-    SSL_set_quiet_shutdown(ssl(), 0);
     SSL_set_fd(ssl(), descriptor());
     SSL_set_connect_state(ssl());
 }
