@@ -96,6 +96,25 @@ TEST_F(TlsBroker, AReloadReplacesTheCertificateOnlyWithAValidOne) {
     EXPECT_EQ(broker_->stop(), 0);
 }
 
+TEST_F(TlsBroker, ChecksTheOriginOfBrowserRequests) {
+    start(kTls + "auth: {allowed_origins: ['https://app.example']}\n");
+    TlsClient client(broker_->port());
+    const auto pop = [&](const std::string& host, const std::string& origin,
+                         const std::string& site) {
+        return client
+            .ask("GET /api/v1/pop/queue/empty?wait=false HTTP/1.1\r\nHost: " + host +
+                 "\r\nOrigin: " + origin + (site.empty() ? "" : "\r\nSec-Fetch-Site: " + site) +
+                 "\r\n\r\n")
+            .status;
+    };
+    EXPECT_EQ(pop("queen.example", "https://queen.example", "same-origin"), 204);
+    EXPECT_EQ(pop("queen.example", "https://app.example", "cross-site"), 204);
+    EXPECT_EQ(pop("queen.example", "https://other.example", "cross-site"), 403);
+    EXPECT_EQ(pop("queen.example", "http://queen.example", "cross-site"), 403);
+    EXPECT_EQ(pop("127.0.0.1:6632", "https://127.0.0.1:6632", ""), 204);
+    EXPECT_EQ(pop("127.0.0.1:6632", "https://other.example", ""), 403);
+}
+
 TEST_F(TlsBroker, StartupAndConfigCheckRejectIncompleteSettings) {
     write("tls.key", pem("other.key"));
     const std::pair<std::string, std::string> cases[] = {
