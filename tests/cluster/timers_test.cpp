@@ -70,6 +70,7 @@ TEST_F(TimersOfACluster, WithoutAMeshATimerIsFoundByTheFloorOfAnotherBroker) {
     auto parked = cluster.park(kB, queue(), "consumerGroup=g&autoAck=true");
     schedule(*cluster[kA].api, queue(), {.key = "k", .transaction_id = "t", .delay_ms = 200});
     EXPECT_THAT(Api::read_pop(parked.read()).ids(), ElementsAre("t"));
+    cluster.await(kA, kFired, 1); // counted after the commit
     EXPECT_EQ(firing.grown(kFired), 1);
     EXPECT_GE(cause.grown("queen_wakes_total{cause=\"floor\"}"), 1);
 }
@@ -141,6 +142,8 @@ CREATE TRIGGER refuse BEFORE INSERT ON queen.log_segments FOR EACH ROW EXECUTE F
     const Cause cause(cluster, kA);
     switch_fire(cluster, "true");
     sql.wait_for(kNoTimer);
+    cluster.await(kA, kFired, 199); // both are counted after the commit
+    cluster.await(kA, "queen_timers_dlq_total", 1);
     EXPECT_THAT(drained(cluster, queue(), {kB}), testing::UnorderedElementsAreArray(ids));
     EXPECT_GE(cause.grown(sweeper("isolations_total")), 1) << "they were fired together at first";
     EXPECT_EQ(cause.grown(kFired), 199);

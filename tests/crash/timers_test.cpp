@@ -57,6 +57,7 @@ TEST_F(TimersOfTheDead, AnotherBrokerFiresWhatADeadOneScheduled) {
     const auto popped = Api::read_pop(parked.read());
     ASSERT_THAT(popped.ids(), ElementsAre("t"));
     EXPECT_GE(popped.messages[0].created_at, due);
+    cluster.await(kB, kFired, 1); // a reseed can find the message before it is counted
     EXPECT_EQ(cluster.metric(kB, kFired), 1);
     EXPECT_THAT(delivered(cluster), ElementsAre("t"));
 }

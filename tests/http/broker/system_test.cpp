@@ -175,8 +175,8 @@ TEST_F(SystemTest, K30_DashboardsNeverTakeThePool) {
     }
     const auto stuck = page(*here);
     EXPECT_EQ(stuck.value("queen_admission_inflight{lane=\"maint\"}"), "1");
-    // One more of their questions, this page's, and the broker's own tasks; not two hundred.
-    EXPECT_LE(stuck.by_series.at("queen_admission_waiting{lane=\"maint\"}"), 8);
+    // Each view and each of about a dozen background tasks can queue one statement; not 200.
+    EXPECT_LE(stuck.by_series.at("queen_admission_waiting{lane=\"maint\"}"), 20);
     for (const std::string lane : {"push", "pop", "ack"}) {
         EXPECT_EQ(
             stuck.value("queen_admission_unrun_total{lane=\"" + lane + "\",reason=\"no_session\"}"),

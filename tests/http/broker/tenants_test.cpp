@@ -121,7 +121,8 @@ bool is_of_the_broker(const http::Route& route) {
     return path.starts_with("/api/v1/system/") || path.starts_with("/internal/") ||
            path.starts_with("/auth/") || path.starts_with("/health") || path == "/status" ||
            path.starts_with("/metrics") || path == "/api/v1/stats/refresh" ||
-           path == "/api/v1/status/buffers" || path == "/openapi.json" || path == "/" || path.starts_with("/console/");
+           path == "/api/v1/status/buffers" || path == "/openapi.json" || path == "/" ||
+           path.starts_with("/console/");
 }
 
 std::string filled(std::string text, const Learnt& learnt) {
