@@ -48,6 +48,7 @@ END $$;
 -- p_encrypted: by segment, whether its frames are; null is a caller that knows no encryption.
 -- p_timer_*: as log_timers_apply_v1 takes them. What it refuses rolls all back; that nothing waits
 -- under a key, or that the fire has it, are answers.
+-- p_positions: see 013_positions.sql. With it, the result also has `moved`.
 -- Result: {pushes: as log_push_multi_v1, acks: [{partitionId, group, queue, partition,
 -- leaseReleased, freed, covered, dropped, items: [places], filed: [places], droppedItems: [places],
 -- redeliveredItems: [places]}], timers: [{status, txn, id, at}], now},
@@ -85,7 +86,8 @@ CREATE OR REPLACE FUNCTION queen.log_transaction_v1(
     p_timer_partitions text[] DEFAULT '{}', p_timer_delays bigint[] DEFAULT '{}',
     p_timer_ids uuid[] DEFAULT '{}', p_timer_payloads bytea[] DEFAULT '{}',
     p_timer_zstd boolean[] DEFAULT '{}', p_timer_encrypted boolean[] DEFAULT '{}',
-    p_timer_producer text DEFAULT NULL, p_suspects text[] DEFAULT NULL)
+    p_timer_producer text DEFAULT NULL, p_suspects text[] DEFAULT NULL,
+    p_positions jsonb DEFAULT NULL)
 RETURNS jsonb
 LANGUAGE plpgsql
 -- A plan made while the tables are small stays when they have grown. Joins are left alone: those
@@ -126,6 +128,10 @@ BEGIN
              WITH ORDINALITY AS t (status, txn, message_id, deliver_at, left_us, n);
     END IF;
 
+    IF p_positions IS NOT NULL THEN
+        PERFORM queen._prepare_positions(p_tenant, p_positions, p_queues, p_partitions, p_letter_pids);
+    END IF;
+
     IF cardinality(p_letter_pids) > 0 THEN
         IF cardinality(p_queues) > 0 THEN -- its keys come before the queues, so it comes first
             PERFORM queen._provision(array_fill(p_tenant, ARRAY[cardinality(p_queues)]),
@@ -162,6 +168,10 @@ BEGIN
             RAISE EXCEPTION 'QDUP: % pushed before', jsonb_array_length(v_wrong)
                 USING ERRCODE = '23505', DETAIL = v_wrong::text;
         END IF;
+    END IF;
+
+    IF p_positions IS NOT NULL THEN
+        PERFORM queen._lock_position_cursors(p_tenant, p_positions, p_ack_pids, p_ack_groups);
     END IF;
 
     -- All cursors in order; the locks of the acks below find them held. A partition of another
@@ -281,6 +291,8 @@ BEGIN
             USING ERRCODE = 'QDLQ0', DETAIL = v_wanted::text;
     END IF;
     RETURN jsonb_build_object('pushes', v_pushes, 'acks', to_jsonb(v_acks))
+        || CASE WHEN p_positions IS NULL THEN '{}'
+                ELSE jsonb_build_object('moved', queen._apply_positions(p_tenant, p_positions)) END
         || CASE WHEN v_timers IS NULL THEN '{}'
                 ELSE jsonb_build_object(
                     'timers', v_timers,
@@ -294,4 +306,4 @@ SELECT queen._keep_only(ARRAY[
         || 'bigint[], bigint[], timestamptz[], uuid[], text[], text[], bytea[], text[], text[], '
         || 'text[], uuid[], bigint[], uuid[], text[], uuid[], text[], bytea[], boolean[], '
         || 'timestamptz[], boolean, boolean[], text[], text[], text[], text[], text[], bigint[], '
-        || 'uuid[], bytea[], boolean[], boolean[], text, text[])']);
+        || 'uuid[], bytea[], boolean[], boolean[], text, text[], jsonb)']);

@@ -113,11 +113,21 @@ BEGIN
 END $$;
 
 -- @
-CREATE OR REPLACE FUNCTION queen._position(p_queue text, p_partition text, p_committed bigint)
+CREATE OR REPLACE FUNCTION queen._position(
+    p_queue text, p_partition text, p_committed bigint, p_metadata text)
 RETURNS json
 LANGUAGE sql STABLE AS $$
     SELECT json_build_object('queue', p_queue, 'partition', p_partition,
-                             'offset', p_committed + 1, 'metadata', NULL)
+                             'offset', p_committed + 1, 'metadata', p_metadata)
+$$;
+
+-- @
+CREATE OR REPLACE FUNCTION queen._stored_position(p_pid uuid, p_group text)
+RETURNS TABLE (committed bigint, metadata text)
+LANGUAGE sql STABLE AS $$
+    SELECT c.committed, (SELECT m.metadata FROM queen.position_metadata m
+                         WHERE m.partition_id = p_pid AND m.consumer_group = p_group)
+    FROM queen._cursor(p_pid, p_group) c
 $$;
 
 -- @
@@ -127,10 +137,11 @@ CREATE OR REPLACE FUNCTION queen.log_positions_v1(
 RETURNS json
 LANGUAGE sql STABLE SET enable_seqscan = off SET jit = off AS $$
     SELECT json_build_object('consumerGroup', p_group, 'truncated', false, 'entries', ARRAY(
-        SELECT queen._position(e.queue, e.name, (
-            SELECT c.committed FROM queen._find_partition(p_tenant, e.queue, e.name) p,
-                                    queen._cursor(p.id, p_group) c))
-        FROM unnest(p_queues, p_partitions) WITH ORDINALITY AS e (queue, name, n) ORDER BY e.n))
+        SELECT queen._position(e.queue, e.name, c.committed, c.metadata)
+        FROM unnest(p_queues, p_partitions) WITH ORDINALITY AS e (queue, name, n)
+        LEFT JOIN LATERAL (SELECT s.* FROM queen._find_partition(p_tenant, e.queue, e.name) p,
+                                           queen._stored_position(p.id, p_group) s LIMIT 1) c ON true
+        ORDER BY e.n))
 $$;
 
 -- @
@@ -141,11 +152,11 @@ RETURNS json
 LANGUAGE plpgsql STABLE SET enable_seqscan = off SET jit = off AS $$
 DECLARE
     v_entries json[] := ARRAY(
-        SELECT queen._position(q.name, p.name, c.committed)
+        SELECT queen._position(q.name, p.name, c.committed, c.metadata)
         FROM queen.queues q,
              LATERAL (SELECT p.id, p.name FROM queen.log_partitions p
                       WHERE p.queue_id = q.id OFFSET 0) p,
-             queen._cursor(p.id, p_group) c
+             queen._stored_position(p.id, p_group) c
         WHERE q.tenant_id = p_tenant ORDER BY q.name, p.name LIMIT p_limit + 1);
 BEGIN
     RETURN json_build_object('consumerGroup', p_group, 'entries', v_entries[:p_limit],
@@ -158,6 +169,7 @@ SELECT queen._keep_only(ARRAY[
     'log_fetch_v1(uuid, text[], text[], bigint[], bigint[], bigint)',
     '_changed_page(uuid, timestamptz, text, integer)',
     'log_changed_partitions_v1(uuid, text[], timestamptz[], text[], boolean[], integer[])',
-    '_position(text, text, bigint)',
+    '_position(text, text, bigint, text)',
+    '_stored_position(uuid, text)',
     'log_positions_v1(uuid, text, text[], text[])',
     'log_all_positions_v1(uuid, text, integer)']);

@@ -78,11 +78,13 @@ void BrokerApp::Parts::make_transactions_and_timers() {
     };
     transactions = std::make_unique<broker::Transactions>(
         *transaction_store, *store, *announcer, clock,
-        broker::Transactions::Options{.zstd_level = static_cast<int>(settings.zstd_level),
-                                      .wait = wait,
-                                      .activity = activity,
-                                      .encryption = encryption,
-                                      .scheduled = wake_driver},
+        broker::Transactions::Options{
+            .zstd_level = static_cast<int>(settings.zstd_level),
+            .wait = wait,
+            .activity = activity,
+            .encryption = encryption,
+            .scheduled = wake_driver,
+            .moved = [this](const Repair& repair) { moved_cursors->made(repair); }},
         dedup.get(), ack_registry.get());
     streams = std::make_unique<broker::Streams>(*stream_store, *transactions, clock, wait);
     timers = std::make_unique<broker::Timers>(

@@ -49,6 +49,7 @@ queen_library(http
     messaging/timer_writer.cpp
     messaging/timers_handler.cpp
     messaging/transaction_handler.cpp
+    messaging/position_reader.cpp
     messaging/transaction_reader.cpp
     parsing/path.cpp
     parsing/query.cpp

@@ -1,6 +1,7 @@
 // ports/transaction_store.hpp - messages stored, messages settled and timers set, all of it or
 // nothing.
 #pragma once
+#include "ports/group_store.hpp"
 #include "ports/kv_store.hpp"
 #include "ports/store.hpp"
 #include "ports/timer_store.hpp"
@@ -25,6 +26,18 @@ struct PartitionLetters {
     std::vector<Letter> letters; ///< distinct offsets
 };
 
+/// Sets or deletes the cursor of a group in one partition.
+struct PositionOp {
+    std::string queue, partition, group;
+    std::optional<std::int64_t> offset; ///< the next one to read; none deletes the cursor
+    std::optional<std::string> metadata;
+    std::string mode; ///< "all" or "new" subscribes a group that has no subscription; may be empty
+};
+
+// The SQLSTATEs of a PositionOp that the store rejects.
+inline constexpr std::string_view kPositionQueueMissing = "QPOS0";
+inline constexpr std::string_view kPositionOutOfRange = "QPOS1";
+
 struct TransactionCall {
     std::string tenant; ///< uuid text
     std::vector<PushSegment> segments;
@@ -35,6 +48,7 @@ struct TransactionCall {
     std::vector<TimerOp> timers;              ///< before all else; each (queue, key) once (TX-2)
     std::string producer_sub;                 ///< for the timers; empty: none
     std::vector<KvOp> kv{};                   ///< run last
+    std::vector<PositionOp> positions{};      ///< applied after the pushes and acks
 };
 
 struct TransactionOutcome {
@@ -97,6 +111,7 @@ struct TransactionOutcome {
     std::vector<std::string> lost_leases; ///< rejected: required and not live
     std::vector<Wanted> wanted;           ///< letters: also those that were brought
     KvOutcome kv{};                       ///< committed, kv_conflict
+    std::vector<Repair> moved{}; ///< committed: where positions may have made messages available
 };
 
 /// @thread any. Every error is a value; no call throws. After an error without an SQLSTATE the

@@ -93,7 +93,7 @@ struct Transactions::Job : std::enable_shared_from_this<Transactions::Job> {
             refuse(Verdict::rejected_ack, "QTXN: " + listed(strange));
         } else if (!request.commit && request.pushes.empty() && request.acks.empty() &&
                    request.required_leases.empty() && request.timers.empty() &&
-                   request.kv.empty()) {
+                   request.kv.empty() && request.positions.empty()) {
             finish();
         } else {
             send();
@@ -123,6 +123,7 @@ struct Transactions::Job : std::enable_shared_from_this<Transactions::Job> {
         call.required_leases = request.required_leases;
         call.timers = request.timers;
         call.kv = request.kv;
+        call.positions = request.positions;
         call.producer_sub = request.producer_sub;
         call.letters = letters;
         call.no_further_letters = !letters_complete;
@@ -275,6 +276,11 @@ struct Transactions::Job : std::enable_shared_from_this<Transactions::Job> {
             const auto leader = layout.slots[i].leader;
             result.pushes.push_back(
                 {layout.slots[leader].message_id, request.pushes[i].transaction_id, leader != i});
+        }
+        if (owner.options_.moved) {
+            for (const auto& repair : outcome.moved) {
+                owner.options_.moved(repair);
+            }
         }
         result.kv = outcome.kv;
         result.timers = outcome.timers;

@@ -30,6 +30,7 @@ struct TransactionRequest {
     std::string producer_sub{};              ///< of the token it came with; empty: none (PUSH-6)
     std::vector<TimerOp> timers{};           ///< as TimerStore::apply() takes them
     std::vector<KvOp> kv{};
+    std::vector<PositionOp> positions{};
     /// If set, replaces TransactionStore::transact(), so that the caller can commit its own changes
     /// in the same database transaction.
     std::function<void(SteadyTime, TransactionCall, Done<TransactionOutcome>)> commit{};
@@ -79,6 +80,7 @@ public:
         std::shared_ptr<metrics::Activity> activity{}; ///< what is counted into; null: its own
         std::shared_ptr<Encryption> encryption{};      ///< null: there is no key
         TimersScheduled scheduled{};                   ///< told of the timers that were set
+        std::function<void(const Repair&)> moved{};    ///< receives TransactionOutcome::moved
     };
     /// @param messages where dead letters are read
     /// @param dedup null: the store compares everything itself (DED-4)

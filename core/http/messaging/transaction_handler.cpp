@@ -57,6 +57,7 @@ struct Names {
     Order order;
     std::vector<std::string> queues, ack_ids;
     std::vector<TimerName> timers;
+    std::size_t positions = 0;
 };
 
 void write_kv(json::Writer& writer, std::size_t first, const KvOutcome& outcome) {
@@ -109,11 +110,19 @@ void write_timers(json::Writer& writer, const Names& names,
     }
 }
 
+void write_positions(json::Writer& writer, std::size_t first, std::size_t count) {
+    for (std::size_t i = 0; i < count; ++i) {
+        writer.begin_object().key("index").integer(static_cast<std::int64_t>(first + i));
+        writer.key("opIndex").integer(static_cast<std::int64_t>(i)).key("type").string("position");
+        writer.key("success").boolean(true).end_object();
+    }
+}
+
 std::string committed(const Names& names, const broker::TransactionResult& result) {
-    const auto& [order, queues, ack_ids, timers] = names;
+    const auto& [order, queues, ack_ids, timers, positions] = names;
     constexpr std::size_t kBytesPerItem = 192; // a guess that spares most of the regrowth
     std::string body;
-    body.reserve((order.size() + timers.size()) * kBytesPerItem + 128);
+    body.reserve((order.size() + timers.size() + positions) * kBytesPerItem + 128);
     json::Writer writer(body);
     writer.begin_object().key("transactionId").string(to_string(result.id));
     writer.key("success").boolean(true).key("results").begin_array();
@@ -155,6 +164,7 @@ std::string committed(const Names& names, const broker::TransactionResult& resul
     }
     write_kv(writer, order.size(), result.kv);
     write_timers(writer, names, result);
+    write_positions(writer, order.size() + result.kv.results.size() + timers.size(), positions);
     writer.end_array().end_object();
     return body;
 }
@@ -175,6 +185,12 @@ Reply answer_of(const Names& names, const broker::TransactionResult& result) {
     }
     case Verdict::failed:
         break;
+    }
+    if (result.error.sqlstate == kPositionQueueMissing) {
+        return failed(404, result.id, "queue_not_found", result.error.message);
+    }
+    if (result.error.sqlstate == kPositionOutOfRange) {
+        return failed(400, result.id, "bad_request", result.error.message);
     }
     // Nothing was tried: the contract's bare answer, and a status that tells a client to come back.
     if (result.error.code == Errc::unavailable || result.error.code == Errc::shutting_down) {
@@ -259,6 +275,7 @@ void transaction(const std::shared_ptr<Call>& call) {
         names.ack_ids.push_back(ack.item.transaction_id);
     }
     names.timers = names_of(request.timers);
+    names.positions = request.positions.size();
     request.producer_sub = call->subject();
     if (request.timers.empty()) {
         run(call, std::move(request), std::move(names));

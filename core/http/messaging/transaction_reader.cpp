@@ -4,6 +4,7 @@
 #include "base/text.hpp"
 #include "http/messaging/ack_fields.hpp"
 #include "http/messaging/ack_reader.hpp"
+#include "http/messaging/position_reader.hpp"
 #include "http/parsing/body_events.hpp"
 #include "http/parsing/request_names.hpp"
 #include "model/names.hpp"
@@ -77,13 +78,15 @@ public:
     TimerOps timers;
 
     /// After the whole document was read.
-    Result<TransactionBody> take() {
-        if (has_positions_) { // ignoring them would report a commit that did not happen
-            return fail(
-                Errc::invalid_argument,
-                "positions cannot be set in a transaction; use acks, or store offsets with kv");
+    Result<TransactionBody> take(std::string_view body) {
+        if (has_positions_) {
+            auto positions = read_position_ops(tenant_, body);
+            if (!positions) {
+                return fail(std::move(positions.error()));
+            }
+            body_of_.request.positions = std::move(*positions);
         }
-        if (!has_operations_ && kv_.empty() && !has_timers_) {
+        if (!has_operations_ && kv_.empty() && !has_timers_ && !has_positions_) {
             return fail(Errc::invalid_argument, "transaction requires an operations array (or a "
                                                 "top-level kv/timers array)");
         }
@@ -346,7 +349,7 @@ private:
             kv_ = bytes;
         }
         if (place_ == Place::root && root_ == Root::positions) {
-            has_positions_ = bytes.find('{') != std::string_view::npos;
+            has_positions_ = true;
         }
         if (place_ == Place::timer) {
             timers.value(bytes, Scalar::other, {});
@@ -502,7 +505,7 @@ read_transaction(std::string_view tenant, std::shared_ptr<const std::string> bod
         return tl::unexpected(TransactionRefusal{reader.error ? *reader.error : parsed.error(),
                                                  reader.timers.refusal()});
     }
-    auto read = reader.take();
+    auto read = reader.take(*body);
     if (!read) {
         return tl::unexpected(TransactionRefusal{std::move(read.error())});
     }

@@ -33,6 +33,47 @@ void add_kv(Parameters& parameters, const std::vector<KvOp>& ops) {
     }
 }
 
+void add_positions(Parameters& parameters, const std::vector<PositionOp>& ops) {
+    if (ops.empty()) {
+        parameters.null(oid::kJsonb);
+        return;
+    }
+    std::string text;
+    json::Writer out(text);
+    out.begin_array();
+    for (const PositionOp& op : ops) {
+        out.begin_object().key("queue").string(op.queue).key("part").string(op.partition);
+        out.key("grp").string(op.group).key("mode").string(op.mode);
+        if (op.offset) {
+            out.key("next_offset").integer(*op.offset);
+        }
+        if (op.metadata) {
+            out.key("metadata").string(*op.metadata);
+        }
+        out.end_object();
+    }
+    out.end_array();
+    parameters.jsonb(text);
+}
+
+std::vector<Repair> read_moved(std::string_view json) {
+    const auto parsed = json::Document::parse(json);
+    const Value list = parsed ? parsed->root()["moved"] : Value();
+    std::vector<Repair> moved(list.size());
+    for (std::size_t i = 0; i < moved.size(); ++i) {
+        const Value element = list.at(i);
+        moved[i].tenant = element["tenant"].string();
+        moved[i].queue = element["queue"].string();
+        moved[i].group = element["grp"].string();
+        moved[i].waits = element["waits"].boolean().value_or(true);
+        if (const auto id = parse_uuid(element["pid"].string())) {
+            moved[i].partition.emplace(element["part"].string());
+            moved[i].partition_id = *id;
+        }
+    }
+    return moved;
+}
+
 Result<Rows> run_transaction(Session& session, const TransactionCall& call) {
     const auto tenant = tenant_id(call.tenant);
     if (!tenant) {
@@ -67,6 +108,7 @@ Result<Rows> run_transaction(Session& session, const TransactionCall& call) {
         parameters.text(call.producer_sub);
         arrays->add_suspects(parameters);
         add_kv(parameters, call.kv);
+        add_positions(parameters, call.positions);
         return session.run(sql::kTransaction, parameters);
     }
     std::vector<Uuid> of;
@@ -85,6 +127,7 @@ Result<Rows> run_transaction(Session& session, const TransactionCall& call) {
     parameters.text(call.producer_sub);
     arrays->add_suspects(parameters);
     add_kv(parameters, call.kv);
+    add_positions(parameters, call.positions);
     return session.run(sql::kTransactionLetters, parameters);
 }
 
@@ -113,6 +156,7 @@ Result<TransactionOutcome> decode(const Rows& rows, std::size_t segments, std::s
         return fail(std::move(verdicts.error()));
     }
     outcome.timers = std::move(*verdicts);
+    outcome.moved = read_moved(rest);
     outcome.kv.results.assign(kv.begin(), kv.end());
     return outcome;
 }

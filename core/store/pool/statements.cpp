@@ -224,7 +224,8 @@ const Statement kTransaction{
     "$7, $8, $9, $10, $11, $12, $13, $14, $15, $16, $17, $18, p_encrypted => $19, p_timer_kinds => "
     "$20, p_timer_queues => $21, p_timer_keys => $22, p_timer_txns => $23, p_timer_partitions => "
     "$24, p_timer_delays => $25, p_timer_ids => $26, p_timer_payloads => $27, p_timer_zstd => $28, "
-    "p_timer_encrypted => $29, p_timer_producer => $30, p_suspects => $31) t" QUEEN_REPLICATED};
+    "p_timer_encrypted => $29, p_timer_producer => $30, p_suspects => $31, "
+    "p_positions => $33) t" QUEEN_REPLICATED};
 
 const Statement kTransactionLetters{
     "transaction_letters",
@@ -232,7 +233,7 @@ const Statement kTransactionLetters{
     "from queen.log_transaction_v1($1, "
     "$2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16, $17, $18, $19, $20, $21, "
     "$22, $23, $24, $25, $26, $27, $28, $29, $30, $31, $32, $33, $34, $35, $36, $37, $38, $39, "
-    "$40, $41) t" QUEEN_REPLICATED};
+    "$40, $41, $43) t" QUEEN_REPLICATED};
 const Statement kDlqDelete{"dlq_delete",
                            "select queen.delete_message_v1($1, $2, $3)" QUEEN_REPLICATED};
 

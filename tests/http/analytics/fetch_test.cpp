@@ -127,15 +127,6 @@ TEST_F(Fetch, PositionsAreTheNextOffsetsToRead) {
     EXPECT_EQ(pick(post(path, R"({"consumerGroup":"g","entries":[]})"), "$.entries"), "[]");
 }
 
-TEST_F(Fetch, ATransactionCannotSetPositions) {
-    const std::string body =
-        R"({"operations":[{"type":"push","items":[{"queue":"q","payload":1}]}],)";
-    expect_error(post("transaction", body + R"("positions":[{"queue":"q","offset":1}]})"), 400,
-                 "positions");
-    EXPECT_EQ(pick(post("transaction", body + R"("positions":[]})"), "$.success"), "true");
-    EXPECT_EQ(pick(fetch(R"("offset":0)"), kOffsets), "0");
-}
-
 TEST_F(Fetch, RejectsInvalidBodies) {
     expect_error(post("fetch", "{}"), 400, "entries is required");
     for (const std::string offset : {"-1", "1.5", "null", "\"1\"", "99999999999999999999"}) {
