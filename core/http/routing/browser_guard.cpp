@@ -6,6 +6,7 @@
 #include "http/routing/access.hpp"
 #include "http/routing/error_map.hpp"
 #include "http/routing/levels.hpp"
+#include "settings/address.hpp"
 
 #include <Poco/String.h>
 
@@ -85,10 +86,12 @@ bool has_trusted_origin(const Request& request, std::span<const std::string> all
 } // namespace
 
 std::optional<Reply> reject_foreign_page(const Request& request, const Route& route,
-                                         auth::Roles roles,
-                                         std::span<const std::string> allowed_origins) {
+                                         auth::Roles roles, const settings::Settings& settings) {
+    const auto& allowed_origins = settings.auth.allowed_origins;
     const bool browser = is_browser(request);
-    if (!browser && !may_be_disguised_browser(request)) {
+    // Some HTTP libraries look like a disguised browser, and on a network they use host names.
+    if (!browser && !(may_be_disguised_browser(request) &&
+                      settings::Address{settings.listen_address}.loopback())) {
         return std::nullopt;
     }
     if (const auto level = level_of(route); level == auth::Level::page || roles.may(level)) {

@@ -59,9 +59,8 @@ void Routes::handle(Request request, std::shared_ptr<Exchange> exchange) {
                 call->reply(std::move(admitted.error()));
                 return;
             }
-            if (auto rejected =
-                    reject_foreign_page(call->request(), *route, admitted->identity.roles,
-                                        services_.settings.auth.allowed_origins)) {
+            if (auto rejected = reject_foreign_page(call->request(), *route,
+                                                    admitted->identity.roles, services_.settings)) {
                 call->reply(std::move(*rejected));
                 return;
             }
