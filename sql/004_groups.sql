@@ -151,14 +151,22 @@ END $$;
 
 -- @
 -- Registers a group with a queue, creating the queue if necessary: a group may subscribe before the
--- first push. `conflates` is null while another transaction is doing either.
+-- first push. `conflates` is null while another transaction is doing either. With the mode `none`
+-- it does neither, and `conflates` is null unless the group is registered already.
 CREATE OR REPLACE FUNCTION queen._join_queue(
     p_tenant uuid, p_queue text, p_group text, p_sub_mode text, p_sub_from text, p_conflate boolean,
     OUT queue queen.queues, OUT conflates boolean)
 LANGUAGE plpgsql AS $$
 DECLARE
-    v_sub record := queen._subscription(p_sub_mode, p_sub_from);
+    v_sub record;
 BEGIN
+    IF p_sub_mode = 'none' THEN
+        SELECT * INTO queue FROM queen.queues q WHERE q.tenant_id = p_tenant AND q.name = p_queue;
+        SELECT m.conflation INTO conflates FROM queen.consumer_groups_metadata m
+        WHERE m.queue_id = queue.id AND m.consumer_group = p_group;
+        RETURN;
+    END IF;
+    v_sub := queen._subscription(p_sub_mode, p_sub_from);
     FOR v_try IN 1..2 LOOP
         SELECT * INTO queue FROM queen.queues q WHERE q.tenant_id = p_tenant AND q.name = p_queue;
         EXIT WHEN FOUND OR v_try = 2

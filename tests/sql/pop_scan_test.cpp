@@ -36,6 +36,15 @@ TEST_F(Wildcard, APopOfAnUnknownQueueCreatesItAndRegistersTheGroup) {
     EXPECT_EQ(sql.integer("select count(*) from queen.log_partitions"), 0);
 }
 
+TEST_F(Wildcard, TheModeNoneCreatesNeitherQueueNorGroup) {
+    EXPECT_EQ(wildcard({.mode = "none"}), "");
+    EXPECT_EQ(sql.integer("select count(*) from queen.queues"), 0);
+    wildcard({});
+    push("q", "p", {"a"});
+    EXPECT_EQ(wildcard({.group = "other", .mode = "none"}), "");
+    EXPECT_EQ(wildcard({.mode = "none"}), "p:0+0*1");
+}
+
 TEST_F(Wildcard, TakesFromSeveralPartitionsUpToBudgetAndCount) {
     for (const std::string partition : {"a", "b", "c", "d"}) {
         push("q", partition, {"1", "2"});

@@ -62,7 +62,7 @@ private:
         const bool idle = ready.state == ReadyState::nothing;
         choose_size(ready, conflates_);
         auto overdue =
-            state_->watch
+            state_->watch && overdue_round_++ < kMaxRounds
                 ? state_->watch->take_overdue(static_cast<std::size_t>(size_.partitions), idle)
                 : std::vector<std::string>{};
         if (overdue.empty()) {
@@ -113,7 +113,8 @@ private:
 
     /// @param ready messages that the source knows of; 0 if it does not count them
     void select_when_full(std::uint64_t ready) {
-        if (!hold_for_fuller_batch(ready > 0 ? std::optional(ready) : std::nullopt)) {
+        if (known_pending_ ||
+            !hold_for_fuller_batch(ready > 0 ? std::optional(ready) : std::nullopt)) {
             select();
         }
     }
@@ -178,6 +179,9 @@ private:
     void scan(PopArgs::Scan extent = PopArgs::Scan::full) {
         auto args = claim_args();
         args.scan = extent;
+        if (known_pending_) {
+            args.sub_mode = "none"; // a queue or group that was deleted meanwhile stays deleted
+        }
         context_.store.pop_wildcard(store_deadline(), std::move(args),
                                     on_claim([this](PopResult& result) { scanned(result); }));
     }
@@ -265,6 +269,7 @@ private:
     const SourcePtr& source_ = serving_->source;
     std::optional<HeldSelection> selection_; ///< requeues its candidates if the claim fails
     std::uint32_t round_ = 0;
+    std::uint32_t overdue_round_ = 0;
     bool conflates_ = false;
     bool probed_ = false;
     bool known_pending_; ///< the database has just found messages, whatever the source reports

@@ -30,20 +30,25 @@ std::vector<std::string> GroupWatch::take_overdue(std::size_t count, bool source
     if (overdue_.empty() || (!source_idle && std::exchange(sources_turn_, !sources_turn_))) {
         return {};
     }
-    return take_last(overdue_, count);
+    auto taken = take_last(overdue_, count);
+    std::ranges::reverse(taken);
+    return taken;
 }
 
 bool GroupWatch::record(AuditPage page) {
+    std::unordered_map<std::int64_t, int> waited;
+    for (const auto& row : page.claimable) {
+        waited[row.fingerprint] = waited_[row.fingerprint] + 1;
+    }
+    waited_ = std::move(waited);
+    const auto audits = [this](const AuditPage::Row& row) { return waited_.at(row.fingerprint); };
+    std::ranges::stable_sort(page.claimable, {}, audits);
     std::vector<std::string> overdue;
-    std::vector<std::int64_t> fingerprints;
     for (auto& row : page.claimable) {
-        fingerprints.push_back(row.fingerprint);
-        if (std::ranges::binary_search(fingerprints_, row.fingerprint)) {
+        if (audits(row) > 1) {
             overdue.push_back(std::move(row.partition));
         }
     }
-    std::ranges::sort(fingerprints);
-    fingerprints_ = std::move(fingerprints);
     if (std::exchange(page_seen_, !page_seen_)) {
         query_.after = page.end;
     }

@@ -39,14 +39,14 @@ private:
 
     // Only one audit runs at a time, so these need no lock.
     AuditQuery query_;
-    std::vector<std::int64_t> fingerprints_; ///< of the previous audit, sorted
-    bool page_seen_ = false;                 ///< each page is audited twice
+    std::unordered_map<std::int64_t, int> waited_; ///< audits in a row that returned a fingerprint
+    bool page_seen_ = false;                       ///< each page is audited twice
 
     bool polled_ = true; ///< since the previous audit; guarded by StarvationGuard::mutex_
     std::atomic<int> distrusted_audits_{0};
 
     std::mutex mutex_;
-    std::vector<std::string> overdue_;
+    std::vector<std::string> overdue_; ///< the longest wait last
     bool sources_turn_ = false;
 };
 

@@ -174,6 +174,41 @@ TEST_F(SourceOrderTest, OverduePartitionsAlternateWithThoseOfABusySource) {
     EXPECT_EQ(warnings_.size(), 1U);
 }
 
+TEST_F(SourceOrderTest, TheLongestWaitIsServedFirst) {
+    offer("busy");
+    page_.claimable = {{"old", 1}, {"served", 2}};
+    pop(request());
+    pass(30s);
+    page_.claimable = {{"old", 1}, {"served", 2}, {"young", 3}};
+    pop(request());
+    pass(30s);
+    page_.claimable = {{"old", 1}, {"young", 3}};
+    pop(request());
+    pass(30s);
+    pop(request());
+    pop(request());
+    EXPECT_THAT(delivered_, ElementsAre("/busy", "/busy", "/served", "/busy", "/old"));
+}
+
+TEST_F(SourceOrderTest, OnePollTriesOnlyAFewOverduePartitions) {
+    offer("busy");
+    for (std::int64_t i = 0; i < 100; ++i) {
+        page_.claimable.push_back({std::to_string(i), i});
+    }
+    for (int audit = 0; audit < 2; ++audit) {
+        pop(request());
+        pass(30s);
+    }
+    source_->readiness.state = plugin::ReadyState::nothing;
+    int claims = 0;
+    store_.on_pop_list = [&](const auto&, const auto&, const auto& done) {
+        ++claims;
+        done(PopResult{});
+    };
+    pop(request());
+    EXPECT_EQ(claims, 4);
+}
+
 TEST_F(SourceOrderTest, AuditsEachPageTwiceAndStopsWhenTheGroupLeaves) {
     offer("busy");
     page_.end = test::uuid_of(9);
