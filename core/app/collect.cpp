@@ -225,6 +225,10 @@ void collect_ack_registry(Page& page, const broker::AckRegistry::Stats& registry
     page.add(m::kAckRegistryEvictions, number(registry.evictions));
 }
 
+void collect_starved(Page& page, std::string_view source, std::uint64_t partitions) {
+    page.add(m::kStarved, {source}, number(partitions));
+}
+
 void collect_permits(Page& page, std::string_view statement, const Permits::Stats& permits) {
     using Seconds = std::chrono::duration<double>;
     page.add(m::kBatchLimit, {statement}, number(permits.limit));

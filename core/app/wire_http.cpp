@@ -24,8 +24,7 @@ void BrokerApp::Parts::make_metrics() {
     };
     const auto starved = [this](metrics::Page& page) {
         for (const auto& source : sources->all()) {
-            page.add(metrics::kStarved, {source.name},
-                     static_cast<double>(pop->starved(source.name)));
+            collect_starved(page, source.name, pop->starved(source.name));
         }
     };
     // A backlog forms in front of the permits, so it counts as waiting for the database too.
