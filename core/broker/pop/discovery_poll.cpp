@@ -1,7 +1,6 @@
 // Polls the queues that match a namespace and task. The database lists those that have messages,
 // and each of them is then polled through its candidate source until the batch is full.
 #include "broker/pop/poll.hpp"
-#include "model/segment.hpp"
 
 namespace queen::broker {
 namespace {
@@ -31,9 +30,8 @@ private:
     }
 
     void poll_next_queue() {
-        const bool full = size_.batch <= 0 || size_.partitions <= 0 || bytes_left_ <= 0;
-        if (full || queues_.empty()) {
-            finish();
+        if (batch_is_full() || queues_.empty()) {
+            end({});
             return;
         }
         auto request = request_;
@@ -46,7 +44,7 @@ private:
         queues_.pop_back();
 
         auto part = std::make_shared<PopState>(context_, std::move(request), state_->lease_id);
-        part->max_bytes = bytes_left_;
+        part->max_bytes = state_->max_bytes;
         part->loading_until = state_->loading_until;
         make_pending_queue_poll(part, [this, self = shared_from_this(), part](LookOutcome outcome) {
             polled(*part, std::move(outcome));
@@ -55,37 +53,21 @@ private:
 
     void polled(PopState& part, LookOutcome outcome) {
         for (auto& partition : part.batch.partitions) {
-            --size_.partitions;
-            for (const auto& segment : partition.segments) {
-                size_.batch -= static_cast<std::int32_t>(segment.take);
-                bytes_left_ -= static_cast<std::int64_t>(stated_segment_size(segment.blob));
-            }
             partition.queue = part.request.queue;
-            state_->batch.partitions.push_back(std::move(partition));
-            state_->batch.lease_id = part.batch.lease_id;
+            add_to_batch(std::move(partition));
         }
         state_->loading_until = part.loading_until;
-        if (outcome.error || outcome.hold_until || outcome.over) {
-            finish(std::move(outcome));
+        if (outcome.error) {
+            fail(*outcome.error);
+        } else if (outcome.hold_until || outcome.over) {
+            state_->batch.paused = outcome.over && state_->batch.partitions.empty();
+            end(std::move(outcome));
         } else {
             poll_next_queue();
         }
     }
 
-    /// @param otherwise the outcome if nothing was claimed
-    void finish(LookOutcome otherwise = {}) {
-        if (!state_->batch.partitions.empty()) {
-            end({.took = true, .more = true});
-        } else if (otherwise.error) {
-            fail(*otherwise.error);
-        } else {
-            state_->batch.paused = otherwise.over;
-            end(std::move(otherwise));
-        }
-    }
-
     std::vector<std::string> queues_; ///< not polled yet
-    std::int64_t bytes_left_ = state_->max_bytes;
 };
 
 } // namespace

@@ -2,6 +2,7 @@
 
 #include "base/json.hpp"
 #include "model/names.hpp"
+#include "model/segment.hpp"
 
 #include <algorithm>
 
@@ -143,15 +144,36 @@ Done<PopResult> Poll::on_claim(std::function<void(PopResult&)> next) {
     };
 }
 
-void Poll::deliver(PopResult& result, bool more) {
-    for (const auto& partition : result.partitions) {
-        for (const auto& entry : context_.sources.all()) {
+void Poll::add_to_batch(PoppedPartition partition) {
+    --size_.partitions;
+    for (const auto& segment : partition.segments) {
+        size_.batch -= static_cast<std::int32_t>(segment.take);
+        state_->max_bytes -= static_cast<std::int64_t>(stated_segment_size(segment.blob));
+    }
+    state_->batch.partitions.push_back(std::move(partition));
+    state_->batch.lease_id = request_.auto_ack ? std::string() : state_->lease_id;
+}
+
+void Poll::add_to_batch(PopResult& result) {
+    const auto sources = context_.sources.all();
+    for (auto& partition : result.partitions) {
+        for (const auto& entry : sources) {
             entry.source->learn(scope().queue, partition.partition, partition.partition_id);
         }
+        add_to_batch(std::move(partition));
     }
-    state_->batch.partitions = std::move(result.partitions);
-    state_->batch.lease_id = request_.auto_ack ? std::string() : state_->lease_id;
+}
+
+void Poll::deliver(PopResult& result, bool more) {
+    add_to_batch(result);
     end({.took = true, .more = more});
+}
+
+void Poll::end(LookOutcome outcome) const {
+    if (!outcome.took && !state_->batch.partitions.empty()) {
+        outcome = {.took = true, .more = true};
+    }
+    end_(std::move(outcome));
 }
 
 void Poll::fail(const Error& error) const {

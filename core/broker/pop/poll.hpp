@@ -84,10 +84,19 @@ protected:
     /// settings to the sources and then runs `next`.
     Done<PopResult> on_claim(std::function<void(PopResult&)> next);
 
+    /// Adds a claimed partition to the pop's batch, and subtracts it from the limits of later
+    /// claims.
+    void add_to_batch(PoppedPartition partition);
+    /// The same for all partitions of a claim. Tells the sources their ids.
+    void add_to_batch(PopResult& result);
+    bool batch_is_full() const {
+        return size_.batch <= 0 || size_.partitions <= 0 || state_->max_bytes <= 0;
+    }
     /// Ends the poll with messages. @param more another waiting pop may find some too
     void deliver(PopResult& result, bool more);
     void fail(const Error& error) const;
-    void end(LookOutcome outcome) const { end_(std::move(outcome)); }
+    /// Messages that are already in the batch are delivered, whatever the outcome.
+    void end(LookOutcome outcome) const;
 
     plugin::Scope scope() const {
         return {{state_->key, request_.tenant, request_.queue}, request_.group};

@@ -164,7 +164,9 @@ private:
 
     void claimed(PopResult& result) {
         record(result);
-        if (!result.partitions.empty()) {
+        if (!result.partitions.empty() && known_pending_ && !reached_a_limit(result)) {
+            fill_by_scan(result);
+        } else if (!result.partitions.empty()) {
             deliver(result, more_is_ready(true));
         } else if (++round_ < kMaxRounds) {
             select();
@@ -172,6 +174,16 @@ private:
             end_empty();
         } else {
             source_exhausted(source_->peek(scope()));
+        }
+    }
+
+    /// A source that is new to the group may know only a part of its backlog.
+    void fill_by_scan(PopResult& result) {
+        add_to_batch(result);
+        if (batch_is_full()) {
+            end({.took = true, .more = true});
+        } else {
+            scan();
         }
     }
 
