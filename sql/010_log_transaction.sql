@@ -48,7 +48,7 @@ END $$;
 -- p_encrypted: by segment, whether its frames are; null is a caller that knows no encryption.
 -- p_timer_*: as log_timers_apply_v1 takes them. What it refuses rolls all back; that nothing waits
 -- under a key, or that the fire has it, are answers.
--- p_positions: see 013_positions.sql. With it, the result also has `moved`.
+-- p_positions: see 010_group_positions.sql. With it, the result also has `moved`.
 -- Result: {pushes: as log_push_multi_v1, acks: [{partitionId, group, queue, partition,
 -- leaseReleased, freed, covered, dropped, items: [places], filed: [places], droppedItems: [places],
 -- redeliveredItems: [places]}], timers: [{status, txn, id, at}], now},

@@ -1,4 +1,4 @@
--- 013_positions.sql: the `positions` array of a transaction, which sets or deletes cursors.
+-- 010_group_positions.sql: the `positions` array of a transaction, which sets or deletes cursors.
 --
 -- log_transaction_v1 calls three steps, so that its locks follow the order in 001:
 -- _prepare_positions before the pushes, _lock_position_cursors before the acks, and
