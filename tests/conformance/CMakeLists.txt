@@ -21,7 +21,10 @@ queen_test(plugin_kit_test
   LABELS plugin
   SOURCES plugin_kit_test.cpp
   DEPENDS queen_test_support)
-set(flags "-Werror $<$<BOOL:${QUEEN_SANITIZE}>:-fsanitize=${QUEEN_SANITIZE}>")
+set(flags "-Werror")
+if(QUEEN_SANITIZE)
+  string(APPEND flags " -fsanitize=${QUEEN_SANITIZE}")
+endif()
 target_compile_definitions(plugin_kit_test PRIVATE
   "QUEEN_VENDOR_FLAGS=\"-DCMAKE_CXX_COMPILER=${CMAKE_CXX_COMPILER} '-DCMAKE_CXX_FLAGS=${flags}'\"")
 add_dependencies(plugin_kit_test queenctl queend fixture_faulty meshpg ranked)
