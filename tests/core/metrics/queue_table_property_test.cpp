@@ -74,8 +74,9 @@ void check(QueueTable& table, const std::map<std::int64_t, Minute>& minutes) {
     const bool crowded = ever.size() > kMost;
     if (!crowded) {
         for (const auto& [queue, count] : truth) {
-            const auto line = std::find_if(seen.lines.begin(), seen.lines.end(),
-                                           [&](const auto& one) { return one.queue == queue; });
+            const auto line =
+                std::find_if(seen.lines.begin(), seen.lines.end(),
+                             [&name = queue](const auto& one) { return one.queue == name; });
             RC_ASSERT(line != seen.lines.end());
             RC_ASSERT(line->figures.push_messages == count);
         }

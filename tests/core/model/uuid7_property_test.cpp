@@ -18,8 +18,8 @@ RC_GTEST_PROP(Uuid7Property, IdsGrowWhateverTheClockDoes, (const std::vector<int
         now += std::chrono::microseconds(step); // back and forth
         const Uuid id = source.next(now);
         RC_ASSERT(last < id);
-        RC_ASSERT(id.bytes[6] >> 4 == 7);
-        RC_ASSERT(id.bytes[8] >> 6 == 2);
+        RC_ASSERT((id.bytes[6] >> 4) == 7);
+        RC_ASSERT((id.bytes[8] >> 6) == 2);
         last = id;
     }
 }

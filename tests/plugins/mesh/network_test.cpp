@@ -263,7 +263,9 @@ TEST_F(NetworkTest, WhatWasSaidJustBeforeTheStopIsWritten) {
 
 // MESH-6
 TEST_F(NetworkTest, APeerThatReadsNothingHoldsTheStopUpForItsTimeAndNoLonger) {
-    Node& a = add("a", {"mute"}, "");
+    Options set = options("a", {"mute"}, "");
+    set.dead_threshold = 10min; // the kernel applies it in real time, as TCP_USER_TIMEOUT
+    Node& a = add(set);
     RawListener listener;
     names_.set("mute", listener.port());
     std::unique_ptr<RawPeer> mute;

@@ -35,6 +35,11 @@ protected:
         store_.on_pop_wildcard = nullptr;
         answer_.reset();
     }
+    ~PopTest() override { // pops that still wait write to answer_
+        store_ = {};
+        pops_.close();
+        run_all();
+    }
     std::shared_ptr<PopCall> start(PopRequest wanted) {
         return pops_.pop(std::move(wanted),
                          [this](Result<PopBatch> batch) { answer_ = std::move(batch); });
@@ -349,8 +354,6 @@ TEST_F(PopTest, IdleGroupsShareABoundedNumberOfPolls) {
     };
     polls_in(1);
     EXPECT_EQ(polls_in(20), 20u * 500);
-    pops_.close();
-    run_all();
 }
 
 TEST_F(PopTest, AnAbandonedPopIsNeverAnswered) {

@@ -62,8 +62,7 @@ public:
     void stop() {
         int stopped = 0;
         counts_.stop([&] { ++stopped; });
-        for (int tries = 0; stopped == 0; ++tries) {
-            RC_ASSERT(tries < 3);
+        for (int tries = 0; stopped == 0 && tries < 3; ++tries) {
             answer(true, true);
         }
         RC_ASSERT(stopped == 1);
