@@ -43,8 +43,7 @@ CREATE OR REPLACE FUNCTION queen.log_hotlist_reseed_v1(
 RETURNS TABLE (id uuid, name text)
 LANGUAGE plpgsql STABLE
 SET enable_seqscan = off SET enable_bitmapscan = off SET enable_sort = off
-SET enable_incremental_sort = off SET max_parallel_workers_per_gather = 0
-SET plan_cache_mode = force_generic_plan SET jit = off AS $$
+SET enable_incremental_sort = off SET max_parallel_workers_per_gather = 0 AS $$
 DECLARE
     v_qid   uuid := (SELECT q.id FROM queen.queues q
                      WHERE q.tenant_id = p_tenant AND q.name = p_queue);
@@ -81,8 +80,7 @@ CREATE OR REPLACE FUNCTION queen.log_hotlist_reseed_window_v1(
 RETURNS TABLE (id uuid, name text, write timestamptz, cutoff timestamptz)
 LANGUAGE plpgsql STABLE
 SET enable_seqscan = off SET enable_bitmapscan = off SET enable_sort = off
-SET enable_incremental_sort = off SET max_parallel_workers_per_gather = 0
-SET plan_cache_mode = force_generic_plan SET jit = off AS $$
+SET enable_incremental_sort = off SET max_parallel_workers_per_gather = 0 AS $$
 DECLARE
     v_qid    uuid := (SELECT q.id FROM queen.queues q
                       WHERE q.tenant_id = p_tenant AND q.name = p_queue);
