@@ -4,19 +4,16 @@
 -- "probably pending" is no cursor row, or an offset behind the last one; leased partitions are
 -- named as well. It reads, and takes no lock.
 --
--- Pages. A page looks at p_limit partitions of the queue, whatever it finds in them, so its time is
--- bounded on a queue where nothing is pending. When partitions are left behind it, its last row has
--- no name and carries the key to go on from; a page without such a row ends the walk. Rows come in
--- the order of the key. A partition that is written during a walk stays where it is (order of id)
--- or moves ahead and is seen twice (order of last_write_at); none is passed over.
+-- A page examines a fixed number of partitions, so its time is bounded even if nothing is pending.
+-- A partition that is written during a scan keeps its place (in id order) or moves ahead and is seen
+-- twice (in last_write_at order). None is skipped.
 --
 -- Plans (F-53, F-54). A plan made for the table as it was may not fit the table as it will be: with
 -- one large queue in the statistics a page over the primary key, or over the whole table and a
 -- sort, looks as good as one over the queue's own index range. So the ranges are written as
 -- comparisons of rows that begin with the queue's id, which only the queue's own indexes can
--- answer in order, and each function forbids the rest for its statements. The queue's id is a
--- value, from a subquery over the queue's key, not a join.
--- Isolation: one snapshot a page. Errors: none of its own; an unknown queue has no rows.
+-- answer in order, and log_reseed_v1 disables the other plan types.
+-- Isolation: one snapshot a page. Errors: none of its own.
 
 -- The order of full walks: a partition keeps its place in it for life.
 DO $$
@@ -35,85 +32,88 @@ CREATE OR REPLACE FUNCTION queen._write_lag() RETURNS interval
 LANGUAGE sql IMMUTABLE PARALLEL SAFE AS $$ SELECT interval '2 minutes' $$;
 
 -- @
--- One page of a walk over all partitions of a queue, ascending by id, from behind p_after; null or
--- the zero uuid begins.
-CREATE OR REPLACE FUNCTION queen.log_hotlist_reseed_v1(
-    p_queue text, p_group text, p_after uuid, p_limit integer,
-    p_tenant uuid DEFAULT '00000000-0000-0000-0000-000000000001')
-RETURNS TABLE (id uuid, name text)
-LANGUAGE plpgsql STABLE
-SET enable_seqscan = off SET enable_bitmapscan = off SET enable_sort = off
-SET enable_incremental_sort = off SET max_parallel_workers_per_gather = 0 AS $$
-DECLARE
-    v_qid   uuid := (SELECT q.id FROM queen.queues q
-                     WHERE q.tenant_id = p_tenant AND q.name = p_queue);
-    v_limit integer := greatest(p_limit, 1);
-    v_after uuid := coalesce(p_after, '00000000-0000-0000-0000-000000000000');
-BEGIN
-    -- One partition more than the page looks at tells whether there is another page.
-    RETURN QUERY
-    SELECT CASE WHEN s.ord <= v_limit THEN s.pid ELSE s.before END,
-           CASE WHEN s.ord <= v_limit THEN s.pname END
-    FROM (SELECT l.pid, l.pname, l.last_offset,
-                 row_number() OVER (ORDER BY l.qid, l.pid) AS ord,
-                 lag(l.pid) OVER (ORDER BY l.qid, l.pid) AS before
-          FROM (SELECT p.queue_id AS qid, p.id AS pid, p.name AS pname, p.last_offset
-                FROM queen.log_partitions p
-                WHERE (p.queue_id, p.id) > (v_qid, v_after) AND p.queue_id <= v_qid
-                ORDER BY p.queue_id, p.id
-                LIMIT v_limit::bigint + 1) l) s
-    WHERE s.ord > v_limit
-       OR s.last_offset > coalesce((SELECT c.committed FROM queen.log_consumers c
-                                    WHERE c.partition_id = s.pid AND c.consumer_group = p_group),
-                                   -2);
-END $$;
+-- The pending ones among the next p_limit partitions of a queue: in id order if p_after_write is
+-- null, and otherwise in (last_write_at, id) order. next_id and next_write are the key to continue
+-- from, or null on the last page. The planner inlines this function.
+CREATE OR REPLACE FUNCTION queen._reseed_page(
+    p_qid uuid, p_group text, p_after uuid, p_after_write timestamptz, p_limit integer)
+RETURNS TABLE (names text[], ids uuid[], next_id uuid, next_write timestamptz, examined bigint)
+LANGUAGE sql STABLE AS $$
+    -- One extra row shows whether there is another page.
+    SELECT array_agg(s.name) FILTER (WHERE s.pending), array_agg(s.id) FILTER (WHERE s.pending),
+           CASE WHEN count(*) > p_limit THEN (array_agg(s.id) FILTER (WHERE s.n = p_limit))[1] END,
+           CASE WHEN count(*) > p_limit THEN max(s.last_write_at) FILTER (WHERE s.n = p_limit) END,
+           count(*)
+    FROM (SELECT p.*, row_number() OVER () AS n,
+                 row_number() OVER () <= p_limit AND p.last_offset > coalesce(
+                     (SELECT c.committed FROM queen.log_consumers c
+                      WHERE c.partition_id = p.id AND c.consumer_group = p_group), -2) AS pending
+          FROM ((SELECT p.id, p.name, p.last_offset, p.last_write_at FROM queen.log_partitions p
+                 WHERE p_after_write IS NULL
+                   AND (p.queue_id, p.id) > (p_qid, p_after) AND p.queue_id <= p_qid
+                 ORDER BY p.queue_id, p.id LIMIT p_limit::bigint + 1)
+                UNION ALL
+                (SELECT p.id, p.name, p.last_offset, p.last_write_at FROM queen.log_partitions p
+                 WHERE p_after_write IS NOT NULL
+                   AND (p.queue_id, p.last_write_at, p.id) > (p_qid, p_after_write, p_after)
+                   AND p.queue_id <= p_qid
+                 ORDER BY p.queue_id, p.last_write_at, p.id LIMIT p_limit::bigint + 1)) p) s
+$$;
 
 -- @
--- One page of a walk over the partitions written in the last p_window_ms, ascending by
--- (last_write_at, id); null or a window of zero or less is all of them. The first page (p_cutoff
--- null) fixes the oldest last_write_at of the walk, _write_lag() included; later pages are given
--- what it returned. p_after_write null or -infinity begins.
-CREATE OR REPLACE FUNCTION queen.log_hotlist_reseed_window_v1(
-    p_queue text, p_group text, p_after_write timestamptz, p_after uuid, p_limit integer,
-    p_window_ms bigint, p_tenant uuid DEFAULT '00000000-0000-0000-0000-000000000001',
-    p_cutoff timestamptz DEFAULT NULL)
-RETURNS TABLE (id uuid, name text, write timestamptz, cutoff timestamptz)
+-- Reads the next page of several scans. The arrays have one element for each scan:
+--
+--   p_after        next_id of the previous page; all zeros for the first page
+--   p_window_ms    0 scans the whole queue. Otherwise the scan covers the partitions that were
+--                  written this recently when it began.
+--   p_after_write  next_write of the previous page, for a scan with a window
+--   p_backlogs     whether to fill `messages` and `oldest`, as log_backlogs_v1 does
+--
+-- Returns one row for each scan, numbered from 1; queue_id is null if the queue does not exist. The
+-- call stops once it has examined p_budget partitions, and the caller sends the other scans again.
+CREATE OR REPLACE FUNCTION queen.log_reseed_v1(
+    p_tenants uuid[], p_queues text[], p_groups text[], p_limits integer[], p_after uuid[],
+    p_window_ms bigint[], p_after_write timestamptz[], p_backlogs boolean[],
+    p_budget integer DEFAULT 10000)
+RETURNS TABLE (n integer, queue_id uuid, delay_s integer, window_s integer, priority integer,
+               deleted bigint, names text[], ids uuid[], next_id uuid, next_write timestamptz,
+               messages bigint[], oldest timestamptz[])
 LANGUAGE plpgsql STABLE
+SET plan_cache_mode = force_generic_plan SET jit = off
 SET enable_seqscan = off SET enable_bitmapscan = off SET enable_sort = off
 SET enable_incremental_sort = off SET max_parallel_workers_per_gather = 0 AS $$
 DECLARE
-    v_qid    uuid := (SELECT q.id FROM queen.queues q
-                      WHERE q.tenant_id = p_tenant AND q.name = p_queue);
-    v_limit  integer := greatest(p_limit, 1);
-    v_cutoff timestamptz := coalesce(p_cutoff, CASE WHEN p_window_ms > 0
-        THEN queen._clock() - p_window_ms * interval '1 ms' - queen._write_lag()
-        ELSE '-infinity' END);
-    v_write  timestamptz := coalesce(p_after_write, '-infinity');
-    v_after  uuid := coalesce(p_after, '00000000-0000-0000-0000-000000000000');
+    v_now      timestamptz := queen._clock();
+    v_examined bigint;
+    -- FETCH computes one page at a time, whereas a FOR loop would read ahead of the budget.
+    pages NO SCROLL CURSOR FOR
+        SELECT i, q.*, p.*
+        FROM generate_subscripts(p_queues, 1) i
+        LEFT JOIN LATERAL (
+            SELECT q.id, q.delayed_processing, q.window_buffer, q.priority, q.partitions_deleted
+            FROM queen.queues q
+            WHERE q.tenant_id = p_tenants[i] AND q.name = p_queues[i] LIMIT 1) q ON true
+        CROSS JOIN LATERAL queen._reseed_page(
+            q.id, p_groups[i], p_after[i],
+            CASE WHEN p_window_ms[i] <= 0 THEN NULL
+                 WHEN p_after[i] <> '00000000-0000-0000-0000-000000000000' THEN p_after_write[i]
+                 ELSE v_now - p_window_ms[i] * interval '1 ms' - queen._write_lag() END,
+            greatest(p_limits[i], 1)) p;
 BEGIN
-    IF v_write < v_cutoff THEN
-        v_write := v_cutoff;
-        v_after := '00000000-0000-0000-0000-000000000000';
-    END IF;
-    RETURN QUERY
-    SELECT CASE WHEN s.ord <= v_limit THEN s.pid ELSE s.before END,
-           CASE WHEN s.ord <= v_limit THEN s.pname END,
-           CASE WHEN s.ord <= v_limit THEN s.at ELSE s.before_at END, v_cutoff
-    FROM (SELECT l.pid, l.pname, l.at, l.last_offset,
-                 row_number() OVER (ORDER BY l.qid, l.at, l.pid) AS ord,
-                 lag(l.pid) OVER (ORDER BY l.qid, l.at, l.pid) AS before,
-                 lag(l.at) OVER (ORDER BY l.qid, l.at, l.pid) AS before_at
-          FROM (SELECT p.queue_id AS qid, p.id AS pid, p.name AS pname, p.last_write_at AS at,
-                       p.last_offset
-                FROM queen.log_partitions p
-                WHERE (p.queue_id, p.last_write_at, p.id) > (v_qid, v_write, v_after)
-                  AND p.queue_id <= v_qid
-                ORDER BY p.queue_id, p.last_write_at, p.id
-                LIMIT v_limit::bigint + 1) l) s
-    WHERE s.ord > v_limit
-       OR s.last_offset > coalesce((SELECT c.committed FROM queen.log_consumers c
-                                    WHERE c.partition_id = s.pid AND c.consumer_group = p_group),
-                                   -2);
+    OPEN pages;
+    WHILE p_budget > 0 LOOP
+        FETCH pages INTO n, queue_id, delay_s, window_s, priority, deleted, names, ids, next_id,
+                         next_write, v_examined;
+        EXIT WHEN NOT FOUND;
+        messages := NULL;
+        oldest := NULL;
+        IF p_backlogs[n] THEN
+            SELECT * INTO messages, oldest FROM queen.log_backlogs_v1(ids, p_groups[n], -1);
+        END IF;
+        RETURN NEXT;
+        p_budget := p_budget - v_examined;
+    END LOOP;
+    CLOSE pages;
 END $$;
 
 -- @
@@ -142,7 +142,43 @@ BEGIN
 END $$;
 
 -- @
+-- Brokers up to schema 3 call the next two functions, which return a page as one row for each
+-- partition. A last row without a name holds the key to continue from.
+CREATE OR REPLACE FUNCTION queen.log_hotlist_reseed_v1(
+    p_queue text, p_group text, p_after uuid, p_limit integer,
+    p_tenant uuid DEFAULT '00000000-0000-0000-0000-000000000001')
+RETURNS TABLE (id uuid, name text)
+LANGUAGE sql STABLE AS $$
+    SELECT u.*
+    FROM queen.log_reseed_v1(
+             ARRAY[p_tenant], ARRAY[p_queue], ARRAY[p_group], ARRAY[p_limit],
+             ARRAY[coalesce(p_after, '00000000-0000-0000-0000-000000000000')], '{0}', NULL, NULL) r,
+         unnest(r.ids || r.next_id, r.names) u (id, name)
+    WHERE u.id IS NOT NULL
+$$;
+
+-- @
+-- `cutoff` has no meaning, but these brokers require a value.
+CREATE OR REPLACE FUNCTION queen.log_hotlist_reseed_window_v1(
+    p_queue text, p_group text, p_after_write timestamptz, p_after uuid, p_limit integer,
+    p_window_ms bigint, p_tenant uuid DEFAULT '00000000-0000-0000-0000-000000000001',
+    p_cutoff timestamptz DEFAULT NULL)
+RETURNS TABLE (id uuid, name text, write timestamptz, cutoff timestamptz)
+LANGUAGE sql STABLE AS $$
+    SELECT u.*, r.next_write, r.next_write
+    FROM queen.log_reseed_v1(
+             ARRAY[p_tenant], ARRAY[p_queue], ARRAY[p_group], ARRAY[p_limit],
+             ARRAY[coalesce(p_after, '00000000-0000-0000-0000-000000000000')], ARRAY[p_window_ms],
+             ARRAY[p_after_write], NULL) r,
+         unnest(r.ids || r.next_id, r.names) u (id, name)
+    WHERE u.id IS NOT NULL
+$$;
+
+-- @
 SELECT queen._keep_only(ARRAY[
+    '_write_lag()',
+    '_reseed_page(uuid, text, uuid, timestamptz, integer)',
+    'log_reseed_v1(uuid[], text[], text[], integer[], uuid[], bigint[], timestamptz[], boolean[], integer)',
     'log_backlogs_v1(uuid[], text, bigint)',
-    '_write_lag()', 'log_hotlist_reseed_v1(text, text, uuid, integer, uuid)',
+    'log_hotlist_reseed_v1(text, text, uuid, integer, uuid)',
     'log_hotlist_reseed_window_v1(text, text, timestamptz, uuid, integer, bigint, uuid, timestamptz)']);

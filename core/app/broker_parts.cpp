@@ -156,7 +156,7 @@ Result<void> BrokerApp::Parts::load_plugins(const std::stop_token&) {
     parking = std::make_unique<broker::Parking>(*ticker, clock, backoff(settings.pop));
     plugin_services = std::make_unique<PluginServices>(
         *parking, *store, *executor, *ticker, clock,
-        broker::Reseeder::Options{.parallel = background_reads(session_count(settings)),
+        broker::Reseeder::Options{.parallel = parallel_reseeds(session_count(settings)),
                                   .wait = settings.database.statement_timeout},
         [this] { return database->conninfo(); });
     plugins = std::make_unique<pluginhost::PluginHost>(

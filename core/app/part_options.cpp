@@ -1,5 +1,7 @@
 #include "app/part_options.hpp"
 
+#include "broker/candidates/reseed.hpp"
+
 #include <algorithm>
 #include <thread>
 
@@ -13,8 +15,8 @@ std::size_t session_count(const settings::Settings& settings) {
     return std::clamp<std::size_t>(8u * cores, 8, 64);
 }
 
-std::size_t background_reads(std::size_t sessions) {
-    return std::clamp<std::size_t>(sessions / 4, 1, 4);
+std::size_t parallel_reseeds(std::size_t sessions) {
+    return sessions < 8 ? 1 : broker::Reseeder::Options{}.parallel;
 }
 
 std::size_t max_batches(std::size_t sessions) {

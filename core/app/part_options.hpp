@@ -13,9 +13,9 @@ namespace queen::app {
 
 /// As written, or 8 for each core, 8 to 64.
 std::size_t session_count(const settings::Settings& settings);
-/// Statements of one kind of background reading that run at once. They share the lane of
-/// administration with the health check, which must not stand behind many of them in a small pool.
-std::size_t background_reads(std::size_t sessions);
+/// How many reseed scans may run at once. Together they use two connections, which a small pool
+/// cannot spare.
+std::size_t parallel_reseeds(std::size_t sessions);
 /// How many batches of one kind may run at once: pushes, pops and acks get equal shares of the
 /// pool.
 std::size_t max_batches(std::size_t sessions);

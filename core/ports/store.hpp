@@ -256,7 +256,6 @@ struct AuditPage {
 struct ReseedKey {
     Uuid partition_id;
     WallTime written{}; ///< windowed walks only
-    WallTime cutoff{};  ///< windowed walks only
 };
 
 /// Which of a queue's partitions an answer lists: the first `limit` by name behind `after`. Its

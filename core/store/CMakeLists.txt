@@ -25,6 +25,7 @@ queen_library(store
     kv/pg_kv_store.cpp
     pg/answers.cpp
     pg/backlogs.cpp
+    pg/reseed_pages.cpp
     pg/batch_kinds.cpp
     pg/pg_form_store.cpp
     pg/pg_group_store.cpp

@@ -29,7 +29,7 @@ public:
     static constexpr Nanoseconds kSpacing = std::chrono::milliseconds(5);
     /// Items looked at in one tick, so that ten thousand rings due at once do not hold the ticker
     /// for long; the rest comes with the next tick.
-    static constexpr std::size_t kMostPerTick = 512;
+    static constexpr std::size_t kMostPerTick = 128;
 
     enum class Kind : std::uint8_t { ring, queue };
 

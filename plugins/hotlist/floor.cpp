@@ -88,10 +88,12 @@ ReseedFloor::Outcome ReseedFloor::done(plugin::Ticket ticket, bool complete, Ste
         small_ = walk_pages_ <= 1;
         warm_.store(true, std::memory_order_release);
     }
-    const Nanoseconds interval = intervals_.reseed + jitter_;
+    // Scans that fall due in the same second start together, so that they can share statements.
+    const SteadyTime earliest = walk_began_ + intervals_.reseed;
+    const SteadyTime regular = std::max<SteadyTime>(
+        earliest, std::chrono::floor<std::chrono::seconds>(earliest + jitter_));
     const SteadyTime rested = now + kLeastRest;
-    const SteadyTime next =
-        walk_began_ + (hastened_ ? std::min<Nanoseconds>(interval, kHastened) : interval);
+    const SteadyTime next = hastened_ ? std::min(regular, walk_began_ + kHastened) : regular;
     set_due(again_ ? rested : std::max(next, rested));
     return {Ended::complete, full, 0};
 }

@@ -30,10 +30,17 @@ constexpr std::size_t kWorkOfAWalk = 100;
 
 /// What a take checked out. Token n stands for slots[n - 1]; 0 is the store's own find.
 struct CheckedOutNames final : plugin::Cookie {
+    ~CheckedOutNames() override {
+        if (owns_scan) {
+            ring->scanning = false;
+        }
+    }
+
     QueuePtr queue; ///< keeps a sweep away, and the names alive
     RingPtr ring;
     std::vector<CheckedOut> slots;
     SteadyTime taken_at{};
+    bool owns_scan = false; ///< it has set Ring::scanning
 };
 
 } // namespace
@@ -93,7 +100,9 @@ public:
         }
         if (options.unserved_trim.count() > 0) {
             const SteadyTime trim = ring.last_served() + options.unserved_trim;
-            next = std::min(next, trim > now ? trim : now + options.unserved_trim);
+            // Whole seconds let one tick check many rings.
+            next = std::min<SteadyTime>(next, std::chrono::ceil<std::chrono::seconds>(
+                                                  trim > now ? trim : now + options.unserved_trim));
         }
         return next;
     }
@@ -248,6 +257,13 @@ plugin::Selection HotList::take(const plugin::Take& take, plugin::Names& out) {
     if (cookie->slots.empty()) {
         if (warm) {
             return selection; // none
+        }
+        // On a large queue, concurrent scans would slow down the reseed that makes them
+        // unnecessary.
+        cookie->owns_scan = !ring.scanning.exchange(true);
+        if (!cookie->owns_scan && ring.floor().failures() == 0) {
+            selection.loading = true;
+            return selection;
         }
         ring.names_in_a_row.store(0, std::memory_order_relaxed);
         impl_->counters.scans.add();

@@ -125,7 +125,8 @@ public:
     /// Names were answered this often in a row although the ring does not know all; a scan is due
     /// now and then.
     std::atomic<std::uint32_t> names_in_a_row{0};
-    std::atomic<bool> dropped{false}; ///< no longer in the map: it wakes nobody
+    std::atomic<bool> scanning{false}; ///< a pop is scanning because the ring is cold
+    std::atomic<bool> dropped{false};  ///< no longer in the map: it wakes nobody
 
     static constexpr Nanoseconds kServedGrain = std::chrono::milliseconds(100);
     /// Wheel entries made ready per sub-ring under one hold of its lock: a hundred thousand that

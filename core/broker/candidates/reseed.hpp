@@ -42,8 +42,8 @@
 
 namespace queen::broker {
 
-/// Carries out the walks of all sources, few at a time and in the order in which they were asked
-/// for. It must outlive what it has handed to the store and the workers.
+/// Carries out the walks of all sources, a limited number at a time and in the order in which they
+/// were asked for. It must outlive what it has handed to the store and the workers.
 ///
 /// Invariant: at most `parallel` walks walk, and none waits while fewer do (from open() to
 /// close()). Locks: `mutex_` is a leaf; sources, store and workers are called with nothing held.
@@ -51,13 +51,12 @@ namespace queen::broker {
 class Reseeder {
 public:
     struct Options {
-        /// Walks at a time. Small rings take a millisecond each, 5,000 of them each 30 s a fifth of
-        /// one slot; four keep them going beside a few walks of large queues. A guess.
-        std::size_t parallel = 4;
+        /// Scans at a time. The store reads their pages in shared statements.
+        std::size_t parallel = 128;
         /// Most that wait: some times the rings of a large broker (5,000). A guess.
         std::size_t waiting = 20'000;
         std::uint32_t partitions = 10'000;      ///< that a page looks at: the plugins' contract
-        std::uint32_t pages = 200;              ///< of one walk
+        std::uint32_t pages = 10'000;           ///< of one walk
         std::chrono::milliseconds wait{30'000}; ///< of a page for a session
         std::int64_t gone = 1'000; ///< removed partitions for each page of a walk; see above
         /// A source was told to forget a queue: whoever waits there looks again.

@@ -5,30 +5,14 @@
 #include <string>
 
 namespace queen::store {
-namespace {
-
-std::string with_backlogs(const Statement& inner, const std::string& arguments) {
-    return "select r.*, b.* from (" + std::string(inner.sql) + ") r, queen.log_backlogs_v1(" +
-           arguments + ") b";
-}
-
-} // namespace
 
 const Statement& claim_with_backlogs() {
     static const std::string sql =
-        with_backlogs(statements::kPopList, "case when $16[r.pop] then array[r.partition_id] end, "
-                                            "$5[r.pop], coalesce(r.batch_end, -1)");
+        "select r.*, b.* from (" + std::string(statements::kPopList.sql) +
+        ") r, queen.log_backlogs_v1(case when $16[r.pop] then array[r.partition_id] end, "
+        "$5[r.pop], coalesce(r.batch_end, -1)) b";
     static const Statement statement{"pop_list_backlog", sql.c_str()};
     return statement;
-}
-
-const Statement& reseed_with_backlogs(bool windowed) {
-    static const std::string full_sql = with_backlogs(statements::kReseedPage, "r.ids, $2, -1");
-    static const std::string window_sql =
-        with_backlogs(statements::kReseedWindowPage, "r.ids, $2, -1");
-    static const Statement full{"reseed_page_backlog", full_sql.c_str()};
-    static const Statement window{"reseed_window_page_backlog", window_sql.c_str()};
-    return windowed ? window : full;
 }
 
 std::vector<plugin::Backlog> read_backlogs(Row& row, int column) {

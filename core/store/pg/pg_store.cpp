@@ -6,6 +6,7 @@
 #include "store/pg/batch_kinds.hpp"
 #include "store/pg/batcher.hpp"
 #include "store/pg/push_arrays.hpp"
+#include "store/pg/reseed_pages.hpp"
 #include "store/pool/statements.hpp"
 
 #include <algorithm>
@@ -223,7 +224,8 @@ PgStore::PgStore(Asker asker, std::size_t max_batches, const Clock& clock)
       list_claims_(std::make_shared<Batcher<ListClaims>>(asker_, clock, max_batches)),
       pinned_claims_(std::make_shared<Batcher<PinnedClaims>>(asker_, clock, max_batches)),
       acks_(std::make_shared<Batcher<BatchAcks>>(asker_, clock, max_batches)),
-      segment_reads_(std::make_shared<Batcher<SegmentReads>>(asker_, clock, Permits::kMinLimit)) {}
+      segment_reads_(std::make_shared<Batcher<SegmentReads>>(asker_, clock, Permits::kMinLimit)),
+      reseed_pages_(std::make_shared<Batcher<ReseedPages>>(asker_, clock, Permits::kMinLimit)) {}
 
 std::vector<PgStore::BatchStats> PgStore::batches() const {
     return {{sql::kPopList.name, Lane::pop, list_claims_->permits()},
@@ -294,6 +296,10 @@ void PgStore::has_pending(Deadline deadline, PendingQuery query, Done<bool> done
         Lane::pop, deadline,
         [query = std::move(query)](Session& session) { return run_pending(session, query); },
         decode_bool, std::move(done), Repeat::once);
+}
+
+void PgStore::reseed_page(Deadline deadline, ReseedQuery query, Done<ReseedPage> done) {
+    reseed_pages_->submit(deadline, std::move(query), std::move(done));
 }
 
 void PgStore::audit(Deadline deadline, std::vector<AuditQuery> queries,

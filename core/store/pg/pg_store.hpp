@@ -11,12 +11,14 @@ struct ListClaims;
 struct PinnedClaims;
 struct BatchAcks;
 struct SegmentReads;
+struct ReseedPages;
 
 /// The Store port on PostgreSQL: prepared statements, run by the executor in the lane
 /// that its cause belongs to. Answers are decoded after the session was given back. Reads are run
 /// again, once, when their link broke under them.
 ///
-/// Concurrent claims, acks of whole batches and segment reads share statements (see Batcher).
+/// Concurrent claims, acks of whole batches, segment reads and reseeds share statements (see
+/// Batcher).
 class PgStore final : public Store {
 public:
     /// @param max_batches upper bound of each adaptive limit on concurrent batches
@@ -72,6 +74,7 @@ private:
     const std::shared_ptr<Batcher<PinnedClaims>> pinned_claims_;
     const std::shared_ptr<Batcher<BatchAcks>> acks_;
     const std::shared_ptr<Batcher<SegmentReads>> segment_reads_;
+    const std::shared_ptr<Batcher<ReseedPages>> reseed_pages_;
 };
 
 } // namespace queen::store

@@ -41,6 +41,16 @@ TEST_F(FloorTest, TheFirstWalkIsDueAtOnceAndFull) {
     EXPECT_TRUE(floor->warm());
 }
 
+TEST_F(FloorTest, ScansFallDueOnWholeSecondsButNotBeforeTheirInterval) {
+    now = SteadyTime(1000s + 300ms);
+    for (const auto& [jitter, due] :
+         {std::pair(4'000ms, 1'034'000ms), {4'600ms, 1'034'000ms}, {100ms, 1'030'300ms}}) {
+        remake(kUsual, static_cast<std::uint64_t>(Nanoseconds(jitter).count()));
+        walk(1);
+        EXPECT_EQ(floor->due(), SteadyTime(due));
+    }
+}
+
 TEST_F(FloorTest, OneWalkAtATime) {
     ASSERT_TRUE(floor->start(now, 1));
     EXPECT_FALSE(floor->start(now + 1h, 2));

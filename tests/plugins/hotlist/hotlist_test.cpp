@@ -30,12 +30,13 @@ TEST_F(HotListTest, AnUnknownScopeIsColdAndPeekMakesNothingOfIt) {
 TEST_F(HotListTest, AColdTakeScansAndAsksForOneFullWalk) {
     Taken first = take();
     EXPECT_EQ(first.pick(), Pick::scan);
+    EXPECT_TRUE(take().selection.loading) << "one scan at a time";
+    settle(std::move(first));
     EXPECT_EQ(take().pick(), Pick::scan);
     ASSERT_EQ(host.reseeds().size(), 1u);
     EXPECT_EQ(host.reseeds()[0].window, 0s);
     EXPECT_EQ(host.reseeds()[0].group, "a");
     EXPECT_EQ(figure("scans_total"), 2);
-    settle(std::move(first));
 }
 
 TEST_F(HotListTest, AColdRingOffersWhatItHasByNow) {

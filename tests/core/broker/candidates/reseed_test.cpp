@@ -102,7 +102,7 @@ protected:
             page.rows.push_back({name, uuid_of(static_cast<std::uint8_t>(name.back()))});
         }
         if (next > 0) {
-            page.next = ReseedKey{uuid_of(next), WallTime{1s}, WallTime{-1s}};
+            page.next = ReseedKey{uuid_of(next), WallTime{1s}};
         }
         return page;
     }
@@ -162,7 +162,6 @@ TEST_F(ReseederTest, EachPageGoesOnWhereTheLastOneEnded) {
     ASSERT_TRUE(after);
     EXPECT_EQ(after->partition_id, uuid_of(9));
     EXPECT_EQ(after->written, WallTime{1s});
-    EXPECT_EQ(after->cutoff, WallTime{-1s});
     EXPECT_EQ(asked_[0].query.window, 10min);
     answer(page({}, 10));
     answer(page({"b"}));
