@@ -41,6 +41,18 @@ SELECT queen._add_column('queen.queue_stats', 'fingerprint', 'bigint');
 SELECT queen._add_column('queen.queue_stats', 'dropped', 'bigint NOT NULL DEFAULT 0');
 
 -- @
+-- When a large queue was last counted. Its ages and rates are reported as of that time. Null for a
+-- queue that every refresh checks.
+SELECT queen._add_column('queen.queue_stats', 'as_of', 'timestamptz');
+DO $$
+BEGIN
+    IF to_regclass('queen.queue_stats_large') IS NULL THEN
+        CREATE INDEX queue_stats_large ON queen.queue_stats (queue_id) WHERE as_of IS NOT NULL;
+        UPDATE queen.queue_stats SET fingerprint = NULL;  -- the next refresh then sets as_of
+    END IF;
+END $$;
+
+-- @
 -- For each queue with an id in the range, a hash of the row versions and live leases that its
 -- statistics are computed from. It costs a fraction of the statistics: range scans, and no segments.
 CREATE OR REPLACE FUNCTION queen._queue_fingerprints(p_low uuid, p_high uuid, p_now timestamptz)
@@ -120,7 +132,9 @@ LANGUAGE sql STABLE AS $$
            greatest(p_consumed - b.consumed, 0) / b.seconds
     FROM (SELECT c.pushed, c.consumed, CASE
                  -- Nothing changed between this sample and the next, for long: the growth is later.
-                 WHEN c.at < p_now - interval '345 seconds' THEN 300
+                 -- A large queue is sampled at every count, so its gaps are not idle time.
+                 WHEN c.at < p_now - interval '345 seconds'
+                      AND (p_stats.as_of IS NULL OR c.at = 'epoch') THEN 300
                  ELSE extract(epoch FROM p_now - c.at) END AS seconds
           FROM (SELECT p_stats.counted_at AS at, p_stats.pushed, p_stats.consumed
                 UNION ALL

@@ -6,9 +6,7 @@
 -- differ (ST-6). Their tables stand in 007. Sizes need no lane of their own: a partition's row has its exact segment_count and
 -- stored_bytes, so a refresh never has to guess or to keep them (ST-3, F-61).
 --
--- Lock order: a step takes queues FOR KEY SHARE, skipping those that are being deleted, then rows of
--- the statistics by queue id (LK-5); two steps at once wait for each other and never cross. Counts
--- are added by name, in one transaction of their own. All tables here are leaves.
+-- Lock order: counts are added by name, in a transaction of their own. All tables here are leaves.
 --
 -- Measured with 10,000 queues of 10 partitions, two groups each, on 2 cores that others kept busy, so
 -- in CPU time of the server: a refresh 3.9 s when nobody is behind, 4.6 s when all are; list and
@@ -53,209 +51,6 @@ LANGUAGE sql AS $$
 $$;
 
 -- @
--- Refreshes the next p_limit queues behind p_after. next is null after the last one. Queues whose
--- fingerprint is unchanged are counted in the result but not computed again.
---
--- A new value of pushed or consumed makes the one before it a sample, when the newest is 45 s old:
--- they then lie 22 s apart or more whatever the interval, and 16 of them reach back 5 minutes. A
--- queue born in the last 5 minutes had nothing before: its first sample is zero, long ago.
-CREATE OR REPLACE FUNCTION queen.refresh_stats_step_v1(
-    p_after uuid, p_limit integer,
-    OUT queues bigint, OUT partitions bigint, OUT written bigint, OUT next uuid)
-LANGUAGE plpgsql SET enable_seqscan = off AS $$
-#variable_conflict use_column
-DECLARE
-    v_now  timestamptz := queen._clock();
-    v_page uuid[] := ARRAY(SELECT q.id FROM queen.queues q
-                           WHERE q.id > coalesce(p_after, '00000000-0000-0000-0000-000000000000')
-                           ORDER BY q.id LIMIT p_limit + 1);
-    v_last uuid := v_page[least(cardinality(v_page), p_limit)];
-    v_qids uuid[];
-    v_seen record;
-    v_rows bigint;
-BEGIN
-    next := CASE WHEN cardinality(v_page) > p_limit THEN v_last END;
-    SELECT count(*) FILTER (WHERE f.same) AS queues,
-           coalesce(sum(f.partitions) FILTER (WHERE f.same), 0) AS partitions,
-           array_agg(f.queue_id) FILTER (WHERE NOT f.same) AS changed,
-           array_agg(f.fingerprint) FILTER (WHERE NOT f.same) AS fingerprints
-    INTO v_seen
-    FROM (SELECT queue_id, n.fingerprint, o.partitions, (n.fingerprint = o.fingerprint) IS TRUE AS same
-          FROM queen._queue_fingerprints(v_page[1], v_last, v_now) n
-          FULL JOIN (SELECT * FROM queen.queue_stats s  -- a full join is never a nested loop
-                     WHERE s.queue_id BETWEEN v_page[1] AND v_last) o USING (queue_id)) f;
-    v_qids := ARRAY(SELECT q.id FROM queen.queues q WHERE q.id = ANY (v_seen.changed)
-                    ORDER BY q.id FOR KEY SHARE SKIP LOCKED);
-    queues := v_seen.queues + cardinality(v_qids);
-    partitions := v_seen.partitions;
-    written := 0;
-    IF cardinality(v_qids) = 0 THEN
-        RETURN;
-    END IF;
-    PERFORM 1 FROM queen.queue_stats s WHERE s.queue_id = ANY (v_qids)
-    ORDER BY s.queue_id FOR NO KEY UPDATE;
-
-    WITH figures AS (
-        SELECT f.queue_id, count(*) AS partitions, sum(f.segments)::bigint AS segments,
-               sum(f.bytes)::bigint AS bytes, sum(f.total)::bigint AS total,
-               sum(f.backlog)::bigint AS backlog, sum(f.processing)::bigint AS processing,
-               sum(f.dead)::bigint AS dead, sum(f.dead_kept)::bigint AS dead_kept,
-               sum(f.dropped)::bigint AS dropped,
-               count(*) FILTER (WHERE f.backlog > 0) AS behind,
-               min(f.backlog) FILTER (WHERE f.backlog > 0) AS lag_min,
-               max(f.backlog) AS lag_max,
-               percentile_disc(0.5) WITHIN GROUP (ORDER BY f.backlog)
-                   FILTER (WHERE f.backlog > 0) AS lag_median,
-               min(f.waits) AS waits_oldest, max(f.waits) AS waits_newest,
-               to_timestamp(avg(extract(epoch FROM f.waits))) AS waits_mean,
-               percentile_disc(0.5) WITHIN GROUP (ORDER BY f.waits) AS waits_median,
-               sum(f.last_offset + 1)::bigint AS pushed, sum(f.consumed)::bigint AS consumed
-        FROM (SELECT w.*, CASE WHEN w.backlog > 0 THEN (
-                         SELECT s.created_at FROM queen.log_segments s
-                         WHERE s.partition_id = w.pid AND s.base_offset <= w.done + 1
-                         ORDER BY s.base_offset DESC LIMIT 1) END AS waits
-              FROM queen._queue_figures(v_qids, v_now) w
-              OFFSET 0) f  -- else each aggregate looks the time up again
-        GROUP BY f.queue_id),
-    now_is AS (
-        SELECT q.id AS queue_id, q.created_at, coalesce(f.partitions, 0) AS partitions,
-               coalesce(f.segments, 0) AS segments, coalesce(f.bytes, 0) AS bytes,
-               coalesce(f.total, 0) AS total, coalesce(f.backlog, 0) AS backlog,
-               coalesce(f.processing, 0) AS processing, coalesce(f.dead, 0) AS dead,
-               coalesce(f.dead_kept, 0) AS dead_kept, coalesce(f.behind, 0) AS behind, f.lag_min,
-               CASE WHEN f.behind > 0 THEN f.lag_max END AS lag_max, f.lag_median, f.waits_oldest,
-               f.waits_newest, f.waits_mean, f.waits_median, coalesce(f.pushed, 0) AS pushed,
-               coalesce(f.consumed, 0) AS consumed, coalesce(f.dropped, 0) AS dropped
-        FROM queen.queues q
-        LEFT JOIN figures f ON f.queue_id = q.id
-        WHERE q.id = ANY (v_qids)),
-    stored AS (
-        INSERT INTO queen.queue_stats AS s
-        SELECT n.queue_id, n.partitions, n.segments, n.bytes, n.total, n.backlog, n.processing,
-               n.dead, n.dead_kept, n.behind, n.lag_min, n.lag_max, n.lag_median, n.waits_oldest,
-               n.waits_newest, n.waits_mean, n.waits_median, n.pushed, n.consumed,
-               CASE WHEN c.moved THEN v_now ELSE o.counted_at END,
-               CASE WHEN c.born THEN ARRAY['epoch'::timestamptz]
-                    WHEN o.queue_id IS NULL THEN '{}'
-                    WHEN c.sampled THEN (o.counted_at || o.sampled_at)[:16]
-                    ELSE o.sampled_at END,
-               CASE WHEN c.born THEN ARRAY[0::bigint]
-                    WHEN o.queue_id IS NULL THEN '{}'
-                    WHEN c.sampled THEN (o.pushed || o.sampled_pushed)[:16]
-                    ELSE o.sampled_pushed END,
-               CASE WHEN c.born THEN ARRAY[0::bigint]
-                    WHEN o.queue_id IS NULL THEN '{}'
-                    WHEN c.sampled THEN (o.consumed || o.sampled_consumed)[:16]
-                    ELSE o.sampled_consumed END,
-               o.fingerprint, n.dropped
-        FROM now_is n
-        LEFT JOIN LATERAL (SELECT * FROM queen.queue_stats o
-                           WHERE o.queue_id = n.queue_id OFFSET 0) o ON true
-        CROSS JOIN LATERAL (
-            SELECT (o.pushed, o.consumed) IS DISTINCT FROM (n.pushed, n.consumed) AS moved,
-                   o.queue_id IS NULL AND n.created_at > v_now - interval '5 minutes' AS born,
-                   (o.pushed, o.consumed) IS DISTINCT FROM (n.pushed, n.consumed)
-                       AND coalesce(o.sampled_at[1] <= v_now - interval '45 seconds', true)
-                       AS sampled) c
-        WHERE o.queue_id IS NULL
-           OR (o.partitions, o.segments, o.bytes, o.total, o.backlog, o.processing, o.dead,
-               o.dead_kept, o.behind, o.lag_min, o.lag_max, o.lag_median, o.waits_oldest,
-               o.waits_newest, o.waits_mean, o.waits_median, o.pushed, o.consumed, o.dropped)
-              IS DISTINCT FROM
-              (n.partitions, n.segments, n.bytes, n.total, n.backlog, n.processing, n.dead,
-               n.dead_kept, n.behind, n.lag_min, n.lag_max, n.lag_median, n.waits_oldest,
-               n.waits_newest, n.waits_mean, n.waits_median, n.pushed, n.consumed, n.dropped)
-        ORDER BY n.queue_id
-        ON CONFLICT (queue_id) DO UPDATE SET
-            partitions = excluded.partitions, segments = excluded.segments,
-            bytes = excluded.bytes, total = excluded.total, backlog = excluded.backlog,
-            processing = excluded.processing, dead = excluded.dead, dropped = excluded.dropped,
-            dead_kept = excluded.dead_kept, behind = excluded.behind, lag_min = excluded.lag_min,
-            lag_max = excluded.lag_max, lag_median = excluded.lag_median,
-            waits_oldest = excluded.waits_oldest, waits_newest = excluded.waits_newest,
-            waits_mean = excluded.waits_mean, waits_median = excluded.waits_median,
-            pushed = excluded.pushed, consumed = excluded.consumed,
-            counted_at = excluded.counted_at, sampled_at = excluded.sampled_at,
-            sampled_pushed = excluded.sampled_pushed,
-            sampled_consumed = excluded.sampled_consumed
-        RETURNING 1)
-    SELECT v_seen.partitions + (SELECT coalesce(sum(n.partitions), 0) FROM now_is n),
-           (SELECT count(*) FROM stored)
-    INTO partitions, v_rows;
-    written := v_rows;
-
-    -- Most groups have a cursor in every partition of their queue, and one walk over the cursors has
-    -- all of them. The others, and registered ones without any, are asked about one by one.
-    WITH seen AS MATERIALIZED (
-        SELECT p.queue_id, c.consumer_group, count(*) AS partitions,
-               sum(d.backlog)::bigint AS backlog, min(d.waits) AS waits_oldest
-        FROM unnest(v_qids) AS u (qid)
-        CROSS JOIN LATERAL (
-            SELECT * FROM queen.log_partitions l WHERE l.queue_id = u.qid OFFSET 0) p
-        CROSS JOIN LATERAL (
-            SELECT l.consumer_group, greatest(l.committed, p.log_start - 1) AS done
-            FROM queen.log_consumers l WHERE l.partition_id = p.id OFFSET 0) c
-        CROSS JOIN LATERAL (
-            SELECT greatest(p.last_offset - c.done, 0) AS backlog,
-                   CASE WHEN p.last_offset > c.done THEN (
-                       SELECT s.created_at FROM queen.log_segments s
-                       WHERE s.partition_id = p.id AND s.base_offset <= c.done + 1
-                       ORDER BY s.base_offset DESC LIMIT 1) END AS waits) d
-        GROUP BY p.queue_id, c.consumer_group),
-    whole AS (
-        SELECT w.queue_id, w.consumer_group, w.backlog, w.waits_oldest
-        FROM seen w, LATERAL (SELECT q.partitions FROM queen.queue_stats q
-                              WHERE q.queue_id = w.queue_id OFFSET 0) q
-        WHERE w.partitions = q.partitions),
-    rest AS (
-        SELECT w.queue_id, w.consumer_group FROM seen w
-        UNION
-        SELECT m.queue_id, m.consumer_group
-        FROM queen.consumer_groups_metadata m
-        WHERE m.queue_id = ANY (v_qids)
-          AND m.consumer_group <> '__QUEUE_MODE__'
-        EXCEPT
-        SELECT w.queue_id, w.consumer_group FROM whole w),
-    now_is AS (
-        SELECT * FROM whole
-        UNION ALL
-        SELECT g.queue_id, g.consumer_group, coalesce(sum(f.backlog), 0)::bigint,
-               min(CASE WHEN f.backlog > 0 THEN (
-                   SELECT s.created_at FROM queen.log_segments s
-                   WHERE s.partition_id = f.pid AND s.base_offset <= f.done + 1
-                   ORDER BY s.base_offset DESC LIMIT 1) END)
-        FROM rest g
-        LEFT JOIN LATERAL queen._group_figures(g.queue_id, g.consumer_group, v_now) f ON true
-        GROUP BY g.queue_id, g.consumer_group),
-    gone AS (
-        DELETE FROM queen.group_stats o
-        WHERE o.queue_id = ANY (v_qids)
-          AND NOT EXISTS (SELECT 1 FROM now_is n
-                          WHERE n.queue_id = o.queue_id AND n.consumer_group = o.consumer_group)
-        RETURNING 1),
-    stored AS (
-        INSERT INTO queen.group_stats AS s
-        SELECT n.* FROM now_is n
-        LEFT JOIN LATERAL (
-            SELECT * FROM queen.group_stats o
-            WHERE o.queue_id = n.queue_id AND o.consumer_group = n.consumer_group OFFSET 0) o ON true
-        WHERE o.queue_id IS NULL
-           OR (o.backlog, o.waits_oldest) IS DISTINCT FROM (n.backlog, n.waits_oldest)
-        ORDER BY n.queue_id, n.consumer_group
-        ON CONFLICT (queue_id, consumer_group) DO UPDATE SET
-            backlog = excluded.backlog, waits_oldest = excluded.waits_oldest
-        RETURNING 1)
-    SELECT (SELECT count(*) FROM gone) + (SELECT count(*) FROM stored) INTO v_rows;
-    written := written + v_rows;
-
-    -- The statements above had their own snapshots: a fingerprint is valid only if it still holds.
-    UPDATE queen.queue_stats s SET fingerprint = (
-        SELECT f.fingerprint FROM queen._queue_fingerprints(s.queue_id, s.queue_id, v_now) f
-        WHERE f.fingerprint = v_seen.fingerprints[array_position(v_seen.changed, s.queue_id)])
-    WHERE s.queue_id = ANY (v_qids);
-END $$;
-
--- @
 -- A refresh that took so long reached its end now.
 CREATE OR REPLACE FUNCTION queen.stats_refreshed_v1(p_took_ms bigint) RETURNS void
 LANGUAGE sql AS $$
@@ -283,6 +78,16 @@ LANGUAGE sql STABLE AS $$
 $$;
 
 -- @
+-- The age of a tenant's oldest statistics: large queues are not counted at every refresh.
+CREATE OR REPLACE FUNCTION queen._stats_age(p_now timestamptz, p_tenant uuid) RETURNS numeric
+LANGUAGE sql STABLE AS $$
+    SELECT greatest(queen._stats_age(p_now), trim_scale(round(extract(epoch FROM p_now - min(s.as_of)), 3)))
+    FROM queen.queue_stats s
+    WHERE s.as_of IS NOT NULL
+      AND (SELECT q.tenant_id FROM queen.queues q WHERE q.id = s.queue_id) = p_tenant
+$$;
+
+-- @
 -- list_queues_v1 from the statistics, with statsAge beside it; what is not counted (names, labels,
 -- options, which queues there are) is as of now. A queue younger than its statistics has zeros.
 CREATE OR REPLACE FUNCTION queen.list_queues_cached_v1(p_tenant uuid) RETURNS jsonb
@@ -298,7 +103,7 @@ BEGIN
     FROM queen._newest_queues(p_tenant) q
     LEFT JOIN LATERAL (SELECT * FROM queen.queue_stats s WHERE s.queue_id = q.id OFFSET 0) f ON true;
     RETURN queen._queue_list(p_tenant, v_rows)
-        || jsonb_build_object('statsAge', queen._stats_age(v_now));
+        || jsonb_build_object('statsAge', queen._stats_age(v_now, p_tenant));
 END $$;
 
 -- @
@@ -323,27 +128,29 @@ BEGIN
            sum(s.dead_kept) AS dead_kept, sum(s.dropped) AS dropped, sum(s.behind) AS behind,
            sum(s.backlog)::numeric / nullif(sum(s.behind), 0) AS lag_mean,
            min(s.lag_min) AS lag_min, max(s.lag_max) AS lag_max,
-           min(s.waits_oldest) AS oldest, max(s.waits_newest) AS newest,
-           sum(extract(epoch FROM v_now - s.waits_mean) * s.behind) / nullif(sum(s.behind), 0)
+           max(t.at - s.waits_oldest) AS oldest, min(t.at - s.waits_newest) AS newest,
+           sum(extract(epoch FROM t.at - s.waits_mean) * s.behind) / nullif(sum(s.behind), 0)
                AS mean_age,
            sum(r.pushed) AS pushed, sum(r.consumed) AS consumed
     INTO v_is
     FROM queen.queue_stats s
+    CROSS JOIN LATERAL (SELECT coalesce(s.as_of, v_now) AS at) t
     CROSS JOIN LATERAL (
         SELECT * FROM (SELECT 1) one
-        LEFT JOIN queen._rates(s, v_now, s.pushed, s.consumed) g ON true) r
+        LEFT JOIN queen._rates(s, t.at, s.pushed, s.consumed) g ON true) r
     WHERE s.queue_id = ANY (v_qids);
     v_lags := queen._spread_of(v_is.lag_mean, (
         SELECT min(m.lag_median) FROM (
             SELECT s.lag_median, sum(s.behind) OVER (ORDER BY s.lag_median) AS upto
             FROM queen.queue_stats s WHERE s.queue_id = ANY (v_qids) AND s.behind > 0) m
         WHERE m.upto * 2 >= v_is.behind), v_is.lag_min, v_is.lag_max);
-    v_ages := queen._spread_of(v_is.mean_age, extract(epoch FROM v_now - (
-        SELECT min(m.waits_median) FROM (
-            SELECT s.waits_median, sum(s.behind) OVER (ORDER BY s.waits_median) AS upto
-            FROM queen.queue_stats s WHERE s.queue_id = ANY (v_qids) AND s.behind > 0) m
-        WHERE m.upto * 2 >= v_is.behind)), extract(epoch FROM v_now - v_is.newest),
-        extract(epoch FROM v_now - v_is.oldest));
+    v_ages := queen._spread_of(v_is.mean_age, extract(epoch FROM (
+        SELECT max(m.age) FROM (
+            SELECT a.age, sum(s.behind) OVER (ORDER BY a.age DESC NULLS LAST) AS upto
+            FROM queen.queue_stats s, LATERAL (SELECT coalesce(s.as_of, v_now) - s.waits_median AS age) a
+            WHERE s.queue_id = ANY (v_qids) AND s.behind > 0) m
+        WHERE m.upto * 2 >= v_is.behind)), extract(epoch FROM v_is.newest),
+        extract(epoch FROM v_is.oldest));
     RETURN jsonb_build_object(
         'queues', cardinality(v_qids), 'partitions', v_is.partitions,
         'namespaces', v_names.namespaces, 'tasks', v_names.tasks,
@@ -353,7 +160,7 @@ BEGIN
         'throughput', jsonb_build_object(
             'ingestedPerSecond', trim_scale(round(v_is.pushed, 3)),
             'processedPerSecond', trim_scale(round(v_is.consumed, 3))),
-        'timestamp', queen._iso_ms(v_now), 'statsAge', queen._stats_age(v_now));
+        'timestamp', queen._iso_ms(v_now), 'statsAge', queen._stats_age(v_now, p_tenant));
 END $$;
 
 -- @
@@ -417,8 +224,9 @@ BEGIN
             GROUP BY q.name ORDER BY sum(s.dead) DESC, q.name LIMIT p_most) l),
         'groups', (SELECT coalesce(jsonb_agg(to_jsonb(l)), '[]') FROM (
             SELECT q.name AS queue, g.consumer_group AS "group", sum(g.backlog) AS behind,
-                   coalesce(greatest(extract(epoch FROM v_now - min(g.waits_oldest)), 0), 0) AS age
+                   greatest(extract(epoch FROM max(coalesce(s.as_of, v_now) - g.waits_oldest)), 0) AS age
             FROM queen.group_stats g JOIN queen.queues q ON q.id = g.queue_id
+            LEFT JOIN queen.queue_stats s ON s.queue_id = g.queue_id AND s.as_of IS NOT NULL
             GROUP BY q.name, g.consumer_group
             ORDER BY sum(g.backlog) DESC, q.name, g.consumer_group LIMIT p_most) l),
         'age', nullif(queen._stats_age(v_now), -1));
@@ -426,7 +234,8 @@ END $$;
 
 -- @
 SELECT queen._keep_only(ARRAY[
-    'read_switches_v1()', 'set_switch_v1(text, boolean)', 'refresh_stats_step_v1(uuid, integer)',
-    'stats_refreshed_v1(bigint)', 'stats_state_v1()', '_stats_age(timestamptz)', 'list_queues_cached_v1(uuid)',
+    'read_switches_v1()', 'set_switch_v1(text, boolean)',
+    'stats_refreshed_v1(bigint)', 'stats_state_v1()', '_stats_age(timestamptz)',
+    '_stats_age(timestamptz, uuid)', 'list_queues_cached_v1(uuid)',
     'resources_overview_cached_v1(uuid)', 'add_counts_v1(uuid, bigint, text[], bigint[])',
     'cluster_figures_v1(integer)']);

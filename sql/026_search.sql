@@ -27,20 +27,21 @@ LANGUAGE sql STABLE SET enable_seqscan = off SET jit = off AS $$
                        WHEN 'total' THEN s.total
                        WHEN 'retainedBytes' THEN s.bytes
                        WHEN 'lagSeconds'
-                       THEN queen._seconds_since(s.waits_oldest, (SELECT queen._clock())) END
+                       THEN queen._seconds_since(s.waits_oldest,
+                                                 coalesce(s.as_of, (SELECT queen._clock()))) END
                    FROM queen.queue_stats s WHERE s.queue_id = q.id), 0) END AS rank
         FROM queen.queues q
         WHERE q.tenant_id = p_tenant AND (p_queue IS NULL OR q.name = p_queue)
           AND queen._contains(q.name, p_text))
     SELECT jsonb_build_object(
         'total', (SELECT count(*) FROM matches),
-        'statsAge', queen._stats_age(queen._clock()),
+        'statsAge', queen._stats_age(queen._clock(), p_tenant),
         'rows', coalesce(jsonb_agg(jsonb_build_object(
             'name', m.name, 'partitions', coalesce(s.partitions, 0),
             'pending', coalesce(s.backlog - s.processing, 0),
             'processing', coalesce(s.processing, 0), 'deadLetter', coalesce(s.dead, 0),
             'total', coalesce(s.total, 0), 'retainedBytes', coalesce(s.bytes, 0),
-            'lagSeconds', queen._seconds_since(s.waits_oldest, queen._clock()))
+            'lagSeconds', queen._seconds_since(s.waits_oldest, coalesce(s.as_of, queen._clock())))
             ORDER BY m.rank DESC, m.name), '[]'))
     FROM (SELECT * FROM matches ORDER BY rank DESC, name LIMIT p_limit OFFSET p_offset) m
     LEFT JOIN LATERAL (SELECT * FROM queen.queue_stats s WHERE s.queue_id = m.id OFFSET 0) s ON true
@@ -114,15 +115,17 @@ RETURNS jsonb
 LANGUAGE sql STABLE SET enable_seqscan = off SET jit = off AS $$
     WITH matches AS MATERIALIZED (
         SELECT s.consumer_group AS name, q.name AS queue, s.backlog AS lag,
-               queen._seconds_since(s.waits_oldest, (SELECT queen._clock())) AS "lagSeconds"
+               queen._seconds_since(s.waits_oldest, coalesce(l.as_of, (SELECT queen._clock())))
+                   AS "lagSeconds"
         FROM queen.queues q
+        LEFT JOIN queen.queue_stats l ON l.queue_id = q.id AND l.as_of IS NOT NULL
         CROSS JOIN LATERAL (SELECT * FROM queen.group_stats s WHERE s.queue_id = q.id OFFSET 0) s
         WHERE q.tenant_id = p_tenant AND (p_queue IS NULL OR q.name = p_queue)
           AND (p_group IS NULL OR s.consumer_group = p_group)
           AND (queen._contains(s.consumer_group, p_text) OR queen._contains(q.name, p_text)))
     SELECT jsonb_build_object(
         'total', (SELECT count(*) FROM matches),
-        'statsAge', queen._stats_age(queen._clock()),
+        'statsAge', queen._stats_age(queen._clock(), p_tenant),
         'rows', ARRAY(
             SELECT m FROM matches m
             ORDER BY CASE p_sort WHEN 'lag' THEN m.lag WHEN 'lagSeconds' THEN m."lagSeconds" END DESC,

@@ -75,8 +75,9 @@ public:
 
     virtual void statistics_state(Deadline, Done<StatisticsState>) = 0;
     /// Refreshes the statistics of the next `queues` queues by id (ST-6).
+    /// @param force also count large queues that were counted recently
     virtual void refresh_statistics(Deadline, std::optional<Uuid> after, std::int32_t queues,
-                                    Done<StatisticsStep>) = 0;
+                                    bool force, Done<StatisticsStep>) = 0;
     /// A refresh reached its end.
     virtual void statistics_refreshed(Deadline, std::chrono::milliseconds took, Done<void>) = 0;
     /// Counts the timers of all tenants, unless that was done a moment ago (ST-11).

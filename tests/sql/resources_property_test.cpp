@@ -367,8 +367,8 @@ TEST_F(ResourcesProperty, EveryBrokenVariantIsFalsified) {
         {"refresh_stats_step_v1", "        UNION\n", "        INTERSECT\n"},
         {"refresh_stats_step_v1", "DELETE FROM queen.group_stats o\n        WHERE",
          "DELETE FROM queen.group_stats o\n        WHERE false AND"},
-        {"resources_overview_cached_v1", "min(s.waits_oldest) AS oldest",
-         "max(s.waits_oldest) AS oldest"},
+        {"resources_overview_cached_v1", "max(t.at - s.waits_oldest) AS oldest",
+         "min(t.at - s.waits_oldest) AS oldest"},
         {"resources_overview_v1", "nullif(q.namespace, '')", "q.namespace"},
         {"list_labels_v1", "sum(f.backlog - f.processing)", "sum(f.backlog)"},
     };

@@ -14,6 +14,7 @@ public:
     Hook<SwitchKey, bool, Done<void>> on_set_switch;
     Hook<Done<StatisticsState>> on_statistics_state;
     Hook<std::optional<Uuid>, std::int32_t, Done<StatisticsStep>> on_refresh_statistics;
+    bool last_refresh_forced = false;
     Hook<std::chrono::milliseconds, Done<void>> on_statistics_refreshed;
     Hook<Done<void>> on_refresh_timer_statistics;
     Hook<std::string, Done<std::string>> on_cached_queues;
@@ -30,8 +31,9 @@ public:
     void statistics_state(Deadline, Done<StatisticsState> done) override {
         call_hook(on_statistics_state, std::move(done));
     }
-    void refresh_statistics(Deadline, std::optional<Uuid> after, std::int32_t queues,
+    void refresh_statistics(Deadline, std::optional<Uuid> after, std::int32_t queues, bool force,
                             Done<StatisticsStep> done) override {
+        last_refresh_forced = force;
         call_hook(on_refresh_statistics, after, queues, std::move(done));
     }
     void statistics_refreshed(Deadline, std::chrono::milliseconds took, Done<void> done) override {

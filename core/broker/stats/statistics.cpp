@@ -11,6 +11,11 @@ struct Statistics::Run {
     SteadyTime start;
     Refreshed so_far;
 
+    /// Whether a client asked for it, and not only the schedule.
+    bool requested() const {
+        return std::ranges::any_of(waiters, [](const Waiter& waiter) { return !waiter.over; });
+    }
+
     /// Nobody of those who wait wants it any more.
     bool over() const {
         return std::all_of(waiters.begin(), waiters.end(),
@@ -66,7 +71,7 @@ void Statistics::step(const std::shared_ptr<Run>& run, std::optional<Uuid> after
         return;
     }
     store_.refresh_statistics(
-        clock_.now() + options_.wait, after, options_.queues,
+        clock_.now() + options_.wait, after, options_.queues, run->requested(),
         [this, run](Result<StatisticsStep> step) {
             if (!step) {
                 finish(run, fail(std::move(step.error())));

@@ -135,12 +135,12 @@ void PgSystemStore::statistics_state(Deadline deadline, Done<StatisticsState> do
 }
 
 void PgSystemStore::refresh_statistics(Deadline deadline, std::optional<Uuid> after,
-                                       std::int32_t queues, Done<StatisticsStep> done) {
+                                       std::int32_t queues, bool force, Done<StatisticsStep> done) {
     asker_.ask<StatisticsStep>(
         Lane::admin, deadline,
-        [after, queues](Session& session) {
+        [after, queues, force](Session& session) {
             Parameters parameters;
-            parameters.uuid_or_null(after).int4(queues);
+            parameters.uuid_or_null(after).int4(queues).boolean(force);
             return session.run(sql::kStatsRefresh, parameters);
         },
         decode_step, std::move(done));

@@ -12,7 +12,7 @@ public:
     void read_switches(Deadline, Done<SwitchStates>) override;
     void set_switch(Deadline, SwitchKey, bool enabled, Done<void>) override;
     void statistics_state(Deadline, Done<StatisticsState>) override;
-    void refresh_statistics(Deadline, std::optional<Uuid> after, std::int32_t queues,
+    void refresh_statistics(Deadline, std::optional<Uuid> after, std::int32_t queues, bool force,
                             Done<StatisticsStep>) override;
     void statistics_refreshed(Deadline, std::chrono::milliseconds took, Done<void>) override;
     void refresh_timer_statistics(Deadline, Done<void>) override;

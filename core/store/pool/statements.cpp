@@ -94,32 +94,6 @@ const Statement kListLabels{"list_labels", "select queen.list_labels_v1($1, $2)"
 
 const Statement kOverview{"overview", "select queen.resources_overview_v1($1)"};
 
-// A page as arrays, beside the settings of the queue, so that a page costs one round trip and each
-// partition its name and id. The row without a name is where the next page goes on.
-const Statement kReseedPage{"reseed_page", R"sql(
-select q.id is not null, coalesce(q.delayed_processing, 0), coalesce(q.window_buffer, 0), q.id,
-       coalesce(q.partitions_deleted, 0), w.*, q.priority
-from (select) one
-left join queen.queues q on q.tenant_id = $5 and q.name = $1
-cross join lateral (
-    select array_agg(r.name) filter (where r.name is not null),
-           array_agg(r.id) filter (where r.name is not null) as ids,
-           (array_agg(r.id) filter (where r.name is null))[1]
-    from queen.log_hotlist_reseed_v1($1, $2, $3, $4, $5) r) w)sql"};
-
-const Statement kReseedWindowPage{"reseed_window_page", R"sql(
-select q.id is not null, coalesce(q.delayed_processing, 0), coalesce(q.window_buffer, 0), q.id,
-       coalesce(q.partitions_deleted, 0), w.*, q.priority
-from (select) one
-left join queen.queues q on q.tenant_id = $7 and q.name = $1
-cross join lateral (
-    select array_agg(r.name) filter (where r.name is not null),
-           array_agg(r.id) filter (where r.name is not null) as ids,
-           (array_agg(r.id) filter (where r.name is null))[1],
-           (array_agg(r.write) filter (where r.name is null))[1],
-           (array_agg(r.cutoff) filter (where r.name is null))[1]
-    from queen.log_hotlist_reseed_window_v1($1, $2, $3, $4, $5, $6, $7, $8) r) w)sql"};
-
 const Statement kAwaitReplication{"await_replication", "select queen._await_replication()"};
 
 const Statement kAddCounts{"add_counts", "select queen.add_counts_v1($1, $2, $3, $4)"};
@@ -143,7 +117,8 @@ const Statement kStatsOverview{"stats_overview", "select queen.resources_overvie
 const Statement kStatsQueues{"stats_queues", "select queen.list_queues_cached_v1($1)"};
 
 // A step has several queues, and each may have a million partitions.
-const Statement kStatsRefresh{"stats_refresh", "select * from queen.refresh_stats_step_v1($1, $2)",
+const Statement kStatsRefresh{"stats_refresh",
+                              "select * from queen.refresh_stats_step_v1($1, $2, $3)",
                               StatementClass::maintenance};
 
 const Statement kStatsRefreshed{"stats_refreshed", "select queen.stats_refreshed_v1($1)"};

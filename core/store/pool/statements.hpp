@@ -43,8 +43,6 @@ extern const Statement kQueueSizes;
 extern const Statement kListQueues;
 extern const Statement kListLabels;
 extern const Statement kOverview;
-extern const Statement kReseedPage;
-extern const Statement kReseedWindowPage;
 extern const Statement kRetentionCleanupStep;
 extern const Statement kRetentionDue;
 extern const Statement kRetentionHistoryStep;

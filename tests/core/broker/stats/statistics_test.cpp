@@ -71,6 +71,15 @@ TEST_F(StatisticsTest, ARefreshEndsWithItsLastStep) {
     EXPECT_EQ(noted_, std::vector<std::chrono::milliseconds>{600ms});
 }
 
+TEST_F(StatisticsTest, OnlyARequestedRefreshForcesACountOfLargeQueues) {
+    statistics_.refresh(heard());
+    EXPECT_TRUE(store_.last_refresh_forced);
+    step(true);
+    statistics_.refresh_when_due([] { return false; }, heard());
+    EXPECT_FALSE(store_.last_refresh_forced);
+    step(true);
+}
+
 TEST_F(StatisticsTest, AFailedStepEndsItAndTheAgeStays) {
     statistics_.refresh(heard());
     steps_[0].second(fail(Errc::timeout, "slow"));

@@ -50,7 +50,7 @@ TEST_F(PgSystemStoreTest, SwitchesAreKept) {
 TEST_F(PgSystemStoreTest, StatisticsAreRefreshedAndRead) {
     EXPECT_FALSE(state().age.has_value());
     const auto step = wait_for<StatisticsStep>(
-        [&](auto done) { store_.refresh_statistics(kNever, std::nullopt, 500, done); });
+        [&](auto done) { store_.refresh_statistics(kNever, std::nullopt, 500, true, done); });
     ASSERT_TRUE(step) << step.error().message;
     EXPECT_EQ(step->queues, 0);
     EXPECT_FALSE(step->next.has_value());
