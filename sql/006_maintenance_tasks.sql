@@ -23,15 +23,17 @@ $$;
 -- Takes a turn: its fence and since when it was due, or no row.
 CREATE OR REPLACE FUNCTION queen.task_claim_v1(p_task text, p_holder text, p_lease_ms bigint)
 RETURNS TABLE (fence bigint, late_ms bigint)
-LANGUAGE sql AS $$
+LANGUAGE plpgsql SET plan_cache_mode = force_generic_plan AS $$
+BEGIN
+    RETURN QUERY
     UPDATE queen.maintenance_leases l SET
         lease_until = queen._clock() + p_lease_ms * interval '1 ms',
         holder = p_holder, fence = l.fence + 1, last_start_at = queen._clock()
     WHERE l.task = p_task AND l.enabled AND l.next_due_at <= queen._clock()
       AND (l.lease_until IS NULL OR l.lease_until <= queen._clock())
     RETURNING l.fence,
-              (extract(epoch FROM queen._clock() - l.next_due_at) * 1000)::bigint
-$$;
+              (extract(epoch FROM queen._clock() - l.next_due_at) * 1000)::bigint;
+END $$;
 
 -- @
 -- Gives a turn back; false when it is somebody else's by now. A task that was cut short is due at

@@ -37,7 +37,7 @@ CREATE OR REPLACE FUNCTION queen.log_timers_due_v1(p_shards bigint, p_cap intege
 RETURNS TABLE (next_us bigint, due bigint, capped boolean, late_us bigint)
 LANGUAGE plpgsql
 SET enable_seqscan = off SET enable_bitmapscan = off SET enable_sort = off
-SET max_parallel_workers_per_gather = 0 AS $$
+SET max_parallel_workers_per_gather = 0 SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
     v_now   timestamptz := queen._clock();
     v_cap   bigint := greatest(p_cap, 1);

@@ -181,12 +181,14 @@ std::vector<Scaling> scaling_of(const Experiment& experiment, const Series& seri
         const auto to = row_of(largest, "cpu").sides[side];
         const std::string& label = experiment.sides[side].label;
         if (to && largest.idle()) {
-            const double ratio = to->value / kIdleTargetPercent;
+            const double broker = row_of(largest, "broker").sides[side].value_or(*to).value;
+            const double ratio = broker / kIdleTargetPercent;
             results.push_back({side, ratio,
                                label + ": " + count(largest.size()) + " idle consumers use " +
-                                   format_number(to->value) + "% of a core, " +
+                                   format_number(broker) + "% of a core in the broker, " +
                                    format_number(ratio) + "× the hot-list target (" +
-                                   format_number(kIdleTargetPercent) + "% for 5,000)"});
+                                   format_number(kIdleTargetPercent) + "% for 5,000), and " +
+                                   format_number(to->value) + "% with PostgreSQL"});
         } else if (to && from && from->value > 0 && series.cases.size() > 1) {
             const double ratio = to->value / from->value;
             results.push_back({side, ratio,

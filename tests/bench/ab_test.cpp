@@ -82,7 +82,8 @@ TEST(AbReport, SweepsAreComparedWithTheTargets) {
     EXPECT_THAT(scaling_of(experiment, sweep).at(0).text,
                 HasSubstr("at 1,000,000 partitions is 1.5× that at 1,000"));
     sweep.cases.back().idle_consumers = 5'000;
-    EXPECT_THAT(scaling_of(experiment, sweep).at(1).text, HasSubstr("8% of a core, 4× the"));
+    EXPECT_THAT(scaling_of(experiment, sweep).at(1).text,
+                HasSubstr("8% of a core in the broker, 4× the"));
 }
 
 TEST(AbReport, NamesStayTextAndMissingValuesAreLabelled) {

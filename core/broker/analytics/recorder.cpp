@@ -1,6 +1,13 @@
 #include "broker/analytics/recorder.hpp"
 
 namespace queen::broker {
+namespace {
+
+/// A sample writes one row for each queue. Above this many, only one sample per minute is taken,
+/// so that no row is written twice.
+constexpr std::size_t kManyQueues = 1'000;
+
+} // namespace
 
 AnalyticsRecorder::AnalyticsRecorder(AnalyticsStore& store, metrics::TrafficTable& traffic,
                                      Ticker& ticker, Workers& workers, const Clock& clock,
@@ -31,7 +38,8 @@ void AnalyticsRecorder::stop(std::function<void()> done) {
 void AnalyticsRecorder::schedule() {
     constexpr std::chrono::minutes kMinute{1};
     const auto elapsed = last_.at.time_since_epoch() % kMinute;
-    const auto delay = std::min(options_.interval - elapsed % options_.interval, kMinute - elapsed);
+    const auto interval = sampled_queues_ > kManyQueues ? kMinute : options_.interval;
+    const auto delay = std::min(interval - elapsed % interval, kMinute - elapsed);
     ticker_.at(last_at_ + delay, [this] { workers_.post([this] { tick(); }); });
 }
 
@@ -47,13 +55,15 @@ void AnalyticsRecorder::tick() {
 void AnalyticsRecorder::take_sample() {
     const auto before = std::exchange(last_, options_.read());
     const auto began = std::exchange(last_at_, clock_.now());
+    auto traffic = traffic_.take();
+    sampled_queues_ = std::max(traffic.size(), last_.parked.size());
     unsent_.push_back(encode_sample({.broker = options_.broker,
                                      .process = options_.process,
                                      .number = ++samples_,
                                      .length = last_at_ - began,
                                      .before = before,
                                      .after = last_,
-                                     .traffic = traffic_.take()}));
+                                     .traffic = std::move(traffic)}));
     unsent_bytes_ += unsent_.back().size();
     while (unsent_bytes_ > options_.max_unsent_bytes && unsent_.size() > 2) {
         const auto oldest = unsent_.begin() + (sending_ ? 1 : 0);

@@ -52,6 +52,7 @@ private:
     BrokerReading last_;
     SteadyTime last_at_{};
     std::int64_t samples_ = 0;
+    std::size_t sampled_queues_ = 0; ///< in the last sample
     std::deque<std::string> unsent_;
     std::size_t unsent_bytes_ = 0;
     std::function<void()> stopped_;

@@ -24,11 +24,16 @@ constexpr std::size_t kLooksTogether = 64;
 /// so their polls only cover for a faulty one.
 constexpr std::chrono::milliseconds kIdleFloorPerScope{2};
 constexpr std::chrono::seconds kMaxIdleFloor{10};
+constexpr std::chrono::milliseconds kIdleFloorGrid{500};
 
 SteadyTime floor_after(SteadyTime now, Nanoseconds interval) {
     const auto due = now + interval;
-    return interval < 10 * kFloorGrid ? due
-                                      : due - due.time_since_epoch() % Nanoseconds(kFloorGrid);
+    for (const Nanoseconds grid : {kIdleFloorGrid, kFloorGrid}) {
+        if (interval >= 10 * grid) {
+            return due - due.time_since_epoch() % grid;
+        }
+    }
+    return due;
 }
 
 /// A coalesced wake remembers this many partitions, then means all of them.

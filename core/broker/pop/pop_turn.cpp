@@ -3,6 +3,16 @@
 #include <utility>
 
 namespace queen::broker {
+namespace {
+
+/// Long waits end on a tenth of a second, at most 1% late. The pops of idle consumers then expire
+/// in groups and share their thread switches, which cost more than the responses.
+SteadyTime expiry_time(SteadyTime now, SteadyTime deadline) {
+    using Tenths = std::chrono::duration<std::int64_t, std::deci>;
+    return deadline - now < Tenths(100) ? deadline : std::chrono::ceil<Tenths>(deadline);
+}
+
+} // namespace
 
 PopTurn::PopTurn(Parking& parking, Workers& workers, Ticker& ticker, const Clock& clock,
                  const WaitScope& scope, Waiting waiting, Look look, Answer answer)
@@ -13,11 +23,12 @@ PopTurn::~PopTurn() = default;
 
 void PopTurn::start() {
     if (waiting_.wait) {
-        deadline_timer_ = ticker_.at(waiting_.deadline, [weak = weak_from_this()] {
-            if (const auto self = weak.lock()) {
-                self->expire();
-            }
-        });
+        deadline_timer_ =
+            ticker_.at(expiry_time(clock_.now(), waiting_.deadline), [weak = weak_from_this()] {
+                if (const auto self = weak.lock()) {
+                    self->expire();
+                }
+            });
     }
     begin_look(false);
 }
@@ -59,7 +70,7 @@ void PopTurn::looked(const LookOutcome& outcome) {
         finish(End::empty);
         return;
     }
-    if (waiting_.most_parked != 0 && parking_.parked() >= waiting_.most_parked) {
+    if (waiting_.wait && waiting_.most_parked != 0 && parking_.parked() >= waiting_.most_parked) {
         parking_.pass_on(*place_);
         finish(End::crowded);
         return;

@@ -68,6 +68,15 @@ TEST_F(Recorder, SamplesEndAtMinuteBoundariesAndAtShutdown) {
     EXPECT_EQ(store.text, "00:25=15 00:50=25 01:00=10 01:03=3 stopped");
 }
 
+TEST_F(Recorder, SamplesOncePerMinuteWhileManyQueuesAreActive) {
+    start();
+    for (int i = 0; i < 1'000; ++i) {
+        traffic.add("tenant", std::to_string(i), {.push_messages = 25}, {});
+    }
+    run(85);
+    EXPECT_EQ(store.text, "00:25=25 01:00=35 01:25=25 ");
+}
+
 TEST_F(Recorder, SendsTheSamplesOfAnOutageAfterwards) {
     start();
     store.down = true;

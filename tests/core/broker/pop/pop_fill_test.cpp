@@ -118,6 +118,18 @@ TEST_F(PopFillTest, TheCallersDeadlineEndsTheWaitWithWhatThereIs) {
     EXPECT_THAT(answers_, ElementsAre("a took"));
 }
 
+TEST_F(PopFillTest, LongWaitsExpireTogetherAndNeverEarly) {
+    start(wanting(1, 1'010ms), "short");
+    start(wanting(1, 30'010ms), "a");
+    start(wanting(1, 30'090ms), "b");
+    pass(1'010ms);
+    EXPECT_EQ(answers_.size(), 1u);
+    pass(29'079ms);
+    EXPECT_EQ(answers_.size(), 1u);
+    pass(11ms);
+    EXPECT_EQ(answers_.size(), 3u);
+}
+
 TEST_F(PopFillTest, OnlyPopsThatWaitForSeveralMessagesDo) {
     arrive(1);
     auto at_once = request();
