@@ -18,7 +18,7 @@
 --                       watermark row   hashtextextended(queue id/group, 44)
 --                       discovery       hashtextextended(tenant/namespace/task/group, 45)
 --   2. queues           (tenant_id, name)
---   3. log_partitions   (id)
+--   3. log_partitions   (id), then log_partition_keys
 --   4. log_consumers    (partition_id, consumer_group)
 --   5. leaves           log_segments, log_txns, log_dlq, consumer_groups_metadata,
 --                       consumer_watermarks, hotlist_repairs, retention_history, system_state
@@ -98,6 +98,20 @@ CREATE TABLE IF NOT EXISTS queen.queues (
 );
 
 -- @
+-- The unique constraints of log_partitions, and the target of foreign keys to a partition. Triggers
+-- maintain it (003_partition_keys.sql), and its rows never change.
+--
+-- Every push updates log_partitions. When an update moves a row to another page, a unique index
+-- reads all versions of that row, and an open snapshot such as pg_dump's keeps all of them. With
+-- unique indexes on log_partitions, pushes would slow down for as long as the snapshot stays open.
+CREATE TABLE IF NOT EXISTS queen.log_partition_keys (
+    id       uuid PRIMARY KEY,
+    queue_id uuid NOT NULL,
+    name     text COLLATE "C" NOT NULL,
+    UNIQUE (queue_id, name)
+) WITH (vacuum_truncate = false);
+
+-- @
 -- One row a partition: the allocator of offsets. Its row lock orders the pushes of the partition,
 -- so offset order, commit order and created_at order are one (ORD-1).
 -- Invariants: log_start is the base of the first segment, or last_offset + 1 when there is none;
@@ -109,7 +123,7 @@ CREATE TABLE IF NOT EXISTS queen.queues (
 -- are indexed (006), so a push writes them only when the partition was empty. txns_start is never
 -- above log_start: the hashes of a message live at least as long as the message (RT-7).
 CREATE TABLE IF NOT EXISTS queen.log_partitions (
-    id            uuid PRIMARY KEY DEFAULT gen_random_uuid(),
+    id            uuid NOT NULL DEFAULT gen_random_uuid(),
     queue_id      uuid NOT NULL REFERENCES queen.queues (id) ON DELETE CASCADE,
     name          text NOT NULL DEFAULT 'Default' CHECK (name <> ''),
     last_offset   bigint NOT NULL DEFAULT -1,
@@ -121,8 +135,7 @@ CREATE TABLE IF NOT EXISTS queen.log_partitions (
     last_write_at timestamptz NOT NULL DEFAULT now(),
     created_at    timestamptz NOT NULL DEFAULT now(),
     oldest_live_at timestamptz,
-    oldest_txn_at timestamptz,
-    UNIQUE (queue_id, name)
+    oldest_txn_at timestamptz
 );
 
 -- @
@@ -187,7 +200,7 @@ CREATE TABLE IF NOT EXISTS queen.log_txns (
 -- lease: it keeps the partition from the group until a retry delay is over. lease_conflated: the
 -- lease covers its whole span though only the newest message was delivered (CF-2).
 CREATE TABLE IF NOT EXISTS queen.log_consumers (
-    partition_id         uuid NOT NULL REFERENCES queen.log_partitions (id) ON DELETE CASCADE,
+    partition_id         uuid NOT NULL REFERENCES queen.log_partition_keys (id) ON DELETE CASCADE,
     consumer_group       text NOT NULL DEFAULT '__QUEUE_MODE__',
     committed            bigint NOT NULL DEFAULT -1,
     batch_end            bigint,
@@ -435,6 +448,20 @@ BEGIN
 END $$;
 
 -- @
+-- A table without a primary key needs this. Otherwise its updates and deletes fail as soon as a
+-- publication includes it, as one that is created FOR ALL TABLES does.
+CREATE OR REPLACE FUNCTION queen._replicate_without_key(p_table regclass) RETURNS void
+LANGUAGE plpgsql AS $$
+BEGIN
+    IF (SELECT c.relreplident <> 'f' FROM pg_class c WHERE c.oid = p_table) THEN
+        EXECUTE format('ALTER TABLE %s REPLICA IDENTITY FULL', p_table);
+    END IF;
+END $$;
+
+-- @
+SELECT queen._replicate_without_key('queen.log_leases');
+
+-- @
 -- The broker has compressed blobs already and hashes do not compress: trying again costs each push
 -- CPU, and a compressed value cannot be sliced. The ALTER takes an exclusive lock, so only once.
 DO $$
@@ -544,3 +571,6 @@ CREATE OR REPLACE FUNCTION queen._queue_lock(p_tenant uuid, p_name text) RETURNS
 LANGUAGE sql IMMUTABLE PARALLEL SAFE AS $$
     SELECT hashtextextended(p_tenant::text || '/' || p_name, 41)
 $$;
+
+-- @
+SELECT queen._keep_only(ARRAY['_replicate_without_key(regclass)']);

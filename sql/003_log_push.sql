@@ -73,7 +73,7 @@ BEGIN
                   WHERE q.tenant_id = w.tenant AND q.name = w.queue LIMIT 1) q
     WHERE w.id IS NULL
     ORDER BY q.id, w.part
-    ON CONFLICT (queue_id, name) DO NOTHING;
+    ON CONFLICT DO NOTHING;  -- needed only during an upgrade, until the insert_key trigger exists
 END $$;
 
 -- @

@@ -329,15 +329,15 @@ CREATE OR REPLACE FUNCTION queen.log_partition_has_pending_v1(
     p_queue text, p_partition text, p_group text,
     p_tenant uuid DEFAULT '00000000-0000-0000-0000-000000000001')
 RETURNS boolean
-LANGUAGE sql VOLATILE AS $$
+LANGUAGE sql VOLATILE SET enable_sort = off SET enable_seqscan = off AS $$
     SELECT coalesce((
-        SELECT c.partition_id IS NULL
+        SELECT c.tid IS NULL
             OR (p.last_offset > greatest(c.committed, p.log_start - 1)
                 AND (c.worker_id IS NULL OR c.lease_expires_at IS NULL
                      OR c.lease_expires_at < queen._clock()))
         FROM queen.queues q
-        JOIN queen.log_partitions p ON p.queue_id = q.id AND p.name = p_partition
-        LEFT JOIN queen.log_consumers c ON c.partition_id = p.id AND c.consumer_group = p_group
+        CROSS JOIN LATERAL queen._partition_by_name(q.id, p_partition) p
+        LEFT JOIN LATERAL queen._cursor(p.id, p_group) c ON true
         WHERE q.tenant_id = p_tenant AND q.name = p_queue), true)
 $$;
 

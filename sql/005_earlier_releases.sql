@@ -141,7 +141,8 @@ DECLARE
     v_left  bigint := p_bytes;
 BEGIN
     SELECT queen._clock() - make_interval(secs => q.dedup_window_seconds) INTO v_start
-    FROM queen.log_partitions p JOIN queen.queues q ON q.id = p.queue_id
+    FROM queen.log_partitions p,
+         LATERAL (SELECT * FROM queen.queues q WHERE q.id = p.queue_id LIMIT 1) q
     WHERE p.id = p_pid;
     IF NOT FOUND THEN
         RETURN;
@@ -199,8 +200,8 @@ DECLARE
     v_skipped bigint := 0;
 BEGIN
     SELECT q.tenant_id, q.name AS queue, p.name AS part INTO v_part
-    FROM queen.log_partitions p
-    JOIN queen.queues q ON q.id = p.queue_id
+    FROM queen.log_partitions p,
+         LATERAL (SELECT * FROM queen.queues q WHERE q.id = p.queue_id LIMIT 1) q
     WHERE p.id = p_pid;
     IF v_part.tenant_id <> p_tenant THEN
         RETURN jsonb_build_object('ok', false, 'acked', 0,
@@ -289,7 +290,7 @@ RETURNS jsonb
 LANGUAGE plpgsql AS $$
 DECLARE
     v_pid uuid := (SELECT p.id FROM queen.queues q
-                   JOIN queen.log_partitions p ON p.queue_id = q.id AND p.name = p_partition
+                   CROSS JOIN LATERAL queen._partition_by_name(q.id, p_partition) p
                    WHERE q.tenant_id = p_tenant AND q.name = p_queue);
 BEGIN
     IF v_pid IS NULL THEN

@@ -246,8 +246,8 @@ BEGIN
            p.log_start, q.retry_limit, q.retry_delay,
            q.dead_letter_queue OR q.dlq_after_max_retries AS dead_letters
     INTO v_part
-    FROM queen.log_partitions p
-    JOIN queen.queues q ON q.id = p.queue_id
+    FROM queen.log_partitions p,
+         LATERAL (SELECT * FROM queen.queues q WHERE q.id = p.queue_id LIMIT 1) q
     WHERE p.id = p_pid;
     IF NOT FOUND THEN
         RETURN v_result || jsonb_build_object('error', 'partition not found');

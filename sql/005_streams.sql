@@ -24,7 +24,7 @@ CREATE TABLE IF NOT EXISTS queen.stream_queries (
 -- There is no index on query_id: only a reset needs one, and a plan made while the table is empty
 -- could prefer it to the primary key.
 CREATE TABLE IF NOT EXISTS queen.stream_state (
-    partition_id uuid NOT NULL REFERENCES queen.log_partitions (id) ON DELETE CASCADE,
+    partition_id uuid NOT NULL REFERENCES queen.log_partition_keys (id) ON DELETE CASCADE,
     query_id     uuid NOT NULL REFERENCES queen.stream_queries (id) ON DELETE CASCADE,
     key          text COLLATE "C" NOT NULL,
     value        json NOT NULL,

@@ -534,6 +534,9 @@ BEGIN
                         WHERE p.id = ANY (v_pids) AND (p.queue_id = ANY (v_qids)) IS TRUE
                         ORDER BY p.id
                         FOR UPDATE SKIP LOCKED);
+        -- A transaction that is inserting stream state has locked only the key.
+        v_pids := ARRAY(SELECT k.id FROM queen.log_partition_keys k WHERE k.id = ANY (v_pids)
+                        FOR UPDATE SKIP LOCKED);
         PERFORM 1 FROM queen.log_consumers c WHERE c.partition_id = ANY (v_pids)
         ORDER BY c.partition_id, c.consumer_group FOR UPDATE;
         v_pids := ARRAY(SELECT u.pid FROM unnest(v_pids) AS u (pid)

@@ -75,8 +75,7 @@ $$;
 -- equally good; the range and the order leave only the one on the name.
 CREATE OR REPLACE FUNCTION queen._partition_id(p_qid uuid, p_name text) RETURNS uuid
 LANGUAGE sql STABLE STRICT SET enable_sort = off AS $$
-    SELECT p.id FROM queen.log_partitions p
-    WHERE p.queue_id = p_qid AND p.name BETWEEN p_name AND p_name ORDER BY p.name LIMIT 1
+    SELECT p.id FROM queen._partition_by_name(p_qid, p_name) p
 $$;
 
 -- @

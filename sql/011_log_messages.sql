@@ -141,7 +141,8 @@ LANGUAGE sql STABLE AS $$
                               ORDER BY g.name), '[]')
                    FROM queen._message_groups(q.id, p.id, p.log_start, p.last_offset, p.newest_at,
                                               p_now) g))
-    FROM queen.log_partitions p JOIN queen.queues q ON q.id = p.queue_id
+    FROM queen.log_partitions p,
+         LATERAL (SELECT * FROM queen.queues q WHERE q.id = p.queue_id LIMIT 1) q
     WHERE p.id = p_pid
 $$;
 

@@ -31,7 +31,7 @@ void create_groups(const std::string& conninfo, const std::deque<Group>& groups)
 
 void create_partitions(const std::string& conninfo, const Workload& workload) {
     test::SqlSession sql(conninfo);
-    sql.script("SET session_replication_role = replica"); // skips the foreign key checks
+    sql.script("SET session_replication_role = replica"); // skips triggers and foreign key checks
     // The old partitions come first, then the active ones, then the recent ones. Ids, names and
     // times all ascend in that order, so PostgreSQL can append to the indexes without searching.
     // The recent ones get a time in the future, to stay recent however long the case runs.
@@ -49,6 +49,7 @@ void create_partitions(const std::string& conninfo, const Workload& workload) {
              (SELECT i, to_hex((1::bigint << 44) + i) AS key FROM generate_series(0, $3 - 1) i) s)sql",
               {inactive - recent, workload.partitions - recent, workload.partitions});
     sql.script(R"sql(
+        INSERT INTO queen.log_partition_keys SELECT id, queue_id, name FROM queen.log_partitions;
         INSERT INTO queen.log_consumers (partition_id, consumer_group)
         SELECT p.id, g.consumer_group
         FROM queen.log_partitions p JOIN queen.consumer_groups_metadata g USING (queue_id);
@@ -56,7 +57,8 @@ void create_partitions(const std::string& conninfo, const Workload& workload) {
     // Autovacuum would otherwise do this during the measurement. The pending insert counts are
     // flushed first, or they would trigger it again.
     sql.query("SELECT pg_stat_force_next_flush()");
-    sql.script("VACUUM ANALYZE queen.log_partitions, queen.log_consumers");
+    sql.script(
+        "VACUUM ANALYZE queen.log_partitions, queen.log_partition_keys, queen.log_consumers");
 }
 
 } // namespace queen::bench::ab

@@ -18,8 +18,7 @@ constexpr std::int64_t kAppendWidth = 32, kClaimWidth = 16;
 constexpr const char* kCopyTables = R"(
     CREATE TABLE partitions (LIKE queen.log_partitions INCLUDING ALL) WITH (fillfactor = 70);
     CREATE TABLE consumers (LIKE queen.log_consumers INCLUDING ALL) WITH (fillfactor = 50);
-    CREATE TABLE segments (LIKE queen.log_segments INCLUDING ALL,
-                           FOREIGN KEY (partition_id) REFERENCES partitions (id));
+    CREATE TABLE segments (LIKE queen.log_segments INCLUDING ALL);
     CREATE TABLE txns (LIKE queen.log_txns INCLUDING ALL);
     INSERT INTO partitions (queue_id, name) SELECT gen_random_uuid(), generate_series(1, 1024);
     INSERT INTO consumers (partition_id) SELECT id FROM partitions)";

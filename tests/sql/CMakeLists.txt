@@ -29,6 +29,7 @@ queen_test(sql_test WHOLE LABELS sql TIMEOUT 1500
     large_queue_stats_test.cpp
     messages_plan_test.cpp
     messages_property_test.cpp
+    partition_keys_test.cpp
     pop_test.cpp
     pop_plan_test.cpp
     pop_property_test.cpp

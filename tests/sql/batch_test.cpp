@@ -193,7 +193,7 @@ TEST_F(Batch, ExtendingALeaseDoesNotReadOtherCursorsAndEndedLeasesArePurged) {
     EXPECT_EQ(sql.integer("select count(*) from queen.log_leases"), 0);
 }
 
-TEST_F(Batch, LookupsDoNotVisitTheRowVersionsThatAnOpenSnapshotKeeps) {
+TEST_F(Batch, LookupsAndUpdatesDoNotVisitTheRowVersionsThatAnOpenSnapshotKeeps) {
     append({"p"});
     pop({});
     SqlSession dump = connect();
@@ -203,6 +203,10 @@ TEST_F(Batch, LookupsDoNotVisitTheRowVersionsThatAnOpenSnapshotKeeps) {
     EXPECT_LT(pages("select * from queen.queues q, queen._partition_by_name(q.id, 'p') p, "
                     "queen._cursor(p.id, 'g') c, queen._partition_names(p.id) n"),
               16);
+    // Changing an indexed column makes the update insert into every index.
+    EXPECT_LT(pages("update queen.log_partitions set last_write_at = 'epoch' where ctid = '" +
+                    sql.one("select ctid from queen.log_partitions") + "'"),
+              40);
 }
 
 TEST_F(Batch, PartitionsThatAreNotDueDoNotHideOneThatIs) {

@@ -19,10 +19,8 @@ CREATE PROCEDURE grow(n integer) LANGUAGE sql AS $$
           UNION ALL SELECT 'wide', 'p' || generate_series(1, n), 1
           UNION ALL SELECT 'unused', 'p' || generate_series(1, n), 0
           UNION ALL VALUES ('shared', 'p1', 1), ('deep', 'p1', n)) t (q, p, size),
-         LATERAL (SELECT CASE WHEN size > 0 THEN queen._clock() - interval '10 min' END) a (at)
-    ON CONFLICT (id) DO UPDATE
-    SET last_offset = excluded.last_offset, segment_count = excluded.segment_count
-    WHERE excluded.segment_count > 1;
+         LATERAL (SELECT CASE WHEN size > 0 THEN queen._clock() - interval '10 min' END) a (at);
+    UPDATE queen.log_partitions SET last_offset = n - 1, segment_count = n WHERE id = id('deep/p1');
 
     INSERT INTO queen.log_segments (partition_id, base_offset, end_offset, created_at, blob)
     SELECT id, i, i, newest_at, 'x' FROM queen.log_partitions, generate_series(0, last_offset) i
@@ -100,6 +98,10 @@ CREATE VIEW operations (linear, call) AS VALUES
     (true,  $$log_delete_consumer_group_v1('g')$$),
     (false, $$log_delete_consumer_group_v1('g', true, tenant(), 'q1')$$),
     (true,  $$log_hotlist_repairs_v1()$$),
+    (false, $$log_ack_by_hash_v1(id('q1/p1'), 'g', '', ARRAY[uuid_send(id('m0'))], '{completed}')$$),
+    (false, $$log_partition_has_pending_v1('wide', 'p2', 'g')$$),
+    (false, $$log_pop_v1('wide', 'p2', 'new', 1, 60, 'w', false)$$),
+    (false, $$log_push_one_v1('wide', 'new', 1, uuid_send(id('x')), -1, 'x')$$),
     (false, $$log_hotlist_reseed_v1('wide', 'g', null, 10)$$),
 
     (true,  $$log_messages_v1(tenant(), null, null, null, null, 'pending', null, null, null, null, null, 20)$$),

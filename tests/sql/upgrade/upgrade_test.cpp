@@ -57,7 +57,8 @@ std::string schema(SqlSession& session) {
         "union all select concat_ws(' ', 'constraint', k.conrelid::regclass, k.conname, "
         "pg_get_constraintdef(k.oid)) from pg_constraint k where k.connamespace = "
         "'queen'::regnamespace "
-        "union all select concat_ws(' ', 'options', c.relname, (select string_agg(o, ',' order by "
+        "union all select concat_ws(' ', 'options', c.relname, c.relreplident, (select "
+        "string_agg(o, ',' order by "
         "o) from unnest(c.reloptions) o), (select string_agg(o, ',' order by o) from pg_class t, "
         "unnest(t.reloptions) o where t.oid = c.reltoastrelid)) from pg_class c where "
         "c.relnamespace = 'queen'::regnamespace and c.relkind = 'r' "
@@ -455,6 +456,57 @@ TEST_F(UpgradeFromSchema2, OldBrokersGetTheSameResultsAfterEveryStatement) {
     }
     auto reconnected = old_broker();
     EXPECT_EQ(replay(reconnected), expected);
+}
+
+class UpgradeFromSchema3 : public RestoredDump {
+protected:
+    UpgradeFromSchema3() : RestoredDump("release_3.sql") {}
+};
+
+TEST_F(UpgradeFromSchema3, StoredDataSurvives) {
+    TempDirectory folder;
+    BrokerProcess broker(
+        {.config = "database: {url: \"" + server().conninfo(database) + "\", sessions: 4}\n",
+         .data_directory = folder.path()});
+    EXPECT_EQ(schema(sql), fresh_schema());
+    EXPECT_EQ(sql.query("select name from queen.log_partition_keys order by 1").column(0),
+              "Zürich a");
+    Api api(broker.port());
+    EXPECT_THAT(column(api.push_ids("orders", "a", {"a3"}), "status"), ElementsAre("queued"));
+    EXPECT_THAT(api.pop("orders", "partitions=5&batch=9&consumerGroup=totals").ids(),
+                UnorderedElementsAre("a2", "a3", "z1"));
+    EXPECT_THAT(api.http.get("/api/v1/kv/orders/17").body, HasSubstr("paid"));
+    EXPECT_EQ(sql.one("select value from queen.stream_state"), R"({"sum": 7})");
+
+    sql.query("select queen.delete_queue_v1($1, 'orders')", {kTenant});
+    EXPECT_EQ(sql.integer("select count(*) from queen.stream_state"), 0);
+}
+
+TEST_F(UpgradeFromSchema3, ASeparateRuntimeRoleCanStillCreatePartitions) {
+    sql.script("create role runtime; grant usage on schema queen to runtime; "
+               "grant all on all tables in schema queen to runtime");
+    ASSERT_TRUE(store::Installer(server().conninfo(database)).run());
+    sql.script("set role runtime");
+    EXPECT_EQ(
+        sql.one("select queen.log_push_one_v1('q', 'p', 1, $1, -1, 'x') ->> 'status'", {hash("a")}),
+        "queued");
+}
+
+// An ack locks log_consumers and then log_partitions, the opposite order to the upgrade's.
+TEST_F(UpgradeFromSchema3, TheUpgradeDoesNotDeadlockWithAnAck) {
+    SqlSession ack(server().conninfo(database));
+    ack.script("set deadlock_timeout = '1h'; begin; select from queen.log_consumers");
+    sql.script("alter database " + database + " set deadlock_timeout = '1h'");
+    auto upgrade = std::async(std::launch::async, [this] {
+        return store::Installer(server().conninfo(database),
+                                {.lock_timeout = std::chrono::hours(1)})
+            .run();
+    });
+    sql.wait_for("exists (select from pg_locks where not granted and relation = "
+                 "'queen.log_consumers'::regclass)");
+    ack.script("select from queen.log_partitions; commit");
+    EXPECT_TRUE(upgrade.get());
+    EXPECT_EQ(schema(sql), fresh_schema());
 }
 
 } // namespace
