@@ -12,7 +12,10 @@ public:
 private:
     void run(bool again) override {
         choose_size({}, false);
-        if (again && context_.options.pending_gate) {
+        queues_ = std::exchange(state_->unpolled_queues, {});
+        if (!queues_.empty()) {
+            poll_next_queue();
+        } else if (again && context_.options.pending_gate) {
             if_pending([this] { list_queues(); });
         } else {
             list_queues();
@@ -60,6 +63,8 @@ private:
         if (outcome.error) {
             fail(*outcome.error);
         } else if (outcome.hold_until || outcome.over) {
+            queues_.push_back(part.request.queue);
+            state_->unpolled_queues = std::move(queues_);
             state_->batch.paused = outcome.over && state_->batch.partitions.empty();
             end(std::move(outcome));
         } else {

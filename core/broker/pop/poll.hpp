@@ -42,7 +42,8 @@ struct PopState {
     const SteadyTime deadline;               ///< of a waiting pop
     const std::shared_ptr<GroupWatch> watch; ///< of a wildcard pop, unless the guard is off
     std::int64_t max_bytes = context.options.max_bytes;
-    std::optional<SteadyTime> loading_until; ///< when to stop waiting for a source that is loading
+    std::optional<SteadyTime> loading_until;  ///< when to stop waiting for a source that is loading
+    std::vector<std::string> unpolled_queues; ///< of a discovery pop that waits for such a source
     FillWait fill;
     PopBatch batch;
     bool conflation_known = false; ///< a claim has set the conflation flags of `batch`

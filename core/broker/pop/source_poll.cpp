@@ -42,12 +42,13 @@ private:
     /// The group's cursors must exist before the source reads its backlog.
     void register_group() {
         context_.activity->pop.first_contacts.add();
+        source_is_new_ = true;
         choose_size({}, conflates_);
         auto args = claim_args();
         args.scan = PopArgs::Scan::queues;
         context_.store.pop_wildcard(store_deadline(), std::move(args),
                                     on_claim([this](PopResult& result) {
-                                        record(result);
+                                        record(result, plugin::Pick::scan);
                                         known_pending_ = !result.pending_queues.empty();
                                         if (known_pending_) {
                                             serve();
@@ -59,7 +60,9 @@ private:
 
     void serve() {
         const auto ready = source_->peek(scope());
-        const bool idle = ready.state == ReadyState::nothing;
+        const bool idle = ready.state == ReadyState::nothing ||
+                          (state_->watch && state_->watch->source_found_nothing());
+        source_is_new_ |= ready.state == ReadyState::cold;
         choose_size(ready, conflates_);
         auto overdue =
             state_->watch && overdue_round_++ < kMaxRounds
@@ -74,7 +77,7 @@ private:
 
     void claim_overdue(std::vector<std::string> partitions, bool source_idle) {
         auto done = on_claim([this, source_idle](PopResult& result) {
-            record(result);
+            record(result, plugin::Pick::names);
             if (result.partitions.empty()) {
                 serve();
                 return;
@@ -99,7 +102,6 @@ private:
             if (known_pending_ || state_->fill.waits()) { // or an earlier poll found messages
                 select_when_full(0);
             } else {
-                probed_ = true;
                 serving_->count_probe();
                 if_pending([this] { select_when_full(0); });
             }
@@ -141,6 +143,7 @@ private:
             wait_for_source();
         } else if (selection_->pick() == plugin::Pick::none || selection_->names().empty()) {
             selection_.reset();
+            note_selection(false);
             source_exhausted(source_->peek(scope()));
         } else {
             auto args = claim_args(source_waited_for_window());
@@ -163,14 +166,15 @@ private:
     }
 
     void claimed(PopResult& result) {
-        record(result);
-        if (!result.partitions.empty() && known_pending_ && !reached_a_limit(result)) {
+        record(result, plugin::Pick::names);
+        if (!result.partitions.empty() && known_pending_ && source_is_new_ &&
+            !reached_a_limit(result)) {
             fill_by_scan(result);
         } else if (!result.partitions.empty()) {
             deliver(result, more_is_ready(true));
         } else if (++round_ < kMaxRounds) {
             select();
-        } else if (request_.wait) {
+        } else if (request_.wait && !source_distrusted()) {
             end_empty();
         } else {
             source_exhausted(source_->peek(scope()));
@@ -200,7 +204,7 @@ private:
 
     void scanned(PopResult& result) {
         const bool source_asked = selection_.has_value();
-        record(result);
+        record(result, plugin::Pick::scan);
         if (result.partitions.empty()) {
             end_empty();
             return;
@@ -216,10 +220,10 @@ private:
     void source_exhausted(const plugin::Readiness& ready) {
         if (known_pending_) {
             scan();
-        } else if (state_->watch && state_->watch->source_distrusted()) {
+        } else if (source_distrusted()) {
             serving_->count_probe();
             if_pending([this] { scan(); });
-        } else if (!request_.wait && !probed_ &&
+        } else if (!request_.wait &&
                    context_.probe.due(pending_query(request_), context_.options.probe_interval)) {
             serving_->count_probe();
             if_pending([this] { scan(PopArgs::Scan::recent); }, /*recent_only=*/true);
@@ -235,10 +239,10 @@ private:
     }
 
     /// Reports the verdicts to the source, and notes whether the group is registered.
-    void record(const PopResult& result) {
-        serving_->count_claim(selection_ ? selection_->pick() : plugin::Pick::scan, result,
-                              context_.clock.now() - claimed_at_);
+    void record(const PopResult& result, plugin::Pick pick) {
+        serving_->count_claim(pick, result, context_.clock.now() - claimed_at_);
         if (selection_) {
+            note_selection(!result.partitions.empty() || round_ + 1 < kMaxRounds);
             selection_->settle(result, request_.auto_ack, claimed_at_);
             selection_.reset();
         }
@@ -249,6 +253,15 @@ private:
             context_.seeded.forget(state_->key, request_.group);
         }
     }
+
+    /// @param useful false once a poll gives up on the source
+    void note_selection(bool useful) const {
+        if (state_->watch) {
+            state_->watch->note_selection(useful);
+        }
+    }
+
+    bool source_distrusted() const { return state_->watch && state_->watch->source_distrusted(); }
 
     /// @param guess the result if the source does not know
     bool more_is_ready(bool guess) const {
@@ -283,7 +296,7 @@ private:
     std::uint32_t round_ = 0;
     std::uint32_t overdue_round_ = 0;
     bool conflates_ = false;
-    bool probed_ = false;
+    bool source_is_new_ = false; ///< to the group
     bool known_pending_; ///< the database has just found messages, whatever the source reports
 };
 

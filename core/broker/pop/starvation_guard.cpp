@@ -63,7 +63,7 @@ bool GroupWatch::record(AuditPage page) {
 StarvationGuard::StarvationGuard(Store& store, Parking& parking, Ticker& ticker, const Clock& clock,
                                  Nanoseconds limit, Warn warn)
     : store_(store), parking_(parking), ticker_(ticker), clock_(clock), interval_(limit / 2),
-      warn_(std::move(warn)) {}
+      warn_(std::move(warn)), groups_per_statement_(kGroupsPerStatement) {}
 
 std::shared_ptr<GroupWatch> StarvationGuard::watch(const std::string& tenant,
                                                    const std::string& queue,
@@ -105,6 +105,9 @@ void StarvationGuard::begin_audit() {
             polling.push_back(watch);
         }
     }
+    if (!std::exchange(failed_, false)) {
+        groups_per_statement_ = std::min(groups_per_statement_ + 1, kGroupsPerStatement);
+    }
     audit(std::move(polling));
 }
 
@@ -114,7 +117,7 @@ void StarvationGuard::audit(Watches remaining) {
         schedule();
         return;
     }
-    auto batch = take_last(remaining, kGroupsPerStatement);
+    auto batch = take_last(remaining, groups_per_statement_);
     std::vector<AuditQuery> queries;
     for (const auto& watch : batch) {
         queries.push_back(watch->query_);
@@ -122,7 +125,9 @@ void StarvationGuard::audit(Watches remaining) {
     store_.audit(clock_.now() + kStoreWait, std::move(queries),
                  [this, batch = std::move(batch),
                   remaining = std::move(remaining)](Result<std::vector<AuditPage>> pages) mutable {
-                     // After an error, the next audit compares with the last successful one.
+                     if (!pages) {
+                         audit_failed(pages.error());
+                     }
                      for (std::size_t i = 0; pages && i < batch.size(); ++i) {
                          const auto& query = batch[i]->query_;
                          if (batch[i]->record(std::move(pages->at(i)))) {
@@ -132,6 +137,19 @@ void StarvationGuard::audit(Watches remaining) {
                      }
                      audit(std::move(remaining));
                  });
+}
+
+/// The next audit compares with the last successful one.
+void StarvationGuard::audit_failed(const Error& error) {
+    if (std::exchange(failed_, true)) {
+        return;
+    }
+    if (error.code == Errc::timeout) { // the groups may all belong to large queues
+        groups_per_statement_ = std::max<std::size_t>(groups_per_statement_ / 4, 1);
+    }
+    if (warn_ && error.code != Errc::shutting_down) {
+        warn_("the check for starved partitions failed reason=" + json::quoted(error.message));
+    }
 }
 
 void StarvationGuard::served(GroupWatch& watch, const std::string& source, std::size_t partitions,
@@ -149,7 +167,7 @@ void StarvationGuard::served(GroupWatch& watch, const std::string& source, std::
         record.next_warning = clock_.now() + interval_;
     }
     warn_(std::string("the broker served a partition that its candidate source had not offered: ") +
-          (source_idle ? "the source reported nothing pending"
+          (source_idle ? "the source found nothing pending"
                        : "consumers are behind, or the source skips the partition") +
           " plugin=" + json::quoted(source) + " queue=" + json::quoted(watch.query_.queue) +
           " group=" + json::quoted(watch.query_.group));

@@ -31,6 +31,11 @@ public:
     /// Whether the source has recently reported nothing while a partition was overdue. Pops then
     /// check its reports against the database.
     bool source_distrusted() const noexcept { return distrusted_audits_.load() > 0; }
+    /// A source that gave the latest poll nothing counts as idle, whatever it reports.
+    void note_selection(bool useful) noexcept {
+        found_nothing_.store(!useful, std::memory_order_relaxed);
+    }
+    bool source_found_nothing() const noexcept { return found_nothing_.load(); }
 
 private:
     friend class StarvationGuard;
@@ -44,6 +49,7 @@ private:
 
     bool polled_ = true; ///< since the previous audit; guarded by StarvationGuard::mutex_
     std::atomic<int> distrusted_audits_{0};
+    std::atomic<bool> found_nothing_{false};
 
     std::mutex mutex_;
     std::vector<std::string> overdue_; ///< the longest wait last
@@ -79,6 +85,7 @@ private:
     void schedule(); // Requires mutex_.
     void begin_audit();
     void audit(Watches remaining);
+    void audit_failed(const Error& error);
 
     Store& store_;
     Parking& parking_;
@@ -86,6 +93,10 @@ private:
     const Clock& clock_;
     const Nanoseconds interval_;
     const Warn warn_;
+
+    // Only one audit runs at a time, so these need no lock.
+    std::size_t groups_per_statement_;
+    bool failed_ = false; ///< a statement of the current audit
 
     mutable std::mutex mutex_;
     std::unordered_map<std::string, std::shared_ptr<GroupWatch>> watches_;

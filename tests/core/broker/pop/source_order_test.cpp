@@ -158,6 +158,69 @@ TEST_F(SourceOrderTest, AWaitingPopGetsWhatASilentSourceHides) {
         << "the rest of the backlog does not wait for an audit";
 }
 
+TEST_F(SourceOrderTest, ABacklogDrainsBehindASourceThatReportsWorkButOffersNone) {
+    pending_.clear();
+    source_->offers = [](std::uint32_t) { return Names{}; };
+    using enum plugin::ReadyState;
+    for (const auto state : {ready, cold, ask_store}) {
+        source_->readiness.state = state;
+        auto wanted = waiting();
+        wanted.group += std::to_string(static_cast<int>(state));
+        delivered_.clear();
+        page_.claimable = {{"hidden", 1}};
+        pop(wanted);
+        pass(61s);
+        pop(wanted);
+        EXPECT_THAT(delivered_, ElementsAre("/hidden", "/scanned")) << wanted.group;
+    }
+}
+
+TEST_F(SourceOrderTest, AnAuditThatTimesOutIsLoggedAndRepeatedInSmallerStatements) {
+    pending_.clear();
+    page_.claimable = {{"hidden", 1}};
+    store_.on_audit = [this](const std::vector<AuditQuery>& queries, const auto& done) {
+        if (queries.size() > 20) {
+            done(fail(Errc::timeout, "too slow"));
+        } else {
+            done(std::vector(queries.size(), page_));
+        }
+    };
+    for (int group = 0; group < 64; ++group) {
+        auto wanted = waiting();
+        wanted.group = std::to_string(group);
+        pop(wanted);
+    }
+    pass(31s);
+    EXPECT_THAT(warnings_, ElementsAre(HasSubstr("too slow")));
+    pass(60s);
+    EXPECT_EQ(delivered_.size(), 64U);
+}
+
+TEST_F(SourceOrderTest, ANamespacePopReturnsToTheQueueThatWasLoading) {
+    source_->readiness.state = plugin::ReadyState::cold;
+    source_->loading = true;
+    discover(10, 1);
+    pending_ = {"listed again"};
+    source_->loading = false;
+    offer("best");
+    pass(1s);
+    EXPECT_THAT(delivered_, ElementsAre("q/best"));
+}
+
+TEST_F(SourceOrderTest, ANamespacePopFillsItsBatchByAScanOnlyIfTheSourceIsCold) {
+    offer("best");
+    store_.on_pop_list = [](const auto&, const Names& names, const auto& done) {
+        auto result = two_messages_from(names.front());
+        result.partitions.front().drained = true;
+        done(result);
+    };
+    discover(10, 10);
+    EXPECT_THAT(delivered_, ElementsAre("q/best"));
+    source_->readiness.state = plugin::ReadyState::cold;
+    discover(10, 10);
+    EXPECT_THAT(delivered_, ElementsAre("q/best", "q/best", "q/scanned"));
+}
+
 TEST_F(SourceOrderTest, OverduePartitionsAlternateWithThoseOfABusySource) {
     offer("busy");
     for (const std::int64_t progress : {10, 11}) {
