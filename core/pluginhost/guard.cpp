@@ -141,8 +141,11 @@ void Guard::measured(Call call, Nanoseconds spent, std::optional<Nanoseconds> us
     const auto thousands =
         static_cast<std::int64_t>((std::max<std::size_t>(things, 1) + 999) / 1000);
     const bool waited = spent > limits_.wait_budget * thousands;
-    if (spent <= limits_.budget * thousands ||
-        (used && *used <= limits_.budget * thousands && !waited)) {
+    // The work of these calls grows with the source's groups and partitions, which the host does
+    // not know.
+    const bool unbounded = call == Call::mark || call == Call::forget;
+    const Nanoseconds budget = (unbounded ? limits_.wait_budget : limits_.budget) * thousands;
+    if (spent <= budget || (used && *used <= budget && !waited)) {
         if (streak.load(std::memory_order_relaxed) != 0) {
             streak.store(0, std::memory_order_relaxed);
         }

@@ -25,10 +25,15 @@ struct FileIdentity {
     friend auto operator<=>(const FileIdentity&, const FileIdentity&) = default;
 };
 
+struct MappedFile {
+    boost::dll::shared_library library;
+    timespec modified;
+};
+
 /// All that was ever mapped. Deliberately never destroyed: see the header.
 struct Mapped {
     std::mutex mutex;
-    std::map<FileIdentity, boost::dll::shared_library> libraries;
+    std::map<FileIdentity, MappedFile> libraries;
 };
 Mapped& mapped() {
     static auto* all = new Mapped;
@@ -57,7 +62,7 @@ std::string loader_text(std::string text, const std::string& by_descriptor,
 
 /// Maps the file behind the descriptor, or finds it mapped, and looks the entry up.
 Result<const void*> map_entry(const std::string& path, Descriptor& file,
-                              const FileIdentity& identity) {
+                              const FileIdentity& identity, const timespec& modified) {
     Mapped& all = mapped();
     const std::lock_guard lock(all.mutex);
     auto found = all.libraries.find(identity);
@@ -67,14 +72,20 @@ Result<const void*> map_entry(const std::string& path, Descriptor& file,
             boost::dll::shared_library library(boost::filesystem::path(by_descriptor),
                                                boost::dll::load_mode::rtld_now |
                                                    boost::dll::load_mode::rtld_local);
-            found = all.libraries.emplace(identity, std::move(library)).first;
+            found = all.libraries.emplace(identity, MappedFile{std::move(library), modified}).first;
             file.release();
         } catch (const std::exception& e) {
             return refuse(Errc::corrupt, path,
                           "cannot be loaded: " + loader_text(e.what(), by_descriptor, path));
         }
     }
-    boost::dll::shared_library& library = found->second;
+    auto& [library, mapped_version] = found->second;
+    // Writing into the file has destroyed the mapping, and the loader would not map it again.
+    if (mapped_version.tv_sec != modified.tv_sec || mapped_version.tv_nsec != modified.tv_nsec) {
+        return refuse(Errc::corrupt, path,
+                      "was overwritten after this broker opened it; replace it with a new file, "
+                      "using mv or install");
+    }
     if (!library.has(QUEEN_ENTRY_SYMBOL)) {
         return refuse(Errc::corrupt, path,
                       "has ABI metadata but does not export the symbol " QUEEN_ENTRY_SYMBOL);
@@ -138,7 +149,7 @@ Result<std::shared_ptr<const Library>> Library::open(const std::string& path,
                       std::string("cannot be read: ") + std::strerror(errno));
     }
     const FileIdentity identity{status.st_dev, status.st_ino};
-    const auto symbol = map_entry(path, file, identity);
+    const auto symbol = map_entry(path, file, identity, status.st_mtim);
     if (!symbol) {
         return fail(symbol.error());
     }

@@ -501,6 +501,17 @@ TEST_F(Refusal, APluginExportsTheEntryAndTheStampAlone) {
     EXPECT_EQ(exported_symbols(fixture_path("bad_throws")), "queen_plugin queen_plugin_stamp ");
 }
 
+TEST_F(Refusal, AFileThatWasModifiedAfterItWasMappedIsRejected) {
+    const TempFile copy(slurp(fixture_path("good")));
+    ASSERT_TRUE(Library::open(copy.path(), this_build()));
+    ASSERT_TRUE(Library::open(copy.path(), this_build()));
+    std::filesystem::last_write_time(copy.path(), std::filesystem::last_write_time(copy.path()) +
+                                                      std::chrono::seconds(1));
+    const auto modified = Library::open(copy.path(), this_build());
+    ASSERT_FALSE(modified);
+    EXPECT_THAT(modified.error().message, testing::HasSubstr("was overwritten"));
+}
+
 TEST_F(Refusal, StripKeepsTheStamp) {
     const TempFile copy(slurp(std::string(QUEEN_PLUGIN_DIR) + "/sqlscan.so"));
     ASSERT_EQ(std::system(("strip " + copy.path()).c_str()), 0);

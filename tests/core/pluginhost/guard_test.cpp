@@ -84,7 +84,7 @@ TEST_F(GuardTest, SlowCallsOfDifferentFunctionsDoNotAddUp) {
     for (int i = 0; i < 2; ++i) {
         spend(Call::peek, 2ms);
         spend(Call::take, 2ms);
-        spend(Call::mark, 2ms);
+        spend(Call::learn, 2ms);
     }
     EXPECT_FALSE(guard_.paused());
     spend(Call::take, 2ms);
@@ -187,6 +187,18 @@ TEST_F(BusyGuardTest, CallsThatCostTheProcessorTooMuchPauseThePlugin) {
     spend(1ms + 1ns, 2ms);
     EXPECT_TRUE(guard_.paused());
     EXPECT_EQ(guard_.counts()[Fault::slow_call], 3u);
+}
+
+TEST_F(BusyGuardTest, MarkAndForgetMayUseTheWholeElapsedTimeBudget) {
+    for (int i = 0; i < 3; ++i) {
+        spend(100ms, 100ms, Call::mark);
+        spend(100ms, 100ms, Call::forget);
+    }
+    EXPECT_FALSE(guard_.paused());
+    for (int i = 0; i < 3; ++i) {
+        spend(101ms, 101ms, Call::mark);
+    }
+    EXPECT_TRUE(guard_.paused());
 }
 
 TEST_F(BusyGuardTest, ACallThatIsClearedEndsTheRow) {
