@@ -144,24 +144,24 @@ void Guard::measured(Call call, Nanoseconds spent, std::optional<Nanoseconds> us
     // The work of these calls grows with the source's groups and partitions, which the host does
     // not know.
     const bool unbounded = call == Call::mark || call == Call::forget;
-    const Nanoseconds budget = (unbounded ? limits_.wait_budget : limits_.budget) * thousands;
+    const Nanoseconds budget =
+        (unbounded ? std::max(limits_.budget, limits_.wait_budget) : limits_.budget) * thousands;
     if (spent <= budget || (used && *used <= budget && !waited)) {
         if (streak.load(std::memory_order_relaxed) != 0) {
             streak.store(0, std::memory_order_relaxed);
         }
         return;
     }
-    count(Fault::slow_call, to_string(call));
-    if (call == Call::stats || call == Call::peers) {
-        return; // who looks at figures must not change how pops find their messages
-    }
-    if (services_.thread_time == nullptr || used || waited) {
-        slow(call, streak.fetch_add(1, std::memory_order_relaxed) + 1);
+    if (services_.thread_time != nullptr && !used && !waited) {
+        // A busy machine may have held the call up. The next call's CPU time is measured.
+        std::uint32_t none = 0;
+        streak.compare_exchange_strong(none, 1, std::memory_order_relaxed);
         return;
     }
-    // Slow by the clock alone, as all calls that a busy machine held up at once: a suspicion.
-    std::uint32_t none = 0;
-    streak.compare_exchange_strong(none, 1, std::memory_order_relaxed);
+    count(Fault::slow_call, to_string(call));
+    if (call != Call::stats && call != Call::peers) { // reading metrics must not pause a plugin
+        slow(call, streak.fetch_add(1, std::memory_order_relaxed) + 1);
+    }
 }
 
 void Guard::slow(Call call, std::uint32_t in_a_row) noexcept {

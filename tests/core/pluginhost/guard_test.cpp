@@ -166,7 +166,7 @@ TEST_F(BusyGuardTest, CallsThatTheMachineHeldUpPauseNobody) {
         spend(50ms, 10us);
     }
     EXPECT_FALSE(guard_.paused());
-    EXPECT_LE(guard_.counts()[Fault::slow_call], 50u) << "each other one is a suspicion";
+    EXPECT_EQ(guard_.counts()[Fault::slow_call], 0u);
 }
 
 TEST_F(BusyGuardTest, CallsThatAllWereHeldUpAtOncePauseNobody) {
@@ -186,7 +186,8 @@ TEST_F(BusyGuardTest, CallsThatCostTheProcessorTooMuchPauseThePlugin) {
     EXPECT_FALSE(guard_.paused());
     spend(1ms + 1ns, 2ms);
     EXPECT_TRUE(guard_.paused());
-    EXPECT_EQ(guard_.counts()[Fault::slow_call], 3u);
+    EXPECT_EQ(guard_.counts()[Fault::slow_call], 2u)
+        << "the first call's CPU time was not measured";
 }
 
 TEST_F(BusyGuardTest, MarkAndForgetMayUseTheWholeElapsedTimeBudget) {
