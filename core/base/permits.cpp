@@ -12,6 +12,8 @@ constexpr double kGrowBelow = 0.5;
 constexpr double kShrinkAbove = 1.0;
 /// Single batches vary a lot, so several must agree before the limit moves.
 constexpr double kStep = 0.125;
+/// A batch that ran alone says little about spare capacity.
+constexpr double kProbeStep = kStep / 8;
 /// From this size on, the fixed cost of a statement hardly matters.
 constexpr std::size_t kLargeBatch = 32;
 constexpr std::chrono::milliseconds kJustStarted{10};
@@ -19,16 +21,20 @@ constexpr std::chrono::seconds kBaselinePeriod{30};
 
 } // namespace
 
-Permits::Permits(const Clock& clock, std::size_t max_limit)
-    : clock_(clock), max_limit_(std::max(max_limit, kMinLimit)), stats_{.limit = kMinLimit},
+Permits::Permits(const Clock& clock, std::size_t max_limit, Overlap overlap)
+    : clock_(clock), max_limit_(std::max(max_limit, kMinLimit)),
+      min_window_(overlap == Overlap::always ? kMinLimit : 1), stats_{.limit = kMinLimit},
       window_(kMinLimit) {}
 
 Permits::Permit Permits::try_acquire(std::size_t waiting) {
     const auto now = clock_.now();
     Permit permit;
     const std::lock_guard lock(mutex_);
-    const bool should_grow = stats_.in_use > 0 && waiting < std::min(last_waiting_, kLargeBatch) &&
-                             now - last_start_ < kJustStarted;
+    // Below the minimum limit, even two batches slow each other down.
+    const auto worthwhile =
+        window_ < kMinLimit ? kLargeBatch : std::min(last_waiting_, kLargeBatch);
+    const bool should_grow =
+        stats_.in_use > 0 && waiting < worthwhile && now - last_start_ < kJustStarted;
     if (stats_.in_use < stats_.limit && !should_grow) {
         ++stats_.in_use;
         permit.owner_.reset(this);
@@ -58,11 +64,12 @@ void Permits::adapt(SteadyTime start, std::size_t size) {
     const double waiting_share = 1.0 - std::chrono::duration<double>(stats_.baseline) / took;
     const double queued = static_cast<double>(stats_.in_use) * waiting_share;
     if (queued > kShrinkAbove) {
-        window_ = std::max<double>(window_ - kStep, kMinLimit);
-    } else if (queued < kGrowBelow && stats_.in_use >= stats_.limit) {
-        window_ = std::min(window_ + kStep, static_cast<double>(max_limit_));
+        window_ = std::max(window_ - kStep, min_window_);
+    } else if (queued < kGrowBelow && stats_.in_use >= static_cast<std::size_t>(window_)) {
+        window_ = std::min(window_ + (window_ < kMinLimit ? kProbeStep : kStep),
+                           static_cast<double>(max_limit_));
     }
-    stats_.limit = static_cast<std::size_t>(window_);
+    stats_.limit = std::max(static_cast<std::size_t>(window_), kMinLimit);
 }
 
 void Permits::Permit::completed(std::size_t size) {

@@ -47,11 +47,15 @@ public:
         std::size_t waiting = 0; ///< requests that are not in a batch yet; set by their queue
     };
 
-    Permits(const Clock& clock, std::size_t max_limit);
+    /// Whether small batches may run side by side on a saturated server.
+    enum class Overlap { unless_saturated, always };
+
+    Permits(const Clock& clock, std::size_t max_limit, Overlap overlap = Overlap::unless_saturated);
 
     /// Returns an empty permit at the limit, and for a batch that is smaller than one that has just
-    /// started: most of a small batch's cost is fixed, so it should grow first. The caller tries
-    /// again when a request arrives or a batch ends. A permit must not outlive this object.
+    /// started: most of a small batch's cost is fixed, so it should grow first. On a saturated
+    /// server, only a large batch runs beside another. The caller tries again when a request
+    /// arrives or a batch ends. A permit must not outlive this object.
     /// @param waiting the number of requests that could go into the batch
     Permit try_acquire(std::size_t waiting = 1);
     Stats stats() const;
@@ -68,6 +72,7 @@ private:
 
     const Clock& clock_;
     const std::size_t max_limit_;
+    const double min_window_;
     mutable std::mutex mutex_;
     Stats stats_;
     std::size_t last_waiting_ = 0; ///< when the latest permit was granted

@@ -55,8 +55,9 @@ std::list<Part>::iterator segment_end(std::list<Part>& parts) {
 
 } // namespace
 
+// A flush compresses its segments while it holds the permit, so two can always share the work.
 FlushQueue::FlushQueue(const Clock& clock, const Push::Options& options)
-    : options_(options), permits_(clock, options.max_flushes) {}
+    : options_(options), permits_(clock, options.max_flushes, Permits::Overlap::always) {}
 
 bool FlushQueue::add(const std::shared_ptr<PushJob>& job) {
     std::list<Part> parts;

@@ -57,6 +57,25 @@ TEST_F(PermitsTest, TheLimitFollowsTheCapacityOfTheServer) {
     EXPECT_EQ(limit_with(1), Permits::kMinLimit);
 }
 
+TEST_F(PermitsTest, OnlyLargeBatchesOverlapUntilASaturatedServerRecovers) {
+    const auto overlaps = [&](std::size_t waiting, std::chrono::milliseconds time) {
+        auto first = permits_.try_acquire(4);
+        const auto second = permits_.try_acquire(waiting);
+        clock_.advance(time);
+        first.completed(4);
+        return static_cast<bool>(second);
+    };
+    EXPECT_TRUE(overlaps(4, 1ms));
+    EXPECT_TRUE(overlaps(4, 3ms));
+    EXPECT_TRUE(overlaps(4, 3ms));
+    EXPECT_FALSE(overlaps(31, 3ms));
+    EXPECT_TRUE(overlaps(32, 3ms));
+    for (int i = 0; i < 16; ++i) {
+        EXPECT_FALSE(overlaps(4, 1ms));
+    }
+    EXPECT_TRUE(overlaps(4, 1ms));
+}
+
 TEST_F(PermitsTest, ALimitThatIsNotUsedDoesNotGrow) {
     EXPECT_EQ(limit_with(100, 1), Permits::kMinLimit);
 }
