@@ -9,6 +9,8 @@
 // - Depth is not limited.
 #include "base/json.hpp"
 
+#include "base/text.hpp"
+
 #include <rapidjson/error/en.h>
 #include <rapidjson/memorystream.h>
 #include <rapidjson/reader.h>
@@ -20,14 +22,17 @@
 namespace queen::json {
 namespace {
 
-constexpr unsigned kFlags = rapidjson::kParseIterativeFlag | rapidjson::kParseValidateEncodingFlag |
-                            rapidjson::kParseNumbersAsStringsFlag;
+constexpr unsigned kFlags = rapidjson::kParseIterativeFlag | rapidjson::kParseNumbersAsStringsFlag;
 
 /// Positions are 32-bit inside RapidJSON.
 constexpr std::size_t kMaxTextBytes = std::numeric_limits<rapidjson::SizeType>::max();
 
 bool is_digit(char c) {
     return c >= '0' && c <= '9';
+}
+
+bool is_separator(char c) {
+    return c == ',' || c == ':' || c == ' ' || c == '\t' || c == '\r' || c == '\n';
 }
 
 /// Length of the JSON number at the start of `text`; 0 when there is none.
@@ -169,7 +174,10 @@ private:
     };
 
     Token take(std::size_t end) {
-        const std::size_t begin = text_.find_first_not_of(" \t\r\n,:", last_end_);
+        std::size_t begin = last_end_;
+        while (begin < text_.size() && is_separator(text_[begin])) {
+            ++begin;
+        }
         last_end_ = end;
         return {begin, end, begin < resume_at_};
     }
@@ -234,7 +242,11 @@ Outcome read(std::string_view text, std::string_view input, Events& events, std:
     rapidjson::MemoryStream in(input.data(), input.size());
     Adapter adapter(text, in, events, resume_at);
     rapidjson::Reader reader;
-    const rapidjson::ParseResult result = reader.Parse<kFlags>(in, adapter);
+    // RapidJSON validates UTF-8 byte by byte, so it does that only to locate an error.
+    const rapidjson::ParseResult result =
+        valid_utf8(input)
+            ? reader.Parse<kFlags>(in, adapter)
+            : reader.Parse<kFlags | rapidjson::kParseValidateEncodingFlag>(in, adapter);
     if (adapter.problem() != nullptr) {
         return {adapter.problem(), adapter.problem_at()};
     }

@@ -13,38 +13,39 @@ namespace {
 
 // What every message of one partition repeats, as JSON strings.
 struct Common {
+    std::string& body;
     std::string partition_id, partition, lease, group;
     const Cipher* cipher;
     std::string scratch; ///< a payload that was decrypted
 };
 
-void write_message(json::Writer& writer, Common& common, const Frame& frame,
-                   std::string_view created_at, std::int32_t attempt, std::int64_t offset) {
-    writer.begin_object();
-    writer.key("id").string(to_string(frame.message_id));
-    writer.key("transactionId").string(frame.transaction_id);
-    writer.key("traceId");
-    if (frame.trace_id.known()) {
-        writer.string(to_string(frame.trace_id));
-    } else {
-        writer.null();
-    }
-    writer.key("data").raw(
-        render_payload(frame.payload, frame.encrypted, common.cipher, common.scratch).json);
-    writer.key("producerSub");
-    if (frame.producer_sub.empty()) {
-        writer.null();
-    } else {
-        writer.string(frame.producer_sub);
-    }
-    writer.key("createdAt").string(created_at);
-    writer.key("partitionId").raw(common.partition_id);
-    writer.key("partition").raw(common.partition);
-    writer.key("leaseId").raw(common.lease);
-    writer.key("consumerGroup").raw(common.group);
-    writer.key("deliveryAttempt").integer(attempt);
-    writer.key("offset").integer(offset);
-    writer.end_object();
+/// The members that all messages of a segment share, up to the value of `offset`.
+std::string shared_members(const Common& common, WallTime created_at, std::int32_t attempt) {
+    std::string text;
+    text.reserve(256);
+    text.append(R"(,"createdAt":")").append(format_micros(created_at));
+    text.append(R"(","partitionId":)").append(common.partition_id);
+    text.append(R"(,"partition":)").append(common.partition);
+    text.append(R"(,"leaseId":)").append(common.lease);
+    text.append(R"(,"consumerGroup":)").append(common.group);
+    text.append(R"(,"deliveryAttempt":)").append(std::to_string(attempt));
+    text.append(R"(,"offset":)");
+    return text;
+}
+
+/// Appends literals because Writer::key() would escape each name for every message.
+void append_message(Common& common, const Frame& frame, std::string_view shared,
+                    std::int64_t offset) {
+    std::string& out = common.body;
+    out.append(R"({"id":")").append(to_string(frame.message_id)).append(R"(","transactionId":)");
+    json::Writer(out).string(frame.transaction_id);
+    out.append(R"(,"traceId":)")
+        .append(frame.trace_id.known() ? json::quoted(to_string(frame.trace_id)) : "null");
+    out.append(R"(,"data":)")
+        .append(render_payload(frame.payload, frame.encrypted, common.cipher, common.scratch).json);
+    out.append(R"(,"producerSub":)")
+        .append(frame.producer_sub.empty() ? "null" : json::quoted(frame.producer_sub));
+    out.append(shared).append(std::to_string(offset)).push_back('}');
 }
 
 Result<void> write_segment(json::Writer& writer, Common& common, const PoppedSegment& segment,
@@ -63,10 +64,11 @@ Result<void> write_segment(json::Writer& writer, Common& common, const PoppedSeg
                                        " has " + std::to_string(frames->size()) +
                                        " frames, the claim covers " + std::to_string(end));
     }
-    const std::string created_at = format_micros(segment.created_at);
+    const std::string shared = shared_members(common, segment.created_at, attempt);
     for (std::size_t i = segment.start; i < end; ++i) {
-        write_message(writer, common, (*frames)[i], created_at, attempt,
-                      segment.base.value() + static_cast<std::int64_t>(i));
+        writer.raw({}); // the separator
+        append_message(common, (*frames)[i], shared,
+                       segment.base.value() + static_cast<std::int64_t>(i));
         if (hashes != nullptr) {
             hashes->push_back(hash_transaction_id((*frames)[i].transaction_id));
         }
@@ -179,8 +181,7 @@ PopAnswer render_pop(const broker::PopRequest& request, const broker::PopBatch& 
     }
     answer.body.reserve(std::min(messages * kBytesPerMessage, limit));
     std::optional<json::Writer> writer(answer.body);
-    Common common;
-    common.cipher = cipher;
+    Common common{.body = answer.body, .cipher = cipher};
     common.lease = json::quoted(batch.lease_id);
     common.group = json::quoted(request.group);
     const bool leased = !batch.lease_id.empty();

@@ -1,6 +1,5 @@
 #include "http/server/codec.hpp"
 
-#include "base/assert.hpp"
 #include "base/clock.hpp"
 #include "base/json.hpp"
 
@@ -113,32 +112,31 @@ bool has_body(int status) noexcept {
 }
 
 std::string build_head(const Reply& reply, const AnswerForm& form) {
-    using Poco::Net::HTTPMessage;
+    // HTTPResponse::write() would take an eighth of the network thread's time.
     using Poco::Net::HTTPResponse;
-    HTTPResponse response(HTTPMessage::HTTP_1_1,
-                          static_cast<HTTPResponse::HTTPStatus>(reply.status));
-    std::size_t room = 256 + reply.content_type.size();
+    std::string head;
+    head.reserve(256);
+    const auto add = [&head](std::string_view name, std::string_view value) {
+        head.append("\r\n").append(name).append(": ").append(value);
+    };
+    head.append("HTTP/1.1 ").append(std::to_string(reply.status)).append(" ");
+    head.append(
+        HTTPResponse::getReasonForStatus(static_cast<HTTPResponse::HTTPStatus>(reply.status)));
     if (has_body(reply.status)) {
-        response.set(HTTPMessage::CONTENT_TYPE, harmless(reply.content_type));
-        response.setContentLength64(static_cast<Poco::Int64>(reply.body.size()));
+        add("Content-Type", harmless(reply.content_type));
+        add("Content-Length", std::to_string(reply.body.size()));
     }
-    response.set(HTTPResponse::DATE, date_field());
-    if (form.close) {
-        response.set(HTTPMessage::CONNECTION, HTTPMessage::CONNECTION_CLOSE);
-    } else if (form.say_keep_alive) {
-        response.set(HTTPMessage::CONNECTION, HTTPMessage::CONNECTION_KEEP_ALIVE);
+    add("Date", date_field());
+    if (form.close || form.say_keep_alive) {
+        add("Connection",
+            form.close ? HTTPResponse::CONNECTION_CLOSE : HTTPResponse::CONNECTION_KEEP_ALIVE);
     }
     for (const auto& [name, value] : reply.headers) {
         if (!owned_by_front(name) && usable_name(name)) {
-            response.add(name, harmless(value));
-            room += name.size() + value.size() + 4;
+            add(name, harmless(value));
         }
     }
-    std::string head(room, '\0');
-    Poco::MemoryOutputStream out(head.data(), static_cast<std::streamsize>(head.size()));
-    response.write(out);
-    QUEEN_ASSERT(out.good(), "the head of an answer outgrew its estimate");
-    head.resize(static_cast<std::size_t>(out.charsWritten()));
+    head.append("\r\n\r\n");
     return head;
 }
 
