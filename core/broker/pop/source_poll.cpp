@@ -102,6 +102,7 @@ private:
             if (known_pending_ || state_->fill.waits()) { // or an earlier poll found messages
                 select_when_full(0);
             } else {
+                probed_ = true;
                 serving_->count_probe();
                 if_pending([this] { select_when_full(0); });
             }
@@ -221,14 +222,21 @@ private:
         if (known_pending_) {
             scan();
         } else if (source_distrusted()) {
-            serving_->count_probe();
-            if_pending([this] { scan(); });
+            scan_if_pending(PopArgs::Scan::full);
         } else if (!request_.wait &&
                    context_.probe.due(pending_query(request_), context_.options.probe_interval)) {
-            serving_->count_probe();
-            if_pending([this] { scan(PopArgs::Scan::recent); }, /*recent_only=*/true);
+            scan_if_pending(PopArgs::Scan::recent);
         } else {
             end({.next_due = ready.next_due, .source_idle = ready.state == ReadyState::nothing});
+        }
+    }
+
+    void scan_if_pending(PopArgs::Scan extent) {
+        if (probed_) {
+            scan(extent);
+        } else {
+            serving_->count_probe();
+            if_pending([this, extent] { scan(extent); }, extent == PopArgs::Scan::recent);
         }
     }
 
@@ -296,6 +304,7 @@ private:
     std::uint32_t round_ = 0;
     std::uint32_t overdue_round_ = 0;
     bool conflates_ = false;
+    bool probed_ = false;
     bool source_is_new_ = false; ///< to the group
     bool known_pending_; ///< the database has just found messages, whatever the source reports
 };
