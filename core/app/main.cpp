@@ -95,9 +95,10 @@ void print_ready(const settings::Settings& settings, std::uint16_t port) {
     const auto host = v6 ? "[" + settings.listen_address + "]" : settings.listen_address;
     const auto url =
         (settings.tls.enabled() ? "https://" : "http://") + host + ":" + std::to_string(port);
-    std::cout << "queend ready on " << url << "  try: curl -s " << url
-              << R"(/api/v1/push -d '{"items":[{"queue":"hello","payload":"world"}]}')"
-              << std::endl;
+    // One insertion, so that another thread's log line cannot split it.
+    const auto line = "queend ready on " + url + "  try: curl -s " + url +
+                      R"(/api/v1/push -d '{"items":[{"queue":"hello","payload":"world"}]}')" + "\n";
+    std::cout << line << std::flush;
 }
 
 BrokerApp::Configuration load(const CommandLine& line) {
