@@ -8,7 +8,8 @@ BrokerMetrics::BrokerMetrics(Parts parts, Ticker& ticker, Workers& workers, cons
                              metrics::RateWatch::Log log)
     : parts_(std::move(parts)), clock_(clock), start_(clock.now()),
       watch_(metrics::RateWatch::make(
-          ticker, workers, clock, [this] { return sample(); }, std::move(log))) {}
+          ticker, workers, clock, [this] { return sample(); },
+          [this] { return metrics::bounded(parts_.parking.parked_by_queue()); }, std::move(log))) {}
 
 void BrokerMetrics::start() {
     watch_->start();
@@ -100,8 +101,7 @@ metrics::Sample BrokerMetrics::sample() const {
                            .waiting = 0,
                            .connections = front.open,
                            .queues = activity.queues.size(),
-                           .resident_bytes = metrics::read_process().resident_bytes,
-                           .parked_by_queue = metrics::bounded(parts_.parking.parked_by_queue())};
+                           .resident_bytes = metrics::read_process().resident_bytes};
     for (const auto& lane : executor.lanes) {
         sample.waiting += lane.waiting;
     }

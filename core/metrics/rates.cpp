@@ -57,12 +57,12 @@ std::string sizes_line(const Sample& sample) {
 }
 
 void RateWatch::start() {
-    auto first = read_();
+    const auto first = read_();
     const std::lock_guard lock(mutex_);
     running_ = true;
     start_ = last_at_ = due_ = clock_.now();
     at_sizes_ = first;
-    last_ = std::move(first);
+    last_ = first;
     arm();
 }
 
@@ -99,7 +99,8 @@ void RateWatch::look() {
             return;
         }
     }
-    auto sample = read_();
+    const auto sample = read_();
+    bool new_minute = false;
     std::string rates_text, sizes_text;
     {
         const std::lock_guard lock(mutex_);
@@ -114,11 +115,16 @@ void RateWatch::look() {
                 sizes_text = sizes_line(sample);
             }
             at_sizes_ = sample;
-            parked_at_minute_ = sample.parked_by_queue;
+            new_minute = true;
         }
-        last_ = std::move(sample);
+        last_ = sample;
         last_at_ = now;
         arm();
+    }
+    if (new_minute) {
+        auto parked = read_parked_();
+        const std::lock_guard lock(mutex_);
+        parked_at_minute_ = std::move(parked);
     }
     for (const auto& line : {rates_text, sizes_text}) {
         if (!line.empty()) {

@@ -27,7 +27,6 @@ struct Sample {
     // Levels.
     std::uint64_t parked = 0, pool_active = 0, pool_size = 0, waiting = 0;
     std::uint64_t connections = 0, queues = 0, resident_bytes = 0;
-    std::vector<std::pair<std::string, std::uint64_t>> parked_by_queue; ///< bounded
 };
 
 /// Per second over the last interval.
@@ -47,13 +46,15 @@ public:
     static constexpr std::chrono::seconds kMinute{60}; ///< between two lines `sizes`
 
     using Read = std::function<Sample()>;
+    /// Parked pops by queue, bounded. Called once a minute, because it visits every queue.
+    using ReadParked = std::function<std::vector<std::pair<std::string, std::uint64_t>>()>;
     using Log = std::function<void(const std::string&)>;
 
     /// Shared, because a task may come after the end.
     static std::shared_ptr<RateWatch> make(Ticker& ticker, Workers& workers, const Clock& clock,
-                                           Read read, Log log) {
-        return std::shared_ptr<RateWatch>(
-            new RateWatch(ticker, workers, clock, std::move(read), std::move(log)));
+                                           Read read, ReadParked read_parked, Log log) {
+        return std::shared_ptr<RateWatch>(new RateWatch(ticker, workers, clock, std::move(read),
+                                                        std::move(read_parked), std::move(log)));
     }
     RateWatch(const RateWatch&) = delete;
     RateWatch& operator=(const RateWatch&) = delete;
@@ -68,9 +69,10 @@ public:
     std::vector<std::pair<std::string, std::uint64_t>> parked_at_minute() const;
 
 private:
-    RateWatch(Ticker& ticker, Workers& workers, const Clock& clock, Read read, Log log)
+    RateWatch(Ticker& ticker, Workers& workers, const Clock& clock, Read read,
+              ReadParked read_parked, Log log)
         : ticker_(ticker), workers_(workers), clock_(clock), read_(std::move(read)),
-          log_(std::move(log)) {}
+          read_parked_(std::move(read_parked)), log_(std::move(log)) {}
     void arm();
     void look();
 
@@ -78,6 +80,7 @@ private:
     Workers& workers_;
     const Clock& clock_;
     const Read read_;
+    const ReadParked read_parked_;
     const Log log_;
 
     std::mutex looking_; ///< looking_ -> mutex_

@@ -264,11 +264,13 @@ protected:
     test::ManualClock clock_;
     test::ManualTicker ticker_{clock_};
     test::ManualWorkers workers_;
-    metrics::Sample sample_{.parked_by_queue = {{"q", 2}}};
+    metrics::Sample sample_;
+    std::vector<std::pair<std::string, std::uint64_t>> parked_{{"q", 2}};
     metrics::Activity activity_{clock_};
     broker::Parking parking_{ticker_, clock_, {}};
     std::shared_ptr<metrics::RateWatch> watch_ = metrics::RateWatch::make(
-        ticker_, workers_, clock_, [this] { return sample_; }, [](const std::string&) {});
+        ticker_, workers_, clock_, [this] { return sample_; }, [this] { return parked_; },
+        [](const std::string&) {});
 };
 
 // MET-5

@@ -29,6 +29,7 @@ protected:
     test::ManualTicker ticker_{clock_};
     test::ManualWorkers workers_;
     Sample sample_;
+    std::vector<std::pair<std::string, std::uint64_t>> parked_;
     int reads_ = 0;
     std::vector<std::string> lines_;
     std::shared_ptr<RateWatch> watch_ = RateWatch::make(
@@ -37,7 +38,7 @@ protected:
             ++reads_;
             return sample_;
         },
-        [this](const std::string& line) { lines_.push_back(line); });
+        [this] { return parked_; }, [this](const std::string& line) { lines_.push_back(line); });
 };
 
 // MET-6
@@ -98,12 +99,12 @@ TEST_F(RateWatchTest, TheLoopsLagIsTheMeanOfTheInterval) {
 }
 
 TEST_F(RateWatchTest, ParkedPopsAreKeptAsTheMinuteEnds) {
-    sample_.parked_by_queue = {{"q", 3}};
+    parked_ = {{"q", 3}};
     pass(59s);
     EXPECT_THAT(watch_->parked_at_minute(), IsEmpty());
     pass(1s);
     EXPECT_THAT(watch_->parked_at_minute(), ElementsAre(testing::Pair("q", 3)));
-    sample_.parked_by_queue = {};
+    parked_ = {};
     pass(59s);
     EXPECT_THAT(watch_->parked_at_minute(), ElementsAre(testing::Pair("q", 3)));
     pass(1s);
