@@ -43,13 +43,14 @@ PluginServices::PluginServices(broker::Parking& parking, Store& store, Workers& 
                                Ticker& ticker, const Clock& clock, broker::Reseeder::Options walks,
                                std::function<std::string()> conninfo)
     : parking_(parking), clock_(clock), ticks_(pluginhost::TickDriver::make(ticker, clock)),
-      conninfo_(std::move(conninfo)), reseeder_(
-                                          store, workers, clock,
-                                          [this](std::string_view name) -> broker::SourcePtr {
-                                              const auto* host = host_.load();
-                                              return host != nullptr ? host->source(name) : nullptr;
-                                          },
-                                          with_wakes(std::move(walks), parking)) {}
+      conninfo_(std::move(conninfo)), burst_(workers, ticker, clock),
+      reseeder_(
+          store, burst_, clock,
+          [this](std::string_view name) -> broker::SourcePtr {
+              const auto* host = host_.load();
+              return host != nullptr ? host->source(name) : nullptr;
+          },
+          with_wakes(std::move(walks), parking)) {}
 
 pluginhost::HostServices PluginServices::services() {
     const auto wake = [this](const plugin::Queue& queue, std::string_view group,

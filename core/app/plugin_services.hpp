@@ -1,4 +1,5 @@
 #pragma once
+#include "base/burst_workers.hpp"
 #include "base/workers.hpp"
 #include "broker/candidates/reseed.hpp"
 #include "broker/cluster/peer_hints.hpp"
@@ -42,6 +43,7 @@ private:
     std::atomic<pluginhost::PluginHost*> host_ = nullptr;
     std::atomic<broker::PeerHints*> hints_ = nullptr;
     const std::function<std::string()> conninfo_;
+    BurstWorkers burst_; ///< the scans that one tick requests start together
     broker::Reseeder reseeder_;
 };
 

@@ -35,6 +35,7 @@ TickerThread::~TickerThread() {
                      "a ticker cannot be destroyed by one of its tasks");
         thread_.join();
     }
+    const auto dropped = std::exchange(tasks_, {}); // their captures may call cancel()
 }
 
 Ticker::Id TickerThread::at(SteadyTime when, std::function<void()> task) {

@@ -69,9 +69,9 @@ std::function<void()> Fetcher::fetch(FetchRequest request, Done<std::string> don
         store_.read(running->request.tenant, running->request.entries, options_.max_bytes,
                     [running, next](const auto& slices) { next(running->polled(slices)); });
     };
-    const auto turn =
-        std::make_shared<PopTurn>(parking_, workers_, ticker_, clock_, scope_of(running->request),
-                                  waiting, poll, std::bind_front(&RunningFetch::finish, running));
+    const auto turn = std::make_shared<PopTurn>(parking_, workers_, burst_, ticker_, clock_,
+                                                scope_of(running->request), waiting, poll,
+                                                std::bind_front(&RunningFetch::finish, running));
     turn->start();
     return [this, weak = std::weak_ptr(turn)] {
         workers_.post([weak] {

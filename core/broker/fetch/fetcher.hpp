@@ -1,4 +1,5 @@
 #pragma once
+#include "base/burst_workers.hpp"
 #include "broker/pop/parking.hpp"
 #include "model/encryption.hpp"
 #include "ports/fetch_store.hpp"
@@ -41,6 +42,7 @@ private:
     Ticker& ticker_;
     const Clock& clock_;
     const Options options_;
+    BurstWorkers burst_{workers_, ticker_, clock_};
     std::atomic<std::uint64_t> fetches_{0};
 };
 

@@ -5,7 +5,6 @@
 
 #include <algorithm>
 #include <atomic>
-#include <iterator>
 #include <set>
 
 namespace queen::broker {
@@ -16,14 +15,12 @@ constexpr std::size_t kShards = 16;
 /// looked at in a few bursts: each look by itself costs two thread switches, several times its work
 /// (60 % of the CPU of 3,000 parked pops, perf, 2026-11-29).
 constexpr std::chrono::milliseconds kFloorGrid{50};
-/// Looks of one burst that are one piece of work. More would hold up what is queued behind; a
-/// guess.
-constexpr std::size_t kLooksTogether = 64;
 
-/// Scopes with an idle source share 500 polls per second. The source wakes them when it has work,
+/// Scopes with an idle source share 250 polls per second. The source wakes them when it has work,
 /// so their polls only cover for a faulty one.
-constexpr std::chrono::milliseconds kIdleFloorPerScope{2};
-constexpr std::chrono::seconds kMaxIdleFloor{10};
+constexpr std::chrono::milliseconds kIdleFloorPerScope{4};
+/// Below the 30 s after which the hot-list drops the ring of a group that does not poll.
+constexpr std::chrono::seconds kMaxIdleFloor{20};
 constexpr std::chrono::milliseconds kIdleFloorGrid{500};
 
 SteadyTime floor_after(SteadyTime now, Nanoseconds interval) {
@@ -451,40 +448,13 @@ void Parking::floor_due(Shard& shard, const std::string& key, const std::string&
                 scope.due, [this, &shard, key, member] { floor_due(shard, key, member); });
         }
     }
+    resume_for_floor(resumes);
+}
+
+void Parking::resume_for_floor(const Resumes& resumes) {
     floor_looks_.add(resumes.size());
-    look_soon(std::move(resumes));
-}
-
-/// Scopes whose floors fall on one instant look together: what they have in common is a thread that
-/// has to wake. The ticker runs what is due now before what is added now, so the burst is complete
-/// when look_together() runs.
-void Parking::look_soon(Resumes resumes) {
-    if (resumes.empty()) {
-        return;
-    }
-    {
-        const std::lock_guard lock(floor_mutex_);
-        if (!closed()) {
-            if (floor_waiters_.empty()) {
-                ticker_.at(clock_.now(), [this] { look_together(); });
-            }
-            std::move(resumes.begin(), resumes.end(), std::back_inserter(floor_waiters_));
-            return;
-        }
-    }
-    resume_all(resumes);
-}
-
-void Parking::look_together() {
-    Resumes waiters;
-    {
-        const std::lock_guard lock(floor_mutex_);
-        waiters.swap(floor_waiters_);
-    }
-    for (std::size_t begin = 0; begin < waiters.size(); begin += kLooksTogether) {
-        const auto end = std::min(begin + kLooksTogether, waiters.size());
-        waiters[begin]->resume_together({waiters.begin() + static_cast<std::ptrdiff_t>(begin),
-                                         waiters.begin() + static_cast<std::ptrdiff_t>(end)});
+    for (const auto& waiter : resumes) {
+        waiter->resume_soon();
     }
 }
 
@@ -498,16 +468,11 @@ void Parking::wake_each_scope() {
             }
         }
     }
-    floor_looks_.add(resumes.size());
-    look_soon(std::move(resumes));
+    resume_for_floor(resumes);
 }
 
 Parking::Resumes Parking::take_everyone() {
     Resumes resumes;
-    {
-        const std::lock_guard lock(floor_mutex_);
-        resumes.swap(floor_waiters_);
-    }
     for (const auto& shard : shards_) {
         const std::lock_guard lock(shard->mutex);
         for (auto& [key, gate] : shard->gates) {

@@ -1,4 +1,5 @@
 #pragma once
+#include "base/burst_workers.hpp"
 #include "broker/pop/fill_wait.hpp"
 #include "broker/pop/pending_probe.hpp"
 #include "broker/pop/pop.hpp"
@@ -23,6 +24,7 @@ struct PopContext {
     const Pop::Options options;
     const std::shared_ptr<metrics::Activity> activity =
         metrics::Activity::or_own(options.activity, clock);
+    BurstWorkers burst{workers, ticker, clock};
     PendingProbe probe{store, clock, options.wait, activity->pop};
     StarvationGuard guard{store, parking, ticker, clock, options.starvation_limit, options.warn};
     SeededGroups seeded{clock};

@@ -135,7 +135,8 @@ std::shared_ptr<PopCall> Pop::pop(PopRequest request, Done<PopBatch> done) {
                            : pop->request.shape == Shape::pinned ? make_pinned_poll
                                                                  : make_discovery_poll;
     const auto turn = std::make_shared<PopTurn>(
-        context.parking, context.workers, context.ticker, context.clock, wait_scope(*pop),
+        context.parking, context.workers, context.burst, context.ticker, context.clock,
+        wait_scope(*pop),
         PopTurn::Waiting{pop->request.wait, pop->deadline, context.options.parked},
         [pop, make_poll](bool again, Poll::End end) {
             make_poll(pop, std::move(end))->start(again);

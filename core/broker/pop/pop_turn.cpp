@@ -5,19 +5,22 @@
 namespace queen::broker {
 namespace {
 
-/// Long waits end on a tenth of a second, at most 1% late. The pops of idle consumers then expire
+/// Long waits end on a quarter of a second. The pops of idle consumers then expire
 /// in groups and share their thread switches, which cost more than the responses.
 SteadyTime expiry_time(SteadyTime now, SteadyTime deadline) {
-    using Tenths = std::chrono::duration<std::int64_t, std::deci>;
-    return deadline - now < Tenths(100) ? deadline : std::chrono::ceil<Tenths>(deadline);
+    using Quarters = std::chrono::duration<std::int64_t, std::ratio<1, 4>>;
+    return deadline - now < std::chrono::seconds(10) ? deadline
+                                                     : std::chrono::ceil<Quarters>(deadline);
 }
 
 } // namespace
 
-PopTurn::PopTurn(Parking& parking, Workers& workers, Ticker& ticker, const Clock& clock,
-                 const WaitScope& scope, Waiting waiting, Look look, Answer answer)
-    : parking_(parking), workers_(workers), ticker_(ticker), clock_(clock), waiting_(waiting),
-      look_(std::move(look)), answer_(std::move(answer)), place_(parking.enter(scope)) {}
+PopTurn::PopTurn(Parking& parking, Workers& workers, Workers& burst, Ticker& ticker,
+                 const Clock& clock, const WaitScope& scope, Waiting waiting, Look look,
+                 Answer answer)
+    : parking_(parking), workers_(workers), burst_(burst), ticker_(ticker), clock_(clock),
+      waiting_(waiting), look_(std::move(look)), answer_(std::move(answer)),
+      place_(parking.enter(scope)) {}
 
 PopTurn::~PopTurn() = default;
 
@@ -129,12 +132,8 @@ void PopTurn::resume() {
     workers_.post([self = shared_from_this()] { self->look(); });
 }
 
-void PopTurn::resume_together(std::vector<std::shared_ptr<Waiter>> all) {
-    workers_.post([all = std::move(all)] {
-        for (const auto& waiter : all) {
-            waiter->look();
-        }
-    });
+void PopTurn::resume_soon() {
+    burst_.post([self = shared_from_this()] { self->look(); });
 }
 
 void PopTurn::look() {
@@ -154,7 +153,7 @@ void PopTurn::expire() {
     if (held_.load()) {
         resume(); // what was held back is delivered now
     } else {
-        workers_.post([self = shared_from_this()] { self->finish(End::empty); });
+        burst_.post([self = shared_from_this()] { self->finish(End::empty); });
     }
 }
 

@@ -7,7 +7,6 @@
 #include <functional>
 #include <memory>
 #include <optional>
-#include <vector>
 
 namespace queen::broker {
 
@@ -46,7 +45,8 @@ public:
         std::size_t most_parked = 0; ///< End::crowded beyond; 0: no limit
     };
 
-    PopTurn(Parking& parking, Workers& workers, Ticker& ticker, const Clock& clock,
+    /// @param burst runs the periodic polls and the timeouts; see BurstWorkers
+    PopTurn(Parking& parking, Workers& workers, Workers& burst, Ticker& ticker, const Clock& clock,
             const WaitScope& scope, Waiting waiting, Look look, Answer answer);
     ~PopTurn() override;
 
@@ -55,8 +55,8 @@ public:
 
 private:
     void resume() override;
-    void resume_together(std::vector<std::shared_ptr<Waiter>> all) override;
-    void look() override;
+    void resume_soon() override;
+    void look();
     void begin_look(bool again);
     void looked(const LookOutcome& outcome);
     void park(SteadyTime next_due, bool source_idle);
@@ -67,6 +67,7 @@ private:
 
     Parking& parking_;
     Workers& workers_;
+    Workers& burst_;
     Ticker& ticker_;
     const Clock& clock_;
     const Waiting waiting_;

@@ -3,6 +3,7 @@
 #include "store/pg/asker.hpp"
 
 #include <algorithm>
+#include <atomic>
 #include <deque>
 #include <mutex>
 #include <span>
@@ -11,6 +12,9 @@ namespace queen::store {
 
 /// Lets concurrent calls share one statement and one commit. A call starts at once if a permit is
 /// free. Otherwise it joins the batch that starts when a running one ends.
+///
+/// Calls in the admin lane save CPU rather than time: their batch starts after the calling task, so
+/// it includes that task's other calls, and one worker runs all of its callbacks.
 ///
 /// `Kind` describes the statement:
 ///
@@ -45,7 +49,14 @@ public:
         }
         waiting_.push_back({std::move(request), {deadline, std::move(done)}});
         lock.unlock();
-        start_batches();
+        if (!kBackground) {
+            start_batches();
+        } else if (!start_posted_.exchange(true)) {
+            asker_.workers().post([self = this->shared_from_this()] {
+                self->start_posted_ = false;
+                self->start_batches();
+            });
+        }
     }
 
     Permits::Stats permits() const {
@@ -57,6 +68,7 @@ public:
 
 private:
     static constexpr std::string_view kDeadlock = "40P01";
+    static constexpr bool kBackground = Kind::kLane == Lane::admin;
     using Outcomes = std::vector<std::optional<Outcome>>;
     struct Caller {
         SteadyTime deadline;
@@ -152,7 +164,7 @@ private:
             auto result =
                 outcomes ? Result<Outcome>(std::move(*(*outcomes)[i])) : fail(outcomes.error());
             // Other workers help to render the responses. A lone call needs no thread switch.
-            if (i + 1 < size) {
+            if (!kBackground && i + 1 < size) {
                 post(std::move(batch.callers[i].done), std::move(result));
             } else {
                 batch.callers[i].done(std::move(result));
@@ -171,6 +183,7 @@ private:
     Permits permits_;
     mutable std::mutex mutex_;
     std::deque<Call> waiting_;
+    std::atomic<bool> start_posted_{false};
 };
 
 } // namespace queen::store

@@ -87,10 +87,10 @@ TEST_F(MissedHintsTest, SourcesWalkThenOneOfEachScopeLooksAndRepairsAndSwitchesA
     EXPECT_THAT(log_, IsEmpty()) << "nothing happens on the mesh's thread";
     run();
     ASSERT_EQ(log_.size(), 8u);
-    EXPECT_THAT(std::vector(log_.begin(), log_.begin() + 4),
-                ElementsAre("walk", "walk", "read repairs", "read switches"));
-    EXPECT_THAT(std::vector(log_.begin() + 4, log_.end()),
-                UnorderedElementsAre("look first", "look h", "look pinned", "look elsewhere"));
+    EXPECT_THAT(std::vector(log_.begin(), log_.begin() + 2), ElementsAre("walk", "walk"));
+    EXPECT_THAT(std::vector(log_.begin() + 2, log_.end()),
+                UnorderedElementsAre("look first", "look h", "look pinned", "look elsewhere",
+                                     "read repairs", "read switches"));
     EXPECT_EQ(parking_.statistics().woken, 0u);
     EXPECT_EQ(parking_.statistics().floor_looks, 4u);
 }

@@ -353,7 +353,7 @@ TEST_F(PopTest, IdleGroupsShareABoundedNumberOfPolls) {
         return parking_.statistics().floor_looks - before;
     };
     polls_in(1);
-    EXPECT_EQ(polls_in(20), 20u * 500);
+    EXPECT_EQ(polls_in(24), 24u * 250);
 }
 
 TEST_F(PopTest, AnAbandonedPopIsNeverAnswered) {

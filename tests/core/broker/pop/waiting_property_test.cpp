@@ -198,7 +198,7 @@ private:
         const WaitScope scope{.gate = kGate, .group = group_name(g), .partition = {}, .labels = {}};
         const PopTurn::Waiting waiting{.wait = true, .deadline = clock.now() + timeout};
         popper->turn = std::make_shared<PopTurn>(
-            parking, workers, ticker, clock, scope, waiting,
+            parking, workers, workers, ticker, clock, scope, waiting,
             [this, weak = std::weak_ptr(popper)](bool, std::function<void(LookOutcome)> done) {
                 looking_.push_back({weak.lock(), std::move(done), {}});
             },

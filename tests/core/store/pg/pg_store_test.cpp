@@ -7,6 +7,7 @@
 #include <gmock/gmock.h>
 
 #include <future>
+#include <latch>
 #include <map>
 
 namespace queen::store {
@@ -100,6 +101,27 @@ protected:
             [&](auto done) { store->configure(kNever, kTenant, queue, options, done); }));
     }
 };
+
+TEST_F(PgStoreTest, TheReseedsOfOneTaskShareAStatement) {
+    constexpr int kScans = 100;
+    std::latch done(kScans);
+    Executor two_threads({.sessions = 1, .spare_threads = 1},
+                         [] { return std::make_unique<PgSession>(conninfo, StatementLimits{}); });
+    const Asker asker(two_threads);
+    PgStore batching(asker);
+    two_threads.post([&] { done.wait(); }); // so that the other thread cannot start a batch early
+    two_threads.post([&] {
+        for (int i = 0; i < kScans; ++i) {
+            batching.reseed_page(kNever, {.tenant = kTenant, .queue = "none", .group = "g"},
+                                 [&](const Result<ReseedPage>& page) {
+                                     EXPECT_TRUE(page);
+                                     done.count_down();
+                                 });
+        }
+    });
+    done.wait();
+    EXPECT_EQ(asker.statements().statements().at(0).duration.count(), 1u);
+}
 
 TEST_F(PgStoreTest, PushThenPopThenAck) {
     const std::string blob("\x28\xb5\0\xff blob", 9);
