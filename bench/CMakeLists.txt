@@ -39,6 +39,7 @@ add_executable(queen-bench
   chaos/replicated_postgres.cpp
   chaos/small_disk.cpp
   chaos/testbed.cpp
+  churn.cpp
   cluster.cpp
   command_line.cpp
   commands.cpp

@@ -21,14 +21,14 @@ using queen::ctl::Flag;
 
 /// The scenarios in this file share one list of options.
 const std::vector<Flag> kScenarioFlags{
-    {"sources", "A,B", "sparse, parked: candidate sources to compare (hotlist,sqlscan)"},
+    {"sources", "A,B", "sparse, parked, churn: candidate sources to compare (hotlist,sqlscan)"},
     {"partitions", "N,M", "sparse: partition counts to compare (1000,100000)"},
     {"busy", "N", "sparse: partitions that receive messages (10)"},
     {"messages", "N", "sparse, ack: messages to deliver (sparse 20000, ack 60000)"},
     {"batch", "N", "ack: messages per batch (500)"},
     {"consumers", "N", "sparse: long-polling consumers (4)"},
     {"pops", "N", "parked: number of parked pops (5000)"},
-    {"seconds", "N", "length of each timed phase (parked 35, mesh 1, timers 8, vacuum 90)"},
+    {"seconds", "N", "length of each phase (parked 35, churn 360, mesh 1, timers 8, vacuum 90)"},
     {"rounds", "N", "mesh: rounds per transport (12)"},
     {"connections", "N", "mesh, timers: producer connections (2)"},
     {"wakes", "N", "mesh: wake-ups to time, both when idle and under load (100)"},
@@ -108,6 +108,16 @@ int acked(const Arguments& arguments) {
     return 0;
 }
 
+int churn(const Arguments& arguments) {
+    using queen::bench::Churn;
+    const auto seconds = arguments.whole("seconds", Churn{}.seconds, 1, 3'600);
+    if (!seconds) {
+        return usage_error(seconds.error());
+    }
+    run(Churn{split(arguments.text("sources", "hotlist,sqlscan")), *seconds}, std::cout);
+    return 0;
+}
+
 int meshed(const Arguments& arguments) {
     queen::bench::Meshed meshed;
     const auto rounds = arguments.whole("rounds", meshed.rounds, 1, 100);
@@ -174,6 +184,7 @@ std::vector<Command> all_commands() {
     add("mesh", "compare two brokers with no mesh, a TCP mesh and LISTEN/NOTIFY", meshed);
     add("sparse", "measure delivery cost when few of many partitions are active", sparse);
     add("parked", "measure the memory, statements and wake-ups of parked pops", parked);
+    add("churn", "measure memory while queue and partition names keep changing", churn);
     add("timers", "measure timer lateness and a burst of due timers", timed);
     add("vacuum", "measure autovacuum on the timer table under a steady load", vacuumed);
     return commands;

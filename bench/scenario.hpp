@@ -24,6 +24,13 @@ struct Parked {
 };
 void run(const Parked& parked, std::ostream& out);
 
+/// Whether memory reaches a plateau while clients keep using new queue and partition names.
+struct Churn {
+    std::vector<std::string> sources;
+    std::int64_t seconds = 360; ///< of each of three phases; longer than caches keep a name
+};
+void run(const Churn& churn, std::ostream& out);
+
 /// Batches are popped and acked whole; what does it cost to look each message up?
 struct Acked {
     std::int64_t messages = 60'000; ///< acked while measured, each way

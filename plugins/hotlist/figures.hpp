@@ -19,7 +19,7 @@ struct Counters {
     Counter reseeds_full, reseeds_window, reseeds_failed, reseeds_dropped;
     Counter reseed_rows;   ///< that made something ready or put it on the wheel
     Counter marks_refused; ///< names of other brokers for which there was no room
-    Counter renewals;      ///< queues forgotten because peers' names were not there
+    Counter renewals;      ///< queues rebuilt to free unused or nonexistent names
     Counter trims;         ///< rings dropped because no pop came
     Counter sweeps;        ///< queues dropped
 };

@@ -28,6 +28,18 @@ constexpr std::uint32_t kNamesInARow = 8;
 constexpr std::size_t kMostWorkPerTick = 8192;
 constexpr std::size_t kWorkOfAWalk = 100;
 
+/// Whether a rebuild would free enough names to be worth a full scan. A name is in use if it has
+/// been looked up since the last call, or if its partition is pending.
+bool mostly_unused(const QueueMap::Found& found, SteadyTime now) {
+    constexpr std::uint64_t kMinNames = 50'000; // about 8 MB
+    std::uint64_t in_use = found.queue->names.take_used_count();
+    for (const RingPtr& ring : *found.rings) {
+        const Ring::Depth depth = ring->depth(now);
+        in_use = std::max(in_use, depth.ready + depth.wheel + depth.in_flight);
+    }
+    return found.queue->names.size() > std::max(kMinNames, 4 * in_use);
+}
+
 /// What a take checked out. Token n stands for slots[n - 1]; 0 is the store's own find.
 struct CheckedOutNames final : plugin::Cookie {
     ~CheckedOutNames() override {
@@ -159,8 +171,20 @@ public:
             counters.sweeps.add();
             return;
         }
-        if (const auto again = weak.lock()) {
+        if (const auto found = queues.find(facts->key); found && mostly_unused(found, now)) {
+            rebuild(facts->view());
+        } else if (const auto again = weak.lock()) {
             note(*again, now + options.idle_sweep);
+        }
+    }
+
+    /// Frees a queue's names, which cannot be freed one by one. The next pops reload what is
+    /// pending.
+    void rebuild(const plugin::Queue& queue) {
+        counters.renewals.add();
+        for (const RingPtr& ring : queues.forget(queue.tenant, queue.name, {}, agenda)) {
+            ring->retire();
+            host.wake(queue, ring->group(), 1);
         }
     }
 
@@ -496,12 +520,7 @@ void HotList::reseed_done(const Scope& scope, plugin::Ticket ticket, bool comple
     case ReseedFloor::Ended::complete:
         (outcome.full ? impl_->counters.reseeds_full : impl_->counters.reseeds_window).add();
         if (outcome.full && found.queue->names.haunted()) {
-            impl_->counters.renewals.add();
-            for (const RingPtr& gone :
-                 impl_->queues.forget(scope.queue.tenant, scope.queue.name, {}, impl_->agenda)) {
-                gone->retire();
-                impl_->host.wake(scope.queue, gone->group(), 1); // whose look makes a new one
-            }
+            impl_->rebuild(scope.queue);
             return;
         }
         break;

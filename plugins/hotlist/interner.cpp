@@ -113,6 +113,12 @@ bool Interner::haunted() const {
     return hearsay_ >= most_hearsay_ && 2 * missing_ >= most_hearsay_;
 }
 
+std::size_t Interner::take_used_count() {
+    const std::lock_guard lock(mutex_);
+    ++period_;
+    return used_.exchange(0);
+}
+
 std::size_t Interner::size() const {
     const std::shared_lock lock(mutex_);
     return size_;
@@ -126,7 +132,14 @@ std::size_t Interner::bytes() const {
 // ---- below, mutex_ is held ----------------------------------------------------------------------
 
 Interner::Index Interner::find_name(std::string_view name, std::uint32_t hash) const {
-    return by_name_.find(hash, [&](Index index) { return text(index) == name; });
+    const Index found = by_name_.find(hash, [&](Index index) { return text(index) == name; });
+    if (found != kNone) {
+        const std::atomic_ref period(entries_[found].period);
+        if (period.load() != period_ && period.exchange(period_) != period_) {
+            ++used_;
+        }
+    }
+    return found;
 }
 
 void Interner::prove(Index index) {
@@ -149,9 +162,10 @@ Interner::Index Interner::add(std::string_view name, Index known, Standing stand
     }
     const Index index = size_;
     entries_.reach(index);
-    entries_[index] = {store(name), static_cast<std::uint32_t>(name.size()), standing, {}};
+    entries_[index] = {store(name), static_cast<std::uint32_t>(name.size()), standing, period_, {}};
     by_name_.insert(hash, index);
     ++size_; // last: what throws before leaves nothing behind
+    ++used_;
     hearsay_ += standing == Standing::proven ? 0 : 1;
     totals_.add(Totals::partitions, 1, hash);
     return index;

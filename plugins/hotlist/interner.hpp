@@ -5,6 +5,7 @@
 
 #include <queen/plugin/types.hpp>
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -121,6 +122,9 @@ public:
     /// given back one by one: it is time to begin anew.
     bool haunted() const;
 
+    /// Starts a new period. @return how many names were added or looked up in the last one
+    std::size_t take_used_count();
+
     /// kNone for an id that nobody told. A queue that is made again gives its partitions new ids;
     /// the last id told for a name is the one that counts.
     Index find(const Uuid& id) const;
@@ -186,6 +190,8 @@ private:
         const char* text;
         std::uint32_t length;
         Standing standing;
+        /// The period of the last use. Written atomically under the shared lock.
+        mutable std::uint16_t period;
         Uuid id; ///< all zero: not known
     };
 
@@ -206,6 +212,8 @@ private:
     const std::size_t most_hearsay_;
     std::size_t hearsay_ = 0; ///< names, those that are missing included
     std::size_t missing_ = 0;
+    std::uint16_t period_ = 0;
+    mutable std::atomic<std::size_t> used_{0}; ///< names whose period is the current one
     mutable std::shared_mutex mutex_;
     Segmented<Entry> entries_;
     std::uint32_t size_ = 0;

@@ -34,9 +34,10 @@ constexpr queen_option kOptions[] = {
     plugin::duration(
         "reseed_window", {.fallback = "0s", .max = 168h, .env = "QUEEN_HOTLIST_RESEED_WINDOW_MS"},
         "How far back a partial scan checks for writes. With 0, it is 4 * reseed, at least 120 s."),
-    plugin::duration(
-        "idle_sweep", {.fallback = "300s", .max = 24h, .env = "QUEEN_HOTLIST_IDLE_SWEEP_MS"},
-        "Evict a queue that is unused for one to two of these intervals. 0 disables eviction."),
+    plugin::duration("idle_sweep",
+                     {.fallback = "300s", .max = 24h, .env = "QUEEN_HOTLIST_IDLE_SWEEP_MS"},
+                     "Evict a queue that is unused for one to two of these intervals, and free "
+                     "unused partition names. 0 disables eviction."),
     plugin::duration("unserved_trim",
                      {.fallback = "30s", .max = 24h, .env = "QUEEN_HOTLIST_UNSERVED_TRIM_MS"},
                      "Evict a ring that has served no pop for this long. 0 disables eviction."),

@@ -12,6 +12,10 @@ using namespace std::chrono_literals;
 /// that do not fit together would be loaded in turns.
 constexpr auto kProtected = 5s;
 constexpr auto kSweepInterval = 10s;
+/// A window of up to kSmall hashes is cheap to reload, so it is dropped early. Otherwise
+/// short-lived partitions would fill the cache.
+constexpr std::size_t kSmall = 256;
+constexpr auto kMaxIdleIfSmall = 5min;
 constexpr auto kWarningInterval = 60s;
 /// The list and map nodes of an entry, with the allocator's overhead.
 constexpr std::size_t kNodeBytes = 128;
@@ -158,8 +162,14 @@ void DedupCache::drop(Entries::iterator entry) {
 void DedupCache::sweep() {
     const auto now = clock_.now();
     std::unique_lock lock(mutex_);
-    while (!entries_.empty() && now - entries_.front().used > entries_.front().window) {
-        drop(entries_.begin());
+    for (auto next = entries_.begin(); next != entries_.end();) {
+        const auto entry = next++;
+        const auto idle = now - entry->used;
+        if (idle > entry->window || (idle > kMaxIdleIfSmall && entry->counted_hashes <= kSmall)) {
+            drop(entry);
+        } else if (idle <= kMaxIdleIfSmall) {
+            break;
+        }
     }
     sweeping_ = !entries_.empty();
     if (sweeping_) {

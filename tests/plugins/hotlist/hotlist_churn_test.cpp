@@ -34,6 +34,20 @@ protected:
             settle(std::move(taken), plugin::VerdictKind::empty);
         }
     }
+    static Names names_of(int generation, int count) {
+        Names names;
+        for (int i = 0; i < count; ++i) {
+            names.push_back(std::to_string(generation) + "-" + std::to_string(i));
+        }
+        return names;
+    }
+    /// Lets one idle_sweep pass while a consumer polls without claiming.
+    void pass_sweep_interval() {
+        for (int i = 0; i < 30; ++i) {
+            run_until(clock.now() + 10s);
+            list->peek(kA);
+        }
+    }
 
     test::ScriptedStore store_;
     test::ManualWorkers workers_;
@@ -77,11 +91,7 @@ TEST_F(HotListChurn, NamesOfPartitionsThatAreGoneAreGivenBack) {
     walk();
     double most = 0;
     for (int generation = 0; generation < 40; ++generation) {
-        Names names;
-        for (int i = 0; i < 250; ++i) {
-            names.push_back(std::to_string(generation) + "-" + std::to_string(i));
-        }
-        mark(names);
+        mark(names_of(generation, 250));
         drain();
         most = std::max(most, figure("partitions"));
         deleted_ += 250;              // and soon they are gone
@@ -96,6 +106,36 @@ TEST_F(HotListChurn, NamesOfPartitionsThatAreGoneAreGivenBack) {
     EXPECT_LE(most, 1'250 + 250);
     EXPECT_GE(most, 1'000);
     EXPECT_GE(forgot_, 8);
+}
+
+TEST_F(HotListChurn, NamesOfAbandonedPartitionsAreFreed) {
+    double most = 0;
+    for (int generation = 0; generation < 10; ++generation) {
+        drain();
+        mark(names_of(generation, 12'000));
+        drain();
+        most = std::max(most, figure("partitions"));
+        pass_sweep_interval();
+    }
+    EXPECT_EQ(most, 60'000);
+    EXPECT_EQ(figure("renewals_total"), 2);
+}
+
+TEST_F(HotListChurn, PendingAndRecentlyWrittenPartitionsPreventARebuild) {
+    drain();
+    mark(names_of(0, 60'000));
+    pass_sweep_interval();
+    pass_sweep_interval();
+    EXPECT_EQ(figure("ready"), 60'000);
+
+    mark(names_of(0, 15'000));
+    drain();
+    pass_sweep_interval();
+    EXPECT_EQ(figure("partitions"), 60'000);
+
+    mark(Names(15'000, "0-0")); // a busy partition counts once
+    pass_sweep_interval();
+    EXPECT_EQ(figure("partitions"), 0);
 }
 
 } // namespace

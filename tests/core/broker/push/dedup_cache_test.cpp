@@ -122,6 +122,16 @@ TEST_F(DedupCacheTest, SizesAreFlatOverManyWindowsAndIdlePartitionsAreFreed) {
     EXPECT_EQ(ticker_.pending(), 0u);
 }
 
+TEST_F(DedupCacheTest, SmallWindowsAreFreedAfterFiveIdleMinutesAndLargeOnesAreKept) {
+    push("large", hashes(1'000));
+    push("small", hashes(10));
+    pass(4min);
+    push("recent", hashes(1));
+    EXPECT_EQ(cache_.stats().hashes, 1'011u);
+    pass(2min);
+    EXPECT_EQ(cache_.stats().hashes, 1'001u);
+}
+
 TEST_F(DedupCacheTest, AWindowInUseIsNotEvictedForAnotherButAnIdleOneIs) {
     push("a", hashes(40'000));
     const auto load_b = [&] {
