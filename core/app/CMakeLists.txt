@@ -6,6 +6,7 @@ queen_library(app
     broker_parts.cpp
     candidates_report.cpp
     collect.cpp
+    config_check.cpp
     embedded/child_process.cpp
     embedded/data_directory.cpp
     embedded/embedded_postgres.cpp

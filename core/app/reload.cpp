@@ -1,5 +1,6 @@
 // Applies a changed configuration to the running broker.
 #include "app/broker_parts.hpp"
+#include "app/config_check.hpp"
 #include "auth/tls_context.hpp"
 #include "base/json.hpp"
 #include "pluginhost/plugin_check.hpp"
@@ -22,15 +23,30 @@ Poco::Logger& logger() {
     return Poco::Logger::get("queend");
 }
 
+bool affects_storage(const std::string& option) {
+    return option == "data" || option == "database.url" || option == "encryption.key" ||
+           option.starts_with("spool.");
+}
+
+bool belongs_to(const std::string& option, const std::string& plugin) {
+    const auto prefix = "plugins." + plugin;
+    return option == prefix + ".path" || option == prefix + ".build" ||
+           option.starts_with(prefix + ".options.");
+}
+
 bool is_reloadable(const std::string& option, const std::vector<std::string>& fixed_plugins) {
-    const auto belongs_to = [&](const std::string& plugin) {
-        const auto prefix = "plugins." + plugin;
-        return option == prefix + ".path" || option == prefix + ".build" ||
-               option.starts_with(prefix + ".options.");
-    };
     return std::ranges::any_of(kReloadable,
                                [&](auto prefix) { return option.starts_with(prefix); }) &&
-           std::ranges::none_of(fixed_plugins, belongs_to);
+           std::ranges::none_of(fixed_plugins, std::bind_front(belongs_to, option));
+}
+
+std::vector<settings::PluginSettings> changed_plugins(std::vector<settings::PluginSettings> plugins,
+                                                      const std::vector<Change>& changes) {
+    std::erase_if(plugins, [&](const auto& plugin) {
+        return std::ranges::none_of(
+            changes, [&](const Change& change) { return belongs_to(change.option, plugin.name); });
+    });
+    return plugins;
 }
 
 tl::unexpected<Error> reject(const settings::Problems& problems) {
@@ -124,7 +140,16 @@ Result<std::string> BrokerApp::Parts::reload(const Configuration& loaded) {
     if (!loaded) {
         return reject(loaded.error());
     }
-    const auto findings = pluginhost::check_configuration(*loaded, settings::process_environment());
+    const auto environment = settings::process_environment();
+    auto changes = settings::compare(effective, loaded->effective);
+    const auto target = std::ranges::any_of(changes, affects_storage, &Change::option)
+                            ? CheckTarget::this_process
+                            : CheckTarget::open_storage;
+    auto findings = check_startup(*loaded, environment, target);
+    if (findings.problems.empty()) { // includes the plugins that only a restart will create
+        findings.problems = pluginhost::try_plugins(
+            changed_plugins(loaded->settings.plugins, changes), *loaded, environment);
+    }
     if (!findings.problems.empty()) {
         return reject(findings.problems);
     }
@@ -150,14 +175,12 @@ Result<std::string> BrokerApp::Parts::reload(const Configuration& loaded) {
     const auto reloadable = [&](const std::string& option) {
         return option.starts_with("tls.") ? renews_tls : is_reloadable(option, reloaded->fixed);
     };
-    auto changes = settings::compare(effective, loaded->effective);
     for (const auto& plugin : reloaded->rebuilt) {
         changes.push_back({"plugins." + plugin.name + ".build", plugin.old_version,
                            plugin.new_version + " (new file)"});
     }
     Report report{{}, {}, loaded->warnings};
     std::ranges::copy(findings.warnings, std::back_inserter(report.warnings));
-    std::ranges::copy(new_tls->warnings, std::back_inserter(report.warnings));
     std::ranges::partition_copy(changes, std::back_inserter(report.applied),
                                 std::back_inserter(report.restart_required), reloadable,
                                 &Change::option);

@@ -30,12 +30,8 @@ std::string_view trimmed(std::string_view text) {
     return text.substr(begin, text.find_last_not_of(" \t") + 1 - begin);
 }
 
-} // namespace
-
-Result<std::shared_ptr<const Verifier>> make_verifier(const settings::AuthSettings& settings,
-                                                      const Surroundings& around) {
+Result<std::vector<Key>> configured_keys(const settings::AuthSettings& settings) {
     std::vector<Key> keys;
-    std::shared_ptr<KeySource> published;
     if (!settings.secret.empty()) {
         keys.push_back(Key::secret(settings.secret));
     }
@@ -53,6 +49,25 @@ Result<std::shared_ptr<const Verifier>> make_verifier(const settings::AuthSettin
         }
         keys.push_back(std::move(*key));
     }
+    return keys;
+}
+
+} // namespace
+
+Result<void> check_keys(const settings::AuthSettings& settings) {
+    if (!settings.jwks_url.empty() && !is_valid_url(settings.jwks_url)) {
+        return fail(Errc::invalid_argument, "auth.jwks_url: is not a valid URL");
+    }
+    return configured_keys(settings).map([](const auto&) {});
+}
+
+Result<std::shared_ptr<const Verifier>> make_verifier(const settings::AuthSettings& settings,
+                                                      const Surroundings& around) {
+    auto keys = configured_keys(settings);
+    if (!keys) {
+        return fail(keys.error());
+    }
+    std::shared_ptr<KeySource> published;
     if (!settings.jwks_url.empty()) {
         auto read = PublishedKeys::start(
             [url = settings.jwks_url, timeout = settings.jwks_timeout] {
@@ -64,7 +79,7 @@ Result<std::shared_ptr<const Verifier>> make_verifier(const settings::AuthSettin
         }
         published = std::move(*read);
     }
-    return std::make_shared<const Verifier>(rules_of(settings), std::move(keys),
+    return std::make_shared<const Verifier>(rules_of(settings), std::move(*keys),
                                             std::move(published));
 }
 

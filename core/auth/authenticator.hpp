@@ -16,6 +16,9 @@ struct Surroundings {
     std::function<void(const std::string&)> warn;
 };
 
+/// Returns the errors of make_verifier() that need no download.
+Result<void> check_keys(const settings::AuthSettings& settings);
+
 /// Makes the verifier that the settings ask for. Reads published keys, so it may take as long as
 /// that.
 /// @errors what is wrong with a key, by the name of its option; never the key

@@ -81,6 +81,14 @@ Result<std::string> get(const std::string& url, std::chrono::milliseconds timeou
 
 } // namespace
 
+bool is_valid_url(const std::string& url) {
+    try {
+        return !Poco::URI(url).getHost().empty();
+    } catch (const Poco::SyntaxException&) {
+        return false;
+    }
+}
+
 Result<std::string> fetch(const std::string& url, std::chrono::milliseconds timeout) {
     try {
         return get(url, timeout);

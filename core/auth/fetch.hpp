@@ -6,6 +6,9 @@
 
 namespace queen::auth {
 
+/// Whether fetch() can parse the URL.
+bool is_valid_url(const std::string& url);
+
 /// The body of a GET, at most 1 MiB. Only 200 counts and nothing is followed elsewhere. With https
 /// the server has to prove its name to the system's root certificates (SSL_CERT_FILE and
 /// SSL_CERT_DIR name others).

@@ -23,6 +23,14 @@ bool may_be(const PluginCheck& check, std::string_view kind) {
     return !check.inspection.fits || check.inspection.kinds.front() == kind;
 }
 
+bool names_an_option(const std::string& error, const settings::PluginSettings& plugin,
+                     const settings::Settings& settings) {
+    const auto path = find_library(settings.plugin_folders, plugin.path).value_or(plugin.path);
+    return std::ranges::any_of(inspect(path).options, [&](const auto& option) {
+        return error.find(problem({}, plugin.name, option.name, "")) != std::string::npos;
+    });
+}
+
 } // namespace
 
 std::vector<PluginCheck> check_plugins(const settings::Loaded& loaded,
@@ -92,7 +100,9 @@ Findings check_configuration(const settings::Loaded& loaded,
     return found;
 }
 
-settings::Problems try_plugins(const settings::Loaded& loaded) {
+settings::Problems try_plugins(const std::vector<settings::PluginSettings>& plugins,
+                               const settings::Loaded& loaded,
+                               const settings::Environment& environment) {
     std::atomic<bool> wants_database = false;
     HostServices services;
     services.clock = &SystemClock::instance();
@@ -100,12 +110,15 @@ settings::Problems try_plugins(const settings::Loaded& loaded) {
         wants_database = true;
         return std::string();
     };
-    PluginHost host({loaded.settings.plugin_folders, {}, inherited_from(loaded), {}}, services);
+    PluginHost host({loaded.settings.plugin_folders, environment, inherited_from(loaded), {}},
+                    services);
     settings::Problems all;
-    for (const auto& plugin : loaded.settings.plugins) {
-        const auto problems = host.load({plugin});
-        if (!wants_database.exchange(false)) {
-            std::ranges::copy(problems, std::back_inserter(all));
+    for (const auto& plugin : plugins) {
+        wants_database = false;
+        for (auto& error : host.load({plugin})) {
+            if (!wants_database || names_an_option(error, plugin, loaded.settings)) {
+                all.push_back(std::move(error));
+            }
         }
     }
     return all;

@@ -36,9 +36,12 @@ Findings check_configuration(const settings::Loaded& loaded,
                              const settings::Environment& environment,
                              MissingLibrary missing = MissingLibrary::error);
 
-/// Creates and destroys an instance of each plugin, to find the errors that only the plugin can
-/// detect. Nothing is started, and a plugin that asks for the database is not validated.
+/// Creates and destroys an instance of each of `plugins`, to find the errors that only the plugin
+/// can detect. Nothing is started. There is no database, so the error of a plugin that asks for one
+/// counts only if it names an option.
 /// @thread main
-settings::Problems try_plugins(const settings::Loaded& loaded);
+settings::Problems try_plugins(const std::vector<settings::PluginSettings>& plugins,
+                               const settings::Loaded& loaded,
+                               const settings::Environment& environment);
 
 } // namespace queen::pluginhost

@@ -10,6 +10,7 @@ queen_library(settings
     analytics_options.cpp
     changes.cpp
     connection.cpp
+    connection_values.cpp
     document.cpp
     environment.cpp
     layers.cpp

@@ -1,5 +1,6 @@
 #include "settings/connection.hpp"
 
+#include "settings/connection_values.hpp"
 #include "settings/values.hpp"
 
 #include <libpq-fe.h>
@@ -167,6 +168,13 @@ Result<void> check_connection(const std::string& text) {
             "is neither a connection URI nor a keyword list (the text is not repeated here, "
             "it may hold a password)");
     }
+    for (const PQconninfoOption* o = options.get(); o->keyword != nullptr; ++o) {
+        if (o->val != nullptr && *o->val != '\0') {
+            if (auto checked = check_connection_value(o->keyword, o->val); !checked) {
+                return checked;
+            }
+        }
+    }
     return {};
 }
 
@@ -261,11 +269,12 @@ std::optional<EnvironmentConnection> environment_connection(const Environment& e
         const std::string value = value_of(env, name);
         return value.empty() ? std::string(fallback) : value;
     };
-    const std::string port = text("PG_PORT", "5432");
+    std::string port = text("PG_PORT", "5432");
     const auto number = parse_whole(port);
     if (!number || *number < 1 || *number > 65535) {
         problems.push_back("environment PG_PORT: database.url: " + shown(port) +
                            " is no port; allowed: 1 to 65535");
+        port.clear(); // so that it is not reported again as part of the URL
     }
     add("host", text("PG_HOST", "localhost"));
     add("port", port);

@@ -1,6 +1,7 @@
 // The rows of the table about who may do what: keys, tokens, tenants.
 #include "settings/security_options.hpp"
 
+#include "base/text.hpp"
 #include "settings/values.hpp"
 
 namespace queen::settings {
@@ -385,7 +386,8 @@ void check_url(Layers& layers) {
 void check_paths(Layers& layers) {
     const Held& paths = layers.held("auth.skip_paths");
     for (const std::string& path : paths.value.texts) {
-        if (!path.starts_with('/') || path.find_first_of("?#%* ") != std::string::npos) {
+        if (!path.starts_with('/') || !valid_utf8(path) ||
+            path.find_first_of("?#%* ") != std::string::npos) {
             layers.complain(
                 paths.place, "auth.skip_paths",
                 shown(path) +

@@ -104,9 +104,15 @@ Result<std::map<std::int64_t, fs::path>> list(const fs::path& directory, const c
 }
 
 /// One process writes a whole file with one key, so its first message is representative.
-bool can_decrypt(const std::vector<Message>& messages, const Cipher* cipher) {
-    return messages.empty() || !messages.front().frame.encrypted ||
-           (cipher != nullptr && cipher->open(messages.front().frame.payload));
+Result<void> check_decryptable(const fs::path& path, const std::vector<Message>& messages,
+                               const Cipher* cipher) {
+    if (messages.empty() || !messages.front().frame.encrypted ||
+        (cipher != nullptr && cipher->open(messages.front().frame.payload))) {
+        return {};
+    }
+    return fail(Errc::corrupt, path.string() +
+                                   " is encrypted with a key that this broker does not have; "
+                                   "keep the previous encryption.key until the spool is empty");
 }
 
 } // namespace
@@ -146,6 +152,16 @@ Result<Descriptor> lock_directory(const fs::path& directory) {
                                                          "broker its own spool.directory");
     }
     return lock_file;
+}
+
+Result<void> check_key(const fs::path& directory, const Cipher* cipher) {
+    const auto paths = list(directory, kSpoolExtension);
+    if (!paths || paths->empty()) {
+        return {};
+    }
+    // The broker that wrote the newest file could read all the others.
+    const auto& newest = paths->rbegin()->second;
+    return check_decryptable(newest, decode_file(read_file(newest).value_or("")).messages, cipher);
 }
 
 Result<void> for_each_file(const fs::path& directory,
@@ -212,11 +228,8 @@ Result<void> Files::load_pending() {
         }
         Records records{std::move(*bytes), {}};
         const auto messages = decode_file(records.bytes).messages;
-        if (!can_decrypt(messages, cipher_)) {
-            return fail(Errc::corrupt,
-                        path.string() +
-                            " is encrypted with a key that this broker does not have; "
-                            "keep the previous encryption.key until the spool is empty");
+        if (auto readable = check_decryptable(path, messages, cipher_); !readable) {
+            return readable;
         }
         for (const Message& message : messages) {
             records.partitions.push_back(

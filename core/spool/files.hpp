@@ -26,6 +26,9 @@ Result<void> sync_directory(const std::filesystem::path& path);
 Result<void> make_directory(const std::filesystem::path& path, mode_t mode = 0700);
 /// Creates a spool directory and locks it for the life of the descriptor. @errors conflict
 Result<Descriptor> lock_directory(const std::filesystem::path& directory);
+/// Checks, without the lock, that `cipher` can decrypt the pending files. A file that cannot be
+/// read is skipped, because a running broker may have replayed it. @errors corrupt
+Result<void> check_key(const std::filesystem::path& directory, const Cipher* cipher);
 /// Visits the relative path of every file that holds messages. failed/ is listed after the other
 /// files are visited, so a message that a running broker moves there is not missed.
 Result<void> for_each_file(const std::filesystem::path& directory,

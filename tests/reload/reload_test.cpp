@@ -56,6 +56,13 @@ protected:
                           .arguments = {"--config", file_},
                           .program = program});
     }
+    /// For a file that is expected to be rejected.
+    app::Finished start_another() const {
+        const std::string program = QUEEN_BIN_DIR "/queend";
+        return app::run({.arguments = {program, "--config", file_, "--port", "0", "--data",
+                                       directory_.path() + "/other"}})
+            .value();
+    }
     Api api() const { return Api(broker_->port()); }
     app::Finished command(const std::string& name) const {
         return queenctl({name, "--url", "http://127.0.0.1:" + std::to_string(broker_->port())});
@@ -109,7 +116,10 @@ TEST_F(Reload, AQueueChangesItsSourceUnderLoad) {
         // The queue returns alternately to a hot-list with stale state and to a new instance.
         const auto tuned = round % 2 == 0 ? "" : extra("hotlist", "hotlist.so", "shards: 2");
         const std::pair<std::string, std::string> steps[] = {
-            {"sqlscan", ""}, {"vendor", vendor}, {"hotlist", tuned}};
+            {"sqlscan", ""},
+            {"ranked", extra("ranked", "ranked.so")},
+            {"vendor", vendor},
+            {"hotlist", tuned}};
         for (const auto& step : steps) {
             const auto response = reload(step.second + route_to(step.first));
             ASSERT_EQ(response.status, 200) << response.body;
@@ -163,7 +173,7 @@ TEST_F(Reload, AWaitingPopOutlivesItsSourceAcrossAHangUp) {
     EXPECT_EQ(broker_->stop(), 0);
 }
 
-TEST_F(Reload, AnInvalidFileChangesNothingAndFailsConfigCheckToo) {
+TEST_F(Reload, AnInvalidFileChangesNothingAndFailsConfigCheckAndStartupToo) {
     const auto copy = directory_.path() + "/copy.so";
     std::filesystem::copy(QUEEN_PLUGIN_DIR "/sqlscan.so", copy);
     start(route_to("sqlscan"));
@@ -174,13 +184,21 @@ TEST_F(Reload, AnInvalidFileChangesNothingAndFailsConfigCheckToo) {
         {route_to("timers"), "'timers' is not a candidate source"},
         {extra("x", "absent.so"), "absent.so was not found"},
         {extra("x", copy), "has the plugin id 'queen.sqlscan'"},
+        {extra("x", "mesh.so", "peers: 'localhost:99999'"), "plugin 'x': peers"},
+        {extra("x", "meshpg.so", "heartbeat: 60s"), "plugin 'x': dead_threshold"},
+        {"auth: {enabled: true, algorithm: RS256, public_key: garbage}\n", "auth.public_key"},
+        {"auth: {enabled: true, algorithm: RS256, jwks_url: 'https://localhost:x/'}\n",
+         "auth.jwks_url"},
+        {"auth: {skip_paths: [\"/\\_\"]}\n", "auth.skip_paths"},
+        {"spool: {directory: /dev/null}\n", "/dev/null"},
         {extra("hotlist", "hotlist.so", "shards: 0"), "plugin 'hotlist': shards"},
         {"extra_plugins: [{name: sqlscan, path: sqlscan.so, options: {hints: 2}},"
          "{name: x, path: " QUEEN_TEST_FIXTURE_DIR "/bad_create.so}]\n",
          "plugin 'x'"}};
     for (const auto& [yaml, message] : cases) {
         write(yaml);
-        for (const auto& result : {command("reload"), queenctl({"config", "check", file_})}) {
+        for (const auto& result :
+             {command("reload"), queenctl({"config", "check", file_}), start_another()}) {
             EXPECT_FALSE(result.succeeded()) << yaml;
             EXPECT_THAT(result.output, HasSubstr(message));
         }
@@ -247,14 +265,6 @@ TEST_F(Reload, ClosingTheTerminalStopsTheBroker) {
         ASSERT_TRUE(broker_->printed("configuration reloaded", 60s));
     }
     EXPECT_EQ(broker_->wait(60s), 0);
-}
-
-TEST_F(Reload, ConfigCheckRejectsAnUnusablePublicKey) {
-    write("auth: {enabled: true, algorithm: RS256, public_key: \"-----BEGIN PUBLIC "
-          "KEY-----\\nAAAA\"}\n");
-    const auto result = queenctl({"config", "check", file_});
-    EXPECT_FALSE(result.succeeded());
-    EXPECT_THAT(result.output, HasSubstr("auth.public_key"));
 }
 
 } // namespace

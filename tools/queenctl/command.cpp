@@ -253,7 +253,7 @@ std::span<const Command> commands() {
         Command{
             "config check", "FILE", "Validate a configuration file.",
             "Prints every error as FILE:LINE:COLUMN: OPTION: MESSAGE. Loads the plugins, but does\n"
-            "not connect to the database. Environment variables are ignored.",
+            "not connect to the database. Environment variables are ignored by default.",
             kConfigCheckFlags, config_check},
         Command{
             "config show",

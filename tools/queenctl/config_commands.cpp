@@ -1,7 +1,4 @@
-#include "auth/authenticator.hpp"
-#include "auth/tls_context.hpp"
-#include "base/ticker.hpp"
-#include "pluginhost/plugin_check.hpp"
+#include "app/config_check.hpp"
 #include "queenctl/command.hpp"
 #include "queenctl/text_table.hpp"
 #include "settings/document.hpp"
@@ -14,7 +11,9 @@ namespace queen::ctl {
 namespace {
 
 constexpr std::array kCheckFlags{
-    Flag{"other-host", "", "The file is for another machine: only warn about missing plugins."},
+    Flag{"environment", "", "Check as the broker's user: apply variables, test permissions."},
+    Flag{"other-host", "",
+         "For another machine: allow missing plugins, run none, skip directories."},
 };
 
 std::optional<std::string> file_of(const Arguments& arguments) {
@@ -35,18 +34,13 @@ void print_warnings(Session& session, const std::vector<std::string>& warnings) 
     }
 }
 
-/// Validates the configured keys as startup does, without downloading a key set.
-Result<void> check_keys(settings::AuthSettings keys) {
-    if (!keys.enabled || keys.public_key.empty()) {
-        return {};
-    }
-    if (!keys.jwks_url.empty()) {
-        keys.jwks_url.clear();
-        keys.algorithm = "auto"; // the key set may hold the key for the configured algorithm
-    }
-    const auto& clock = SystemClock::instance();
-    TickerThread ticker(clock);
-    return auth::make_verifier(keys, {ticker, clock, {}}).map([](const auto&) {});
+/// Only the variables that `data: auto` needs.
+settings::Environment home_only(settings::Environment environment) {
+    std::erase_if(environment, [](const auto& variable) {
+        return variable.first != "HOME" && variable.first != "XDG_DATA_HOME";
+    });
+    environment.try_emplace("HOME", "/");
+    return environment;
 }
 
 } // namespace
@@ -57,27 +51,22 @@ Result<Exit> config_check(Session& session) {
     if (auto words = session.arguments.expect(1, 1, "FILE"); !words) {
         return fail(words.error());
     }
-    // HOME stands in so that `data: auto` resolves; nothing else of the environment matters here.
-    const auto loaded = settings::load(file_of(session.arguments), {{"HOME", "/"}}, {});
+    using app::CheckTarget;
+    const bool as_broker = session.arguments.has("environment");
+    const auto target = session.arguments.has("other-host") ? CheckTarget::other_host
+                        : as_broker                         ? CheckTarget::this_process
+                                                            : CheckTarget::this_host;
+    const auto environment =
+        as_broker ? session.terminal.environment : home_only(session.terminal.environment);
+    const auto loaded = settings::load(file_of(session.arguments), environment, {});
     if (!loaded) {
         return print_problems(session, loaded.error());
     }
     print_warnings(session, loaded->warnings);
-    using pluginhost::MissingLibrary;
-    const bool other_host = session.arguments.has("other-host");
-    auto [problems, warnings] = pluginhost::check_configuration(
-        *loaded, {}, other_host ? MissingLibrary::warning : MissingLibrary::error);
+    auto [problems, warnings] = app::check_startup(*loaded, environment, target);
     print_warnings(session, warnings);
-    if (problems.empty() && !other_host) {
-        problems = pluginhost::try_plugins(*loaded);
-    }
-    if (const auto keys = check_keys(loaded->settings.auth); !keys) {
-        problems.push_back(session.arguments.words()[0] + ": " + keys.error().message);
-    }
-    if (const auto tls = auth::make_server_tls(loaded->settings.tls)) {
-        print_warnings(session, tls->warnings);
-    } else {
-        problems.push_back(session.arguments.words()[0] + ": " + tls.error().message);
+    if (problems.empty() && target != CheckTarget::other_host) {
+        problems = pluginhost::try_plugins(loaded->settings.plugins, *loaded, environment);
     }
     if (!problems.empty()) {
         return print_problems(session, problems);

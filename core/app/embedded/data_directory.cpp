@@ -86,6 +86,20 @@ std::optional<bool> anyone_works_in(const std::string& cluster, const Account& a
 
 } // namespace
 
+Result<void> check_reachable(const std::string& path, const Account& account) {
+    const auto bar = first_impassable(path, account);
+    if (!bar) {
+        return fail(bar.error());
+    }
+    if (!bar->empty()) {
+        return fail(Errc::internal,
+                    "data directory " + path + ": " +
+                        (account.change ? "user 'postgres', who runs the database," : "this user") +
+                        " may not enter " + *bar + ": Permission denied");
+    }
+    return {};
+}
+
 Result<std::string> open_data_directory(const std::string& path, const Account& account) {
     std::error_code error;
     const fs::path wanted = fs::absolute(path, error).lexically_normal();
@@ -113,15 +127,8 @@ Result<std::string> open_data_directory(const std::string& path, const Account& 
     if (canonical.size() > 1 && canonical.back() == '/') {
         canonical.pop_back();
     }
-    const auto bar = first_impassable(canonical, account);
-    if (!bar) {
-        return fail(bar.error());
-    }
-    if (!bar->empty()) {
-        return fail(Errc::internal,
-                    "data directory " + canonical + ": " +
-                        (account.change ? "user 'postgres', who runs the database," : "this user") +
-                        " may not enter " + *bar + ": Permission denied");
+    if (auto reachable = check_reachable(canonical, account); !reachable) {
+        return fail(reachable.error());
     }
     if (access(canonical.c_str(), R_OK | W_OK) != 0) {
         return fail(system_error("cannot write to data directory", canonical, errno));

@@ -9,6 +9,9 @@
 
 namespace queen::app {
 
+/// Checks that `account` may enter an existing directory and all of its parents.
+Result<void> check_reachable(const std::string& path, const Account& account);
+
 /// Makes `path` and its missing parents when needed and gives its canonical form.
 /// @param account who must be able to pass through it: every parent is tried as that user
 /// @errors invalid_argument (not a directory), unavailable (no space), internal (access: names the

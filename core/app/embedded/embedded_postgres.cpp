@@ -48,7 +48,34 @@ bool out_of_space(const std::string& folder) {
            static_cast<std::uintmax_t>(info.f_bavail) * info.f_frsize < kHardlyAnySpace;
 }
 
+/// The installed server that can run the cluster in `data`, or create one there.
+Result<ServerPackage> server_for(const std::string& data, const std::string& server_root) {
+    const std::string cluster = data + "/postgres";
+    std::optional<int> major;
+    if (std::ifstream version(cluster + "/PG_VERSION"); version) {
+        version >> major.emplace(0);
+    } else if (std::error_code error; fs::exists(cluster, error)) {
+        return fail(
+            Errc::conflict,
+            cluster +
+                " exists but is not a PostgreSQL cluster; move it or use another data directory");
+    }
+    return find_server(server_root, major).map_error([&](Error error) {
+        error.message = "data directory " + data + ": " + error.message;
+        return error;
+    });
+}
+
 } // namespace
+
+Result<void> EmbeddedPostgres::check(const Options& options) {
+    std::error_code error;
+    if (!fs::exists(options.data_directory + "/postgres/PG_VERSION", error) &&
+        error == std::errc::permission_denied) {
+        return {};
+    }
+    return server_for(options.data_directory, options.server_root).map([](const auto&) {});
+}
 
 Result<std::unique_ptr<EmbeddedPostgres>> EmbeddedPostgres::start(Options options) {
     std::unique_ptr<EmbeddedPostgres> server(new EmbeddedPostgres(std::move(options)));
@@ -90,25 +117,12 @@ Result<void> EmbeddedPostgres::open() {
     }
     lock_ = std::move(*lock);
 
-    std::optional<int> major;
-    if (std::ifstream version(cluster_ + "/PG_VERSION"); version) {
-        int number = 0;
-        version >> number;
-        major = number;
-    } else if (std::error_code error; fs::exists(cluster_, error)) {
-        return fail(
-            Errc::conflict,
-            cluster_ +
-                " exists but is not a PostgreSQL cluster; move it or use another data directory");
-    }
-    auto server = find_server(options_.server_root, major);
+    auto server = server_for(data_, options_.server_root);
     if (!server) {
-        Error error = server.error();
-        error.message = "data directory " + data_ + ": " + error.message;
-        return fail(std::move(error));
+        return fail(server.error());
     }
     server_ = std::move(*server);
-    if (!major) {
+    if (std::error_code ignored; !fs::exists(cluster_, ignored)) {
         if (auto made = make_cluster(); !made) {
             return made;
         }

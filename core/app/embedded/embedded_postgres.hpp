@@ -63,6 +63,9 @@ public:
     ///         calls)
     /// @thread any; with die_with_parent one that outlives the server
     static Result<std::unique_ptr<EmbeddedPostgres>> start(Options options);
+    /// Checks that a suitable server is installed, unless the cluster belongs to another user.
+    /// Changes nothing and takes no lock.
+    static Result<void> check(const Options& options);
 
     ~EmbeddedPostgres(); ///< stop(Shutdown::fast), its error logged
     EmbeddedPostgres(const EmbeddedPostgres&) = delete;

@@ -59,6 +59,20 @@ TEST(Connection, UrisAndKeywordListsAreCheckedByTheirOwnParser) {
     }
 }
 
+TEST(Connection, ValuesThatLibpqRejectsWhenItConnectsAreRejectedEarly) {
+    for (const std::string text : {"sslmode=required", "port=99999", "port=5432,x",
+                                   "connect_timeout=5s", "target_session_attrs=master"}) {
+        const auto result = check_connection(text);
+        ASSERT_FALSE(result.has_value()) << text;
+        EXPECT_TRUE(
+            result.error().message.starts_with(text.substr(0, text.find('=')) + " must be"));
+    }
+    for (const char* text :
+         {"postgres://a,b:5433,c/x", "port=''", "connect_timeout=' +5 '", "sslmode=verify-full"}) {
+        EXPECT_TRUE(check_connection(text).has_value()) << text;
+    }
+}
+
 TEST(Connection, NoFaultRepeatsAPassword) {
     for (const char* text :
          {"postgres://joe:hunter2@db/x?nonsense=1", "password=hunter2 host='x", "joe:hunter2@db"}) {

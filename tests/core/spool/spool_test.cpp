@@ -297,7 +297,10 @@ TEST_F(SpoolTest, PayloadsAreEncryptedAndAnotherKeyPreventsTheStart) {
     ASSERT_TRUE(use_key('1'));
     push({"a1"});
     EXPECT_THAT(read_input(first_file(), 1024).value(), Not(HasSubstr("clear text")));
+    EXPECT_TRUE(check_key(options_.directory, cipher_ ? &*cipher_ : nullptr));
+    EXPECT_FALSE(check_key(options_.directory, nullptr));
     EXPECT_THAT(use_key('2').error().message, HasSubstr("encryption.key"));
+    EXPECT_FALSE(check_key(options_.directory, cipher_ ? &*cipher_ : nullptr));
     cipher_.reset();
     EXPECT_FALSE(start());
     ASSERT_TRUE(use_key('1'));

@@ -9,7 +9,7 @@ queen_test(queenctl_unit_test
     plugin_commands_test.cpp
     queenctl_test.cpp
     text_table_test.cpp
-  DEPENDS queen::ctl)
+  DEPENDS queen::ctl queen_test_support)
 
 add_dependencies(queenctl_unit_test hotlist timers sqlscan)
 

@@ -1,5 +1,6 @@
 #include "base/json.hpp"
 #include "command_line.hpp"
+#include "support/temp_directory.hpp"
 
 #include <gmock/gmock.h>
 
@@ -43,6 +44,40 @@ TEST_F(ConfigCommands, CheckAcceptsAndWarnsWithoutTheEnvironment) {
                 HasSubstr("warning: " + path_ + ":1:9: listen: 0.0.0.0:80 is reachable"));
     EXPECT_EQ(command_line({"config", "check"}).exit, Exit::usage);
     EXPECT_EQ(command_line({"config", "check", "/nowhere"}).exit, Exit::failed);
+}
+
+TEST_F(ConfigCommands, CheckAppliesTheEnvironmentOnRequest) {
+    write("auth: {enabled: true}\ndatabase: postgres://localhost/x\n");
+    const settings::Environment env{{"HOME", "/"}, {"JWT_SECRET", std::string(32, 's')}};
+    EXPECT_EQ(command_line({"config", "check", path_}, "", env).exit, Exit::failed);
+    EXPECT_EQ(command_line({"config", "check", "--environment", path_}, "", env).exit, Exit::ok);
+}
+
+TEST_F(ConfigCommands, CheckValidatesTheDataDirectoryWithoutChangingIt) {
+    write("data: " + path_ + "/data\n");
+    EXPECT_EQ(command_line({"config", "check", path_}).err,
+              "data: " + path_ + " is not a directory\n");
+    EXPECT_EQ(command_line({"config", "check", "--other-host", path_}).exit, Exit::ok);
+
+    const test::TempDirectory directory;
+    const auto data = directory.path() + "/data";
+    write("data: " + data + "\n");
+    EXPECT_EQ(command_line({"config", "check", "--environment", path_}).err, "");
+    EXPECT_FALSE(std::filesystem::exists(data));
+
+    // PostgreSQL's user needs access only to the target of a link.
+    const auto closed = directory.path() + "/closed";
+    std::filesystem::create_directory(closed);
+    std::filesystem::permissions(closed, std::filesystem::perms::owner_all);
+    std::filesystem::create_symlink(directory.path(), closed + "/link");
+    write("data: " + closed + "/link/data\n");
+    EXPECT_EQ(command_line({"config", "check", "--environment", path_}).err, "");
+
+    std::filesystem::create_directories(data + "/postgres");
+    const Outcome outcome = command_line({"config", "check", "--environment", path_});
+    EXPECT_EQ(outcome.exit, Exit::failed);
+    EXPECT_THAT(outcome.err, HasSubstr("is not a PostgreSQL cluster"));
+    EXPECT_EQ(command_line({"config", "check", path_}).err, "warning: " + outcome.err);
 }
 
 TEST_F(ConfigCommands, CheckJudgesThePluginsThatAreThere) {
