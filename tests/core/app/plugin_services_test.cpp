@@ -30,6 +30,11 @@ protected:
         EXPECT_EQ(host_.load({settings}), settings::Problems{});
         source_ = host_.source("ring");
     }
+    /// A scan passes through the ticker on its way to the workers.
+    void run_tasks() {
+        while (ticker_.run_due() + workers_.run_all() > 0) {
+        }
+    }
     double figure(const std::string& name) {
         struct Sink final : plugin::Stats {
             void add(std::string_view of, double value) override { all[std::string(of)] = value; }
@@ -58,11 +63,11 @@ protected:
 
 TEST_F(PluginServicesTest, AWalkThatAPluginAsksForReachesIt) {
     services_.attach(host_);
-    workers_.run_all();
+    run_tasks();
     ASSERT_EQ(queries_.size(), 1u) << "asked for while the plugin was being made";
     EXPECT_EQ(queries_[0].queue, "early");
     source_->peek(kScope);
-    workers_.run_all();
+    run_tasks();
     ASSERT_EQ(queries_.size(), 2u);
     EXPECT_EQ(queries_[1].tenant, "t");
     EXPECT_EQ(queries_[1].queue, "orders");
@@ -80,11 +85,11 @@ TEST_F(PluginServicesTest, AWalkThatAPluginAsksForReachesIt) {
 
 TEST_F(PluginServicesTest, AfterAStopPluginsHearThatTheirWalksEnded) {
     services_.attach(host_);
-    workers_.run_all();
+    run_tasks();
     source_->peek(kScope);
     services_.stop();
     source_->peek(kScope);
-    workers_.run_all();
+    run_tasks();
     pages_[0](fail(Errc::shutting_down, "the broker stops"));
     EXPECT_EQ(figure("asked"), 3);
     EXPECT_EQ(figure("incomplete"), 3);
@@ -94,10 +99,10 @@ TEST_F(PluginServicesTest, AfterAStopPluginsHearThatTheirWalksEnded) {
 
 TEST_F(PluginServicesTest, AnUnloadedPluginHearsOfTheWalkThatItLeftBehind) {
     services_.attach(host_);
-    workers_.run_all();
+    run_tasks();
     ASSERT_TRUE(host_.unload("ring"));
     source_->peek(kScope); // a pop that still holds it
-    workers_.run_all();
+    run_tasks();
     EXPECT_EQ(queries_.size(), 1u) << "nobody of that name";
     pages_[0](page(1));
     EXPECT_EQ(figure("complete"), 1);
