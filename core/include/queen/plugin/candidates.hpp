@@ -10,6 +10,8 @@
 #include <optional>
 #include <span>
 #include <string_view>
+#include <tuple>
+#include <utility>
 
 namespace queen::plugin {
 
@@ -180,4 +182,46 @@ public:
     virtual bool wants_backlog() const { return false; }
 };
 
+// Four structs gained a member in ABI 1.2. A structured binding must name every member, so these
+// declarations limit it to the original ones and keep older plugin source compiling.
+namespace detail {
+
+template <class T>
+inline constexpr std::tuple<> kBoundMembers;
+template <>
+inline constexpr std::tuple kBoundMembers<Selection>{&Selection::pick, &Selection::holds_window,
+                                                     &Selection::window, &Selection::cookie};
+template <>
+inline constexpr std::tuple kBoundMembers<Verdict>{
+    &Verdict::token,   &Verdict::partition, &Verdict::partition_id, &Verdict::kind,
+    &Verdict::drained, &Verdict::frames,    &Verdict::until};
+template <>
+inline constexpr std::tuple kBoundMembers<QueueConfig>{&QueueConfig::delay, &QueueConfig::window,
+                                                       &QueueConfig::read_at};
+template <>
+inline constexpr std::tuple kBoundMembers<ReseedRow>{&ReseedRow::partition,
+                                                     &ReseedRow::partition_id};
+
+template <class T>
+inline constexpr std::size_t kBoundCount = std::tuple_size_v<decltype(kBoundMembers<T>)>;
+
+template <class T>
+concept Extended = (kBoundCount<T> != 0);
+
+} // namespace detail
+
+template <std::size_t I, class T>
+requires detail::Extended<std::remove_cvref_t<T>>
+constexpr auto&& get(T&& value) noexcept {
+    return std::forward<T>(value).*std::get<I>(detail::kBoundMembers<std::remove_cvref_t<T>>);
+}
+
 } // namespace queen::plugin
+
+template <queen::plugin::detail::Extended T>
+struct std::tuple_size<T>
+    : std::integral_constant<std::size_t, queen::plugin::detail::kBoundCount<T>> {};
+
+template <std::size_t I, queen::plugin::detail::Extended T>
+struct std::tuple_element<I, T>
+    : std::remove_reference<decltype(queen::plugin::get<I>(std::declval<T&>()))> {};
