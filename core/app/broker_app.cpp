@@ -104,6 +104,10 @@ void BrokerApp::stop(std::chrono::milliseconds grace) {
     if (parts.recorder) {
         stop_and_wait(grace, [&](auto over) { parts.recorder->stop(std::move(over)); });
     }
+    if (parts.ticker) { // the tasks of BurstWorkers reach the executor through the ticker
+        stop_and_wait(grace,
+                      [&](auto over) { parts.ticker->at(parts.clock.now(), std::move(over)); });
+    }
     if (parts.executor) {
         parts.executor->stop(grace);
     }
