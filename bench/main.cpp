@@ -21,7 +21,8 @@ using queen::ctl::Flag;
 
 /// The scenarios in this file share one list of options.
 const std::vector<Flag> kScenarioFlags{
-    {"sources", "A,B", "sparse, parked, churn: candidate sources to compare (hotlist,sqlscan)"},
+    {"sources", "A,B",
+     "sparse, parked: sources to compare (hotlist,sqlscan); churn (hotlist,ranked)"},
     {"partitions", "N,M", "sparse: partition counts to compare (1000,100000)"},
     {"busy", "N", "sparse: partitions that receive messages (10)"},
     {"messages", "N", "sparse, ack: messages to deliver (sparse 20000, ack 60000)"},
@@ -114,7 +115,7 @@ int churn(const Arguments& arguments) {
     if (!seconds) {
         return usage_error(seconds.error());
     }
-    run(Churn{split(arguments.text("sources", "hotlist,sqlscan")), *seconds}, std::cout);
+    run(Churn{split(arguments.text("sources", "hotlist,ranked")), *seconds}, std::cout);
     return 0;
 }
 
