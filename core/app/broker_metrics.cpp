@@ -44,7 +44,6 @@ std::string BrokerMetrics::prometheus(const ClusterFigures* cluster) const {
     collect_retention(page, parts_.retention());
     parts_.timers(page);
     parts_.permits(page);
-    parts_.starved(page);
     collect_executor(page, parts_.executor());
     collect_statements(page, parts_.statements);
     collect_front(page, parts_.front());

@@ -34,7 +34,6 @@ public:
         std::function<broker::Retention::Stats()> retention;
         std::function<void(metrics::Page&)> timers; ///< adds nothing when nobody fires them
         std::function<void(metrics::Page&)> permits;
-        std::function<void(metrics::Page&)> starved;
         std::function<store::Executor::Statistics()> executor;
         const store::StatementCounters& statements;
         std::function<http::FrontStatistics()> front;

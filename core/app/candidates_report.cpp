@@ -70,6 +70,7 @@ void write_source(json::Writer& writer, broker::CountedSource& source,
     CandidateFigures figures;
     source.stats(figures);
     write_plugin_fields(writer.begin_object(), status, figures);
+    writer.key("starved").integer(static_cast<std::int64_t>(source.counters().starved.value()));
     write_cost_fields(writer.key("cost").begin_object(), source.cost());
     writer.key("reseedPages").integer(static_cast<std::int64_t>(status.reseed_pages));
     writer.key("pluginSeconds").number(std::chrono::duration<double>(status.busy).count());

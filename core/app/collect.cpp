@@ -225,10 +225,6 @@ void collect_ack_registry(Page& page, const broker::AckRegistry::Stats& registry
     page.add(m::kAckRegistryEvictions, number(registry.evictions));
 }
 
-void collect_starved(Page& page, std::string_view source, std::uint64_t partitions) {
-    page.add(m::kStarved, {source}, number(partitions));
-}
-
 void collect_permits(Page& page, std::string_view statement, const Permits::Stats& permits) {
     using Seconds = std::chrono::duration<double>;
     page.add(m::kBatchLimit, {statement}, number(permits.limit));
@@ -286,6 +282,7 @@ void collect_source(Page& page, std::string_view name, broker::CountedSource& so
     }
     page.add(m::kNames, {name}, number(counters.names.value()));
     page.add(m::kMarks, {name}, number(counters.marks.value()));
+    page.add(m::kStarved, {name}, number(counters.starved.value()));
     m::PluginFigures figures(page, m::kSourceFigures, name);
     source.stats(figures);
     page.add(m::kFiguresDropped, {name}, number(figures.dropped()));

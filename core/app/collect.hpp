@@ -48,7 +48,6 @@ void collect_parking(metrics::Page& page, const broker::Parking& parking);
 void collect_ack_registry(metrics::Page& page, const broker::AckRegistry::Stats& registry);
 void collect_permits(metrics::Page& page, std::string_view statement,
                      const Permits::Stats& permits);
-void collect_starved(metrics::Page& page, std::string_view source, std::uint64_t partitions);
 void collect_dedup(metrics::Page& page, const broker::DedupCache::Stats& dedup);
 /// Asks each source for its own figures: a call into a plugin, measured as all are.
 void collect_sources(metrics::Page& page, const broker::Sources::Table& sources);

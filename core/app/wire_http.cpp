@@ -22,11 +22,6 @@ void BrokerApp::Parts::make_metrics() {
             collect_permits(page, batch.statement, batch.permits);
         }
     };
-    const auto starved = [this](metrics::Page& page) {
-        for (const auto& source : sources->all()) {
-            collect_starved(page, source.name, pop->starved(source.name));
-        }
-    };
     // A backlog forms in front of the permits, so it counts as waiting for the database too.
     const auto admission = [this, batches] {
         auto pool = executor->statistics();
@@ -56,7 +51,6 @@ void BrokerApp::Parts::make_metrics() {
                                      }
                                  },
                              .permits = permits,
-                             .starved = starved,
                              .executor = admission,
                              .statements = asker->statements(),
                              .front = [this] { return front->statistics(); }},

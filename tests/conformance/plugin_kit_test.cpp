@@ -70,6 +70,7 @@ TEST_F(PluginKit, TheBrokerServesAndCountsWhatAStalledSourceNeverOffers) {
     EXPECT_THAT(api.pop("q", "wait=true&timeout=20000").ids(), testing::ElementsAre("starved"));
     EXPECT_THAT(api.http.get("/metrics/prometheus").body,
                 HasSubstr("queen_candidates_starved_total{source=\"faulty\"} 1\n"));
+    EXPECT_THAT(api.http.get("/api/v1/system/candidates").body, HasSubstr(R"("starved":1,)"));
 }
 
 TEST_F(PluginKit, ConfigShowPrintsListOptions) {

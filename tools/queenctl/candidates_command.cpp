@@ -195,6 +195,8 @@ void print(std::ostream& out, json::Value root, const std::optional<Look>& befor
     add("state", state_of, none);
     add(
         "faults", [](json::Value source) { return faults_of(source["faults"]); }, none);
+    add(
+        "starved partitions", [](json::Value source) { return to_plain(source["starved"]); }, none);
     for (const std::string& name : names_of(sources)) {
         add(
             name, [&](json::Value source) { return to_plain(source["stats"][name]); },

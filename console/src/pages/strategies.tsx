@@ -17,6 +17,7 @@ interface Route {
 
 interface Source {
   name: string;
+  starved: number;
   cost: Cost & { reseedPages: number };
   stats?: Record<string, number>;
 }
@@ -33,6 +34,7 @@ const sourceColumns: Column<Source>[] = [
   { title: 'Source', cell: (row) => row.name },
   ...costColumns,
   { title: 'Reseed pages', kind: 'number', cell: (row) => count(row.cost.reseedPages) },
+  { title: 'Starved partitions', kind: 'number', cell: (row) => count(row.starved) },
   {
     title: '',
     kind: 'controls',

@@ -23,6 +23,7 @@ struct SourceCounters {
     std::array<Counter, kVerdicts> claims;   ///< by Claim
     Counter names;                           ///< offered
     Counter marks;                           ///< partitions
+    Counter starved; ///< partitions that the broker served under the delivery guarantee
 };
 std::string_view to_string(plugin::ReadyState state) noexcept;
 std::string_view to_string(plugin::Pick pick) noexcept;
@@ -34,6 +35,7 @@ class CountedSource final : public plugin::CandidateSource {
 public:
     explicit CountedSource(SourcePtr source) : source_(std::move(source)) {}
     const SourceCounters& counters() const noexcept { return counters_; }
+    void count_starved(std::size_t partitions) noexcept { counters_.starved.add(partitions); }
     PopCost& cost() noexcept { return cost_; }
     bool wraps(const SourcePtr& source) const noexcept { return source == source_; }
 

@@ -183,10 +183,6 @@ void Pop::undelivered(const PopRequest& request, const PopBatch& batch) {
     }
 }
 
-std::uint64_t Pop::starved(const std::string& source) const {
-    return context_->guard.starved(source);
-}
-
 void Pop::close() {
     context_->parking.close();
 }

@@ -92,8 +92,6 @@ public:
     void forget(std::string_view tenant, std::string_view queue);
     /// Whether the group is known there is open again: its next pop makes first contact.
     void forget(std::string_view tenant, std::string_view queue, std::string_view group);
-    /// How many partitions were served because this source kept them waiting.
-    std::uint64_t starved(const std::string& source) const;
 
 private:
     const std::unique_ptr<PopContext> context_;

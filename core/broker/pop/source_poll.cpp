@@ -1,5 +1,6 @@
 // Polls a whole queue: asks its CandidateSource for partitions, claims among them, and reports the
 // verdicts to the source.
+#include "broker/candidates/counted_source.hpp"
 #include "broker/candidates/selection.hpp"
 #include "broker/pop/poll.hpp"
 
@@ -82,8 +83,8 @@ private:
                 serve();
                 return;
             }
-            context_.guard.served(*state_->watch, serving_->name, result.partitions.size(),
-                                  source_idle);
+            serving_->counted.count_starved(result.partitions.size());
+            context_.guard.served(*state_->watch, serving_->name, source_idle);
             deliver(result, true);
         });
         context_.store.pop_list(store_deadline(), claim_args(), std::move(partitions),

@@ -152,31 +152,23 @@ void StarvationGuard::audit_failed(const Error& error) {
     }
 }
 
-void StarvationGuard::served(GroupWatch& watch, const std::string& source, std::size_t partitions,
-                             bool source_idle) {
+void StarvationGuard::served(GroupWatch& watch, const std::string& source, bool source_idle) {
     if (source_idle) {
         watch.distrusted_audits_ = kDistrustedAudits;
     }
     {
         const std::lock_guard lock(mutex_);
-        auto& record = sources_[source];
-        record.starved += partitions;
-        if (!warn_ || clock_.now() < record.next_warning) {
+        auto& next_warning = next_warning_[source];
+        if (!warn_ || clock_.now() < next_warning) {
             return;
         }
-        record.next_warning = clock_.now() + interval_;
+        next_warning = clock_.now() + interval_;
     }
     warn_(std::string("the broker served a partition that its candidate source had not offered: ") +
           (source_idle ? "the source found nothing pending"
                        : "consumers are behind, or the source skips the partition") +
           " plugin=" + json::quoted(source) + " queue=" + json::quoted(watch.query_.queue) +
           " group=" + json::quoted(watch.query_.group));
-}
-
-std::uint64_t StarvationGuard::starved(const std::string& source) const {
-    const std::lock_guard lock(mutex_);
-    const auto found = sources_.find(source);
-    return found == sources_.end() ? 0 : found->second.starved;
 }
 
 } // namespace queen::broker

@@ -70,17 +70,11 @@ public:
     /// The group is audited while the result is held, and once more. Null if the guard is off.
     std::shared_ptr<GroupWatch> watch(const std::string& tenant, const std::string& queue,
                                       const std::string& group);
-    /// Counts overdue partitions that a pop has delivered. Logs once per source and audit.
-    void served(GroupWatch& watch, const std::string& source, std::size_t partitions,
-                bool source_idle);
-    std::uint64_t starved(const std::string& source) const;
+    /// Reports that a pop has delivered overdue partitions. Logs once per source and audit.
+    void served(GroupWatch& watch, const std::string& source, bool source_idle);
 
 private:
     using Watches = std::vector<std::shared_ptr<GroupWatch>>;
-    struct SourceRecord {
-        std::uint64_t starved = 0;
-        SteadyTime next_warning{};
-    };
 
     void schedule(); // Requires mutex_.
     void begin_audit();
@@ -98,10 +92,10 @@ private:
     std::size_t groups_per_statement_;
     bool failed_ = false; ///< a statement of the current audit
 
-    mutable std::mutex mutex_;
+    std::mutex mutex_;
     std::unordered_map<std::string, std::shared_ptr<GroupWatch>> watches_;
-    std::map<std::string, SourceRecord> sources_;
-    bool scheduled_ = false; ///< or running
+    std::map<std::string, SteadyTime> next_warning_; ///< by source
+    bool scheduled_ = false;                         ///< or running
 };
 
 } // namespace queen::broker

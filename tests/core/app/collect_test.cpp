@@ -60,7 +60,6 @@ protected:
 
         collect_ack_registry(
             page, {.entries = 1, .bytes = 2, .hits = 3, .misses = 4, .refused = 5, .evictions = 6});
-        collect_starved(page, "hotlist", 1);
         collect_permits(page, "push_multi", {.limit = 3, .in_use = 2});
         collect_dedup(page, {.bytes = 1,
                              .partitions = 2,

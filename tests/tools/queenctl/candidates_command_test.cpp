@@ -20,12 +20,13 @@ Outcome at(const ScriptedServer& server, std::vector<std::string> words, bool te
 Reaction sources(int took, int scans) {
     return {200,
             R"({"default":"ring","sources":[{"name":"ring","id":"queen.hotlist","version":"1.0.0",)"
-            R"("loaded":true,"paused":false,"verdict":"loaded","faults":{},"stats":{"rings":2,)"
+            R"("loaded":true,"paused":false,"verdict":"loaded","faults":{},"starved":0,)"
+            R"("stats":{"rings":2,)"
             R"("ready":1,"claims_took_total":)" +
                 std::to_string(took) +
                 R"(,"ready_age_p50_milliseconds":0.25}},{"name":"scan","id":"queen.sqlscan",)"
                 R"("version":"0.9.0","loaded":true,"paused":true,"verdict":"loaded","faults":)"
-                R"({"slow_call":3,"paused":1},"stats":{"scans_total":)" +
+                R"({"slow_call":3,"paused":1},"starved":5,"stats":{"scans_total":)" +
                 std::to_string(scans) + R"(,"claims_took_total":7}}]})",
             {},
             false};
@@ -40,6 +41,7 @@ TEST(CandidatesCommand, ShowsTheSourcesSideBySide) {
                            "version                              1.0.0                  0.9.0\n"
                            "state                               loaded                 paused\n"
                            "faults                                   -  slow_call 3, paused 1\n"
+                           "starved partitions                       0                      5\n"
                            "rings                                    2\n"
                            "ready                                    1\n"
                            "claims_took_total                      120                      7\n"

@@ -1,4 +1,5 @@
 // When pops follow the candidate source, and when the broker overrides it.
+#include "broker/candidates/counted_source.hpp"
 #include "core/broker/pop/pop_parts.hpp"
 
 #include <gmock/gmock.h>
@@ -46,6 +47,9 @@ protected:
         run_all();
     }
 
+    std::uint64_t starved() const {
+        return sources_.table()->fallback->counted.counters().starved.value();
+    }
     void offer(const std::string& name) {
         source_->readiness.state = plugin::ReadyState::ready;
         source_->offers = [name](std::uint32_t) { return Names{name}; };
@@ -151,7 +155,7 @@ TEST_F(SourceOrderTest, AWaitingPopGetsWhatASilentSourceHides) {
     EXPECT_THAT(delivered_, IsEmpty());
     pass(2s);
     EXPECT_THAT(delivered_, ElementsAre("/hidden"));
-    EXPECT_EQ(guarded_.starved("recording"), 1U);
+    EXPECT_EQ(starved(), 1U);
     EXPECT_THAT(warnings_, ElementsAre(HasSubstr(R"(plugin="recording" queue="q" group="g")")));
     pop(waiting());
     EXPECT_EQ(delivered_.back(), "/scanned")
@@ -233,7 +237,7 @@ TEST_F(SourceOrderTest, OverduePartitionsAlternateWithThoseOfABusySource) {
         pop(request());
     }
     EXPECT_THAT(delivered_, ElementsAre("/a", "/busy", "/b", "/busy", "/busy"));
-    EXPECT_EQ(guarded_.starved("recording"), 2U);
+    EXPECT_EQ(starved(), 2U);
     EXPECT_EQ(warnings_.size(), 1U);
 }
 
