@@ -143,7 +143,7 @@ void Guard::measured(Call call, Nanoseconds spent, std::optional<Nanoseconds> us
     const bool waited = spent > limits_.wait_budget * thousands;
     // The work of these calls grows with the source's groups and partitions, which the host does
     // not know.
-    const bool unbounded = call == Call::mark || call == Call::forget;
+    const bool unbounded = call == Call::mark || call == Call::forget || call == Call::stats;
     const Nanoseconds budget =
         (unbounded ? std::max(limits_.budget, limits_.wait_budget) : limits_.budget) * thousands;
     if (spent <= budget || (used && *used <= budget && !waited)) {

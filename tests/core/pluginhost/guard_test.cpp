@@ -94,7 +94,7 @@ TEST_F(GuardTest, SlowCallsOfDifferentFunctionsDoNotAddUp) {
 // PLG-6: a scrape on a busy machine is slow by chance, and comes as often as somebody likes.
 TEST_F(GuardTest, ASlowLookAtTheFiguresIsCountedAndPausesNobody) {
     for (int i = 0; i < 10; ++i) {
-        spend(Call::stats, 2ms);
+        spend(Call::stats, 101ms);
     }
     EXPECT_EQ(guard_.counts()[Fault::slow_call], 10u);
     EXPECT_FALSE(guard_.paused());
@@ -190,11 +190,13 @@ TEST_F(BusyGuardTest, CallsThatCostTheProcessorTooMuchPauseThePlugin) {
         << "the first call's CPU time was not measured";
 }
 
-TEST_F(BusyGuardTest, MarkAndForgetMayUseTheWholeElapsedTimeBudget) {
+TEST_F(BusyGuardTest, MarkForgetAndStatsMayUseTheWholeElapsedTimeBudget) {
     for (int i = 0; i < 3; ++i) {
         spend(100ms, 100ms, Call::mark);
         spend(100ms, 100ms, Call::forget);
+        spend(100ms, 100ms, Call::stats);
     }
+    EXPECT_EQ(guard_.counts()[Fault::slow_call], 0u);
     EXPECT_FALSE(guard_.paused());
     for (int i = 0; i < 3; ++i) {
         spend(101ms, 101ms, Call::mark);

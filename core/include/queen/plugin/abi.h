@@ -10,7 +10,7 @@
  *   [any]     any of the above
  * The network thread never calls a plugin. Calls must not block on I/O. Each call has a budget of 1
  * ms of CPU time, or 1 ms per thousand marks or rows passed to it, and 100 times that in elapsed
- * time.
+ * time. Only the elapsed time is limited for mark(), forget() and stats().
  *
  * Memory. Arguments are valid until the callee returns, so it must copy anything that it keeps.
  * Only `cookie` changes owner: take() creates it and settle() receives it exactly once.
