@@ -158,15 +158,4 @@ bool QueueMap::sweep(std::string_view key, const TrackedQueue* queue, Agenda& ag
     return true;
 }
 
-std::vector<QueueMap::Found> QueueMap::all() const {
-    std::vector<Found> found;
-    for (const Shard& shard : shards_) {
-        const std::shared_lock lock(shard.mutex);
-        for (const auto& [key, entry] : shard.queues) {
-            found.push_back({entry.queue, entry.rings});
-        }
-    }
-    return found;
-}
-
 } // namespace queen::hotlist

@@ -104,8 +104,6 @@ public:
     /// is idle. `queue` is only compared.
     bool sweep(std::string_view key, const TrackedQueue* queue, Agenda& agenda);
 
-    /// Of one moment per shard.
-    std::vector<Found> all() const;
     /// Calls `use(ring)` for rings of one map shard after the other, beginning at shard `from`,
     /// until about `most` were looked at. @return the shard to go on with
     template <class Use>

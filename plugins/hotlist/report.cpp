@@ -102,17 +102,13 @@ void Report::summary(SteadyTime now, const QueueMap& queues, std::size_t top) {
         Ring::Depth depth;
     };
     std::vector<Busy> busy;
-    std::uint64_t rings = 0, ready = 0, wheel = 0;
-    for (const QueueMap::Found& found : queues.all()) {
-        for (const RingPtr& ring : *found.rings) {
-            const Ring::Depth depth = ring->depth(now);
-            ++rings;
-            ready += depth.ready;
-            wheel += depth.wheel;
-            if (depth.ready + depth.wheel > 0) {
-                busy.push_back({ring, depth});
+    const std::uint64_t ready = totals_.value(Totals::ready), wheel = totals_.value(Totals::wheel);
+    if (top > 0 && ready + wheel > 0) { // visiting thousands of rings delays the ticker
+        queues.look_at_some(0, SIZE_MAX, [&](Ring& ring) {
+            if (const Ring::Depth depth = ring.depth(now); depth.ready + depth.wheel > 0) {
+                busy.push_back({std::static_pointer_cast<Ring>(ring.shared_from_this()), depth});
             }
-        }
+        });
     }
     const double seconds = std::chrono::duration<double>(now - last_summary_).count();
     const std::uint64_t walked = walks() - last_walks_;
@@ -121,7 +117,7 @@ void Report::summary(SteadyTime now, const QueueMap& queues, std::size_t top) {
     std::snprintf(rate, sizeof(rate), "%.2f", static_cast<double>(walked) / seconds);
     Line line("reseed floor");
     line.field("walks", walked).field("walks_per_second", rate).field("found", rows);
-    line.field("rings", rings).field("ready", ready).field("wheel", wheel);
+    line.field("rings", totals_.value(Totals::rings)).field("ready", ready).field("wheel", wheel);
     line.field("marks_local", counters_.marks_local.value());
     line.field("marks_remote", counters_.marks_remote.value());
     log_(plugin::LogLevel::info, line.text());

@@ -22,7 +22,7 @@ public:
     static constexpr std::uint32_t kFirstWarning = 3;
 
     /// Rings of which one call of stats() looks for the oldest entry, about: with more, calls take
-    /// turns. It has a budget of a millisecond and a ring costs some cache misses.
+    /// turns. A ring costs about a microsecond.
     static constexpr std::size_t kRingsLookedAt = 1024;
 
     Report(Counters& counters, const Totals& totals, const Log& log)
