@@ -14,7 +14,7 @@ queen_library(app
     embedded/postgres_settings.cpp
     embedded/server_package.cpp
     embedded/socket_folder.cpp
-    heap_trim.cpp
+    heap.cpp
     logging.cpp
     mesh_report.cpp
     part_options.cpp

@@ -2,7 +2,7 @@
 // list.
 #include "app/broker_parts.hpp"
 
-#include "app/heap_trim.hpp"
+#include "app/heap.hpp"
 #include "app/part_options.hpp"
 #include "auth/authenticator.hpp"
 #include "auth/tls_context.hpp"
