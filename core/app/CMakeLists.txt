@@ -14,7 +14,6 @@ queen_library(app
     embedded/postgres_settings.cpp
     embedded/server_package.cpp
     embedded/socket_folder.cpp
-    heap.cpp
     logging.cpp
     mesh_report.cpp
     part_options.cpp
@@ -33,4 +32,8 @@ target_compile_definitions(queen_app PRIVATE QUEEN_VERSION="${PROJECT_VERSION}")
 add_executable(queend main.cpp)
 target_link_libraries(queend PRIVATE queen_warnings queen::app Poco::Util)
 target_compile_definitions(queend PRIVATE QUEEN_VERSION="${PROJECT_VERSION}")
+if(NOT QUEEN_SANITIZE) # a sanitizer brings its own allocator
+  target_sources(queend PRIVATE allocator.cpp)
+  target_link_libraries(queend PRIVATE PkgConfig::jemalloc)
+endif()
 install(TARGETS queend RUNTIME)

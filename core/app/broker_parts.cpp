@@ -2,7 +2,6 @@
 // list.
 #include "app/broker_parts.hpp"
 
-#include "app/heap.hpp"
 #include "app/part_options.hpp"
 #include "auth/authenticator.hpp"
 #include "auth/tls_context.hpp"
@@ -313,7 +312,6 @@ Result<void> BrokerApp::Parts::open_network(const std::stop_token&) {
     front = std::move(*listening);
     front->use_tls(std::move(tls));
     metrics->start();
-    trim_heap_periodically(*ticker, *executor, clock);
     cluster_counts->start();
     if (recorder) {
         recorder->start();

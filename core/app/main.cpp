@@ -1,6 +1,5 @@
 // queend - the Queen broker.
 #include "app/broker_app.hpp"
-#include "app/heap.hpp"
 #include "app/logging.hpp"
 #include "app/stop_signal.hpp"
 #include "settings/settings.hpp"
@@ -157,7 +156,6 @@ int run(const CommandLine& line) {
 } // namespace queen::app
 
 int main(int argc, char** argv) {
-    queen::app::limit_heap_arenas();
     try {
         const auto line = queen::app::parse(argc, argv);
         if (line.help) {

@@ -42,11 +42,14 @@ protected:
         if (faketime().empty()) {
             GTEST_SKIP() << "libfaketime is not installed (Debian: libfaketime)";
         }
+        // libfaketime and jemalloc deadlock in each other's initialization. Preloading the system
+        // libraries selects their allocator instead.
+        const auto preload = "LD_PRELOAD=" + faketime() + ":libstdc++.so.6:libc.so.6";
         cluster.emplace(Cluster::Options{
             .patient = false,
             .plugins = timers_plugin(),
             .environments = {{},
-                             {"LD_PRELOAD=" + faketime(), std::string("FAKETIME=") + GetParam(),
+                             {preload, std::string("FAKETIME=") + GetParam(),
                               "FAKETIME_DONT_FAKE_MONOTONIC=1", "DONT_FAKE_MONOTONIC=1"}}});
     }
     Api& at(std::size_t index) { return *(*cluster)[index].api; }

@@ -3,3 +3,12 @@ queen_test(operations_test WHOLE PATHS LABELS cluster
   SOURCES backup_test.cpp doctor_test.cpp packaging_test.cpp
   DEPENDS queen::ctl queen_source_tree queen_test_support yaml-cpp Poco::Foundation)
 add_dependencies(operations_test queend queenctl shipped_plugins)
+
+# jemalloc prints its options at exit. They are missing if the linker drops the library or hides
+# the broker's malloc_conf.
+if(NOT QUEEN_SANITIZE)
+  add_test(NAME operations.allocator COMMAND queend --version)
+  set_tests_properties(operations.allocator PROPERTIES LABELS unit
+    ENVIRONMENT MALLOC_CONF=stats_print:true
+    PASS_REGULAR_EXPRESSION "opt.narenas: 4\n.*opt.background_thread: true")
+endif()
