@@ -119,6 +119,13 @@ public:
         return next;
     }
 
+    /// When a waiting pop has to poll again, so that its ring is not dropped as unused.
+    SteadyTime keep_alive_due(SteadyTime now) const {
+        return options.unserved_trim.count() > 0
+                   ? std::chrono::ceil<std::chrono::seconds>(now + options.unserved_trim * 2 / 3)
+                   : SteadyTime::max();
+    }
+
     /// @return whether one was due
     bool ask_for_walk(Ring& ring, SteadyTime now) {
         const auto walk = ring.floor().start(now, next_ticket.fetch_add(1) + 1);
@@ -245,6 +252,9 @@ plugin::Readiness HotList::peek(const Scope& scope) {
             found.state = found.partitions > 0 ? ReadyState::ready : ReadyState::nothing;
         }
     });
+    if (found.state == ReadyState::nothing) {
+        found.next_due = std::min(found.next_due, impl_->keep_alive_due(now));
+    }
     return found;
 }
 

@@ -39,7 +39,7 @@ constexpr queen_option kOptions[] = {
                      "Evict a queue that is unused for one to two of these intervals, and free "
                      "unused partition names. 0 disables eviction."),
     plugin::duration("unserved_trim",
-                     {.fallback = "30s", .max = 24h, .env = "QUEEN_HOTLIST_UNSERVED_TRIM_MS"},
+                     {.fallback = "60s", .max = 24h, .env = "QUEEN_HOTLIST_UNSERVED_TRIM_MS"},
                      "Evict a ring that has served no pop for this long. 0 disables eviction."),
     plugin::integer(
         "log_top",

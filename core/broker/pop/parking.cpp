@@ -16,11 +16,11 @@ constexpr std::size_t kShards = 16;
 /// (60 % of the CPU of 3,000 parked pops, perf, 2026-11-29).
 constexpr std::chrono::milliseconds kFloorGrid{50};
 
-/// Scopes with an idle source share 250 polls per second. The source wakes them when it has work,
+/// Scopes with an idle source share 125 polls per second. The source wakes them when it has work,
 /// so their polls only cover for a faulty one.
-constexpr std::chrono::milliseconds kIdleFloorPerScope{4};
-/// Below the 30 s after which the hot-list drops the ring of a group that does not poll.
-constexpr std::chrono::seconds kMaxIdleFloor{20};
+constexpr std::chrono::milliseconds kIdleFloorPerScope{8};
+/// Longer than the default wait of a pop, because the consumer's next pop asks the source anyway.
+constexpr std::chrono::seconds kMaxIdleFloor{40};
 constexpr std::chrono::milliseconds kIdleFloorGrid{500};
 
 SteadyTime floor_after(SteadyTime now, Nanoseconds interval) {

@@ -5,12 +5,15 @@
 namespace queen::broker {
 namespace {
 
-/// Long waits end on a quarter of a second. The pops of idle consumers then expire
-/// in groups and share their thread switches, which cost more than the responses.
+/// Long waits end on a grid. The pops of idle consumers then expire in groups and share their
+/// thread switches, which cost more than the responses. Clients allow 5 s beyond the timeout.
 SteadyTime expiry_time(SteadyTime now, SteadyTime deadline) {
     using Quarters = std::chrono::duration<std::int64_t, std::ratio<1, 4>>;
-    return deadline - now < std::chrono::seconds(10) ? deadline
-                                                     : std::chrono::ceil<Quarters>(deadline);
+    const auto wait = deadline - now;
+    if (wait > std::chrono::seconds(20)) {
+        return std::chrono::ceil<std::chrono::seconds>(deadline);
+    }
+    return wait > std::chrono::seconds(10) ? std::chrono::ceil<Quarters>(deadline) : deadline;
 }
 
 } // namespace

@@ -39,7 +39,7 @@ protected:
                     std::string(line));
             });
     }
-    void SetUp() override { remake({}); }
+    void SetUp() override { remake({.unserved_trim = 30s}); }
 
     void mark(const Names& partitions, const plugin::Queue& queue = kOrders,
               std::string_view group = {}, std::uint64_t frames = 1,

@@ -348,6 +348,22 @@ TEST_F(HotListFloorTest, EachConsumerPathKeepsARing) {
     }
 }
 
+TEST_F(HotListFloorTest, APopThatPollsOnlyWhenAskedKeepsItsRing) {
+    for (const auto trim : {5s, 30s, 60s}) {
+        remake({.unserved_trim = trim});
+        warm();
+        answered = host.reseeds().size();
+        for (int poll = 0; poll < 10; ++poll) {
+            const auto due = list->peek(kA).next_due;
+            ASSERT_GT(due, clock.now() + trim / 2);
+            ASSERT_LT(due, clock.now() + trim);
+            run_until(due);
+            answer_walks();
+        }
+        EXPECT_EQ(figure("trims_total"), 0) << trim.count();
+    }
+}
+
 TEST_F(HotListFloorTest, ACheckedOutEntryKeepsItsRing) {
     warm();
     mark({"p1"});

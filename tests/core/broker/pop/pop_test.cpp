@@ -353,7 +353,41 @@ TEST_F(PopTest, IdleGroupsShareABoundedNumberOfPolls) {
         return parking_.statistics().floor_looks - before;
     };
     polls_in(1);
-    EXPECT_EQ(polls_in(24), 24u * 250);
+    EXPECT_EQ(polls_in(16), 16u * 125);
+}
+
+TEST_F(PopTest, ManyIdleGroupsWaitOutTheDefaultTimeoutWithoutAPoll) {
+    store_.on_pop_wildcard = [](const PopArgs&, const auto& done) { done(PopResult{}); };
+    for (int i = 0; i < 5'000; ++i) {
+        auto wanted = waiting();
+        wanted.group = std::to_string(i);
+        start(wanted);
+    }
+    ticker_.advance(1s); // the poll after the group's registration
+    run_all();
+    const auto before = parking_.statistics().floor_looks;
+    ticker_.advance(29s);
+    run_all();
+    EXPECT_EQ(parking_.parked(), 0u);
+    EXPECT_EQ(parking_.statistics().floor_looks, before);
+}
+
+TEST_F(PopTest, ALongWaitEndsOnAGridAndNeverEarly) {
+    const std::pair<std::chrono::milliseconds, std::chrono::milliseconds> cases[] = {
+        {10s, 10s}, {20s, 20'150ms}, {30s, 30'900ms}};
+    for (const auto& [timeout, ends_after] : cases) {
+        const auto now = clock_.now();
+        ticker_.advance(std::chrono::ceil<std::chrono::seconds>(now) + 100ms - now);
+        answer_.reset();
+        auto wanted = waiting();
+        wanted.timeout = timeout;
+        start(wanted);
+        ticker_.advance(ends_after - 1ms);
+        EXPECT_FALSE(ended()) << timeout.count();
+        ticker_.advance(1ms);
+        run_all();
+        EXPECT_TRUE(ended()) << timeout.count();
+    }
 }
 
 TEST_F(PopTest, AnAbandonedPopIsNeverAnswered) {

@@ -349,7 +349,7 @@ RC_GTEST_PROP(Waiting, ADeadlineDuringAWaitForMoreDeliversWhatThereIs, ()) {
     const bool some_wait = world.waiting(0) + world.waiting(1) > 0;
     const auto before = world.ready();
     const bool held = world.anything_left_to_sleepers();
-    world.ticker.advance(1min + 250ms); // long timeouts are rounded up
+    world.ticker.advance(1min + 1s); // long timeouts are rounded up
     world.settle();
     RC_ASSERT(world.waiting(0) + world.waiting(1) == 0u);
     RC_ASSERT(!some_wait || !held || world.ready() < before);
