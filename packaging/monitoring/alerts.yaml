@@ -135,8 +135,9 @@ groups:
           summary: Queue statistics are stale, so the lag alert is unreliable.
           description: Run `queenctl stats refresh` and check statistics.interval.
 
+      # A busy machine can cause a single slow call. Repeated ones count under the kind "paused".
       - alert: QueenPluginViolations
-        expr: increase(queen_plugin_faults_total[15m]) > 0
+        expr: increase(queen_plugin_faults_total{kind!="slow_call"}[15m]) > 0
         labels: {severity: warning}
         annotations:
           summary: Plugin {{ $labels.plugin }} violated its contract on {{ $labels.instance }}.
