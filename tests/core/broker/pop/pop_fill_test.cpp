@@ -120,11 +120,11 @@ TEST_F(PopFillTest, TheCallersDeadlineEndsTheWaitWithWhatThereIs) {
 
 TEST_F(PopFillTest, LongWaitsExpireTogetherAndNeverEarly) {
     start(wanting(1, 1'010ms), "short");
-    start(wanting(1, 30'220ms), "a");
-    start(wanting(1, 30'240ms), "b");
+    start(wanting(1, 30'970ms), "a");
+    start(wanting(1, 30'990ms), "b");
     pass(1'010ms);
     EXPECT_EQ(answers_.size(), 1u);
-    pass(29'229ms);
+    pass(29'979ms);
     EXPECT_EQ(answers_.size(), 1u);
     pass(11ms);
     EXPECT_EQ(answers_.size(), 3u);
