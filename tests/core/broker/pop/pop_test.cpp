@@ -44,6 +44,14 @@ protected:
         return pops_.pop(std::move(wanted),
                          [this](Result<PopBatch> batch) { answer_ = std::move(batch); });
     }
+    void park_idle_groups(int count) {
+        store_.on_pop_wildcard = [](const PopArgs&, const auto& done) { done(PopResult{}); };
+        for (int i = 0; i < count; ++i) {
+            auto wanted = waiting();
+            wanted.group = std::to_string(i);
+            start(wanted);
+        }
+    }
     bool ended() const { return answer_.has_value(); }
     std::size_t delivered() const {
         return answer_ && *answer_ ? (*answer_)->partitions.size() : 0;
@@ -338,12 +346,7 @@ TEST_F(PopTest, TheFloorLooksAtEachParkedScopeWithinASecondForever) {
 }
 
 TEST_F(PopTest, IdleGroupsShareABoundedNumberOfPolls) {
-    store_.on_pop_wildcard = [](const PopArgs&, const auto& done) { done(PopResult{}); };
-    for (int i = 0; i < 2'000; ++i) {
-        auto wanted = waiting();
-        wanted.group = std::to_string(i);
-        start(wanted);
-    }
+    park_idle_groups(2'000);
     const auto polls_in = [&](int seconds) {
         const auto before = parking_.statistics().floor_looks;
         for (int i = 0; i < seconds; ++i) {
@@ -357,12 +360,7 @@ TEST_F(PopTest, IdleGroupsShareABoundedNumberOfPolls) {
 }
 
 TEST_F(PopTest, ManyIdleGroupsWaitOutTheDefaultTimeoutWithoutAPoll) {
-    store_.on_pop_wildcard = [](const PopArgs&, const auto& done) { done(PopResult{}); };
-    for (int i = 0; i < 5'000; ++i) {
-        auto wanted = waiting();
-        wanted.group = std::to_string(i);
-        start(wanted);
-    }
+    park_idle_groups(5'000);
     ticker_.advance(1s); // the poll after the group's registration
     run_all();
     const auto before = parking_.statistics().floor_looks;
