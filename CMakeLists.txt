@@ -3,6 +3,7 @@ cmake_minimum_required(VERSION 3.25)
 project(queen VERSION 0.1.0 LANGUAGES C CXX)
 
 option(QUEEN_BUILD_TESTS "Build the test programs" ON)
+option(QUEEN_BUILD_MUTATIONS "Build the mutation checks, which run tests against deliberately broken code" OFF)
 option(QUEEN_BUILD_CONSOLE "Build the web console, which needs Node.js and npm" ON)
 set(QUEEN_SANITIZE "" CACHE STRING "Sanitizers of this build: empty, 'address,undefined' or 'thread'")
 

@@ -21,7 +21,7 @@ function(queen_property name)
 endfunction()
 
 # queen_broken_copy(<name> TEST_OBJECTS <object library> SOURCE <file> FROM <text> TO <text>
-#                   [FAILS <test> ...] DEPENDS ... LABELS ... [ENVIRONMENT ...])
+#                   [FAILS <test> ...] DEPENDS ... [ENVIRONMENT ...])
 # A test that cannot fail proves nothing. This builds the same tests over a copy of SOURCE in which
 # FROM is replaced by TO. Without FAILS the copy's property has to be falsified; with it, each of the
 # tests named so is run alone and has to fail, under its own name. It is an error when FROM is no
@@ -31,12 +31,12 @@ endfunction()
 # come from an archive in DEPENDS: the copy's symbols are defined before the archive is searched, so
 # the original is left out.
 #
-# Sanitizer builds have no broken copies: they check the tests, not the product.
+# Broken copies check the tests and not the product, so only `./test mutation` builds and runs them.
 function(queen_broken_copy name)
-  if(QUEEN_SANITIZE)
+  if(NOT QUEEN_BUILD_MUTATIONS)
     return()
   endif()
-  cmake_parse_arguments(PARSE_ARGV 1 ARG "" "TEST_OBJECTS;SOURCE;FROM;TO" "FAILS;DEPENDS;LABELS;ENVIRONMENT")
+  cmake_parse_arguments(PARSE_ARGV 1 ARG "" "TEST_OBJECTS;SOURCE;FROM;TO" "FAILS;DEPENDS;ENVIRONMENT")
   if(ARG_SOURCE MATCHES "^(plugins|tests)/")
     set(original "${PROJECT_SOURCE_DIR}/${ARG_SOURCE}")
   else()
@@ -57,19 +57,19 @@ function(queen_broken_copy name)
   target_include_directories(${name} PRIVATE "${folder}")
   target_link_libraries(${name} PRIVATE ${ARG_DEPENDS} GTest::gmock GTest::gtest_main)
   set_target_properties(${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${CMAKE_BINARY_DIR}/tests/broken")
-  queen_label_program(${name} ${ARG_LABELS})
+  queen_label_program(${name} mutation)
   if(NOT ARG_FAILS)
     # That one property is falsified is all that counts: neither the shortest story nor the properties
     # after it, which a sanitizer makes the longest part of the run.
     string(REGEX REPLACE "(RC_PARAMS=[^;]*)" "\\1 noshrink=1" environment "${ARG_ENVIRONMENT}")
     add_test(NAME broken_copy.${name} COMMAND ${name} --gtest_fail_fast)
     set_tests_properties(broken_copy.${name} PROPERTIES
-      LABELS "${ARG_LABELS}" TIMEOUT 120 ENVIRONMENT "${environment}" PASS_REGULAR_EXPRESSION "Falsifiable after")
+      LABELS mutation TIMEOUT 120 ENVIRONMENT "${environment}" PASS_REGULAR_EXPRESSION "Falsifiable after")
   endif()
   foreach(fails IN LISTS ARG_FAILS)
     add_test(NAME broken_copy.${name}.${fails} COMMAND ${name} "--gtest_filter=${fails}")
     string(REPLACE "." "\\." pattern "${fails}")
     set_tests_properties(broken_copy.${name}.${fails} PROPERTIES
-      LABELS "${ARG_LABELS}" TIMEOUT 120 ENVIRONMENT "${ARG_ENVIRONMENT}" PASS_REGULAR_EXPRESSION "\\[  FAILED  \\] ${pattern}")
+      LABELS mutation TIMEOUT 120 ENVIRONMENT "${ARG_ENVIRONMENT}" PASS_REGULAR_EXPRESSION "\\[  FAILED  \\] ${pattern}")
   endforeach()
 endfunction()

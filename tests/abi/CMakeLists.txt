@@ -51,7 +51,7 @@ target_compile_definitions(queen_adapter_tests PRIVATE QUEEN_TEST_FIXTURE_DIR="$
 
 function(broken_adapter name source from to fails)
   queen_broken_copy(${name} TEST_OBJECTS queen_adapter_tests SOURCE pluginhost/${source}
-    FROM "${from}" TO "${to}" FAILS ${fails} DEPENDS queen::pluginhost LABELS plugin)
+    FROM "${from}" TO "${to}" FAILS ${fails} DEPENDS queen::pluginhost)
   if(TARGET ${name})
     add_dependencies(${name} ${QUEEN_FIXTURES})
   endif()

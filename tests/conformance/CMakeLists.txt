@@ -47,7 +47,7 @@ queen_test(vendor_conformance_test
 
 function(broken_vendor name source from to fails)
   queen_broken_copy(${name} TEST_OBJECTS vendor_conformance SOURCE tests/abi/vendor/${source}
-    FROM "${from}" TO "${to}" FAILS ${fails} DEPENDS vendor_plugins queen::plugin_api LABELS plugin)
+    FROM "${from}" TO "${to}" FAILS ${fails} DEPENDS vendor_plugins queen::plugin_api)
 endfunction()
 
 broken_vendor(mesh_hears_itself murmur.cpp

@@ -70,6 +70,10 @@ target_compile_definitions(sql_scaling_test PRIVATE
 # broken_sql(<what> RC_PARAMS <text> [FILTER <of the properties>] BREAKS <name>...)
 # sql_<what>_property_test over procedures with one of its breaks at a time: it has to be falsified.
 function(broken_sql what)
+  if(NOT QUEEN_BUILD_MUTATIONS)
+    return()
+  endif()
+  queen_label_program(sql_${what}_property_test mutation)
   cmake_parse_arguments(PARSE_ARGV 1 ARG "" "RC_PARAMS;FILTER" "BREAKS")
   set(command sql_${what}_property_test --gtest_fail_fast)
   if(ARG_FILTER)
@@ -77,7 +81,7 @@ function(broken_sql what)
   endif()
   foreach(broken IN LISTS ARG_BREAKS)
     add_test(NAME broken_copy.${what}_sql_${broken} COMMAND ${command})
-    set_tests_properties(broken_copy.${what}_sql_${broken} PROPERTIES LABELS sql TIMEOUT 300
+    set_tests_properties(broken_copy.${what}_sql_${broken} PROPERTIES LABELS mutation TIMEOUT 300
       PASS_REGULAR_EXPRESSION "Falsifiable after"
       ENVIRONMENT "QUEEN_BREAK=${broken};RC_PARAMS=${ARG_RC_PARAMS} noshrink=1")
   endforeach()

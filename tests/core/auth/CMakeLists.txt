@@ -8,7 +8,7 @@ queen_test(auth_test LABELS unit
 # Ways in which a token could be believed that must not be, and the test that sees each.
 function(broken_auth name source from to fails)
   queen_broken_copy(auth_${name} TEST_OBJECTS queen_auth_tests SOURCE auth/${source} FROM "${from}" TO "${to}"
-    FAILS ${fails} DEPENDS queen::auth queen::base OpenSSL::Crypto LABELS unit)
+    FAILS ${fails} DEPENDS queen::auth queen::base OpenSSL::Crypto)
 endfunction()
 
 broken_auth(any_algorithm verifier.cpp "(rules_.algorithm && *rules_.algorithm != *algorithm)" "false"

@@ -3,7 +3,7 @@ queen_property(broker_waiting_property SOURCES pop/waiting_property_test.cpp DEP
 # Each way in which the protocol could be wrong, and the property that sees it.
 function(broken_waiting name source from to)
   queen_broken_copy(${name} TEST_OBJECTS queen_broker_waiting_property SOURCE ${source} FROM "${from}" TO "${to}"
-    DEPENDS queen::broker rapidcheck LABELS property
+    DEPENDS queen::broker rapidcheck
     ENVIRONMENT "RC_PARAMS=seed=1 max_success=60000 max_size=60")
 endfunction()
 
@@ -25,7 +25,7 @@ broken_waiting(held_first_in_line broker/pop/parking.cpp
 queen_broken_copy(held_by_seat_alone TEST_OBJECTS queen_broker_waiting_property SOURCE broker/pop/parking.cpp
   FROM "place.need_ = need;" TO "place.need_ = 0 * need;"
   FAILS WaitingSteps.WhoNeedsLeastOfThoseWhoAreHeldComesFirst
-  DEPENDS queen::broker rapidcheck LABELS property)
+  DEPENDS queen::broker rapidcheck)
 broken_waiting(nobody_is_held_twice broker/pop/parking.cpp
   "return parked + take_waiters(scope.held, count - parked, out);" "return parked;")
 broken_waiting(a_hold_never_ends broker/pop/pop_turn.cpp
@@ -70,7 +70,7 @@ queen_test_objects(queen_letters_tests
 
 function(broken_letters name source from to fails)
   queen_broken_copy(${name} TEST_OBJECTS queen_letters_tests SOURCE ${source} FROM "${from}" TO "${to}"
-    FAILS ${fails} DEPENDS queen::broker LABELS unit)
+    FAILS ${fails} DEPENDS queen::broker)
 endfunction()
 
 broken_letters(letter_moved_in_silence broker/ack/dead_letters.cpp
@@ -104,7 +104,7 @@ queen_test_objects(queen_timer_firing_tests SOURCES timers/timer_firing_test.cpp
 queen_broken_copy(timer_fired_in_silence TEST_OBJECTS queen_timer_firing_tests SOURCE broker/timers/timer_firing.cpp
   FROM "announcer_.arrived(queue.first, queue.second, plugin::Origin::timer, list);" TO ""
   FAILS TimerFiringTest.SW10_WhatWasFiredIsAnnouncedAsAPushBeforeTheDriverHears
-  DEPENDS queen::broker LABELS unit)
+  DEPENDS queen::broker)
 
 queen_test(broker_test LABELS unit
   SOURCES
@@ -146,7 +146,7 @@ queen_property(broker_reseed_property SOURCES candidates/reseed_property_test.cp
 
 function(broken_reseed name from to)
   queen_broken_copy(${name} TEST_OBJECTS queen_broker_reseed_property SOURCE broker/candidates/reseed.cpp FROM "${from}" TO "${to}"
-    DEPENDS queen::broker rapidcheck LABELS property
+    DEPENDS queen::broker rapidcheck
     ENVIRONMENT "RC_PARAMS=seed=1 max_success=20000 max_size=60")
 endfunction()
 
@@ -182,7 +182,7 @@ queen_property(figure_reads_property SOURCES stats/figure_reads_property_test.cp
 
 function(broken_figure_reads name from to)
   queen_broken_copy(${name} TEST_OBJECTS queen_figure_reads_property SOURCE broker/stats/figure_reads.cpp
-    FROM "${from}" TO "${to}" DEPENDS queen::broker rapidcheck LABELS property
+    FROM "${from}" TO "${to}" DEPENDS queen::broker rapidcheck
     ENVIRONMENT "RC_PARAMS=seed=1 max_success=2000")
 endfunction()
 
@@ -198,7 +198,7 @@ broken_figure_reads(figures_answer_nobody_late "waiter.done(fail(" "static_cast<
 
 function(broken_encryption name source from to fails)
   queen_broken_copy(encryption_${name} TEST_OBJECTS queen_encryption_tests SOURCE broker/${source}
-    FROM "${from}" TO "${to}" FAILS ${fails} DEPENDS queen::broker LABELS unit)
+    FROM "${from}" TO "${to}" FAILS ${fails} DEPENDS queen::broker)
 endfunction()
 
 broken_encryption(believes_its_hint push/encryption.cpp "learn(tenant, queue, wanted);" ""
@@ -224,14 +224,14 @@ queen_test_objects(queen_transaction_tests SOURCES push/transaction_test.cpp DEP
 
 queen_broken_copy(transaction_counts_no_letters TEST_OBJECTS queen_transaction_tests SOURCE broker/push/transaction.cpp
   FROM "owner.activity_->ack.dead_letters.add(settled.filed.size());" TO ""
-  FAILS TransactionTest.DeadLettersAndAcksCountAsThoseOfAckRequests DEPENDS queen::broker LABELS unit)
+  FAILS TransactionTest.DeadLettersAndAcksCountAsThoseOfAckRequests DEPENDS queen::broker)
 
 # Switches, and what sees them known wrongly.
 queen_property(broker_switches_property SOURCES cluster/switches_property_test.cpp DEPENDS queen::broker RUNS "seed=1 max_success=20000 max_size=60")
 
 function(broken_switches name from to)
   queen_broken_copy(${name} TEST_OBJECTS queen_broker_switches_property SOURCE broker/cluster/switches.cpp
-    FROM "${from}" TO "${to}" DEPENDS queen::broker rapidcheck LABELS property
+    FROM "${from}" TO "${to}" DEPENDS queen::broker rapidcheck
     ENVIRONMENT "RC_PARAMS=seed=1 max_success=20000 max_size=60")
 endfunction()
 
@@ -261,7 +261,7 @@ queen_property(broker_cluster_counts_property SOURCES stats/cluster_counts_prope
 
 function(broken_counts name from to)
   queen_broken_copy(${name} TEST_OBJECTS queen_broker_cluster_counts_property SOURCE broker/stats/cluster_counts.cpp
-    FROM "${from}" TO "${to}" DEPENDS queen::broker rapidcheck LABELS property
+    FROM "${from}" TO "${to}" DEPENDS queen::broker rapidcheck
     ENVIRONMENT "RC_PARAMS=seed=1 max_success=20000 max_size=60;GTEST_FILTER=*WhatWasCounted*")
 endfunction()
 
@@ -279,7 +279,7 @@ queen_property(repairs_property SOURCES cluster/repairs_property_test.cpp DEPEND
 
 function(broken_repairs name from to)
   queen_broken_copy(repairs_${name} TEST_OBJECTS queen_repairs_property SOURCE broker/cluster/repairs.cpp
-    FROM "${from}" TO "${to}" DEPENDS queen::broker rapidcheck LABELS property
+    FROM "${from}" TO "${to}" DEPENDS queen::broker rapidcheck
     ENVIRONMENT "RC_PARAMS=seed=1 max_success=5000")
 endfunction()
 
@@ -320,7 +320,7 @@ queen_test_objects(queen_peer_tests
 
 function(broken_peers name source from to fails)
   queen_broken_copy(peers_${name} TEST_OBJECTS queen_peer_tests SOURCE broker/${source}
-    FROM "${from}" TO "${to}" FAILS ${fails} DEPENDS queen::broker LABELS unit)
+    FROM "${from}" TO "${to}" FAILS ${fails} DEPENDS queen::broker)
 endfunction()
 
 broken_peers(pass_on cluster/announce.cpp "origin == plugin::Origin::peer || " ""

@@ -17,7 +17,7 @@ queen_property(queue_table_property SOURCES queue_table_property_test.cpp DEPEND
 # Each way in which the table could be wrong, and the property that sees it.
 function(broken_queue_table name from to)
   queen_broken_copy(${name} TEST_OBJECTS queen_queue_table_property SOURCE metrics/queue_table.cpp
-    FROM "${from}" TO "${to}" DEPENDS queen::metrics rapidcheck LABELS property
+    FROM "${from}" TO "${to}" DEPENDS queen::metrics rapidcheck
     ENVIRONMENT "RC_PARAMS=seed=1 max_success=5000")
 endfunction()
 

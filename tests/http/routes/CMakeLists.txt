@@ -32,7 +32,7 @@ queen_test(http_routes_test
 # Ways in which somebody could pass who must not, and the test that sees each.
 function(broken_access name source from to fails)
   queen_broken_copy(access_${name} TEST_OBJECTS queen_access_tests SOURCE http/${source} FROM "${from}" TO "${to}"
-    FAILS ${fails} LABELS http
+    FAILS ${fails}
     DEPENDS queen::http queen::auth queen::broker queen::settings queen::model queen::base OpenSSL::Crypto)
 endfunction()
 

@@ -3,14 +3,14 @@
 # broken_schedule(<name> <file of the plugin> <from> <to> <test> ...)
 function(broken_schedule name source from to)
   queen_broken_copy(hotlist_${name} TEST_OBJECTS queen_schedule_directed SOURCE plugins/hotlist/${source}
-    FROM "${from}" TO "${to}" FAILS ${ARGN} DEPENDS queen_schedule_world hotlist_class LABELS unit)
+    FROM "${from}" TO "${to}" FAILS ${ARGN} DEPENDS queen_schedule_world hotlist_class)
 endfunction()
 
 # broken_schedules(<name> <file of the plugin> <from> <to> <property>): the seeded scheduler finds it.
 function(broken_schedules name source from to property)
   queen_broken_copy(hotlist_${name} TEST_OBJECTS queen_hotlist_schedule_property SOURCE plugins/hotlist/${source}
     FROM "${from}" TO "${to}" FAILS HotListProperty.${property}
-    DEPENDS queen_schedule_world hotlist_class rapidcheck LABELS property
+    DEPENDS queen_schedule_world hotlist_class rapidcheck
     ENVIRONMENT "RC_PARAMS=seed=1 max_success=60000 max_size=150 max_discard_ratio=100 noshrink=1")
   if(TARGET hotlist_${name})
     set_tests_properties(broken_copy.hotlist_${name}.HotListProperty.${property} PROPERTIES
@@ -222,7 +222,7 @@ queen_broken_copy(hotlist_store_says_locked_is_empty TEST_OBJECTS queen_schedule
   SOURCE tests/plugins/hotlist/schedule_store.cpp
   FROM "answer.found = Found::leased; // not empty: it has something (CL-12)" TO ""
   FAILS HotListSchedule.F5_APartitionWhoseRowWasLockedIsFoundAgain
-  DEPENDS queen_schedule_world hotlist_class LABELS unit)
+  DEPENDS queen_schedule_world hotlist_class)
 
 # ---- what the seeded scheduler finds by itself ----
 
@@ -287,4 +287,4 @@ queen_broken_copy(hotlist_leaves_the_stranded_to_the_threads TEST_OBJECTS queen_
 "
   TO ""
   FAILS HotListStress.EverythingIsDeliveredOnceWithThreadsThatDie
-  DEPENDS queen_schedule_world hotlist_class LABELS slow)
+  DEPENDS queen_schedule_world hotlist_class)

@@ -8,7 +8,7 @@ queen_test(mesh_test LABELS unit SOURCES $<TARGET_OBJECTS:mesh_tests> DEPENDS me
 # What must be noticed.
 function(mesh_broken_copy name file from to)
   queen_broken_copy(mesh_${name} TEST_OBJECTS mesh_tests SOURCE plugins/mesh/${file} FROM "${from}" TO "${to}"
-    FAILS ${ARGN} DEPENDS mesh_class LABELS unit)
+    FAILS ${ARGN} DEPENDS mesh_class)
 endfunction()
 mesh_broken_copy(believes_any_answer incoming.cpp "answer_mac(options.secret, exchange))" "reading_.mac())"
   Handshake.AnAnswerForAnotherBrokerIsWorthNothing)

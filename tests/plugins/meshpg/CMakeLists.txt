@@ -7,7 +7,7 @@ queen_test(meshpg_test WHOLE LABELS sql SOURCES $<TARGET_OBJECTS:meshpg_tests> D
 # What must be noticed.
 function(meshpg_broken_copy name from to)
   queen_broken_copy(meshpg_${name} TEST_OBJECTS meshpg_tests SOURCE plugins/meshpg/channel.cpp FROM "${from}" TO "${to}"
-    FAILS ${ARGN} DEPENDS meshpg_class queen_test_support LABELS sql)
+    FAILS ${ARGN} DEPENDS meshpg_class queen_test_support)
 endfunction()
 meshpg_broken_copy(hears_itself "reading_.instance() == instance_" "reading_.instance().empty()"
   ChannelTest.HintsOfEveryKindReachTheOtherAndNobodyHearsItself)

@@ -13,12 +13,12 @@ queen_property(sweeper_property SOURCES sweeper_property_test.cpp DEPENDS queen_
 # Each way in which it could be wrong, and the test that sees it.
 function(broken_sweeper name from to)
   queen_broken_copy(sweeper_${name} TEST_OBJECTS queen_sweeper_property SOURCE plugins/timers/sweeper.cpp
-    FROM "${from}" TO "${to}" DEPENDS queen_timer_world timers_class rapidcheck LABELS property
+    FROM "${from}" TO "${to}" DEPENDS queen_timer_world timers_class rapidcheck
     ENVIRONMENT "RC_PARAMS=seed=1 max_success=3000 max_size=150")
 endfunction()
 function(broken_sweeps name from to fails)
   queen_broken_copy(sweeper_${name} TEST_OBJECTS queen_sweeper_tests SOURCE plugins/timers/sweeper.cpp
-    FROM "${from}" TO "${to}" FAILS ${fails} DEPENDS queen_timer_world timers_class LABELS unit)
+    FROM "${from}" TO "${to}" FAILS ${fails} DEPENDS queen_timer_world timers_class)
 endfunction()
 
 broken_sweeper(forgets_schedules_after_the_probe "cycle_.next_in = answer.next_in;"

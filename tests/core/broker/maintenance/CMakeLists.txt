@@ -7,7 +7,7 @@ queen_test(broker_maintenance_test LABELS unit
 # What the tests would not notice is not tested.
 function(broken_maintenance name source from to)
   queen_broken_copy(${name} TEST_OBJECTS queen_maintenance_tests SOURCE broker/maintenance/${source}
-    FROM "${from}" TO "${to}" FAILS ${ARGN} DEPENDS queen::broker_maintenance LABELS unit)
+    FROM "${from}" TO "${to}" FAILS ${ARGN} DEPENDS queen::broker_maintenance)
 endfunction()
 
 broken_maintenance(turn_outlasts_its_lease scheduler.cpp "lease_of(task.task.period) - kMargin" "lease_of(task.task.period)"
