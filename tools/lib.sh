@@ -15,6 +15,7 @@ QUEEN_TEST_PACKAGES=(
     clang-14 libclang-rt-14-dev clang-format-14 clang-tidy-14
     chromium
     curl jq libfaketime openssl pgbouncer
+    postgresql-15-plpgsql-check
 )
 
 # The targets needed to start and operate a broker, and all targets except the tests.

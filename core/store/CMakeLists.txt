@@ -4,17 +4,20 @@ if(NOT TARGET PostgreSQL::client)
   target_link_libraries(PostgreSQL::client INTERFACE PostgreSQL::PostgreSQL)
 endif()
 
-# The schema is part of the program: sql/NNN_*.sql in the order of their names.
-file(GLOB queen_sql_files CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/sql/[0-9][0-9][0-9]_*.sql")
+# The schema is part of the program.
+set(queen_sql_root "${PROJECT_SOURCE_DIR}/sql")
+file(GLOB_RECURSE queen_sql_files CONFIGURE_DEPENDS "${queen_sql_root}/*.sql" "${queen_sql_root}/revision")
+list(REMOVE_ITEM queen_sql_files "${queen_sql_root}/schema.sql")
 list(SORT queen_sql_files)
 list(JOIN queen_sql_files "|" queen_sql_list)
 set(queen_sql_source "${CMAKE_CURRENT_BINARY_DIR}/embedded_sql.cpp")
 add_custom_command(
   OUTPUT "${queen_sql_source}"
-  COMMAND "${CMAKE_COMMAND}" "-DOUTPUT=${queen_sql_source}" "-DFILES=${queen_sql_list}"
+  COMMAND "${CMAKE_COMMAND}" "-DOUTPUT=${queen_sql_source}" "-DROOT=${queen_sql_root}"
+          "-DFILES=${queen_sql_list}"
           -P "${CMAKE_CURRENT_SOURCE_DIR}/schema/embed_sql.cmake"
   DEPENDS ${queen_sql_files} schema/embed_sql.cmake
-  COMMENT "Embedding sql/*.sql"
+  COMMENT "Embedding sql/"
   VERBATIM)
 
 queen_library(store
@@ -54,6 +57,7 @@ queen_library(store
     pool/sqlstate.cpp
     pool/statement_counters.cpp
     pool/statements.cpp
+    schema/install_plan.cpp
     schema/installer.cpp
     schema/sql_script.cpp
     tenants/pg_tenant_store.cpp

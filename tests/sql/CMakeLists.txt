@@ -1,9 +1,7 @@
-# A session and the SQL files for tests; the private cluster comes from tests/support.
+# The fixtures of the SQL tests. The private cluster comes from tests/support.
 add_library(queen_sql_test_support STATIC
-  ../support/sql_files.cpp
   property_session.cpp
   sql_fixture.cpp)
-target_compile_definitions(queen_sql_test_support PRIVATE QUEEN_SQL_DIR="${PROJECT_SOURCE_DIR}/sql")
 target_link_libraries(queen_sql_test_support
   PUBLIC queen_test_support GTest::gtest
   PRIVATE queen::base queen::model PostgreSQL::PostgreSQL queen_warnings)
@@ -61,6 +59,9 @@ queen_test(sql_test WHOLE LABELS sql TIMEOUT 1500
 target_compile_definitions(sql_test PRIVATE
   QUEEN_LOOP_ORACLE="${CMAKE_CURRENT_SOURCE_DIR}/loop_oracle.sql"
   QUEEN_RELEASE_1="${CMAKE_CURRENT_SOURCE_DIR}/upgrade/release_1.sql")
+
+queen_test(sql_schema_test WHOLE PATHS LABELS sql
+  SOURCES schema/schema_test.cpp DEPENDS queen_sql_test_support)
 
 queen_test(sql_scaling_test WHOLE LABELS sql TIMEOUT 300
   SOURCES scaling_test.cpp DEPENDS queen_sql_test_support)
@@ -132,8 +133,7 @@ broken_sql(timers RC_PARAMS "seed=1 max_success=2000 max_size=80"
     in_hand budget)
 
 # The database of the first release under this version, and under several brokers of it at once.
-queen_test(upgrade_test WHOLE LABELS sql TIMEOUT 900
+queen_test(upgrade_test WHOLE PATHS LABELS sql TIMEOUT 900
   SOURCES upgrade/upgrade_test.cpp
   DEPENDS queen_sql_test_support queen::store queen::model)
-target_compile_definitions(upgrade_test PRIVATE QUEEN_UPGRADE_DIR="${CMAKE_CURRENT_SOURCE_DIR}/upgrade")
 add_dependencies(upgrade_test queend hotlist timers sqlscan)

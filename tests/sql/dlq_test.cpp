@@ -418,12 +418,9 @@ TEST_F(DlqUpgrade, LettersOfTimersBecomeTheirQueuesAndTheOldRowsOfFunctionsGo) {
             language sql as 'select p_id';
         create function queen.log_dlq_newest_v1(p_tenant uuid, p_pid uuid, p_txn text)
             returns table (id uuid) language sql as 'select p_pid';)");
+    sql.script("delete from queen.migrations where name = 'migrations/001_log.sql'");
     for (int boot = 0; boot < 2; ++boot) {
-        for (const SqlFile& part : read_sql_files()) {
-            for (const auto& statement : part.statements) {
-                ASSERT_NO_THROW(sql.script(statement)) << part.name << " " << statement;
-            }
-        }
+        ASSERT_NO_THROW(install_schema(sql));
     }
     EXPECT_EQ(list({}, "transaction_id || partition || (timer_key is null)::text").column(0),
               "timertrue tptrue");

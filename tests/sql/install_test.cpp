@@ -46,15 +46,6 @@ TEST_F(Install, ASecondRunTakesNoLockThatPushesAndPopsConflictWith) {
     user.script("commit");
 }
 
-TEST_F(Install, StatementsEndWhereTheSeparatorSays) {
-    for (const SqlFile& file : read_sql_files()) {
-        EXPECT_GT(file.statements.size(), 1u) << file.name;
-        for (const std::string& statement : file.statements) {
-            EXPECT_NE(statement.find(';'), std::string::npos) << file.name << ": " << statement;
-        }
-    }
-}
-
 // F-18, F-20
 TEST_F(Install, HotTablesHaveRoomAndAreVacuumedEarlyWithoutTruncation) {
     const std::string tail = " autovacuum_vacuum_scale_factor=0 autovacuum_vacuum_threshold=500 "
@@ -86,16 +77,10 @@ TEST_F(Install, AppendedTablesAreVacuumedByLargeSharesWithoutTruncation) {
               "e e");
 }
 
-TEST_F(Install, AStorageOptionThatSomebodyChangedComesBack) {
-    sql.script("alter table queen.log_partitions reset (fillfactor)");
-    sql.script("alter table queen.log_segments reset (toast.vacuum_truncate)");
-    const std::string damaged = catalog();
+TEST_F(Install, AStorageOptionThatAnOperatorChangedStays) {
+    sql.script("alter table queen.log_partitions set (fillfactor = 60)");
     install_schema(sql);
-    EXPECT_NE(options("log_partitions").find("fillfactor=70"), std::string::npos);
-    EXPECT_NE(catalog(), damaged);
-    EXPECT_TRUE(sql.yes("select 'vacuum_truncate=false' = any (t.reloptions) from pg_class c join "
-                        "pg_class t on t.oid = c.reltoastrelid where c.oid = "
-                        "'queen.log_segments'::regclass"));
+    EXPECT_NE(options("log_partitions").find("fillfactor=60"), std::string::npos);
 }
 
 TEST_F(Install, SegmentsHaveNoIndexButTheirKey) {
@@ -111,6 +96,7 @@ TEST_F(Install, AnIndexOfAnOlderShapeIsMadeAnew) {
     sql.script("drop index queen.log_partitions_written");
     sql.script("create index log_partitions_written on queen.log_partitions "
                "(queue_id, last_write_at)");
+    sql.script("delete from queen.migrations where name = 'migrations/001_log.sql'");
     install_schema(sql);
     EXPECT_TRUE(sql.yes("select pg_get_indexdef('queen.log_partitions_written'::regclass) like "
                         "'%(queue_id, last_write_at, id)'"));
@@ -131,64 +117,13 @@ TEST_F(Install, AnOlderSignatureIsRemoved) {
               2);
 }
 
-TEST_F(Install, EveryFunctionIsInAListOfItsFile) {
-    std::string text;
-    for (const SqlFile& file : read_sql_files()) {
-        for (const std::string& statement : file.statements) {
-            text += statement.find("_keep_only(ARRAY") != std::string::npos ? statement : "";
-        }
-    }
-    for (const std::string shared :
-         {"_clock", "_storage", "_keep_only", "_iso", "_iso_ms", "_add_column", "log_unnest_hashes",
-          "_labels", "_queue_lock", "_await_replication", "check_writable_v1"}) {
-        text += "'" + shared + "(";
-    }
-    const SqlRows names = sql.query("select distinct proname from pg_proc where pronamespace = "
-                                    "'queen'::regnamespace");
-    for (std::size_t i = 0; i < names.size(); ++i) {
-        EXPECT_NE(text.find("'" + names.get(i, 0) + "("), std::string::npos) << names.get(i, 0);
-    }
-}
-
-// Four brokers boot on an empty database at once; the installer's lock keeps them apart. They try
-// it as the installer does: who waits for it in the server keeps a snapshot, for which the index
-// that the holder builds beside the traffic would wait in turn.
-TEST_F(Install, FourSessionsAtOnceMakeOneSchema) {
-    sql.script("drop schema queen cascade");
-    std::vector<SqlSession> sessions;
-    std::vector<std::string> steps;
-    for (const SqlFile& file : read_sql_files()) {
-        steps.insert(steps.end(), file.statements.begin(), file.statements.end());
-    }
-    const std::string take = "select pg_try_advisory_lock(778120010)";
-    for (int i = 0; i < 4; ++i) {
-        sessions.push_back(connect());
-        sessions.back().send(take);
-    }
-    // Each runs one statement at a time once it has the lock, and gives it back at the end.
-    std::vector<std::size_t> next(sessions.size(), 0);
-    std::size_t done = 0;
-    while (done < sessions.size()) {
-        for (std::size_t i = 0; i < sessions.size(); ++i) {
-            if (next[i] > steps.size() || sessions[i].busy()) {
-                continue;
-            }
-            const SqlRows answer = sessions[i].finish();
-            if (next[i] == 0 && answer.get(0, 0) == "f") {
-                sessions[i].send(take);
-                continue;
-            }
-            if (next[i] == steps.size()) {
-                sessions[i].script("select pg_advisory_unlock(778120010)");
-                ++done;
-            } else {
-                sessions[i].send(steps[next[i]]);
-            }
-            ++next[i];
-        }
-    }
-    EXPECT_EQ(push("q", "p", {"a"}), "queued 0");
-    EXPECT_EQ(pop({}), "0+0*1");
+TEST_F(Install, AFunctionOfThePreviousRevisionIsRemovedAndAnOperatorsStays) {
+    sql.script("create function queen.retired() returns integer return 1; "
+               "create function queen.custom() returns integer return 1; "
+               "update queen.function_revision set names = names || '{retired}'");
+    install_schema(sql);
+    EXPECT_TRUE(sql.yes("select to_regproc('queen.retired') is null"));
+    EXPECT_EQ(sql.one("select queen.custom()"), "1");
 }
 
 } // namespace

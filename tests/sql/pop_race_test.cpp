@@ -225,7 +225,7 @@ TEST_F(PopRace, AHundredFirstPopsNeverWaitForEachOther) {
     std::size_t samples = 0;
     while (seen.size() < kPartitions) {
         // Left out: who holds the lock on a version of a cursor row and waits for its successor.
-        // PostgreSQL waits there in spite of SKIP LOCKED, for one claim (001_log_schema.sql).
+        // PostgreSQL waits there in spite of SKIP LOCKED, for one claim (migrations/001_log.sql).
         waits +=
             sampler
                 .query("with locks as materialized (table pg_locks) "

@@ -46,11 +46,9 @@ protected:
 TEST_F(PopUpgrade, NoStatementOfTheBootBreaksAPopOfTheFirstRelease) {
     SqlSession broker = connect();
     pop_as_release_1_does(broker);
-    for (const SqlFile& file : read_sql_files()) {
-        for (std::size_t i = 0; i < file.statements.size(); ++i) {
-            sql.script(file.statements[i]);
-            ASSERT_NO_THROW(pop_as_release_1_does(broker)) << file.name << " statement " << i + 1;
-        }
+    for (const auto& step : pending_steps(sql)) {
+        sql.script(step.sql);
+        ASSERT_NO_THROW(pop_as_release_1_does(broker)) << step.description;
     }
     EXPECT_EQ(sql.integer("select count(*) from pg_proc where pronamespace = "
                           "'queen'::regnamespace and proname in ('_claim', '_register_group', "

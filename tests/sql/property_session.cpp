@@ -9,18 +9,16 @@
 namespace queen::test {
 namespace {
 
-void install_broken_schema(SqlSession& session, const Break& broken) {
-    bool found = false;
-    for (const auto& file : read_sql_files()) {
-        for (auto statement : file.statements) {
-            if (const auto at = statement.find(broken.from); at != std::string::npos) {
-                found = true;
-                statement.replace(at, broken.from.size(), broken.to);
-            }
-            session.script(statement);
-        }
+void break_functions(SqlSession& session, const Break& broken) {
+    const SqlRows functions =
+        session.query("select pg_get_functiondef(oid) from pg_proc where pronamespace = "
+                      "'queen'::regnamespace and strpos(prosrc, $1) > 0",
+                      {broken.from});
+    for (std::size_t i = 0; i < functions.size(); ++i) {
+        std::string text = functions.get(i, 0);
+        session.script(text.replace(text.find(broken.from), broken.from.size(), broken.to));
     }
-    if (!found) {
+    if (functions.size() == 0) {
         throw std::runtime_error("the broken copy has to follow the code: " + broken.from);
     }
 }
@@ -30,10 +28,9 @@ void install_broken_schema(SqlSession& session, const Break& broken) {
 SqlSession property_session(const Breaks& breaks, const std::string& origin,
                             const std::string& unit) {
     SqlSession session(TestPostgres::shared().conninfo(TestPostgres::shared().create_database()));
+    install_schema(session);
     if (const char* broken = std::getenv("QUEEN_BREAK"); broken != nullptr) {
-        install_broken_schema(session, breaks.at(broken));
-    } else {
-        install_schema(session);
+        break_functions(session, breaks.at(broken));
     }
     session.script("CREATE OR REPLACE FUNCTION queen._clock() RETURNS timestamptz LANGUAGE sql "
                    "VOLATILE AS $$ SELECT timestamptz '" +

@@ -1,6 +1,5 @@
 // Setting, cancelling and showing timers.
 #include "sql/timers_fixture.hpp"
-#include "support/sql_files.hpp"
 
 #include <gmock/gmock.h>
 
@@ -276,16 +275,6 @@ TEST_F(Timers, F64DeletingAQueueTakesItsTimersAlong) {
 
 // DM-5: no cleanup gets slower with the number of timers.
 TEST_F(Timers, NoSqlFunctionOfTheCleanupNamesTheTable) {
-    for (const auto& file : read_sql_files()) {
-        if (file.name >= "025") {
-            continue;
-        }
-        for (const auto& statement : file.statements) {
-            if (statement.find("LANGUAGE sql") != std::string::npos) {
-                EXPECT_EQ(statement.find("queen.log_timers"), std::string::npos) << statement;
-            }
-        }
-    }
     EXPECT_EQ(sql.integer("select count(*) from pg_proc where pronamespace = "
                           "'queen'::regnamespace and proname like 'log_partition%' and prosrc like "
                           "'%log_timers%'"),

@@ -4,6 +4,7 @@ add_library(queen_test_support STATIC
   exposition.cpp
   http_client.cpp
   postgres.cpp
+  sql_files.cpp
   sql_session.cpp
   temp_directory.cpp)
 target_include_directories(queen_test_support PUBLIC "${PROJECT_SOURCE_DIR}/tests")

@@ -1,41 +1,24 @@
 #include "support/sql_files.hpp"
 
-#include <algorithm>
-#include <filesystem>
-#include <fstream>
-#include <stdexcept>
+#include "store/schema/installer.hpp"
 
 namespace queen::test {
 
-std::vector<SqlFile> read_sql_files() {
-    std::vector<SqlFile> files;
-    for (const auto& entry : std::filesystem::directory_iterator(QUEEN_SQL_DIR)) {
-        if (entry.path().extension() != ".sql") {
-            continue;
+std::vector<store::InstallStep> pending_steps(SqlSession& session) {
+    store::Installed installed;
+    if (session.yes("select to_regclass('queen.migrations') is not null")) {
+        const SqlRows steps = session.query("select name || ' ' || step from queen.migrations");
+        for (std::size_t i = 0; i < steps.size(); ++i) {
+            installed.steps.insert(steps.get(i, 0));
         }
-        SqlFile file{entry.path().filename().string(), {""}};
-        std::ifstream in(entry.path());
-        for (std::string line; std::getline(in, line);) {
-            if (line == "-- @") {
-                file.statements.emplace_back();
-            } else {
-                file.statements.back() += line + '\n';
-            }
-        }
-        files.push_back(std::move(file));
     }
-    if (files.empty()) {
-        throw std::runtime_error("no SQL files in " QUEEN_SQL_DIR);
-    }
-    std::ranges::sort(files, {}, &SqlFile::name);
-    return files;
+    return store::plan_installation(store::embedded_sql(), store::kSchemaVersion, installed);
 }
 
 void install_schema(SqlSession& session) {
-    for (const SqlFile& file : read_sql_files()) {
-        for (const std::string& statement : file.statements) {
-            session.script(statement);
-        }
+    session.script("create schema if not exists queen");
+    for (const store::InstallStep& step : pending_steps(session)) {
+        session.script(step.sql);
     }
 }
 

@@ -1,21 +1,16 @@
 #pragma once
+#include "store/schema/install_plan.hpp"
 #include "support/sql_session.hpp"
 
-#include <string>
 #include <vector>
 
 namespace queen::test {
 
-/// One of the files that make the schema, cut at its separator lines.
-struct SqlFile {
-    std::string name;
-    std::vector<std::string> statements;
-};
+/// The steps that a starting broker would run on this database.
+std::vector<store::InstallStep> pending_steps(SqlSession& session);
 
-/// All of sql/, in the order of their names, which is the order of the boot.
-std::vector<SqlFile> read_sql_files();
-
-/// Runs them, each statement in a transaction of its own, as a boot does.
+/// Creates or upgrades the schema. Always installs the functions, so it undoes a test's changes to
+/// them.
 void install_schema(SqlSession& session);
 
 } // namespace queen::test

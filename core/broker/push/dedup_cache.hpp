@@ -13,8 +13,8 @@ namespace queen::broker {
 /// need not read the window under the partition's lock.
 ///
 /// The cache never decides. verify() states which offsets it has compared, and the database checks
-/// the rest (sql/003_log_dedup.sql). The database returns the hashes that the cache lacked, and
-/// learn() adds them. That one step fills the cache after a restart and follows other brokers.
+/// the rest (sql/functions/push/dedup.sql). The database returns the hashes that the cache lacked,
+/// and learn() adds them. That one step fills the cache after a restart and follows other brokers.
 ///
 /// Locks: `mutex_` is a leaf.
 /// @thread any

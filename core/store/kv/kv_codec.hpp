@@ -1,4 +1,4 @@
-// Arguments and errors of the functions in sql/020_kv.sql and sql/020_kv_locks.sql.
+// Arguments and errors of the functions in sql/functions/kv/kv.sql and sql/functions/kv/locks.sql.
 #pragma once
 #include "ports/kv_store.hpp"
 

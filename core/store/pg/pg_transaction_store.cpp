@@ -18,7 +18,7 @@ namespace sql = statements;
 using json::Value;
 using Settled = TransactionOutcome::Settled;
 
-// What sql/010_log_transaction.sql raises.
+// What sql/functions/transactions/transaction.sql raises.
 constexpr std::string_view kDuplicateState = "23505";
 constexpr std::string_view kDuplicateText = "QDUP";
 constexpr std::string_view kFormState = "QFRM0";

@@ -1,8 +1,8 @@
-# cmake -DOUTPUT=x.cpp -DFILES="a.sql;b.sql" -P embed_sql.cmake
+# cmake -DOUTPUT=x.cpp -DROOT=sql -DFILES="a.sql|b/c.sql" -P embed_sql.cmake
 # Writes the files as string literals. A raw literal must not contain its own end; that is checked.
 set(entries "")
 string(REPLACE "|" ";" FILES "${FILES}")
-file(WRITE "${OUTPUT}.new" "// Made from sql/*.sql by core/store/schema/embed_sql.cmake; do not edit.
+file(WRITE "${OUTPUT}.new" "// Made from sql/ by core/store/schema/embed_sql.cmake; do not edit.
 #include \"store/schema/embedded_sql.hpp\"
 
 namespace queen::store {
@@ -10,7 +10,7 @@ namespace {
 ")
 set(index 0)
 foreach(path IN LISTS FILES)
-  get_filename_component(name "${path}" NAME)
+  file(RELATIVE_PATH name "${ROOT}" "${path}")
   file(READ "${path}" text)
   string(FIND "${text}" ")queen_sql\"" found)
   if(NOT found EQUAL -1)

@@ -5,11 +5,11 @@
 namespace queen::store {
 
 struct SqlFile {
-    std::string_view name; ///< "003_log_push.sql"
+    std::string_view name; ///< relative to sql/, as in "functions/push/append.sql"
     std::string_view text;
 };
 
-/// sql/NNN_*.sql, compiled in, in the order in which they are applied.
+/// The files of sql/ that the installer needs, compiled in, in name order.
 std::span<const SqlFile> embedded_sql();
 
 } // namespace queen::store

@@ -12,7 +12,6 @@ namespace {
 
 using std::chrono::milliseconds;
 
-constexpr std::string_view kMark = "queen broker schema, version ";
 /// Identifies our statements in pg_stat_activity: behind a pooler we do not know their process id.
 constexpr std::string_view kTag = "/* queen schema installer */ ";
 constexpr milliseconds kLockQueryTime{10'000};
@@ -34,6 +33,11 @@ select obj_description(n.oid, 'pg_namespace'),
        exists (select from pg_class c where c.relnamespace = n.oid)
        or exists (select from pg_proc p where p.pronamespace = n.oid)
 from pg_namespace n where n.nspname = 'queen')sql"};
+constexpr Statement kHasRecord{"install_has_record",
+                               "select to_regclass('queen.migrations') is not null"};
+constexpr Statement kSteps{"install_steps", "select name || ' ' || step from queen.migrations"};
+constexpr Statement kRevision{"install_revision",
+                              "select revision, checksum from queen.function_revision"};
 constexpr Statement kBlockers{"install_blockers", R"sql(
 select string_agg(format('pid %s (%s %s, %s: %s)', pid, usename, application_name, state,
                          left(regexp_replace(query, '\s+', ' ', 'g'), 80)), ', ' order by pid)
@@ -61,10 +65,10 @@ bool worth_another_try(const Error& error) {
 }
 
 std::optional<std::int64_t> version_of(std::string_view comment) {
-    if (!comment.starts_with(kMark)) {
+    if (!comment.starts_with(kSchemaMark)) {
         return std::nullopt;
     }
-    return parse_int(comment.substr(kMark.size()));
+    return parse_int(comment.substr(kSchemaMark.size()));
 }
 
 } // namespace
@@ -116,23 +120,28 @@ Result<InstallReport> Installer::run() {
     if (auto encoding = check_encoding(*found); !encoding) {
         return fail(std::move(encoding.error()));
     }
+    const auto installed = read_installed(*found);
+    if (!installed) {
+        return fail(installed.error());
+    }
+    auto plan = plan_installation(options_.files, options_.version, *installed);
     if (!options_.apply) {
-        return report_;
+        if (plan.empty()) {
+            return report_;
+        }
+        return fail(Errc::conflict, "schema \"queen\" lacks " + plan.at(1).description +
+                                        ", and database.apply_schema is false");
     }
     if (!found->version) {
         report_.created = true;
-        if (auto marked = mark(0, !found->exists); !marked) {
-            return fail(std::move(marked.error()));
-        }
+        // IF NOT EXISTS would need the CREATE privilege on the database even if the schema exists.
+        plan.insert(plan.begin(),
+                    {(found->exists ? "" : "create schema queen;\n") + mark_statement(0),
+                     "creating the schema"});
     }
-    for (const SqlFile& file : options_.files) {
-        if (auto applied = apply(file); !applied) {
+    for (const InstallStep& step : plan) {
+        if (auto applied = apply(step); !applied) {
             return fail(std::move(applied.error()));
-        }
-    }
-    if (found->version != options_.version) {
-        if (auto marked = mark(options_.version, false); !marked) {
-            return fail(std::move(marked.error()));
         }
     }
     unlock();
@@ -283,49 +292,56 @@ Result<void> Installer::check_encoding(const SchemaState& found) const {
     return {};
 }
 
-Result<void> Installer::mark(std::int64_t version, bool create) {
-    SqlStep step;
-    step.text = create ? "create schema if not exists queen;\n" : "";
-    step.text +=
-        "comment on schema queen is '" + std::string(kMark) + std::to_string(version) + "'";
-    step.preview = "mark of version " + std::to_string(version);
-    auto applied = apply(step);
-    if (!applied) {
-        applied.error().message = "schema: " + applied.error().message;
+Result<Installed> Installer::read_installed(const SchemaState& found) {
+    Installed installed{.version = found.version.value_or(0)};
+    const auto recorded = session_.run(kHasRecord, {});
+    if (!recorded) {
+        return fail(recorded.error());
+    }
+    if (!Row(*recorded, 0).boolean(0)) {
+        return installed;
+    }
+    const auto steps = session_.run(kSteps, {});
+    const auto revision = session_.run(kRevision, {});
+    if (!steps || !revision) {
+        return fail(steps ? revision.error() : steps.error());
+    }
+    for (int i = 0; i < steps->count(); ++i) {
+        installed.steps.emplace(Row(*steps, i).text(0));
+    }
+    if (revision->count() > 0) {
+        Row row(*revision, 0);
+        installed.functions = {row.integer(0), std::string(row.text(1))};
+    }
+    return installed;
+}
+
+Result<void> Installer::apply(const InstallStep& step) {
+    auto applied = retry(step);
+    if (applied) {
+        ++report_.statements;
+        return applied;
+    }
+    Error& error = applied.error();
+    error.message = "schema: " + step.description + ": " + error.message;
+    if (!error.sqlstate.empty()) {
+        error.message += " [" + error.sqlstate + "]";
+    }
+    if (worth_another_try(error)) {
+        error.message += "; gave up after " + std::to_string(options_.attempts) +
+                         " attempts; blocked by: " + (blockers_.empty() ? "unknown" : blockers_);
     }
     return applied;
 }
 
-Result<void> Installer::apply(const SqlFile& file) {
-    for (const SqlStep& step : split_sql(file.text)) {
-        if (auto applied = apply(step); !applied) {
-            Error& error = applied.error();
-            error.message = "schema: sql/" + std::string(file.name) + ", statement " +
-                            std::to_string(step.ordinal) + " (" + step.preview +
-                            "): " + error.message;
-            if (!error.sqlstate.empty()) {
-                error.message += " [" + error.sqlstate + "]";
-            }
-            if (worth_another_try(error)) {
-                error.message +=
-                    "; gave up after " + std::to_string(options_.attempts) +
-                    " attempts; blocked by: " + (blockers_.empty() ? "unknown" : blockers_);
-            }
-            return applied;
-        }
-        ++report_.statements;
-    }
-    return {};
-}
-
-Result<void> Installer::apply(const SqlStep& step) {
+Result<void> Installer::retry(const InstallStep& step) {
     if (session_.pooled() && !lock_session_.check()) {
         return fail(Errc::unavailable,
                     "the pooler closed the connection that holds the schema lock");
     }
     blockers_.clear();
     if (step.concurrent) { // waits by design, and a second attempt would find its own ruins
-        auto built = session_.script(step.text, options_.statement_timeout);
+        auto built = session_.script(step.sql, options_.statement_timeout);
         if (!built) {
             return fail(std::move(built.error()));
         }
@@ -338,20 +354,20 @@ Result<void> Installer::apply(const SqlStep& step) {
             return applied;
         }
         ++report_.retries;
-        logger().information("schema statement is waiting for a lock statement=\"" + step.preview +
-                             "\" attempt=" + std::to_string(attempt) + " blockers=\"" + blockers_ +
-                             "\"");
+        logger().information("schema statement is waiting for a lock statement=\"" +
+                             step.description + "\" attempt=" + std::to_string(attempt) +
+                             " blockers=\"" + blockers_ + "\"");
         if (auto rested = session_.idle(pause_before(attempt + 1)); !rested) {
             return rested;
         }
     }
 }
 
-Result<void> Installer::attempt(const SqlStep& step) {
+Result<void> Installer::attempt(const InstallStep& step) {
     const std::string sql =
         std::string(kTag) + (session_.pooled() ? transaction_preamble() : "") +
         "set local lock_timeout = " + std::to_string(options_.lock_timeout.count()) + ";\n" +
-        step.text;
+        step.sql;
     const auto applied = session_.script(sql, options_.statement_timeout, options_.lock_timeout / 2,
                                          [this] { watch_blockers(); });
     if (!applied) {

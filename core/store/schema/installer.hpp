@@ -1,13 +1,9 @@
-// store/schema/installer.hpp - brings the schema `queen` of a database to the version of this
-// program.
+// Brings the schema `queen` of a database to the version of this program, by running the steps of
+// install_plan.hpp. An advisory lock lets any number of brokers start at once.
 //
-// Runs at every boot: all files in order, each statement in a transaction of its own and
-// idempotent, under one advisory lock of the database, so that any number of brokers may boot at
-// once (DM-2).
-//
-// A statement that must wait for a lock gives up after a short slice and tries again later: while
-// it waits in the server's queue, everybody behind it waits as well (K35). It never cancels anyone;
-// when it has tried often enough, the boot fails and names who was in the way (DM-3).
+// A step that must wait for a lock gives up after a short time and tries again later, because every
+// request behind it in the lock queue waits too. It never cancels another session. When it has used
+// all its attempts, the installation fails and names the sessions that blocked it.
 //
 // Whose schema it is stands in the comment on the schema, written in the transaction that creates
 // it: "queen broker schema, version N", N = 0 until the first installation is complete. A schema
@@ -15,8 +11,7 @@
 #pragma once
 #include "base/result.hpp"
 #include "store/pool/pg_session.hpp"
-#include "store/schema/embedded_sql.hpp"
-#include "store/schema/sql_script.hpp"
+#include "store/schema/install_plan.hpp"
 
 #include <chrono>
 #include <cstdint>
@@ -27,10 +22,8 @@
 
 namespace queen::store {
 
-/// Raised when a schema made by this program can no longer be used by the program before it, or
-/// when that one could not install over it (a result with more columns): it is refused before it
-/// touches anything.
-inline constexpr std::int64_t kSchemaVersion = 4;
+/// Raise this when brokers of the previous release must not start on the schema any more.
+inline constexpr std::int64_t kSchemaVersion = 5;
 /// The session lock that serialises installers of one database.
 inline constexpr std::int64_t kSchemaLock = 778'120'010;
 inline constexpr int kOldestServer = 150'000; ///< PostgreSQL 15
@@ -89,10 +82,10 @@ private:
     Result<void> check_encoding(const SchemaState& found) const;
     std::string lock_holder();
     Result<void> judge(const SchemaState& found) const;
-    Result<void> mark(std::int64_t version, bool create);
-    Result<void> apply(const SqlFile& file);
-    Result<void> apply(const SqlStep& step);
-    Result<void> attempt(const SqlStep& step);
+    Result<Installed> read_installed(const SchemaState& found);
+    Result<void> apply(const InstallStep& step);
+    Result<void> retry(const InstallStep& step);
+    Result<void> attempt(const InstallStep& step);
     void watch_blockers();
     void warn_invalid_indexes();
     std::chrono::milliseconds pause_before(int attempt);

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <cctype>
-#include <utility>
 
 namespace queen::store {
 namespace {
@@ -90,7 +89,6 @@ std::string_view take_part(std::string_view& rest) {
 
 std::vector<SqlStep> split_sql(std::string_view text) {
     std::vector<SqlStep> steps;
-    SqlStep drops; // not yet followed by anything else
     std::size_t ordinal = 0;
     while (!text.empty()) {
         const std::string_view part = take_part(text);
@@ -100,27 +98,7 @@ std::vector<SqlStep> split_sql(std::string_view text) {
             continue;
         }
         const std::string preview = one_line(statement);
-        const std::string line = upper(preview);
-        SqlStep step{std::string(part), ordinal, preview, is_concurrent(line)};
-        if (step.concurrent) {
-            if (!drops.text.empty()) {
-                steps.push_back(std::exchange(drops, {}));
-            }
-            steps.push_back(std::move(step));
-            continue;
-        }
-        if (!drops.text.empty()) {
-            step.text = drops.text + "\n;\n" + step.text; // a part may end in a comment
-            drops = {};
-        }
-        if (line.starts_with("DROP ")) {
-            drops = std::move(step);
-        } else {
-            steps.push_back(std::move(step));
-        }
-    }
-    if (!drops.text.empty()) {
-        steps.push_back(std::move(drops));
+        steps.push_back({std::string(part), ordinal, preview, is_concurrent(upper(preview))});
     }
     return steps;
 }

@@ -1,5 +1,6 @@
 // The database of an earlier release under brokers of this version: its schema becomes that of a
 // fresh one, its data is still what it was, and its own brokers go on working meanwhile.
+#include "sql/schema/describe.hpp"
 #include "sql/sql_fixture.hpp"
 #include "store/schema/installer.hpp"
 #include "support/api.hpp"
@@ -35,41 +36,19 @@ constexpr const char* kPartitionB = "d95985f5-c35e-4cca-aabe-056ec2fe5afb"; ///<
 constexpr const char* kAuditLease = "01a22a08-e17a-7152-b5d4-0837970db95c"; ///< of b, by audit
 
 std::string text_of(const std::string& file) {
-    std::ifstream in(std::string(QUEEN_UPGRADE_DIR "/") + file);
-    std::stringstream text;
-    text << in.rdbuf();
-    return text.str();
+    return file_text(QUEEN_SOURCE_DIR "/tests/sql/upgrade/" + file);
 }
 
 /// Everything a broker relies on, but for the order of columns, which follows history.
 std::string schema(SqlSession& session) {
-    return session.one(
-        "select string_agg(x, e'\\n' order by x) from ("
-        // Columns: type, default, null, storage.
-        "select concat_ws(' ', 'column', c.relname, a.attname, format_type(a.atttypid, "
-        "a.atttypmod), a.attnotnull, a.attstorage, a.attidentity, pg_get_expr(d.adbin, d.adrelid)) "
-        "from pg_attribute a join pg_class c on c.oid = a.attrelid and c.relkind = 'r' left join "
-        "pg_attrdef d on d.adrelid = a.attrelid and d.adnum = a.attnum where c.relnamespace = "
-        "'queen'::regnamespace and a.attnum > 0 and not a.attisdropped "
-        "union all select concat_ws(' ', 'index', pg_get_indexdef(i.indexrelid), i.indisvalid) "
-        "from pg_index i join pg_class c on c.oid = i.indrelid where c.relnamespace = "
-        "'queen'::regnamespace "
-        "union all select concat_ws(' ', 'constraint', k.conrelid::regclass, k.conname, "
-        "pg_get_constraintdef(k.oid)) from pg_constraint k where k.connamespace = "
-        "'queen'::regnamespace "
-        "union all select concat_ws(' ', 'options', c.relname, c.relreplident, (select "
-        "string_agg(o, ',' order by "
-        "o) from unnest(c.reloptions) o), (select string_agg(o, ',' order by o) from pg_class t, "
-        "unnest(t.reloptions) o where t.oid = c.reltoastrelid)) from pg_class c where "
-        "c.relnamespace = 'queen'::regnamespace and c.relkind = 'r' "
-        "union all select concat_ws(' ', 'trigger', pg_get_triggerdef(t.oid)) from pg_trigger t "
-        "join pg_class c on c.oid = t.tgrelid where c.relnamespace = 'queen'::regnamespace and not "
-        "t.tgisinternal "
-        "union all select concat_ws(' ', 'function', p.oid::regprocedure, "
-        "pg_get_function_arguments(p.oid), pg_get_function_result(p.oid), md5(p.prosrc), "
-        "p.provolatile, p.proconfig) from pg_proc p where p.pronamespace = 'queen'::regnamespace "
-        "union all select 'mark ' || obj_description('queen'::regnamespace, 'pg_namespace')) t "
-        "(x)");
+    return describe_schema(session, true) + session.one(R"sql(
+        select string_agg(x, e'\n' order by x) from (
+            select concat_ws(' ', p.oid::regprocedure, pg_get_function_arguments(p.oid),
+                             pg_get_function_result(p.oid), md5(p.prosrc), p.provolatile, p.proconfig)
+            from pg_proc p where p.pronamespace = 'queen'::regnamespace
+            union all select k.conname from pg_constraint k
+            where k.connamespace = 'queen'::regnamespace
+            union all select obj_description('queen'::regnamespace, 'pg_namespace')) t (x))sql");
 }
 
 /// Runs at the end of the scope, however that is left.
@@ -279,22 +258,18 @@ TEST_F(Upgrade, BrokersOfTheFirstReleaseWorkBetweenAnyTwoStatements) {
                                     "queen.queues q on q.id = p.queue_id where q.name = 'orders' "
                                     "and p.name = 'p'");
     int statements = 0;
-    for (const auto& file : read_sql_files()) {
-        for (const auto& statement : file.statements) {
-            sql.script(statement);
-            ++statements;
-            all_work(file.name + " after '" + statement.substr(0, 80) + "'");
-            if (HasFailure()) {
-                return; // one is enough to read
-            }
+    for (const auto& step : pending_steps(sql)) {
+        sql.script(step.sql);
+        ++statements;
+        all_work("after " + step.description);
+        if (HasFailure()) {
+            return; // one is enough to read
         }
     }
     EXPECT_EQ(sql.integer("select last_offset from queen.log_partitions p join queen.queues q on "
                           "q.id = p.queue_id where q.name = 'orders' and p.name = 'p'"),
               before + 2 * statements)
         << "each push was stored";
-    sql.script("comment on schema queen is 'queen broker schema, version " + // the installer's last
-               std::to_string(store::kSchemaVersion) + "'");
     EXPECT_EQ(schema(sql), fresh_schema());
 }
 
@@ -441,21 +416,50 @@ TEST_F(UpgradeFromSchema2, OldBrokersGetTheSameResultsAfterEveryStatement) {
               "")
         << "never called";
     auto checked = schema(sql);
-    for (const auto& file : read_sql_files()) {
-        for (const auto& statement : file.statements) {
-            sql.script(statement);
-            if (auto current = schema(sql); current != checked) {
-                checked = std::move(current);
-                SCOPED_TRACE(file.name + " after '" + statement.substr(0, 200) + "'");
-                ASSERT_NO_THROW(old_broker());
-                std::string summary;
-                ASSERT_NO_THROW(summary = replay(broker));
-                ASSERT_EQ(summary, expected);
-            }
+    for (const auto& step : pending_steps(sql)) {
+        sql.script(step.sql);
+        if (auto current = schema(sql); current != checked) {
+            checked = std::move(current);
+            SCOPED_TRACE("after " + step.description);
+            ASSERT_NO_THROW(old_broker());
+            std::string summary;
+            ASSERT_NO_THROW(summary = replay(broker));
+            ASSERT_EQ(summary, expected);
         }
     }
     auto reconnected = old_broker();
     EXPECT_EQ(replay(reconnected), expected);
+}
+
+TEST_F(UpgradeFromSchema2, ASeparateRuntimeRoleGetsAccessToEveryNewObject) {
+    sql.script("create role broker; create role reporter; grant usage on schema queen to broker; "
+               "grant select, insert, update, delete on all tables in schema queen to broker; "
+               "grant usage on all sequences in schema queen to broker; "
+               "grant select on queen.queues to reporter");
+    ASSERT_TRUE(store::Installer(server().conninfo(database)).run());
+    const std::string relations = "select relname from pg_class where relnamespace = "
+                                  "'queen'::regnamespace and relname not in ('migrations', "
+                                  "'function_revision') and ";
+    EXPECT_EQ(sql.query(relations +
+                        "case relkind when 'r' then not has_table_privilege('broker', oid, "
+                        "'delete') when 'S' then not has_sequence_privilege('broker', oid, "
+                        "'usage') end")
+                  .column(0),
+              "");
+    EXPECT_EQ(
+        sql.query(relations + "relkind = 'r' and has_table_privilege('reporter', oid, 'select')")
+            .column(0),
+        "queues");
+    EXPECT_TRUE(store::Installer(server().conninfo(database) + " options='-c role=broker'",
+                                 {.apply = false})
+                    .run());
+}
+
+TEST_F(UpgradeFromSchema2, WorksWhenAllIdentifiersAreQuoted) {
+    sql.script("alter database " + database + " set quote_all_identifiers = on");
+    const auto installed = store::Installer(server().conninfo(database)).run();
+    ASSERT_TRUE(installed) << installed.error().message;
+    EXPECT_EQ(schema(sql), fresh_schema());
 }
 
 class UpgradeFromSchema3 : public RestoredDump {
@@ -507,6 +511,61 @@ TEST_F(UpgradeFromSchema3, TheUpgradeDoesNotDeadlockWithAnAck) {
     ack.script("select from queen.log_partitions; commit");
     EXPECT_TRUE(upgrade.get());
     EXPECT_EQ(schema(sql), fresh_schema());
+}
+
+class UpgradeFromSchema4 : public RestoredDump {
+protected:
+    UpgradeFromSchema4() : RestoredDump("release_4.sql") {
+        sql.script("update queen.log_consumers set lease_expires_at = now() + interval '1 hour' "
+                   "where batch_end is not null");
+    }
+};
+
+TEST_F(UpgradeFromSchema4, StoredDataSurvives) {
+    TempDirectory folder;
+    BrokerProcess broker(
+        {.config = "database: {url: \"" + server().conninfo(database) + "\", sessions: 4}\n",
+         .data_directory = folder.path(),
+         .environment = {"QUEEN_ENCRYPTION_KEY="
+                         "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"}});
+    EXPECT_EQ(schema(sql), fresh_schema());
+    Api api(broker.port());
+    const auto pop = [&](const std::string& queue, const std::string& group) {
+        return api.pop(queue, "partitions=5&batch=2000&consumerGroup=" + group);
+    };
+    EXPECT_THAT(pop("orders", "billing").ids(), ElementsAre("b1")) << "the others are leased";
+    EXPECT_THAT(pop("orders", "late").ids(), ElementsAre("b1"));
+    EXPECT_THAT(pop("orders", "totals").ids(), UnorderedElementsAre("a2", "a3", "b1", "z1"));
+    EXPECT_EQ(pop("large", "g").messages.size(), 1200U);
+    EXPECT_EQ(pop("secrets", "g").messages.at(0).data, R"({"n": 0})");
+    EXPECT_THAT(api.http.get("/api/v1/dlq?queue=repeats").body, HasSubstr("card declined"));
+    EXPECT_THAT(api.http.get("/api/v1/kv/orders/17").body, HasSubstr("paid"));
+    EXPECT_THAT(api.http.get("/api/v1/traces/by-name/order-17").body, HasSubstr("step"));
+    EXPECT_THAT(
+        api.http.post("/api/v1/consumer-groups/positions", R"({"consumerGroup":"export"})").body,
+        HasSubstr("file-7"));
+    EXPECT_EQ(sql.one("select value ->> 'sum' from queen.stream_state"), "7");
+    sql.script("update queen.log_timers set deliver_at = 'epoch'");
+    sql.wait_for("not exists (select from queen.log_timers)");
+    EXPECT_THAT(pop("reminders", "g").ids(), ElementsAre("t1"));
+}
+
+// A running broker has prepared its calls, and fails if their result type changes.
+TEST_F(UpgradeFromSchema4, EveryPublicFunctionKeepsItsArgumentsAndResult) {
+    const std::string functions =
+        "select proname, pg_get_function_result(oid) as result, pronargs - pronargdefaults as "
+        "required, proargtypes::text || ' ' as types, (select array_agg(a) from "
+        "unnest(proargnames, proargmodes) u (a, mode) where mode is null or mode = 'i') as names "
+        "from pg_proc where pronamespace = 'queen'::regnamespace and proname !~ '^_'";
+    sql.script("create table released as " + functions);
+    install_schema(sql);
+    EXPECT_EQ(sql.query("select proname from released r where not exists (select from (" +
+                        functions +
+                        ") f where f.proname = r.proname and f.result = r.result and f.required <= "
+                        "r.required and starts_with(f.types, ltrim(r.types)) and "
+                        "coalesce(f.names @> r.names, true))")
+                  .column(0),
+              "");
 }
 
 } // namespace

@@ -23,9 +23,11 @@ protected:
     Result<InstallReport> install(InstallOptions options = {}) {
         return Installer(conninfo, options).run();
     }
-    /// Options over one file of our own.
-    InstallOptions file(std::string_view text) {
-        files_ = {{"900_test.sql", text}};
+    /// The real files, with one added or replaced.
+    InstallOptions file(std::string_view text, std::string_view name = "migrations/900_test.sql") {
+        files_.assign(embedded_sql().begin(), embedded_sql().end());
+        std::erase_if(files_, [name](const SqlFile& other) { return other.name == name; });
+        files_.push_back({name, text});
         InstallOptions options;
         options.files = files_;
         options.lock_timeout = 100ms;
@@ -78,7 +80,7 @@ TEST_F(InstallerTest, InstallsIntoAnEmptyDatabaseAndAgainWithoutChange) {
     const auto second = install();
     ASSERT_TRUE(second) << second.error().message;
     EXPECT_FALSE(second->created);
-    EXPECT_EQ(second->statements, first->statements);
+    EXPECT_EQ(second->statements, 0);
     EXPECT_EQ(fingerprint(), before);
 }
 
@@ -102,8 +104,9 @@ TEST_F(InstallerTest, AFailureNamesFileOrdinalStatementAndTheServersWords) {
         install(file("create table if not exists queen.a();\n-- @\n-- two\nselect  1 /\n 0\n"));
     ASSERT_FALSE(failed);
     EXPECT_EQ(failed.error().code, Errc::store_failed);
-    EXPECT_EQ(failed.error().message, "schema: sql/900_test.sql, statement 2 (select 1 / 0): "
-                                      "division by zero [22012]");
+    EXPECT_EQ(failed.error().message,
+              "schema: sql/migrations/900_test.sql, statement 2 (select 1 / 0): "
+              "division by zero [22012]");
     EXPECT_EQ(mark(), "queen broker schema, version 0") << "ours, and not complete";
     EXPECT_TRUE(install()) << "an installation that was cut off is taken up again";
     EXPECT_EQ(mark(), kOurs);
@@ -116,14 +119,56 @@ TEST_F(InstallerTest, EachStepIsATransactionOfItsOwn) {
     EXPECT_EQ(ask("select to_regclass('queen.gone')"), "");
 }
 
-TEST_F(InstallerTest, ADropAndItsSuccessorAreOneTransaction) {
-    ASSERT_TRUE(install(file("create table queen.t(a int);")));
-    EXPECT_FALSE(install(file("drop table queen.t;\n-- @\ncreate table queen.t(b no_such_type);")));
-    EXPECT_NE(ask("select to_regclass('queen.t')"), "") << "the old one is still there";
+TEST_F(InstallerTest, AMigrationResumesAtTheStepThatFailed) {
+    EXPECT_FALSE(install(file("create table queen.t as select 1 n;\n-- @\nselect 1 / 0;")));
+    for (int boot = 0; boot < 2; ++boot) {
+        ASSERT_TRUE(install(
+            file("create table queen.t as select 1 n;\n-- @\nupdate queen.t set n = n + 1;")));
+    }
+    EXPECT_EQ(ask("select n from queen.t"), "2");
+}
+
+TEST_F(InstallerTest, AllFunctionsChangeOrNone) {
+    ASSERT_TRUE(install());
+    const std::string before = fingerprint();
+    EXPECT_FALSE(install(file("CREATE OR REPLACE FUNCTION queen.a() RETURNS int RETURN 1;\n"
+                              "CREATE OR REPLACE FUNCTION queen.b() RETURNS unknown_type RETURN 1;",
+                              "functions/test.sql")));
+    EXPECT_EQ(fingerprint(), before);
+}
+
+TEST_F(InstallerTest, AnOlderRevisionNeverReplacesFunctions) {
+    ASSERT_TRUE(install(file("99999999999999 newer", "revision")));
+    ask("create or replace function queen._clock() returns timestamptz return "
+        "'epoch'::timestamptz");
+    const auto older = install();
+    ASSERT_TRUE(older);
+    EXPECT_EQ(older->statements, 0);
+    EXPECT_EQ(ask("select queen._clock() = 'epoch'"), "t");
+}
+
+TEST_F(InstallerTest, WithoutApplyAMissingMigrationIsNamed) {
+    ASSERT_TRUE(install());
+    InstallOptions newer = file("create table queen.t();");
+    newer.apply = false;
+    const auto rejected = install(newer);
+    ASSERT_FALSE(rejected);
+    EXPECT_THAT(rejected.error().message, HasSubstr("lacks sql/migrations/900_test.sql"));
+}
+
+TEST_F(InstallerTest, AnIndexWhoseBuildFailedIsBuiltAgain) {
+    const auto migration = file("create table queen.t as values (1), (1);\n-- @\n"
+                                "CREATE UNIQUE INDEX CONCURRENTLY IF NOT EXISTS t_a\n"
+                                "ON queen.t (column1);");
+    EXPECT_FALSE(install(migration));
+    ask("delete from queen.t");
+    ASSERT_TRUE(install(migration));
+    EXPECT_EQ(ask("select indisvalid from pg_index where indrelid = 'queen.t'::regclass"), "t");
 }
 
 TEST_F(InstallerTest, WhoIsInTheWayIsNamedAndNotCancelled) {
-    ASSERT_TRUE(install(file("create table queen.busy(a int);")));
+    ASSERT_TRUE(install());
+    ask("create table queen.busy(a int)");
     PgSession blocker(conninfo, StatementLimits{});
     ASSERT_TRUE(blocker.connect());
     ASSERT_TRUE(blocker.script("begin; lock table queen.busy in access share mode", 10s));
@@ -142,7 +187,8 @@ TEST_F(InstallerTest, WhoIsInTheWayIsNamedAndNotCancelled) {
 }
 
 TEST_F(InstallerTest, AStatementThatHadToWaitSucceedsOnALaterAttempt) {
-    ASSERT_TRUE(install(file("create table queen.busy(a int);")));
+    ASSERT_TRUE(install());
+    ask("create table queen.busy(a int)");
     PgSession blocker(conninfo, StatementLimits{});
     ASSERT_TRUE(blocker.connect());
     ASSERT_TRUE(blocker.script("begin; lock table queen.busy in access share mode", 10s));

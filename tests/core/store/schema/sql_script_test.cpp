@@ -22,19 +22,6 @@ TEST(SqlScript, SplitsAtSeparatorLinesAndCountsEmptyParts) {
     EXPECT_THAT(steps[1].text, HasSubstr("inside a line"));
 }
 
-TEST(SqlScript, DropsGoTogetherWithWhatFollowsThem) {
-    const auto steps =
-        split_sql("-- why\nDROP FUNCTION a();\n-- @\n/* c */ drop function b() -- x\n"
-                  "-- @\ncreate function c()\n-- @\nselect 1\n-- @\ndrop table d\n");
-    ASSERT_EQ(steps.size(), 3u);
-    EXPECT_THAT(steps[0].text, HasSubstr("a()"));
-    EXPECT_THAT(steps[0].text, HasSubstr("drop function b() -- x\n\n;\ncreate function c()"));
-    EXPECT_EQ(steps[0].ordinal, 3u);
-    EXPECT_EQ(steps[0].preview, "create function c()");
-    EXPECT_THAT(steps[1].text, Not(HasSubstr("drop")));
-    EXPECT_EQ(steps[2].preview, "drop table d");
-}
-
 TEST(SqlScript, ConcurrentIndexesStandAlone) {
     const auto steps =
         split_sql("drop index a;\n-- @\ncreate unique  index\n concurrently b on c(d);\n"

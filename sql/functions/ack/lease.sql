@@ -1,0 +1,71 @@
+-- Finds, extends and releases leases.
+
+-- The cursors on which a worker holds a live lease. A null tenant matches any.
+CREATE OR REPLACE FUNCTION queen._leased_cursors(p_tenant uuid, p_worker text, p_now timestamptz)
+RETURNS TABLE (partition_id uuid, consumer_group text)
+LANGUAGE sql STABLE AS $$
+    SELECT DISTINCT l.partition_id, l.consumer_group
+    FROM queen.log_leases l,
+         queen._cursor(l.partition_id, l.consumer_group) c,
+         queen._partition_names(l.partition_id) p
+    WHERE l.worker_id = p_worker AND c.worker_id = p_worker AND c.lease_expires_at > p_now
+      AND p.tenant_id = coalesce(p_tenant, p.tenant_id)
+$$;
+
+-- Extends every live lease of a worker to p_seconds from now, at least one second. It never shortens
+-- a lease. p_pids, if given, limits it to those partitions.
+-- Returns {renewed, expiresAt}; expiresAt is the earliest expiry, or null.
+CREATE OR REPLACE FUNCTION queen.log_renew_lease_v1(
+    p_worker text, p_seconds integer, p_pids uuid[] DEFAULT NULL, p_tenant uuid DEFAULT NULL)
+RETURNS jsonb
+LANGUAGE plpgsql SET enable_seqscan = off AS $$
+DECLARE
+    v_now      timestamptz := queen._clock();
+    v_cursor   record;
+    v_expires  timestamptz;
+    v_earliest timestamptz;
+    v_renewed  integer := 0;
+BEGIN
+    FOR v_cursor IN
+        SELECT * FROM queen._leased_cursors(p_tenant, p_worker, v_now) l
+        WHERE p_pids IS NULL OR l.partition_id = ANY (p_pids)
+        ORDER BY l.partition_id, l.consumer_group
+    LOOP
+        UPDATE queen.log_consumers c SET lease_expires_at = greatest(
+            c.lease_expires_at, v_now + make_interval(secs => greatest(p_seconds, 1)))
+        WHERE c.partition_id = v_cursor.partition_id AND c.consumer_group = v_cursor.consumer_group
+          AND c.worker_id = p_worker AND c.lease_expires_at > v_now
+        RETURNING c.lease_expires_at INTO v_expires;
+        v_renewed := v_renewed + FOUND::integer;
+        v_earliest := least(v_earliest, v_expires);
+    END LOOP;
+    RETURN jsonb_build_object('renewed', v_renewed, 'expiresAt', queen._iso(v_earliest));
+END $$;
+
+-- Deletes the rows of log_leases whose lease has ended, and returns their number.
+CREATE OR REPLACE FUNCTION queen.log_purge_leases_v1() RETURNS bigint
+LANGUAGE sql SET jit = off AS $$
+    WITH purged AS (
+        DELETE FROM queen.log_leases l
+        WHERE NOT EXISTS (SELECT FROM queen._cursor(l.partition_id, l.consumer_group) c
+                          WHERE c.worker_id = l.worker_id)
+        RETURNING 1)
+    SELECT count(*) FROM purged
+$$;
+
+-- Hands a leased batch back as if it had never been delivered: for an answer that could not be
+-- written. Ends the lease and restores the attempt fields. False when the worker no longer holds a
+-- live lease.
+CREATE OR REPLACE FUNCTION queen.log_release_undelivered_v1(
+    p_pid uuid, p_group text, p_worker text)
+RETURNS boolean
+LANGUAGE plpgsql AS $$
+BEGIN
+    UPDATE queen.log_consumers c SET
+        worker_id = NULL, lease_expires_at = NULL, lease_acquired_at = NULL, batch_end = NULL,
+        attempt_offset = c.prior_attempt_offset, attempt_count = c.prior_attempt_count,
+        prior_attempt_offset = NULL, prior_attempt_count = 0
+    WHERE c.partition_id = p_pid AND c.consumer_group = p_group
+      AND c.worker_id = p_worker AND p_worker <> '' AND c.lease_expires_at > queen._clock();
+    RETURN FOUND;
+END $$;

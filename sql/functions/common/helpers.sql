@@ -1,0 +1,60 @@
+-- The clock, and small functions that several subjects share.
+
+-- The only source of time. A test replaces it; the planner inlines it.
+CREATE OR REPLACE FUNCTION queen._clock() RETURNS timestamptz
+LANGUAGE sql VOLATILE PARALLEL SAFE AS $$ SELECT clock_timestamp() $$;
+
+-- Makes the commit of this transaction wait for the synchronous standby even if it changes no row.
+-- After a cancelled replication wait, a row is visible that the standby does not have. A retry that
+-- finds such a row calls this before it reports success. setval() writes WAL and assigns a
+-- transaction id, and leaves no dead row. Always returns true.
+CREATE OR REPLACE FUNCTION queen._await_replication() RETURNS boolean
+LANGUAGE sql VOLATILE AS $$
+    SELECT CASE WHEN current_setting('synchronous_standby_names') = '' THEN true
+                ELSE setval('queen.replication_barrier', 1) = 1 END
+$$;
+
+-- The readiness probe. It fails or waits whenever every push would, and it changes no row.
+CREATE OR REPLACE FUNCTION queen.check_writable_v1() RETURNS boolean
+LANGUAGE plpgsql AS $$
+BEGIN
+    IF current_setting('transaction_read_only')::boolean THEN
+        RAISE read_only_sql_transaction USING MESSAGE = 'the database is read-only';
+    END IF;
+    LOCK TABLE queen.queues, queen.log_partitions, queen.log_consumers, queen.log_segments,
+               queen.log_txns IN ROW EXCLUSIVE MODE;
+    RETURN queen._await_replication();
+END $$;
+
+-- Times on the wire of procedures: UTC with microseconds (FMT-14).
+CREATE OR REPLACE FUNCTION queen._iso(p_at timestamptz) RETURNS text
+LANGUAGE sql STABLE PARALLEL SAFE AS $$
+    SELECT to_char(p_at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.US"Z"')
+$$;
+
+-- Times in administrative JSON: UTC with milliseconds (FMT-14).
+CREATE OR REPLACE FUNCTION queen._iso_ms(p_at timestamptz) RETURNS text
+LANGUAGE sql STABLE PARALLEL SAFE AS $$
+    SELECT to_char(p_at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.MS"Z"')
+$$;
+
+-- The hashes of a sidecar row: idx from zero, h of 16 bytes.
+CREATE OR REPLACE FUNCTION queen.log_unnest_hashes(p_hashes bytea)
+RETURNS TABLE (idx integer, h bytea)
+LANGUAGE sql IMMUTABLE PARALLEL SAFE ROWS 100 AS $$
+    SELECT i, substring(p_hashes FROM i * 16 + 1 FOR 16)
+    FROM generate_series(0, octet_length(p_hashes) / 16 - 1) AS i
+$$;
+
+-- Labels of a queue nobody configured, from its dotted name (PROV-2).
+CREATE OR REPLACE FUNCTION queen._labels(p_name text, OUT namespace text, OUT task text)
+LANGUAGE sql IMMUTABLE PARALLEL SAFE AS $$
+    SELECT split_part(p_name, '.', 1), split_part(p_name, '.', 2)
+$$;
+
+-- Key of the lock that whoever creates a queue holds: pushes and configure wait for it, a pop that
+-- does not get it leaves. So no pop ever waits for another's insert of the same queue.
+CREATE OR REPLACE FUNCTION queen._queue_lock(p_tenant uuid, p_name text) RETURNS bigint
+LANGUAGE sql IMMUTABLE PARALLEL SAFE AS $$
+    SELECT hashtextextended(p_tenant::text || '/' || p_name, 41)
+$$;

@@ -1,0 +1,233 @@
+-- Registers consumer groups and creates their cursors.
+--
+-- No pop ever waits for another transaction (LK-3). A cursor row that is locked is skipped; a row
+-- that must be created is created only under a lock got without waiting; a row that a foreign key
+-- check would wait for is locked first, with SKIP LOCKED. What is skipped comes back in the next
+-- pop. Who creates what under which lock:
+--   queue row             its creation key
+--   marker, cursors of all partitions, watermark row       group key, exclusive
+--   one cursor            group key, shared, and the cursor's own key
+-- Assumes READ COMMITTED. Raises 22023 for an unknown subscription mode,
+-- 22007 and 22008 for an unreadable time.
+
+-- What a pop says about where a new group begins. Modes: all, new, timestamp; at: their time.
+CREATE OR REPLACE FUNCTION queen._subscription(
+    p_mode text, p_from text, OUT mode text, OUT at timestamptz)
+LANGUAGE plpgsql AS $$
+BEGIN
+    IF coalesce(p_mode, '') NOT IN ('', 'all', 'new', 'new-only', 'new_only', 'newonly') THEN
+        RAISE EXCEPTION 'unknown subscriptionMode "%"; allowed: all, new', p_mode
+            USING ERRCODE = '22023';
+    END IF;
+    IF coalesce(p_from, '') NOT IN ('', 'now') THEN
+        mode := 'timestamp';
+        at := p_from::timestamptz;
+    ELSIF p_from = 'now' OR p_mode IN ('new', 'new-only', 'new_only', 'newonly') THEN
+        mode := 'new';
+        at := queen._clock();
+    ELSE
+        mode := 'all';
+        at := 'epoch';
+    END IF;
+END $$;
+
+-- Whether a group that is not registered conflates: as the pop wants it. Queue mode never does.
+CREATE OR REPLACE FUNCTION queen._conflates(p_group text, p_asked boolean) RETURNS boolean
+LANGUAGE sql IMMUTABLE PARALLEL SAFE AS $$
+    SELECT p_group <> '__QUEUE_MODE__' AND coalesce(p_asked, false)
+$$;
+
+-- The cursor of a group that begins at p_at: just before the first segment that is not older, or
+-- at the end (CL-3). Walks forward from the retention watermark, never from offset zero; a time
+-- after the newest segment needs no walk. The partition's values are the caller's snapshot, older
+-- than the walk, so a push in between stays ahead of the cursor.
+CREATE OR REPLACE FUNCTION queen._offset_before(
+    p_pid uuid, p_at timestamptz, p_log_start bigint, p_last_offset bigint, p_newest timestamptz)
+RETURNS bigint
+LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    IF p_newest < p_at THEN
+        RETURN p_last_offset;
+    END IF;
+    RETURN coalesce((SELECT s.base_offset - 1 FROM queen.log_segments s
+                     WHERE s.partition_id = p_pid AND s.base_offset >= p_log_start
+                       AND s.created_at >= p_at
+                     ORDER BY s.base_offset LIMIT 1), p_last_offset);
+END $$;
+
+-- Registers a group with a queue and seeds its cursor in every partition, once (CL-4). Returns
+-- whether the group conflates, as whoever registered it wanted; null when somebody else is at it, or
+-- the queue is being deleted: then the caller leaves the queue alone this time. Queue mode always
+-- begins at the start.
+CREATE OR REPLACE FUNCTION queen._register_group(
+    p_tenant uuid, p_qid uuid, p_group text, p_mode text, p_at timestamptz, p_conflate boolean)
+RETURNS boolean
+LANGUAGE plpgsql AS $$
+DECLARE
+    v_mode text := CASE WHEN p_group = '__QUEUE_MODE__' THEN 'all' ELSE p_mode END;
+    v_at   timestamptz := CASE WHEN p_group = '__QUEUE_MODE__' THEN 'epoch' ELSE p_at END;
+    v_is   boolean;
+BEGIN
+    -- The marker is looked for again under the lock: its last holder may have committed one.
+    FOR v_try IN 1..2 LOOP
+        SELECT m.conflation INTO v_is FROM queen.consumer_groups_metadata m
+        WHERE m.queue_id = p_qid AND m.consumer_group = p_group;
+        IF FOUND THEN
+            RETURN v_is;
+        END IF;
+        IF v_try = 1 AND NOT pg_try_advisory_xact_lock(
+               hashtextextended(p_qid || '/' || p_group, 43)) THEN
+            RETURN NULL;
+        END IF;
+    END LOOP;
+    PERFORM 1 FROM queen.queues q WHERE q.id = p_qid FOR KEY SHARE SKIP LOCKED;
+    IF NOT FOUND THEN
+        RETURN NULL;
+    END IF;
+
+    v_is := queen._conflates(p_group, p_conflate);
+    INSERT INTO queen.consumer_groups_metadata
+        (tenant_id, consumer_group, queue_id, subscription_mode, subscription_timestamp,
+         conflation)
+    VALUES (p_tenant, p_group, p_qid, v_mode, v_at, v_is)
+    ON CONFLICT DO NOTHING;
+    INSERT INTO queen.consumer_watermarks (queue_id, consumer_group, updated_at)
+    VALUES (p_qid, p_group, 'epoch')
+    ON CONFLICT DO NOTHING;
+    -- A partition that is being deleted is skipped. A row that exists keeps its cursor.
+    INSERT INTO queen.log_consumers (partition_id, consumer_group, committed)
+    SELECT p.id, p_group,
+           CASE WHEN v_mode = 'all' THEN greatest(p.log_start - 1, -1)
+                ELSE queen._offset_before(p.id, v_at, p.log_start, p.last_offset, p.newest_at) END
+    FROM (SELECT l.id, l.log_start, l.last_offset, l.newest_at
+          FROM queen.log_partitions l WHERE l.queue_id = p_qid
+          ORDER BY l.id
+          FOR KEY SHARE SKIP LOCKED) p
+    ON CONFLICT (partition_id, consumer_group) DO NOTHING;
+    RETURN v_is;
+END $$;
+
+-- Creates the cursor row of (partition, group) where its group begins. False when that would mean
+-- waiting (CL-2). Preference: the stored subscription, the intent of this pop, the start; queue
+-- mode skips the first two (CL-3).
+CREATE OR REPLACE FUNCTION queen._create_cursor(
+    p_qid uuid, p_pid uuid, p_group text, p_mode text, p_at timestamptz)
+RETURNS boolean
+LANGUAGE plpgsql AS $$
+DECLARE
+    v_part   record;
+    v_stored timestamptz;
+    v_seed   bigint := -1;
+BEGIN
+    IF NOT pg_try_advisory_xact_lock_shared(hashtextextended(p_qid || '/' || p_group, 43))
+       OR NOT pg_try_advisory_xact_lock(hashtextextended(p_pid || '/' || p_group, 42)) THEN
+        RETURN false;
+    END IF;
+    SELECT p.log_start, p.last_offset, p.newest_at INTO v_part
+    FROM queen.log_partitions p WHERE p.id = p_pid FOR KEY SHARE SKIP LOCKED;
+    IF NOT FOUND THEN
+        RETURN false;
+    END IF;
+    IF p_group <> '__QUEUE_MODE__' THEN
+        SELECT m.subscription_timestamp INTO v_stored
+        FROM queen.consumer_groups_metadata m
+        WHERE m.queue_id = p_qid AND m.consumer_group = p_group AND m.partition_name = '';
+        IF FOUND OR p_mode = 'timestamp' THEN
+            v_seed := queen._offset_before(p_pid, coalesce(v_stored, p_at), v_part.log_start,
+                                           v_part.last_offset, v_part.newest_at);
+        ELSIF p_mode = 'new' THEN
+            v_seed := v_part.last_offset;
+        END IF;
+    END IF;
+    INSERT INTO queen.log_consumers (partition_id, consumer_group, committed)
+    VALUES (p_pid, p_group, v_seed)
+    ON CONFLICT (partition_id, consumer_group) DO NOTHING;
+    RETURN true;
+END $$;
+
+-- Registers a group with a queue, creating the queue if necessary: a group may subscribe before the
+-- first push. `conflates` is null while another transaction is doing either. With the mode `none`
+-- it does neither, and `conflates` is null unless the group is registered already.
+CREATE OR REPLACE FUNCTION queen._join_queue(
+    p_tenant uuid, p_queue text, p_group text, p_sub_mode text, p_sub_from text, p_conflate boolean,
+    OUT queue queen.queues, OUT conflates boolean)
+LANGUAGE plpgsql AS $$
+DECLARE
+    v_sub record;
+BEGIN
+    IF p_sub_mode = 'none' THEN
+        SELECT * INTO queue FROM queen.queues q WHERE q.tenant_id = p_tenant AND q.name = p_queue;
+        SELECT m.conflation INTO conflates FROM queen.consumer_groups_metadata m
+        WHERE m.queue_id = queue.id AND m.consumer_group = p_group;
+        RETURN;
+    END IF;
+    v_sub := queen._subscription(p_sub_mode, p_sub_from);
+    FOR v_try IN 1..2 LOOP
+        SELECT * INTO queue FROM queen.queues q WHERE q.tenant_id = p_tenant AND q.name = p_queue;
+        EXIT WHEN FOUND OR v_try = 2
+            OR NOT pg_try_advisory_xact_lock(queen._queue_lock(p_tenant, p_queue));
+        PERFORM queen._provision_queues(ARRAY[p_tenant], ARRAY[p_queue]);
+    END LOOP;
+    IF queue.id IS NOT NULL THEN
+        conflates := queen._register_group(p_tenant, queue.id, p_group, v_sub.mode, v_sub.at,
+                                           p_conflate);
+    END IF;
+END $$;
+
+-- Registers a group with a namespace and task, and returns its stored subscription. The result is
+-- null while another transaction is registering it.
+CREATE OR REPLACE FUNCTION queen._join_labels(
+    p_tenant uuid, p_namespace text, p_task text, p_group text, p_sub_mode text, p_sub_from text,
+    p_conflate boolean, OUT mode text, OUT at timestamptz, OUT conflates boolean)
+LANGUAGE plpgsql AS $$
+DECLARE
+    v_asked record := queen._subscription(p_sub_mode, p_sub_from);
+BEGIN
+    IF p_namespace = '' AND p_task = '' THEN
+        RAISE EXCEPTION 'namespace or task is required' USING ERRCODE = '22023';
+    END IF;
+    FOR v_try IN 1..2 LOOP
+        SELECT m.subscription_mode, m.subscription_timestamp, m.conflation INTO mode, at, conflates
+        FROM queen.consumer_groups_metadata m
+        WHERE m.tenant_id = p_tenant AND m.consumer_group = p_group AND m.queue_id IS NULL
+          AND m.partition_name = '' AND m.namespace = p_namespace AND m.task = p_task;
+        EXIT WHEN FOUND OR v_try = 2 OR NOT pg_try_advisory_xact_lock(hashtextextended(
+            p_tenant || '/' || p_namespace || '/' || p_task || '/' || p_group, 45));
+        INSERT INTO queen.consumer_groups_metadata
+            (tenant_id, consumer_group, namespace, task, subscription_mode,
+             subscription_timestamp, conflation)
+        VALUES (p_tenant, p_group, p_namespace, p_task,
+                CASE WHEN p_group = '__QUEUE_MODE__' THEN 'all' ELSE v_asked.mode END,
+                CASE WHEN p_group = '__QUEUE_MODE__' THEN 'epoch' ELSE v_asked.at END,
+                queen._conflates(p_group, p_conflate))
+        ON CONFLICT DO NOTHING;
+    END LOOP;
+END $$;
+
+-- Records where a group starts, for a pop that cannot claim: pops are paused, or it names a
+-- partition that does not exist. Otherwise a group that wants only new messages would skip those
+-- that arrive before its next pop. The scope is a partition, which is created empty; a queue, if
+-- p_partition is ''; or the labels, if p_queue is '' too. Unlike a claim, this waits for locks.
+CREATE OR REPLACE FUNCTION queen.log_subscribe_v1(
+    p_tenant uuid, p_queue text, p_partition text, p_namespace text, p_task text, p_group text,
+    p_sub_mode text, p_conflate boolean)
+RETURNS void
+LANGUAGE plpgsql SET lock_timeout = '1s' AS $$
+DECLARE
+    v_qid uuid;
+BEGIN
+    IF p_queue = '' THEN
+        PERFORM queen._join_labels(p_tenant, p_namespace, p_task, p_group, p_sub_mode, '', p_conflate);
+        RETURN;
+    END IF;
+    PERFORM queen._provision_queues(ARRAY[p_tenant], ARRAY[p_queue]);
+    SELECT q.id INTO v_qid FROM queen.queues q WHERE q.tenant_id = p_tenant AND q.name = p_queue;
+    PERFORM pg_advisory_xact_lock(hashtextextended(v_qid || '/' || p_group, 43));
+    IF p_partition = '' THEN
+        PERFORM queen._join_queue(p_tenant, p_queue, p_group, p_sub_mode, '', p_conflate);
+    ELSE
+        PERFORM queen._provision(ARRAY[p_tenant], ARRAY[p_queue], ARRAY[p_partition]);
+        PERFORM queen._create_cursor(v_qid, p.id, p_group, p_sub_mode, NULL)
+        FROM queen._partition_by_name(v_qid, p_partition) p;
+    END IF;
+END $$;

@@ -1,0 +1,60 @@
+-- Keeps retention, ttl and maxWaitTimeSeconds away from leased messages.
+--
+-- Segments are removed only from the front of a partition, so a lease also keeps the expired messages
+-- behind it. A slow consumer nearly always holds a lease and would stop expiry for good. Retention
+-- therefore records in the cursor how far messages have expired, and the cursor jumps there when its
+-- batch is done.
+--
+-- Nothing here waits for a lock. A retention step holds the partition FOR UPDATE.
+
+-- The first offset older than p_cutoff that is, or may be about to be, under a lease; null if there is
+-- none. The other cursors that could claim such an offset are locked until the caller commits, so
+-- claims skip them. A cursor that is locked already may be in the middle of a claim and counts as
+-- leased. Cursors that are past the cutoff are left alone.
+CREATE OR REPLACE FUNCTION queen._first_leased_offset(
+    p_pid uuid, p_log_start bigint, p_last_offset bigint, p_cutoff timestamptz)
+RETURNS bigint
+LANGUAGE plpgsql AS $$
+DECLARE
+    v_now timestamptz := queen._clock();
+BEGIN
+    RETURN (
+        SELECT min(c.committed + 1) FILTER (WHERE NOT EXISTS (
+                   SELECT FROM queen.log_consumers k
+                   WHERE k.partition_id = p_pid AND k.consumer_group = c.consumer_group
+                     AND (k.batch_end > k.committed AND k.lease_expires_at >= v_now) IS NOT TRUE
+                   FOR SHARE SKIP LOCKED))
+        FROM queen.log_consumers c
+        WHERE c.partition_id = p_pid AND c.committed < p_last_offset
+          AND p_cutoff > (SELECT s.created_at FROM queen.log_segments s
+                          WHERE s.partition_id = p_pid
+                            AND s.base_offset <= greatest(c.committed + 1, p_log_start)
+                          ORDER BY s.base_offset DESC LIMIT 1));
+END $$;
+
+-- Records in the leased cursors of a partition that the messages up to p_offset have expired.
+CREATE OR REPLACE FUNCTION queen._expire_behind_leases(p_pid uuid, p_offset bigint) RETURNS void
+LANGUAGE plpgsql AS $$
+BEGIN
+    UPDATE queen.log_consumers c SET expired_to = p_offset
+    WHERE c.partition_id = p_pid AND c.consumer_group = ANY (ARRAY(
+        SELECT k.consumer_group FROM queen.log_consumers k
+        WHERE k.partition_id = p_pid AND k.batch_end < p_offset
+          AND k.expired_to IS DISTINCT FROM p_offset
+        FOR NO KEY UPDATE SKIP LOCKED));
+END $$;
+
+-- Makes the jump. A second update of a row in one transaction checks its foreign key, which would wait
+-- for a locked partition against the lock order. In that case the jump follows the next batch.
+CREATE OR REPLACE FUNCTION queen._skip_expired() RETURNS trigger
+LANGUAGE plpgsql SET enable_seqscan = off AS $$
+BEGIN
+    IF NEW.batch_end IS NULL AND NEW.committed >= OLD.batch_end
+       AND EXISTS (SELECT FROM queen.log_partitions p WHERE p.id = NEW.partition_id
+                   FOR KEY SHARE SKIP LOCKED) THEN
+        UPDATE queen.log_consumers c
+        SET committed = greatest(c.committed, c.expired_to), expired_to = NULL
+        WHERE c.partition_id = NEW.partition_id AND c.consumer_group = NEW.consumer_group;
+    END IF;
+    RETURN NULL;
+END $$;

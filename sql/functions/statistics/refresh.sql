@@ -1,0 +1,235 @@
+-- Computes the cached statistics (functions/statistics/rates.sql), a page of queues at a time.
+-- Lock order: queues FOR KEY SHARE, skipping those that are being deleted, then statistics by queue id.
+
+-- Counting a queue reads all its partitions, at about 15 microseconds each. Scheduled refreshes leave
+-- a large queue alone for this long, which keeps it under 5% of a core. Null for other queues.
+CREATE OR REPLACE FUNCTION queen._recount_interval(p_partitions bigint) RETURNS interval
+LANGUAGE sql IMMUTABLE AS $$
+    SELECT CASE WHEN p_partitions > 50000 THEN p_partitions * interval '300 microseconds' END
+$$;
+
+-- Refreshes the next p_limit queues behind p_after. next is null after the last one. Queues whose
+-- fingerprint is unchanged are counted in the result but not computed again. So is a large queue
+-- whose _recount_interval has not passed, unless p_force is set.
+--
+-- A new value of pushed or consumed makes the one before it a sample, when the newest is 45 s old:
+-- they then lie 22 s apart or more whatever the interval, and 16 of them reach back 5 minutes. A
+-- queue born in the last 5 minutes had nothing before: its first sample is zero, long ago.
+CREATE OR REPLACE FUNCTION queen.refresh_stats_step_v1(
+    p_after uuid, p_limit integer, p_force boolean DEFAULT true,
+    OUT queues bigint, OUT partitions bigint, OUT written bigint, OUT next uuid)
+LANGUAGE plpgsql SET enable_seqscan = off SET jit = off AS $$
+#variable_conflict use_column
+DECLARE
+    v_now  timestamptz := queen._clock();
+    v_page uuid[] := ARRAY(SELECT q.id FROM queen.queues q
+                           WHERE q.id > coalesce(p_after, '00000000-0000-0000-0000-000000000000')
+                           ORDER BY q.id LIMIT p_limit + 1);
+    v_last uuid := v_page[least(cardinality(v_page), p_limit)];
+    v_qids uuid[];
+    v_large record;
+    v_changed uuid[];
+    v_fingerprints bigint[];
+    v_rows bigint;
+BEGIN
+    -- A large queue is a page of its own. It gets no fingerprint, which would read it twice more.
+    SELECT s.queue_id AS id, s.partitions,
+           p_force OR v_now NOT BETWEEN s.as_of AND s.as_of + queen._recount_interval(s.partitions) AS due
+    INTO v_large
+    FROM queen.queue_stats s WHERE s.as_of IS NOT NULL AND s.queue_id BETWEEN v_page[1] AND v_last
+    ORDER BY s.queue_id LIMIT 1;
+    IF FOUND THEN
+        v_last := v_page[greatest(array_position(v_page, v_large.id) - 1, 1)];
+    END IF;
+    next := nullif(v_last, v_page[cardinality(v_page)]);
+    queues := 0;
+    partitions := 0;
+    written := 0;
+    IF v_large.id IS DISTINCT FROM v_page[1] THEN
+        SELECT count(*) FILTER (WHERE f.same),
+               coalesce(sum(f.partitions) FILTER (WHERE f.same), 0),
+               array_agg(f.queue_id) FILTER (WHERE NOT f.same),
+               array_agg(f.fingerprint) FILTER (WHERE NOT f.same)
+        INTO queues, partitions, v_changed, v_fingerprints
+        FROM (SELECT queue_id, n.fingerprint, o.partitions, (n.fingerprint = o.fingerprint) IS TRUE AS same
+              FROM queen._queue_fingerprints(v_page[1], v_last, v_now) n
+              FULL JOIN (SELECT * FROM queen.queue_stats s  -- a full join is never a nested loop
+                         WHERE s.queue_id BETWEEN v_page[1] AND v_last) o USING (queue_id)) f;
+    ELSIF v_large.due THEN
+        v_changed := ARRAY[v_large.id];
+    ELSIF NOT v_large.due THEN
+        queues := 1;
+        partitions := v_large.partitions;
+    END IF;
+    v_qids := ARRAY(SELECT q.id FROM queen.queues q WHERE q.id = ANY (v_changed)
+                    ORDER BY q.id FOR KEY SHARE SKIP LOCKED);
+    queues := queues + cardinality(v_qids);
+    IF cardinality(v_qids) = 0 THEN
+        RETURN;
+    END IF;
+    PERFORM 1 FROM queen.queue_stats s WHERE s.queue_id = ANY (v_qids)
+    ORDER BY s.queue_id FOR NO KEY UPDATE;
+
+    WITH figures AS (
+        SELECT f.queue_id, count(*) AS partitions, sum(f.segments)::bigint AS segments,
+               sum(f.bytes)::bigint AS bytes, sum(f.total)::bigint AS total,
+               sum(f.backlog)::bigint AS backlog, sum(f.processing)::bigint AS processing,
+               sum(f.dead)::bigint AS dead, sum(f.dead_kept)::bigint AS dead_kept,
+               sum(f.dropped)::bigint AS dropped,
+               count(*) FILTER (WHERE f.backlog > 0) AS behind,
+               min(f.backlog) FILTER (WHERE f.backlog > 0) AS lag_min,
+               max(f.backlog) AS lag_max,
+               percentile_disc(0.5) WITHIN GROUP (ORDER BY f.backlog)
+                   FILTER (WHERE f.backlog > 0) AS lag_median,
+               min(f.waits) AS waits_oldest, max(f.waits) AS waits_newest,
+               to_timestamp(avg(extract(epoch FROM f.waits))) AS waits_mean,
+               percentile_disc(0.5) WITHIN GROUP (ORDER BY f.waits) AS waits_median,
+               sum(f.last_offset + 1)::bigint AS pushed, sum(f.consumed)::bigint AS consumed
+        FROM (SELECT w.*, CASE WHEN w.backlog > 0 THEN (
+                         SELECT s.created_at FROM queen.log_segments s
+                         WHERE s.partition_id = w.pid AND s.base_offset <= w.done + 1
+                         ORDER BY s.base_offset DESC LIMIT 1) END AS waits
+              FROM queen._queue_figures(v_qids, v_now) w
+              OFFSET 0) f  -- else each aggregate looks the time up again
+        GROUP BY f.queue_id),
+    now_is AS (
+        SELECT q.id AS queue_id, q.created_at, coalesce(f.partitions, 0) AS partitions,
+               coalesce(f.segments, 0) AS segments, coalesce(f.bytes, 0) AS bytes,
+               coalesce(f.total, 0) AS total, coalesce(f.backlog, 0) AS backlog,
+               coalesce(f.processing, 0) AS processing, coalesce(f.dead, 0) AS dead,
+               coalesce(f.dead_kept, 0) AS dead_kept, coalesce(f.behind, 0) AS behind, f.lag_min,
+               CASE WHEN f.behind > 0 THEN f.lag_max END AS lag_max, f.lag_median, f.waits_oldest,
+               f.waits_newest, f.waits_mean, f.waits_median, coalesce(f.pushed, 0) AS pushed,
+               coalesce(f.consumed, 0) AS consumed, coalesce(f.dropped, 0) AS dropped
+        FROM queen.queues q
+        LEFT JOIN figures f ON f.queue_id = q.id
+        WHERE q.id = ANY (v_qids)),
+    stored AS (
+        INSERT INTO queen.queue_stats AS s
+        SELECT n.queue_id, n.partitions, n.segments, n.bytes, n.total, n.backlog, n.processing,
+               n.dead, n.dead_kept, n.behind, n.lag_min, n.lag_max, n.lag_median, n.waits_oldest,
+               n.waits_newest, n.waits_mean, n.waits_median, n.pushed, n.consumed,
+               CASE WHEN c.moved THEN v_now ELSE o.counted_at END,
+               CASE WHEN c.born THEN ARRAY['epoch'::timestamptz]
+                    WHEN o.queue_id IS NULL THEN '{}'
+                    WHEN c.sampled THEN (o.counted_at || o.sampled_at)[:16]
+                    ELSE o.sampled_at END,
+               CASE WHEN c.born THEN ARRAY[0::bigint]
+                    WHEN o.queue_id IS NULL THEN '{}'
+                    WHEN c.sampled THEN (o.pushed || o.sampled_pushed)[:16]
+                    ELSE o.sampled_pushed END,
+               CASE WHEN c.born THEN ARRAY[0::bigint]
+                    WHEN o.queue_id IS NULL THEN '{}'
+                    WHEN c.sampled THEN (o.consumed || o.sampled_consumed)[:16]
+                    ELSE o.sampled_consumed END,
+               o.fingerprint, n.dropped
+        FROM now_is n
+        LEFT JOIN LATERAL (SELECT * FROM queen.queue_stats o
+                           WHERE o.queue_id = n.queue_id OFFSET 0) o ON true
+        CROSS JOIN LATERAL (
+            SELECT m.moved,
+                   o.queue_id IS NULL AND n.created_at > v_now - interval '5 minutes' AS born,
+                   m.moved AND coalesce(o.sampled_at[1] <= v_now - interval '45 seconds', true)
+                       AS sampled
+            FROM (SELECT (o.pushed, o.consumed) IS DISTINCT FROM (n.pushed, n.consumed)
+                         OR o.as_of IS NOT NULL AS moved) m) c
+        WHERE o.queue_id IS NULL
+           OR (o.partitions, o.segments, o.bytes, o.total, o.backlog, o.processing, o.dead,
+               o.dead_kept, o.behind, o.lag_min, o.lag_max, o.lag_median, o.waits_oldest,
+               o.waits_newest, o.waits_mean, o.waits_median, o.pushed, o.consumed, o.dropped)
+              IS DISTINCT FROM
+              (n.partitions, n.segments, n.bytes, n.total, n.backlog, n.processing, n.dead,
+               n.dead_kept, n.behind, n.lag_min, n.lag_max, n.lag_median, n.waits_oldest,
+               n.waits_newest, n.waits_mean, n.waits_median, n.pushed, n.consumed, n.dropped)
+           OR o.as_of IS NOT NULL
+        ORDER BY n.queue_id
+        ON CONFLICT (queue_id) DO UPDATE SET
+            partitions = excluded.partitions, segments = excluded.segments,
+            bytes = excluded.bytes, total = excluded.total, backlog = excluded.backlog,
+            processing = excluded.processing, dead = excluded.dead, dropped = excluded.dropped,
+            dead_kept = excluded.dead_kept, behind = excluded.behind, lag_min = excluded.lag_min,
+            lag_max = excluded.lag_max, lag_median = excluded.lag_median,
+            waits_oldest = excluded.waits_oldest, waits_newest = excluded.waits_newest,
+            waits_mean = excluded.waits_mean, waits_median = excluded.waits_median,
+            pushed = excluded.pushed, consumed = excluded.consumed,
+            counted_at = excluded.counted_at, sampled_at = excluded.sampled_at,
+            sampled_pushed = excluded.sampled_pushed,
+            sampled_consumed = excluded.sampled_consumed
+        RETURNING 1)
+    SELECT (SELECT coalesce(sum(n.partitions), 0) FROM now_is n),
+           (SELECT count(*) FROM stored)
+    INTO v_rows, written;
+    partitions := partitions + v_rows;
+
+    -- Most groups have a cursor in every partition of their queue, and one walk over the cursors has
+    -- all of them. The others, and registered ones without any, are asked about one by one.
+    WITH seen AS MATERIALIZED (
+        SELECT p.queue_id, c.consumer_group, count(*) AS partitions,
+               sum(d.backlog)::bigint AS backlog, min(d.waits) AS waits_oldest
+        FROM unnest(v_qids) AS u (qid)
+        CROSS JOIN LATERAL (
+            SELECT * FROM queen.log_partitions l WHERE l.queue_id = u.qid OFFSET 0) p
+        CROSS JOIN LATERAL (
+            SELECT l.consumer_group, greatest(l.committed, p.log_start - 1) AS done
+            FROM queen.log_consumers l WHERE l.partition_id = p.id OFFSET 0) c
+        CROSS JOIN LATERAL (
+            SELECT greatest(p.last_offset - c.done, 0) AS backlog,
+                   CASE WHEN p.last_offset > c.done THEN (
+                       SELECT s.created_at FROM queen.log_segments s
+                       WHERE s.partition_id = p.id AND s.base_offset <= c.done + 1
+                       ORDER BY s.base_offset DESC LIMIT 1) END AS waits) d
+        GROUP BY p.queue_id, c.consumer_group),
+    whole AS (
+        SELECT w.queue_id, w.consumer_group, w.backlog, w.waits_oldest
+        FROM seen w, LATERAL (SELECT q.partitions FROM queen.queue_stats q
+                              WHERE q.queue_id = w.queue_id OFFSET 0) q
+        WHERE w.partitions = q.partitions),
+    rest AS (
+        SELECT w.queue_id, w.consumer_group FROM seen w
+        UNION
+        SELECT m.queue_id, m.consumer_group
+        FROM queen.consumer_groups_metadata m
+        WHERE m.queue_id = ANY (v_qids)
+          AND m.consumer_group <> '__QUEUE_MODE__'
+        EXCEPT
+        SELECT w.queue_id, w.consumer_group FROM whole w),
+    now_is AS (
+        SELECT * FROM whole
+        UNION ALL
+        SELECT g.queue_id, g.consumer_group, coalesce(sum(f.backlog), 0)::bigint,
+               min(CASE WHEN f.backlog > 0 THEN (
+                   SELECT s.created_at FROM queen.log_segments s
+                   WHERE s.partition_id = f.pid AND s.base_offset <= f.done + 1
+                   ORDER BY s.base_offset DESC LIMIT 1) END)
+        FROM rest g
+        LEFT JOIN LATERAL queen._group_figures(g.queue_id, g.consumer_group, v_now) f ON true
+        GROUP BY g.queue_id, g.consumer_group),
+    gone AS (
+        DELETE FROM queen.group_stats o
+        WHERE o.queue_id = ANY (v_qids)
+          AND NOT EXISTS (SELECT 1 FROM now_is n
+                          WHERE n.queue_id = o.queue_id AND n.consumer_group = o.consumer_group)
+        RETURNING 1),
+    stored AS (
+        INSERT INTO queen.group_stats AS s
+        SELECT n.* FROM now_is n
+        LEFT JOIN LATERAL (
+            SELECT * FROM queen.group_stats o
+            WHERE o.queue_id = n.queue_id AND o.consumer_group = n.consumer_group OFFSET 0) o ON true
+        WHERE o.queue_id IS NULL
+           OR (o.backlog, o.waits_oldest) IS DISTINCT FROM (n.backlog, n.waits_oldest)
+        ORDER BY n.queue_id, n.consumer_group
+        ON CONFLICT (queue_id, consumer_group) DO UPDATE SET
+            backlog = excluded.backlog, waits_oldest = excluded.waits_oldest
+        RETURNING 1)
+    SELECT (SELECT count(*) FROM gone) + (SELECT count(*) FROM stored) INTO v_rows;
+    written := written + v_rows;
+
+    -- The statements above had their own snapshots: a fingerprint is valid only if it still holds.
+    UPDATE queen.queue_stats s SET
+        as_of = CASE WHEN queen._recount_interval(s.partitions) IS NOT NULL THEN v_now END,
+        fingerprint = CASE WHEN queen._recount_interval(s.partitions) IS NULL THEN (
+            SELECT f.fingerprint FROM queen._queue_fingerprints(s.queue_id, s.queue_id, v_now) f
+            WHERE f.fingerprint = v_fingerprints[array_position(v_changed, s.queue_id)]) END
+    WHERE s.queue_id = ANY (v_qids);
+END $$;

@@ -1,0 +1,230 @@
+-- Stream queries and their state. Partition cleanup reads these tables.
+--
+-- A cycle is one statement that calls stream_cycle_v1 and passes its result to log_transaction_v1.
+-- The state changes, the output messages and the ack therefore commit or roll back together.
+--
+-- A flush is a cycle without an ack that emits windows and only deletes state. Clients run it on a
+-- timer, concurrently with their batches and without a lease, so _flush_conflict protects it instead.
+
+-- Registers a query by name. If the stored hash differs, p_reset decides between deleting the state
+-- (was_reset) and changing nothing (mismatch).
+CREATE OR REPLACE FUNCTION queen.stream_register_v1(
+    p_tenant uuid, p_name text, p_source text, p_sink text, p_hash text, p_reset boolean,
+    OUT query_id uuid, OUT fresh boolean, OUT was_reset boolean, OUT mismatch boolean)
+LANGUAGE plpgsql AS $$
+DECLARE
+    v_query queen.stream_queries;
+BEGIN
+    INSERT INTO queen.stream_queries (tenant_id, name, source_queue, config_hash)
+    VALUES (p_tenant, p_name, p_source, p_hash)
+    ON CONFLICT (tenant_id, name) DO NOTHING;
+    fresh := FOUND;
+    -- This waits for running cycles, so that a reset also deletes their state.
+    SELECT * INTO STRICT v_query FROM queen.stream_queries q
+    WHERE q.tenant_id = p_tenant AND q.name = p_name FOR UPDATE;
+    query_id := v_query.id;
+    was_reset := v_query.config_hash <> p_hash AND p_reset;
+    mismatch := v_query.config_hash <> p_hash AND NOT p_reset;
+    IF was_reset THEN
+        DELETE FROM queen.stream_state s WHERE s.query_id = v_query.id;
+    END IF;
+    IF NOT mismatch THEN
+        UPDATE queen.stream_queries q
+        SET source_queue = p_source, sink_queue = nullif(p_sink, ''), config_hash = p_hash
+        WHERE q.id = v_query.id;
+    END IF;
+END $$;
+
+-- Orders the reads and cycles of a query in a partition, so that none sees another half done.
+CREATE OR REPLACE FUNCTION queen._lock_stream(p_query uuid, p_pid uuid) RETURNS void
+LANGUAGE sql AS $$ SELECT pg_advisory_xact_lock(hashtextextended(p_query || '/' || p_pid, 46)) $$;
+
+-- A query's state in one partition, as a JSON array in key order. The filters combine, and an empty
+-- or null filter matches every row. Returns no row for an unknown query, and null instead of an
+-- array of more than p_max_bytes.
+CREATE OR REPLACE FUNCTION queen.stream_state_v1(
+    p_tenant uuid, p_query uuid, p_pid uuid, p_keys text[], p_prefix text, p_ripe_at bigint,
+    p_max_bytes bigint)
+RETURNS SETOF text
+LANGUAGE plpgsql
+-- A custom plan turns the keys or the prefix into an index condition.
+SET plan_cache_mode = force_custom_plan SET enable_seqscan = off SET jit = off AS $$
+DECLARE
+    v_key   text;
+    v_row   text;
+    v_keys  text[] := '{}';
+    v_rows  text[] := '{}';
+    v_bytes bigint := 0;
+BEGIN
+    PERFORM FROM queen.stream_queries q WHERE q.id = p_query AND q.tenant_id = p_tenant;
+    IF NOT FOUND THEN
+        RETURN;
+    END IF;
+    PERFORM queen._lock_stream(p_query, p_pid);
+    FOR v_key, v_row IN
+        SELECT s.key,
+               format('{"key":%s,"value":%s,"updated_at":"%s"}',
+                      to_json(s.key), s.value, queen._iso(s.updated_at))
+        FROM queen.stream_state s
+        WHERE s.partition_id = p_pid AND s.query_id = p_query
+          AND (cardinality(p_keys) = 0 OR s.key = ANY (p_keys))
+          AND starts_with(s.key, p_prefix)
+          AND (p_ripe_at IS NULL OR s.window_end <= p_ripe_at)
+        ORDER BY s.key
+    LOOP
+        v_bytes := v_bytes + octet_length(v_row) + 1;
+        IF v_bytes > p_max_bytes THEN
+            RETURN NEXT NULL;
+            RETURN;
+        END IF;
+        v_rows := array_append(v_rows, v_row);
+        v_keys := array_append(v_keys, v_key);
+    END LOOP;
+    IF p_ripe_at IS NOT NULL AND v_keys <> '{}' THEN
+        UPDATE queen.stream_state s SET flush_stale = false
+        WHERE s.partition_id = p_pid AND s.query_id = p_query AND s.key = ANY (v_keys);
+    END IF;
+    RETURN NEXT '[' || array_to_string(v_rows, ',') || ']';
+END $$;
+
+-- The hashes of the unacknowledged messages of a live lease, in offset order; null without one.
+CREATE OR REPLACE FUNCTION queen._leased_hashes(p_pid uuid, p_group text, p_worker text)
+RETURNS bytea[]
+LANGUAGE plpgsql AS $$
+DECLARE
+    v_first bigint;
+    v_last  bigint;
+BEGIN
+    SELECT CASE WHEN c.lease_conflated THEN c.batch_end
+                ELSE greatest(c.committed + 1, p.log_start) END, c.batch_end
+    INTO v_first, v_last
+    FROM queen.log_consumers c, queen.log_partitions p
+    WHERE p.id = p_pid AND c.partition_id = p_pid AND c.consumer_group = p_group
+      AND c.worker_id = p_worker AND c.lease_expires_at > queen._clock();
+    RETURN (SELECT array_agg(u.h ORDER BY t.first, u.idx)
+            FROM (SELECT f.first,
+                         substring(r.hashes FROM ((f.first - r.base_offset) * 16 + 1)::integer
+                                            FOR ((v_last - f.first + 1) * 16)::integer) AS hashes
+                  FROM queen._hash_rows(p_pid, v_first, v_last) r,
+                       greatest(r.base_offset, v_first) AS f (first)
+                  OFFSET 0) t,
+                 queen.log_unnest_hashes(t.hashes) u);
+END $$;
+
+-- Translates a cycle's ack, which names the last of p_count messages, into acks by hash.
+-- `acked` is the number of messages covered, or null if p_hash is not in the batch.
+CREATE OR REPLACE FUNCTION queen._stream_acks(
+    p_batch bytea[], p_hash bytea, p_count integer, p_status text, p_release boolean,
+    OUT acked integer, OUT hashes bytea[], OUT statuses text[])
+LANGUAGE plpgsql IMMUTABLE AS $$
+DECLARE
+    v_last integer;
+BEGIN
+    acked := CASE
+        WHEN p_hash <> ALL (p_batch) THEN NULL
+        -- Clients sort a batch by message id, so their last message may not have the last offset.
+        WHEN p_release AND p_count >= cardinality(p_batch) THEN cardinality(p_batch)
+        -- Without deduplication, a transaction id can occur several times.
+        WHEN p_batch[p_count] = p_hash THEN p_count
+        ELSE array_position(p_batch, p_hash) END;
+    -- A retry of the next message ends the lease and does not count against the retry limit.
+    v_last := acked + p_release::integer;
+    -- Completing a message completes its predecessors, so they need no acks of their own.
+    SELECT array_agg(b.hash ORDER BY b.n),
+           array_agg(CASE WHEN b.n <= acked THEN p_status ELSE 'retry' END ORDER BY b.n)
+    INTO hashes, statuses
+    FROM unnest(p_batch[:v_last]) WITH ORDINALITY AS b (hash, n)
+    WHERE p_status <> 'completed' OR b.hash IN (SELECT unnest(p_batch[acked:v_last]));
+END $$;
+
+-- The reason why a flush of these keys would lose or repeat results, or null if it is safe.
+CREATE OR REPLACE FUNCTION queen._flush_conflict(p_query uuid, p_pid uuid, p_group text, p_keys text[])
+RETURNS text
+LANGUAGE sql AS $$
+    SELECT CASE
+        WHEN bool_or(s.key IS NULL) THEN 'a window was already flushed'
+        WHEN bool_or(s.flush_stale) THEN 'a window changed after it was read'
+        -- The lease holder may have read the windows, and would write them back.
+        WHEN EXISTS (SELECT FROM queen._cursor(p_pid, p_group) c
+                     WHERE c.worker_id <> '' AND c.lease_expires_at > queen._clock())
+            THEN 'a batch is being processed' END
+    FROM unnest(p_keys) AS k (key)
+    LEFT JOIN LATERAL (SELECT s.key, s.flush_stale FROM queen.stream_state s
+                       WHERE s.partition_id = p_pid AND s.query_id = p_query AND s.key = k.key
+                       OFFSET 0) s ON true
+$$;
+
+-- Validates a cycle, applies its state changes and returns the ack arrays for log_transaction_v1,
+-- which checks the lease again under the cursor's lock. With `error` set, nothing was written.
+-- `skipped` then means that the cycle was a flush with a conflict.
+--
+-- p_keys, p_values and p_window_ends are the upserts, and the largest bigint means no window. Each
+-- key occurs once in p_keys and p_deletes together. A null p_worker means a cycle without an ack.
+CREATE OR REPLACE FUNCTION queen.stream_cycle_v1(
+    p_tenant uuid, p_query uuid, p_pid uuid,
+    p_keys text[], p_values text[], p_window_ends bigint[], p_deletes text[],
+    p_group text, p_worker text, p_hash bytea, p_status text, p_reason text, p_count integer,
+    p_release boolean, p_has_output boolean,
+    OUT error text, OUT skipped boolean, OUT queue text, OUT acked integer, OUT pids uuid[],
+    OUT groups text[], OUT workers text[], OUT hashes bytea[], OUT statuses text[], OUT reasons text[])
+LANGUAGE plpgsql
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET jit = off AS $$
+DECLARE
+    v_batch bytea[];
+    v_key   text;
+BEGIN
+    PERFORM set_config('lock_timeout', queen._push_lock_timeout(), true);
+    PERFORM FROM queen.stream_queries q
+    WHERE q.id = p_query AND q.tenant_id = p_tenant FOR KEY SHARE;
+    IF NOT FOUND THEN
+        error := 'query not found';
+        RETURN;
+    END IF;
+    -- A resent cycle waits here for the original, and then sees its changes.
+    PERFORM queen._lock_stream(p_query, p_pid);
+    SELECT q.name INTO queue FROM queen.queues q
+    WHERE q.id = (SELECT p.queue_id FROM queen.log_partitions p WHERE p.id = p_pid)
+      AND q.tenant_id = p_tenant
+    FOR KEY SHARE;
+    IF NOT FOUND THEN
+        error := 'partition not found';
+        RETURN;
+    END IF;
+
+    IF p_worker IS NOT NULL THEN
+        v_batch := queen._leased_hashes(p_pid, p_group, p_worker);
+        IF v_batch IS NULL THEN
+            error := 'invalid or expired lease';
+            RETURN;
+        END IF;
+        SELECT * INTO acked, hashes, statuses
+        FROM queen._stream_acks(v_batch, p_hash, p_count, p_status, p_release);
+        IF acked IS NULL THEN
+            error := 'ack.transactionId is already acknowledged or not in the leased batch';
+            RETURN;
+        END IF;
+        -- Dead letters without a reason take that of the first one.
+        SELECT array_agg(p_pid), array_agg(p_group), array_agg(p_worker),
+               array_agg(CASE WHEN i = 1 THEN p_reason END ORDER BY i)
+        INTO pids, groups, workers, reasons
+        FROM generate_subscripts(hashes, 1) i;
+    ELSIF p_has_output AND p_keys = '{}' AND p_deletes <> '{}' THEN
+        error := queen._flush_conflict(p_query, p_pid, p_group, p_deletes);
+        skipped := error IS NOT NULL;
+        IF skipped THEN
+            RETURN;
+        END IF;
+    END IF;
+
+    FOREACH v_key IN ARRAY p_deletes LOOP
+        DELETE FROM queen.stream_state s
+        WHERE s.partition_id = p_pid AND s.query_id = p_query AND s.key = v_key;
+    END LOOP;
+    INSERT INTO queen.stream_state AS s (partition_id, query_id, key, value, window_end, updated_at)
+    SELECT p_pid, p_query, u.key, u.value::json, nullif(u.window_end, 9223372036854775807),
+           queen._clock()
+    FROM unnest(p_keys, p_values, p_window_ends) AS u (key, value, window_end)
+    ON CONFLICT (partition_id, query_id, key) DO UPDATE
+    SET value = excluded.value, window_end = excluded.window_end, updated_at = excluded.updated_at,
+        flush_stale = CASE WHEN s.flush_stale IS NOT NULL THEN true END;
+END $$;

@@ -1,0 +1,198 @@
+-- What brokers keep about themselves: switches, statistics, counts.
+--
+-- Statistics are the figures of queues/resources.sql, remembered: counting 100,000 partitions takes seconds, reading
+-- what a refresh wrote some milliseconds. They buy rates too, which a single look cannot give. A
+-- refresh goes over all queues by id, so many of them a transaction, and writes only the rows that
+-- differ (ST-6). Sizes need no lane of their own: a partition's row has its exact segment_count and
+-- stored_bytes, so a refresh never has to guess or to keep them (ST-3, F-61).
+--
+-- Lock order: counts are added by name, in a transaction of their own. All tables here are leaves.
+--
+-- Measured with 10,000 queues of 10 partitions, two groups each, on 2 cores that others kept busy, so
+-- in CPU time of the server: a refresh 3.9 s when nobody is behind, 4.6 s when all are; list and
+-- overview 0.7 s and 0.15 s from the statistics, 1.7 s and 2.3 s live (2026-11-30, PostgreSQL 15).
+
+-- Whether pushes, and pops, are in maintenance; whether timers are taken, and fired. Nothing but an
+-- outspoken true puts into maintenance, and nothing but an outspoken false stops timers (SWI-3).
+CREATE OR REPLACE FUNCTION queen.read_switches_v1(
+    OUT maintenance boolean, OUT pop_maintenance boolean,
+    OUT timers_schedule boolean, OUT timers_fire boolean)
+LANGUAGE sql STABLE AS $$
+    SELECT coalesce(bool_or(s.value -> 'enabled' = 'true') FILTER (WHERE s.key = 'maintenance_mode'),
+                    false),
+           coalesce(bool_or(s.value -> 'enabled' = 'true')
+                        FILTER (WHERE s.key = 'pop_maintenance_mode'), false),
+           coalesce(bool_and(s.value -> 'enabled' <> 'false')
+                        FILTER (WHERE s.key = 'timers_schedule_enabled'), true),
+           coalesce(bool_and(s.value -> 'enabled' <> 'false')
+                        FILTER (WHERE s.key = 'timers_fire_enabled'), true)
+    FROM queen.system_state s
+    WHERE s.key IN ('maintenance_mode', 'pop_maintenance_mode', 'timers_schedule_enabled',
+                    'timers_fire_enabled')
+$$;
+
+CREATE OR REPLACE FUNCTION queen.set_switch_v1(p_key text, p_enabled boolean) RETURNS void
+LANGUAGE sql AS $$
+    INSERT INTO queen.system_state AS s (key, value, updated_at)
+    VALUES (p_key, jsonb_build_object('enabled', p_enabled), queen._clock())
+    ON CONFLICT (key) DO UPDATE SET value = excluded.value, updated_at = excluded.updated_at
+$$;
+
+-- A refresh that took so long reached its end now.
+CREATE OR REPLACE FUNCTION queen.stats_refreshed_v1(p_took_ms bigint) RETURNS void
+LANGUAGE sql AS $$
+    INSERT INTO queen.stats_state AS s (started_at, took_ms)
+    VALUES (queen._clock() - make_interval(secs => p_took_ms / 1000.0), p_took_ms)
+    ON CONFLICT (only_row) DO UPDATE SET started_at = excluded.started_at, took_ms = excluded.took_ms
+$$;
+
+-- For how long there have been the statistics that there are, and how long they took to make; a
+-- null age when nobody has made any.
+CREATE OR REPLACE FUNCTION queen.stats_state_v1(OUT age_ms bigint, OUT took_ms bigint)
+LANGUAGE sql STABLE AS $$
+    SELECT (SELECT floor(extract(epoch FROM queen._clock() - s.started_at) * 1000)::bigint
+            FROM queen.stats_state s),
+           coalesce((SELECT s.took_ms FROM queen.stats_state s), 0)
+$$;
+
+-- Seconds since the statistics were made, -1 for never, as answers have it.
+CREATE OR REPLACE FUNCTION queen._stats_age(p_now timestamptz) RETURNS numeric
+LANGUAGE sql STABLE AS $$
+    SELECT coalesce((SELECT trim_scale(greatest(
+        round(extract(epoch FROM p_now - s.started_at), 3), 0)) FROM queen.stats_state s), -1)
+$$;
+
+-- The age of a tenant's oldest statistics: large queues are not counted at every refresh.
+CREATE OR REPLACE FUNCTION queen._stats_age(p_now timestamptz, p_tenant uuid) RETURNS numeric
+LANGUAGE sql STABLE AS $$
+    SELECT greatest(queen._stats_age(p_now), trim_scale(round(extract(epoch FROM p_now - min(s.as_of)), 3)))
+    FROM queen.queue_stats s
+    WHERE s.as_of IS NOT NULL
+      AND (SELECT q.tenant_id FROM queen.queues q WHERE q.id = s.queue_id) = p_tenant
+$$;
+
+-- list_queues_v1 from the statistics, with statsAge beside it; what is not counted (names, labels,
+-- options, which queues there are) is as of now. A queue younger than its statistics has zeros.
+CREATE OR REPLACE FUNCTION queen.list_queues_cached_v1(p_tenant uuid) RETURNS jsonb
+LANGUAGE plpgsql STABLE SET enable_seqscan = off AS $$
+DECLARE
+    v_now  timestamptz := queen._clock();
+    v_rows jsonb;
+BEGIN
+    SELECT jsonb_agg(queen._queue_row(q, f.partitions, f.bytes, f.segments, f.total, f.backlog,
+                                      f.processing, f.dead, f.dead_kept, f.dropped)
+                     ORDER BY q.created_at DESC, q.name)
+    INTO v_rows
+    FROM queen._newest_queues(p_tenant) q
+    LEFT JOIN LATERAL (SELECT * FROM queen.queue_stats s WHERE s.queue_id = q.id OFFSET 0) f ON true;
+    RETURN queen._queue_list(p_tenant, v_rows)
+        || jsonb_build_object('statsAge', queen._stats_age(v_now, p_tenant));
+END $$;
+
+-- resources_overview_v1 from the statistics. Of several queues the median is that of their medians,
+-- each as often as it has partitions behind.
+CREATE OR REPLACE FUNCTION queen.resources_overview_cached_v1(p_tenant uuid) RETURNS jsonb
+LANGUAGE plpgsql STABLE SET enable_seqscan = off AS $$
+DECLARE
+    v_now   timestamptz := queen._clock();
+    v_qids  uuid[] := ARRAY(SELECT q.id FROM queen.queues q WHERE q.tenant_id = p_tenant);
+    v_names record;
+    v_is    record;
+    v_ages  jsonb;
+    v_lags  jsonb;
+BEGIN
+    SELECT count(DISTINCT nullif(q.namespace, '')) AS namespaces,
+           count(DISTINCT nullif(q.task, '')) AS tasks
+    INTO v_names
+    FROM queen.queues q WHERE q.tenant_id = p_tenant;
+    SELECT coalesce(sum(s.partitions), 0) AS partitions, sum(s.total) AS total,
+           sum(s.backlog) AS backlog, sum(s.processing) AS processing, sum(s.dead) AS dead,
+           sum(s.dead_kept) AS dead_kept, sum(s.dropped) AS dropped, sum(s.behind) AS behind,
+           sum(s.backlog)::numeric / nullif(sum(s.behind), 0) AS lag_mean,
+           min(s.lag_min) AS lag_min, max(s.lag_max) AS lag_max,
+           max(t.at - s.waits_oldest) AS oldest, min(t.at - s.waits_newest) AS newest,
+           sum(extract(epoch FROM t.at - s.waits_mean) * s.behind) / nullif(sum(s.behind), 0)
+               AS mean_age,
+           sum(r.pushed) AS pushed, sum(r.consumed) AS consumed
+    INTO v_is
+    FROM queen.queue_stats s
+    CROSS JOIN LATERAL (SELECT coalesce(s.as_of, v_now) AS at) t
+    CROSS JOIN LATERAL (
+        SELECT * FROM (SELECT 1) one
+        LEFT JOIN queen._rates(s, t.at, s.pushed, s.consumed) g ON true) r
+    WHERE s.queue_id = ANY (v_qids);
+    v_lags := queen._spread_of(v_is.lag_mean, (
+        SELECT min(m.lag_median) FROM (
+            SELECT s.lag_median, sum(s.behind) OVER (ORDER BY s.lag_median) AS upto
+            FROM queen.queue_stats s WHERE s.queue_id = ANY (v_qids) AND s.behind > 0) m
+        WHERE m.upto * 2 >= v_is.behind), v_is.lag_min, v_is.lag_max);
+    v_ages := queen._spread_of(v_is.mean_age, extract(epoch FROM (
+        SELECT max(m.age) FROM (
+            SELECT a.age, sum(s.behind) OVER (ORDER BY a.age DESC NULLS LAST) AS upto
+            FROM queen.queue_stats s, LATERAL (SELECT coalesce(s.as_of, v_now) - s.waits_median AS age) a
+            WHERE s.queue_id = ANY (v_qids) AND s.behind > 0) m
+        WHERE m.upto * 2 >= v_is.behind)), extract(epoch FROM v_is.newest),
+        extract(epoch FROM v_is.oldest));
+    RETURN jsonb_build_object(
+        'queues', cardinality(v_qids), 'partitions', v_is.partitions,
+        'namespaces', v_names.namespaces, 'tasks', v_names.tasks,
+        'messages', queen._message_stats(v_is.total, v_is.backlog, v_is.processing, v_is.dead,
+                                         v_is.dead_kept, v_is.dropped),
+        'lag', jsonb_build_object('time', v_ages, 'offset', v_lags),
+        'throughput', jsonb_build_object(
+            'ingestedPerSecond', trim_scale(round(v_is.pushed, 3)),
+            'processedPerSecond', trim_scale(round(v_is.consumed, 3))),
+        'timestamp', queen._iso_ms(v_now), 'statsAge', queen._stats_age(v_now, p_tenant));
+END $$;
+
+-- Adds a broker's delta; false when it was added already. Sources that have been silent for a week
+-- are forgotten.
+CREATE OR REPLACE FUNCTION queen.add_counts_v1(
+    p_source uuid, p_number bigint, p_names text[], p_values bigint[])
+RETURNS boolean
+LANGUAGE plpgsql AS $$
+DECLARE
+    v_now timestamptz := queen._clock();
+BEGIN
+    INSERT INTO queen.count_sources AS s (source, number, told_at)
+    VALUES (p_source, p_number, v_now)
+    ON CONFLICT (source) DO UPDATE SET number = excluded.number, told_at = excluded.told_at
+    WHERE s.number < excluded.number;
+    IF NOT FOUND THEN
+        RETURN false;
+    END IF;
+    INSERT INTO queen.cluster_counts AS c (name, value)
+    SELECT d.name, d.value FROM unnest(p_names, p_values) AS d (name, value) ORDER BY d.name
+    ON CONFLICT (name) DO UPDATE SET value = c.value + excluded.value;
+    DELETE FROM queen.count_sources s
+    WHERE s.source IN (SELECT o.source FROM queen.count_sources o
+                       WHERE o.told_at < v_now - interval '7 days' FOR UPDATE SKIP LOCKED);
+    RETURN true;
+END $$;
+
+-- For the page of metrics: {counts: {name: n}, deadLetters, queues: [{queue, deadLetters}], groups:
+-- [{queue, group, behind, age}], age}. Counts are as of the last flush of each broker, the rest as of
+-- the last refresh, age seconds ago. One line a name, over all tenants; p_most lines at most.
+CREATE OR REPLACE FUNCTION queen.cluster_figures_v1(p_most integer) RETURNS jsonb
+LANGUAGE plpgsql STABLE AS $$
+DECLARE
+    v_now timestamptz := queen._clock();
+BEGIN
+    RETURN jsonb_build_object(
+        'counts', (SELECT coalesce(jsonb_object_agg(c.name, c.value), '{}')
+                   FROM queen.cluster_counts c),
+        'deadLetters', (SELECT coalesce(sum(s.dead), 0) FROM queen.queue_stats s),
+        'queues', (SELECT coalesce(jsonb_agg(to_jsonb(l)), '[]') FROM (
+            SELECT q.name AS queue, sum(s.dead) AS "deadLetters"
+            FROM queen.queue_stats s JOIN queen.queues q ON q.id = s.queue_id
+            WHERE s.dead > 0
+            GROUP BY q.name ORDER BY sum(s.dead) DESC, q.name LIMIT p_most) l),
+        'groups', (SELECT coalesce(jsonb_agg(to_jsonb(l)), '[]') FROM (
+            SELECT q.name AS queue, g.consumer_group AS "group", sum(g.backlog) AS behind,
+                   greatest(extract(epoch FROM max(coalesce(s.as_of, v_now) - g.waits_oldest)), 0) AS age
+            FROM queen.group_stats g JOIN queen.queues q ON q.id = g.queue_id
+            LEFT JOIN queen.queue_stats s ON s.queue_id = g.queue_id AND s.as_of IS NOT NULL
+            GROUP BY q.name, g.consumer_group
+            ORDER BY sum(g.backlog) DESC, q.name, g.consumer_group LIMIT p_most) l),
+        'age', nullif(queen._stats_age(v_now), -1));
+END $$;

@@ -1,0 +1,23 @@
+#pragma once
+#include "support/sql_session.hpp"
+
+#include <fstream>
+#include <sstream>
+#include <string>
+
+namespace queen::test {
+
+inline std::string file_text(const std::string& path) {
+    const std::ifstream in(path);
+    std::stringstream text;
+    text << in.rdbuf();
+    return text.str();
+}
+
+/// The text of sql/schema.sql for this database.
+inline std::string describe_schema(SqlSession& session, bool sort_columns) {
+    return session.one(file_text(QUEEN_SOURCE_DIR "/tests/sql/schema/describe.sql"),
+                       {sort_columns});
+}
+
+} // namespace queen::test

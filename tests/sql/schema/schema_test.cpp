@@ -1,0 +1,79 @@
+// Checks the generated files of sql/ and the bodies of the functions. With QUEEN_UPDATE_SCHEMA set,
+// as by tools/update-schema, it rewrites the generated files instead.
+#include "sql/schema/describe.hpp"
+#include "sql/sql_fixture.hpp"
+#include "store/schema/install_plan.hpp"
+
+#include <cstdlib>
+
+namespace queen::test {
+namespace {
+
+class Schema : public SqlTest {
+protected:
+    Schema() : SqlTest(Database::own) {}
+    const bool update = std::getenv("QUEEN_UPDATE_SCHEMA") != nullptr;
+};
+
+TEST_F(Schema, TheGeneratedFileDescribesAFreshDatabase) {
+    const std::string path = QUEEN_SOURCE_DIR "/sql/schema.sql";
+    const std::string described = describe_schema(sql, false);
+    if (update) {
+        std::ofstream(path) << described;
+    }
+    EXPECT_EQ(file_text(path), described) << "run tools/update-schema";
+}
+
+TEST_F(Schema, TheRevisionRisesWhenAFunctionChanges) {
+    const std::string path = QUEEN_SOURCE_DIR "/sql/revision";
+    const auto revision = store::function_revision(store::embedded_sql());
+    const std::string ending = " " + revision.checksum + "\n";
+    if (update && !file_text(path).ends_with(ending)) {
+        std::ofstream(path) << revision.number + 1 << ending;
+    }
+    EXPECT_TRUE(file_text(path).ends_with(ending)) << "run tools/update-schema";
+}
+
+TEST_F(Schema, EveryFunctionFileIsValidOnItsOwn) {
+    for (const store::SqlFile& file : store::embedded_sql()) {
+        if (file.name.starts_with("functions/") || file.name.starts_with("compat/")) {
+            EXPECT_NO_THROW(sql.script(std::string(file.text))) << file.name;
+            EXPECT_EQ(
+                sql.one(
+                    R"(select substring($1 from '(?n)^(?:CREATE (?!OR REPLACE FUNCTION queen\.)|DROP |ALTER |DO |SELECT |-- @$).*'))",
+                    {file.text}),
+                "")
+                << file.name << " may hold only functions";
+        }
+    }
+}
+
+TEST_F(Schema, PlpgsqlCheckFindsNoError) {
+    sql.script("create extension plpgsql_check");
+    EXPECT_EQ(sql.one(R"sql(
+        select string_agg(format('%s, line %s: %s', p.proname, c.lineno, c.message), e'\n')
+        from pg_proc p join pg_language l on l.oid = p.prolang and l.lanname = 'plpgsql'
+        left join pg_trigger t on t.tgfoid = p.oid,
+        plpgsql_check_function_tb(p.oid, coalesce(t.tgrelid, 0), fatal_errors => false) c
+        where p.pronamespace = 'queen'::regnamespace
+          and (c.level = 'error' or c.message like 'unused variable%'))sql"),
+              "");
+}
+
+TEST_F(Schema, CurrentFunctionsDoNotCallThoseOfEarlierReleases) {
+    std::string compat;
+    for (const store::SqlFile& file : store::embedded_sql()) {
+        compat += file.name.starts_with("compat/") ? file.text : "";
+    }
+    EXPECT_EQ(sql.query(R"sql(
+        with compat as (select (regexp_matches($1, 'FUNCTION queen\.(\w+)', 'g'))[1] as name)
+        select p.proname from pg_proc p, compat c
+        where p.pronamespace = 'queen'::regnamespace and p.proname not in (table compat)
+          and strpos(p.prosrc, 'queen.' || c.name || '(') > 0)sql",
+                        {compat})
+                  .column(0),
+              "");
+}
+
+} // namespace
+} // namespace queen::test
