@@ -14,8 +14,8 @@
 #include "scrape.hpp"
 #include "subject.hpp"
 #include "support/api.hpp"
+#include "support/free_port.hpp"
 
-#include <netinet/in.h>
 #include <poll.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -34,26 +34,11 @@ constexpr const char* kLoad = "load";
 /// one that has long waited.
 constexpr auto kLongParked = 2500ms;
 
-/// A port that was free a moment ago.
-std::uint16_t free_port() {
-    const int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    sockaddr_in address{};
-    address.sin_family = AF_INET;
-    address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-    socklen_t size = sizeof address;
-    const bool bound = fd >= 0 && bind(fd, reinterpret_cast<sockaddr*>(&address), size) == 0 &&
-                       getsockname(fd, reinterpret_cast<sockaddr*>(&address), &size) == 0;
-    close(fd);
-    if (!bound) {
-        throw std::runtime_error("no free port");
-    }
-    return ntohs(address.sin_port);
-}
-
 struct Pair {
     explicit Pair(const std::string& kind) : kind(kind) {
         if (kind == "tcp") {
-            const std::array ports{std::to_string(free_port()), std::to_string(free_port())};
+            const std::array ports{std::to_string(test::free_port()),
+                                   std::to_string(test::free_port())};
             for (const int i : {0, 1}) {
                 cluster.add(plugins({"{name: mesh, path: mesh.so, options: {port: " + ports[i] +
                                      ", peers: \"127.0.0.1:" + ports[1 - i] + "\"}}"}));

@@ -66,10 +66,6 @@ void no_delay(const app::UniqueFd& fd) {
 
 } // namespace
 
-std::uint16_t free_port() {
-    return port_of(listening().get());
-}
-
 TcpProxy::TcpProxy(std::uint16_t target)
     : target_(target), listener_(listening()), wakeup_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {
     must(wakeup_.get(), "eventfd");

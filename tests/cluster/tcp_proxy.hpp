@@ -1,5 +1,6 @@
 #pragma once
 #include "app/embedded/child_process.hpp"
+#include "support/free_port.hpp"
 
 #include <chrono>
 #include <cstdint>
@@ -73,8 +74,5 @@ private:
     std::list<Pair> pairs_;
     std::thread thread_;
 };
-
-/// A TCP port of the loopback that nobody uses; somebody may take it before you do.
-std::uint16_t free_port();
 
 } // namespace queen::test

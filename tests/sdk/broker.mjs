@@ -79,14 +79,17 @@ export class Broker {
   }
 }
 
-/** Ports that nobody uses; somebody may take them before you do. */
+/**
+ * Ports for brokers that must know them before they start. Each is the local port of a connection
+ * that stays open, so the kernel gives it to no other socket, but a broker can listen on it.
+ */
 export async function freePorts(count) {
-  const servers = Array.from({ length: count }, () => createServer().listen(0, '127.0.0.1'));
-  await Promise.all(servers.map((server) => once(server, 'listening')));
-  const ports = servers.map((server) => server.address().port);
-  for (const server of servers) server.close();
-  await Promise.all(servers.map((server) => once(server, 'close')));
-  return ports;
+  const server = createServer((socket) => socket.unref()).listen(0, '127.0.0.1').unref();
+  await once(server, 'listening');
+  const options = { host: '127.0.0.1', port: server.address().port, localAddress: '127.0.0.1' };
+  const sockets = Array.from({ length: count }, () => connect(options));
+  await Promise.all(sockets.map((socket) => once(socket, 'connect')));
+  return sockets.map((socket) => socket.unref().localPort);
 }
 
 /**

@@ -2,6 +2,7 @@
 add_library(queen_test_support STATIC
   broker_process.cpp
   exposition.cpp
+  free_port.cpp
   http_client.cpp
   postgres.cpp
   sql_files.cpp
@@ -13,6 +14,6 @@ target_link_libraries(queen_test_support PUBLIC queen::app PostgreSQL::PostgreSQ
 
 if(QUEEN_BUILD_TESTS)
   queen_test(support_test LABELS unit
-    SOURCES http_client_test.cpp
+    SOURCES free_port_test.cpp http_client_test.cpp
     DEPENDS queen_test_support)
 endif()
