@@ -58,7 +58,7 @@ void write_peer(json::Writer& writer, std::string_view mesh, const KeptPeer& kep
 }
 
 void write_hints(json::Writer& writer, const broker::Meshes& meshes,
-                 const broker::PeerHints::Stats& stats, std::size_t waiting) {
+                 const broker::PeerHints::Stats& stats, std::size_t waiting, bool resync_pending) {
     const auto by_kind = [&writer](const broker::HintCounts& counts) {
         writer.begin_object();
         for (const auto kind : broker::kHintKinds) {
@@ -76,13 +76,14 @@ void write_hints(json::Writer& writer, const broker::Meshes& meshes,
     writer.key("no_tenant").integer(integer(stats.nobody.value()));
     writer.key("overflow").integer(integer(stats.overflowed.value())).end_object();
     writer.key("missed").integer(integer(stats.missed.value()));
+    writer.key("resync_pending").boolean(resync_pending);
     writer.key("waiting").integer(integer(waiting)).end_object();
 }
 
 } // namespace
 
 void write_mesh(json::Writer& writer, const broker::Meshes& meshes,
-                const broker::PeerHints::Stats& hints, std::size_t waiting,
+                const broker::PeerHints::Stats& hints, std::size_t waiting, bool resync_pending,
                 const std::vector<pluginhost::PluginStatus>& plugins) {
     struct Asked {
         const broker::Meshes::Entry* entry;
@@ -122,7 +123,7 @@ void write_mesh(json::Writer& writer, const broker::Meshes& meshes,
         }
     }
     writer.end_array().key("hints");
-    write_hints(writer, meshes, hints, waiting);
+    write_hints(writer, meshes, hints, waiting, resync_pending);
     writer.key("meshes").begin_array();
     for (const auto& status : plugins) {
         const auto mesh = std::find_if(asked.begin(), asked.end(), [&](const Asked& each) {

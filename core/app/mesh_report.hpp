@@ -16,10 +16,11 @@ namespace queen::app {
 /// handshakes and servers are the figures handshake_failures_total, servers_alive and servers_dead
 /// where a mesh has them, else no failures, and its peers counted. Asks each mesh.
 /// @param waiting hints that wait for a worker
+/// @param resync_pending whether the broker has yet to poll for hints that it may have missed
 /// @thread any but the network's: it calls plugins
 /// @source ME-18
 void write_mesh(json::Writer& writer, const broker::Meshes& meshes,
-                const broker::PeerHints::Stats& hints, std::size_t waiting,
+                const broker::PeerHints::Stats& hints, std::size_t waiting, bool resync_pending,
                 const std::vector<pluginhost::PluginStatus>& plugins);
 
 } // namespace queen::app

@@ -92,7 +92,7 @@ void BrokerApp::Parts::make_routes() {
         .mesh =
             [this](json::Writer& writer) {
                 write_mesh(writer, *meshes, peer_hints->stats(), peer_hints->waiting(),
-                           plugins->status());
+                           missed_hints->pending(), plugins->status());
             },
         .timers_fired = [this] { return timer_driver && switches->timers_fire(); },
         .metrics = [this](json::Writer& writer) { metrics->write_json(writer); },

@@ -66,6 +66,7 @@ public:
     Rules rules_of(const QueueFacts& queue, SteadyTime now) const {
         Rules rules;
         rules.pad = options.pad;
+        rules.lease_recheck = options.lease_recheck;
         rules.window_batch = options.window_batch;
         queue.rules.fill(rules, now);
         return rules;

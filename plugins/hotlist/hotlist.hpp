@@ -23,6 +23,7 @@ struct Options {
     Nanoseconds reseed_window{0};                        ///< of a windowed walk; 0: derived
     Nanoseconds idle_sweep = std::chrono::seconds(300);  ///< between sweeps; 0: never
     Nanoseconds unserved_trim = std::chrono::seconds(60); ///< no pop for this long; 0: never
+    Nanoseconds lease_recheck = std::chrono::seconds(1);  ///< between claims of a leased partition
     /// Names of a queue that other brokers alone have said; beyond it the queue is walked. As many
     /// as a page of a walk has: what is left out costs a page more, and names of 255 bytes take 3
     /// MB.

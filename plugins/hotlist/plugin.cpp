@@ -17,6 +17,9 @@ constexpr queen_option kOptions[] = {
     plugin::duration("pad", {.fallback = "300ms", .max = 10s, .env = "QUEEN_HOTLIST_PAD_MS"},
                      "Allowance for clock skew, added to delays and lease expiries before a "
                      "partition is retried."),
+    plugin::duration("lease_recheck", {.fallback = "1s", .min = 100ms, .max = 30s},
+                     "Interval between checks of a leased partition, whose lease may end on "
+                     "another broker."),
     plugin::integer("window_batch",
                     {.unit = "messages",
                      .fallback = "100",
@@ -54,6 +57,7 @@ std::unique_ptr<plugin::CandidateSource> make(plugin::Host& host) {
     queen::hotlist::Options options;
     options.shards = host.size("shards");
     options.pad = host.duration("pad");
+    options.lease_recheck = host.duration("lease_recheck");
     options.window_batch = host.size("window_batch");
     options.reseed = host.duration("reseed");
     options.reseed_full = host.duration("reseed_full");

@@ -82,9 +82,9 @@ std::size_t SubRing::mark(std::span<const Marked> marks, SteadyTime now, const R
                 // Held after a delivery that left nothing (HL-4): the window of the first message
                 // since begins now. At the end of the old one it would come early, and alone.
                 park(mark.local, now + rules.window, in_ms(rules.window));
-            } else if (one.awaits_recheck && one.at > count(now + kMostLeasePark)) {
+            } else if (one.awaits_recheck && one.at > count(now + rules.lease_recheck)) {
                 // The lease may have ended at another broker; a new message cancels the backoff.
-                push_cell(deadlines_, mark.local, now + kMostLeasePark);
+                push_cell(deadlines_, mark.local, now + rules.lease_recheck);
             }
             break;
         case State::in_flight:
@@ -414,7 +414,7 @@ void SubRing::park(Local local, SteadyTime until, std::uint32_t held_ms) {
 void SubRing::park_leased(Local local, SteadyTime until, bool quiet, bool again, SteadyTime now,
                           const Rules& rules) {
     Slot& one = slots_[local];
-    Nanoseconds wait = kMostLeasePark;
+    Nanoseconds wait = rules.lease_recheck;
     if (quiet && again && crowded()) {
         const Nanoseconds age = now - SteadyTime(Nanoseconds(one.last_news));
         const Nanoseconds paced = std::chrono::seconds(wheel_count_ / kRechecksPerSecond);

@@ -41,15 +41,14 @@ struct Rules {
     Nanoseconds delay{0};           ///< delayedProcessing
     Nanoseconds window{0};          ///< windowBuffer
     bool config_fresh = false;      ///< read lately enough to claim that the window was held
+    /// A leased partition is rechecked after this long. The release may have been reported before
+    /// the verdict arrived, or to another broker, and then nothing else brings the partition back.
+    Nanoseconds lease_recheck = std::chrono::seconds(1);
 
     bool deferred() const noexcept { return delay.count() > 0 || window.count() > 0; }
     bool only_window() const noexcept { return delay.count() <= 0 && window.count() > 0; }
 };
 
-/// A leased partition is rechecked after this long. The release may have been reported before the
-/// verdict arrived, or to another broker, and then nothing else brings the partition back.
-/// @source HL-3, F-1
-inline constexpr Nanoseconds kMostLeasePark = std::chrono::milliseconds(1000);
 /// With more leases than this in a sub-ring, the old ones are rechecked less often, so that the
 /// rate stays near this number. Eight sub-rings make about 1,000 rechecks a second.
 inline constexpr std::uint32_t kRechecksPerSecond = 128;

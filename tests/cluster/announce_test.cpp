@@ -29,8 +29,10 @@ class Announced : public testing::Test {
 protected:
     static void SetUpTestSuite() {
         if (cluster_ == nullptr) {
-            cluster_ =
-                new Cluster({.brokers = 3, .transport = transport_under_test(), .timers = true});
+            cluster_ = new Cluster({.brokers = 3,
+                                    .transport = transport_under_test(),
+                                    .lease_recheck = "30s",
+                                    .timers = true});
         }
     }
     static void TearDownTestSuite() { delete std::exchange(cluster_, nullptr); }

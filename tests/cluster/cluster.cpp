@@ -2,9 +2,11 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <chrono>
 #include <cstdlib>
 #include <stdexcept>
+#include <tuple>
 
 namespace queen::test {
 namespace {
@@ -23,6 +25,42 @@ bool soon(const Condition& condition) {
 double value(const Exposition& page, const std::string& series) {
     const auto found = page.by_series.find(series);
     return found == page.by_series.end() ? 0 : found->second;
+}
+
+json::Document mesh_status(const Cluster::Node& node) {
+    HttpClient client(node.process->port());
+    return json::Document::parse(client.get("/internal/api/inter-instance/stats").body).value();
+}
+
+std::int64_t frames_received(const Cluster::Node& node, const Cluster::Node& sender) {
+    const auto status = mesh_status(node);
+    const auto peers = status.root()["peers"];
+    std::int64_t frames = 0;
+    for (std::size_t i = 0; i < peers.size(); ++i) {
+        if (peers.at(i)["server_id"].string() == sender.name) {
+            frames += peers.at(i)["received"].integer().value_or(0);
+        }
+    }
+    return frames;
+}
+
+/// A broker schedules a resync on the first frame of each new link. Waits until that has happened
+/// for all links, by waiting for further heartbeats.
+void await_heartbeats(const std::vector<Cluster::Node>& nodes) {
+    std::vector<std::tuple<const Cluster::Node&, const Cluster::Node&, std::int64_t>> links;
+    for (const auto& node : nodes) {
+        for (const auto& sender : nodes) {
+            if (&node != &sender && node.process && sender.process) {
+                links.emplace_back(node, sender, frames_received(node, sender));
+            }
+        }
+    }
+    EXPECT_TRUE(soon([&] {
+        return std::ranges::all_of(links, [](const auto& link) {
+            const auto& [node, sender, before] = link;
+            return frames_received(node, sender) >= before + 2;
+        });
+    })) << "a link carries no heartbeats";
 }
 
 } // namespace
@@ -66,7 +104,8 @@ std::string Cluster::config(std::size_t index) const {
     if (options_.patient) {
         text += "pop: {backoff_initial: 60s, backoff_max: 60s}\n"
                 "groups: {repair_interval: 1h}\nswitches: {refresh: 1h}\n";
-        ring += ", options: {reseed: 1h, unserved_trim: 0s, idle_sweep: 0s}";
+        ring += ", options: {reseed: 1h, unserved_trim: 0s, idle_sweep: 0s, lease_recheck: " +
+                options_.lease_recheck + "}";
         scan += ", options: {scan_every: 60s}";
     }
     text += "plugins:\n  - " + ring + "}\n  - " + scan + "}\n" + options_.plugins;
@@ -143,6 +182,7 @@ void Cluster::connected() {
             await(i, sent, count + 1);
         }
     }
+    await_heartbeats(nodes_);
 }
 
 Exposition Cluster::metrics(std::size_t index) const {
@@ -183,6 +223,10 @@ HttpClient Cluster::park(std::size_t at, const std::string& queue, const std::st
 
 HttpClient Cluster::park_at(std::size_t at, const std::string& target,
                             const Headers& headers) const {
+    // A resync makes parked pops poll, and a pop that is polling is not woken by a hint.
+    EXPECT_TRUE(soon([&] {
+        return mesh_status(nodes_[at]).root()["hints"]["resync_pending"].boolean() == false;
+    })) << "the resync does not end";
     const double before = metric(at, "queen_parked_pops");
     HttpClient client(nodes_[at].process->port(), std::chrono::seconds(70));
     client.start("GET", target, {}, headers);
@@ -198,7 +242,8 @@ void Cause::was_a_hint(const std::string& kind) const {
     const std::string heard = "queen_peer_hints_heard_total{kind=\"" + kind + "\"}";
     cluster_.await(broker_, heard, value(before_, heard) + 1);
     if (source_under_test() != "sqlscan") {
-        EXPECT_GE(grown("queen_wakes_total{cause=\"event\"}"), 1);
+        EXPECT_GE(grown("queen_wakes_total{cause=\"event\"}"), 1)
+            << "periodic wakes: " << grown("queen_wakes_total{cause=\"floor\"}");
     }
 }
 

@@ -35,6 +35,7 @@ public:
         /// Whether brokers look for themselves as rarely as the settings allow: whoever is answered
         /// then was told. Else as they do by default.
         bool patient = true;
+        std::string lease_recheck = "1s";   ///< of the hot-list in a patient cluster
         std::string dead_threshold = "60s"; ///< of the mesh; not reached where it does not matter
         std::string more{};                 ///< YAML of every broker
         std::string mesh_options{};         ///< more of the mesh's, "name: value" each
@@ -74,7 +75,7 @@ public:
     void await(std::size_t index, const std::string& series, double at_least) const;
     void await_at_most(std::size_t index, const std::string& series, double value) const;
 
-    /// A pop that waits at a broker; parked when this returns.
+    /// A pop that waits at a broker; parked when this returns, with no resync pending.
     HttpClient park(std::size_t at, const std::string& queue, const std::string& more,
                     const std::string& partition = {}) const;
     HttpClient park_at(std::size_t at, const std::string& target,

@@ -36,9 +36,9 @@ void pushes(const std::string& settings) {
     Cluster cluster({.patient = somebody_knows()});
     ASSERT_EQ(cluster[kA].api->configure("q", settings).status, 200);
     for (int number = 0; number < kRounds; ++number) {
+        const Cause a(cluster, kA), b(cluster, kB);
         auto on_a = cluster.park(kA, "q", "consumerGroup=a&autoAck=true");
         auto on_b = cluster.park(kB, "q", "consumerGroup=b&autoAck=true");
-        const Cause a(cluster, kA), b(cluster, kB);
         const auto id = std::to_string(number);
         const auto start = std::chrono::steady_clock::now();
         ASSERT_EQ(cluster[kA].api->push_ids("q", "p", {id}).status, 201);

@@ -187,10 +187,10 @@ TEST(Links, AFloodOfPushesLeavesTheOthersServed) {
 
 TEST(Links, OfThreeBrokersEachHearsOfEachAndNobodyPassesOn) {
     Cluster cluster({.brokers = 3});
-    auto on_b = cluster.park(kB, "three", "consumerGroup=b&autoAck=true");
-    auto on_c = cluster.park(kC, "three", "consumerGroup=c&autoAck=true");
     const Cause b(cluster, kB);
     const Cause c(cluster, kC);
+    auto on_b = cluster.park(kB, "three", "consumerGroup=b&autoAck=true");
+    auto on_c = cluster.park(kC, "three", "consumerGroup=c&autoAck=true");
     ASSERT_EQ(cluster[kA].api->push_ids("three", "p", {"m"}).status, 201);
     EXPECT_THAT(Api::read_pop(on_b.read()).ids(), ElementsAre("m"));
     EXPECT_THAT(Api::read_pop(on_c.read()).ids(), ElementsAre("m"));

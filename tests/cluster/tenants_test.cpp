@@ -51,13 +51,16 @@ TEST(Tenants, F42_AHintWithoutATenantWakesWhoHasTheQueueAndShowsNobodyAnothers) 
     // What a says must not arrive: then b hears of what is stored from the old one alone.
     cluster.each_link(&TcpProxy::cut);
     cluster.await_at_most(kA, "queen_mesh_peers_connected{plugin=\"mesh\"}", 0);
-    auto seconds = cluster.park_at(kB, kPop, kSecond);
     HttpClient old(cluster[kB].mesh_port);
-    old.send(hello());
+    // The first frame after the hello causes a resync, so it is a heartbeat and not the hint.
+    const double resyncs = cluster.metric(kB, "queen_peer_hints_missed_total");
+    old.send(hello() + frame(3, "{}"));
+    cluster.await(kB, "queen_peer_hints_missed_total", resyncs + 1);
+    auto seconds = cluster.park_at(kB, kPop, kSecond);
     int number = 0;
     for (const std::string tenant : {"", R"(,"tenant":"default")"}) {
-        auto firsts = cluster.park_at(kB, kPop, kFirst);
         const Cause cause(cluster, kB);
+        auto firsts = cluster.park_at(kB, kPop, kFirst);
         const auto id = "first's " + std::to_string(++number);
         ASSERT_EQ(push(a, id, kFirst), 201);
         old.send(frame(1, R"({"queue":"q","partition":"p")" + tenant + "}"));

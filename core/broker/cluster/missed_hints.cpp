@@ -77,6 +77,11 @@ void MissedHints::looked() noexcept {
     }
 }
 
+bool MissedHints::pending() const {
+    const std::lock_guard lock(mutex_);
+    return state_ != State::idle && state_ != State::stopped;
+}
+
 void MissedHints::stop() {
     Ticker::Id timer = 0;
     {

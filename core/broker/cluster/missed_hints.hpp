@@ -47,6 +47,8 @@ public:
     void missed(); ///< returns at once. @thread any, a mesh's own
     void stop();   ///< no look begins any more. @thread any
 
+    /// Whether a resync is scheduled or running. @thread any
+    bool pending() const;
     std::uint64_t looks() const noexcept { return looks_.value(); }
 
 private:
@@ -64,7 +66,7 @@ private:
     const Told told_;
     Counter looks_;
 
-    std::mutex mutex_;
+    mutable std::mutex mutex_;
     State state_ = State::idle;
     SteadyTime not_before_ = SteadyTime::min();
     SteadyTime paid_until_ = SteadyTime::min(); ///< each look costs kOften

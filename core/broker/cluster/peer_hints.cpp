@@ -119,10 +119,10 @@ void PeerHints::heard(std::span<const plugin::Hint> hints) {
 }
 
 void PeerHints::missed() {
-    stats_.missed.add();
     if (told_.missed) {
         told_.missed();
     }
+    stats_.missed.add(); // last, so that a counted loss already has its resync scheduled
 }
 
 void PeerHints::stop() {

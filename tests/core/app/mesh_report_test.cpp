@@ -12,7 +12,7 @@ std::string report(const broker::Meshes& meshes, const broker::PeerHints::Stats&
                    const std::vector<pluginhost::PluginStatus>& plugins) {
     std::string text;
     json::Writer writer(text);
-    write_mesh(writer, meshes, hints, 3, plugins);
+    write_mesh(writer, meshes, hints, 3, true, plugins);
     return text;
 }
 
@@ -54,7 +54,7 @@ TEST(MeshReport, SumsUpThePeersOfAllMeshes) {
         R"("queued":0}],"hints":{"published":{"stored":0,"moved":0,"configured":0,"deleted":0,)"
         R"("switched":0},"heard":{"stored":0,"moved":1,"configured":0,"deleted":0,"switched":0},)"
         R"("refused":{"malformed":0,"other_tenant":0,"no_tenant":2,"overflow":0},"missed":1,)"
-        R"("waiting":3},)"
+        R"("resync_pending":true,"waiting":3},)"
         R"("meshes":[{"name":"net","id":"queen.mesh","version":"1.0.0","loaded":true,)"
         R"("paused":false,"verdict":"loaded","faults":{},"stats":{"handshake_failures_total":4,)"
         R"("servers_dead":9}}]})");

@@ -95,6 +95,17 @@ TEST_F(MissedHintsTest, SourcesWalkThenOneOfEachScopeLooksAndRepairsAndSwitchesA
     EXPECT_EQ(parking_.statistics().floor_looks, 4u);
 }
 
+TEST_F(MissedHintsTest, AResyncIsPendingUntilItHasRun) {
+    missed_.missed();
+    run();
+    EXPECT_FALSE(missed_.pending());
+    missed_.missed();
+    run();
+    EXPECT_TRUE(missed_.pending());
+    pass(1s);
+    EXPECT_FALSE(missed_.pending());
+}
+
 TEST_F(MissedHintsTest, WhoIsAboutToParkLooksAgain) {
     const auto place = parking_.enter({queue_key("t", "q"), "g", {}, {}});
     parking_.ticket(*place);
