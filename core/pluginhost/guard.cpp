@@ -141,9 +141,10 @@ void Guard::measured(Call call, Nanoseconds spent, std::optional<Nanoseconds> us
     const auto thousands =
         static_cast<std::int64_t>((std::max<std::size_t>(things, 1) + 999) / 1000);
     const bool waited = spent > limits_.wait_budget * thousands;
-    // The work of these calls grows with the source's groups and partitions, which the host does
-    // not know.
-    const bool unbounded = call == Call::mark || call == Call::forget || call == Call::stats;
+    // The work of these calls grows with a source's groups and partitions or with a mesh's peers,
+    // which the host does not know.
+    const bool unbounded =
+        call == Call::mark || call == Call::forget || call == Call::stats || call == Call::publish;
     const Nanoseconds budget =
         (unbounded ? std::max(limits_.budget, limits_.wait_budget) : limits_.budget) * thousands;
     if (spent <= budget || (used && *used <= budget && !waited)) {

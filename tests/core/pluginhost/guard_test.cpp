@@ -150,7 +150,7 @@ protected:
         used_ = 0ns;
         services_.thread_time = []() noexcept { return used_; };
     }
-    void spend(Nanoseconds time, Nanoseconds used, Call call = Call::publish) {
+    void spend(Nanoseconds time, Nanoseconds used, Call call = Call::take) {
         guard_.run(call, [&] {
             clock_.advance(time);
             used_ += used;
@@ -171,7 +171,7 @@ TEST_F(BusyGuardTest, CallsThatTheMachineHeldUpPauseNobody) {
 
 TEST_F(BusyGuardTest, CallsThatAllWereHeldUpAtOncePauseNobody) {
     const std::function<std::int32_t(int)> nest = [&](int depth) { // as many threads would
-        return guard_.run(Call::publish, [&] {
+        return guard_.run(Call::take, [&] {
             clock_.advance(2ms);
             return depth > 0 ? nest(depth - 1) : 0;
         });
@@ -190,10 +190,11 @@ TEST_F(BusyGuardTest, CallsThatCostTheProcessorTooMuchPauseThePlugin) {
         << "the first call's CPU time was not measured";
 }
 
-TEST_F(BusyGuardTest, MarkForgetAndStatsMayUseTheWholeElapsedTimeBudget) {
+TEST_F(BusyGuardTest, MarkForgetPublishAndStatsMayUseTheWholeElapsedTimeBudget) {
     for (int i = 0; i < 3; ++i) {
         spend(100ms, 100ms, Call::mark);
         spend(100ms, 100ms, Call::forget);
+        spend(100ms, 100ms, Call::publish);
         spend(100ms, 100ms, Call::stats);
     }
     EXPECT_EQ(guard_.counts()[Fault::slow_call], 0u);
