@@ -294,6 +294,9 @@ auth:
   # Required token audience. With none, any audience is accepted.
   # Environment: JWT_AUDIENCE
   audience: none
+  # Token claim that must contain the audience, such as client_id for Amazon Cognito access tokens.
+  # Environment: JWT_AUDIENCE_CLAIM
+  audience_claim: aud
   # Allowed clock difference between this broker and the token issuer. [0s to 1h]
   # Environment: JWT_CLOCK_SKEW (s)
   clock_skew: 30s

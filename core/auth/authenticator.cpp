@@ -13,6 +13,7 @@ Rules rules_of(const settings::AuthSettings& settings) {
     return {.algorithm = algorithm_of(settings.algorithm), // `auto` is none of them
             .issuer = settings.issuer,
             .audience = settings.audience,
+            .audience_claim = settings.audience_claim,
             .skew = std::chrono::duration_cast<std::chrono::seconds>(settings.clock_skew),
             .role_claim = settings.role_claim,
             .roles_claim = settings.roles_claim,

@@ -203,7 +203,8 @@ tl::expected<Identity, Refusal> Verifier::verify(std::string_view token) const {
     if (!rules_.issuer.empty() && claims["iss"].string() != rules_.issuer) {
         return refuse(Refusal::wrong_issuer);
     }
-    if (!rules_.audience.empty() && !names(claims["aud"], rules_.audience)) {
+    if (!rules_.audience.empty() &&
+        !names(find_claim(claims, rules_.audience_claim), rules_.audience)) {
         return refuse(Refusal::wrong_audience);
     }
     return Identity{std::string(claims["sub"].string()), roles_of(claims, rules_)};
@@ -248,19 +249,21 @@ tl::expected<void, Refusal> Verifier::check_signature(const Header& header, std:
     }
     if (published_ && family != Family::hmac) {
         const auto keys = published_->keys();
-        const NamedKey* found = nullptr;
-        std::size_t fitting = 0;
+        std::vector<const NamedKey*> candidates;
         for (const NamedKey& key : *keys) {
             if (key.key.family() == family && (!key.only || *key.only == header.algorithm) &&
                 (header.key_id.empty() || key.id == header.key_id)) {
-                found = &key;
-                ++fitting;
+                candidates.push_back(&key);
             }
         }
-        if (fitting == 1) { // a token without a key id is for the only key that it can be for
-            return found->key.verifies(header.algorithm, text, signature)
-                       ? tl::expected<void, Refusal>()
-                       : refuse(Refusal::bad_signature);
+        // A set may list one id several times. A token without an id needs a set with only one.
+        const auto has_first_id = [&](const NamedKey* key) { return key->id == candidates[0]->id; };
+        const auto verifies = [&](const NamedKey* key) {
+            return key->key.verifies(header.algorithm, text, signature);
+        };
+        if (!candidates.empty() && std::ranges::all_of(candidates, has_first_id)) {
+            return std::ranges::any_of(candidates, verifies) ? tl::expected<void, Refusal>()
+                                                             : refuse(Refusal::bad_signature);
         }
         published_->missed();
         return refuse(Refusal::unknown_key);

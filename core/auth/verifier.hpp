@@ -23,7 +23,7 @@ inline constexpr std::size_t kMaxTokenBytes = 64 << 10;
 /// What a token must be. Texts that may be absent are "" then.
 struct Rules {
     std::optional<Algorithm> algorithm; ///< nullopt: any that there is a key for
-    std::string issuer, audience;
+    std::string issuer, audience, audience_claim{"aud"};
     std::chrono::seconds skew{30};
     std::string role_claim{"role"}, roles_claim{"roles"};
     std::string admin{"admin"}, read_write{"read-write"}, read_only{"read-only"},

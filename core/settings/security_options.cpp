@@ -167,6 +167,17 @@ constexpr std::array kSecurity{
            "Required token audience. With none, any audience is accepted.",
            {"JWT_AUDIENCE"},
            [](Settings& s, Value v) { s.auth.audience = if_any(std::move(v.text)); }},
+    Option{"auth.audience_claim",
+           Type::text,
+           "",
+           "aud",
+           0,
+           0,
+           "",
+           "Token claim that must contain the audience, such as client_id for Amazon Cognito "
+           "access tokens.",
+           {"JWT_AUDIENCE_CLAIM"},
+           [](Settings& s, Value v) { s.auth.audience_claim = std::move(v.text); }},
     Option{"auth.clock_skew",
            Type::duration,
            "s",
@@ -351,6 +362,10 @@ void check_keys(Layers& layers) {
             to_string(layers.held("auth.jwks_url").place) +
             ": auth.jwks_url: without auth.audience, the broker also accepts tokens that the "
             "provider issued for other applications; set auth.audience");
+    }
+    if (const Held& claim = layers.held("auth.audience_claim");
+        claim.value.text != "aud" && !given("auth.audience")) {
+        layers.complain(claim.place, "auth.audience_claim", "needs auth.audience");
     }
     constexpr std::size_t kShortSecret = 32; // RFC 7518, 3.2: as long as the hash's output
     if (shared && layers.held("auth.secret").value.text.size() < kShortSecret) {

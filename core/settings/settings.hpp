@@ -112,7 +112,7 @@ struct AuthSettings {
     std::string issuer, audience;
     std::chrono::milliseconds clock_skew{30'000};
     std::vector<std::string> skip_paths, allowed_origins;
-    std::string role_claim, roles_claim;
+    std::string audience_claim{"aud"}, role_claim, roles_claim;
     std::string role_admin, role_read_write, role_read_only, role_write_only;
 };
 

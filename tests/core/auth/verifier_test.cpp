@@ -346,5 +346,30 @@ TEST(TokenOf, ASchemeInAnyCaseOrABareToken) {
     EXPECT_EQ(token_of("Basic abc"), "Basic abc") << "no token: a bad header";
 }
 
+TEST(Verifier, ReadsTheAudienceFromTheConfiguredClaimOnly) {
+    const auto with = [](const char* claims) {
+        return outcome(
+            verifier({Key::secret(kSecret)}, {.audience = "app", .audience_claim = "client_id"}),
+            signed_token(kHs256, claims, kSecret));
+    };
+    EXPECT_EQ(with(R"({"sub":"ok","client_id":"app"})"), "ok");
+    EXPECT_EQ(with(R"({"sub":"ok","client_id":"other","aud":"app"})"), "Invalid token audience");
+    EXPECT_EQ(with(R"({"sub":"ok","aud":"app"})"), "Invalid token audience");
+}
+
+TEST(Verifier, AcceptsAKeyIdThatIsPublishedSeveralTimes) {
+    const NamedKey key{"ed-1", {}, Key::from_pem(vectors::kEdPem).value()};
+    const NamedKey other{"ed-1", {}, Key::ed25519(std::string(32, 'x')).value()};
+    const auto with = [](std::vector<NamedKey> keys, std::string_view token) {
+        return outcome(Verifier({}, {}, std::make_shared<FixedKeys>(std::move(keys)),
+                                [] { return at(1'800'000'100); }),
+                       token);
+    };
+    EXPECT_EQ(with({key, key}, vectors::kEdDSAWithKid), "service-a");
+    EXPECT_EQ(with({key, key}, vectors::kEdDSA), "service-a");
+    EXPECT_EQ(with({other, key, other}, vectors::kEdDSAWithKid), "service-a");
+    EXPECT_EQ(with({other, other}, vectors::kEdDSAWithKid), "Invalid token signature");
+}
+
 } // namespace
 } // namespace queen::auth

@@ -195,8 +195,8 @@ TEST(Table, EveryOptionReachesItsField) {
             for (const std::string& text :
                  {s.tls.certificate, s.tls.key, s.tls.client_ca, s.encryption.key, s.auth.algorithm,
                   s.auth.secret, s.auth.public_key, s.auth.jwks_url, s.auth.issuer, s.auth.audience,
-                  s.auth.role_claim, s.auth.roles_claim, s.auth.role_admin, s.auth.role_read_write,
-                  s.auth.role_read_only, s.auth.role_write_only}) {
+                  s.auth.audience_claim, s.auth.role_claim, s.auth.roles_claim, s.auth.role_admin,
+                  s.auth.role_read_write, s.auth.role_read_only, s.auth.role_write_only}) {
                 out += "|" + text;
             }
             for (const std::int64_t number :
