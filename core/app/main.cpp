@@ -106,13 +106,19 @@ BrokerApp::Configuration load(const CommandLine& line) {
 }
 
 /// A second read of a pipe would block, or return nothing and so reset every option.
-BrokerApp::Configuration load_again(const CommandLine& line) {
+/// @param was_blank whether the running configuration came from a blank file
+BrokerApp::Configuration load_again(const CommandLine& line, bool was_blank) {
     std::error_code ignored;
     if (line.config && std::filesystem::is_other(*line.config, ignored)) {
         return tl::unexpected(
             settings::Problems{*line.config + ": only a regular file can be reloaded"});
     }
-    return load(line);
+    auto loaded = load(line);
+    if (loaded && loaded->blank_file && !was_blank) { // a writer truncates the file first
+        return tl::unexpected(settings::Problems{
+            *line.config + ": is empty; to reset every option to its default, write {}"});
+    }
+    return loaded;
 }
 
 int run(const CommandLine& line) {
@@ -145,7 +151,13 @@ int run(const CommandLine& line) {
     }
     print_ready(settings, (*broker)->port());
 
-    reloads.serve(stop.token(), [&] { return (*broker)->reload(load_again(line)); });
+    bool blank_file = loaded->blank_file;
+    reloads.serve(stop.token(), [&] {
+        const auto wanted = load_again(line, blank_file);
+        auto report = (*broker)->reload(wanted);
+        blank_file = report ? wanted->blank_file : blank_file;
+        return report;
+    });
     logger.information("stopping on signal " + std::to_string(stop.wait()));
     (*broker)->stop(kGrace);
     logger.information("stopped");

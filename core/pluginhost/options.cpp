@@ -1,5 +1,6 @@
 #include "pluginhost/options.hpp"
 
+#include "settings/environment.hpp"
 #include "settings/values.hpp"
 #include "settings/yaml.hpp"
 
@@ -266,7 +267,9 @@ check_options(const settings::PluginSettings& plugin, const std::vector<OptionSp
     };
     for (const OptionSpec& option : table) {
         const auto in_environment =
-            option.env.empty() ? environment.end() : environment.find(option.env);
+            option.env.empty() || settings::is_service_link(environment, option.env)
+                ? environment.end()
+                : environment.find(option.env);
         const auto in_yaml = written.find(option.name);
         const auto in_core =
             option.inherits.empty() ? inherited.end() : inherited.find(option.inherits);

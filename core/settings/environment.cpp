@@ -59,6 +59,34 @@ Environment process_environment() {
     return env;
 }
 
+bool is_service_link(const Environment& env, const std::string& name) {
+    for (const std::string_view part : {"_PORT", "_SERVICE_"}) {
+        for (auto at = name.find(part); at != std::string::npos; at = name.find(part, at + 1)) {
+            const auto link = env.find(name.substr(0, at) + "_PORT");
+            if (link != env.end() &&
+                (link->second.starts_with("tcp://") || link->second.starts_with("udp://"))) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+Environment without_service_links(const Environment& env, std::vector<std::string>& warnings) {
+    Environment rest;
+    for (const auto& [name, value] : env) {
+        if (!is_service_link(env, name)) {
+            rest.emplace(name, value);
+        } else if (name == "PG_PORT" ||
+                   std::ranges::count(kOfPlugins, name, &OfPlugins::name) > 0) {
+            warnings.push_back("environment " + name +
+                               ": is ignored because it holds a service address, not a port; in "
+                               "Kubernetes, set enableServiceLinks: false");
+        }
+    }
+    return rest;
+}
+
 void check_other_variables(const Environment& env, std::vector<std::string>& warnings) {
     check_connection_variables(env, warnings);
     for (const auto& entry : env) {
@@ -80,7 +108,8 @@ void check_plugin_variables(const Environment& env, const std::set<std::string>&
                             Problems& problems, std::vector<std::string>& warnings) {
     for (const OfPlugins& variable : kOfPlugins) {
         const auto found = env.find(std::string(variable.name));
-        if (found == env.end() || found->second.empty() || taken.contains(found->first)) {
+        if (found == env.end() || found->second.empty() || taken.contains(found->first) ||
+            is_service_link(env, found->first)) {
             continue;
         }
         if (variable.asks_for.empty()) {

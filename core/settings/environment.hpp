@@ -12,6 +12,13 @@ namespace queen::settings {
 /// Name of the plugin that QUEEN_HOTLIST=0 asks for.
 inline constexpr std::string_view kScanSource = "sqlscan";
 
+/// Whether Kubernetes or Docker generated the variable. For a service named `pg`, they set
+/// PG_PORT=tcp://ADDRESS:PORT, PG_PORT_5432_TCP, PG_SERVICE_HOST and others.
+bool is_service_link(const Environment& env, const std::string& name);
+
+/// Removes those variables, with a warning for each that has the name of a setting.
+Environment without_service_links(const Environment& env, std::vector<std::string>& warnings);
+
 /// Names variables that would only tune a part this version lacks.
 /// @source ENV-6
 void check_other_variables(const Environment& env, std::vector<std::string>& warnings);

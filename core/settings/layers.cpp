@@ -134,15 +134,16 @@ void Layers::put(std::string_view option, Value value, const Place& place) {
     held = Held{std::move(value), place, built_in_, {}};
 }
 
-void Layers::add_file(const std::string& name, const std::string& text, const std::string& folder) {
+bool Layers::add_file(const std::string& name, const std::string& text, const std::string& folder) {
     folder_ = folder;
     const Node root = yaml::read(name, text, problems_);
     if (!root.is(Node::Kind::map) && !root.is(Node::Kind::null)) {
         problems_.push_back(to_string(root.place) + ": is " + std::string(describe(root)) +
                             "; allowed: a map of " + joined(keys_of("")));
-        return;
+        return true;
     }
     read_section(root, "");
+    return !root.is(Node::Kind::null);
 }
 
 void Layers::read_section(const Node& map, const std::string& prefix) {

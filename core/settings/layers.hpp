@@ -26,7 +26,8 @@ public:
     Layers();
 
     /// @param folder where relative `file:` references start
-    void add_file(const std::string& name, const std::string& text, const std::string& folder);
+    /// @return false if the file holds nothing but white space and comments
+    bool add_file(const std::string& name, const std::string& text, const std::string& folder);
     void add_environment(const Environment& env);
     void add_overrides(const std::map<std::string, std::string>& overrides);
 

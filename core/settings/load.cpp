@@ -2,6 +2,7 @@
 #include "model/names.hpp"
 #include "settings/address.hpp"
 #include "settings/connection.hpp"
+#include "settings/environment.hpp"
 #include "settings/layers.hpp"
 #include "settings/plugin_options.hpp"
 #include "settings/routes.hpp"
@@ -247,17 +248,19 @@ tl::expected<Loaded, Problems> load_layers(const std::optional<std::string>& nam
                                            const std::string& yaml, const Environment& env,
                                            const std::map<std::string, std::string>& overrides) {
     Layers layers;
-    if (name) {
-        layers.add_file(*name, yaml, folder_of(*name));
-    }
+    const bool blank_file = name && !layers.add_file(*name, yaml, folder_of(*name));
+    Environment rest = without_service_links(env, layers.warnings());
     // Named on the command line, the database is not a matter of the environment.
-    Environment rest = env;
     if (overrides.contains("database.url") || overrides.contains("database")) {
         std::erase_if(rest, [](const auto& entry) { return entry.first.starts_with("PG_"); });
     }
     layers.add_environment(rest);
     layers.add_overrides(overrides);
-    return finish(layers, env);
+    auto loaded = finish(layers, env);
+    if (loaded) {
+        loaded->blank_file = blank_file;
+    }
+    return loaded;
 }
 
 } // namespace

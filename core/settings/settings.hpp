@@ -201,6 +201,7 @@ struct Loaded {
     Settings settings;
     std::vector<Effective> effective;
     std::vector<std::string> warnings;
+    bool blank_file = false; ///< the file holds nothing but white space and comments
 };
 
 /// One problem, ready to print: `file:line:column: option: what is wrong, what is allowed`.

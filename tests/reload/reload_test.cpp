@@ -107,6 +107,22 @@ protected:
     std::unique_ptr<BrokerProcess> broker_;
 };
 
+TEST_F(Reload, AnEmptyFileIsRejected) {
+    start(extra("ranked", "ranked.so") + route_to("ranked"));
+    const auto reload_text = [&](const char* text) {
+        std::ofstream(file_) << text;
+        return api().http.post("/api/v1/system/reload", "");
+    };
+    for (const char* text : {"", "\n", "\xef\xbb\xbf# The first line\r\n", "---\n"}) {
+        const auto response = reload_text(text);
+        EXPECT_EQ(response.status, 400);
+        EXPECT_THAT(response.body, HasSubstr("is empty"));
+    }
+    EXPECT_GE(cost("ranked"), 0);
+    EXPECT_EQ(reload_text("{}").status, 200);
+    EXPECT_EQ(cost("ranked"), -1);
+}
+
 TEST_F(Reload, AQueueChangesItsSourceUnderLoad) {
     const auto vendor = extra("vendor", variable("QUEEN_SWAP_PLUGIN", kPlainSource));
     start();

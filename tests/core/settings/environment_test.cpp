@@ -333,5 +333,28 @@ TEST(Environment, PgSslVariablesChooseWhatTheServerMustProve) {
               "environment PG_PORT: database.url: \"0\" is no port; allowed: 1 to 65535\n");
 }
 
+TEST(Environment, KubernetesServiceLinksAreIgnoredWithOneWarning) {
+    Environment env = with({{"PG_PORT", "tcp://10.0.0.7:5432"},
+                            {"PG_PORT_5432_TCP_PORT", "5432"},
+                            {"PG_SERVICE_HOST", "10.0.0.7"},
+                            {"PG_SERVICE_PORT_SQL", "5432"},
+                            {"REDIS_PORT", "tcp://10.0.0.8:6379"}});
+    const Loaded loaded = accepted("database: host=db", env);
+    EXPECT_EQ(loaded.settings.database.url, "host=db");
+    EXPECT_THAT(loaded.warnings, ElementsAre(HasSubstr("PG_PORT: is ignored")));
+
+    env["PG_HOST"] = "pg";
+    EXPECT_THAT(accepted("", env).settings.database.url, HasSubstr("host='pg' port='5432'"));
+}
+
+TEST(Environment, AnAudienceClaimNeedsAnAudience) {
+    Environment env = with({{"JWT_ENABLED", "true"},
+                            {"JWT_SECRET", std::string(32, 's')},
+                            {"JWT_AUDIENCE_CLAIM", "client_id"}});
+    EXPECT_THAT(faults("", env), HasSubstr("auth.audience_claim: needs auth.audience"));
+    env["JWT_AUDIENCE"] = "app";
+    EXPECT_EQ(accepted("", env).settings.auth.audience_claim, "client_id");
+}
+
 } // namespace
 } // namespace queen::settings::testing
