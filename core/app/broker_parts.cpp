@@ -157,7 +157,7 @@ Result<void> BrokerApp::Parts::load_plugins(const std::stop_token&) {
         *parking, *store, *executor, *ticker, clock,
         broker::Reseeder::Options{.parallel = parallel_reseeds(session_count(settings)),
                                   .wait = settings.database.statement_timeout},
-        [this] { return database->conninfo(); });
+        [this] { return database->plugin_conninfo(); });
     plugins = std::make_unique<pluginhost::PluginHost>(
         pluginhost::PluginHost::Config{.folders = settings.plugin_folders,
                                        .environment = settings::process_environment(),

@@ -1,7 +1,9 @@
 #include "postgresql/deployment.hpp"
 
+#include "base/text_input.hpp"
 #include "cluster/tcp_proxy.hpp"
 
+#include <fcntl.h>
 #include <libpq-fe.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -23,11 +25,11 @@ T or_throw(Result<T> result) {
     return std::move(*result);
 }
 
+} // namespace
+
 std::string server_program(const std::string& name) {
     return or_throw(app::find_server("/usr/lib/postgresql", std::nullopt)).bin + "/" + name;
 }
-
-} // namespace
 
 Daemon::Daemon() : account_(or_throw(app::database_account())) {
     if (::mkdir(directory_.c_str(), 0700) != 0 ||
@@ -44,12 +46,24 @@ void Daemon::run(std::vector<std::string> arguments) const {
     }
 }
 
-void Daemon::start(std::vector<std::string> arguments, const std::string& conninfo) {
-    const app::Command command{
-        .arguments = std::move(arguments), .account = &account_, .death_signal = SIGKILL};
+void Daemon::launch(std::vector<std::string> arguments) {
+    const app::UniqueFd output(
+        ::open(log_file().c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0666));
+    const app::Command command{.arguments = std::move(arguments),
+                               .account = &account_,
+                               .output = output.get(),
+                               .death_signal = SIGKILL};
     process_.emplace(or_throw(app::Process::open(or_throw(app::spawn(command)), true)));
+}
+
+std::string Daemon::log() const {
+    return read_input(log_file(), 64U << 20U).value_or("");
+}
+
+void Daemon::start(std::vector<std::string> arguments, const std::string& conninfo) {
+    launch(std::move(arguments));
     if (!eventually([&] { return PQping(conninfo.c_str()) == PQPING_OK; })) {
-        throw std::runtime_error(command.arguments[0] + " did not start");
+        throw std::runtime_error("a server did not start:\n" + log());
     }
 }
 
@@ -78,10 +92,13 @@ std::string Standby::conninfo(const std::string& database) const {
     return "user=queen host=" + host() + " dbname=" + database;
 }
 
-PgBouncer::PgBouncer(const TestPostgres& server, const std::string& settings) : port_(free_port()) {
+PgBouncer::PgBouncer(const TestPostgres& server, const std::string& settings)
+    : PgBouncer(socket_directory(server), settings) {}
+
+PgBouncer::PgBouncer(const std::string& host, const std::string& settings) : port_(free_port()) {
     make_certificate(daemon_);
     const std::string file = daemon_.directory() + "/pgbouncer.ini";
-    std::ofstream(file) << "[databases]\n* = user=queen host=" << socket_directory(server)
+    std::ofstream(file) << "[databases]\n* = user=queen host=" << host
                         << "\n[pgbouncer]\nlisten_addr = 127.0.0.1\nlisten_port = " << port_
                         << "\nunix_socket_dir =\nauth_type = any\nclient_tls_sslmode = allow"
                         << "\nclient_tls_cert_file = " << certificate()

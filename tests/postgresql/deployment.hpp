@@ -21,10 +21,15 @@ public:
     void run(std::vector<std::string> arguments) const; ///< a setup command; throws if it fails
     /// Returns when `conninfo` accepts connections.
     void start(std::vector<std::string> arguments, const std::string& conninfo);
+    /// Returns at once.
+    void launch(std::vector<std::string> arguments);
+    std::string log() const; ///< what the process has printed
     void stop();
     void signal(int number) const { process_->signal(number); }
 
 private:
+    std::string log_file() const { return temp_.path() + "/log"; }
+
     TempDirectory temp_;
     std::string directory_ = temp_.path() + "/server";
     app::Account account_;
@@ -49,6 +54,8 @@ class PgBouncer {
 public:
     /// @param settings lines for the [pgbouncer] section
     PgBouncer(const TestPostgres& server, const std::string& settings);
+    /// @param host the server's socket directory
+    PgBouncer(const std::string& host, const std::string& settings);
     std::string conninfo(const std::string& database) const;
     std::uint16_t port() const { return port_; }
     std::string certificate() const { return daemon_.directory() + "/tls.crt"; }
@@ -59,6 +66,8 @@ private:
     std::uint16_t port_;
 };
 
+/// The path of one of PostgreSQL's programs.
+std::string server_program(const std::string& name);
 std::string socket_directory(const TestPostgres& server);
 /// Writes tls.crt and tls.key into the daemon's directory.
 void make_certificate(const Daemon& daemon);

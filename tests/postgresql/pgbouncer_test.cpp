@@ -85,5 +85,29 @@ TEST_F(Pooler, MeshPgIsRejectedInTransactionModeOnly) {
     EXPECT_TRUE(broker.printed("channel queen_mesh\n", 60s)) << broker.output();
 }
 
+// The first pooler still accepts logins, and the second still reports in_hot_standby = on.
+TEST(PoolerOnEachHost, TheBrokerAndMeshPgFollowAPromotion) {
+    TestPostgres primary;
+    Standby standby(primary);
+    const PgBouncer first(primary, "pool_mode = session\nserver_login_retry = 1");
+    const PgBouncer second(standby.host(), "pool_mode = session");
+    const BrokerProcess broker(with_meshpg(
+        broker_options("user=queen dbname=postgres host=127.0.0.1,127.0.0.1 port=" +
+                       std::to_string(second.port()) + "," + std::to_string(first.port()))));
+    Api api(broker.port());
+    ASSERT_THAT(column(api.push_ids("q", "p", {"before"}), "status"), ElementsAre("queued"));
+    SqlSession promoted(standby.conninfo("postgres"));
+    promoted.wait_for("pg_last_wal_replay_lsn() >= $1",
+                      {primary.execute("postgres", "select pg_current_wal_lsn()")});
+    primary.kill9();
+    promoted.script("select pg_promote()");
+
+    ASSERT_TRUE(eventually([&] { return api.push_ids("q", "p", {"after"}).status == 201; }))
+        << broker.output();
+    EXPECT_THAT(api.pop("q", "batch=10&wait=true").ids(), ElementsAre("before", "after"));
+    promoted.wait_for("exists (select from pg_stat_activity "
+                      "where application_name = 'queen-meshpg' and query like '%pg_notify%')");
+}
+
 } // namespace
 } // namespace queen::test

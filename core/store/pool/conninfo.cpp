@@ -136,6 +136,41 @@ std::string with_host_first(const std::string& conninfo, const std::string& host
     return out;
 }
 
+std::string with_any_server(std::string conninfo) {
+    append(conninfo, "target_session_attrs", "any");
+    return conninfo;
+}
+
+ConnectionPlan plan_connection(const std::string& conninfo) {
+    using Target = ConnectionPlan::Target;
+    std::string why;
+    const Options options = parse(conninfo, why);
+    const std::size_t hosts = hosts_of(options).size();
+    const auto attributes = values_of(options, "target_session_attrs");
+    const std::string wanted = attributes.size() == 1 ? attributes.front() : "";
+    if (hosts == 0 || (wanted != "any" && wanted != "primary" && wanted != "read-write")) {
+        return {{conninfo}};
+    }
+    ConnectionPlan plan{std::vector(hosts, with_any_server(conninfo)), wanted == "any" ? Target::any
+                                                                       : wanted == "primary"
+                                                                           ? Target::primary
+                                                                           : Target::read_write};
+    for (const std::string_view keyword : {"host", "hostaddr", "port"}) {
+        const auto values = values_of(options, keyword);
+        if (values.size() == hosts) {
+            for (std::size_t i = 0; i < hosts; ++i) {
+                append(plan.conninfos[i], keyword, values[i]);
+            }
+        } else if (values.size() > (keyword == "port" ? 1U : 0U)) {
+            return {{conninfo}}; // libpq reports the mismatch
+        }
+    }
+    for (std::string& each : plan.conninfos) { // drops the overridden lists
+        each = complete_conninfo(each).value_or(each);
+    }
+    return plan;
+}
+
 std::string describe_conninfo(const std::string& conninfo) {
     std::string why;
     const Options options = parse(conninfo, why);

@@ -19,10 +19,18 @@ std::string DatabaseAddress::conninfo() {
     return with_host_first(conninfo_, host_, port_);
 }
 
-void DatabaseAddress::prefer(std::string host, std::string port) {
+std::string DatabaseAddress::plugin_conninfo() {
+    const std::string text = conninfo();
+    const bool checked = plan_connection(text).target != ConnectionPlan::Target::any;
+    const std::lock_guard lock(mutex_);
+    return checked && pooled_ ? with_any_server(text) : text;
+}
+
+void DatabaseAddress::prefer(std::string host, std::string port, bool pooled) {
     const std::lock_guard lock(mutex_);
     host_ = std::move(host);
     port_ = std::move(port);
+    pooled_ = pooled;
 }
 
 void DatabaseAddress::reload() {

@@ -22,8 +22,11 @@ public:
 
     /// Keeps the last valid string if the URL cannot be read, as in the middle of a rotation.
     std::string conninfo();
+    /// The same for a plugin, which connects through libpq alone. libpq would reject a promoted
+    /// server whose pooler still reports a standby, so its check is off behind a pooler.
+    std::string plugin_conninfo();
     /// Tries this host first from now on, so that only one connection waits for a silent host.
-    void prefer(std::string host, std::string port);
+    void prefer(std::string host, std::string port, bool pooled);
 
 private:
     void reload();
@@ -32,6 +35,7 @@ private:
     std::mutex mutex_;
     std::string conninfo_;
     std::string host_, port_;
+    bool pooled_ = false;
     bool reload_failed_ = false;
 };
 

@@ -1,6 +1,7 @@
 #include "store/pool/pg_session.hpp"
 
 #include "store/pool/cancel_request.hpp"
+#include "store/pool/conninfo.hpp"
 #include "store/pool/log_throttle.hpp"
 #include "store/pool/pg_errors.hpp"
 #include "store/pool/server_settings.hpp"
@@ -101,18 +102,15 @@ PgSession::PgSession(std::string conninfo, StatementLimits limits, const Clock& 
 PgSession::PgSession(std::shared_ptr<DatabaseAddress> address, StatementLimits limits,
                      const Clock& clock)
     : address_(std::move(address)), limits_(limits), clock_(clock),
-      handle_(std::make_unique<SessionHandle>()),
       interrupt_fd_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {}
 
 PgSession::~PgSession() {
-    dispose(std::move(handle_));
+    for (auto& [conninfo, handle] : handles_) {
+        dispose(std::move(handle));
+    }
     if (interrupt_fd_ >= 0) {
         ::close(interrupt_fd_);
     }
-}
-
-PGconn* PgSession::connection() const noexcept {
-    return *handle_;
 }
 
 int PgSession::server_version() const noexcept {
@@ -136,33 +134,66 @@ void PgSession::interrupt() noexcept {
 }
 
 Result<void> PgSession::connect() {
-    open_ = false;
-    prepared_.clear();
-    pollfd interrupted{interrupt_fd_, POLLIN, 0};
-    if (::poll(&interrupted, 1, 0) > 0) {
-        return fail(Errc::shutting_down, "the broker is shutting down");
-    }
-    if (auto conninfo = address_->conninfo(); conninfo != conninfo_) {
-        conninfo_ = std::move(conninfo);
-        dispose(std::exchange(handle_, std::make_unique<SessionHandle>()));
-    }
-    if (connection() != nullptr) {
-        handle_->reset();
-    } else {
-        try {
-            handle_->connect(conninfo_);
-        } catch (const Poco::Exception& refused) {
-            if (connection() == nullptr) {
-                return fail(Errc::unavailable, "database: " + refused.displayText());
-            }
+    using Target = ConnectionPlan::Target;
+    quarantine();
+    connection_ = nullptr;
+    const ConnectionPlan plan = plan_connection(address_->conninfo());
+    for (auto it = handles_.begin(); it != handles_.end();) {
+        if (std::ranges::count(plan.conninfos, it->first) == 0) { // the URL has changed
+            dispose(std::move(handles_.extract(it++).mapped()));
+        } else {
+            ++it;
         }
     }
-    PGconn* const link = connection();
+    std::string reasons;
+    for (const std::string& conninfo : plan.conninfos) {
+        pollfd interrupted{interrupt_fd_, POLLIN, 0};
+        if (::poll(&interrupted, 1, 0) > 0) {
+            return fail(Errc::shutting_down, "the broker is shutting down");
+        }
+        auto connected = connect_to(conninfo);
+        if (connected && in_recovery_ && plan.target != Target::any) {
+            connected = fail(Errc::unavailable, "the server is a standby");
+        } else if (connected && read_only_ && plan.target == Target::read_write) {
+            connected = fail(Errc::unavailable, "the server is read-only");
+        }
+        if (connected) {
+            if (!in_recovery_) {
+                address_->prefer(PQhost(connection()), PQport(connection()), pooled_);
+            }
+            return {};
+        }
+        quarantine();
+        reasons += reasons.empty() ? "" : "; ";
+        reasons += plan.conninfos.size() > 1 ? describe_conninfo(conninfo) + ": " : "";
+        reasons += connected.error().message;
+    }
+    return fail(Errc::unavailable, "database: " + reasons);
+}
+
+Result<void> PgSession::connect_to(const std::string& conninfo) {
+    prepared_.clear();
+    conninfo_ = conninfo;
+    auto& handle = handles_[conninfo];
+    if (!handle) {
+        handle = std::make_unique<SessionHandle>();
+    }
+    std::string refusal;
+    if (static_cast<PGconn*>(*handle) != nullptr) {
+        handle->reset();
+    } else {
+        try {
+            handle->connect(conninfo);
+        } catch (const Poco::Exception& refused) {
+            refusal = refused.displayText();
+        }
+    }
+    PGconn* const link = connection_ = *handle;
     if (PQstatus(link) != CONNECTION_OK) {
-        return fail(Errc::unavailable, "database: " + one_line(PQerrorMessage(link)));
+        return fail(Errc::unavailable, link == nullptr ? refusal : one_line(PQerrorMessage(link)));
     }
     if (PQsetnonblocking(link, 1) != 0) {
-        return fail(Errc::unavailable, "database: cannot make the connection non-blocking");
+        return fail(Errc::unavailable, "cannot make the connection non-blocking");
     }
     PQsetNoticeReceiver(
         link,
@@ -171,18 +202,12 @@ Result<void> PgSession::connect() {
         },
         this);
     open_ = true;
-    if (auto ready = set_up(); !ready) {
-        quarantine();
-        return fail(Errc::unavailable,
-                    "database: " + (ready.error().code == Errc::timeout
-                                        ? "no response to the first statement; if there is a "
-                                          "pooler, its pool may be full"
-                                        : ready.error().message));
+    auto ready = set_up();
+    if (!ready && ready.error().code == Errc::timeout) {
+        ready.error().message = "no response to the first statement; if there is a pooler, its "
+                                "pool may be full or its server down";
     }
-    if (!in_recovery_) {
-        address_->prefer(PQhost(link), PQport(link));
-    }
-    return {};
+    return ready;
 }
 
 Result<void> PgSession::set_up() {
@@ -190,13 +215,15 @@ Result<void> PgSession::set_up() {
     const auto query = [&](const std::string& sql) -> Result<Rows> {
         return send(connection(), sql) ? collect(deadline, OnTimeout::close) : fail(lost_error());
     };
-    const auto rows = query("select pg_is_in_recovery(), pg_backend_pid()");
+    const auto rows = query("select pg_is_in_recovery(), pg_backend_pid(), "
+                            "current_setting('transaction_read_only')::bool");
     if (!rows) {
         return fail(rows.error());
     }
     Row row(*rows, 0);
     in_recovery_ = row.boolean(0);
     backend_pid_ = static_cast<int>(row.integer(1));
+    read_only_ = row.boolean(2);
     pooled_ = backend_pid_ != PQbackendPID(connection()); // a pooler invents the id it reports
     if (!pooled_) {
         if (const auto applied = query(session_settings()); !applied) {

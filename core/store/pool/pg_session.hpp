@@ -14,6 +14,7 @@
 
 #include <chrono>
 #include <functional>
+#include <map>
 #include <memory>
 #include <string>
 #include <unordered_set>
@@ -74,6 +75,8 @@ public:
     int backend_pid() const noexcept { return backend_pid_; }
     int server_version() const noexcept; ///< 150020 for 15.20; 0 while closed
     bool in_recovery() const noexcept { return in_recovery_; }
+    /// The connection string of the latest attempt. It names one host of a host list.
+    const std::string& conninfo() const noexcept { return conninfo_; }
     std::string server_encoding() const;
     /// Whether the connection goes through a pooler, in any pool mode.
     bool pooled() const noexcept { return pooled_; }
@@ -82,7 +85,8 @@ private:
     enum class Wait { ready, late, lost, interrupted };
     enum class OnTimeout { cancel, close };
 
-    pg_conn* connection() const noexcept;
+    pg_conn* connection() const noexcept { return connection_; }
+    Result<void> connect_to(const std::string& conninfo);
     Result<void> set_up();
     Result<void> prepare(const Statement& statement, const Parameters& parameters,
                          SteadyTime deadline);
@@ -103,11 +107,14 @@ private:
     const std::shared_ptr<DatabaseAddress> address_;
     const StatementLimits limits_;
     const Clock& clock_;
-    std::unique_ptr<Poco::Data::PostgreSQL::SessionHandle> handle_;
-    std::string conninfo_;  ///< of `handle_`
-    int interrupt_fd_ = -1; ///< an eventfd, readable for good after interrupt()
+    /// By connection string. A broken handle cannot be destroyed, so each host's is reused.
+    std::map<std::string, std::unique_ptr<Poco::Data::PostgreSQL::SessionHandle>> handles_;
+    std::string conninfo_;
+    pg_conn* connection_ = nullptr; ///< owned by the handle of `conninfo_`
+    int interrupt_fd_ = -1;         ///< an eventfd, readable for good after interrupt()
     bool open_ = false;
     bool in_recovery_ = false;
+    bool read_only_ = false;
     int backend_pid_ = 0;
     bool pooled_ = false;
     bool cancelled_ = false;    ///< a cancel request was sent for the current statement

@@ -107,12 +107,12 @@ Result<Database> Database::open(const settings::Settings& settings, Embedded mod
     if (!conninfo) {
         return fail(conninfo.error());
     }
-    database.conninfo = *conninfo + " application_name=queenctl";
-    database.connection =
-        std::make_unique<store::PgSession>(database.conninfo, store::StatementLimits{});
+    database.connection = std::make_unique<store::PgSession>(
+        *conninfo + " application_name=queenctl", store::StatementLimits{});
     if (const auto connected = database.connection->connect(); !connected) {
         return fail(connected.error());
     }
+    database.conninfo = database.connection->conninfo(); // pg_dump must use the same server
     return database;
 }
 

@@ -69,5 +69,28 @@ TEST(Conninfo, RefusesWhatLibpqCannotRead) {
     EXPECT_THAT(conninfo.error().message, HasSubstr("nonsense"));
 }
 
+TEST(Conninfo, APlanHasOneAttemptForEachHost) {
+    const auto plan = [](const std::string& url) {
+        return plan_connection(*complete_conninfo(url));
+    };
+    const auto two = plan("host=a,b hostaddr=127.0.0.1,127.0.0.2 port=7");
+    EXPECT_EQ(two.target, ConnectionPlan::Target::read_write);
+    ASSERT_EQ(two.conninfos.size(), 2u);
+    EXPECT_EQ(describe_conninfo(two.conninfos[1]), "host=b hostaddr=127.0.0.2 port=7");
+    EXPECT_THAT(two.conninfos[1], HasSubstr("target_session_attrs='any'"));
+    EXPECT_EQ(plan("host=a,b port=1,2").conninfos[1], plan("host=b,a port=2,1").conninfos[0]);
+    EXPECT_EQ(plan("host=a target_session_attrs=primary").target, ConnectionPlan::Target::primary);
+}
+
+TEST(Conninfo, APlanLeavesOtherChoicesToLibpq) {
+    for (const char* conninfo : {"host=a", "host=a,b target_session_attrs=standby",
+                                 "service=s target_session_attrs=primary",
+                                 "host=a,b port=1,2,3 target_session_attrs=primary"}) {
+        const auto plan = plan_connection(conninfo);
+        EXPECT_THAT(plan.conninfos, testing::ElementsAre(conninfo));
+        EXPECT_EQ(plan.target, ConnectionPlan::Target::any);
+    }
+}
+
 } // namespace
 } // namespace queen::store
