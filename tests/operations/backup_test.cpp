@@ -246,5 +246,28 @@ TEST(BackupTools, KeepSecretsOutOfTheProcessList) {
     EXPECT_FALSE(ctl::connecting_command("pg_dump", "sslpassword=s3cret"));
 }
 
+TEST(BackupTools, AClientWhoseArchiveTheServerCannotLoadIsRejected) {
+    const TempDirectory temp;
+    /// The directory of a pg_dump that only prints its version.
+    const auto client = [&](const std::string& version) {
+        const fs::path program = temp.path() + "/" + version + "/pg_dump";
+        write(program, "#!/bin/sh\necho 'pg_dump (PostgreSQL) " + version + ".2'\n");
+        fs::permissions(program, fs::perms::owner_all);
+        return program.parent_path().string();
+    };
+    const auto chosen = [](int server, int oldest, const std::string& path) {
+        const auto tool = ctl::find_tool("pg_dump", server, oldest, path);
+        return tool ? fs::path(*tool).parent_path().filename().string() : tool.error().message;
+    };
+    const std::string v15 = client("15"), v16 = client("16"), v17 = client("17");
+    EXPECT_THAT(chosen(16, 16, v15 + ":" + v17),
+                AllOf(HasSubstr("is version 17"), HasSubstr("install postgresql-client-16")));
+    EXPECT_EQ(chosen(16, 16, v17 + ":" + v16), "16");
+    EXPECT_EQ(chosen(15, 15, v16 + ":" + v15), "15");
+    EXPECT_EQ(chosen(15, 15, v17 + ":" + v16), "16");
+    EXPECT_EQ(chosen(15, 16, v15 + ":" + v16), "16") << "for an archive that 16 wrote";
+    EXPECT_THAT(chosen(16, 17, v17), HasSubstr("written by pg_dump 17"));
+}
+
 } // namespace
 } // namespace queen::test

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
 #include <csignal>
 #include <cstdlib>
@@ -24,33 +25,29 @@ std::string shared_descriptors() {
     return "/proc/" + std::to_string(getpid()) + "/fd/";
 }
 
-/// Prefers the server's own version: an older pg_dump rejects the server, and a newer pg_restore
-/// may send settings that the server does not know.
-Result<std::string> find_tool(const std::string& name, int major) {
-    const char* path = std::getenv("PATH");
-    std::istringstream directories(app::EmbeddedPostgres::Options().server_root + "/" +
-                                   std::to_string(major) + "/bin:" + (path ? path : ""));
-    for (std::string directory; std::getline(directories, directory, ':');) {
-        const std::string program = directory + "/" + name;
-        if (access(program.c_str(), X_OK) != 0) {
-            continue;
-        }
-        const auto printed = app::run({.arguments = {program, "--version"}});
-        std::istringstream words(printed ? printed->output : ""); // pg_dump (PostgreSQL) 15.4
-        std::string skipped;
-        if (int version = 0; words >> skipped >> skipped >> version && version >= major) {
-            return program;
-        }
-    }
-    return fail(Errc::not_found, "cannot find " + name + " for PostgreSQL " +
-                                     std::to_string(major) + "; install postgresql-client-" +
-                                     std::to_string(major) + " or add its directory to PATH");
+/// Whether a server accepts the SQL of a client that is at least as new. The clients of 17 and
+/// later send SET transaction_timeout, which earlier servers reject. Later pairs are unknown.
+bool accepts_client(int server, int client) {
+    return client == server || (server == 15 && client == 16) || (server == 17 && client == 18);
 }
 
-Result<app::Command> tool_command(const std::string& name, const Database& database) {
-    return find_tool(name, database.major()).and_then([&](const std::string& program) {
-        return connecting_command(program, database.conninfo);
-    });
+/// The oldest pg_restore that reads an archive, from the format version in its header.
+int oldest_reader(const std::string& archive) {
+    std::array<char, 7> header{}; // "PGDMP", major, minor
+    std::ifstream(archive, std::ios::binary).read(header.data(), header.size());
+    return header[6] >= 16 ? 17 : header[6] == 15 ? 16 : 0;
+}
+
+Result<app::Command> tool_command(const std::string& name, const Database& database,
+                                  int oldest = 0) {
+    oldest = std::max(oldest, database.major());
+    const char* path = std::getenv("PATH");
+    const std::string directories = app::EmbeddedPostgres::Options().server_root + "/" +
+                                    std::to_string(oldest) + "/bin:" + (path ? path : "");
+    return find_tool(name, database.major(), oldest, directories)
+        .and_then([&](const std::string& program) {
+            return connecting_command(program, database.conninfo);
+        });
 }
 
 Result<void> run_tool(app::Command command, const std::function<void()>& every_second) {
@@ -100,6 +97,44 @@ Result<void> list_without_schema(const std::string& pg_restore, const std::strin
 }
 
 } // namespace
+
+Result<std::string> find_tool(const std::string& name, int server, int oldest,
+                              const std::string& search_path) {
+    const std::string wanted = std::to_string(oldest);
+    if (!accepts_client(server, oldest)) {
+        return fail(Errc::unsupported, "the backup was written by pg_dump " + wanted +
+                                           " or later and needs a server of that version, but this "
+                                           "one runs PostgreSQL " +
+                                           std::to_string(server));
+    }
+    std::string newer, unusable;
+    std::istringstream directories(search_path);
+    for (std::string directory; std::getline(directories, directory, ':');) {
+        const std::string program = directory + "/" + name;
+        if (access(program.c_str(), X_OK) != 0) {
+            continue;
+        }
+        const auto printed = app::run({.arguments = {program, "--version"}});
+        std::istringstream words(printed ? printed->output : ""); // pg_dump (PostgreSQL) 15.4
+        std::string skipped;
+        int version = 0;
+        words >> skipped >> skipped >> version;
+        if (version == oldest) {
+            return program;
+        }
+        if (version > oldest && accepts_client(server, version)) {
+            newer = newer.empty() ? program : newer;
+        } else if (version > 0) {
+            unusable = " (" + program + " is version " + std::to_string(version) + ")";
+        }
+    }
+    if (!newer.empty()) {
+        return newer;
+    }
+    return fail(Errc::not_found, "cannot find " + name + " for PostgreSQL " + wanted + unusable +
+                                     "; install postgresql-client-" + wanted +
+                                     " or add its directory to PATH");
+}
 
 Result<app::Command> connecting_command(const std::string& program, const std::string& conninfo) {
     const std::unique_ptr<PQconninfoOption, decltype(&PQconninfoFree)> options(
@@ -156,7 +191,7 @@ Result<void> dump_schema(const Database& database, const std::string& archive,
 
 Result<void> restore_schema(const Database& database, const std::string& archive,
                             bool create_schema, const Progress& progress) {
-    auto command = tool_command("pg_restore", database);
+    auto command = tool_command("pg_restore", database, oldest_reader(archive));
     const auto input = open_input(archive);
     if (const Error* error = first_error(command, input)) {
         return fail(*error);

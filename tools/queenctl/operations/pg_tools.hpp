@@ -19,6 +19,13 @@ Result<void> dump_schema(const Database& database, const std::string& archive,
 Result<void> restore_schema(const Database& database, const std::string& archive,
                             bool create_schema, const Progress& progress);
 
+/// Finds a client program whose archives and SQL work with the major version `server`.
+/// @param oldest the oldest usable version, which is preferred; at least `server`
+/// @param search_path directories, separated by colons
+/// @errors not_found, unsupported
+Result<std::string> find_tool(const std::string& name, int server, int oldest,
+                              const std::string& search_path);
+
 /// The start of a tool's command line, with the password in the environment instead of the
 /// arguments, which every local user can read.
 Result<app::Command> connecting_command(const std::string& program, const std::string& conninfo);
