@@ -87,5 +87,27 @@ TEST_F(Doctor, ChecksTheMachineWithoutADatabase) {
     EXPECT_EQ(ctl::check_descriptors(getpid(), std::int64_t{1} << 40).status, Status::warning);
 }
 
+TEST_F(Doctor, ReportsCommitsThatWaitForAMissingStandby) {
+    auto& server = TestPostgres::shared();
+    const auto require = [&](const std::string& names) {
+        sql.script("alter system set synchronous_standby_names = '" + names + "'");
+        sql.script("select pg_reload_conf()");
+        sql.wait_for("current_setting('synchronous_standby_names') = $1", {names});
+    };
+    const SqlSession standby(server.conninfo(name) + " replication=database application_name=Db2");
+    EXPECT_EQ(check("replication"), "warning: a failover can lose confirmed messages");
+    for (const char* names : {"db3", "db", "ANY 2 (db2, db3)", "2 (*)", "\"db2,db3\""}) {
+        require(names);
+        EXPECT_THAT(check("writes"), StartsWith("error: commits wait for")) << names;
+        EXPECT_THAT(check("replication"), StartsWith("error: commits wait for")) << names;
+    }
+    for (const char* names : {"db2", "*", "db3, \"DB2\"", "first 1 (db3,db2)"}) {
+        require(names);
+        EXPECT_EQ(check("writes"), "ok") << names;
+        EXPECT_EQ(check("replication"), "ok") << names;
+    }
+    require("");
+}
+
 } // namespace
 } // namespace queen::test

@@ -15,8 +15,32 @@ struct Check {
     const char* sql;
     const char* passed;
     const char* advice;
+    const char* statement = nullptr; ///< name of the prepared statement, if not `name`
 };
 
+// Without pg_monitor, sync_state is hidden and the standbys have to be matched by name.
+constexpr const char* kMissingStandbys = R"sql(
+with setting as (
+    select text, coalesce(part[1]::int, 1) as needed, coalesce(part[2], text) as names
+    from current_setting('synchronous_standby_names') text,
+         regexp_match(text, '^\s*(?:first|any)?\s*(\d+)\s*\((.*)\)\s*$', 'i') part
+    where text <> '' and current_setting('synchronous_commit') <> 'local'
+      and not pg_is_in_recovery())
+select format('commits wait for %s of synchronous_standby_names = %L, and %s connected', needed,
+              text, case connected when 0 then 'none is' when 1 then '1 is'
+                                   else connected || ' are' end)
+from setting, lateral (
+    select count(*) as connected from pg_stat_replication
+    where coalesce(sync_state in ('sync', 'quorum'), exists (
+        select from regexp_matches(names, '"((?:[^"]|"")*)"|([^\s,"]+)', 'g') name
+        where lower(coalesce(replace(name[1], '""', '"'), name[2]))
+              in ('*', lower(application_name))))) standbys
+where connected < needed)sql";
+
+constexpr const char* kStandbyAdvice =
+    "Start the standby, or put its application_name in synchronous_standby_names.";
+
+// Consecutive rows with one name are one check, which reports the first problem that they find.
 // The row and transaction counts are guesses, chosen well above those of a healthy, busy broker.
 constexpr std::array kChecks{
     Check{"writes", Status::error, R"sql(
@@ -25,6 +49,8 @@ select case when pg_is_in_recovery() then 'the server is a standby'
        end)sql",
           "the database accepts writes",
           "Point database.url to the primary, and turn default_transaction_read_only off."},
+    Check{"writes", Status::error, kMissingStandbys, "the database accepts writes", kStandbyAdvice,
+          "standbys"},
 
     Check{"durability", Status::error, R"sql(
 select string_agg(name || ' is off', ', ' order by name) from pg_settings
@@ -32,13 +58,12 @@ where name in ('fsync', 'full_page_writes') and setting = 'off')sql",
           "fsync and full_page_writes are on, and the broker waits for every commit",
           "Turn both settings on and reload PostgreSQL. A power failure can corrupt the database."},
 
+    Check{"replication", Status::error, kMissingStandbys, "synchronous, or not in use",
+          kStandbyAdvice, "standbys"},
     Check{"replication", Status::warning, R"sql(
-select case when synchronous and not connected then 'commits wait for a standby, but none is connected'
-            when connected and not synchronous then 'a failover can lose confirmed messages'
-       end
-from (select current_setting('synchronous_standby_names') <> ''
-             and current_setting('synchronous_commit') <> 'local' as synchronous,
-             exists (select from pg_stat_replication) as connected) s)sql",
+select 'a failover can lose confirmed messages' from pg_stat_replication
+where current_setting('synchronous_standby_names') = ''
+   or current_setting('synchronous_commit') = 'local' limit 1)sql",
           "synchronous, or not in use",
           "Name a running standby in synchronous_standby_names, and set synchronous_commit = on."},
 
@@ -124,7 +149,14 @@ std::vector<Finding> check_database(const Database& database, std::size_t pool_s
     parameters.int8(static_cast<std::int64_t>(pool_size)).int8(max_age.count());
     std::vector<Finding> findings;
     for (const Check& check : kChecks) {
-        const auto problem = database.text({check.name, check.sql}, parameters);
+        if (!findings.empty() && findings.back().check == check.name) {
+            if (findings.back().status != Status::ok) {
+                continue;
+            }
+            findings.pop_back();
+        }
+        const auto problem = database.text(
+            {check.statement != nullptr ? check.statement : check.name, check.sql}, parameters);
         if (!problem) {
             findings.push_back({check.name, Status::error, problem.error().message,
                                 "The check did not run. Make sure that the role can read "
