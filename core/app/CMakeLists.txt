@@ -8,13 +8,16 @@ queen_library(app
     collect.cpp
     config_check.cpp
     embedded/child_process.cpp
+    embedded/cluster_directory.cpp
     embedded/data_directory.cpp
     embedded/embedded_postgres.cpp
     embedded/postgres_log.cpp
     embedded/postgres_settings.cpp
     embedded/server_package.cpp
     embedded/socket_folder.cpp
+    init_process.cpp
     logging.cpp
+    memory_budget.cpp
     mesh_report.cpp
     part_options.cpp
     plugin_services.cpp

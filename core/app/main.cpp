@@ -1,7 +1,10 @@
 // queend - the Queen broker.
 #include "app/broker_app.hpp"
+#include "app/init_process.hpp"
 #include "app/logging.hpp"
+#include "app/memory_budget.hpp"
 #include "app/stop_signal.hpp"
+#include "base/resource_limits.hpp"
 #include "settings/settings.hpp"
 
 #include <Poco/Exception.h>
@@ -11,6 +14,7 @@
 #include <Poco/Util/OptionException.h>
 #include <Poco/Util/OptionProcessor.h>
 #include <Poco/Util/OptionSet.h>
+#include <unistd.h>
 
 #include <csignal>
 #include <cstdio>
@@ -135,6 +139,9 @@ int run(const CommandLine& line) {
     for (const auto& warning : loaded->warnings) {
         logger.warning(warning);
     }
+    for (const auto& lowered : fit_defaults_to_memory(*loaded, usable_memory())) {
+        logger.information(lowered);
+    }
 
     std::signal(SIGPIPE, SIG_IGN);
     ReloadRequests reloads;
@@ -178,7 +185,7 @@ int main(int argc, char** argv) {
             std::cout << "queend " QUEEN_VERSION "\n";
             return 0;
         }
-        return queen::app::run(line);
+        return getpid() == 1 ? queen::app::run_as_init(argv) : queen::app::run(line);
     } catch (const Poco::Util::OptionException& e) {
         std::cerr << "queend: " << e.displayText() << "; see queend --help\n";
         return queen::app::kExitUsage;

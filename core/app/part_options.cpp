@@ -1,9 +1,9 @@
 #include "app/part_options.hpp"
 
+#include "base/resource_limits.hpp"
 #include "broker/candidates/reseed.hpp"
 
 #include <algorithm>
-#include <thread>
 
 namespace queen::app {
 
@@ -11,7 +11,7 @@ std::size_t session_count(const settings::Settings& settings) {
     if (settings.database.sessions > 0) {
         return static_cast<std::size_t>(settings.database.sessions);
     }
-    const auto cores = std::max(1u, std::thread::hardware_concurrency());
+    const auto cores = usable_cores();
     return std::clamp<std::size_t>(8u * cores, 8, 64);
 }
 

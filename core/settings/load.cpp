@@ -191,7 +191,7 @@ std::vector<Effective> effective_of(const Layers& layers) {
         if (option.type != Type::plugins) {
             out.push_back({std::string(option.name), text_of(option, held.value),
                            source + (held.reference.empty() ? "" : ", " + held.reference),
-                           fingerprint(option, held)});
+                           fingerprint(option, held), held.built_in});
             continue;
         }
         for (const PluginSettings& plugin : held.value.plugins) {

@@ -195,6 +195,7 @@ struct Settings {
 struct Effective {
     std::string name, value, source;
     std::size_t fingerprint = 0; ///< changes with the configured value, even if `value` masks it
+    bool built_in = false;       ///< the default; false for plugins and routes
 };
 
 struct Loaded {

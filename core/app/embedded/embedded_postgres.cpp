@@ -1,8 +1,10 @@
 #include "app/embedded/embedded_postgres.hpp"
 
+#include "app/embedded/cluster_directory.hpp"
 #include "app/embedded/data_directory.hpp"
 #include "app/embedded/postgres_settings.hpp"
 #include "app/embedded/socket_folder.hpp"
+#include "base/resource_limits.hpp"
 
 #include <Poco/Logger.h>
 #include <fcntl.h>
@@ -127,15 +129,18 @@ Result<void> EmbeddedPostgres::open() {
             return made;
         }
     }
+    revoke_group_access(cluster_, account_);
+    revoke_group_access(data_ + "/run", account_);
     socket_folder_ = socket_folder_for(data_, account_);
     if (auto opened = open_socket_folder(socket_folder_, account_); !opened) {
         return opened;
     }
     const auto changed = write_configuration();
-    if (!changed) {
-        return fail(changed.error());
+    const auto included = include_broker_settings(cluster_, account_);
+    if (!changed || !included) {
+        return fail(changed ? included.error() : changed.error());
     }
-    if (auto running = find_or_launch(*changed); !running) {
+    if (auto running = find_or_launch(*changed || *included); !running) {
         return running;
     }
     if (auto made = make_database(); !made) {
@@ -156,32 +161,11 @@ Result<void> EmbeddedPostgres::make_cluster() {
     }
     logger().information("creating a PostgreSQL " + std::to_string(server_.major) + " cluster in " +
                          cluster_);
-    std::vector<std::string> arguments{
-        server_.bin + "/initdb", "--pgdata=" + fresh, "--username=queen", "--auth=trust",
-        "--encoding=UTF8",       "--locale=C",        "--data-checksums"};
-    if (!options_.durable) {
-        arguments.emplace_back("--no-sync");
-    }
-    const auto finished = run({.arguments = arguments, .account = &account_});
     std::string reason;
-    if (!finished) {
-        reason = finished.error().message;
-    } else if (!finished->succeeded()) {
-        reason = telling_line(finished->output);
-        if (reason.empty()) {
-            reason = "initdb ended with " + describe_status(finished->status);
-        }
-    } else {
-        std::ofstream conf(fresh + "/postgresql.conf", std::ios::app);
-        conf << "\n"
-                "# The broker rewrites queen.conf at startup. Put overrides in local.conf.\n"
-             << "include 'queen.conf'\ninclude_if_exists 'local.conf'\n";
-        conf.close();
-        if (!conf) {
-            reason = "cannot write " + fresh + "/postgresql.conf";
-        } else if (rename(fresh.c_str(), cluster_.c_str()) != 0) {
-            reason = system_error("cannot create", cluster_, errno).message;
-        }
+    if (const auto made = run_initdb(server_.bin, fresh, account_, options_.durable); !made) {
+        reason = made.error().message;
+    } else if (rename(fresh.c_str(), cluster_.c_str()) != 0) {
+        reason = system_error("cannot create", cluster_, errno).message;
     }
     if (reason.empty()) {
         return {};

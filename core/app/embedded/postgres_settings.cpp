@@ -1,9 +1,6 @@
 #include "app/embedded/postgres_settings.hpp"
 
-#include <unistd.h>
-
 #include <algorithm>
-#include <fstream>
 
 namespace queen::app {
 
@@ -16,16 +13,6 @@ std::string megabytes(std::uint64_t bytes) {
 }
 
 } // namespace
-
-std::uint64_t usable_memory() {
-    std::uint64_t bytes = static_cast<std::uint64_t>(sysconf(_SC_PHYS_PAGES)) *
-                          static_cast<std::uint64_t>(sysconf(_SC_PAGESIZE));
-    std::ifstream limit("/sys/fs/cgroup/memory.max"); // "max" without a limit, which does not parse
-    if (std::uint64_t allowed = 0; limit >> allowed && allowed > 0) {
-        bytes = std::min(bytes, allowed);
-    }
-    return bytes;
-}
 
 std::string postgres_configuration(int max_connections, bool durable, std::uint64_t memory,
                                    const std::map<std::string, std::string>& extra) {

@@ -5,9 +5,6 @@
 
 namespace queen::app {
 
-/// Bytes this process may count on: the machine's memory, or its control group's when that is less.
-std::uint64_t usable_memory();
-
 /// The text of queen.conf: settings for a broker's load (small transactions, tables that churn).
 /// @param memory bytes, see usable_memory()
 /// @param extra by PostgreSQL's names; they win over ours

@@ -1,6 +1,7 @@
 #include "store/pool/executor.hpp"
 
 #include "base/assert.hpp"
+#include "base/resource_limits.hpp"
 
 #include <Poco/Logger.h>
 #include <pthread.h>
@@ -49,8 +50,7 @@ private:
 
 Executor::Executor(Options options, const SessionFactory& make, const Clock& clock)
     : options_(options), clock_(clock),
-      cores_(options.spare_threads > 0 ? options.spare_threads
-                                       : std::max(1u, std::thread::hardware_concurrency())),
+      cores_(options.spare_threads > 0 ? options.spare_threads : usable_cores()),
       sleepers_(options.sessions + cores_) {
     QUEEN_ASSERT(options_.sessions > 0, "an executor needs a session");
     slots_.resize(options_.sessions);

@@ -2,6 +2,7 @@ queen_test(app_test LABELS unit
   SOURCES
     candidates_report_test.cpp
     collect_test.cpp
+    container_limits_test.cpp
     embedded/child_process_test.cpp
     embedded/data_directory_test.cpp
     embedded/postgres_log_test.cpp
@@ -14,6 +15,7 @@ queen_test(app_test LABELS unit
 # One entry: the tests are few and each starts servers, so side by side they only fight for cores.
 queen_test(embedded_postgres_test WHOLE LABELS crash TIMEOUT 600
   SOURCES
+    embedded/cluster_directory_test.cpp
     embedded/embedded_postgres_test.cpp
     embedded/embedded_postgres_refusal_test.cpp
   DEPENDS queen::app queen_test_support)

@@ -92,6 +92,9 @@ Result<void> check_owner(const std::filesystem::path& directory) {
     if (stat(directory.c_str(), &status) != 0 || status.st_uid == geteuid()) {
         return {};
     }
+    if (status.st_uid == 0 && access(directory.c_str(), W_OK) == 0) {
+        return {}; // a container's volume
+    }
     const passwd* owner = getpwuid(status.st_uid);
     return fail(Errc::conflict, directory.string() + " belongs to user " +
                                     (owner ? owner->pw_name : std::to_string(status.st_uid)) +

@@ -22,7 +22,7 @@ inline constexpr Flag kDatabaseFlag{"database", "URL",
 Result<settings::Settings> broker_settings(Session& session);
 
 /// Fails if `directory` exists and belongs to another user. That user's broker could not read the
-/// files that this process creates there.
+/// files that this process creates there. A writable directory of root is accepted.
 /// @errors conflict
 Result<void> check_owner(const std::filesystem::path& directory);
 

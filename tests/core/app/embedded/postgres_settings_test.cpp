@@ -45,10 +45,5 @@ TEST(PostgresSettings, ConnectionsAreThoseAskedFor) {
     EXPECT_THAT(postgres_configuration(77, true, kGiB, {}), HasSubstr("max_connections = '77'\n"));
 }
 
-TEST(PostgresSettings, UsableMemoryIsSomethingAMachineCanHave) {
-    EXPECT_GT(usable_memory(), 16ULL << 20U);
-    EXPECT_LT(usable_memory(), 1ULL << 50U);
-}
-
 } // namespace
 } // namespace queen::app
