@@ -16,6 +16,12 @@ QUEEN_TEST_PACKAGES=(
     chromium
     curl jq libfaketime openssl pgbouncer
     postgresql-15-plpgsql-check
+    haproxy nginx libnss-wrapper
+)
+QUEEN_SLOW_TEST_PACKAGES=(patroni etcd-server python3-etcd buildah mmdebstrap dpkg-dev file iproute2)
+# The packages that come with a service, and its name. The tests start their own instances.
+declare -A QUEEN_SERVICES=(
+    [pgbouncer]=pgbouncer [haproxy]=haproxy [nginx]=nginx [patroni]=patroni [etcd-server]=etcd
 )
 
 # The targets needed to start and operate a broker, and all targets except the tests.
@@ -65,6 +71,32 @@ missing_packages() {
     printf '%s\n' "$@" | grep -Fxv -f <(printf '%s\n' "$installed") || true
 }
 
+# install_without_services NAME... : Debian starts a package's service and enables it for the next
+# boot. This prevents the first and undoes the second, except for a service that existed before.
+install_without_services() (
+    policy=${QUEEN_POLICY_RC:-/usr/sbin/policy-rc.d}
+    services=()
+    for package in "$@"; do
+        service=${QUEEN_SERVICES[$package]:-}
+        if [[ -n $service ]] && ! systemctl cat "$service" >/dev/null 2>&1; then
+            services+=("$service")
+        fi
+    done
+    if [[ ${#services[@]} -gt 0 && ! -e $policy ]]; then
+        trap 'as_root rm -f "$policy"' EXIT
+        printf '#!/bin/sh\nexit 101\n' | as_root install -m 755 /dev/stdin "$policy"
+    fi
+    status=0
+    as_root env DEBIAN_FRONTEND=noninteractive \
+        apt-get install -y -qq --no-install-recommends "$@" >&2 || status=$?
+    for service in "${services[@]}"; do
+        # --now stops a service that the machine's own policy has allowed to start.
+        as_root systemctl disable --now "$service" >/dev/null 2>&1 ||
+            as_root update-rc.d "$service" disable >/dev/null 2>&1 || true
+    done
+    exit "$status"
+)
+
 # ensure_packages NAME... : installs what is missing; says and does nothing when nothing is.
 ensure_packages() {
     if ! command -v dpkg-query >/dev/null; then
@@ -87,8 +119,7 @@ ensure_packages() {
     fi
     local status=0
     as_root apt-get update -qq || say "apt-get update failed; using the existing package lists"
-    as_root env DEBIAN_FRONTEND=noninteractive \
-        apt-get install -y -qq --no-install-recommends "${missing[@]}" >&2 || status=$?
+    install_without_services "${missing[@]}" || status=$?
     if [[ $server -eq 1 ]]; then
         as_root rm -f "$drop_in" # later servers of this machine are not ours to decide
         as_root rmdir --ignore-fail-on-non-empty "$(dirname "$drop_in")"

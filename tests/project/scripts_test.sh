@@ -5,6 +5,7 @@ root=$1
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT
 export QUEEN_CREATECLUSTER_DIR=$scratch/createcluster.d QUEEN_POSTGRESQL_ROOT=$scratch/postgresql
+export QUEEN_POLICY_RC=$scratch/policy-rc.d
 mkdir "$scratch/bin"
 failures=0
 
@@ -35,7 +36,12 @@ STUB
 stand_in apt-get <<'STUB'
 echo "$*" >>"$SCRATCH/apt"
 [[ $1 == update ]] || cat "$QUEEN_CREATECLUSTER_DIR"/*.conf >>"$SCRATCH/apt" 2>/dev/null || true
+[[ $1 == update || ! -x $QUEEN_POLICY_RC ]] || "$QUEEN_POLICY_RC" || echo "policy $?" >>"$SCRATCH/apt"
 [[ $1 == update || ! -e $SCRATCH/apt-fails ]]
+STUB
+# Only etcd has a unit already.
+stand_in systemctl <<'STUB'
+if [[ $1 == cat ]]; then [[ $2 == etcd ]]; else echo "systemctl $*" >>"$SCRATCH/apt"; fi
 STUB
 stand_in sudo <<'STUB'
 echo sudo >>"$SCRATCH/sudo"
@@ -63,12 +69,23 @@ check "Debian's cluster is ruled out while the server is installed" \
     grep -qx 'create_main_cluster = false' "$scratch/apt"
 check "and not afterwards" test ! -e "$QUEEN_CREATECLUSTER_DIR/queen-build.conf"
 
+ensure nginx etcd-server
+check "no service may start during the installation" grep -qx 'policy 101' "$scratch/apt"
+check "the policy is removed afterwards" test ! -e "$QUEEN_POLICY_RC"
+check "only the new service is disabled" \
+    test "$(grep systemctl "$scratch/apt")" = 'systemctl disable --now nginx'
+echo theirs >"$QUEEN_POLICY_RC"
+ensure nginx
+check "the machine's own policy stays" grep -qx theirs "$QUEEN_POLICY_RC"
+rm "$QUEEN_POLICY_RC"
+
 touch "$scratch/apt-fails"
-if ensure postgresql; then refused=1; else refused=0; fi
+if ensure nginx postgresql; then refused=1; else refused=0; fi
 check "a failed install ends the script" test "$refused" -eq 0
-check "with a line that names the packages" grep -q 'could not install postgresql' "$scratch/err"
+check "with a line that names the packages" grep -q 'could not install nginx postgresql' "$scratch/err"
 check "and the cluster setting is taken back all the same" \
     test ! -e "$QUEEN_CREATECLUSTER_DIR/queen-build.conf"
+check "and so is the policy" test ! -e "$QUEEN_POLICY_RC"
 rm "$scratch/apt-fails"
 
 install -D /dev/null "$QUEEN_POSTGRESQL_ROOT/14/bin/initdb"
