@@ -1,5 +1,15 @@
+add_library(queen_deployment_support STATIC deployment.cpp)
+target_link_libraries(queen_deployment_support
+  PUBLIC queen_cluster_support GTest::gmock
+  PRIVATE queen_warnings)
+
 # A real broker against PostgreSQL as it is deployed: poolers, standbys, limits and outages.
 queen_test(postgresql_test WHOLE LABELS cluster
-  SOURCES connection_test.cpp deployment.cpp outage_test.cpp pgbouncer_test.cpp replication_test.cpp
-  DEPENDS queen_cluster_support)
+  SOURCES connection_test.cpp outage_test.cpp pgbouncer_test.cpp replication_test.cpp
+  DEPENDS queen_deployment_support)
 add_dependencies(postgresql_test queend hotlist sqlscan timers meshpg)
+
+queen_test(logical_replication_test WHOLE PATHS LABELS slow
+  SOURCES logical_replication_test.cpp
+  DEPENDS queen_deployment_support)
+add_dependencies(logical_replication_test queend shipped_plugins)
