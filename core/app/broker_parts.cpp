@@ -125,7 +125,7 @@ Result<void> BrokerApp::Parts::open_database(const std::stop_token& stop) {
     }
     const auto limits = store::StatementLimits::around(settings.database.statement_timeout);
     executor = std::make_unique<store::Executor>(
-        store::Executor::Options{.sessions = sessions},
+        store::Executor::Options{.sessions = sessions, .spare_sessions = sessions / 8},
         [this, limits]() -> std::unique_ptr<store::Session> {
             return std::make_unique<store::PgSession>(database, limits);
         },

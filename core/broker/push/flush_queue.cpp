@@ -70,45 +70,90 @@ bool FlushQueue::add(const std::shared_ptr<PushJob>& job) {
             partition_key(job->tenant(), messages.group.queue, messages.group.partition));
     }
     const std::lock_guard lock(mutex_);
-    if (pending_bytes_ >= options_.max_pending_bytes) {
+    // A tenant may use as much as it leaves free, so one that is stuck cannot take all the memory.
+    const auto known = tenants_.find(job->tenant());
+    const auto own_bytes = known == tenants_.end() ? 0 : known->second.pending_bytes;
+    if (std::midpoint(own_bytes, pending_bytes_) >= options_.max_pending_bytes) {
         return false;
     }
+    auto& [id, tenant] = *tenants_.try_emplace(job->tenant()).first;
+    tenant.id = &id;
     waiting_parts_ += parts.size();
     for (auto& key : keys) {
         const auto [entry, idle] = partitions_.try_emplace(std::move(key));
         auto& partition = entry->second;
         if (idle) {
             partition.key = &entry->first;
-            ready_.push_back(&partition);
+            partition.tenant = &tenant;
+            ++tenant.partitions;
+            enqueue(partition);
         }
+        parts.front().tenant = &tenant;
+        tenant.pending_bytes += parts.front().bytes;
         pending_bytes_ += parts.front().bytes;
         partition.waiting.splice(partition.waiting.end(), parts, parts.begin());
     }
     return true;
 }
 
+void FlushQueue::enqueue(Partition& partition) {
+    auto& tenant = *partition.tenant;
+    if (partition.segment.mode == AppendMode::waiting) {
+        if (tenant.contended.empty() && !tenant.waiting_flush_running) {
+            contended_.push_back(&tenant);
+        }
+        tenant.contended.push_back(&partition);
+        return;
+    }
+    if (tenant.ready.empty()) {
+        ready_.push_back(&tenant);
+    }
+    tenant.ready.push_back(&partition);
+    ++ready_partitions_;
+}
+
+std::size_t FlushQueue::move_first(std::list<Partition*>& line, Flush& flush) {
+    auto& partition = *flush.partitions.emplace_back(line.front());
+    line.pop_front();
+    auto& parts = partition.segment.parts;
+    if (parts.empty()) {
+        parts.splice(parts.end(), partition.waiting, partition.waiting.begin(),
+                     segment_end(partition.waiting));
+        waiting_parts_ -= parts.size();
+    }
+    return bytes_of(parts);
+}
+
 std::optional<FlushQueue::Flush> FlushQueue::take() {
     const std::lock_guard lock(mutex_);
     Flush flush;
-    if (!contended_.empty() && !waiting_flush_running_) {
-        waiting_flush_running_ = true;
+    std::size_t bytes = 0;
+    const auto has_room = [&] {
+        return flush.partitions.size() < options_.call_segments && bytes < options_.call_bytes;
+    };
+    if (!contended_.empty() &&
+        waiting_flushes_ < std::max(options_.max_flushes, Permits::kMinLimit)) {
+        auto& tenant = *contended_.front();
+        contended_.pop_front();
+        tenant.waiting_flush_running = true;
+        ++waiting_flushes_;
         flush.mode = AppendMode::waiting;
-    } else if (ready_.empty() || !(flush.permit = permits_.try_acquire(ready_.size()))) {
+        while (!tenant.contended.empty() && has_room()) {
+            bytes += move_first(tenant.contended, flush);
+        }
+        return flush;
+    }
+    if (ready_.empty() || !(flush.permit = permits_.try_acquire(ready_partitions_))) {
         return std::nullopt;
     }
-    auto& line = flush.mode == AppendMode::waiting ? contended_ : ready_;
-    std::size_t bytes = 0;
-    while (!line.empty() && flush.partitions.size() < options_.call_segments &&
-           bytes < options_.call_bytes) {
-        auto& partition = *flush.partitions.emplace_back(line.front());
-        line.pop_front();
-        auto& parts = partition.segment.parts;
-        if (parts.empty()) {
-            parts.splice(parts.end(), partition.waiting, partition.waiting.begin(),
-                         segment_end(partition.waiting));
-            waiting_parts_ -= parts.size();
+    while (!ready_.empty() && has_room()) {
+        auto& tenant = *ready_.front();
+        ready_.pop_front();
+        bytes += move_first(tenant.ready, flush);
+        --ready_partitions_;
+        if (!tenant.ready.empty()) {
+            ready_.push_back(&tenant);
         }
-        bytes += bytes_of(parts);
     }
     return flush;
 }
@@ -124,17 +169,27 @@ void FlushQueue::release(Flush& flush) {
     const std::lock_guard lock(mutex_);
     flush.permit = {};
     if (flush.mode == AppendMode::waiting) {
-        waiting_flush_running_ = false;
+        auto& tenant = *flush.partitions.front()->tenant;
+        tenant.waiting_flush_running = false;
+        --waiting_flushes_;
+        if (!tenant.contended.empty()) {
+            contended_.push_back(&tenant);
+        }
     }
-    pending_bytes_ -= bytes_of(flush.finished);
+    for (const auto& part : flush.finished) {
+        part.tenant->pending_bytes -= part.bytes;
+        pending_bytes_ -= part.bytes;
+    }
     for (auto* partition : flush.partitions) {
         if (!partition->segment.parts.empty()) {
-            (partition->segment.mode == AppendMode::waiting ? contended_ : ready_)
-                .push_back(partition);
+            enqueue(*partition);
         } else if (!partition->waiting.empty()) {
             partition->segment = {};
-            ready_.push_back(partition);
+            enqueue(*partition);
         } else {
+            if (--partition->tenant->partitions == 0) {
+                tenants_.erase(tenants_.find(*partition->tenant->id));
+            }
             partitions_.erase(partitions_.find(*partition->key));
         }
     }

@@ -14,19 +14,26 @@ namespace queen::broker {
 /// A flush starts as soon as a permit is free, so an idle broker adds no wait. Under load, messages
 /// collect behind the running flushes. Those for one partition become one segment.
 ///
-/// Partitions that were locked, or whose dedup check is slow, go into a separate flush in waiting
-/// mode. One such flush runs at a time and needs no permit, so it does not hold up the others.
+/// Tenants take turns to add a partition to a flush, so a large request does not hold up the rest.
 ///
-/// Invariant: a partition with messages is in exactly one of `ready_`, `contended_` or a flush.
+/// Partitions that were locked, or whose dedup check is slow, go into a separate flush in waiting
+/// mode, which needs no permit. It has the partitions of one tenant, and a tenant runs one at a
+/// time.
+///
+/// Invariant: a partition with messages is in exactly one of its tenant's lines or in a flush.
+/// Invariant: `ready_` has the tenants with ready partitions. `contended_` has those with contended
+/// partitions and no waiting flush.
 /// Locks: `mutex_` is taken before that of the permits.
 /// @thread any
 class FlushQueue {
 public:
+    struct Tenant;
     /// One request's messages for one partition.
     struct Part {
         std::shared_ptr<PushJob> job;
         std::size_t group;
         std::size_t bytes; ///< of memory, estimated
+        Tenant* tenant = nullptr;
         SegmentPacker::Part messages() const { return job->messages(group); }
         std::size_t size() const { return messages().group.items.size(); }
     };
@@ -37,8 +44,19 @@ public:
         std::optional<SegmentForm> form;
         int lost_races = 0;
     };
+    struct Partition;
+    /// Exists while the tenant has pending messages. Requires `mutex_`.
+    struct Tenant {
+        const std::string* id = nullptr;
+        std::list<Partition*> ready;
+        std::list<Partition*> contended;
+        bool waiting_flush_running = false;
+        std::size_t partitions = 0;
+        std::size_t pending_bytes = 0;
+    };
     struct Partition {
         const std::string* key = nullptr;
+        Tenant* tenant = nullptr;
         Segment segment;         ///< owned by the flush that has the partition
         std::list<Part> waiting; ///< requires `mutex_`
     };
@@ -61,13 +79,19 @@ public:
     Permits::Stats permits() const;
 
 private:
+    void enqueue(Partition& partition);
+    /// Moves the first partition of a line into the flush. Returns the size of its segment.
+    std::size_t move_first(std::list<Partition*>& line, Flush& flush);
+
     const Push::Options& options_;
     Permits permits_;
     mutable std::mutex mutex_;
     std::unordered_map<std::string, Partition> partitions_;
-    std::deque<Partition*> ready_;
-    std::deque<Partition*> contended_;
-    bool waiting_flush_running_ = false;
+    std::unordered_map<std::string, Tenant> tenants_;
+    std::deque<Tenant*> ready_;
+    std::deque<Tenant*> contended_;
+    std::size_t ready_partitions_ = 0;
+    std::size_t waiting_flushes_ = 0;
     std::size_t waiting_parts_ = 0;
     std::size_t pending_bytes_ = 0;
 };

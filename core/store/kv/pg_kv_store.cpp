@@ -115,7 +115,7 @@ void PgKvStore::apply(Uuid tenant, std::vector<KvOp> ops, Done<KvOutcome> done) 
         return;
     }
     asker_.ask<KvOutcome>(
-        read_only ? Lane::pop : Lane::push, deadline(),
+        {read_only ? Lane::pop : Lane::push, to_string(tenant)}, deadline(),
         [tenant, read_only, encoded = encode_ops(ops)](Session& session) {
             Parameters parameters;
             parameters.uuid(tenant).jsonb(encoded);

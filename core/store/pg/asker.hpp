@@ -29,11 +29,11 @@ public:
 
     /// `call` runs a statement, `decode` reads its answer after the session was given back.
     template <class X>
-    void ask(Lane lane, SteadyTime deadline, std::function<Result<Rows>(Session&)> call,
+    void ask(Flow flow, SteadyTime deadline, std::function<Result<Rows>(Session&)> call,
              std::function<Result<X>(const Rows&)> decode, Done<X> done,
              Repeat repeat = Repeat::never) const {
         executor_.submit<Rows>(
-            lane, deadline,
+            std::move(flow), deadline,
             [counters = counters_, call = std::move(call)](Session& session) {
                 CountedSession counted(session, *counters);
                 return call(counted);

@@ -236,8 +236,10 @@ std::vector<PgStore::BatchStats> PgStore::batches() const {
 void PgStore::push(Deadline deadline, std::vector<PushSegment> segments, AppendMode mode,
                    Done<std::vector<PushOutcome>> done) {
     const std::size_t count = segments.size();
+    // A flush that waits for locks belongs to one tenant, and must not use the others' connections.
+    Flow flow{Lane::push, mode == AppendMode::waiting ? segments.at(0).tenant : "flush"};
     asker_.ask<std::vector<PushOutcome>>(
-        Lane::push, deadline,
+        std::move(flow), deadline,
         [segments = std::move(segments), mode](Session& session) {
             return run_push(session, segments, mode);
         },

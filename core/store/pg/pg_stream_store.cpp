@@ -176,8 +176,9 @@ void PgStreamStore::read_state(SteadyTime deadline, StateFilter filter, Done<std
 void PgStreamStore::commit(SteadyTime deadline, std::shared_ptr<const StreamCycle> cycle,
                            TransactionCall call, Done<CycleOutcome> done) {
     const auto segments = call.segments.size();
+    Flow flow{segments == 0 ? Lane::ack : Lane::push, call.tenant};
     asker_.ask<CycleOutcome>(
-        segments == 0 ? Lane::ack : Lane::push, deadline,
+        std::move(flow), deadline,
         [cycle = std::move(cycle), call = std::move(call)](Session& session) {
             return run_cycle(session, *cycle, call);
         },

@@ -207,8 +207,9 @@ std::function<Result<Rows>(Session&)> of_queue(const Statement& statement, std::
 void PgTimerStore::apply(Deadline deadline, TimerCallOps call,
                          Done<std::vector<TimerVerdict>> done) {
     const auto ops = call.ops.size();
+    Flow flow{Lane::push, call.tenant};
     asker_.ask<std::vector<TimerVerdict>>(
-        Lane::push, deadline,
+        std::move(flow), deadline,
         [call = std::move(call)](Session& session) -> Result<Rows> {
             const auto tenant = tenant_id(call.tenant);
             if (!tenant) {

@@ -334,11 +334,11 @@ Result<std::vector<Settled>> read_settled(std::string_view json) {
 
 void PgTransactionStore::transact(SteadyTime deadline, TransactionCall call,
                                   Done<TransactionOutcome> done) {
-    const auto lane = call.segments.empty() && call.timers.empty() ? Lane::ack : Lane::push;
+    Flow flow{call.segments.empty() && call.timers.empty() ? Lane::ack : Lane::push, call.tenant};
     const auto segments = call.segments.size();
     const auto timers = call.timers.size();
     asker_.ask<TransactionOutcome>(
-        lane, deadline,
+        std::move(flow), deadline,
         [call = std::move(call)](Session& session) {
             auto rows = run_transaction(session, call);
             // These tell a client that its earlier attempt committed. They roll back, so a

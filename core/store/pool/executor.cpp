@@ -93,15 +93,17 @@ void Executor::enqueue(std::unique_ptr<Job> job) {
         finish(*job);
         return;
     }
-    Queue& queue = lanes_[index_of(job->lane_)].queue;
-    insert(queue.end(), std::move(job), now);
+    insert(std::move(job), now);
     unlock_after_adding_work(lock);
 }
 
-void Executor::insert(Queue::iterator before, std::unique_ptr<Job> job, SteadyTime since) {
-    Queue& queue = lanes_[index_of(job->lane_)].queue;
+void Executor::insert(std::unique_ptr<Job> job, SteadyTime since, bool first) {
+    LaneState& lane = lanes_[index_of(job->lane_)];
+    Queue& queue = lane.flows[job->owner_].queue;
+    ++lane.statistics.waiting;
     const SteadyTime deadline = job->deadline_;
-    const auto place = queue.insert(before, Waiting{std::move(job), deadlines_.end(), since});
+    const auto place = queue.insert(first ? queue.begin() : queue.end(),
+                                    Waiting{std::move(job), deadlines_.end(), since});
     if (deadline != SteadyTime::max()) {
         place->timer = deadlines_.emplace(deadline, place);
     }
@@ -164,7 +166,23 @@ void Executor::monitor() {
     }
 }
 
-std::optional<std::size_t> Executor::entitled() const {
+/// The scan passes only flows that are running, so it is no longer than the pool.
+std::optional<Executor::Queue::iterator> Executor::next_in_turn(LaneState& lane,
+                                                                bool running_flows_too) {
+    auto flow = lane.flows.upper_bound(lane.last_owner);
+    for (std::size_t i = 0; i < lane.flows.size(); ++i, ++flow) {
+        if (flow == lane.flows.end()) {
+            flow = lane.flows.begin();
+        }
+        auto& [queue, running] = flow->second;
+        if (!queue.empty() && (running == 0 || running_flows_too)) {
+            return queue.begin();
+        }
+    }
+    return std::nullopt;
+}
+
+std::optional<Executor::Queue::iterator> Executor::entitled() {
     const auto runs_nothing = [](const LaneState& lane) { return lane.statistics.running == 0; };
     const auto rank = [&](const LaneState& lane) {
         return std::pair(!runs_nothing(lane), lane.last_served);
@@ -172,12 +190,16 @@ std::optional<std::size_t> Executor::entitled() const {
     const auto reserved =
         static_cast<std::size_t>(std::count_if(lanes_.begin(), lanes_.end(), runs_nothing));
     const std::size_t free = usable();
-    std::optional<std::size_t> next;
-    for (std::size_t i = 0; i < kLanes; ++i) {
-        const LaneState& lane = lanes_[i];
-        if (!lane.queue.empty() && free > (runs_nothing(lane) ? 0 : reserved) &&
-            (!next || rank(lane) < rank(lanes_[*next]))) {
-            next = i;
+    std::optional<Queue::iterator> next;
+    const LaneState* best = nullptr;
+    for (LaneState& lane : lanes_) {
+        if (lane.statistics.waiting == 0 || free <= (runs_nothing(lane) ? 0 : reserved) ||
+            (best != nullptr && rank(*best) <= rank(lane))) {
+            continue;
+        }
+        if (const auto job = next_in_turn(lane, free > reserved + options_.spare_sessions)) {
+            next = job;
+            best = &lane;
         }
     }
     return next;
@@ -188,9 +210,19 @@ std::unique_ptr<Executor::Job> Executor::take(Queue::iterator waiting) {
     if (waiting->timer != deadlines_.end()) {
         deadlines_.erase(waiting->timer);
     }
-    lanes_[index_of(job->lane_)].queue.erase(waiting);
+    LaneState& lane = lanes_[index_of(job->lane_)];
+    const auto flow = lane.flows.find(job->owner_);
+    flow->second.queue.erase(waiting);
+    drop_if_idle(lane, flow);
+    --lane.statistics.waiting;
     ++dequeued_;
     return job;
+}
+
+void Executor::drop_if_idle(LaneState& lane, Flows::iterator flow) {
+    if (flow->second.queue.empty() && flow->second.running == 0) {
+        lane.flows.erase(flow);
+    }
 }
 
 std::size_t Executor::live() const {
@@ -214,7 +246,7 @@ bool Executor::limit_probe_due() const {
     return limit_.active && !stopping_ && usable() < idle_.size() &&
            clock_.now() >= limit_.retry_at &&
            std::any_of(lanes_.begin(), lanes_.end(),
-                       [](const LaneState& lane) { return !lane.queue.empty(); });
+                       [](const LaneState& lane) { return lane.statistics.waiting > 0; });
 }
 
 /// No job depends on this attempt, because a full pooler takes seconds to fail it.
@@ -271,10 +303,10 @@ void Executor::work(std::size_t thread) {
         }
         // A statement starts first, to keep the database busy, unless that would leave the tasks
         // without a thread. In that case tasks and statements alternate.
-        if (const auto lane = entitled();
-            lane && !stopping_ && (tasks_.empty() || !sleepers_.empty() || ran_task)) {
+        if (const auto job = entitled();
+            job && !stopping_ && (tasks_.empty() || !sleepers_.empty() || ran_task)) {
             ran_task = false;
-            run_one(lock, *lane);
+            run_one(lock, *job);
             continue;
         }
         if (!tasks_.empty()) {
@@ -283,11 +315,12 @@ void Executor::work(std::size_t thread) {
             continue;
         }
         if (stopping_) {
-            const auto lane = std::find_if(lanes_.begin(), lanes_.end(),
-                                           [](const LaneState& l) { return !l.queue.empty(); });
+            const auto lane = std::find_if(lanes_.begin(), lanes_.end(), [](const LaneState& l) {
+                return l.statistics.waiting > 0;
+            });
             if (lane != lanes_.end()) {
                 ++lane->statistics.refused;
-                finish_unrun(lock, take(lane->queue.begin()),
+                finish_unrun(lock, take(*next_in_turn(*lane, true)),
                              Error{Errc::shutting_down, "the broker is shutting down", {}});
                 continue;
             }
@@ -326,20 +359,26 @@ void Executor::finish_unrun(std::unique_lock<std::mutex>& lock, std::unique_ptr<
     });
 }
 
-void Executor::run_one(std::unique_lock<std::mutex>& lock, std::size_t lane) {
+void Executor::run_one(std::unique_lock<std::mutex>& lock, Queue::iterator waiting) {
+    const std::size_t lane = index_of(waiting->job->lane_);
     LaneState& state = lanes_[lane];
-    const SteadyTime since = state.queue.front().since;
+    const auto flow = state.flows.find(waiting->job->owner_);
+    ++flow->second.running;
+    state.last_owner = flow->first;
+    const SteadyTime since = waiting->since;
     const auto waited = clock_.now() - since;
-    auto job = take(state.queue.begin());
+    auto job = take(waiting);
     Slot& slot = check_out(std::prev(idle_.end()));
     ++state.statistics.running;
     state.last_served = ++grants_;
     bool finished = false;
     outside(lock, [&] { finished = run_job(*job, slot); });
     --state.statistics.running;
+    --flow->second.running;
+    drop_if_idle(state, flow);
     check_in(slot);
     if (!finished) {
-        insert(state.queue.begin(), std::move(job), since);
+        insert(std::move(job), since, true);
         return;
     }
     waits_[lane].observe(waited);
@@ -476,7 +515,7 @@ void Executor::warn_saturated(const Job& job) {
     for (std::size_t i = 0; i < kLanes; ++i) {
         text += ' ';
         text += kLaneNames[i];
-        text += "_waiting=" + std::to_string(lanes_[i].queue.size());
+        text += "_waiting=" + std::to_string(lanes_[i].statistics.waiting);
     }
     logger().warning(text);
 }
@@ -512,7 +551,6 @@ Executor::Statistics Executor::statistics() const {
     Statistics out;
     for (std::size_t i = 0; i < kLanes; ++i) {
         out.lanes[i] = lanes_[i].statistics;
-        out.lanes[i].waiting = lanes_[i].queue.size();
         out.lanes[i].waited = waits_[i].snapshot();
     }
     out.tasks_waiting = tasks_.size();

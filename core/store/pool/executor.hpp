@@ -4,12 +4,14 @@
 // the continuation runs, so that nobody ever holds a session while rendering or waiting (PL-6).
 // Waiting for a session is standing in a lane with a deadline:
 //
-//   submit() -> lane (FIFO) -> [session free, lane entitled] -> call(session) -> session back ->
+//   submit() -> flow (FIFO) -> [session free, lane entitled] -> call(session) -> session back ->
 //   done
 //                    \-> deadline passes: done(unavailable "pool") without running
 //
 // Lanes with waiting jobs take turns. A lane that runs nothing goes first, and one session stays
-// reserved for each such lane, so a busy lane cannot block the others.
+// reserved for each such lane, so a busy lane cannot block the others. The flows within a lane take
+// turns too. A flow that is already running leaves the spare sessions to flows that are not, so one
+// tenant's statements cannot take every session while they wait for locks.
 //
 // Waking a thread costs more than a short task. New work therefore wakes a thread only while fewer
 // than one per core are running tasks; threads that wait for the database do not count. A monitor
@@ -56,6 +58,14 @@ enum class Repeat {
     once   ///< it only reads
 };
 
+/// A queue of jobs within a lane. The owner is usually a tenant; jobs without one share a flow.
+struct Flow {
+    Flow(Lane lane_in, std::string owner_in = {}) : lane(lane_in), owner(std::move(owner_in)) {}
+
+    Lane lane;
+    std::string owner;
+};
+
 /// Invariant: each submitted job has its `done` called exactly once.
 /// Invariant: running sessions + idle sessions = S.
 /// Locks: `mutex_` is a leaf; neither sessions, calls, continuations nor tasks run under it.
@@ -63,7 +73,8 @@ class Executor final : public Workers {
 public:
     struct Options {
         std::size_t sessions = 8;
-        std::size_t spare_threads = 0; ///< beside one per session; 0: one per core
+        std::size_t spare_sessions = 0; ///< only a flow that runs nothing may take these
+        std::size_t spare_threads = 0;  ///< beside one per session; 0: one per core
         std::chrono::milliseconds backoff_first{250};
         std::chrono::milliseconds backoff_longest{2'000};
         /// How long queued work may stand still before one more thread is woken (guess).
@@ -85,9 +96,9 @@ public:
     /// After stop() has returned there are no workers: `done` then runs in the caller.
     /// @thread any
     template <class X>
-    void submit(Lane lane, SteadyTime deadline, std::function<Result<X>(Session&)> call,
+    void submit(Flow flow, SteadyTime deadline, std::function<Result<X>(Session&)> call,
                 Done<X> done, Repeat repeat = Repeat::never) {
-        enqueue(std::make_unique<TypedJob<X>>(lane, deadline, repeat, std::move(call),
+        enqueue(std::make_unique<TypedJob<X>>(std::move(flow), deadline, repeat, std::move(call),
                                               std::move(done)));
     }
 
@@ -134,8 +145,9 @@ private:
     /// One statement on its way. Steps: run() or fail(), then finish().
     class Job {
     public:
-        Job(Lane lane, SteadyTime deadline, Repeat repeat)
-            : lane_(lane), deadline_(deadline), repeat_(repeat) {}
+        Job(Flow flow, SteadyTime deadline, Repeat repeat)
+            : lane_(flow.lane), owner_(std::move(flow.owner)), deadline_(deadline),
+              repeat_(repeat) {}
         virtual ~Job() = default;
         virtual void run(Session& session) = 0; ///< keeps the outcome
         virtual void fail(Error error) = 0;     ///< replaces the outcome
@@ -143,6 +155,7 @@ private:
         virtual void finish() = 0;              ///< hands the outcome to `done`
 
         const Lane lane_;
+        const std::string owner_;
         const SteadyTime deadline_;
         const Repeat repeat_;
     };
@@ -150,9 +163,10 @@ private:
     template <class X>
     class TypedJob final : public Job {
     public:
-        TypedJob(Lane lane, SteadyTime deadline, Repeat repeat,
+        TypedJob(Flow flow, SteadyTime deadline, Repeat repeat,
                  std::function<Result<X>(Session&)> call, Done<X> done)
-            : Job(lane, deadline, repeat), call_(std::move(call)), done_(std::move(done)) {}
+            : Job(std::move(flow), deadline, repeat), call_(std::move(call)),
+              done_(std::move(done)) {}
         void run(Session& session) override { outcome_.emplace(call_(session)); }
         void fail(Error error) override { outcome_.emplace(tl::unexpected(std::move(error))); }
         const Error* error() const override {
@@ -178,8 +192,15 @@ private:
         SteadyTime since;
     };
 
-    struct LaneState {
+    struct FlowState {
         Queue queue;
+        std::size_t running = 0;
+    };
+    using Flows = std::map<std::string, FlowState>;
+
+    struct LaneState {
+        Flows flows;                   ///< by owner; only those with waiting or running jobs
+        std::string last_owner;        ///< of the flow that last got a session
         std::uint64_t last_served = 0; ///< value of `grants_` when it last got a session
         LaneStatistics statistics;     ///< waiting and running are kept here as well
     };
@@ -205,7 +226,7 @@ private:
     void work(std::size_t thread);
     void monitor();
     void run_task(std::unique_lock<std::mutex>& lock);
-    void run_one(std::unique_lock<std::mutex>& lock, std::size_t lane);
+    void run_one(std::unique_lock<std::mutex>& lock, Queue::iterator waiting);
     /// Connects if necessary. @return false if the job should wait for another session
     Result<bool> make_ready(Slot& slot);
     /// @return false if the job should wait for another session
@@ -220,9 +241,11 @@ private:
     void outside(std::unique_lock<std::mutex>& lock, Work&& work);
 
     // All of these require mutex_.
-    std::optional<std::size_t> entitled() const;
+    std::optional<Queue::iterator> entitled();
+    static std::optional<Queue::iterator> next_in_turn(LaneState& lane, bool running_flows_too);
     std::unique_ptr<Job> take(Queue::iterator waiting);
-    void insert(Queue::iterator before, std::unique_ptr<Job> job, SteadyTime since);
+    void insert(std::unique_ptr<Job> job, SteadyTime since, bool first = false);
+    static void drop_if_idle(LaneState& lane, Flows::iterator flow);
     bool limited() const;
     bool limit_probe_due() const;
     std::size_t live() const;
@@ -232,7 +255,7 @@ private:
     void note_connect(Slot& slot, const Result<void>& connected);
     void warn_saturated(const Job& job);
     std::size_t in_use() const { return slots_.size() - idle_.size(); }
-    bool has_work() const { return !tasks_.empty() || entitled().has_value(); }
+    bool has_work() { return !tasks_.empty() || entitled().has_value(); }
 
     const Options options_;
     const Clock& clock_;

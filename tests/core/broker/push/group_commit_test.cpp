@@ -48,7 +48,7 @@ protected:
     ~GroupCommitTest() override { running_.clear(); }
 
     void push(const std::string& partition, const std::string& id, std::string_view payload = "1") {
-        push_.push({std::string(kDefaultTenant), {{"q", partition, id, payload}}},
+        push_.push({tenant_, {{"q", partition, id, payload}}},
                    [this, id](const std::vector<PushItemResult>& results) {
                        results_[id] = results.at(0);
                    });
@@ -77,6 +77,7 @@ protected:
                clock_,
                {.call_bytes = 600'000, .max_flushes = 2, .max_pending_bytes = 2'000'000},
                &cache_};
+    std::string tenant_{kDefaultTenant}; ///< of the next push
     std::vector<Statement> running_;
     std::map<std::string, PushItemResult> results_;
     const std::string large_ = std::string(300'000, '1');
@@ -177,6 +178,44 @@ TEST_F(GroupCommitTest, RequestsBeyondThePendingLimitAreRejectedUntilThereIsRoom
     store();
     push("a", "9", large_);
     EXPECT_FALSE(results_.contains("9"));
+}
+
+TEST_F(GroupCommitTest, ATenantAtThePendingLimitLeavesRoomForOthers) {
+    for (int i = 0; i < 8; ++i) {
+        push("a", std::to_string(i), large_);
+    }
+    ASSERT_EQ(results_.at("7").cause, Errc::overloaded);
+    tenant_ = "other";
+    push("b", "8", large_);
+    store(1);
+    EXPECT_EQ(results_.at("8").status, PushStatus::queued);
+}
+
+TEST_F(GroupCommitTest, TenantsTakeTurnsInAFlush) {
+    for (const char* name : {"a", "b", "c", "d", "e", "f"}) {
+        push(name, name, large_);
+    }
+    tenant_ = "other";
+    push("z", "z");
+    store();
+    EXPECT_THAT(running(), ElementsAre("b:b", "c:c z:z d:d"));
+}
+
+TEST_F(GroupCommitTest, EachTenantWaitsForLocksInAFlushOfItsOwn) {
+    const auto push_to_locked = [&](const std::string& tenant, const std::string& name) {
+        tenant_ = tenant;
+        push(name, name);
+        complete(running_.size() - 1, std::vector{PushOutcome{.status = Status::locked}});
+    };
+    push_to_locked("first", "a");
+    push_to_locked("first", "b");
+    push_to_locked("second", "c");
+    push_to_locked("third", "d");
+    ASSERT_THAT(running(), ElementsAre("waiting a:a", "waiting c:c"));
+    store();
+    ASSERT_THAT(running(), ElementsAre("waiting c:c", "waiting d:d"));
+    store();
+    EXPECT_THAT(running(), ElementsAre("waiting d:d", "waiting b:b"));
 }
 
 TEST_F(GroupCommitTest, ARequestThatWaitedTooLongIsNotStored) {

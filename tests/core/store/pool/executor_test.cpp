@@ -25,13 +25,13 @@ std::size_t at(Lane lane) {
 }
 
 /// Submits a call that returns a number, and gives its outcome as a future.
-std::future<Result<int>> ask(Executor& executor, Lane lane,
+std::future<Result<int>> ask(Executor& executor, Flow flow,
                              std::function<Result<int>(Session&)> call,
                              SteadyTime deadline = kNever, Repeat repeat = Repeat::never) {
     auto promise = std::make_shared<std::promise<Result<int>>>();
     auto future = promise->get_future();
     executor.submit<int>(
-        lane, deadline, std::move(call),
+        std::move(flow), deadline, std::move(call),
         [promise](Result<int> outcome) { promise->set_value(std::move(outcome)); }, repeat);
     return future;
 }
@@ -45,8 +45,8 @@ struct Blocker {
     Gate started, let_go;
     std::future<Result<int>> outcome;
 
-    Blocker(Executor& executor, Lane lane) {
-        outcome = ask(executor, lane, [this](Session&) -> Result<int> {
+    Blocker(Executor& executor, Flow flow) {
+        outcome = ask(executor, std::move(flow), [this](Session&) -> Result<int> {
             started.open();
             let_go.wait();
             return 0;
@@ -143,6 +143,40 @@ TEST_F(ExecutorTest, LanesWithWaitingJobsTakeTurns) {
     }
     EXPECT_THAT(journal.words(), ElementsAre("push", "pop", "push", "pop", "push", "pop"));
     for (Blocker* blocker : {&ack1, &push, &pop, &admin}) {
+        blocker->let_go.open();
+    }
+}
+
+TEST_F(ExecutorTest, FlowsOfALaneTakeTurns) {
+    auto executor = this->executor(1);
+    Blocker first(*executor, {Lane::push, "a"});
+    first.started.wait();
+    Journal journal;
+    std::vector<std::future<Result<int>>> queued;
+    for (const std::string owner : {"a", "a", "a", "b", "c", "b"}) {
+        queued.push_back(ask(*executor, {Lane::push, owner}, [&journal, owner](Session&) {
+            journal.say(owner);
+            return Result<int>(0);
+        }));
+    }
+    first.let_go.open();
+    for (auto& outcome : queued) {
+        outcome.wait();
+    }
+    EXPECT_THAT(journal.words(), ElementsAre("b", "c", "a", "b", "a", "a"));
+    expect_all_permits_back(*executor);
+}
+
+TEST_F(ExecutorTest, ABlockedTenantLeavesTheSpareSessionToOthers) {
+    Executor executor({.sessions = 6, .spare_sessions = 1, .spare_threads = 2},
+                      test::fake_sessions(database), clock);
+    const Flow blocked{Lane::push, "blocked"};
+    Blocker first(executor, blocked), second(executor, blocked), third(executor, blocked);
+    first.started.wait();
+    second.started.wait();
+    EXPECT_EQ(ask(executor, {Lane::push, "other"}, one).get(), 1);
+    EXPECT_EQ(executor.statistics().lanes[at(Lane::push)].waiting, 1u);
+    for (Blocker* blocker : {&first, &second, &third}) {
         blocker->let_go.open();
     }
 }
