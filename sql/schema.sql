@@ -449,6 +449,8 @@ CREATE TABLE queues (
     PRIMARY KEY (id),
     UNIQUE (tenant_id, name)
 );
+CREATE INDEX queues_namespace ON queen.queues USING btree (namespace, tenant_id);
+CREATE INDEX queues_task ON queen.queues USING btree (task, tenant_id);
 
 CREATE TABLE retention_history (
     id bigint NOT NULL GENERATED ALWAYS AS IDENTITY,

@@ -33,6 +33,13 @@ struct Repair {
     WallTime at{};                        ///< moves on with each repair of the queue and group
 };
 
+/// A page of the list of groups. Without a limit, it is the whole list, up to 10,000 rows.
+struct GroupPage {
+    std::optional<std::int32_t> limit;
+    std::optional<std::string> after;       ///< the group of the previous page's last row
+    std::optional<std::string> after_queue; ///< its queue; nullopt skips the whole group
+};
+
 /// @thread any. Every error is a value; no call throws.
 class GroupStore {
 public:
@@ -40,7 +47,7 @@ public:
     using Deadline = SteadyTime;
 
     // JSON of GET consumer-groups..., as the procedures make it.
-    virtual void list_groups(Deadline, std::string tenant, Done<std::string>) = 0;
+    virtual void list_groups(Deadline, std::string tenant, GroupPage, Done<std::string>) = 0;
     virtual void lagging(Deadline, std::string tenant, std::chrono::seconds more_than,
                          std::int32_t limit, Done<std::string>) = 0;
     /// Nothing: nobody knows the group, or not in that queue.

@@ -45,6 +45,7 @@ queen_test(sql_test WHOLE LABELS sql TIMEOUT 1500
     retention_plan_test.cpp
     retention_race_test.cpp
     retention_test.cpp
+    shared_locks_test.cpp
     starvation_test.cpp
     subscription_test.cpp
     system_test.cpp

@@ -38,6 +38,33 @@ protected:
     }
 };
 
+TEST_F(Groups, PagesOfAnySizeAddUpToTheList) {
+    for (const char* queue : {"q", "r", "s"}) {
+        push(queue, "p", {"a", "b"});
+        wildcard({.queue = queue, .group = "a", .budget = 1, .auto_ack = true});
+        pop({.queue = queue, .group = "pinned"});
+        push(queue, "later", {"c"});
+    }
+    wildcard({.queue = "r", .group = "b"});
+    wildcard({.queue = "empty", .group = "b"});
+    sql.query("select queen._join_labels($1, 'none', '', 'labels', 'all', '', false)", {kTenant});
+    const std::string all = sql.one("select queen.get_consumer_groups_v4()");
+    ASSERT_EQ(sql.integer("select jsonb_array_length($1)", {all}), 9);
+    for (const int limit : {1, 2, 4, 9}) {
+        EXPECT_EQ(sql.one(R"(
+            with recursive pages (page, so_far) as (
+                select p, p from queen.get_consumer_groups_v4($1, $2) p
+                union all
+                select p, so_far || p from pages, queen.get_consumer_groups_v4(
+                    $1, $2, page -> -1 ->> 'name', nullif(page -> -1 ->> 'queueName', '')) p
+                where jsonb_array_length(page) = $2)
+            select so_far from pages where jsonb_array_length(page) < $2)",
+                          {kTenant, limit}),
+                  all)
+            << limit;
+    }
+}
+
 TEST_F(Groups, AreListedByGroupAndQueue) {
     clock(10);
     push("b", "p", {"1", "2"});

@@ -11,7 +11,7 @@ struct ScriptedGroupStore final : GroupStore {
     Hook<std::string, std::optional<std::string>, bool, Done<RemovedGroup>> on_remove;
     Hook<Done<std::vector<Repair>>> on_repairs;
 
-    void list_groups(Deadline, std::string tenant, Done<std::string> done) override {
+    void list_groups(Deadline, std::string tenant, GroupPage, Done<std::string> done) override {
         call_hook(on_list, std::move(tenant), std::move(done));
     }
     void lagging(Deadline, std::string, std::chrono::seconds, std::int32_t,

@@ -333,8 +333,8 @@ Result<Client> Session::client() const {
     return client;
 }
 
-Result<Reply> ask(Session& session, const std::string& method, const std::string& path,
-                  const Query& query, const std::string& body) {
+Result<Reply> ask_quietly(Session& session, const std::string& method, const std::string& path,
+                          const Query& query, const std::string& body) {
     auto client = session.client();
     if (!client) {
         return fail(client.error());
@@ -351,10 +351,16 @@ Result<Reply> ask(Session& session, const std::string& method, const std::string
         return fail(Errc::store_failed,
                     "the response is not JSON; check that the URL points to a broker");
     }
-    if (session.json()) {
-        session.terminal.out << answer->body << "\n";
+    return Reply{answer->status, std::move(*document), std::move(answer->body)};
+}
+
+Result<Reply> ask(Session& session, const std::string& method, const std::string& path,
+                  const Query& query, const std::string& body) {
+    auto reply = ask_quietly(session, method, path, query, body);
+    if (reply && session.json()) {
+        session.terminal.out << reply->body << "\n";
     }
-    return Reply{answer->status, std::move(*document)};
+    return reply;
 }
 
 } // namespace queen::ctl

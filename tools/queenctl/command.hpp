@@ -105,8 +105,12 @@ void print_rest(Session& session, json::Value answer);
 struct Reply {
     int status = 0;
     json::Document document;
+    std::string body;
 };
 Result<Reply> ask(Session& session, const std::string& method, const std::string& path,
                   const Query& query = {}, const std::string& body = {});
+/// The same, but it never prints the response.
+Result<Reply> ask_quietly(Session& session, const std::string& method, const std::string& path,
+                          const Query& query = {}, const std::string& body = {});
 
 } // namespace queen::ctl

@@ -27,6 +27,7 @@ constexpr std::array kDelete{
 };
 
 constexpr std::int64_t kMostLagging = 10'000;
+constexpr std::size_t kGroupsPerPage = 500;
 
 std::string path_of(const std::string& group) {
     return "/api/v1/consumer-groups" + segment(group);
@@ -68,6 +69,31 @@ Result<Exit> one_group(Session& session, const std::string& group) {
     return Exit::ok;
 }
 
+Result<std::vector<json::Document>> group_pages(Session& session) {
+    const Query first{{"limit", std::to_string(kGroupsPerPage)}};
+    std::vector<json::Document> pages;
+    for (Query query = first;;) {
+        auto reply = ask_quietly(session, "GET", "/api/v1/consumer-groups", query);
+        if (!reply) {
+            return fail(reply.error());
+        }
+        const json::Value rows = reply->document.root();
+        const json::Value last = rows.at(kGroupsPerPage - 1);
+        Query next = first;
+        next.emplace_back("after", last["name"].string());
+        next.emplace_back("afterQueue", last["queueName"].string());
+        if (next == query) { // an earlier broker does not page, and has repeated its list
+            return pages;
+        }
+        const bool full = rows.size() == kGroupsPerPage;
+        pages.push_back(std::move(reply->document));
+        if (!full) {
+            return pages;
+        }
+        query = std::move(next);
+    }
+}
+
 /// Prints the answer of whatever moved or removed something.
 Result<Exit> told(Session& session, const std::string& method, const std::string& path,
                   const Query& query, const std::string& body,
@@ -99,11 +125,25 @@ Result<Exit> groups(Session& session) {
     if (!session.arguments.words().empty()) {
         return one_group(session, session.arguments.words()[0]);
     }
-    const auto reply = ask(session, "GET", "/api/v1/consumer-groups");
-    if (!reply) {
-        return fail(reply.error());
+    const auto pages = group_pages(session);
+    if (!pages) {
+        return fail(pages.error());
+    }
+    std::vector<json::Value> rows;
+    for (const json::Document& page : *pages) {
+        for (std::size_t i = 0; i < page.root().size(); ++i) {
+            rows.push_back(page.root().at(i));
+        }
     }
     if (session.json()) {
+        std::string text;
+        json::Writer writer(text);
+        writer.begin_array();
+        for (const json::Value one : rows) {
+            writer.raw(to_json(one));
+        }
+        writer.end_array();
+        session.terminal.out << text << "\n";
         return Exit::ok;
     }
     TextTable table({{"GROUP"},
@@ -114,9 +154,7 @@ Result<Exit> groups(Session& session) {
                      {"LAG", true},
                      {"SECONDS", true},
                      {"BEGINS"}});
-    const json::Value list = reply->document.root();
-    for (std::size_t i = 0; i < list.size(); ++i) {
-        const json::Value one = list.at(i);
+    for (const json::Value one : rows) {
         const std::string mode = to_plain(one["subscriptionMode"]);
         table.add(
             {to_plain(one["name"]), to_plain(one["queueName"]), to_plain(one["state"]),

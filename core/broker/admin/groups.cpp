@@ -25,11 +25,14 @@ void MovedCursors::made(const Repair& repair) {
          .group = repair.group});
 }
 
-void Groups::list(const std::string& tenant, Done<std::optional<std::string>> done) {
+void Groups::list(const std::string& tenant, const GroupPage& page,
+                  Done<std::optional<std::string>> done) {
     figures_.ask(
-        figure_question("groups", {tenant}),
-        [this, tenant](SteadyTime deadline, Done<std::optional<std::string>> got) {
-            store_.list_groups(deadline, tenant, always(std::move(got)));
+        figure_question("groups",
+                        {tenant, std::to_string(page.limit.value_or(0)), page.after.value_or(""),
+                         page.after_queue ? "in" : "", page.after_queue.value_or("")}),
+        [this, tenant, page](SteadyTime deadline, Done<std::optional<std::string>> got) {
+            store_.list_groups(deadline, tenant, page, always(std::move(got)));
         },
         std::move(done));
 }

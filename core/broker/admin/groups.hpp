@@ -43,7 +43,8 @@ public:
 
     // JSON of the store; docs/http-api.md shows it. They are counted, so they go through
     // FigureReads (K30).
-    void list(const std::string& tenant, Done<std::optional<std::string>> done);
+    void list(const std::string& tenant, const GroupPage& page,
+              Done<std::optional<std::string>> done);
     void lagging(const std::string& tenant, std::chrono::seconds more_than, std::int32_t limit,
                  Done<std::optional<std::string>> done);
     /// Nothing: nobody knows the group, or not in that queue.

@@ -3,11 +3,13 @@
 #include "base/text.hpp"
 #include "broker/admin/groups.hpp"
 #include "http/admin/groups_reader.hpp"
+#include "http/parsing/page_reader.hpp"
 #include "http/parsing/request_names.hpp"
 #include "http/routing/error_map.hpp"
 #include "http/routing/handlers.hpp"
 #include "model/names.hpp"
 
+#include <algorithm>
 #include <limits>
 #include <optional>
 
@@ -18,6 +20,7 @@ constexpr std::string_view kMissing = "Consumer group not found";
 
 constexpr std::int32_t kDefaultLag = 3'600; // s
 constexpr std::int32_t kMostLagging = 10'000;
+constexpr std::int32_t kMostGroups = 10'000;
 
 // Everywhere else an empty group is queue mode. Here it would be what is left of a path whose name
 // was forgotten, and a delete of it would take the cursors of everybody who names no group.
@@ -124,6 +127,23 @@ std::optional<std::int32_t> number(const std::shared_ptr<Call>& call, std::strin
     return chosen;
 }
 
+Result<GroupPage> read_group_page(const Query& query) {
+    const auto limit = query.integer("limit", "a whole number (clamped to between 1 and 10000)");
+    const auto after = read_filter(query, "after");
+    const auto queue = read_filter(query, "afterQueue");
+    if (!limit || !after || !queue) {
+        return fail(!limit ? limit.error() : !after ? after.error() : queue.error());
+    }
+    if (*queue && !*after) {
+        return fail(Errc::invalid_argument, "afterQueue requires after");
+    }
+    GroupPage page{.limit = {}, .after = *after, .after_queue = *queue};
+    if (*limit || *after) {
+        page.limit = std::clamp(limit->value_or(kMostGroups), 1, kMostGroups);
+    }
+    return page;
+}
+
 void seek(const std::shared_ptr<Call>& call, std::optional<std::string> partition) {
     if (!names_group(call)) {
         return;
@@ -174,7 +194,12 @@ void remove(const std::shared_ptr<Call>& call, std::optional<std::string> queue)
 } // namespace
 
 void list_groups(const std::shared_ptr<Call>& call) {
-    call->services().groups.list(std::string(call->tenant()),
+    const auto page = read_group_page(call->query());
+    if (!page) {
+        call->reply(error_reply(page.error()));
+        return;
+    }
+    call->services().groups.list(std::string(call->tenant()), *page,
                                  call->figures("list failed", kMissing));
 }
 

@@ -7,13 +7,19 @@ namespace {
 
 namespace sql = statements;
 
-Result<Rows> run_list(Session& session, const std::string& tenant) {
+Result<Rows> run_list(Session& session, const std::string& tenant, const GroupPage& page) {
     const auto id = tenant_id(tenant);
     if (!id) {
         return fail(id.error());
     }
     Parameters parameters;
     parameters.uuid(*id);
+    if (page.limit) {
+        parameters.int4(*page.limit);
+    } else {
+        parameters.null(oid::kInt4);
+    }
+    parameters.text_or_null(page.after).text_or_null(page.after_queue);
     return session.run(sql::kListGroups, parameters);
 }
 
@@ -83,10 +89,13 @@ Result<std::vector<Repair>> decode_repairs(const Rows& rows) {
 
 } // namespace
 
-void PgGroupStore::list_groups(Deadline deadline, std::string tenant, Done<std::string> done) {
+void PgGroupStore::list_groups(Deadline deadline, std::string tenant, GroupPage page,
+                               Done<std::string> done) {
     asker_.ask<std::string>(
         Lane::admin, deadline,
-        [tenant = std::move(tenant)](Session& session) { return run_list(session, tenant); },
+        [tenant = std::move(tenant), page = std::move(page)](Session& session) {
+            return run_list(session, tenant, page);
+        },
         decode_text, std::move(done), Repeat::once);
 }
 

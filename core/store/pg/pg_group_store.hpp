@@ -9,7 +9,7 @@ class PgGroupStore final : public GroupStore {
 public:
     explicit PgGroupStore(Asker asker) : asker_(std::move(asker)) {}
 
-    void list_groups(Deadline, std::string tenant, Done<std::string>) override;
+    void list_groups(Deadline, std::string tenant, GroupPage, Done<std::string>) override;
     void lagging(Deadline, std::string tenant, std::chrono::seconds more_than, std::int32_t limit,
                  Done<std::string>) override;
     void group_detail(Deadline, std::string tenant, std::string group,

@@ -172,7 +172,7 @@ const Statement kGroupDetail{"group_detail",
 
 const Statement kLagging{"lagging", "select queen.get_lagging_partitions_v1($1, $2, $3)"};
 
-const Statement kListGroups{"list_groups", "select queen.get_consumer_groups_v4($1)"};
+const Statement kListGroups{"list_groups", "select queen.get_consumer_groups_v4($1, $2, $3, $4)"};
 
 const Statement kRepairs{"repairs", "select * from queen.log_hotlist_repairs_v1()"};
 

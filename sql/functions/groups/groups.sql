@@ -23,11 +23,12 @@
 -- written, so the write sees what whoever held them left, and what was pushed until then (GRP-5).
 -- Expected refusals are values ("error"); errors are raised for none of them.
 
--- The cursors of some queues, of one group or (p_group null) of all, with those that a registered
--- group has not got yet: its seed, and is_row false. oldest_at: when the first message above the
--- cursor was stored; null without a lag. Inlined into its callers: see queues/resources.sql.
+-- The cursors of some queues for the groups from p_first to p_last, where null is no bound. A
+-- registered group without a cursor appears where it will start, with is_row false. oldest_at is when
+-- the first message above the cursor was stored, or null without a lag. The planner inlines this.
+-- Callers force a custom plan, which turns the bounds into index conditions.
 CREATE OR REPLACE FUNCTION queen._cursor_figures(
-    p_qids uuid[], p_group text, p_now timestamptz)
+    p_qids uuid[], p_first text, p_last text, p_now timestamptz)
 RETURNS TABLE (queue_id uuid, consumer_group text, pid uuid, name text, is_row boolean,
                lag bigint, oldest_at timestamptz, consumed bigint, worker_id text, held boolean)
 LANGUAGE sql STABLE ROWS 1000 AS $$
@@ -37,22 +38,19 @@ LANGUAGE sql STABLE ROWS 1000 AS $$
     CROSS JOIN LATERAL (
         SELECT * FROM queen.log_partitions l WHERE l.queue_id = u.qid OFFSET 0) p
     CROSS JOIN LATERAL (
-        SELECT c.consumer_group, true AS is_row, c.committed AS at, c.total_consumed AS consumed,
+        SELECT consumer_group, c.committed IS NOT NULL AS is_row,
+               coalesce(c.committed, queen._offset_before(p.id, m.subscription_timestamp, p.log_start,
+                                                          p.last_offset, p.newest_at)) AS at,
+               coalesce(c.total_consumed, 0) AS consumed,
                CASE WHEN c.lease_expires_at >= p_now THEN nullif(c.worker_id, '') END AS worker_id,
                coalesce(c.worker_id <> '' AND c.lease_expires_at >= p_now, false) AS held
-        FROM queen.log_consumers c
-        WHERE c.partition_id = p.id AND c.consumer_group = coalesce(p_group, c.consumer_group)
-        UNION ALL
-        SELECT m.consumer_group, false,
-               queen._offset_before(p.id, m.subscription_timestamp, p.log_start, p.last_offset,
-                                    p.newest_at),
-               0, NULL, false
-        FROM queen.consumer_groups_metadata m
-        WHERE m.queue_id = u.qid
-          AND m.consumer_group = coalesce(p_group, m.consumer_group)
-          AND NOT EXISTS (SELECT 1 FROM queen.log_consumers c
-                          WHERE c.partition_id = p.id
-                            AND c.consumer_group = m.consumer_group OFFSET 0)) g
+        FROM (SELECT * FROM queen.log_consumers c
+              WHERE c.partition_id = p.id AND c.consumer_group >= coalesce(p_first, '')
+                AND (p_last IS NULL OR c.consumer_group <= p_last)) c
+        FULL JOIN (SELECT * FROM queen.consumer_groups_metadata m
+                   WHERE m.queue_id = u.qid AND m.consumer_group >= coalesce(p_first, '')
+                     AND (p_last IS NULL OR m.consumer_group <= p_last)) m USING (consumer_group)
+        OFFSET 0) g
     CROSS JOIN LATERAL (SELECT greatest(g.at, p.log_start - 1) AS done) d
     LEFT JOIN LATERAL (
         SELECT s.created_at FROM queen.log_segments s
@@ -67,68 +65,110 @@ LANGUAGE sql IMMUTABLE PARALLEL SAFE AS $$
     SELECT greatest(floor(extract(epoch FROM p_now - p_then)), 0)::bigint
 $$;
 
--- The groups of a tenant: an array, one element for each (group, queue), in the order of their
--- names, the first 10,000. {name, topics, queueName, members, partitionCursors, partitionsWithLag,
--- totalLag, maxTimeLag (s), state, storage, subscriptionMode, subscriptionTimestamp,
--- subscriptionCreatedAt, conflation, kind}. A group that is registered with a queue and has no
--- cursor there is in it; one that is registered with labels only, which no queue has, has an empty
--- queueName. Subscription fields of queue mode are null.
+-- The first p_limit pairs of a group and a queue after the given pair. A null p_after_queue skips the
+-- whole group. A group that is registered only with labels has a null queue_id and an empty queue.
+-- Groups of pinned pops are known only from their cursors, so this takes one step in each partition.
+-- Without p_limit it leaves them out, because the caller reads all cursors anyway.
+CREATE OR REPLACE FUNCTION queen._group_page(
+    p_tenant uuid, p_after text, p_after_queue text, p_limit integer)
+RETURNS TABLE (consumer_group text, queue_id uuid, queue text)
+LANGUAGE sql STABLE AS $$
+    SELECT *
+    FROM (SELECT g.consumer_group, q.id, q.name::text
+          FROM queen.queues q,
+               LATERAL ((SELECT m.consumer_group FROM queen.consumer_groups_metadata m
+                         WHERE m.queue_id = q.id AND m.consumer_group >= p_after
+                         ORDER BY 1 LIMIT p_limit + 1)
+                        UNION
+                        SELECT c.consumer_group
+                        FROM queen.log_partitions p,
+                             LATERAL (SELECT c.consumer_group FROM queen.log_consumers c
+                                      WHERE c.partition_id = p.id AND c.consumer_group >= p_after
+                                      ORDER BY 1 LIMIT p_limit + 1) c
+                        WHERE p.queue_id = q.id AND p_limit IS NOT NULL) g
+          WHERE q.tenant_id = p_tenant
+          UNION ALL
+          SELECT DISTINCT m.consumer_group, NULL::uuid, ''
+          FROM queen.consumer_groups_metadata m
+          WHERE m.tenant_id = p_tenant AND m.queue_id IS NULL AND m.consumer_group >= p_after
+            AND NOT EXISTS (SELECT FROM queen.consumer_groups_metadata r
+                            WHERE r.tenant_id = p_tenant AND r.consumer_group = m.consumer_group
+                              AND r.queue_id IS NOT NULL OFFSET 0)) n
+    WHERE (n.consumer_group, n.name) > (p_after, p_after_queue)
+    ORDER BY n.consumer_group, n.name LIMIT p_limit
+$$;
+
+-- The groups of a tenant, as an array with one element for each group and queue: {name, topics,
+-- queueName, members, partitionCursors, partitionsWithLag, totalLag, maxTimeLag (s), state, storage,
+-- subscriptionMode, subscriptionTimestamp, subscriptionCreatedAt, conflation, kind}. The subscription
+-- fields of queue mode are null. Only the page (see _group_page) is counted. Pages follow the
+-- database's collation. Without p_limit, the result has 10,000 elements at most, in byte order.
 CREATE OR REPLACE FUNCTION queen.get_consumer_groups_v4(
-    p_tenant uuid DEFAULT '00000000-0000-0000-0000-000000000001')
+    p_tenant uuid DEFAULT '00000000-0000-0000-0000-000000000001', p_limit integer DEFAULT NULL,
+    p_after text DEFAULT NULL, p_after_queue text DEFAULT NULL)
 RETURNS jsonb
-LANGUAGE plpgsql STABLE SET enable_seqscan = off SET jit = off AS $$
+LANGUAGE plpgsql STABLE
+SET enable_seqscan = off SET jit = off SET plan_cache_mode = force_custom_plan AS $$
 DECLARE
     v_now  timestamptz := queen._clock();
-    v_qids uuid[] := ARRAY(SELECT q.id FROM queen.queues q WHERE q.tenant_id = p_tenant);
+    v_page record;
     v_rows jsonb;
 BEGIN
-    WITH figures AS MATERIALIZED (
-        SELECT f.queue_id, f.consumer_group, count(*) FILTER (WHERE f.is_row) AS cursors,
-               count(*) FILTER (WHERE f.lag > 0) AS lagging, sum(f.lag) AS lag,
-               sum(f.consumed) AS consumed, min(f.oldest_at) AS oldest_at
-        FROM queen._cursor_figures(v_qids, NULL, v_now) f
-        GROUP BY f.queue_id, f.consumer_group),
-    records AS (
-        SELECT m.* FROM queen.consumer_groups_metadata m
-        WHERE m.tenant_id = p_tenant AND m.queue_id IS NOT NULL),
+    SELECT array_agg(n.consumer_group) AS groups, array_agg(n.queue_id) AS qids,
+           array_agg(n.queue) AS queues, array_agg(DISTINCT n.queue_id) AS distinct_qids,
+           min(n.consumer_group) AS first, max(n.consumer_group) AS last
+    INTO v_page
+    FROM queen._group_page(p_tenant, coalesce(p_after, ''), p_after_queue, p_limit) n;
+    IF p_limit IS NULL THEN
+        v_page.distinct_qids := queen._queue_ids(p_tenant, NULL);
+        v_page.first := NULL;
+        v_page.last := NULL;
+    END IF;
+    WITH joined AS MATERIALIZED (
+        SELECT *
+        FROM unnest(v_page.groups, v_page.qids, v_page.queues) AS n (consumer_group, queue_id, name)
+        FULL JOIN (SELECT f.queue_id, f.consumer_group, count(*) FILTER (WHERE f.is_row) AS cursors,
+                          count(*) FILTER (WHERE f.lag > 0) AS lagging, sum(f.lag) AS lag,
+                          sum(f.consumed) AS consumed,
+                          queen._seconds_since(min(f.oldest_at), v_now) AS age
+                   FROM queen._cursor_figures(v_page.distinct_qids, v_page.first, v_page.last, v_now) f
+                   GROUP BY f.queue_id, f.consumer_group) f  -- a full join is never a nested loop
+            USING (consumer_group, queue_id)),
     listed AS (
-        SELECT coalesce(f.queue_id, m.queue_id) AS queue_id,
-               coalesce(f.consumer_group, m.consumer_group) AS consumer_group,
-               coalesce(f.cursors, 0) AS cursors, coalesce(f.lagging, 0) AS lagging,
-               coalesce(f.lag, 0) AS lag, coalesce(f.consumed, 0) AS consumed, f.oldest_at,
-               m.subscription_mode AS mode, m.subscription_timestamp AS at,
-               m.created_at AS since, m.conflation
-        FROM figures f
-        FULL JOIN records m ON m.queue_id = f.queue_id AND m.consumer_group = f.consumer_group
-        UNION ALL
-        SELECT NULL, m.consumer_group, 0, 0, 0, 0, NULL, min(m.subscription_mode),
-               min(m.subscription_timestamp), min(m.created_at), bool_or(m.conflation)
-        FROM queen.consumer_groups_metadata m
-        WHERE m.tenant_id = p_tenant AND m.queue_id IS NULL
-          AND NOT EXISTS (SELECT 1 FROM records r WHERE r.consumer_group = m.consumer_group)
-        GROUP BY m.consumer_group)
-    SELECT jsonb_agg(t.row ORDER BY t.consumer_group COLLATE "C", t.queue COLLATE "C")
+        SELECT j.*, q.queue, row_number() OVER (
+                   ORDER BY CASE WHEN p_limit IS NULL THEN j.consumer_group END COLLATE "C",
+                            CASE WHEN p_limit IS NULL THEN q.queue END COLLATE "C",
+                            j.consumer_group, q.queue) AS place
+        FROM joined j,
+             LATERAL (SELECT coalesce(j.name, (SELECT q.name FROM queen.queues q
+                                               WHERE q.id = j.queue_id)) AS queue) q
+        WHERE j.name IS NOT NULL OR p_limit IS NULL)
+    SELECT jsonb_agg(jsonb_build_object(
+               'name', l.consumer_group,
+               'topics', CASE WHEN l.queue = '' THEN '[]' ELSE jsonb_build_array(l.queue) END,
+               'queueName', l.queue, 'members', coalesce(l.cursors, 0),
+               'partitionCursors', coalesce(l.cursors, 0),
+               'partitionsWithLag', coalesce(l.lagging, 0), 'totalLag', coalesce(l.lag, 0),
+               'maxTimeLag', coalesce(l.age, 0),
+               'state', CASE WHEN l.age > 300 THEN 'Lagging' WHEN l.consumed > 0 THEN 'Stable'
+                             ELSE 'Dead' END,
+               'storage', 'segments', 'subscriptionMode', s.mode,
+               'subscriptionTimestamp', queen._iso_ms(s.at),
+               'subscriptionCreatedAt', queen._iso_ms(s.since),
+               'conflation', coalesce(s.conflation, false), 'kind', 'queen') ORDER BY l.place)
     INTO v_rows
-    FROM (SELECT l.consumer_group, coalesce(q.name, '') AS queue, jsonb_build_object(
-              'name', l.consumer_group,
-              'topics', CASE WHEN q.name IS NULL THEN '[]' ELSE jsonb_build_array(q.name) END,
-              'queueName', coalesce(q.name, ''), 'members', l.cursors,
-              'partitionCursors', l.cursors, 'partitionsWithLag', l.lagging, 'totalLag', l.lag,
-              'maxTimeLag', coalesce(a.age, 0),
-              'state', CASE WHEN a.age > 300 THEN 'Lagging' WHEN l.consumed > 0 THEN 'Stable'
-                            ELSE 'Dead' END,
-              'storage', 'segments',
-              'subscriptionMode', CASE WHEN s.named THEN l.mode END,
-              'subscriptionTimestamp', CASE WHEN s.named THEN queen._iso_ms(l.at) END,
-              'subscriptionCreatedAt', CASE WHEN s.named THEN queen._iso_ms(l.since) END,
-              'conflation', coalesce(l.conflation, false), 'kind', 'queen') AS row
-          FROM listed l
-          LEFT JOIN LATERAL (SELECT q.name FROM queen.queues q
-                             WHERE q.id = l.queue_id OFFSET 0) q ON true
-          CROSS JOIN LATERAL (SELECT queen._seconds_since(l.oldest_at, v_now) AS age) a
-          CROSS JOIN LATERAL (SELECT l.consumer_group <> '__QUEUE_MODE__' AS named) s
-          ORDER BY l.consumer_group COLLATE "C", q.name COLLATE "C"
-          LIMIT 10000) t;
+    FROM listed l
+    CROSS JOIN LATERAL (
+        SELECT min(m.subscription_mode) AS mode, min(m.subscription_timestamp) AS at,
+               min(m.created_at) AS since, bool_or(m.conflation) AS conflation
+        FROM (SELECT * FROM queen.consumer_groups_metadata m
+              WHERE m.queue_id = l.queue_id AND m.consumer_group = l.consumer_group
+              UNION ALL
+              SELECT * FROM queen.consumer_groups_metadata m
+              WHERE l.queue_id IS NULL AND m.tenant_id = p_tenant
+                AND m.consumer_group = l.consumer_group) m
+        WHERE l.consumer_group <> '__QUEUE_MODE__') s
+    WHERE l.place <= coalesce(p_limit, 10000);
     RETURN coalesce(v_rows, '[]');
 END $$;
 
@@ -139,7 +179,8 @@ END $$;
 CREATE OR REPLACE FUNCTION queen.get_lagging_partitions_v1(
     p_tenant uuid, p_seconds integer, p_limit integer DEFAULT 10000)
 RETURNS jsonb
-LANGUAGE plpgsql STABLE SET enable_seqscan = off SET jit = off AS $$
+LANGUAGE plpgsql STABLE
+SET enable_seqscan = off SET jit = off SET plan_cache_mode = force_custom_plan AS $$
 DECLARE
     v_now  timestamptz := queen._clock();
     v_qids uuid[] := ARRAY(SELECT q.id FROM queen.queues q WHERE q.tenant_id = p_tenant);
@@ -153,7 +194,7 @@ BEGIN
                'oldest_unconsumed_at', queen._iso_ms(l.oldest_at), 'last_consumed_at', NULL)
                ORDER BY l.oldest_at, l.pid, l.consumer_group)
     INTO v_rows
-    FROM (SELECT * FROM queen._cursor_figures(v_qids, NULL, v_now) f
+    FROM (SELECT * FROM queen._cursor_figures(v_qids, NULL, NULL, v_now) f
           WHERE f.lag > 0 AND f.oldest_at < v_now - make_interval(secs => p_seconds)
           ORDER BY f.oldest_at, f.pid, f.consumer_group
           LIMIT greatest(p_limit, 1)) l
@@ -168,7 +209,8 @@ END $$;
 CREATE OR REPLACE FUNCTION queen.get_consumer_group_detail_v1(
     p_tenant uuid, p_group text, p_queue text DEFAULT NULL)
 RETURNS jsonb
-LANGUAGE plpgsql STABLE SET enable_seqscan = off SET jit = off AS $$
+LANGUAGE plpgsql STABLE
+SET enable_seqscan = off SET jit = off SET plan_cache_mode = force_custom_plan AS $$
 DECLARE
     v_now  timestamptz := queen._clock();
     v_qids uuid[] := queen._queue_ids(p_tenant, p_queue);
@@ -177,7 +219,7 @@ BEGIN
     WITH figures AS (
         SELECT f.*, q.name AS queue, row_number() OVER (
                    ORDER BY q.name COLLATE "C", f.name COLLATE "C") AS place
-        FROM queen._cursor_figures(v_qids, p_group, v_now) f
+        FROM queen._cursor_figures(v_qids, p_group, p_group, v_now) f
         CROSS JOIN LATERAL (SELECT q.name FROM queen.queues q WHERE q.id = f.queue_id OFFSET 0) q),
     by_queue AS (
         SELECT f.queue_id, count(*) AS partitions,
@@ -253,12 +295,6 @@ SET enable_seqscan = off SET enable_hashjoin = off SET enable_mergejoin = off SE
     FROM queen.hotlist_repairs r
     LEFT JOIN LATERAL (SELECT * FROM queen.queues q
                        WHERE q.tenant_id = r.tenant_id AND q.name = r.queue_name OFFSET 0) q ON true
-$$;
-
--- Key of the lock on a group of a queue.
-CREATE OR REPLACE FUNCTION queen._group_lock(p_qid uuid, p_group text) RETURNS bigint
-LANGUAGE sql IMMUTABLE PARALLEL SAFE AS $$
-    SELECT hashtextextended(p_qid || '/' || p_group, 43)
 $$;
 
 -- Whether a group has a subscription to the queue or a cursor in it.
@@ -437,9 +473,8 @@ BEGIN
                     ORDER BY queen._group_lock(q, p_group));
     -- The server's lock table holds only a few thousand locks. In the remaining queues, a cursor that
     -- is created during the delete counts as created after it.
-    FOREACH v_qid IN ARRAY v_qids[:1000] LOOP
-        PERFORM pg_advisory_xact_lock(queen._group_lock(v_qid, p_group));
-    END LOOP;
+    PERFORM queen._lock_groups(
+        p_tenant, ARRAY(SELECT queen._group_lock(q, p_group) FROM unnest(v_qids[:999]) q));
     PERFORM 1 FROM queen.queues q WHERE q.id = ANY (v_qids) ORDER BY q.name FOR KEY SHARE;
     v_rows := queen._lock_group_cursors(
         ARRAY(SELECT p.id FROM queen.log_partitions p WHERE p.queue_id = ANY (v_qids)), p_group);

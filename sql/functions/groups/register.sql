@@ -37,10 +37,9 @@ LANGUAGE sql IMMUTABLE PARALLEL SAFE AS $$
     SELECT p_group <> '__QUEUE_MODE__' AND coalesce(p_asked, false)
 $$;
 
--- The cursor of a group that begins at p_at: just before the first segment that is not older, or
--- at the end (CL-3). Walks forward from the retention watermark, never from offset zero; a time
--- after the newest segment needs no walk. The partition's values are the caller's snapshot, older
--- than the walk, so a push in between stays ahead of the cursor.
+-- The cursor of a group that begins at p_at: just before the first segment that is not older, or at
+-- the end. Most groups begin at one of the two ends; the others need a binary search. The partition's
+-- values are the caller's snapshot, so a later push stays ahead of the cursor.
 CREATE OR REPLACE FUNCTION queen._offset_before(
     p_pid uuid, p_at timestamptz, p_log_start bigint, p_last_offset bigint, p_newest timestamptz)
 RETURNS bigint
@@ -49,9 +48,11 @@ BEGIN
     IF p_newest < p_at THEN
         RETURN p_last_offset;
     END IF;
-    RETURN coalesce((SELECT s.base_offset - 1 FROM queen.log_segments s
+    RETURN coalesce((SELECT CASE WHEN s.created_at >= p_at THEN s.base_offset - 1
+                                 ELSE queen._offset_until(p_pid, p_at - interval '1 microsecond',
+                                                          s.base_offset - 1, p_last_offset) END
+                     FROM queen.log_segments s
                      WHERE s.partition_id = p_pid AND s.base_offset >= p_log_start
-                       AND s.created_at >= p_at
                      ORDER BY s.base_offset LIMIT 1), p_last_offset);
 END $$;
 
@@ -119,8 +120,7 @@ DECLARE
     v_stored timestamptz;
     v_seed   bigint := -1;
 BEGIN
-    IF NOT pg_try_advisory_xact_lock_shared(hashtextextended(p_qid || '/' || p_group, 43))
-       OR NOT pg_try_advisory_xact_lock(hashtextextended(p_pid || '/' || p_group, 42)) THEN
+    IF NOT queen._try_lock_new_cursor(p_qid, p_pid, p_group) THEN
         RETURN false;
     END IF;
     SELECT p.log_start, p.last_offset, p.newest_at INTO v_part
@@ -164,9 +164,8 @@ BEGIN
     v_sub := queen._subscription(p_sub_mode, p_sub_from);
     FOR v_try IN 1..2 LOOP
         SELECT * INTO queue FROM queen.queues q WHERE q.tenant_id = p_tenant AND q.name = p_queue;
-        EXIT WHEN FOUND OR v_try = 2
-            OR NOT pg_try_advisory_xact_lock(queen._queue_lock(p_tenant, p_queue));
-        PERFORM queen._provision_queues(ARRAY[p_tenant], ARRAY[p_queue]);
+        EXIT WHEN FOUND OR v_try = 2;
+        PERFORM queen._provision_queues(ARRAY[p_tenant], ARRAY[p_queue], false);
     END LOOP;
     IF queue.id IS NOT NULL THEN
         conflates := queen._register_group(p_tenant, queue.id, p_group, v_sub.mode, v_sub.at,

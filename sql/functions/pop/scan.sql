@@ -72,11 +72,6 @@ BEGIN
     END LOOP;
 END $$;
 
--- How many queues one statement takes an advisory lock for. The server's lock table is shared, and
--- by default it has room for 64 locks per connection.
-CREATE OR REPLACE FUNCTION queen._max_advisory_locks() RETURNS integer
-LANGUAGE sql IMMUTABLE AS $$ SELECT 128 $$;
-
 -- A lower bound of last_write_at that at most 10,000 partitions of the queue reach. It keeps the
 -- broker's periodic checks cheap on a queue of any size.
 CREATE OR REPLACE FUNCTION queen._recent_floor(p_qid uuid) RETURNS timestamptz
@@ -192,6 +187,18 @@ BEGIN
     END IF;
 END $$;
 
+-- The queues with these labels. One of them may be empty, and then matches any.
+CREATE OR REPLACE FUNCTION queen._labelled_queues(p_tenant uuid, p_namespace text, p_task text)
+RETURNS TABLE (id uuid, name text)
+LANGUAGE sql STABLE AS $$
+    SELECT q.id, q.name::text FROM queen.queues q
+    WHERE p_namespace <> '' AND q.tenant_id = p_tenant AND q.namespace = p_namespace
+      AND (p_task = '' OR q.task = p_task)
+    UNION ALL
+    SELECT q.id, q.name::text FROM queen.queues q
+    WHERE p_namespace = '' AND q.tenant_id = p_tenant AND q.task = p_task
+$$;
+
 -- Pops across every queue with these labels; an empty label matches any. The result is that of
 -- log_claim_queue_v1. The group is registered with the labels once, and from that record with each
 -- queue, so a queue that is created later is read from the subscription time on. A queue that the
@@ -220,9 +227,8 @@ BEGIN
     FOR v_queue IN
         SELECT q.id, (SELECT m.conflation FROM queen.consumer_groups_metadata m
                       WHERE m.queue_id = q.id AND m.consumer_group = p_group LIMIT 1)
-        FROM queen.queues q
-        WHERE v_sub.mode IS NOT NULL AND q.tenant_id = p_tenant
-          AND (p_namespace = '' OR q.namespace = p_namespace) AND (p_task = '' OR q.task = p_task)
+        FROM queen._labelled_queues(p_tenant, p_namespace, p_task) q
+        WHERE v_sub.mode IS NOT NULL
         ORDER BY q.name
     LOOP
         IF v_queue.conflation IS NULL THEN
@@ -344,7 +350,5 @@ BEGIN
     WHERE m.tenant_id = p_tenant AND m.consumer_group = p_group AND m.queue_id IS NULL
       AND m.partition_name = '' AND m.namespace = v_ns AND m.task = v_task;
     RETURN NOT FOUND OR queen._any_pending(
-        ARRAY(SELECT q.id FROM queen.queues q
-              WHERE q.tenant_id = p_tenant AND (v_ns = '' OR q.namespace = v_ns)
-                AND (v_task = '' OR q.task = v_task)), p_group);
+        ARRAY(SELECT q.id FROM queen._labelled_queues(p_tenant, v_ns, v_task) q), p_group);
 END $$;

@@ -98,7 +98,7 @@ LANGUAGE sql STABLE ROWS 1000 AS $$
                                         WHERE l.partition_id = p.id)) ELSE 0 END
     FROM unnest(p_qids) AS u (qid)
     CROSS JOIN LATERAL (
-        SELECT array_agg(m.consumer_group) AS names
+        SELECT bit_xor(hashtextextended(m.consumer_group, 0)) AS names
         FROM queen.consumer_groups_metadata m
         WHERE m.queue_id = u.qid
           AND m.consumer_group <> '__QUEUE_MODE__') g
@@ -111,7 +111,8 @@ LANGUAGE sql STABLE ROWS 1000 AS $$
     CROSS JOIN LATERAL (
         SELECT min(c.committed) FILTER (WHERE c.consumer_group <> '__QUEUE_MODE__') AS named,
                min(c.committed) AS lowest,
-               count(*) FILTER (WHERE c.consumer_group = ANY (g.names)) AS registered,
+               bit_xor(hashtextextended(c.consumer_group, 0))
+                   FILTER (WHERE c.consumer_group <> '__QUEUE_MODE__') AS names,
                sum(greatest(c.batch_end - greatest(c.committed, p.log_start - 1), 0))
                    FILTER (WHERE c.lease_expires_at >= p_now) AS leased,
                bool_or(c.worker_id IS NOT NULL AND c.lease_expires_at >= p_now) AS held,
@@ -122,7 +123,7 @@ LANGUAGE sql STABLE ROWS 1000 AS $$
         SELECT min(queen._offset_before(p.id, m.subscription_timestamp, p.log_start,
                                         p.last_offset, p.newest_at)) AS seed
         FROM queen.consumer_groups_metadata m
-        WHERE k.registered < cardinality(g.names)
+        WHERE g.names <> coalesce(k.names, 0)  -- equal hashes: every group has a cursor here
           AND m.queue_id = u.qid
           AND m.consumer_group <> '__QUEUE_MODE__'
           AND NOT EXISTS (SELECT 1 FROM queen.log_consumers c

@@ -52,6 +52,9 @@ DECLARE
     v_rows     integer := coalesce(cardinality(p_row_segments), 0);
     v_held     tid[];      -- by row
     v_whole    boolean[];  -- by segment: all of its rows are held
+    -- While it waits for one tenant's partition, the fire holds the others' and delays their pushes.
+    v_timeout  text := CASE WHEN p_tenants[1] = ALL (p_tenants) THEN queen._fire_lock_timeout()
+                            ELSE '50ms' END;
 BEGIN
     IF v_n <> ANY (ARRAY[
             coalesce(cardinality(p_queues), 0), coalesce(cardinality(p_partitions), 0),
@@ -113,7 +116,7 @@ BEGIN
                        array_agg(9223372036854775807) AS verified  -- timers are not deduplicated
                 FROM unnest(array_positions(v_whole, true)) n) w,
                queen.log_append_v1(w.tenants, w.queues, w.partitions, w.hashes, w.blobs,
-                                   p_lock_timeout => queen._fire_lock_timeout(),
+                                   p_lock_timeout => v_timeout,
                                    p_verified => w.verified) a
           UNION ALL
           SELECT unnest(array_positions(v_whole, false)), 'stale', NULL, NULL) r

@@ -33,9 +33,8 @@ DECLARE
     v_missing record;
 BEGIN
     PERFORM queen._provision_queues(v_tenants, p_queues);
-    PERFORM pg_advisory_xact_lock(k.key)
-    FROM (SELECT DISTINCT queen._group_lock(o.qid, o.grp) AS key
-          FROM queen._position_ops(p_tenant, p_positions) o ORDER BY 1) k;
+    PERFORM queen._lock_groups(p_tenant, ARRAY(SELECT DISTINCT queen._group_lock(o.qid, o.grp)
+                                               FROM queen._position_ops(p_tenant, p_positions) o));
     v_qids := ARRAY(
         SELECT q.id FROM queen.queues q
         WHERE q.tenant_id = p_tenant AND q.name = ANY (p_queues || ARRAY(

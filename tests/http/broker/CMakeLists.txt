@@ -61,3 +61,8 @@ queen_test(http_security_test WHOLE LABELS http
     ../../support/tokens.cpp
   DEPENDS queen_test_support queen::http queen::model OpenSSL::Crypto)
 add_dependencies(http_security_test queend sqlscan hotlist timers)
+
+queen_test(http_isolation_test WHOLE LABELS http
+  SOURCES isolation_test.cpp
+  DEPENDS queen_test_support)
+add_dependencies(http_isolation_test queend shipped_plugins)

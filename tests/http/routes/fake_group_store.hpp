@@ -24,8 +24,13 @@ public:
     std::vector<std::string> asked; ///< one line a call
     std::vector<Seek> seeks;
 
-    void list_groups(Deadline, std::string tenant, Done<std::string> done) override {
-        asked.push_back("list " + tenant);
+    void list_groups(Deadline, std::string tenant, GroupPage page,
+                     Done<std::string> done) override {
+        asked.push_back("list " + tenant +
+                        (page.limit
+                             ? " " + std::to_string(*page.limit) + " " + page.after.value_or("-") +
+                                   " " + page.after_queue.value_or("-")
+                             : ""));
         answer(std::move(done), list);
     }
     void lagging(Deadline, std::string tenant, std::chrono::seconds more_than, std::int32_t limit,

@@ -30,6 +30,18 @@ TEST(GroupsRoute, ListsAreTheStoresOwn) {
                             "lagging " + tenant + " 0 7"));
 }
 
+TEST(GroupsRoute, TheListTakesAPage) {
+    Api api;
+    api.ask("GET", "/api/v1/consumer-groups?limit=2&after=g&afterQueue=a%2Fb");
+    api.ask("GET", "/api/v1/consumer-groups?after=g&afterQueue=");
+    api.ask("GET", "/api/v1/consumer-groups?limit=0");
+    const std::string list = "list " + std::string(kDefaultTenant);
+    EXPECT_THAT(api.group_store.asked,
+                ElementsAre(list + " 2 g a/b", list + " 10000 g -", list + " 1 - -"));
+    EXPECT_EQ(api.ask("GET", "/api/v1/consumer-groups?limit=many").status, 400);
+    EXPECT_EQ(api.ask("GET", "/api/v1/consumer-groups?afterQueue=q").status, 400);
+}
+
 TEST(GroupsRoute, DetailIsByQueueAnd404ForAnUnknownGroup) {
     Api api;
     api.group_store.detail = R"({"q":{}})";

@@ -35,8 +35,32 @@ TEST(GroupsCommands, GroupsAreListed) {
                            "__QUEUE_MODE__  q       Dead          1       1    9       30  start\n"
                            "bil\\x0aling     orders  Stable       20       0    0        0  start\n"
                            "new             q       Dead          0       0    0        0  2026\n");
-    EXPECT_EQ(server.seen().at(0).target, "/api/v1/consumer-groups");
+    EXPECT_EQ(server.seen().at(0).target, "/api/v1/consumer-groups?limit=500");
     EXPECT_THAT(at(server, {"groups", "--json"}).out, HasSubstr("[{\"name\""));
+}
+
+std::string full_page() {
+    std::string page = "[";
+    for (int i = 0; i < 500; ++i) {
+        page += R"({"name":"g)" + std::to_string(i) + R"(","queueName":"q"},)";
+    }
+    page.back() = ']';
+    return page;
+}
+
+TEST(GroupsCommands, PagesAreJoinedIntoOneList) {
+    ScriptedServer server(
+        in_order({{200, full_page(), {}, false}, {200, R"([{"name":"last"}])", {}, false}}));
+    EXPECT_THAT(at(server, {"groups", "--json"}).out,
+                ::testing::EndsWith(R"({"name":"g499","queueName":"q"},{"name":"last"}])"
+                                    "\n"));
+    EXPECT_EQ(server.seen().at(1).target,
+              "/api/v1/consumer-groups?limit=500&after=g499&afterQueue=q");
+}
+
+TEST(GroupsCommands, ABrokerThatDoesNotPageIsListedOnce) {
+    ScriptedServer server(in_order({{200, full_page(), {}, false}}));
+    EXPECT_EQ(at(server, {"groups", "--json"}).out, full_page() + "\n");
 }
 
 TEST(GroupsCommands, OneGroupIsShownByPartition) {

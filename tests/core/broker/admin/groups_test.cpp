@@ -189,7 +189,7 @@ TEST_F(GroupsTest, EqualQuestionsThatWaitShareAnAnswer) {
     };
     int answers = 0;
     for (int i = 0; i < 50; ++i) {
-        groups_.list(kTenant, [&](const Result<std::optional<std::string>>& said) {
+        groups_.list(kTenant, {}, [&](const Result<std::optional<std::string>>& said) {
             answers += said && *said == "[]" ? 1 : 0;
         });
     }

@@ -112,12 +112,12 @@ TEST_F(PgGroupStoreTest, ListsAndDetailsAreTheProcedures) {
     push("p", "1");
     pop("g");
     const auto list =
-        wait_for<std::string>([&](auto done) { groups_.list_groups(kNever, kTenant, done); });
+        wait_for<std::string>([&](auto done) { groups_.list_groups(kNever, kTenant, {}, done); });
     ASSERT_TRUE(list) << list.error().message;
     EXPECT_EQ(json::Document::parse(*list)->root().at(0)["name"].string(), "g");
-    EXPECT_EQ(
-        *wait_for<std::string>([&](auto done) { groups_.list_groups(kNever, kOtherTenant, done); }),
-        "[]");
+    EXPECT_EQ(*wait_for<std::string>(
+                  [&](auto done) { groups_.list_groups(kNever, kOtherTenant, {}, done); }),
+              "[]");
     const auto lagging =
         wait_for<std::string>([&](auto done) { groups_.lagging(kNever, kTenant, 0s, 10, done); });
     ASSERT_TRUE(lagging) << lagging.error().message;
