@@ -123,7 +123,7 @@ CREATE OR REPLACE FUNCTION queen._drop_invalid_index(p_name text) RETURNS void
 LANGUAGE plpgsql AS $$
 BEGIN
     IF (SELECT NOT i.indisvalid FROM pg_index i
-        WHERE i.indexrelid = to_regclass('queen.' || p_name)) THEN
+        WHERE i.indexrelid = to_regclass('queen.' || nullif(p_name, ''))) THEN
         EXECUTE format('DROP INDEX queen.%I', p_name);
     END IF;
 END $$;
