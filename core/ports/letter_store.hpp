@@ -112,12 +112,13 @@ public:
     virtual void oldest(Deadline, ReplayQuery, Done<std::vector<ReplayKey>>) = 0;
     /// nullopt: the tenant has none of that id (log_dlq_find_v1).
     virtual void find(Deadline, std::string tenant, Uuid id, Done<std::optional<DeadLetter>>) = 0;
-    /// The newest of a message, whichever group's (log_dlq_newest_v1).
+    /// The newest of a message, whichever group's (log_dlq_newest_v1). Without an offset, the
+    /// message is the one with this id that failed last.
     virtual void newest(Deadline, std::string tenant, Uuid partition_id, std::string transaction_id,
-                        Done<std::optional<DeadLetter>>) = 0;
+                        std::optional<Offset>, Done<std::optional<DeadLetter>>) = 0;
     /// Removes all letters of a message; how many there were (delete_message_v1).
     virtual void remove(Deadline, std::string tenant, Uuid partition_id, std::string transaction_id,
-                        Done<std::int64_t>) = 0;
+                        std::optional<Offset>, Done<std::int64_t>) = 0;
     /// Removes the letters of a queue, of one group or all; how many there were (purge_dlq_v1).
     virtual void purge(Deadline, std::string tenant, std::string queue,
                        std::optional<std::string> group, Done<std::int64_t>) = 0;

@@ -108,7 +108,7 @@ public:
                           Done<std::vector<std::optional<std::string>>>) = 0;
     /// nullopt: the tenant has no such partition (log_message_v1).
     virtual void find(Deadline, std::string tenant, Uuid partition_id, TxnHash hash,
-                      Done<std::optional<FoundMessage>>) = 0;
+                      std::optional<Offset>, Done<std::optional<FoundMessage>>) = 0;
 };
 
 } // namespace queen

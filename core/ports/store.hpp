@@ -159,9 +159,10 @@ struct PopResult {
 enum class AckStatus { completed, failed, retry, dlq };
 
 struct HashAck {
-    TxnHash hash;
+    TxnHash hash; ///< zeros if the ack names only an offset
     AckStatus status;
     std::string reason{}; ///< the consumer's, for the dead letter that may come of it
+    std::optional<Offset> offset{};
 };
 
 /// A message as it is stored, to be kept as a dead letter.
@@ -191,6 +192,7 @@ struct HashAckOutcome {
     bool ok = false;
     std::string error; ///< when not ok
     std::int64_t acked = 0;
+    std::int64_t completed = 0; ///< messages, including those that no item names
     bool lease_released = false;
     bool freed = false;   ///< a retry delay ended before its time
     bool covered = false; ///< this ack released the lease with its whole batch completed
@@ -203,7 +205,7 @@ struct HashAckOutcome {
     std::optional<Offset> head;        ///< offset the cursor was clamped at
     std::string queue;                 ///< of the partition, for the announce; empty when unknown
     std::string partition;
-    std::vector<TxnHash> noop, stale, unresolved;
+    std::vector<std::size_t> noop, stale, unresolved, mismatched; ///< items that changed nothing
     std::vector<std::size_t> dropped_items;     ///< given up without a dead letter
     std::vector<std::size_t> redelivered_items; ///< completed, but behind one that comes back
 };

@@ -35,6 +35,25 @@ struct StateFilter {
     std::string key_prefix;
     std::optional<std::int64_t> ripe_at; ///< the latest window end, in ms since 1970
     std::int64_t max_bytes = 0;          ///< of the result
+    bool may_flush = true;               ///< false for a caller that can only read
+};
+
+/// Asks for one page of the partitions in which a query has state.
+struct StatePartitions {
+    std::string tenant;
+    Uuid query_id;
+    Uuid after; ///< zeros for the first page
+    std::int32_t limit = 0;
+    std::chrono::milliseconds untouched{0}; ///< leaves out partitions that changed more recently
+};
+
+/// Asks for an empty lease on each of these partitions that is idle.
+struct StreamClaim {
+    std::string tenant;
+    Uuid query_id;
+    std::vector<Uuid> partition_ids;
+    std::string group;
+    std::chrono::seconds lease{0}; ///< 0: the queue's
 };
 
 struct StateValue {
@@ -70,6 +89,11 @@ public:
     /// Returns a JSON array of {key, value, updated_at} in key order.
     /// @errors not_found for an unknown query; too_large
     virtual void read_state(SteadyTime deadline, StateFilter filter, Done<std::string> done) = 0;
+    /// These two return the response as JSON.
+    /// @errors not_found for an unknown query
+    virtual void list_partitions(SteadyTime deadline, StatePartitions page,
+                                 Done<std::string> done) = 0;
+    virtual void claim(SteadyTime deadline, StreamClaim claim, Done<std::string> done) = 0;
     /// Commits the state changes together with the segments of `call` and its ack, if it has one.
     virtual void commit(SteadyTime deadline, std::shared_ptr<const StreamCycle> cycle,
                         TransactionCall call, Done<CycleOutcome> done) = 0;

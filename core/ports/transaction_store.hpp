@@ -15,9 +15,10 @@ struct TransactionAck {
     Uuid partition_id;
     std::string group;
     std::string lease_id; ///< empty: the present holder's, who must be among the leases given
-    TxnHash hash;
+    TxnHash hash;         ///< zeros if the ack names only an offset
     AckStatus status = AckStatus::completed;
     std::string reason{}; ///< the consumer's, for the dead letter that may come of it
+    std::optional<Offset> offset{};
 };
 
 /// Messages of one partition that a transaction brings as dead letters.
@@ -73,11 +74,13 @@ struct TransactionOutcome {
     };
     /// Why an ack cannot be honoured.
     enum class Refusal {
-        told,       ///< by `error`, in the contract's words
-        unresolved, ///< nowhere in the ack window
-        stale,      ///< beyond the leased batch
-        committed,  ///< a nack of something that the cursor has passed
-        no_letter,  ///< it wants a dead letter, and none can be filed
+        told,        ///< by `error`, in the contract's words
+        unresolved,  ///< nowhere in the ack window
+        stale,       ///< beyond the leased batch
+        committed,   ///< its message was acknowledged before
+        mismatched,  ///< the message at its offset has another transaction id
+        undelivered, ///< a nack of a message that was not delivered since its last one
+        no_letter,   ///< it wants a dead letter, and none can be filed
     };
     struct Rejection {
         std::size_t ack; ///< place in the call
@@ -99,6 +102,7 @@ struct TransactionOutcome {
         std::vector<std::size_t> filed;         ///< acks whose message became a dead letter
         std::vector<std::size_t> dropped_items; ///< given up without a dead letter
         std::vector<std::size_t> redelivered_items; ///< completed, but behind one that comes back
+        std::int64_t completed = 0;                 ///< messages, including those that no ack names
     };
 
     Kind kind = Kind::committed;

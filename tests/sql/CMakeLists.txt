@@ -122,7 +122,7 @@ queen_test(sql_transaction_property_test WHOLE LABELS sql TIMEOUT 300
   DEPENDS queen_sql_test_support queen::model rapidcheck
   ENVIRONMENT "RC_PARAMS=seed=1 max_success=40 max_size=40")
 broken_sql(transaction RC_PARAMS "seed=1 max_success=10000 max_size=40"
-  BREAKS duplicate grouped guard holder letters nack own_leases refused resolved stale unresolved)
+  BREAKS duplicate grouped guard holder implied letters once own_leases refused undelivered)
 
 # Timers against a model, as they are and with something wrong.
 queen_test(sql_timers_property_test WHOLE LABELS sql TIMEOUT 300

@@ -374,15 +374,15 @@ TEST_F(RetryDelay, AnAckThatPassesTheMessageEndsIt) {
     EXPECT_EQ(pop({}), "0+2*1");
 }
 
-TEST_F(RetryDelay, AnotherFailureWhileItLastsBeginsItAgain) {
+TEST_F(RetryDelay, AResentFailureWhileItLastsChangesNothing) {
     fill(1);
     pop({});
     settle({{"m0", "failed"}});
     clock(2);
     const std::string answer = settle({{"m0", "failed"}}, {}, "");
     EXPECT_EQ(member(answer, "freed") + member(answer, "leaseReleased"), "falsefalse");
-    EXPECT_EQ(state(), "-1  2");
-    EXPECT_EQ(list({"p"}), "p=leased(2500)");
+    EXPECT_EQ(state(), "-1  1");
+    EXPECT_EQ(list({"p"}), "p=leased(500)");
 }
 
 } // namespace

@@ -216,7 +216,10 @@ struct Model {
         const auto last = held() ? batch_end : messages - 1;
         std::map<std::int64_t, Word> named; // the strongest word of each position
         std::int64_t highest = committed;
-        for (const auto& [at, word] : items) {
+        for (auto [at, word] : items) {
+            if (word == Word::failed && batch_end == kNone && at <= retry_offset) {
+                word = Word::retry; // not delivered since it used a retry
+            }
             if (at >= messages) {
                 ++answer.unresolved;
             } else if (at <= committed) {
@@ -254,8 +257,9 @@ struct Model {
             } else if (item->second == Word::dlq || dead_letters) {
                 if (unbrought == static_cast<int>(answer.letters.size())) {
                     for (std::size_t i = 0; i < items.size(); ++i) {
-                        if (items[i].first == at &&
-                            (items[i].second == Word::dlq || items[i].second == Word::failed)) {
+                        if (items[i].first == at && (items[i].second == Word::dlq ||
+                                                     (items[i].second == Word::failed &&
+                                                      (batch_end != kNone || at > retry_offset)))) {
                             answer.rejected.push_back(static_cast<std::int64_t>(i));
                         }
                     }

@@ -125,7 +125,8 @@ TEST_F(AckByHash, AllCompletedReleasesAndIsCovered) {
     const std::string answer = ack({{"b", "completed"}, {"a", "completed"}});
     EXPECT_EQ(answer, R"({"ok": true, "dlq": false, "off": null, "acked": 2, "filed": [], )"
                       R"("freed": false, "queue": "q", "covered": true, "dropped": false, )"
-                      R"("letters": null, "partition": "p", "filedItems": [], )"
+                      R"("letters": null, "outcomes": ["applied", "applied"], "completed": 2, )"
+                      R"("partition": "p", "filedItems": [], )"
                       R"("noopHashes": [], "staleHashes": [], "leaseReleased": true, )"
                       R"("rejectedItems": [], "unresolvedHashes": []})");
     EXPECT_EQ(state(), "1 - 0");

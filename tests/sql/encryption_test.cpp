@@ -248,7 +248,7 @@ protected:
 };
 
 TEST_F(EncryptionBroken, ATransactionThatPassesOverAFormLosesWhatItSaysItStored) {
-    mutate({"log_transaction_v1", R"(IF v_pushes @> '[{"status": "form"}]')", "IF false"});
+    mutate({"_require_stored", R"(IF p_pushes @> '[{"status": "form"}]')", "IF false"});
     encrypt("vault", true);
     EXPECT_EQ(verdict(sql, {.pushes = {{"vault", "p", {"a"}}}, .forms = "{f}"}), "ok");
     EXPECT_EQ(segments(), 0);

@@ -406,7 +406,8 @@ TEST_F(TimersFire, LettersOfTimersAreThoseOfTheirQueueAlone) {
     };
     EXPECT_EQ(remove(kTenant, "00000000-0000-0000-0000-000000000000"), "0");
     EXPECT_EQ(remove(kTenant, queue_id(kTenantB, "q")), "0");
-    EXPECT_EQ(remove(kTenant, queue_id(kTenant, "q")), "2");
+    EXPECT_EQ(remove(kTenant, queue_id(kTenant, "q")), "1") << "each timer is a message";
+    EXPECT_EQ(remove(kTenant, queue_id(kTenant, "q")), "1");
     EXPECT_EQ(sql.integer("select count(*) from queen.log_dlq"), 2);
 }
 

@@ -16,24 +16,16 @@ namespace queen::test {
 namespace {
 
 const Breaks kBreaks{
-    {"duplicate", {R"(IF v_pushes @> '[{"status": "duplicate"}]')", "IF false"}},
-    {"nack",
-     {"AND v_answer -> 'noopHashes' ? encode", "AND v_answer -> 'noopHashes' ? repeat"
-                                               "('x', 40) || encode"}},
-    {"stale", {"WHEN v_answer -> 'staleHashes' ?", "WHEN false AND v_answer -> 'staleHashes' ?"}},
-    {"unresolved",
-     {"WHEN v_answer -> 'unresolvedHashes' ?", "WHEN false AND v_answer -> 'unresolvedHashes' ?"}},
-    {"refused", {"WHEN NOT (v_answer -> 'ok')::boolean", "WHEN false"}},
-    {"holder", {"c.worker_id = ANY (v_leases)", "c.worker_id IS NOT NULL"}},
-    {"resolved",
-     {"WHEN cardinality(v_leases) > 0 THEN c.worker_id END",
-      "WHEN cardinality(v_leases) > 0 THEN NULL END"}},
-    {"own_leases", {"array_remove(array_remove(p_ack_workers, ''), NULL) || p_leases", "p_leases"}},
-    {"guard",
-     {"c.worker_id = ANY (p_leases) AND c.lease_expires_at > queen._clock()",
-      "c.worker_id = ANY (p_leases)"}},
-    {"letters", {"IF v_wanted <> '[]'", "IF false"}},
-    {"grouped", {"GROUP BY 1, 2, 3", "GROUP BY 1, 2, 3, a.n"}},
+    {"duplicate", {R"(IF p_pushes @> '[{"status": "duplicate"}]')", "IF false"}},
+    {"once", {"v_offsets || v_late);", "v_offsets);"}},
+    {"implied", {"AND v_cursor.implied @> v_offsets[i]", ""}},
+    {"undelivered", {"WHEN p_once THEN 'undelivered'", "WHEN false THEN 'undelivered'"}},
+    {"refused", {"    RAISE EXCEPTION 'QTXN: % acks refused'", "RETURN; RAISE EXCEPTION '%'"}},
+    {"holder", {"WHEN c.holder = ANY (v_named)", "WHEN c.holder IS NOT NULL"}},
+    {"own_leases", {"array_remove(array_remove(p_workers, ''), NULL) || p_required", "p_required"}},
+    {"guard", {"IF v_lost <> '{}' THEN", "IF false THEN"}},
+    {"letters", {"IF v_wanted <> '{}'", "IF false"}},
+    {"grouped", {"GROUP BY 1, 2, 3) s", "GROUP BY 1, 2, 3, a.n) s"}},
 };
 
 SqlSession& session() {
@@ -53,6 +45,26 @@ struct Cursor {
     std::int64_t committed = -1, batch_end = -1; ///< batch_end -1: none
     std::string worker;                          ///< "": none
     std::int64_t expires = 0;
+    std::int64_t charged = -1;      ///< the highest offset that has used a retry
+    std::set<std::int64_t> implied; ///< completed only by the ack of a later message
+    std::string implied_lease;
+
+    /// Moves the cursor, and remembers the messages that it passes without an ack of their own.
+    void advance(std::int64_t to, const std::set<std::int64_t>& named) {
+        std::erase_if(implied, [&](std::int64_t at) { return named.contains(at); });
+        for (auto at = committed + 1; at <= to; ++at) {
+            if (!named.contains(at)) {
+                if (std::exchange(implied_lease, worker) != worker) {
+                    implied.clear();
+                }
+                implied.insert(at);
+            }
+        }
+        if (to >= charged || (batch_end >= 0 && to >= batch_end)) {
+            charged = -1;
+        }
+        committed = to;
+    }
 };
 
 /// What the tables hold, as far as transactions are concerned.
@@ -84,9 +96,8 @@ std::string settle(Model& model, const std::vector<Ack>& acks, const std::string
     }
     Cursor& cursor = found->second;
     const bool held = model.held(cursor);
-    if (!worker.empty() && !(held && cursor.worker == worker)) {
-        return "QTXN";
-    }
+    const bool lost = !worker.empty() && !(held && cursor.worker == worker);
+    std::set<std::int64_t> named;
     const auto& messages = model.messages[static_cast<std::size_t>(acks[0].lane)];
     std::int64_t completed = cursor.committed;
     std::map<std::int64_t, int> signals; // 1 dlq, 2 failed, 3 retry
@@ -96,10 +107,16 @@ std::string settle(Model& model, const std::vector<Ack>& acks, const std::string
         if (at == messages.end() || (held && position > cursor.batch_end)) {
             return "QTXN";
         }
+        named.insert(position);
+        const bool nacked_before =
+            ack.word == "retry" || (ack.word == "failed" && position <= cursor.charged);
         if (position <= cursor.committed) {
-            if (ack.word != "completed") {
+            if (ack.word != "completed" || !cursor.implied.contains(position) ||
+                (!worker.empty() && worker != cursor.implied_lease)) {
                 return "QTXN";
             }
+        } else if (lost || (cursor.batch_end < 0 && nacked_before)) {
+            return "QTXN";
         } else if (ack.word == "completed") {
             completed = std::max(completed, position);
         } else {
@@ -110,23 +127,26 @@ std::string settle(Model& model, const std::vector<Ack>& acks, const std::string
     }
     auto to = cursor.committed;
     bool stopped = false;
+    std::int64_t charged = -1;
     for (const auto& [position, rank] : signals) { // the budget never ends here
         to = std::max(to, std::min(completed, position - 1));
         if (rank == 1) {
             return "QDLQ";
         }
+        charged = rank == 2 ? position : -1;
         stopped = true;
         break;
     }
     if (!stopped) {
         to = std::max(to, completed);
     }
+    cursor.advance(to, named);
+    cursor.charged = std::max(cursor.charged, charged);
     if (!signals.empty() || (cursor.batch_end >= 0 && to >= cursor.batch_end)) {
         cursor.worker.clear();
         cursor.batch_end = -1;
         cursor.expires = 0;
     }
-    cursor.committed = to;
     return "";
 }
 
@@ -152,6 +172,7 @@ std::string run(Model& model, const Script& script) {
         }
     }
     std::map<std::tuple<int, std::string, std::string>, std::vector<Ack>> calls;
+    std::set<std::string> used_late;
     for (const auto& ack : script.acks) {
         auto worker = ack.worker;
         const auto cursor = model.cursors.find({ack.lane, ack.group});
@@ -159,15 +180,20 @@ std::string run(Model& model, const Script& script) {
             return "QTXN";
         }
         if (worker.empty() && !leases.empty()) {
-            if (!model.held(cursor->second) || !leases.contains(cursor->second.worker)) {
+            const Cursor& at = cursor->second;
+            worker = model.held(at) && leases.contains(at.worker) ? at.worker : at.implied_lease;
+            if (!leases.contains(worker)) {
                 return "QTXN";
             }
-            worker = cursor->second.worker;
+        }
+        if (worker == cursor->second.implied_lease) {
+            used_late.insert(worker);
         }
         calls[{ack.lane, ack.group, worker}].push_back(ack);
     }
     for (const auto& lease : script.leases) {
-        if (std::none_of(model.cursors.begin(), model.cursors.end(), [&](const auto& entry) {
+        if (!used_late.contains(lease) &&
+            std::none_of(model.cursors.begin(), model.cursors.end(), [&](const auto& entry) {
                 return entry.second.worker == lease && model.held(entry.second);
             })) {
             return "QTXN";
@@ -284,8 +310,11 @@ private:
             "p.name = $2 and c.consumer_group = $3",
             {kQueues[lane], kPartitions[lane], group});
         if (rows.size() == 1) {
-            model_.cursors[{lane, group}] = {rows.integer(0, 0), rows.integer(0, 1), rows.get(0, 2),
-                                             rows.integer(0, 3)};
+            Cursor& cursor = model_.cursors[{lane, group}];
+            cursor.committed = rows.integer(0, 0);
+            cursor.batch_end = rows.integer(0, 1);
+            cursor.worker = rows.get(0, 2);
+            cursor.expires = rows.integer(0, 3);
         }
     }
 

@@ -89,7 +89,7 @@ TEST_F(TransactionRace, MixedWorkOverTheSamePartitionsDoesNotDeadlock) {
             }
             for (int n = 0; n < 6; ++n) {
                 what.pushes.push_back({"q", name(order[static_cast<std::size_t>(n)]), {id}});
-                // Completed twice or lost to another: both are answers.
+                // A repeated ack is rejected, but only after all the locks are taken.
                 what.acks.push_back({.pid = pids[static_cast<std::size_t>(order[11 - n])],
                                      .group = n % 2 == 0 ? "g" : "h",
                                      .worker = "",
@@ -98,7 +98,11 @@ TEST_F(TransactionRace, MixedWorkOverTheSamePartitionsDoesNotDeadlock) {
             send(clients[i], what);
         }
         for (SqlSession& client : clients) {
-            ASSERT_NO_THROW(client.finish());
+            try {
+                client.finish();
+            } catch (const SqlError& error) {
+                ASSERT_EQ(error.state(), "QTXN0") << error.what();
+            }
         }
     }
     EXPECT_EQ(deadlocks(), 0);

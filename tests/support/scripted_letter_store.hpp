@@ -31,11 +31,11 @@ public:
         call_hook(on_find, std::move(tenant), id, std::move(done));
     }
     void newest(Deadline, std::string tenant, Uuid partition_id, std::string txn,
-                Done<std::optional<DeadLetter>> done) override {
+                std::optional<Offset>, Done<std::optional<DeadLetter>> done) override {
         call_hook(on_newest, std::move(tenant), partition_id, std::move(txn), std::move(done));
     }
     void remove(Deadline, std::string tenant, Uuid partition_id, std::string txn,
-                Done<std::int64_t> done) override {
+                std::optional<Offset>, Done<std::int64_t> done) override {
         call_hook(on_remove, std::move(tenant), partition_id, std::move(txn), std::move(done));
     }
     void purge(Deadline, std::string tenant, std::string queue, std::optional<std::string> group,

@@ -26,7 +26,7 @@ public:
     void segments(Deadline, Wanted wanted, Done<Blobs> done) override {
         call_hook(on_segments, std::move(wanted), std::move(done));
     }
-    void find(Deadline, std::string tenant, Uuid partition_id, TxnHash hash,
+    void find(Deadline, std::string tenant, Uuid partition_id, TxnHash hash, std::optional<Offset>,
               Done<std::optional<FoundMessage>> done) override {
         call_hook(on_find, std::move(tenant), partition_id, hash, std::move(done));
     }

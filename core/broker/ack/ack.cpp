@@ -11,8 +11,8 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <numeric>
 #include <optional>
-#include <unordered_set>
 #include <utility>
 
 namespace queen::broker {
@@ -27,12 +27,6 @@ constexpr std::size_t kWholeAtOnce = 256;
 
 /// How often a group's letters are read until those that are missing are given up.
 constexpr int kLetterRounds = 3;
-
-using HashSet = std::unordered_set<TxnHash>;
-
-HashSet as_set(const std::vector<TxnHash>& hashes) {
-    return {hashes.begin(), hashes.end()};
-}
 
 } // namespace
 
@@ -75,7 +69,7 @@ struct Acks::Job : std::enable_shared_from_this<Acks::Job> {
                 groups.push_back({*id, item.lease_id, {}, {}});
             }
             groups[at->second].items.push_back(i);
-            groups[at->second].hashes.push_back(hash_transaction_id(item.transaction_id));
+            groups[at->second].hashes.push_back(item.hash());
         }
         left = groups.size();
         if (groups.empty()) {
@@ -107,6 +101,17 @@ struct Acks::Job : std::enable_shared_from_this<Acks::Job> {
         return {request.tenant, group.partition_id, request.group};
     }
 
+    /// The offsets that the items give.
+    std::vector<Offset> offsets_of(const Group& group) const {
+        std::vector<Offset> offsets;
+        for (const auto i : group.items) {
+            if (const auto offset = request.items[i].offset) {
+                offsets.push_back(*offset);
+            }
+        }
+        return offsets;
+    }
+
     /// What the group spans when it is all that was delivered under its lease, and completed.
     std::optional<AckRegistry::Span> whole_batch(const Group& group) const {
         if (acks.registry_ == nullptr) {
@@ -117,8 +122,9 @@ struct Acks::Job : std::enable_shared_from_this<Acks::Job> {
                 return request.items[i].status == AckStatus::completed;
             });
         if (completed && !group.lease_id.empty()) {
-            if (const auto span =
-                    acks.registry_->take(key_of(group), group.lease_id, group.hashes)) {
+            const auto span = acks.registry_->take(key_of(group), group.lease_id, group.hashes,
+                                                   offsets_of(group));
+            if (span) {
                 return span;
             }
         }
@@ -137,14 +143,14 @@ struct Acks::Job : std::enable_shared_from_this<Acks::Job> {
             [self = shared_from_this(),
              whole = std::move(whole)](const Result<std::vector<PositionAckOutcome>>& outcomes) {
                 for (std::size_t i = 0; i < whole.size(); ++i) {
-                    self->went_whole(whole[i].group,
-                                     outcomes ? Result<PositionAckOutcome>((*outcomes)[i])
-                                              : fail(outcomes.error()));
+                    self->went_whole(whole[i], outcomes ? Result<PositionAckOutcome>((*outcomes)[i])
+                                                        : fail(outcomes.error()));
                 }
             });
     }
 
-    void went_whole(std::size_t g, const Result<PositionAckOutcome>& outcome) {
+    void went_whole(const Whole& batch, const Result<PositionAckOutcome>& outcome) {
+        const std::size_t g = batch.group;
         if (outcome && !outcome->ok) {
             acks.registry_->refused();
             {
@@ -161,6 +167,7 @@ struct Acks::Job : std::enable_shared_from_this<Acks::Job> {
         HashAckOutcome as_by_hash;
         as_by_hash.ok = true;
         as_by_hash.acked = outcome->acked;
+        as_by_hash.completed = batch.span.last.value() - batch.span.first.value() + 1;
         as_by_hash.lease_released = true;
         as_by_hash.covered = true;
         as_by_hash.queue = outcome->queue;
@@ -197,7 +204,7 @@ struct Acks::Job : std::enable_shared_from_this<Acks::Job> {
                          .no_further_letters = !filing.complete};
         for (std::size_t i = 0; i < group.items.size(); ++i) {
             const auto& item = request.items[group.items[i]];
-            by_hash.items.push_back({group.hashes[i], item.status, item.error});
+            by_hash.items.push_back({group.hashes[i], item.status, item.error, item.offset});
         }
         acks.store_.ack_by_hash(acks.clock_.now() + acks.wait_, std::move(by_hash),
                                 [self = shared_from_this(), g, filing = std::move(filing)](
@@ -259,30 +266,28 @@ struct Acks::Job : std::enable_shared_from_this<Acks::Job> {
     }
 
     void take_over(const Group& group, const HashAckOutcome& outcome) {
-        const auto noop = as_set(outcome.noop);
-        const auto stale = as_set(outcome.stale);
-        const auto unresolved = as_set(outcome.unresolved);
-        for (std::size_t at = 0; at < group.items.size(); ++at) {
-            const auto& item = request.items[group.items[at]];
-            const auto& hash = group.hashes[at];
-            auto& result = results[group.items[at]];
-            result.success = true;
-            result.lease_released = outcome.lease_released;
-            result.conflated = outcome.conflated;
-            if (unresolved.contains(hash)) {
-                result.success = false;
-                result.error = words::kUnresolvable;
-            } else if (stale.contains(hash)) {
-                result.success = false;
-                result.error = words::kBeyond;
-            } else if (noop.contains(hash)) {
-                // Completed twice is fine (clients repeat an ack whose answer they lost); a nack of
-                // something the cursor passed cannot be honoured.
-                result.noop = true;
-                result.success = item.status == AckStatus::completed;
-                result.error = result.success ? "" : words::kCommitted;
-            } else if (!item.unknown_word.empty()) {
-                result.error = words::unknown_status(item.unknown_word);
+        for (const auto i : group.items) {
+            const auto& word = request.items[i].unknown_word;
+            results[i].success = true;
+            results[i].error = word.empty() ? "" : words::unknown_status(word);
+            results[i].lease_released = outcome.lease_released;
+            results[i].conflated = outcome.conflated;
+        }
+        const auto reject = [&](const std::vector<std::size_t>& places, const char* why) {
+            for (const auto at : places) {
+                results[group.items.at(at)].success = false;
+                results[group.items.at(at)].error = why;
+            }
+        };
+        reject(outcome.unresolved, words::kUnresolvable);
+        reject(outcome.stale, words::kBeyond);
+        reject(outcome.mismatched, words::kMismatch);
+        reject(outcome.rejected, words::kNoDeadLetters);
+        for (const auto at : outcome.noop) {
+            // Clients resend an ack whose response they lost. A nack behind the cursor is too late.
+            results[group.items.at(at)].noop = true;
+            if (request.items[group.items[at]].status != AckStatus::completed) {
+                reject({at}, words::kCommitted);
             }
         }
         for (const auto at : outcome.filed) {
@@ -294,11 +299,6 @@ struct Acks::Job : std::enable_shared_from_this<Acks::Job> {
         for (const auto at : outcome.redelivered_items) {
             results[group.items.at(at)].redelivery = true;
         }
-        for (const auto at : outcome.rejected) {
-            auto& result = results[group.items.at(at)];
-            result.success = false;
-            result.error = words::kNoDeadLetters;
-        }
         if ((outcome.lease_released || outcome.freed) && !outcome.queue.empty()) {
             acks.announcer_.released(request.tenant, outcome.queue, outcome.partition,
                                      group.partition_id, request.group, outcome.covered);
@@ -308,15 +308,18 @@ struct Acks::Job : std::enable_shared_from_this<Acks::Job> {
     /// A store that did not name the queue: the group counts for none.
     void count(const Group& group, const Result<HashAckOutcome>& outcome) const {
         metrics::QueueFigures figures;
-        std::uint64_t settled = 0;
         for (const auto i : group.items) {
             const auto result = results[i].success ? ack_result(request.items[i].status)
                                                    : metrics::AckResult::refused;
-            settled += results[i].success ? 1 : 0;
             ++figures.acks[static_cast<std::size_t>(result)];
         }
-        acks.activity_->ack.messages.add(settled);
-        acks.activity_->ack.refused.add(group.items.size() - settled);
+        // One ack can complete many messages, and a resent one completes none.
+        figures.acks[static_cast<std::size_t>(metrics::AckResult::completed)] =
+            outcome ? static_cast<std::uint64_t>(outcome->completed) : 0;
+        const auto refused = figures.acks[static_cast<std::size_t>(metrics::AckResult::refused)];
+        acks.activity_->ack.messages.add(
+            std::accumulate(figures.acks.begin(), figures.acks.end(), std::uint64_t{0}) - refused);
+        acks.activity_->ack.refused.add(refused);
         for (std::size_t i = 0; i < metrics::kAckResults; ++i) {
             acks.activity_->ack.by_result[i].add(figures.acks[i]);
         }

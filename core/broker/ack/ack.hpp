@@ -17,8 +17,14 @@ struct AckItem {
     std::string partition_id; ///< as sent; not a uuid: item error
     std::string lease_id;     ///< empty: lease-less
     AckStatus status = AckStatus::completed;
-    std::string unknown_word; ///< a status word nobody knows; counts as failed (rule AK-1)
-    std::string error;        ///< the consumer's reason
+    std::string unknown_word;       ///< a status word nobody knows; counts as failed (rule AK-1)
+    std::string error;              ///< the consumer's reason
+    std::optional<Offset> offset{}; ///< names the message; transaction_id may then be empty
+
+    /// Of transaction_id; zeros if only the offset names the message.
+    TxnHash hash() const {
+        return offset && transaction_id.empty() ? TxnHash{} : hash_transaction_id(transaction_id);
+    }
 };
 
 struct AckRequest {

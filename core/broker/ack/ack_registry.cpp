@@ -33,6 +33,17 @@ bool sort_distinct(std::vector<TxnHash>& hashes) {
     return std::adjacent_find(hashes.begin(), hashes.end()) == hashes.end();
 }
 
+/// Whether acks with these sorted, distinct hashes and offsets name exactly the delivered messages.
+bool names_all(AckRegistry::Span span, const std::vector<TxnHash>& delivered,
+               const std::vector<TxnHash>& hashes, const std::vector<Offset>& offsets) {
+    if (offsets.empty()) {
+        return hashes == delivered;
+    }
+    const bool only_offsets = hashes.size() == 1 && hashes.front() == TxnHash{};
+    return offsets.size() == delivered.size() && offsets.front() == span.first &&
+           offsets.back() == span.last && (only_offsets || hashes == delivered);
+}
+
 std::size_t bytes_of(const std::string& key, std::size_t worker, std::size_t hashes) {
     return kNodeBytes + key.size() + worker + hashes * sizeof(TxnHash);
 }
@@ -75,15 +86,19 @@ void AckRegistry::remember(const Key& key, std::string_view worker, Span span,
 }
 
 std::optional<AckRegistry::Span> AckRegistry::take(const Key& key, std::string_view worker,
-                                                   std::vector<TxnHash> hashes) {
+                                                   std::vector<TxnHash> hashes,
+                                                   std::vector<Offset> offsets) {
     sort_distinct(hashes);
+    std::ranges::sort(offsets);
+    offsets.erase(std::unique(offsets.begin(), offsets.end()), offsets.end());
     hashes.erase(std::unique(hashes.begin(), hashes.end()), hashes.end());
     const auto now = clock_.now();
     const auto text = text_of(key);
     const std::lock_guard lock(mutex_);
     const auto found = entries_.find(text);
     if (found == entries_.end() || found->second.worker != worker ||
-        found->second.expiry->first <= now || found->second.hashes != hashes) {
+        found->second.expiry->first <= now ||
+        !names_all(found->second.span, found->second.hashes, hashes, offsets)) {
         ++stats_.misses;
         return std::nullopt;
     }

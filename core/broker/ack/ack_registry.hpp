@@ -66,7 +66,10 @@ public:
     void remember(const Key& key, std::string_view worker, Span span, std::vector<TxnHash> hashes,
                   std::optional<std::chrono::milliseconds> lease);
     /// Removes and returns the batch when it is this worker's and has exactly these messages.
-    std::optional<Span> take(const Key& key, std::string_view worker, std::vector<TxnHash> hashes);
+    /// @param hashes all zeros if the acks name only offsets
+    /// @param offsets those that the acks give, if any
+    std::optional<Span> take(const Key& key, std::string_view worker, std::vector<TxnHash> hashes,
+                             std::vector<Offset> offsets = {});
     /// The store is told of it in another way. @param worker empty: whosever it is
     void forget(const Key& key, std::string_view worker);
     /// A span that was taken was not what the store knows.

@@ -16,6 +16,9 @@ inline constexpr const char* kBeyond = "position beyond leased batch";
 inline constexpr const char* kUnresolvable =
     "unresolvable: transaction not in the ack window (hash purged or never pushed); if leased, the "
     "message redelivers";
+inline constexpr const char* kMismatch = "the message at this offset has another transactionId";
+inline constexpr const char* kUndelivered =
+    "already committed: the message was not delivered again after its last nack";
 inline constexpr const char* kNoDeadLetters = "dlq rejected";
 
 /// Said beside an ack that was honoured.

@@ -152,9 +152,9 @@ void DeadLetters::show(const LetterQuery& query, std::int32_t asked_offset,
 }
 
 void DeadLetters::remove(std::string tenant, Uuid partition_id, std::string transaction_id,
-                         Done<std::int64_t> done) {
+                         std::optional<Offset> offset, Done<std::int64_t> done) {
     store_.remove(clock_.now() + options_.wait, std::move(tenant), partition_id,
-                  std::move(transaction_id), std::move(done));
+                  std::move(transaction_id), offset, std::move(done));
 }
 
 void DeadLetters::purge(std::string tenant, std::string queue, std::optional<std::string> group,
@@ -234,12 +234,12 @@ void DeadLetters::replay_from(const std::shared_ptr<Batch>& batch, std::size_t i
 }
 
 void DeadLetters::retry(std::string tenant, Uuid partition_id, std::string transaction_id,
-                        std::function<void(Replay)> done) {
+                        std::optional<Offset> offset, std::function<void(Replay)> done) {
     auto move = std::make_shared<Move>();
     move->tenant = std::move(tenant);
     move->done = std::move(done);
     store_.newest(
-        clock_.now() + options_.wait, move->tenant, partition_id, std::move(transaction_id),
+        clock_.now() + options_.wait, move->tenant, partition_id, std::move(transaction_id), offset,
         [this, move](Result<std::optional<DeadLetter>> letter) { begin(move, std::move(letter)); });
 }
 

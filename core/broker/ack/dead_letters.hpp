@@ -76,7 +76,7 @@ public:
     void list(LetterQuery query, Done<std::optional<std::string>> done);
     /// How many were removed.
     void remove(std::string tenant, Uuid partition_id, std::string transaction_id,
-                Done<std::int64_t> done);
+                std::optional<Offset> offset, Done<std::int64_t> done);
     void purge(std::string tenant, std::string queue, std::optional<std::string> group,
                Done<std::int64_t> done);
     void replay(std::string tenant, Uuid letter_id, ReplayTarget target,
@@ -86,7 +86,7 @@ public:
     void replay_many(const ReplayQuery& query, std::function<void(const BulkReplay&)> done);
     /// The newest letter of a message.
     void retry(std::string tenant, Uuid partition_id, std::string transaction_id,
-               std::function<void(Replay)> done);
+               std::optional<Offset> offset, std::function<void(Replay)> done);
 
 private:
     struct Move;

@@ -334,12 +334,13 @@ void MessageBrowser::Search::answer(const std::optional<DeadLetter>& letter) {
 }
 
 void MessageBrowser::find(const std::string& tenant, Uuid partition_id,
-                          const std::string& transaction_id,
+                          const std::string& transaction_id, std::optional<Offset> offset,
                           Done<std::optional<std::string>> done) {
     reads_.ask(
-        "message " + tenant + " " + to_string(partition_id) + " " + transaction_id,
-        [this, tenant, partition_id, transaction_id](SteadyTime deadline,
-                                                     Done<std::optional<std::string>> got) {
+        "message " + tenant + " " + to_string(partition_id) + " " +
+            (offset ? std::to_string(offset->value()) : "") + " " + transaction_id,
+        [this, tenant, partition_id, transaction_id, offset](SteadyTime deadline,
+                                                             Done<std::optional<std::string>> got) {
             auto search = std::make_shared<Search>();
             search->tenant = tenant;
             search->transaction_id = transaction_id;
@@ -347,8 +348,8 @@ void MessageBrowser::find(const std::string& tenant, Uuid partition_id,
             search->cipher = cipher_;
             search->deadline = deadline;
             search->done = std::move(got);
-            store_.find(deadline, tenant, partition_id, hash_transaction_id(transaction_id),
-                        [this, search](Result<std::optional<FoundMessage>> found) {
+            store_.find(deadline, tenant, partition_id, hash_transaction_id(transaction_id), offset,
+                        [this, search, offset](Result<std::optional<FoundMessage>> found) {
                             if (!found) {
                                 search->done(fail(std::move(found).error()));
                                 return;
@@ -357,6 +358,8 @@ void MessageBrowser::find(const std::string& tenant, Uuid partition_id,
                             letters_.newest(
                                 search->deadline, search->tenant, search->partition_id,
                                 search->transaction_id,
+                                search->found && search->found->segment ? search->found->offset
+                                                                        : offset,
                                 [search](const Result<std::optional<DeadLetter>>& letter) {
                                     if (!letter) {
                                         search->done(fail(letter.error()));

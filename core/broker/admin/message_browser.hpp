@@ -47,7 +47,7 @@ public:
     void list(BrowseQuery query, Done<std::optional<std::string>> done);
     /// The body of the answer; nothing: the tenant has no such message, stored or dead.
     void find(const std::string& tenant, Uuid partition_id, const std::string& transaction_id,
-              Done<std::optional<std::string>> done);
+              std::optional<Offset> offset, Done<std::optional<std::string>> done);
 
 private:
     struct Page;

@@ -41,6 +41,12 @@ std::string shown(std::string_view id) {
     return "'" + std::string(id.substr(0, end)) + "...'";
 }
 
+std::string name_of(const AckItem& item) {
+    return item.offset && item.transaction_id.empty()
+               ? "ack of offset " + std::to_string(item.offset->value())
+               : "ack of transactionId " + shown(item.transaction_id);
+}
+
 /// "first, second and 3 more"
 std::string listed(const std::vector<std::string>& texts) {
     std::string out;
@@ -84,8 +90,7 @@ struct Transactions::Job : std::enable_shared_from_this<Transactions::Job> {
         for (const auto& ack : request.acks) {
             const auto id = parse_uuid(ack.item.partition_id);
             if (!id) {
-                strange.push_back("ack of transactionId " + shown(ack.item.transaction_id) + ": " +
-                                  words::kNotAPartition);
+                strange.push_back(name_of(ack.item) + ": " + words::kNotAPartition);
             }
             partitions.push_back(id.value_or(Uuid{}));
         }
@@ -116,9 +121,8 @@ struct Transactions::Job : std::enable_shared_from_this<Transactions::Job> {
         }
         for (std::size_t i = 0; i < request.acks.size(); ++i) {
             const auto& [item, group] = request.acks[i];
-            call.acks.push_back({partitions[i], group, item.lease_id,
-                                 hash_transaction_id(item.transaction_id), item.status,
-                                 item.error});
+            call.acks.push_back({partitions[i], group, item.lease_id, item.hash(), item.status,
+                                 item.error, item.offset});
         }
         call.required_leases = request.required_leases;
         call.timers = request.timers;
@@ -328,13 +332,18 @@ struct Transactions::Job : std::enable_shared_from_this<Transactions::Job> {
             case Refusal::committed:
                 why = words::kCommitted;
                 break;
+            case Refusal::mismatched:
+                why = words::kMismatch;
+                break;
+            case Refusal::undelivered:
+                why = words::kUndelivered;
+                break;
             case Refusal::no_letter:
                 why = words::kNoDeadLetters;
                 break;
             }
             const auto& item = request.acks[rejection.ack].item;
-            texts.push_back("ack of transactionId " + shown(item.transaction_id) +
-                            " in partition " + item.partition_id + ": " + why);
+            texts.push_back(name_of(item) + " in partition " + item.partition_id + ": " + why);
         }
         return "QTXN: " + listed(texts);
     }
@@ -355,13 +364,17 @@ struct Transactions::Job : std::enable_shared_from_this<Transactions::Job> {
         for (const auto& settled : outcome.settled) {
             auto& [figures, requests] = by_queue[settled.queue];
             requests.dead_letters += settled.filed.size();
+            const auto add = [&, &counted = figures.acks](AckStatus status, std::uint64_t count) {
+                const auto word = static_cast<std::size_t>(ack_result(status));
+                counted[word] += count;
+                owner.activity_->ack.by_result[word].add(count);
+                owner.activity_->ack.messages.add(count);
+            };
+            add(AckStatus::completed, static_cast<std::uint64_t>(settled.completed));
             for (const auto i : settled.acks) {
                 const auto status = request.acks[i].item.status;
-                const auto word = static_cast<std::size_t>(ack_result(status));
-                ++figures.acks[word];
-                owner.activity_->ack.by_result[word].add();
+                add(status, status == AckStatus::completed ? 0 : 1);
             }
-            owner.activity_->ack.messages.add(settled.acks.size());
             owner.activity_->ack.dead_letters.add(settled.filed.size());
             owner.activity_->ack.dropped.add(settled.dropped_items.size());
         }

@@ -28,6 +28,12 @@ public:
     void read_state(StateFilter filter, Done<std::string> done) {
         store_.read_state(clock_.now() + wait_, std::move(filter), std::move(done));
     }
+    void list_partitions(StatePartitions page, Done<std::string> done) {
+        store_.list_partitions(clock_.now() + wait_, std::move(page), std::move(done));
+    }
+    void claim(StreamClaim claim, Done<std::string> done) {
+        store_.claim(clock_.now() + wait_, std::move(claim), std::move(done));
+    }
     /// Commits a cycle as a transaction, with the same deduplication, encryption and wake-ups.
     /// @param transaction the output messages and at most one ack, in the cycle's partition
     void commit(StreamCycle cycle, TransactionRequest transaction,

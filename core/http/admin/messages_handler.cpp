@@ -71,10 +71,24 @@ Result<broker::BrowseQuery> read_list(const Call& call) {
 struct Address {
     Uuid partition_id;
     std::string transaction_id;
+    std::optional<Offset> offset; ///< chooses among messages with the same id
     std::array<std::pair<std::string_view, std::string>, 2> members() const {
         return {{{"partitionId", to_string(partition_id)}, {"transactionId", transaction_id}}};
     }
 };
+
+// The dead letter of a timer has the offset -1.
+Result<std::optional<Offset>> read_offset_parameter(const Query& query) {
+    const auto text = query.text("offset");
+    if (!text || !*text) {
+        return text.map([](const auto&) { return std::optional<Offset>(); });
+    }
+    const auto offset = parse_int(**text);
+    if (!offset || *offset < -1) {
+        return fail(not_allowed("offset", "the offset of a message", **text));
+    }
+    return Offset{*offset};
+}
 
 // Answers the call when it cannot be read.
 std::optional<Address> address_of(const std::shared_ptr<Call>& call) {
@@ -88,7 +102,12 @@ std::optional<Address> address_of(const std::shared_ptr<Call>& call) {
         call->reply(error_reply(ok.error()));
         return std::nullopt;
     }
-    return Address{*id, std::string(transaction)};
+    const auto offset = read_offset_parameter(call->query());
+    if (!offset) {
+        call->reply(error_reply(offset.error()));
+        return std::nullopt;
+    }
+    return Address{*id, std::string(transaction), *offset};
 }
 
 Reply render_deleted(const Address& address, std::int64_t gone) {
@@ -137,7 +156,7 @@ void message_detail(const std::shared_ptr<Call>& call) {
     }
     call->services().messages.find(
         std::string(call->tenant()), address->partition_id, address->transaction_id,
-        [call](Result<std::optional<std::string>> body) {
+        address->offset, [call](Result<std::optional<std::string>> body) {
             call->guard([&] {
                 if (!body) {
                     call->reply(error_reply(body.error(), "message failed"));
@@ -157,7 +176,7 @@ void delete_message(const std::shared_ptr<Call>& call) {
     }
     call->services().letters.remove(
         std::string(call->tenant()), address->partition_id, address->transaction_id,
-        [call, address = *address](const Result<std::int64_t>& gone) {
+        address->offset, [call, address = *address](const Result<std::int64_t>& gone) {
             call->guard([&] {
                 call->reply(gone ? render_deleted(address, *gone)
                                  : error_reply(gone.error(), "delete failed"));
@@ -172,7 +191,7 @@ void retry_message(const std::shared_ptr<Call>& call) {
     }
     call->services().letters.retry(
         std::string(call->tenant()), address->partition_id, address->transaction_id,
-        [call, address = *address](const broker::Replay& replay) {
+        address->offset, [call, address = *address](const broker::Replay& replay) {
             call->guard([&] { call->reply(render_replay(replay, address.members())); });
         });
 }

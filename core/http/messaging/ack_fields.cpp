@@ -39,6 +39,18 @@ std::string read_lease_id(std::string_view text) {
     return lease ? to_string(*lease) : std::string(kNobodysLease);
 }
 
+Result<void> read_ack_offset(std::string_view json, broker::AckItem& item) {
+    if (json.empty() || json == "null") {
+        return {};
+    }
+    const auto offset = parse_int(json);
+    if (!offset || *offset < 0) {
+        return fail(Errc::invalid_argument, "offset must be a whole number from 0");
+    }
+    item.offset = Offset{*offset};
+    return {};
+}
+
 Error bad_ack_status() {
     return {Errc::invalid_argument, "status must be one of " + std::string(kAllowedWords), {}};
 }

@@ -18,6 +18,10 @@ std::string read_lease_id(std::string_view text);
 /// @errors invalid_argument: empty
 /// @source AK-1
 Result<void> read_ack_status(std::string_view word, broker::AckItem& item);
+/// @param json the value as sent; empty or `null` if there is none
+/// @errors invalid_argument: not a whole number from 0
+Result<void> read_ack_offset(std::string_view json, broker::AckItem& item);
+
 /// For a status that is not a string.
 Error bad_ack_status();
 

@@ -93,6 +93,12 @@ Result<broker::AckItem> read_item(Value value) {
     if (auto ok = read_status(value["status"], item); !ok) {
         return fail(ok.error());
     }
+    std::string offset;
+    json::Writer writer(offset);
+    write_value(writer, value["offset"]);
+    if (auto ok = read_ack_offset(offset, item); !ok) {
+        return fail(ok.error());
+    }
     item.error = read_reason(value["error"]);
     return item;
 }

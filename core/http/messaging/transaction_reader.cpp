@@ -28,7 +28,7 @@ struct PushFields {
 struct Operation {
     Field type, items;
     PushFields push; ///< transaction_id is an ack's as well
-    Field partition_id, status, group, lease_id, error;
+    Field partition_id, status, group, lease_id, error, offset;
     std::optional<std::vector<PushFields>> pushes; ///< the array `items`
 
     Field* find(std::string_view name) noexcept;
@@ -52,7 +52,7 @@ Field* find(PushFields& fields, std::string_view name) noexcept {
 }
 
 Field* Operation::find(std::string_view name) noexcept {
-    const std::array<std::pair<std::string_view, Field*>, 7> known{{
+    const std::array<std::pair<std::string_view, Field*>, 8> known{{
         {"type", &type},
         {"items", &items},
         {"partitionId", &partition_id},
@@ -60,6 +60,7 @@ Field* Operation::find(std::string_view name) noexcept {
         {"consumerGroup", &group},
         {"leaseId", &lease_id},
         {"error", &error},
+        {"offset", &offset},
     }};
     for (const auto& [key, field] : known) {
         if (key == name) {
@@ -448,7 +449,7 @@ private:
                 return stop_at({}, std::string(name) + " is not a string");
             }
         }
-        if (fields.push.transaction_id.text.empty()) {
+        if (fields.push.transaction_id.text.empty() && !fields.offset.given) {
             return stop_at({}, "transactionId is missing");
         }
         if (fields.partition_id.text.empty()) {
@@ -461,6 +462,9 @@ private:
         broker::AckItem item;
         item.transaction_id = std::move(fields.push.transaction_id.text);
         item.partition_id = std::move(fields.partition_id.text);
+        if (auto ok = read_ack_offset(fields.offset.bytes, item); !ok) {
+            return stop_at({}, ok.error().message);
+        }
         if (!fields.lease_id.text.empty()) {
             item.lease_id = read_lease_id(fields.lease_id.text);
         }

@@ -121,6 +121,10 @@ public:
     const Query& query() const noexcept { return query_; }
     /// Of the whole request: the default tenant until admit().
     std::string_view tenant() const noexcept { return admitted_.tenant; }
+    /// Whether the caller's token reaches this level. Without authentication, everyone's does.
+    bool may(auth::Level level) const noexcept {
+        return admitted_.identity.roles.none() || admitted_.identity.roles.may(level);
+    }
     /// The subject of the token that the request came with; "" without one (PUSH-6).
     const std::string& subject() const noexcept { return admitted_.identity.subject; }
     /// Whose request it is, before anything else is done with it.

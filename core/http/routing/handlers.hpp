@@ -16,6 +16,8 @@ void transaction(const std::shared_ptr<Call>& call);
 void extend_lease(const std::shared_ptr<Call>& call);
 void register_stream_query(const std::shared_ptr<Call>& call);
 void get_stream_state(const std::shared_ptr<Call>& call);
+void list_stream_partitions(const std::shared_ptr<Call>& call);
+void claim_stream_partitions(const std::shared_ptr<Call>& call);
 void commit_stream_cycle(const std::shared_ptr<Call>& call);
 void configure(const std::shared_ptr<Call>& call);
 void list_queues(const std::shared_ptr<Call>& call);

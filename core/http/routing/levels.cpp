@@ -46,6 +46,7 @@ constexpr Line kLines[] = {
     {"POST", "/api/v1/partitions/changed", Level::read_only},
     {"POST", "/api/v1/consumer-groups/positions", Level::read_only},
     {"POST", "/streams/v1/state/get", Level::read_only},
+    {"POST", "/streams/v1/state/partitions", Level::read_only},
 
     {"POST", "/api/v1/push", Level::write_only},
     {"POST", "/api/v1/timers", Level::write_only},

@@ -99,6 +99,8 @@ constexpr Route kRoutes[] = {
 
     {"POST", "/streams/v1/queries", register_stream_query},
     {"POST", "/streams/v1/state/get", get_stream_state},
+    {"POST", "/streams/v1/state/partitions", list_stream_partitions},
+    {"POST", "/streams/v1/claim", claim_stream_partitions},
     {"POST", "/streams/v1/cycle", commit_stream_cycle},
 
     {"POST", "/api/v1/fetch", fetch},

@@ -18,6 +18,9 @@ namespace {
 /// A key and two UUIDs must fit into PostgreSQL's index entry of 2,704 bytes.
 constexpr std::size_t kMaxKeyBytes = 2600;
 constexpr std::size_t kMaxElements = kMaxPushItems;
+/// Partitions in one claim or one page.
+constexpr std::int32_t kMaxPartitions = 1000;
+constexpr std::int32_t kMaxLeaseSeconds = 604800;
 
 /// Unlike names, keys may contain control characters: the clients use them as separators.
 Result<std::string> read_key(const std::string& name, const BodyField& field) {
@@ -42,6 +45,21 @@ std::string read_name(BodyObject& object, std::string_view field) {
     auto name = object.required(field);
     object.check(check_name(field, name));
     return name;
+}
+
+std::int32_t read_count(BodyObject& object, const std::string& name, std::int32_t fallback,
+                        std::int32_t max) {
+    const double count = object.number(name).value_or(fallback);
+    if (count < 0 || count > max || count != std::floor(count)) {
+        object.reject(name + " must be a whole number from 0 to " + std::to_string(max));
+        return fallback;
+    }
+    return static_cast<std::int32_t>(count);
+}
+
+std::string read_consumer_group(BodyObject& object) {
+    return object.string("consumer_group").empty() ? std::string(kQueueModeGroup)
+                                                   : read_name(object, "consumer_group");
 }
 
 Result<void> add_state_op(std::string_view json, StreamCycle& cycle) {
@@ -81,10 +99,14 @@ Result<void> add_push(std::string_view json, broker::TransactionRequest& transac
 }
 
 Result<void> add_ack(std::string_view json, CycleBody& body) {
-    BodyObject fields(json, {"transactionId", "leaseId", "status", "count", "error"});
+    BodyObject fields(json, {"transactionId", "offset", "leaseId", "status", "count", "error"});
     broker::AckItem item;
     item.partition_id = to_string(body.cycle.partition_id);
-    item.transaction_id = fields.required("transactionId");
+    fields.check(read_ack_offset(fields["offset"].bytes, item));
+    // The ack of a claim's empty batch names no message.
+    const bool optional = item.offset || fields["count"].bytes == "0";
+    item.transaction_id =
+        optional ? fields.string("transactionId") : fields.required("transactionId");
     item.lease_id = read_lease_id(fields.required("leaseId"));
     if (fields["status"].given) {
         fields.check(read_ack_status(fields.string("status"), item));
@@ -97,13 +119,7 @@ Result<void> add_ack(std::string_view json, CycleBody& body) {
         const auto reason = json::Document::parse(fields["error"].bytes);
         item.error = reason ? read_reason(reason->root()) : std::string();
     }
-    const double count = fields.number("count").value_or(0);
-    if (count < 0 || count > std::numeric_limits<std::int32_t>::max() ||
-        count != std::floor(count)) {
-        fields.reject("count must be a whole number from 0 to 2147483647");
-    } else {
-        body.cycle.ack_count = static_cast<std::int32_t>(count);
-    }
+    body.cycle.ack_count = read_count(fields, "count", 0, std::numeric_limits<std::int32_t>::max());
     body.transaction.acks.push_back({std::move(item), body.cycle.group});
     return fields.finish();
 }
@@ -140,6 +156,37 @@ Result<StateFilter> read_state_filter(std::string_view tenant, std::string_view 
     return root.finish(std::move(filter));
 }
 
+Result<StatePartitions> read_state_partitions(std::string_view tenant, std::string_view body) {
+    BodyObject root(body, {"query_id", "after", "limit", "untouched_for_ms"});
+    StatePartitions page{std::string(tenant), root.uuid("query_id")};
+    if (root["after"].given) {
+        page.after = root.uuid("after");
+    }
+    constexpr auto kAny = std::numeric_limits<std::int32_t>::max();
+    page.limit = std::clamp(read_count(root, "limit", kMaxPartitions, kAny), 1, kMaxPartitions);
+    page.untouched = std::chrono::milliseconds(read_count(root, "untouched_for_ms", 0, kAny));
+    return root.finish(std::move(page));
+}
+
+Result<StreamClaim> read_stream_claim(std::string_view tenant, std::string_view body) {
+    BodyObject root(body, {"query_id", "partition_ids", "consumer_group", "lease_seconds"});
+    StreamClaim claim{std::string(tenant), root.uuid("query_id")};
+    if (!root["partition_ids"].given) {
+        root.reject("partition_ids is required");
+    }
+    root.each("partition_ids", kMaxPartitions, [&](const BodyField& element) -> Result<void> {
+        const auto id = parse_uuid(element.text);
+        if (!id) {
+            return fail(Errc::invalid_argument, "a partition id must be a UUID");
+        }
+        claim.partition_ids.push_back(*id);
+        return {};
+    });
+    claim.group = read_consumer_group(root);
+    claim.lease = std::chrono::seconds(read_count(root, "lease_seconds", 0, kMaxLeaseSeconds));
+    return root.finish(std::move(claim));
+}
+
 Result<CycleBody> read_cycle(std::string_view tenant, std::shared_ptr<const std::string> body) {
     BodyObject root(*body, {"query_id", "partition_id", "consumer_group", "state_ops", "push_items",
                             "ack", "release_lease"});
@@ -155,8 +202,7 @@ Result<CycleBody> read_cycle(std::string_view tenant, std::shared_ptr<const std:
     });
     root.each("push_items", kMaxElements,
               [&](const BodyField& item) { return add_push(item.bytes, read.transaction); });
-    read.cycle.group = root.string("consumer_group").empty() ? std::string(kQueueModeGroup)
-                                                             : read_name(root, "consumer_group");
+    read.cycle.group = read_consumer_group(root);
     if (root["ack"].given) {
         if (const auto ok = add_ack(root["ack"].bytes, read); !ok) {
             root.reject("ack: " + ok.error().message, ok.error().code);

@@ -85,6 +85,14 @@ Reply cycle_reply(const CycleEcho& echo, const broker::CycleResult& result) {
     return reply;
 }
 
+Done<std::string> reply_with_json(const std::shared_ptr<Call>& call, const char* failure) {
+    return [call, failure](Result<std::string> body) {
+        call->guard([&] {
+            call->reply(body ? json_reply(std::move(*body)) : error_reply(body.error(), failure));
+        });
+    };
+}
+
 } // namespace
 
 void register_stream_query(const std::shared_ptr<Call>& call) {
@@ -109,6 +117,7 @@ void get_stream_state(const std::shared_ptr<Call>& call) {
         return;
     }
     filter->max_bytes = call->services().settings.limits.answer_bytes;
+    filter->may_flush = call->may(auth::Level::read_write);
     call->services().streams->read_state(
         std::move(*filter), [call](const Result<std::string>& rows) {
             call->guard([&] {
@@ -116,6 +125,25 @@ void get_stream_state(const std::shared_ptr<Call>& call) {
                                  : error_reply(rows.error(), "state read failed"));
             });
         });
+}
+
+void list_stream_partitions(const std::shared_ptr<Call>& call) {
+    auto page = read_state_partitions(call->tenant(), call->request().body);
+    if (!page) {
+        call->reply(error_reply(page.error()));
+        return;
+    }
+    call->services().streams->list_partitions(std::move(*page),
+                                              reply_with_json(call, "state read failed"));
+}
+
+void claim_stream_partitions(const std::shared_ptr<Call>& call) {
+    auto claim = read_stream_claim(call->tenant(), call->request().body);
+    if (!claim) {
+        call->reply(error_reply(claim.error()));
+        return;
+    }
+    call->services().streams->claim(std::move(*claim), reply_with_json(call, "claim failed"));
 }
 
 void commit_stream_cycle(const std::shared_ptr<Call>& call) {

@@ -4,6 +4,7 @@
 #include "base/text.hpp"
 
 #include <algorithm>
+#include <array>
 
 namespace queen::store {
 namespace {
@@ -59,21 +60,6 @@ public:
             fault(name, "a time");
         }
         return at.value_or(WallTime{});
-    }
-    std::vector<TxnHash> hashes(const Value& object, std::string_view name) {
-        const Value list = object[name];
-        std::vector<TxnHash> out;
-        for (std::size_t i = 0; i < list.size(); ++i) {
-            const auto bytes = from_hex(list.at(i).string());
-            TxnHash hash;
-            if (!bytes || bytes->size() != hash.bytes.size()) {
-                fault(name, "hashes of 32 hex characters");
-                return {};
-            }
-            std::copy(bytes->begin(), bytes->end(), hash.bytes.begin());
-            out.push_back(hash);
-        }
-        return out;
     }
 
     std::vector<std::int64_t> integers(const Value& object, std::string_view name) {
@@ -192,17 +178,28 @@ Result<HashAckOutcome> read_hash_ack(std::string_view json) {
     for (const auto offset : read.integers(root, "letters")) {
         out.wanted.emplace_back(offset);
     }
-    const auto items = [&](std::string_view name) {
-        const auto places = read.integers(root, name);
-        return std::vector<std::size_t>(places.begin(), places.end());
-    };
-    out.filed = items("filedItems");
-    out.rejected = items("rejectedItems");
-    out.dropped_items = items("droppedItems");
-    out.redelivered_items = items("redeliveredItems");
-    out.noop = read.hashes(root, "noopHashes");
-    out.stale = read.hashes(root, "staleHashes");
-    out.unresolved = read.hashes(root, "unresolvedHashes");
+    out.completed = read.integer_or(root, "completed", 0);
+    const std::array<std::pair<std::string_view, std::vector<std::size_t>*>, 8> lists{{
+        {"noop", &out.noop},
+        {"stale", &out.stale},
+        {"unresolved", &out.unresolved},
+        {"mismatch", &out.mismatched},
+        {"filed", &out.filed},
+        {"rejected", &out.rejected},
+        {"dropped", &out.dropped_items},
+        {"redelivered", &out.redelivered_items},
+    }};
+    const Value outcomes = root["outcomes"];
+    for (std::size_t i = 0; i < outcomes.size(); ++i) {
+        const std::string_view word = outcomes.at(i).string();
+        const auto list =
+            std::ranges::find(lists, word, [](const auto& pair) { return pair.first; });
+        if (list != lists.end()) {
+            list->second->push_back(i);
+        } else if (word != "applied") {
+            read.fault("outcomes", "a list of known outcomes");
+        }
+    }
     return unless_faulty(read, std::move(out));
 }
 

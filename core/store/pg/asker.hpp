@@ -139,4 +139,12 @@ inline Result<std::optional<std::string>> decode_if_any(const Rows& rows) {
     return decode_text(rows).map([](std::string text) { return std::optional(std::move(text)); });
 }
 
+inline void add_offset(Parameters& parameters, std::optional<Offset> offset) {
+    if (offset) {
+        parameters.int8(offset->value());
+    } else {
+        parameters.null(oid::kInt8);
+    }
+}
+
 } // namespace queen::store

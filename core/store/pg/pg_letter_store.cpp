@@ -184,23 +184,25 @@ void PgLetterStore::find(Deadline deadline, std::string tenant, Uuid id,
 }
 
 void PgLetterStore::newest(Deadline deadline, std::string tenant, Uuid partition_id,
-                           std::string transaction_id, Done<std::optional<DeadLetter>> done) {
+                           std::string transaction_id, std::optional<Offset> offset,
+                           Done<std::optional<DeadLetter>> done) {
     asker_.ask<std::optional<DeadLetter>>(
         Lane::admin, deadline,
         of_tenant(sql::kDlqNewest, std::move(tenant),
-                  [partition_id, txn = std::move(transaction_id)](Parameters& parameters) {
-                      parameters.uuid(partition_id).text(txn);
+                  [partition_id, txn = std::move(transaction_id), offset](Parameters& parameters) {
+                      add_offset(parameters.uuid(partition_id).text(txn), offset);
                   }),
         decode_letter, std::move(done), Repeat::once);
 }
 
 void PgLetterStore::remove(Deadline deadline, std::string tenant, Uuid partition_id,
-                           std::string transaction_id, Done<std::int64_t> done) {
+                           std::string transaction_id, std::optional<Offset> offset,
+                           Done<std::int64_t> done) {
     asker_.ask<std::int64_t>(
         Lane::admin, deadline,
         of_tenant(sql::kDlqDelete, std::move(tenant),
-                  [partition_id, txn = std::move(transaction_id)](Parameters& parameters) {
-                      parameters.uuid(partition_id).text(txn);
+                  [partition_id, txn = std::move(transaction_id), offset](Parameters& parameters) {
+                      add_offset(parameters.uuid(partition_id).text(txn), offset);
                   }),
         decode_count, std::move(done));
 }

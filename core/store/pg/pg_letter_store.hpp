@@ -13,9 +13,9 @@ public:
     void oldest(Deadline, ReplayQuery, Done<std::vector<ReplayKey>>) override;
     void find(Deadline, std::string tenant, Uuid id, Done<std::optional<DeadLetter>>) override;
     void newest(Deadline, std::string tenant, Uuid partition_id, std::string transaction_id,
-                Done<std::optional<DeadLetter>>) override;
+                std::optional<Offset> offset, Done<std::optional<DeadLetter>>) override;
     void remove(Deadline, std::string tenant, Uuid partition_id, std::string transaction_id,
-                Done<std::int64_t>) override;
+                std::optional<Offset> offset, Done<std::int64_t>) override;
     void purge(Deadline, std::string tenant, std::string queue, std::optional<std::string> group,
                Done<std::int64_t>) override;
     void move(Deadline, LetterMove, Done<LetterMoved>) override;

@@ -217,16 +217,16 @@ void PgMessageStore::segments(Deadline deadline, std::vector<std::pair<Uuid, Off
 }
 
 void PgMessageStore::find(Deadline deadline, std::string tenant, Uuid partition_id, TxnHash hash,
-                          Done<std::optional<FoundMessage>> done) {
+                          std::optional<Offset> offset, Done<std::optional<FoundMessage>> done) {
     asker_.ask<std::optional<FoundMessage>>(
         Lane::admin, deadline,
-        [tenant = std::move(tenant), partition_id, hash](Session& session) -> Result<Rows> {
+        [tenant = std::move(tenant), partition_id, hash, offset](Session& session) -> Result<Rows> {
             const auto id = tenant_id(tenant);
             if (!id) {
                 return fail(id.error());
             }
             Parameters parameters;
-            parameters.uuid(*id).uuid(partition_id).bytea(hash.view());
+            add_offset(parameters.uuid(*id).uuid(partition_id).bytea(hash.view()), offset);
             return session.run(sql::kMessage, parameters);
         },
         decode_found, std::move(done), Repeat::once);

@@ -15,7 +15,7 @@ public:
     void segments(Deadline, std::vector<std::pair<Uuid, Offset>>,
                   Done<std::vector<std::optional<std::string>>>) override;
     void find(Deadline, std::string tenant, Uuid partition_id, TxnHash hash,
-              Done<std::optional<FoundMessage>>) override;
+              std::optional<Offset> offset, Done<std::optional<FoundMessage>>) override;
 
 private:
     const Asker asker_;

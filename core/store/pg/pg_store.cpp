@@ -141,11 +141,13 @@ Result<Rows> run_hash_acks(Session& session, const HashAcks& acks) {
         return fail(tenant.error());
     }
     std::vector<std::string_view> hashes, statuses, reasons;
+    std::vector<std::int64_t> offsets;
     bool reasoned = false;
     for (const HashAck& ack : acks.items) {
         hashes.push_back(ack.hash.view());
         statuses.push_back(status_text(ack.status));
         reasons.push_back(ack.reason);
+        offsets.push_back(ack.offset.value_or(Offset{-1}).value());
         reasoned = reasoned || !ack.reason.empty();
     }
     if (!reasoned) {
@@ -155,7 +157,7 @@ Result<Rows> run_hash_acks(Session& session, const HashAcks& acks) {
     parameters.uuid(acks.partition_id).text(acks.group).text(acks.worker);
     parameters.bytea_array(hashes).text_array(statuses).uuid(*tenant).text_array(reasons);
     if (acks.letters.empty() && !acks.no_further_letters) {
-        return session.run(sql::kAckByHash, parameters);
+        return session.run(sql::kAckByHash, parameters.int8_array(offsets));
     }
     LetterArrays letters;
     for (const Letter& letter : acks.letters) {
@@ -163,7 +165,7 @@ Result<Rows> run_hash_acks(Session& session, const HashAcks& acks) {
     }
     letters.add_to(parameters);
     parameters.boolean(acks.no_further_letters);
-    return session.run(sql::kAckLetters, parameters);
+    return session.run(sql::kAckLetters, parameters.int8_array(offsets));
 }
 
 Result<Rows> run_pending(Session& session, const PendingQuery& query) {

@@ -17,13 +17,19 @@ const Statement kRegister{
     StatementClass::maintenance};
 
 const Statement kState{"stream_state",
-                       "select * from queen.stream_state_v1($1::uuid, $2, $3, $4, $5, $6, $7)"};
+                       "select * from queen.stream_state_v1($1::uuid, $2, $3, $4, $5, $6, $7, $8)"};
+
+const Statement kPartitions{"stream_partitions",
+                            "select * from queen.stream_partitions_v1($1::uuid, $2, $3, $4, $5)"};
+
+const Statement kClaim{"stream_claim",
+                       "select * from queen.stream_claim_v1($1::uuid, $2, $3, $4, $5)"};
 
 const Statement kCycle{
     "stream_cycle",
     "select c.error, c.queue, c.acked, r.t -> 'pushes', r.t -> 'acks', c.skipped is true "
     "from queen.stream_cycle_v1($1::uuid, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, "
-    "    cardinality($15) > 0) c "
+    "    cardinality($15) > 0, $36) c "
     "left join lateral (select queen.log_transaction_v1("
     "    $1::uuid, $15, $16, $17, $18, $19, $20, $21, $22, $23, $24, "
     "    c.pids, c.groups, c.workers, c.hashes, c.statuses, c.reasons, '{}', "
@@ -82,6 +88,7 @@ Result<Rows> run_cycle(Session& session, const StreamCycle& cycle, const Transac
     parameters.boolean(call.no_further_letters);
     segments->add_forms(parameters);
     segments->add_suspects(parameters);
+    add_offset(parameters, call.acks.empty() ? std::nullopt : call.acks.front().offset);
     return session.run(kCycle, parameters);
 }
 
@@ -129,15 +136,16 @@ Result<StreamRegistration> decode_registration(const Rows& rows) {
     return checked(row, registration);
 }
 
+Result<std::string> decode_json(const Rows& rows) {
+    return rows.count() == 0 ? fail(Errc::not_found, "query not found") : decode_text(rows);
+}
+
 Result<std::string> decode_state(const Rows& rows) {
-    if (rows.count() == 0) {
-        return fail(Errc::not_found, "query not found");
-    }
-    if (Row(rows, 0).null(0)) {
+    if (rows.count() > 0 && Row(rows, 0).null(0)) {
         return fail(Errc::too_large,
                     "the state exceeds limits.answer; select less with keys or key_prefix");
     }
-    return decode_text(rows);
+    return decode_json(rows);
 }
 
 } // namespace
@@ -168,9 +176,33 @@ void PgStreamStore::read_state(SteadyTime deadline, StateFilter filter, Done<std
             } else {
                 parameters.null(oid::kInt8);
             }
-            return session.run(kState, parameters.int8(filter.max_bytes));
+            return session.run(kState, parameters.int8(filter.max_bytes).boolean(filter.may_flush));
         },
         decode_state, std::move(done), Repeat::once);
+}
+
+void PgStreamStore::list_partitions(SteadyTime deadline, StatePartitions page,
+                                    Done<std::string> done) {
+    asker_.ask<std::string>(
+        Lane::admin, deadline,
+        [page = std::move(page)](Session& session) {
+            Parameters parameters;
+            parameters.text(page.tenant).uuid(page.query_id).uuid(page.after).int4(page.limit);
+            return session.run(kPartitions, parameters.int8(page.untouched.count()));
+        },
+        decode_json, std::move(done), Repeat::once);
+}
+
+void PgStreamStore::claim(SteadyTime deadline, StreamClaim claim, Done<std::string> done) {
+    asker_.ask<std::string>(
+        Lane::pop, deadline,
+        [claim = std::move(claim)](Session& session) {
+            Parameters parameters;
+            parameters.text(claim.tenant).uuid(claim.query_id).uuid_array(claim.partition_ids);
+            parameters.text(claim.group).int4(static_cast<std::int32_t>(claim.lease.count()));
+            return session.run(kClaim, parameters);
+        },
+        decode_json, std::move(done));
 }
 
 void PgStreamStore::commit(SteadyTime deadline, std::shared_ptr<const StreamCycle> cycle,

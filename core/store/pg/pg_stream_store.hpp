@@ -12,6 +12,9 @@ public:
     void register_query(SteadyTime deadline, StreamQuery query,
                         Done<StreamRegistration> done) override;
     void read_state(SteadyTime deadline, StateFilter filter, Done<std::string> done) override;
+    void list_partitions(SteadyTime deadline, StatePartitions page,
+                         Done<std::string> done) override;
+    void claim(SteadyTime deadline, StreamClaim claim, Done<std::string> done) override;
     void commit(SteadyTime deadline, std::shared_ptr<const StreamCycle> cycle, TransactionCall call,
                 Done<CycleOutcome> done) override;
 

@@ -85,6 +85,7 @@ Result<Rows> run_transaction(Session& session, const TransactionCall& call) {
     }
     std::vector<Uuid> partitions;
     std::vector<std::string_view> groups, workers, hashes, statuses, reasons;
+    std::vector<std::int64_t> offsets;
     for (const TransactionAck& ack : call.acks) {
         partitions.push_back(ack.partition_id);
         groups.push_back(ack.group);
@@ -92,6 +93,7 @@ Result<Rows> run_transaction(Session& session, const TransactionCall& call) {
         hashes.push_back(ack.hash.view());
         statuses.push_back(status_text(ack.status));
         reasons.push_back(ack.reason);
+        offsets.push_back(ack.offset.value_or(Offset{-1}).value());
     }
     const TimerArrays timers(call.timers);
     const std::vector<std::string_view> leases(call.required_leases.begin(),
@@ -109,7 +111,7 @@ Result<Rows> run_transaction(Session& session, const TransactionCall& call) {
         arrays->add_suspects(parameters);
         add_kv(parameters, call.kv);
         add_positions(parameters, call.positions);
-        return session.run(sql::kTransaction, parameters);
+        return session.run(sql::kTransaction, parameters.int8_array(offsets));
     }
     std::vector<Uuid> of;
     LetterArrays letters;
@@ -128,7 +130,7 @@ Result<Rows> run_transaction(Session& session, const TransactionCall& call) {
     arrays->add_suspects(parameters);
     add_kv(parameters, call.kv);
     add_positions(parameters, call.positions);
-    return session.run(sql::kTransactionLetters, parameters);
+    return session.run(sql::kTransactionLetters, parameters.int8_array(offsets));
 }
 
 Result<TransactionOutcome> decode(const Rows& rows, std::size_t segments, std::size_t timers) {
@@ -199,6 +201,10 @@ TransactionOutcome::Rejection rejection_of(Value element, bool& fits) {
         rejection.refusal = Refusal::stale;
     } else if (word == "noop") {
         rejection.refusal = Refusal::committed;
+    } else if (word == "mismatch") {
+        rejection.refusal = Refusal::mismatched;
+    } else if (word == "undelivered") {
+        rejection.refusal = Refusal::undelivered;
     } else if (word == "dlq") {
         rejection.refusal = Refusal::no_letter;
     } else {
@@ -320,6 +326,7 @@ Result<std::vector<Settled>> read_settled(std::string_view json) {
         settled.lease_released = released.value_or(false);
         settled.covered = covered.value_or(false);
         settled.freed = freed.value_or(false);
+        settled.completed = element["completed"].integer().value_or(0);
         settled.acks = places(element["items"], fits);
         settled.filed = places(element["filed"], fits);
         settled.dropped_items = places(element["droppedItems"], fits);

@@ -62,13 +62,12 @@ const Statement kReleaseUndelivered{"release_undelivered",
 
 // A partition id comes from the client, so the procedures of acks are told the tenant. Without
 // letters: those that are wanted are asked for.
-const Statement kAckByHash{
-    "ack_by_hash",
-    "select queen.log_ack_by_hash_v1($1, $2, $3, $4, $5, $6, $7, '{}')" QUEEN_REPLICATED};
+const Statement kAckByHash{"ack_by_hash", "select queen.log_ack_by_hash_v1($1, $2, $3, $4, $5, $6, "
+                                          "$7, '{}', p_offsets => $8)" QUEEN_REPLICATED};
 
 const Statement kAckLetters{"ack_letters",
                             "select queen.log_ack_by_hash_v1($1, $2, $3, $4, $5, $6, $7, $8, $9, "
-                            "$10, $11, $12, $13, $14, $15, $16)" QUEEN_REPLICATED};
+                            "$10, $11, $12, $13, $14, $15, $16, $17)" QUEEN_REPLICATED};
 
 const Statement kAckMulti{"ack_multi",
                           "select * from queen.log_ack_batches_v1($1, $2, $3, $4, $5, $6)"};
@@ -200,7 +199,7 @@ const Statement kTransaction{
     "$20, p_timer_queues => $21, p_timer_keys => $22, p_timer_txns => $23, p_timer_partitions => "
     "$24, p_timer_delays => $25, p_timer_ids => $26, p_timer_payloads => $27, p_timer_zstd => $28, "
     "p_timer_encrypted => $29, p_timer_producer => $30, p_suspects => $31, "
-    "p_positions => $33) t" QUEEN_REPLICATED};
+    "p_positions => $33, p_ack_offsets => $34) t" QUEEN_REPLICATED};
 
 const Statement kTransactionLetters{
     "transaction_letters",
@@ -208,9 +207,9 @@ const Statement kTransactionLetters{
     "from queen.log_transaction_v1($1, "
     "$2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16, $17, $18, $19, $20, $21, "
     "$22, $23, $24, $25, $26, $27, $28, $29, $30, $31, $32, $33, $34, $35, $36, $37, $38, $39, "
-    "$40, $41, $43) t" QUEEN_REPLICATED};
+    "$40, $41, $43, $44) t" QUEEN_REPLICATED};
 const Statement kDlqDelete{"dlq_delete",
-                           "select queen.delete_message_v1($1, $2, $3)" QUEEN_REPLICATED};
+                           "select queen.delete_message_v1($1, $2, $3, $4)" QUEEN_REPLICATED};
 
 const Statement kDlqFind{"dlq_find", "select * from queen.log_dlq_find_v1($1, $2)"};
 
@@ -221,12 +220,12 @@ const Statement kDlqList{
 const Statement kDlqMove{
     "dlq_move", "select queen.log_dlq_move_v1($1, $2, $3, $4, $5, $6, $7)" QUEEN_REPLICATED};
 
-const Statement kDlqNewest{"dlq_newest", "select * from queen.log_dlq_newest_v1($1, $2, $3)"};
+const Statement kDlqNewest{"dlq_newest", "select * from queen.log_dlq_newest_v1($1, $2, $3, $4)"};
 
 const Statement kDlqPurge{"dlq_purge", "select queen.purge_dlq_v1($1, $2, $3)" QUEEN_REPLICATED,
                           StatementClass::maintenance};
 
-const Statement kMessage{"message", "select * from queen.log_message_v1($1, $2, $3)"};
+const Statement kMessage{"message", "select * from queen.log_message_v1($1, $2, $3, $4)"};
 
 const Statement kMessageSegments{"message_segments", "select * from queen.log_segments_v1($1, $2)"};
 

@@ -10,18 +10,26 @@
 -- Several letters are locked by ascending id.
 -- Errors: 22023 for an empty destination; those of a push from a move: the letter stays.
 
--- The ids of the dead letters of one message, newest first.
-CREATE OR REPLACE FUNCTION queen._message_letters(p_tenant uuid, p_pid uuid, p_txn text)
+-- The dead letters of one message, newest first. Among the messages with this transaction id it is the
+-- one at p_offset or, with null, the one that failed last. Timers have the offset -1.
+CREATE OR REPLACE FUNCTION queen._message_letters(
+    p_tenant uuid, p_pid uuid, p_txn text, p_offset bigint)
 RETURNS uuid[]
 LANGUAGE sql STABLE SET enable_seqscan = off AS $$
     SELECT ARRAY(
-        SELECT l.id
-        FROM (SELECT * FROM queen.log_dlq d
-              WHERE hashtextextended(d.transaction_id, uuid_hash(d.partition_id))
-                    = hashtextextended(p_txn, uuid_hash(p_pid)) OFFSET 0) l
-        WHERE l.partition_id = p_pid AND l.transaction_id = p_txn
-          AND p_tenant = (SELECT q.tenant_id FROM queen.queues q WHERE q.id = l.queue_id)
-        ORDER BY l.failed_at DESC, l.id DESC)
+        SELECT m.id
+        FROM (SELECT l.id, l.failed_at, l."offset", l.timer_key,
+                     first_value(l."offset") OVER newest AS newest_offset,
+                     first_value(l.timer_key) OVER newest AS newest_key
+              FROM (SELECT * FROM queen.log_dlq d
+                    WHERE hashtextextended(d.transaction_id, uuid_hash(d.partition_id))
+                          = hashtextextended(p_txn, uuid_hash(p_pid)) OFFSET 0) l
+              WHERE l.partition_id = p_pid AND l.transaction_id = p_txn
+                AND l."offset" = coalesce(p_offset, l."offset")
+                AND p_tenant = (SELECT q.tenant_id FROM queen.queues q WHERE q.id = l.queue_id)
+              WINDOW newest AS (ORDER BY l.failed_at DESC, l.id DESC)) m
+        WHERE m."offset" = m.newest_offset AND m.timer_key IS NOT DISTINCT FROM m.newest_key
+        ORDER BY m.failed_at DESC, m.id DESC)
 $$;
 
 -- Letters by id, in the order of the ids, with the names they go by. From the first letter that
@@ -152,21 +160,24 @@ LANGUAGE sql STABLE AS $$
 $$;
 
 -- The newest letter of a message, whichever group gave it up.
-CREATE OR REPLACE FUNCTION queen.log_dlq_newest_v1(p_tenant uuid, p_pid uuid, p_txn text)
+CREATE OR REPLACE FUNCTION queen.log_dlq_newest_v1(
+    p_tenant uuid, p_pid uuid, p_txn text, p_offset bigint DEFAULT NULL)
 RETURNS TABLE (id uuid, partition_id uuid, queue text, partition text, consumer_group text,
                "offset" bigint, message_id uuid, transaction_id text, trace_id uuid,
                producer_sub text, payload bytea, encrypted boolean, available boolean, error text,
                retry_count integer, created_at timestamptz, failed_at timestamptz, timer_key text)
 LANGUAGE sql STABLE AS $$
-    SELECT x.* FROM queen._message_letters(p_tenant, p_pid, p_txn) ids, queen._letters(ids[:1], 0) x
+    SELECT x.* FROM queen._message_letters(p_tenant, p_pid, p_txn, p_offset) ids,
+                    queen._letters(ids[:1], 0) x
 $$;
 
 -- Removes the letters of one message, those of all groups. @return how many
-CREATE OR REPLACE FUNCTION queen.delete_message_v1(p_tenant uuid, p_pid uuid, p_txn text)
+CREATE OR REPLACE FUNCTION queen.delete_message_v1(
+    p_tenant uuid, p_pid uuid, p_txn text, p_offset bigint DEFAULT NULL)
 RETURNS bigint
 LANGUAGE plpgsql SET enable_seqscan = off AS $$
 DECLARE
-    v_ids  uuid[] := queen._message_letters(p_tenant, p_pid, p_txn);
+    v_ids  uuid[] := queen._message_letters(p_tenant, p_pid, p_txn, p_offset);
     v_gone bigint;
 BEGIN
     PERFORM 1 FROM queen.log_dlq l WHERE l.id = ANY (v_ids) ORDER BY l.id FOR UPDATE;

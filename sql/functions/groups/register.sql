@@ -31,6 +31,29 @@ BEGIN
     END IF;
 END $$;
 
+-- A subscription to new messages is a time, and must hold when the clock is set back. Its time is
+-- therefore later than every stored message, and no later message gets an earlier timestamp. These two
+-- functions give the bounds. Ordinarily the clock is later than both.
+CREATE OR REPLACE FUNCTION queen._after_stored(p_qids uuid[], p_now timestamptz) RETURNS timestamptz
+LANGUAGE sql STABLE AS $$
+    SELECT coalesce(max(p.newest_at) + interval '1 microsecond', p_now)
+    FROM unnest(p_qids) AS q (id),
+         LATERAL (SELECT max(p.newest_at) AS newest_at FROM queen.log_partitions p
+                  WHERE p.queue_id = q.id AND p.newest_at > p_now) p
+$$;
+
+CREATE OR REPLACE FUNCTION queen._latest_subscription(p_qid uuid, p_now timestamptz)
+RETURNS timestamptz
+LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    RETURN (SELECT max(m.subscription_timestamp)
+            FROM queen.queues q, queen.consumer_groups_metadata m
+            WHERE q.id = p_qid AND m.subscription_mode = 'new' AND m.subscription_timestamp > p_now
+              AND (m.queue_id = q.id
+                   OR m.queue_id IS NULL AND m.tenant_id = q.tenant_id
+                      AND m.namespace IN ('', q.namespace) AND m.task IN ('', q.task)));
+END $$;
+
 -- Whether a group that is not registered conflates: as the pop wants it. Queue mode never does.
 CREATE OR REPLACE FUNCTION queen._conflates(p_group text, p_asked boolean) RETURNS boolean
 LANGUAGE sql IMMUTABLE PARALLEL SAFE AS $$
@@ -168,6 +191,11 @@ BEGIN
         PERFORM queen._provision_queues(ARRAY[p_tenant], ARRAY[p_queue], false);
     END LOOP;
     IF queue.id IS NOT NULL THEN
+        IF v_sub.mode = 'new' AND NOT EXISTS (SELECT FROM queen.consumer_groups_metadata m
+                                              WHERE m.queue_id = queue.id
+                                                AND m.consumer_group = p_group) THEN
+            v_sub.at := queen._after_stored(ARRAY[queue.id], v_sub.at);
+        END IF;
         conflates := queen._register_group(p_tenant, queue.id, p_group, v_sub.mode, v_sub.at,
                                            p_conflate);
     END IF;
@@ -192,6 +220,12 @@ BEGIN
           AND m.partition_name = '' AND m.namespace = p_namespace AND m.task = p_task;
         EXIT WHEN FOUND OR v_try = 2 OR NOT pg_try_advisory_xact_lock(hashtextextended(
             p_tenant || '/' || p_namespace || '/' || p_task || '/' || p_group, 45));
+        IF v_asked.mode = 'new' THEN
+            v_asked.at := queen._after_stored(ARRAY(
+                SELECT q.id FROM queen.queues q
+                WHERE q.tenant_id = p_tenant AND p_namespace IN ('', q.namespace)
+                  AND p_task IN ('', q.task)), v_asked.at);
+        END IF;
         INSERT INTO queen.consumer_groups_metadata
             (tenant_id, consumer_group, namespace, task, subscription_mode,
              subscription_timestamp, conflation)

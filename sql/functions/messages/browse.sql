@@ -317,7 +317,9 @@ $$;
 -- A message by the hash of its transaction id: one row when the partition is the tenant's, with the
 -- newest offset that has the hash, null when the sidecar knows none, and the segment, null once
 -- retention took it. The search reads the sidecar downwards, 16 bytes a message.
-CREATE OR REPLACE FUNCTION queen.log_message_v1(p_tenant uuid, p_pid uuid, p_hash bytea)
+-- With p_offset it finds only the message at that offset.
+CREATE OR REPLACE FUNCTION queen.log_message_v1(
+    p_tenant uuid, p_pid uuid, p_hash bytea, p_offset bigint DEFAULT NULL)
 RETURNS TABLE (place jsonb, options jsonb, "offset" bigint, base_offset bigint,
                created_at timestamptz, blob bytea)
 LANGUAGE sql STABLE AS $$
@@ -327,14 +329,17 @@ LANGUAGE sql STABLE AS $$
     JOIN LATERAL (SELECT q.tenant_id, queen._options_of(q) AS options FROM queen.queues q
                   WHERE q.id = p.queue_id OFFSET 0) q ON q.tenant_id = p_tenant
     LEFT JOIN LATERAL (
-        SELECT x.base_offset + f.idx AS at
+        SELECT h.pos AS at FROM queen._hashes_between(p.id, p_offset, p_offset) h WHERE h.hash = p_hash
+        UNION ALL
+       (SELECT x.base_offset + f.idx AS at
         FROM queen.log_txns x
         CROSS JOIN LATERAL (
             -- Found at a multiple of 16 as a rule; else those bytes may be halves of two hashes.
             SELECT min(u.idx) AS idx FROM queen.log_unnest_hashes(x.hashes) u
             WHERE u.h = p_hash) f
-        WHERE x.partition_id = p.id AND position(p_hash IN x.hashes) > 0 AND f.idx IS NOT NULL
-        ORDER BY x.base_offset DESC LIMIT 1) t ON true
+        WHERE p_offset IS NULL AND x.partition_id = p.id AND position(p_hash IN x.hashes) > 0
+          AND f.idx IS NOT NULL
+        ORDER BY x.base_offset DESC LIMIT 1)) t ON true
     LEFT JOIN LATERAL queen.log_segment_at_v1(p.id, t.at) s ON true
     WHERE p.id = p_pid
 $$;

@@ -132,7 +132,7 @@ BEGIN
 END $$;
 
 -- Appends one segment to each of the named partitions, which must be distinct. The arrays are
--- parallel, and the optional ones may be null.
+-- parallel, and the optional ones may be null. The ids of a segment differ, unless p_verified is set.
 --
 --   p_hashes     16 bytes for each message of the segment
 --   p_encrypted  whether the payloads are encrypted; null skips the check against the queue
@@ -168,12 +168,15 @@ DECLARE
     v_page integer := greatest(queen._dedup_page() / greatest(cardinality(p_queues), 1), 1);
     v_rows tid[];
     v_now  timestamptz;
+    v_late boolean;  -- the clock was set back behind a subscription
 BEGIN
     IF p_lock_timeout IS NOT NULL THEN
         p_lock_timeout := set_config('lock_timeout', p_lock_timeout, true);
     END IF;
     v_rows := queen._lock_partitions(p_tenants, p_queues, p_partitions, p_range_pids, p_wait);
     v_now := queen._clock();
+    v_late := EXISTS (SELECT FROM queen.consumer_groups_metadata m
+                      WHERE m.subscription_mode = 'new' AND m.subscription_timestamp > v_now);
     RETURN QUERY
     WITH locked AS (
         SELECT w.n::integer, w.tid, p.*, q.*,
@@ -185,7 +188,8 @@ BEGIN
                         AND p_range_at[w.n] = p.newest_at, false) AS at_tip
         FROM unnest(v_rows) WITH ORDINALITY AS w (tid, n),
              LATERAL (SELECT p.id, p.queue_id, p.last_offset AS last, p.txns_start, p.newest_at,
-                             greatest(v_now, p.newest_at) AS at
+                             greatest(v_now, p.newest_at, CASE WHEN v_late
+                                      THEN queen._latest_subscription(p.queue_id, v_now) END) AS at
                       FROM queen.log_partitions p WHERE p.ctid = w.tid OFFSET 0) p,
              LATERAL (SELECT q.dedup_window_seconds AS dedup_window,
                              q.encryption_enabled AS encrypted
@@ -194,6 +198,8 @@ BEGIN
     checked AS MATERIALIZED (
         SELECT s.n, s.tid, s.id, s.last, s.at, s.newest_at, s.encrypted, s.dedup_window, s.at_tip, d.*,
                s.last + octet_length(p_hashes[s.n]) / 16 AS new_last,
+               CASE WHEN p_verified[s.n] >= 0 THEN NULL WHEN s.dedup_window > 0 THEN s.since
+                    ELSE 'infinity' END AS distinct_since,
                CASE WHEN s.wrong_form THEN 'form' WHEN d.deferred THEN 'deferred'
                     WHEN d.frames IS NOT NULL THEN 'duplicate' ELSE 'queued' END AS status
         FROM locked s
@@ -223,8 +229,9 @@ BEGIN
                                  ELSE p.last_write_at END
         FROM checked c WHERE c.status = 'queued' AND p.ctid = c.tid),
     segments AS (
-        INSERT INTO queen.log_segments (partition_id, base_offset, end_offset, created_at, blob)
-        SELECT c.id, c.last + 1, c.new_last, c.at, p_blobs[c.n]
+        INSERT INTO queen.log_segments
+            (partition_id, base_offset, end_offset, created_at, blob, distinct_since)
+        SELECT c.id, c.last + 1, c.new_last, c.at, p_blobs[c.n], c.distinct_since
         FROM checked c WHERE c.status = 'queued'),
     hashes AS (
         INSERT INTO queen.log_txns (partition_id, base_offset, end_offset, created_at, hashes)

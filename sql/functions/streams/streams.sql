@@ -42,9 +42,12 @@ LANGUAGE sql AS $$ SELECT pg_advisory_xact_lock(hashtextextended(p_query || '/' 
 -- A query's state in one partition, as a JSON array in key order. The filters combine, and an empty
 -- or null filter matches every row. Returns no row for an unknown query, and null instead of an
 -- array of more than p_max_bytes.
+--
+-- A read of ripe windows with p_may_flush starts to watch them for changes. No read ends a conflict
+-- that another reader's flush still has to meet: only that flush does, by being skipped.
 CREATE OR REPLACE FUNCTION queen.stream_state_v1(
     p_tenant uuid, p_query uuid, p_pid uuid, p_keys text[], p_prefix text, p_ripe_at bigint,
-    p_max_bytes bigint)
+    p_max_bytes bigint, p_may_flush boolean DEFAULT true)
 RETURNS SETOF text
 LANGUAGE plpgsql
 -- A custom plan turns the keys or the prefix into an index condition.
@@ -80,39 +83,36 @@ BEGIN
         v_rows := array_append(v_rows, v_row);
         v_keys := array_append(v_keys, v_key);
     END LOOP;
-    IF p_ripe_at IS NOT NULL AND v_keys <> '{}' THEN
-        UPDATE queen.stream_state s SET flush_stale = false
-        WHERE s.partition_id = p_pid AND s.query_id = p_query AND s.key = ANY (v_keys);
+    IF p_may_flush AND p_ripe_at IS NOT NULL AND v_keys <> '{}' THEN
+        UPDATE queen.stream_state s SET flush_stale = false, flush_skipped = NULL
+        WHERE s.partition_id = p_pid AND s.query_id = p_query AND s.key = ANY (v_keys)
+          AND (s.flush_stale IS NULL OR s.flush_skipped);
     END IF;
     RETURN NEXT '[' || array_to_string(v_rows, ',') || ']';
 END $$;
 
--- The hashes of the unacknowledged messages of a live lease, in offset order; null without one.
-CREATE OR REPLACE FUNCTION queen._leased_hashes(p_pid uuid, p_group text, p_worker text)
-RETURNS bytea[]
+-- The unacknowledged messages of a live lease: the first offset and the hashes in offset order. Both
+-- are null without such a lease.
+CREATE OR REPLACE FUNCTION queen._leased_hashes(
+    p_pid uuid, p_group text, p_worker text, OUT first bigint, OUT hashes bytea[])
 LANGUAGE plpgsql AS $$
 DECLARE
-    v_first bigint;
-    v_last  bigint;
+    v_last bigint;
 BEGIN
     SELECT CASE WHEN c.lease_conflated THEN c.batch_end
                 ELSE greatest(c.committed + 1, p.log_start) END, c.batch_end
-    INTO v_first, v_last
+    INTO first, v_last
     FROM queen.log_consumers c, queen.log_partitions p
     WHERE p.id = p_pid AND c.partition_id = p_pid AND c.consumer_group = p_group
       AND c.worker_id = p_worker AND c.lease_expires_at > queen._clock();
-    RETURN (SELECT array_agg(u.h ORDER BY t.first, u.idx)
-            FROM (SELECT f.first,
-                         substring(r.hashes FROM ((f.first - r.base_offset) * 16 + 1)::integer
-                                            FOR ((v_last - f.first + 1) * 16)::integer) AS hashes
-                  FROM queen._hash_rows(p_pid, v_first, v_last) r,
-                       greatest(r.base_offset, v_first) AS f (first)
-                  OFFSET 0) t,
-                 queen.log_unnest_hashes(t.hashes) u);
+    IF FOUND THEN
+        hashes := ARRAY(SELECT h.hash FROM queen._hashes_between(p_pid, first, v_last) h ORDER BY h.pos);
+    END IF;
 END $$;
 
 -- Translates a cycle's ack, which names the last of p_count messages, into acks by hash.
--- `acked` is the number of messages covered, or null if p_hash is not in the batch.
+-- `acked` is the number of messages covered, or null if p_hash is not in the batch. The empty batch
+-- of a claim takes an ack that names no message.
 CREATE OR REPLACE FUNCTION queen._stream_acks(
     p_batch bytea[], p_hash bytea, p_count integer, p_status text, p_release boolean,
     OUT acked integer, OUT hashes bytea[], OUT statuses text[])
@@ -120,11 +120,15 @@ LANGUAGE plpgsql IMMUTABLE AS $$
 DECLARE
     v_last integer;
 BEGIN
+    IF p_batch = '{}' AND p_count = 0 THEN
+        SELECT 0, '{NULL}', '{completed}' INTO acked, hashes, statuses;
+        RETURN;
+    END IF;
     acked := CASE
-        WHEN p_hash <> ALL (p_batch) THEN NULL
+        WHEN (p_hash = ANY (p_batch)) IS NOT TRUE THEN NULL
         -- Clients sort a batch by message id, so their last message may not have the last offset.
         WHEN p_release AND p_count >= cardinality(p_batch) THEN cardinality(p_batch)
-        -- Without deduplication, a transaction id can occur several times.
+        -- A batch that was leased before schema 5 can repeat a transaction id.
         WHEN p_batch[p_count] = p_hash THEN p_count
         ELSE array_position(p_batch, p_hash) END;
     -- A retry of the next message ends the lease and does not count against the retry limit.
@@ -155,22 +159,23 @@ LANGUAGE sql AS $$
 $$;
 
 -- Validates a cycle, applies its state changes and returns the ack arrays for log_transaction_v1,
--- which checks the lease again under the cursor's lock. With `error` set, nothing was written.
+-- which checks the lease again under the cursor's lock. With `error` set, no value was changed.
 -- `skipped` then means that the cycle was a flush with a conflict.
 --
 -- p_keys, p_values and p_window_ends are the upserts, and the largest bigint means no window. Each
 -- key occurs once in p_keys and p_deletes together. A null p_worker means a cycle without an ack.
+-- The ack names its message by p_offset, by p_hash, or by both; a hash of zeros is none.
 CREATE OR REPLACE FUNCTION queen.stream_cycle_v1(
     p_tenant uuid, p_query uuid, p_pid uuid,
     p_keys text[], p_values text[], p_window_ends bigint[], p_deletes text[],
     p_group text, p_worker text, p_hash bytea, p_status text, p_reason text, p_count integer,
-    p_release boolean, p_has_output boolean,
+    p_release boolean, p_has_output boolean, p_offset bigint DEFAULT NULL,
     OUT error text, OUT skipped boolean, OUT queue text, OUT acked integer, OUT pids uuid[],
     OUT groups text[], OUT workers text[], OUT hashes bytea[], OUT statuses text[], OUT reasons text[])
 LANGUAGE plpgsql
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET jit = off AS $$
 DECLARE
-    v_batch bytea[];
+    v_batch record;
     v_key   text;
 BEGIN
     PERFORM set_config('lock_timeout', queen._push_lock_timeout(), true);
@@ -193,12 +198,17 @@ BEGIN
 
     IF p_worker IS NOT NULL THEN
         v_batch := queen._leased_hashes(p_pid, p_group, p_worker);
-        IF v_batch IS NULL THEN
+        IF v_batch.hashes IS NULL THEN
             error := 'invalid or expired lease';
             RETURN;
         END IF;
+        IF p_offset IS NOT NULL THEN
+            p_hash := (SELECT b.hash FROM unnest(v_batch.hashes) WITH ORDINALITY AS b (hash, n)
+                       WHERE v_batch.first + b.n - 1 = p_offset
+                         AND b.hash = coalesce((queen._given(ARRAY[p_hash]))[1], b.hash));
+        END IF;
         SELECT * INTO acked, hashes, statuses
-        FROM queen._stream_acks(v_batch, p_hash, p_count, p_status, p_release);
+        FROM queen._stream_acks(v_batch.hashes, p_hash, p_count, p_status, p_release);
         IF acked IS NULL THEN
             error := 'ack.transactionId is already acknowledged or not in the leased batch';
             RETURN;
@@ -212,6 +222,9 @@ BEGIN
         error := queen._flush_conflict(p_query, p_pid, p_group, p_deletes);
         skipped := error IS NOT NULL;
         IF skipped THEN
+            UPDATE queen.stream_state s SET flush_skipped = true
+            WHERE s.partition_id = p_pid AND s.query_id = p_query AND s.key = ANY (p_deletes)
+              AND s.flush_stale;
             RETURN;
         END IF;
     END IF;

@@ -137,7 +137,11 @@ BEGIN
         IF v_op.mode <> '' AND v_op.next_offset IS NOT NULL AND v_op.grp <> '__QUEUE_MODE__' THEN
             INSERT INTO queen.consumer_groups_metadata
                 (tenant_id, consumer_group, queue_id, subscription_mode, subscription_timestamp)
-            SELECT p_tenant, v_op.grp, v_op.qid, s.mode, s.at FROM queen._subscription(v_op.mode, '') s
+            SELECT p_tenant, v_op.grp, v_op.qid, s.mode,
+                   CASE s.mode WHEN 'new' THEN queen._after_stored(ARRAY[v_op.qid], s.at) ELSE s.at END
+            FROM queen._subscription(v_op.mode, '') s
+            WHERE NOT EXISTS (SELECT FROM queen.consumer_groups_metadata m
+                              WHERE m.queue_id = v_op.qid AND m.consumer_group = v_op.grp)
             ON CONFLICT DO NOTHING;
         END IF;
     END LOOP;

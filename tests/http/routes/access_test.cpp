@@ -112,6 +112,8 @@ const std::map<std::string, Level>& documented() {
         {"POST /api/v1/resources/kv/list", Level::read_only},
         {"POST /streams/v1/queries", Level::read_write},
         {"POST /streams/v1/state/get", Level::read_only},
+        {"POST /streams/v1/state/partitions", Level::read_only},
+        {"POST /streams/v1/claim", Level::read_write},
         {"POST /streams/v1/cycle", Level::read_write},
         {"POST /api/v1/fetch", Level::read_only},
         {"POST /api/v1/partitions/changed", Level::read_only},

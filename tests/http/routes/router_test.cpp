@@ -28,6 +28,8 @@ constexpr Asked kServed[] = {
     {"POST", "/api/v1/lease/0199f0d1-0000-7000-8000-000000000777/extend"},
     {"POST", "/streams/v1/queries"},
     {"POST", "/streams/v1/state/get"},
+    {"POST", "/streams/v1/state/partitions"},
+    {"POST", "/streams/v1/claim"},
     {"POST", "/streams/v1/cycle"},
     {"POST", "/api/v1/configure"},
     {"GET", "/api/v1/resources/queues"},

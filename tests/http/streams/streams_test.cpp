@@ -219,7 +219,10 @@ TEST_F(Streams, TheCountSelectsAmongEqualTransactionIds) {
     for (const char* payload : {"1", "2", "3"}) {
         api().push(source, {{"p", "same", payload}});
     }
-    cycle(ack(pop().messages.at(1), 2));
+    // Brokers of schema 4 leased such batches.
+    const Message second = pop().messages.at(0);
+    sql.query("update queen.log_consumers set batch_end = 5 where partition_id = $1", {partition});
+    cycle(ack(second, 2));
     EXPECT_EQ(pop().messages.at(0).data, "3");
 }
 
@@ -280,6 +283,90 @@ TEST_F(Streams, AFlushGivesWayToBatchesAndEmitsOnce) {
     EXPECT_EQ(flush("10"), "");
     EXPECT_EQ(flush("10"), "a window was already flushed");
     EXPECT_THAT(output(), ElementsAre("10"));
+}
+
+TEST_F(Streams, AnotherReadDoesNotHideAChangeFromAFlush) {
+    const std::string ripe = R"(,"ripe_at_or_before":5)";
+    const std::string flush =
+        emit("7") + R"(,"consumer_group":"g","state_ops":[{"type":"delete","key":"w"}])";
+    cycle(upsert("w", R"({"windowEnd":5,"sum":7})"));
+    keys(ripe);
+    cycle(upsert("w", R"({"windowEnd":5,"sum":10})") + ack(batch[2], 3));
+    keys(ripe);
+    EXPECT_THAT(cycle(flush), HasSubstr("a window changed after it was read"));
+    EXPECT_THAT(cycle(flush), HasSubstr("a window changed after it was read")) << "when resent";
+    EXPECT_THAT(output(), IsEmpty());
+}
+
+TEST_F(Streams, ACycleNamesItsMessageByOffsetAndAppliesOnce) {
+    const auto by_offset = [&](const std::string& more) {
+        return cycle(emit("1") +
+                     R"(,"consumer_group":"g","release_lease":false,"ack":{"offset":1,)" + more +
+                     R"("leaseId":")" + batch[1].lease_id + R"("})");
+    };
+    EXPECT_THAT(by_offset(R"("transactionId":"c",)"), StartsWith(kRejected));
+    EXPECT_THAT(by_offset(""), HasSubstr(R"("count":2,"lease_released":false)"));
+    EXPECT_THAT(by_offset(""), StartsWith(kRejected));
+    EXPECT_THAT(output(), ElementsAre("1"));
+}
+
+TEST_F(Streams, ARestartedRunnerFindsAndClosesTheWindowsOfAnIdlePartition) {
+    const auto list = [&](const std::string& more) {
+        return api().http.post("/streams/v1/state/partitions",
+                               R"({"query_id":")" + query + '"' + more + "}");
+    };
+    const auto claim = [&] {
+        return api().http.post("/streams/v1/claim", R"({"consumer_group":"g","query_id":")" +
+                                                        query + R"(","partition_ids":[")" +
+                                                        partition + R"(",")" + query + R"("]})");
+    };
+    const auto statuses = [](const HttpResponse& response) {
+        const auto document = json::Document::parse(response.body).value();
+        const auto partitions = document.root()["partitions"];
+        return std::string(partitions.at(0)["status"].string()) + " " +
+               std::string(partitions.at(1)["status"].string());
+    };
+    EXPECT_EQ(statuses(claim()), "busy missing");
+    cycle(upsert("session", "2") + ack(batch[1], 2));
+    EXPECT_EQ(statuses(claim()), "backlog missing");
+    cycle(ack(pop().messages.at(0), 1));
+    EXPECT_THAT(list("").body, HasSubstr(partition));
+    EXPECT_THAT(list(R"(,"untouched_for_ms":3600000)").body, testing::Not(HasSubstr(partition)));
+
+    const auto claimed = claim();
+    ASSERT_EQ(statuses(claimed), "claimed missing");
+    EXPECT_EQ(statuses(claim()), "busy missing");
+    api().push_ids(source, "p", {"d"});
+    EXPECT_EQ(pop().status, 204) << "the claim keeps batches away";
+    const std::string close = emit("2") + R"(,"state_ops":[{"type":"delete","key":"session"}])" +
+                              ack({.lease_id = field(claimed, "lease_id")}, 0);
+    EXPECT_THAT(cycle(close), HasSubstr(R"("count":0,"lease_released":true)"));
+    EXPECT_THAT(cycle(close), StartsWith(kRejected));
+    EXPECT_THAT(output(), ElementsAre("2"));
+    EXPECT_THAT(list("").body, testing::Not(HasSubstr(partition)));
+    EXPECT_THAT(pop().ids(), ElementsAre("d"));
+}
+
+TEST_F(Streams, PartitionsWithStateAreListedInPages) {
+    api().push(source, {{"q", "x", "1"}, {"r", "x", "1"}});
+    sql.query("insert into queen.stream_state select p.id, $1, k, '1', null, now() from "
+              "queen.log_partitions p, queen.queues q, unnest('{a,b}'::text[]) k where q.name = $2 "
+              "and p.queue_id = q.id",
+              {query, source});
+    std::vector<std::string> names;
+    for (std::string after = "null"; after != R"("")";) {
+        const auto page =
+            api().http.post("/streams/v1/state/partitions",
+                            R"({"limit":2,"query_id":")" + query + R"(","after":)" + after + "}");
+        const auto document = json::Document::parse(page.body).value();
+        const auto partitions = document.root()["partitions"];
+        ASSERT_THAT(partitions.size(), testing::AnyOf(1U, 2U)) << page.body;
+        for (std::size_t i = 0; i < partitions.size(); ++i) {
+            names.emplace_back(partitions.at(i)["partition"].string());
+        }
+        after = json::quoted(document.root()["next"].string());
+    }
+    EXPECT_THAT(names, testing::UnorderedElementsAre("p", "q", "r"));
 }
 
 TEST_F(Streams, AStateReadWaitsForARunningCycle) {

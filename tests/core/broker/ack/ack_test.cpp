@@ -69,13 +69,12 @@ TEST_F(AckTest, ALostLeaseFailsItsGroupOnly) {
 
 // F-35: nothing silently succeeds.
 TEST_F(AckTest, NoopStaleAndUnresolvedAreToldApart) {
-    store_.on_ack_by_hash = [&](const HashAcks& acks, const auto& done) {
-        const auto& all = acks.items;
+    store_.on_ack_by_hash = [&](const HashAcks&, const auto& done) {
         HashAckOutcome outcome;
         outcome.ok = true;
-        outcome.noop = {all[0].hash, all[1].hash};
-        outcome.stale = {all[2].hash};
-        outcome.unresolved = {all[3].hash};
+        outcome.noop = {0, 1};
+        outcome.stale = {2};
+        outcome.unresolved = {3};
         done(outcome);
     };
     const auto results =

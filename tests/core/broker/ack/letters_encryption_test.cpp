@@ -220,7 +220,7 @@ protected:
         };
         MessageBrowser browser(messages_, letters_, reads_, clock_, key_.get());
         browser.list({.filter = {.tenant = std::string(kDefaultTenant)}}, keep);
-        browser.find(std::string(kDefaultTenant), letter_.partition_id, "t", keep);
+        browser.find(std::string(kDefaultTenant), letter_.partition_id, "t", {}, keep);
         return bodies;
     }
 

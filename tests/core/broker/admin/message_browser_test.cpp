@@ -219,7 +219,7 @@ TEST_F(MessageBrowserTest, AHashThatAnotherMessageHasFindsNothing) {
     };
     const auto look = [&](const std::string& txn) {
         std::optional<std::string> body;
-        browser_.find(kTenant, kPartition, txn,
+        browser_.find(kTenant, kPartition, txn, {},
                       [&](const Result<std::optional<std::string>>& answer) { body = *answer; });
         return body;
     };

@@ -173,9 +173,10 @@ TEST_F(CountingTest, AcksCountByHowTheyWereSettled) {
         outcome.queue = "q";
         outcome.ok = acks.worker != "lost";
         if (acks.worker == "unresolved") {
-            outcome.unresolved = {acks.items.front().hash};
+            outcome.unresolved = {0};
         } else if (acks.worker == "L") {
             outcome.filed = {4};
+            outcome.completed = 2;
         }
         done(outcome);
     };

@@ -36,12 +36,9 @@ TEST(Answers, PushAnswersThatBreakTheContractAreNamed) {
 }
 
 TEST(Answers, HashAck) {
-    const std::string hash = "000102030405060708090a0b0c0d0eff";
     const auto outcome = read_hash_ack(
         R"({"ok":true,"acked":3,"off":17,"leaseReleased":true,"covered":true,"queue":"q","partition":"p",)"
-        R"("freed":true,"letters":null,"filed":[17],"filedItems":[0,2],"rejectedItems":[1],)"
-        R"("noopHashes":[],"staleHashes":[")" +
-        hash + R"("],"unresolvedHashes":null})");
+        R"("freed":true,"letters":null,"outcomes":["filed","rejected","filed","applied","stale"]})");
     ASSERT_TRUE(outcome) << outcome.error().message;
     EXPECT_TRUE(outcome->ok);
     EXPECT_EQ(outcome->acked, 3);
@@ -55,10 +52,9 @@ TEST(Answers, HashAck) {
     EXPECT_THAT(read_hash_ack(R"({"ok":true,"letters":[4,9]})")->wanted,
                 ElementsAre(Offset{4}, Offset{9}));
     EXPECT_FALSE(read_hash_ack(R"({"ok":true,"letters":["4"]})"));
-    ASSERT_EQ(outcome->stale.size(), 1u);
-    EXPECT_EQ(to_hex(outcome->stale[0].view()), hash);
+    EXPECT_THAT(outcome->stale, ElementsAre(4u));
     EXPECT_THAT(outcome->unresolved, IsEmpty());
-    EXPECT_FALSE(read_hash_ack(R"({"ok":true,"acked":0,"noopHashes":["00"]})"));
+    EXPECT_FALSE(read_hash_ack(R"({"ok":true,"acked":0,"outcomes":["odd"]})"));
     EXPECT_FALSE(read_hash_ack(R"({"ok":false})")) << "a refusal without a reason";
 }
 

@@ -162,7 +162,7 @@ TEST_F(PgStoreTest, PushThenPopThenAck) {
     EXPECT_EQ(part.acked, 1);
     EXPECT_FALSE(part.lease_released);
     EXPECT_FALSE(part.covered);
-    EXPECT_THAT(part.unresolved, ElementsAre(hash_transaction_id("odd")));
+    EXPECT_THAT(part.unresolved, ElementsAre(1U));
     const auto all = ack(b, "w1", {{"t2", AckStatus::completed}, {"t4", AckStatus::completed}});
     EXPECT_EQ(all.acked, 2);
     EXPECT_TRUE(all.lease_released);

@@ -1,0 +1,88 @@
+-- The statements that move a cursor forward.
+
+-- Writes the result of an ack to a cursor that the caller has locked.
+--
+--   p_release  ends the lease
+--   p_charge   the offset that uses one retry; null for none
+--   p_reset    gives the next message a full retry limit and a first delivery attempt
+--   p_hold     with p_release: the group gets nothing from the partition until then
+--   p_implied  replaces `implied` unless it is null; p_implied_lease likewise
+--
+-- An incomplete batch keeps its attempt count at its first open offset, so that the next delivery
+-- continues the count. The used retries are cleared when the batch is complete or the cursor passes
+-- the message that used them.
+CREATE OR REPLACE FUNCTION queen._settle(
+    p_pid uuid, p_group text, p_committed bigint, p_release boolean, p_charge bigint,
+    p_reset boolean, p_consumed bigint, p_hold timestamptz DEFAULT NULL,
+    p_implied int8multirange DEFAULT NULL, p_implied_lease text DEFAULT NULL)
+RETURNS void
+LANGUAGE plpgsql AS $$
+BEGIN
+    UPDATE queen.log_consumers c SET
+        committed = p_committed,
+        total_consumed = c.total_consumed + p_consumed,
+        worker_id = CASE WHEN p_hold IS NOT NULL THEN ''
+                         WHEN p_release THEN NULL ELSE c.worker_id END,
+        lease_expires_at = CASE WHEN p_release THEN p_hold ELSE c.lease_expires_at END,
+        lease_acquired_at = CASE WHEN p_release THEN NULL ELSE c.lease_acquired_at END,
+        batch_end = CASE WHEN p_release THEN NULL ELSE c.batch_end END,
+        attempt_offset = CASE WHEN p_committed = c.committed THEN c.attempt_offset
+                              WHEN p_reset THEN NULL
+                              WHEN p_committed < c.batch_end THEN p_committed + 1 END,
+        attempt_count = CASE WHEN p_committed = c.committed THEN c.attempt_count
+                             WHEN p_reset THEN 0
+                             WHEN p_committed < c.batch_end THEN c.attempt_count ELSE 0 END,
+        implied = coalesce(p_implied, c.implied),
+        implied_lease = coalesce(p_implied_lease, c.implied_lease),
+        prior_attempt_offset = NULL,
+        prior_attempt_count = 0,
+        batch_retry_count = CASE WHEN f.fresh THEN 0 ELSE c.batch_retry_count END
+                            + CASE WHEN p_charge IS NULL THEN 0 ELSE 1 END,
+        retry_offset = greatest(CASE WHEN f.fresh THEN NULL ELSE c.retry_offset END, p_charge)
+    FROM (SELECT k.partition_id, k.consumer_group,
+                 p_reset OR coalesce(p_committed >= k.batch_end, false)
+                     OR coalesce(p_committed >= k.retry_offset, false) AS fresh
+          FROM queen.log_consumers k
+          WHERE k.partition_id = p_pid AND k.consumer_group = p_group) f
+    WHERE c.partition_id = p_pid AND c.consumer_group = p_group;
+END $$;
+
+-- Completes whole leased batches, for many consumers at once. Batch i runs from p_firsts[i] to
+-- p_lasts[i]. Returns a row for each batch that it completed, numbered from 1.
+--
+-- It never waits. It leaves a batch alone if the cursor is locked, the lease is not live and the
+-- worker's, part of the batch was acknowledged before, or the partition is another tenant's. The
+-- broker then calls log_ack_by_hash_v1, which waits and reports the reason for each message.
+CREATE OR REPLACE FUNCTION queen.log_ack_batches_v1(
+    p_tenants uuid[], p_pids uuid[], p_groups text[], p_workers text[], p_firsts bigint[],
+    p_lasts bigint[])
+RETURNS TABLE (n integer, acked bigint, conflated bigint, queue text, partition text)
+LANGUAGE plpgsql
+SET plan_cache_mode = force_generic_plan SET jit = off SET enable_seqscan = off
+SET enable_bitmapscan = off SET enable_hashjoin = off SET enable_mergejoin = off
+SET enable_memoize = off AS $$
+DECLARE
+    v_now timestamptz := queen._clock();
+BEGIN
+    RETURN QUERY
+    UPDATE queen.log_consumers c SET
+        committed = c.batch_end, total_consumed = c.total_consumed + a.acked - a.conflated,
+        worker_id = NULL, lease_expires_at = NULL, lease_acquired_at = NULL, batch_end = NULL,
+        attempt_offset = NULL, attempt_count = 0, prior_attempt_offset = NULL,
+        prior_attempt_count = 0, batch_retry_count = 0, retry_offset = NULL
+    FROM (SELECT i, p.queue, p.partition, k.tid, k.acked,
+                 CASE WHEN k.lease_conflated THEN k.acked - 1 ELSE 0 END AS conflated
+          FROM generate_subscripts(p_pids, 1) i,
+               queen._partition_names(p_pids[i]) p,
+               LATERAL (SELECT k.ctid AS tid, k.batch_end - k.committed AS acked, k.lease_conflated
+                        FROM queen.log_consumers k
+                        WHERE p.tenant_id = p_tenants[i] AND k.partition_id = p_pids[i]
+                          AND k.consumer_group BETWEEN p_groups[i] AND p_groups[i]
+                          AND k.worker_id = p_workers[i] AND k.lease_expires_at > v_now
+                          AND k.committed < p_firsts[i] AND k.batch_end = p_lasts[i]
+                        ORDER BY k.consumer_group DESC LIMIT 1
+                        FOR UPDATE SKIP LOCKED) k
+          OFFSET 0) a
+    WHERE c.ctid = a.tid
+    RETURNING a.i, a.acked, a.conflated, a.queue, a.partition;
+END $$;
