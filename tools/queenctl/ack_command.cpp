@@ -10,6 +10,7 @@ namespace queen::ctl {
 namespace {
 
 constexpr std::array kFlags{
+    Flag{"offset", "N", "Offset of the message. Its transaction id is then optional."},
     Flag{"lease", "ID", "Lease id returned by the pop. If omitted, the lease is not checked."},
     Flag{"group", "NAME", "Consumer group (default: queue mode)."},
     Flag{"status", "WORD", "completed (the default), failed, retry or dlq."},
@@ -24,10 +25,15 @@ constinit const std::span<const Flag> kAckFlags = kFlags;
 
 Result<Exit> ack(Session& session) {
     const Arguments& arguments = session.arguments;
-    const auto words = arguments.expect(2, SIZE_MAX, "PARTITION_ID or TRANSACTION");
-    if (!words) {
-        return fail(words.error());
+    const bool by_offset = arguments.has("offset");
+    const auto words = by_offset ? arguments.expect(1, 2, "PARTITION_ID")
+                                 : arguments.expect(2, SIZE_MAX, "PARTITION_ID or TRANSACTION");
+    const auto offset = arguments.whole("offset", 0, 0, INT64_MAX);
+    if (const Error* error = first_error(words, offset)) {
+        return fail(*error);
     }
+    std::vector<std::string> ids(arguments.words().begin() + 1, arguments.words().end());
+    ids.resize(std::max<std::size_t>(ids.size(), 1));
     const std::string status = arguments.text("status", "completed");
     if (std::find(kStatuses.begin(), kStatuses.end(), status) == kStatuses.end()) {
         return fail(Errc::invalid_argument,
@@ -40,9 +46,12 @@ Result<Exit> ack(Session& session) {
         out.key("consumerGroup").string(arguments.text("group"));
     }
     out.key("acknowledgments").begin_array();
-    for (std::size_t i = 1; i < arguments.words().size(); ++i) {
+    for (const std::string& id : ids) {
         out.begin_object();
-        out.key("transactionId").string(arguments.words()[i]);
+        out.key("transactionId").string(id);
+        if (by_offset) {
+            out.key("offset").integer(*offset);
+        }
         out.key("partitionId").string(arguments.words()[0]);
         out.key("status").string(status);
         if (arguments.has("lease")) {
@@ -60,7 +69,7 @@ Result<Exit> ack(Session& session) {
     }
     const json::Value results = reply->document.root();
     TextTable table({{"TRANSACTION"}, {"RESULT"}, {"LEASE"}, {"ERROR"}});
-    bool accepted = results.is(json::Kind::array) && results.size() + 1 == arguments.words().size();
+    bool accepted = results.is(json::Kind::array) && results.size() == ids.size();
     for (std::size_t i = 0; i < results.size(); ++i) {
         const json::Value r = results.at(i);
         const bool success = r["success"].boolean() == true;

@@ -89,6 +89,7 @@ std::span<const Command> commands() {
                 kPopFlags, pop},
         Command{
             "ack", "PARTITION_ID TRANSACTION...", "Acknowledge messages of one partition.",
+            "With --offset, it acknowledges one message.\n"
             "Exit status: 0 all accepted, 1 some rejected, 2 usage error, 3 broker unreachable.",
             kAckFlags, ack},
         Command{"queues", "", "List the queues.", "", {}, queues},
@@ -181,12 +182,8 @@ std::span<const Command> commands() {
                 "Each dead letter becomes a new message that every consumer group receives.\n"
                 "Exit status: 0 all moved, 1 some not moved, 2 usage error, 3 broker unreachable.",
                 kDlqReplayFlags, dlq_replay},
-        Command{"dlq delete",
-                "PARTITION_ID TRANSACTION",
-                "Delete the dead letters of one message.",
-                "Applies to all consumer groups.",
-                {},
-                dlq_delete},
+        Command{"dlq delete", "PARTITION_ID TRANSACTION", "Delete the dead letters of one message.",
+                "Applies to all consumer groups.", kDlqDeleteFlags, dlq_delete},
         Command{"dlq purge", "QUEUE", "Delete the dead letters of a queue.", "", kDlqPurgeFlags,
                 dlq_purge},
         Command{"timers schedule", "QUEUE KEY [MESSAGE|-]",

@@ -90,8 +90,8 @@ Result<Exit> plugin_list(Session& session);
 extern const std::span<const Flag> kBackupFlags, kRestoreFlags, kDoctorFlags;
 extern const std::span<const Flag> kPushFlags, kPopFlags, kAckFlags, kConfigureFlags, kPageFlags,
     kDepthFlags, kCandidatesFlags, kOverviewFlags, kLaggingFlags, kSeekFlags, kDeleteGroupFlags,
-    kMessagesFlags, kTailFlags, kDlqListFlags, kDlqReplayFlags, kDlqPurgeFlags, kScheduleFlags,
-    kCancelFlags, kTimersFlags, kPluginTestFlags;
+    kMessagesFlags, kTailFlags, kDlqListFlags, kDlqReplayFlags, kDlqDeleteFlags, kDlqPurgeFlags,
+    kScheduleFlags, kCancelFlags, kTimersFlags, kPluginTestFlags;
 
 /// The page of a queue's partitions that --limit and --after ask for.
 /// @errors invalid_argument

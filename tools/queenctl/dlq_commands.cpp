@@ -23,6 +23,9 @@ constexpr std::array kReplay{
     Flag{"queue", "NAME", "Replay into this queue instead, creating it if necessary."},
     Flag{"partition", "NAME", "Replay into this partition instead."},
 };
+constexpr std::array kDelete{
+    Flag{"offset", "N", "Offset of the message, if several have the transaction id."},
+};
 constexpr std::array kPurge{
     Flag{"group", "NAME", "Delete only the dead letters of this consumer group."},
 };
@@ -65,6 +68,7 @@ Result<Exit> remove(Session& session, const std::string& target, const Query& qu
 
 constinit const std::span<const Flag> kDlqListFlags = kList;
 constinit const std::span<const Flag> kDlqReplayFlags = kReplay;
+constinit const std::span<const Flag> kDlqDeleteFlags = kDelete;
 constinit const std::span<const Flag> kDlqPurgeFlags = kPurge;
 
 Result<Exit> dlq_list(Session& session) {
@@ -101,14 +105,16 @@ Result<Exit> dlq_list(Session& session) {
                      {"TRIES", true},
                      {"TRANSACTION"},
                      {"ERROR"},
-                     {"ID"}});
+                     {"ID"},
+                     {"OFFSET", true}});
     for (std::size_t i = 0; i < rows.size(); ++i) {
         const json::Value row = rows.at(i);
         const std::string error = printable(to_plain(row["errorMessage"]));
         table.add({to_plain(row["failedAt"]), to_plain(row["queue"]), to_plain(row["partition"]),
                    to_plain(row["consumerGroup"]), to_plain(row["retryCount"]),
                    to_plain(row["transactionId"]),
-                   session.full() ? error : cut_to(error, kErrorColumns), to_plain(row["id"])});
+                   session.full() ? error : cut_to(error, kErrorColumns), to_plain(row["id"]),
+                   to_plain(row["offset"])});
     }
     std::ostream& out = session.terminal.out;
     table.print(out);
@@ -154,7 +160,11 @@ Result<Exit> dlq_delete(Session& session) {
         return fail(words.error());
     }
     const auto& words = session.arguments.words();
-    return remove(session, "/api/v1/messages" + segment(words[0]) + segment(words[1]), {});
+    Query query;
+    if (session.arguments.has("offset")) {
+        query.emplace_back("offset", session.arguments.text("offset"));
+    }
+    return remove(session, "/api/v1/messages" + segment(words[0]) + segment(words[1]), query);
 }
 
 Result<Exit> dlq_purge(Session& session) {

@@ -148,6 +148,9 @@ Result<Exit> acknowledge(Session& session, Client& client, json::Value root) {
         out.begin_object();
         out.key("transactionId").string(m["transactionId"].string());
         out.key("partitionId").string(m["partitionId"].string());
+        if (const auto offset = m["offset"].integer()) {
+            out.key("offset").integer(*offset);
+        }
         out.key("leaseId").string(root["leaseId"].string());
         out.key("status").string("completed");
         out.end_object();

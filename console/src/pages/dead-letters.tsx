@@ -101,7 +101,13 @@ function RowActions({ letter }: { letter: DeadLetter }) {
         />
         {letter.payloadAvailable ? <Json value={letter.data} /> : <p>Open the message to see its payload.</p>}
       </Action>
-      <Action label="Delete" danger run={() => remove(v1`messages/${letter.partitionId}/${letter.transactionId}`)}>
+      <Action
+        label="Delete"
+        danger
+        run={() =>
+          remove(v1`messages/${letter.partitionId}/${letter.transactionId}` + query({ offset: letter.offset }))
+        }
+      >
         <p>
           This permanently deletes the dead letters of <b>{letter.transactionId}</b> in all consumer groups.
         </p>

@@ -129,8 +129,8 @@ function Properties({ message }: { message: Detail }) {
 }
 
 export function Message() {
-  const { partitionId = '', transactionId = '' } = useParams();
-  const detail = usePoll<Detail>(v1`messages/${partitionId}/${transactionId}`, BROWSING);
+  const { partitionId = '', transactionId = '', offset } = useParams();
+  const detail = usePoll<Detail>(v1`messages/${partitionId}/${transactionId}` + query({ offset }), BROWSING);
   const traces = v1`traces/${partitionId}/${transactionId}`;
   return (
     <Page title={clip(transactionId, 200)} note="Message">

@@ -124,8 +124,10 @@ export function GroupLink({ group, queue }: { group: string; queue: string }) {
 export interface MessageAddress {
   partitionId: string;
   transactionId: string;
+  /** Chooses among messages with the same id. */
+  offset?: number;
 }
 
-export function MessageLink({ to: { partitionId, transactionId } }: { to: MessageAddress }) {
-  return <a href={href('message', { partitionId, transactionId })}>{transactionId}</a>;
+export function MessageLink({ to: { partitionId, transactionId, offset } }: { to: MessageAddress }) {
+  return <a href={href('message', { partitionId, transactionId, offset })}>{transactionId}</a>;
 }
