@@ -22,7 +22,9 @@ Workload chaos_workload(std::int64_t rate) {
             .rate = rate,
             .consumers = 4,
             .pop_batch = 50,
-            .pop_partitions = 4};
+            .pop_partitions = 4,
+            .stages = 2,
+            .resend = true};
 }
 
 std::vector<FaultKind> plan(const std::vector<FaultKind>& kinds, std::int64_t faults,
@@ -127,7 +129,8 @@ void print(std::ostream& out, const ChaosResult& result) {
         << statistics.buffered << " spooled, " << statistics.delivered
         << " acknowledged during the faults\n  " << statistics.errors << " requests failed, "
         << statistics.throttled << " of them with status 429; the brokers deduplicated "
-        << statistics.deduplicated << " resent messages\n";
+        << statistics.deduplicated << " resent messages\n  " << statistics.resent
+        << " acks and transactions were sent again after their response\n";
     print(out, result.verification);
 }
 
@@ -145,6 +148,7 @@ void write(json::Writer& json, const ChaosResult& result) {
     json.key("pushed").integer(result.statistics.pushed);
     json.key("spooled").integer(result.statistics.buffered);
     json.key("deduplicated").integer(result.statistics.deduplicated);
+    json.key("resent").integer(result.statistics.resent);
     json.key("errors").integer(result.statistics.errors);
     json.key("throttled").integer(result.statistics.throttled);
     write(json.key("verification"), result.verification);

@@ -167,6 +167,12 @@ void Consumer::forward() {
         messages_.push_back(delivery.message);
     }
     write_push(body_, group_.forward_to, messages_);
+    if (transacts()) {
+        write_transaction(ack_body_, body_, group_.name, deliveries_);
+        ack_items_ = 1 + 2 * deliveries_.size(); // the transaction and each of its operations
+        ack();
+        return;
+    }
     connection_.send("POST", "/api/v1/push", body_, [this](const Response& response) {
         if (push_succeeded(response)) {
             ack();
@@ -174,10 +180,13 @@ void Consumer::forward() {
     });
 }
 
+std::string_view Consumer::ack_target() const {
+    return transacts() ? "/api/v1/transaction" : "/api/v1/ack/batch";
+}
+
 void Consumer::ack() {
     sent_ = now();
-    connection_.send("POST", "/api/v1/ack/batch", ack_body_,
-                     [this](const Response& r) { acked(r); });
+    connection_.send("POST", ack_target(), ack_body_, [this](const Response& r) { acked(r); });
 }
 
 void Consumer::acked(const Response& response) {
@@ -195,7 +204,20 @@ void Consumer::acked(const Response& response) {
     } else {
         count_error(response); // the lease has ended, so a retry cannot succeed
     }
-    pop();
+    if (group_.resend) {
+        resend();
+    } else {
+        pop();
+    }
+}
+
+/// Sends the latest request again, or the one before it. The verifiers notice if it has any effect.
+void Consumer::resend() {
+    if (++context_.statistics.resent % 2 == 0 || earlier_ack_body_.empty()) {
+        earlier_ack_body_ = ack_body_;
+    }
+    connection_.send("POST", ack_target(), earlier_ack_body_, [this](const Response&) { pop(); });
+    earlier_ack_body_ = ack_body_;
 }
 
 } // namespace queen::bench

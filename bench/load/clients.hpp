@@ -14,6 +14,7 @@ struct Statistics {
     std::int64_t delivered = 0;    ///< messages popped and acknowledged, over all groups and stages
     std::int64_t buffered = 0;     ///< messages that the broker accepted into its disk spool
     std::int64_t deduplicated = 0; ///< resent messages that the broker had already stored
+    std::int64_t resent = 0;       ///< acks and transactions that were sent again on purpose
     std::int64_t requests = 0;
     std::int64_t empty_pops = 0;
     std::int64_t errors = 0;    ///< failed requests
@@ -47,6 +48,7 @@ struct Group {
     std::string forward_to; ///< the queue of the next pipeline stage, if this group feeds it
     bool last_stage = true;
     Verifier verifier;
+    bool resend = false; ///< see Workload
 };
 
 class Client {
@@ -126,12 +128,16 @@ private:
     void forward();
     void ack();
     void acked(const Response& response);
+    void resend();
+    bool transacts() const { return group_.resend && !group_.forward_to.empty(); }
+    std::string_view ack_target() const;
 
     Group& group_;
     const Options options_;
     const std::string pop_target_;
     std::vector<Delivery> deliveries_;
     std::string ack_body_;
+    std::string earlier_ack_body_;
     std::size_t ack_items_ = 0;
     SteadyTime sent_{};
 };

@@ -82,6 +82,14 @@ struct Scanner {
     }
 };
 
+/// Appends the members of an ack and the closing brace.
+void append_ack(std::string& body, const Delivery& delivery) {
+    body.append(R"("transactionId":")").append(delivery.transaction_id);
+    body.append(R"(","partitionId":")").append(delivery.partition_id);
+    body.append(R"(","leaseId":")").append(delivery.lease_id);
+    body.append(R"(","status":"completed"})");
+}
+
 } // namespace
 
 void append_payload(std::string& out, const Message& message) {
@@ -115,13 +123,20 @@ std::size_t write_ack(std::string& body, std::string_view group,
         if (items++ > 0) {
             body += ',';
         }
-        body.append(R"({"transactionId":")").append(delivery.transaction_id);
-        body.append(R"(","partitionId":")").append(delivery.partition_id);
-        body.append(R"(","leaseId":")").append(delivery.lease_id);
-        body.append(R"(","status":"completed"})");
+        append_ack(body += '{', delivery);
     }
     body += "]}";
     return items;
+}
+
+void write_transaction(std::string& body, std::string_view push, std::string_view group,
+                       std::span<const Delivery> deliveries) {
+    body.assign(R"({"operations":[{"type":"push",)").append(push.substr(1));
+    for (const Delivery& delivery : deliveries) {
+        body.append(R"(,{"type":"ack","consumerGroup":")").append(group).append(R"(",)");
+        append_ack(body, delivery);
+    }
+    body += "]}";
 }
 
 PushOutcome read_push(std::string_view response) {

@@ -54,7 +54,8 @@ void Traffic::add_group(std::size_t stage, std::string name, bool forwards) {
     groups_.push_back(
         {queues_[stage], std::move(name), forwards && !last ? queues_[stage + 1] : "", last,
          Verifier(context_.producers,
-                  static_cast<std::size_t>(workload_.partitions + workload_.noisy_partitions))});
+                  static_cast<std::size_t>(workload_.partitions + workload_.noisy_partitions)),
+         workload_.resend});
 }
 
 void Traffic::add_audit_groups() {
@@ -72,6 +73,11 @@ void Traffic::configure_queues() {
                         R"({"queue":")" + queue + R"(","options":)" + workload_.queue_options +
                             "}");
         }
+    }
+    for (std::size_t stage = 1; workload_.resend && stage < queues_.size(); ++stage) {
+        client.call("POST", "/api/v1/configure",
+                    R"({"mode":"merge","options":{"dedupWindowSeconds":0},"queue":")" +
+                        queues_[stage] + R"("})");
     }
 }
 

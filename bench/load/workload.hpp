@@ -41,6 +41,8 @@ struct Workload {
     bool ack_last_only = false;
     std::int64_t groups = 1;
     std::int64_t stages = 1;
+    /// Consumers send each ack again, and forward in transactions to queues without deduplication.
+    bool resend = false;
 
     /// The number of partitions that the producers write to.
     std::int64_t active() const { return active_partitions > 0 ? active_partitions : partitions; }

@@ -10,10 +10,11 @@ TEST(Chaos, NoFaultLosesDuplicatesOrReordersAMessage) {
     const json::Value report = document.root();
     EXPECT_EQ(report["faults"].size() + report["skipped"].size(), 9U);
     EXPECT_GT(report["errors"].integer(), 0) << "the faults did not affect any request";
+    EXPECT_GT(report["resent"].integer(), 0);
 
-    // Two groups read what was pushed, including the message that created each of 32 partitions.
+    // Two groups read each of two queues, including the message that created each of 32 partitions.
     const json::Value verification = report["verification"];
-    EXPECT_EQ(verification["verified"].integer(), 2 * (32 + report["pushed"].integer().value()));
+    EXPECT_EQ(verification["verified"].integer(), 4 * (32 + report["pushed"].integer().value()));
     EXPECT_EQ(verification["firstViolation"].string(), "");
 }
 
