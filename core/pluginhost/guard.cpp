@@ -1,12 +1,14 @@
 #include "pluginhost/guard.hpp"
 
+#include "base/eviction.hpp"
+
 #include <algorithm>
 #include <bit>
 
 namespace queen::pluginhost {
 namespace {
 
-/// Scopes remembered after a pause. Beyond it the memory starts anew: some scopes are then called
+/// Scopes remembered after a pause. Beyond it some are forgotten and then called
 /// stale a second time, which costs each a reseed. A guess, not measured.
 constexpr std::size_t kMostRefreshed = 100'000;
 
@@ -124,9 +126,12 @@ bool Guard::stale(std::string_view queue_key, std::string_view group) {
     scope.reserve(queue_key.size() + 1 + group.size());
     scope.append(queue_key).append(1, '\x1f').append(group);
     const std::lock_guard lock(mutex_);
-    if (refreshed_for_ != outdated || refreshed_.size() >= kMostRefreshed) {
+    if (refreshed_for_ != outdated) {
         refreshed_.clear();
         refreshed_for_ = outdated;
+    }
+    if (refreshed_.size() >= kMostRefreshed && !refreshed_.contains(scope)) {
+        evict_a_tenth(refreshed_);
     }
     return refreshed_.insert(std::move(scope)).second;
 }

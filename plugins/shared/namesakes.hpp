@@ -13,7 +13,7 @@ public:
     bool told(std::string_view instance) const { return told_.contains(instance); }
     void add(std::string_view instance) {
         if (told_.size() >= kMost) {
-            told_.clear();
+            told_.erase(told_.begin());
         }
         told_.emplace(instance);
     }

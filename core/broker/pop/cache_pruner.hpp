@@ -1,4 +1,6 @@
 #pragma once
+#include "base/eviction.hpp"
+
 #include <algorithm>
 #include <cstddef>
 #include <unordered_map>
@@ -9,7 +11,7 @@ namespace queen::broker {
 /// It sweeps whenever the cache has doubled, so it needs no timer and costs O(1) per insertion.
 class CachePruner {
 public:
-    /// A smaller cache is never swept, and a larger one is cleared. Both are guesses.
+    /// A smaller cache is never swept, and none grows larger. Both are guesses.
     static constexpr std::size_t kMinSize = 1024, kMaxSize = 100'000;
 
     /// Call this before an insertion. @param expired takes a mapped value
@@ -20,7 +22,7 @@ public:
         }
         std::erase_if(cache, [&](const auto& entry) { return expired(entry.second); });
         if (cache.size() > kMaxSize / 10 * 9) { // the next sweep would follow too soon
-            cache.clear();
+            evict_a_tenth(cache);
         }
         sweep_at_ = std::clamp(2 * cache.size(), kMinSize, kMaxSize);
     }

@@ -1,5 +1,6 @@
 #include "broker/push/encryption.hpp"
 
+#include "base/eviction.hpp"
 #include "model/names.hpp"
 
 #include <utility>
@@ -25,7 +26,7 @@ void Encryption::learn(std::string_view tenant, std::string_view queue, bool wan
         return;
     }
     if (queues_.size() >= kMaxQueues) {
-        queues_.clear();
+        evict_a_tenth(queues_);
     }
     queues_.insert(std::move(key));
 }

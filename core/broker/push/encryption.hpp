@@ -41,7 +41,7 @@ public:
     static std::shared_ptr<Encryption> or_none(std::shared_ptr<Encryption> encryption);
 
 private:
-    /// Beyond it everything is forgotten, which costs each queue a round trip. A guess.
+    /// Beyond it some queues are forgotten, which costs each a round trip. A guess.
     static constexpr std::size_t kMaxQueues = 100'000;
     static constexpr int kFormChanges = 4;
 

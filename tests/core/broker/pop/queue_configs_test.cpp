@@ -26,7 +26,32 @@ TEST(QueueConfigs, AKnownQueueNeverCostsTheOthersTheirPlace) {
     configs.learn("q0", {{0s, 2s, SteadyTime(2s)}, 0s});
     EXPECT_TRUE(configs.known("q1", SteadyTime(2s), 30s));
     configs.learn("one more", {{0s, 1s, SteadyTime(2s)}, 0s});
-    EXPECT_FALSE(configs.known("q1", SteadyTime(2s), 30s)) << "bounded";
+    std::size_t kept = 0;
+    for (std::size_t i = 0; i < QueueConfigs::kMaxQueues; ++i) {
+        kept += configs.known("q" + std::to_string(i), SteadyTime(2s), 30s) ? 1U : 0U;
+    }
+    EXPECT_LT(kept, QueueConfigs::kMaxQueues) << "bounded";
+    EXPECT_GT(kept, QueueConfigs::kMaxQueues * 88 / 100);
+}
+
+TEST(SeededGroups, MostGroupsStayCachedWhenMoreAreActiveThanFit) {
+    constexpr std::size_t kGroups = CachePruner::kMaxSize * 11 / 10;
+    test::ManualClock clock;
+    SeededGroups groups(clock);
+    const auto poll_each_group = [&] {
+        std::size_t misses = 0;
+        for (std::size_t i = 0; i < kGroups; ++i) {
+            if (!groups.conflates("q", std::to_string(i))) {
+                groups.add("q", std::to_string(i), false);
+                ++misses;
+            }
+        }
+        return misses;
+    };
+    poll_each_group();
+    const auto misses = poll_each_group();
+    EXPECT_GE(misses, kGroups - CachePruner::kMaxSize);
+    EXPECT_LT(misses, kGroups / 3);
 }
 
 TEST(QueueChurn, TheCachesLevelOffAndKeepWhatIsInUse) {
