@@ -41,6 +41,9 @@ public:
     /// Returns one slice per entry. The limits apply to compressed bytes, to within a segment.
     virtual void read(std::string_view tenant, std::vector<FetchEntry> entries,
                       std::int64_t total_bytes, Done<std::vector<LogSlice>> done) = 0;
+    /// Returns one slice without segments per partition. Concurrent calls share a statement.
+    virtual void bounds(std::string_view tenant, std::vector<NamedPartition> partitions,
+                        Done<std::vector<LogSlice>> done) = 0;
     virtual void changed(std::string_view tenant, std::vector<ChangedEntry> entries,
                          Done<std::string> done) = 0;
     virtual void positions(std::string_view tenant, std::string group,

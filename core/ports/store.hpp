@@ -321,9 +321,10 @@ public:
     virtual void has_pending(Deadline, PendingQuery, Done<bool>) = 0;
     /// Results are in input order.
     virtual void audit(Deadline, std::vector<AuditQuery>, Done<std::vector<AuditPage>>) = 0;
-    /// Hands a leased batch back as if it had not been delivered; false when the lease is gone.
-    virtual void release_undelivered(Deadline, Uuid partition_id, std::string group,
-                                     std::string worker, Done<bool>) = 0;
+    /// Releases the batches of a lease as if they had not been delivered. The result says, in input
+    /// order, which partitions the lease still held.
+    virtual void release_undelivered(Deadline, std::vector<Uuid> partitions, std::string group,
+                                     std::string worker, Done<std::vector<bool>>) = 0;
 
     virtual void ack_by_hash(Deadline, HashAcks, Done<HashAckOutcome>) = 0;
     /// Outcomes are in input order and independent of each other.

@@ -437,6 +437,18 @@ TEST_F(Lease, ReleasingAnUndeliveredBatchRestoresTheAttempts) {
     EXPECT_EQ(cursor("attempt_count || '@' || attempt_offset"), "2@0");
 }
 
+TEST_F(Lease, OneCallReleasesEveryPartitionThatTheWorkerHolds) {
+    for (const std::string partition : {"a", "b", "c"}) {
+        push("q", partition, {"m"});
+        pop({.partition = partition, .worker = partition == "b" ? "other" : "w"});
+    }
+    const std::vector ids{pid("a"), pid("b"), pid("c")};
+    EXPECT_EQ(
+        sql.query("select queen.log_release_batches_v1($1, 'g', 'w') order by 1", {ids}).column(0),
+        "1 3");
+    EXPECT_EQ(sql.one("select string_agg(worker_id, ' ') from queen.log_consumers"), "other");
+}
+
 TEST_F(Lease, AnExpiredLeaseIsNotReleased) {
     push("q", "p", {"a"});
     pop({.lease = 10});

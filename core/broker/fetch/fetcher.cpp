@@ -13,7 +13,14 @@ struct RunningFetch {
     FetchRequest request;
     Fetcher::Options options;
     Done<std::string> done;
-    Result<std::string> body{}; ///< of the latest poll
+    Result<std::string> body{}; ///< of the latest read
+    std::vector<LogSlice> seen{}; ///< the bounds at that read
+
+    bool unchanged(const std::vector<LogSlice>& bounds) const {
+        return std::ranges::equal(bounds, seen, [](const LogSlice& a, const LogSlice& b) {
+            return a.found == b.found && a.start == b.start && a.end == b.end;
+        });
+    }
 
     LookOutcome polled(const Result<std::vector<LogSlice>>& slices) {
         LookOutcome outcome;
@@ -22,6 +29,10 @@ struct RunningFetch {
                 write_fetch_response(request.entries, *slices, options.max_bytes, options.cipher);
             outcome.over = !response.caught_up || response.bytes >= request.min_bytes;
             body = std::move(response.body);
+            seen.clear();
+            for (const auto& slice : *slices) {
+                seen.push_back({slice.found, slice.start, slice.end, {}});
+            }
         } else { // unlike a pop, a fetch has no valid empty response without the database
             outcome.over = true;
             body = fail(slices.error());
@@ -65,9 +76,21 @@ std::function<void()> Fetcher::fetch(FetchRequest request, Done<std::string> don
                                    .most_parked = options_.max_parked};
     const auto running =
         std::make_shared<RunningFetch>(RunningFetch{std::move(request), options_, std::move(done)});
-    const auto poll = [this, running](bool, const std::function<void(LookOutcome)>& next) {
+    using Next = std::function<void(LookOutcome)>;
+    const auto read = [this, running](const Next& next) {
         store_.read(running->request.tenant, running->request.entries, options_.max_bytes,
                     [running, next](const auto& slices) { next(running->polled(slices)); });
+    };
+    const auto poll = [this, running, read](bool again, const Next& next) {
+        if (!again) {
+            read(next);
+            return;
+        }
+        const auto& entries = running->request.entries;
+        store_.bounds(running->request.tenant, {entries.begin(), entries.end()},
+                      [running, read, next](const Result<std::vector<LogSlice>>& bounds) {
+                          bounds && running->unchanged(*bounds) ? next({}) : read(next);
+                      });
     };
     const auto turn = std::make_shared<PopTurn>(parking_, workers_, burst_, ticker_, clock_,
                                                 scope_of(running->request), waiting, poll,

@@ -13,7 +13,8 @@ struct FetchRequest {
     std::int64_t min_bytes = 1;
 };
 
-/// Reads messages by offset. A fetch that has to wait is parked like a pop.
+/// Reads messages by offset. A fetch that has to wait is parked like a pop. Waiting fetches
+/// poll the bounds of their partitions in a shared statement, and read again only if these moved.
 /// @thread worker
 class Fetcher {
 public:

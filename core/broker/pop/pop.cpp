@@ -164,23 +164,28 @@ std::shared_ptr<PopCall> Pop::pop(PopRequest request, Done<PopBatch> done) {
 }
 
 void Pop::undelivered(const PopRequest& request, const PopBatch& batch) {
-    if (batch.lease_id.empty()) {
+    if (batch.lease_id.empty() || batch.partitions.empty()) {
         return; // auto-ack: at most once, and this was the once
     }
+    std::vector<Uuid> ids;
+    std::vector<std::pair<std::string, std::string>> names; // queue, partition
     for (const auto& partition : batch.partitions) {
-        const auto queue = partition.queue.empty() ? request.queue : partition.queue;
-        context_->store.release_undelivered(
-            context_->clock.now() + context_->options.wait, partition.partition_id, request.group,
-            batch.lease_id,
-            [this, tenant = request.tenant, queue, group = request.group,
-             name = partition.partition,
-             id = partition.partition_id](const Result<bool>& released) {
-                if (released && *released) {
-                    context_->activity->pop.given_back.add();
-                    context_->announcer.released(tenant, queue, name, id, group, false);
-                }
-            });
+        ids.push_back(partition.partition_id);
+        names.emplace_back(partition.queue.empty() ? request.queue : partition.queue,
+                           partition.partition);
     }
+    context_->store.release_undelivered(
+        context_->clock.now() + context_->options.wait, ids, request.group, batch.lease_id,
+        [this, tenant = request.tenant, group = request.group, ids,
+         names = std::move(names)](const Result<std::vector<bool>>& released) {
+            for (std::size_t i = 0; released && i < ids.size(); ++i) {
+                if (released->at(i)) {
+                    context_->activity->pop.given_back.add();
+                    context_->announcer.released(tenant, names[i].first, names[i].second, ids[i],
+                                                 group, false);
+                }
+            }
+        });
 }
 
 void Pop::close() {

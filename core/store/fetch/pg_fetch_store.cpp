@@ -1,9 +1,13 @@
 #include "store/fetch/pg_fetch_store.hpp"
 
+#include "store/pg/batcher.hpp"
+#include "store/pg/statement_runner.hpp"
+
 namespace queen::store {
 namespace {
 
 const Statement kFetch{"fetch", "select * from queen.log_fetch_v1($1, $2, $3, $4, $5, $6)"};
+const Statement kBounds{"fetch_bounds", "select * from queen.log_bounds_v1($1, $2, $3)"};
 const Statement kChanged{"changed_partitions",
                          "select queen.log_changed_partitions_v1($1, $2, $3, $4, $5, $6)"};
 const Statement kPositions{"positions", "select queen.log_positions_v1($1, $2, $3, $4)"};
@@ -20,13 +24,14 @@ std::vector<Value> column(const std::vector<Entry>& entries, Member member) {
     return values;
 }
 
+LogSlice read_bounds(Row& row) {
+    return {.found = true, .start = row.integer(1), .end = row.integer(2) + 1, .segments = {}};
+}
+
 Result<std::vector<LogSlice>> decode_slices(const Rows& rows, std::size_t count) {
     std::vector<LogSlice> slices(count);
     const auto read = [&slices](std::size_t index, Row& row) {
-        LogSlice& slice = slices[index];
-        slice.found = true;
-        slice.start = row.integer(1);
-        slice.end = row.integer(2) + 1;
+        LogSlice& slice = slices[index] = read_bounds(row);
         const auto bases = row.int8_array(3);
         const auto times = row.timestamptz_array(4);
         const auto blobs = row.bytea_array(5);
@@ -37,9 +42,53 @@ Result<std::vector<LogSlice>> decode_slices(const Rows& rows, std::size_t count)
     return read_numbered(rows, count, read).map([&slices] { return std::move(slices); });
 }
 
+/// The polls of waiting fetches. Batcher describes the members.
+struct BoundsReads {
+    struct Request {
+        Uuid tenant;
+        std::vector<NamedPartition> partitions;
+    };
+    using Outcome = std::vector<LogSlice>;
+    static constexpr Lane kLane = Lane::admin;
+    static constexpr Repeat kRepeat = Repeat::once;
+    static constexpr std::size_t kMaxWeight = 4096;
+
+    static std::size_t weight(const Request& request) { return request.partitions.size(); }
+
+    static Result<Rows> run(Session& session, std::span<const Request> requests) {
+        std::vector<Uuid> tenants;
+        std::vector<std::string_view> queues, partitions;
+        for (const auto& request : requests) {
+            for (const auto& named : request.partitions) {
+                tenants.push_back(request.tenant);
+                queues.push_back(named.queue);
+                partitions.push_back(named.partition);
+            }
+        }
+        Parameters parameters;
+        parameters.uuid_array(tenants).text_array(queues).text_array(partitions);
+        return session.run(kBounds, parameters);
+    }
+
+    static Result<std::vector<std::optional<Outcome>>> decode(const Rows& rows,
+                                                              std::span<const Request> requests) {
+        std::vector<std::optional<Outcome>> results(requests.size());
+        std::vector<LogSlice*> by_position;
+        for (std::size_t i = 0; i < requests.size(); ++i) {
+            for (auto& slice : results[i].emplace(requests[i].partitions.size())) {
+                by_position.push_back(&slice);
+            }
+        }
+        const auto read = [&](std::size_t i, Row& row) { *by_position[i] = read_bounds(row); };
+        return read_numbered(rows, by_position.size(), read).map([&] { return std::move(results); });
+    }
+};
+
 class PgFetchStore final : public FetchStore {
 public:
-    explicit PgFetchStore(StatementRunner runner) : runner_(std::move(runner)) {}
+    PgFetchStore(const Asker& asker, const Clock& clock, std::chrono::milliseconds wait)
+        : clock_(clock), wait_(wait), runner_(asker, Lane::admin, clock, wait),
+          bounds_(std::make_shared<Batcher<BoundsReads>>(asker, clock, Permits::kMinLimit)) {}
 
     void read(std::string_view tenant, std::vector<FetchEntry> entries, std::int64_t total_bytes,
               Done<std::vector<LogSlice>> done) override {
@@ -54,6 +103,13 @@ public:
             to.int8(total_bytes);
         };
         runner_.run_as(tenant, kFetch, std::move(bind), decode, std::move(done), Repeat::once);
+    }
+
+    void bounds(std::string_view tenant, std::vector<NamedPartition> partitions,
+                Done<std::vector<LogSlice>> done) override {
+        bounds_->submit(clock_.now() + wait_,
+                        {parse_uuid(tenant).value_or(Uuid{}), std::move(partitions)},
+                        std::move(done));
     }
 
     void changed(std::string_view tenant, std::vector<ChangedEntry> entries,
@@ -87,13 +143,16 @@ public:
     }
 
 private:
+    const Clock& clock_;
+    const std::chrono::milliseconds wait_;
     const StatementRunner runner_;
+    const std::shared_ptr<Batcher<BoundsReads>> bounds_;
 };
 
 } // namespace
 
-std::unique_ptr<FetchStore> make_fetch_store(StatementRunner runner) {
-    return std::make_unique<PgFetchStore>(std::move(runner));
+std::unique_ptr<FetchStore> make_fetch_store(const Asker& asker, const Clock& clock, std::chrono::milliseconds wait) {
+    return std::make_unique<PgFetchStore>(asker, clock, wait);
 }
 
 } // namespace queen::store

@@ -1,9 +1,11 @@
 #pragma once
 #include "ports/fetch_store.hpp"
-#include "store/pg/statement_runner.hpp"
+#include "store/pg/asker.hpp"
 
 namespace queen::store {
 
-std::unique_ptr<FetchStore> make_fetch_store(StatementRunner runner);
+/// @param wait the longest wait for a connection
+std::unique_ptr<FetchStore> make_fetch_store(const Asker& asker, const Clock& clock,
+                                             std::chrono::milliseconds wait);
 
 } // namespace queen::store

@@ -321,16 +321,24 @@ void PgStore::audit(Deadline deadline, std::vector<AuditQuery> queries,
         std::move(done), Repeat::once);
 }
 
-void PgStore::release_undelivered(Deadline deadline, Uuid partition_id, std::string group,
-                                  std::string worker, Done<bool> done) {
-    asker_.ask<bool>(
+void PgStore::release_undelivered(Deadline deadline, std::vector<Uuid> partitions,
+                                  std::string group, std::string worker,
+                                  Done<std::vector<bool>> done) {
+    const auto count = partitions.size();
+    asker_.ask<std::vector<bool>>(
         Lane::ack, deadline,
-        [partition_id, group = std::move(group), worker = std::move(worker)](Session& session) {
+        [partitions = std::move(partitions), group = std::move(group),
+         worker = std::move(worker)](Session& session) {
             Parameters parameters;
-            parameters.uuid(partition_id).text(group).text(worker);
+            parameters.uuid_array(partitions).text(group).text(worker);
             return session.run(sql::kReleaseUndelivered, parameters);
         },
-        decode_bool, std::move(done));
+        [count](const Rows& rows) {
+            std::vector<bool> released(count);
+            return read_numbered(rows, count, [&](std::size_t i, Row&) { released[i] = true; })
+                .map([&] { return std::move(released); });
+        },
+        std::move(done));
 }
 
 void PgStore::ack_by_hash(Deadline deadline, HashAcks acks, Done<HashAckOutcome> done) {

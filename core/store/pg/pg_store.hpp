@@ -45,8 +45,8 @@ public:
                    Done<void>) override;
     void audit(Deadline, std::vector<AuditQuery>, Done<std::vector<AuditPage>>) override;
     void has_pending(Deadline, PendingQuery, Done<bool>) override;
-    void release_undelivered(Deadline, Uuid partition_id, std::string group, std::string worker,
-                             Done<bool>) override;
+    void release_undelivered(Deadline, std::vector<Uuid> partitions, std::string group,
+                             std::string worker, Done<std::vector<bool>>) override;
     void ack_by_hash(Deadline, HashAcks, Done<HashAckOutcome>) override;
     void ack_positions(Deadline, std::string tenant, std::vector<PositionAck>,
                        Done<std::vector<PositionAckOutcome>>) override;

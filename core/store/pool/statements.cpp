@@ -58,7 +58,7 @@ const Statement kDiscoverHasPending{"discover_has_pending",
                                     "select queen.log_discover_has_pending_v1($1, $2, $3, $4)"};
 
 const Statement kReleaseUndelivered{"release_undelivered",
-                                    "select queen.log_release_undelivered_v1($1, $2, $3)"};
+                                    "select queen.log_release_batches_v1($1, $2, $3)"};
 
 // A partition id comes from the client, so the procedures of acks are told the tenant. Without
 // letters: those that are wanted are asked for.

@@ -53,19 +53,31 @@ LANGUAGE sql SET jit = off AS $$
     SELECT count(*) FROM purged
 $$;
 
--- Hands a leased batch back as if it had never been delivered: for an answer that could not be
--- written. Ends the lease and restores the attempt fields. False when the worker no longer holds a
--- live lease.
+-- Releases leased batches as if they had never been delivered, because the response could not be
+-- written. Returns the positions in p_pids of the partitions on which the worker held a live lease.
+CREATE OR REPLACE FUNCTION queen.log_release_batches_v1(p_pids uuid[], p_group text, p_worker text)
+RETURNS SETOF integer
+LANGUAGE plpgsql SET enable_seqscan = off AS $$
+DECLARE
+    v_n integer;
+BEGIN
+    FOR v_n IN SELECT i FROM generate_subscripts(p_pids, 1) i ORDER BY p_pids[i] LOOP
+        UPDATE queen.log_consumers c SET
+            worker_id = NULL, lease_expires_at = NULL, lease_acquired_at = NULL, batch_end = NULL,
+            attempt_offset = c.prior_attempt_offset, attempt_count = c.prior_attempt_count,
+            prior_attempt_offset = NULL, prior_attempt_count = 0
+        WHERE c.partition_id = p_pids[v_n] AND c.consumer_group = p_group
+          AND c.worker_id = p_worker AND p_worker <> '' AND c.lease_expires_at > queen._clock();
+        IF FOUND THEN
+            RETURN NEXT v_n;
+        END IF;
+    END LOOP;
+END $$;
+
+-- The same for one partition, for brokers of earlier releases.
 CREATE OR REPLACE FUNCTION queen.log_release_undelivered_v1(
     p_pid uuid, p_group text, p_worker text)
 RETURNS boolean
-LANGUAGE plpgsql AS $$
-BEGIN
-    UPDATE queen.log_consumers c SET
-        worker_id = NULL, lease_expires_at = NULL, lease_acquired_at = NULL, batch_end = NULL,
-        attempt_offset = c.prior_attempt_offset, attempt_count = c.prior_attempt_count,
-        prior_attempt_offset = NULL, prior_attempt_count = 0
-    WHERE c.partition_id = p_pid AND c.consumer_group = p_group
-      AND c.worker_id = p_worker AND p_worker <> '' AND c.lease_expires_at > queen._clock();
-    RETURN FOUND;
-END $$;
+LANGUAGE sql AS $$
+    SELECT count(*) > 0 FROM queen.log_release_batches_v1(ARRAY[p_pid], p_group, p_worker)
+$$;

@@ -8,6 +8,21 @@ LANGUAGE sql STABLE AS $$
     WHERE q.tenant_id = p_tenant AND q.name = p_queue
 $$;
 
+-- The bounds of each named partition that exists. `n` is the position in the input. A partition
+-- that is named several times is read once.
+CREATE OR REPLACE FUNCTION queen.log_bounds_v1(p_tenants uuid[], p_queues text[], p_partitions text[])
+RETURNS TABLE (n integer, log_start bigint, last_offset bigint)
+LANGUAGE plpgsql STABLE SET plan_cache_mode = force_generic_plan SET enable_seqscan = off
+SET enable_bitmapscan = off SET jit = off AS $$
+BEGIN
+    RETURN QUERY
+    SELECT unnest(w.places), p.log_start, p.last_offset
+    FROM (SELECT e.tenant, e.queue, e.name, array_agg(e.place::integer) AS places
+          FROM unnest(p_tenants, p_queues, p_partitions) WITH ORDINALITY AS e (tenant, queue, name, place)
+          GROUP BY 1, 2, 3) w,
+         LATERAL (SELECT * FROM queen._find_partition(w.tenant, w.queue, w.name) OFFSET 0) p;
+END $$;
+
 -- For each partition that exists, its bounds and the segments from the given offset on. `n` is the
 -- position in the input. The byte limits count compressed bytes, and the last segment may exceed
 -- them; the broker applies them again to the messages.

@@ -122,10 +122,12 @@ void FakeStore::has_pending(Deadline, PendingQuery query, Done<bool> done) {
     answer(std::move(done), pending);
 }
 
-void FakeStore::release_undelivered(Deadline, Uuid id, std::string group, std::string worker,
-                                    Done<bool> done) {
-    released.push_back({id, std::move(group), std::move(worker)});
-    answer(std::move(done), true);
+void FakeStore::release_undelivered(Deadline, std::vector<Uuid> ids, std::string group, std::string worker,
+                                    Done<std::vector<bool>> done) {
+    for (const auto& id : ids) {
+        released.push_back({id, group, worker});
+    }
+    answer(std::move(done), std::vector<bool>(ids.size(), true));
 }
 
 void FakeStore::ack_by_hash(Deadline, HashAcks given, Done<HashAckOutcome> done) {

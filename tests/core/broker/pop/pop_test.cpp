@@ -403,15 +403,29 @@ TEST_F(PopTest, AnUndeliveredBatchGoesBackAndWakesTheNext) {
     store_.on_pop_list = [](const auto&, const auto&, const auto& done) { done(took({"a"})); };
     start(request());
     ASSERT_EQ(delivered(), 1u);
-    store_.on_release_undelivered = [&](const Uuid& id, const std::string& group,
+    store_.on_release_undelivered = [&](const std::vector<Uuid>& ids, const std::string& group,
                                         const std::string& worker, const auto& done) {
-        EXPECT_EQ(id, uuid_of(7));
+        EXPECT_THAT(ids, ElementsAre(uuid_of(7)));
         EXPECT_EQ(group, "g");
         EXPECT_EQ(worker, (*answer_)->lease_id);
-        done(true);
+        done(std::vector{true});
     };
     pops_.undelivered(request(), **answer_);
     EXPECT_THAT(source_->releases, ElementsAre("q g"));
+}
+
+TEST_F(PopTest, AThousandUndeliveredPartitionsAreReleasedInOneCall) {
+    int calls = 0;
+    store_.on_release_undelivered = [&](const std::vector<Uuid>& ids, auto, auto,
+                                        const auto& done) {
+        ++calls;
+        std::vector<bool> released(ids.size(), true);
+        released.at(500) = false;
+        done(released);
+    };
+    pops_.undelivered(request(), PopBatch{"lease", std::vector(1000, took({"a"}).partitions[0])});
+    EXPECT_EQ(calls, 1);
+    EXPECT_EQ(source_->releases.size(), 999U);
 }
 
 TEST_F(PopTest, AnAutoAckedBatchIsNotGivenBack) {

@@ -337,8 +337,11 @@ TEST_F(PgStoreTest, PositionsLeasesAndBatchesHandedBack) {
     EXPECT_GT(*renewed.expires_at, popped.partitions[0].segments[0].created_at + 800s);
 
     const auto release = [&](const std::string& worker) {
-        return value(wait_for<bool>(
-            [&](auto done) { store->release_undelivered(kNever, id, "g", worker, done); }));
+        const auto released = value(wait_for<std::vector<bool>>([&](auto done) {
+            store->release_undelivered(kNever, {Uuid{}, id}, "g", worker, done);
+        }));
+        EXPECT_FALSE(released.at(0)) << "no such partition";
+        return bool{released.at(1)};
     };
     EXPECT_FALSE(release("somebody else"));
     EXPECT_TRUE(release("pos1"));
