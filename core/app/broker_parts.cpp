@@ -9,6 +9,7 @@
 #include "model/uuid7.hpp"
 #include "pluginhost/plugin_check.hpp"
 #include "settings/secrets.hpp"
+#include "store/pg/segment_splitter.hpp"
 #include "store/pool/conninfo.hpp"
 #include "store/pool/pg_session.hpp"
 #include "store/schema/installer.hpp"
@@ -131,7 +132,9 @@ Result<void> BrokerApp::Parts::open_database(const std::stop_token& stop) {
         },
         clock);
     asker.emplace(*executor);
-    store = std::make_unique<store::PgStore>(*asker, max_batches(sessions));
+    splitter = std::make_shared<store::SegmentSplitter>(
+        *asker, clock, settings.database.statement_timeout, static_cast<int>(settings.zstd_level));
+    store = std::make_unique<store::PgStore>(*asker, max_batches(sessions), clock, splitter);
     system_store = std::make_unique<store::PgSystemStore>(*asker);
     task_store = std::make_unique<store::PgTaskStore>(*asker);
     retention_store = std::make_unique<store::PgRetentionStore>(*asker);
@@ -144,7 +147,7 @@ Result<void> BrokerApp::Parts::open_database(const std::stop_token& stop) {
     form_store = std::make_unique<store::PgFormStore>(*asker);
     letter_store = std::make_unique<store::PgLetterStore>(*asker);
     search_store = std::make_unique<store::PgSearchStore>(*asker);
-    message_store = std::make_unique<store::PgMessageStore>(*asker);
+    message_store = std::make_unique<store::PgMessageStore>(*asker, splitter);
     Poco::Logger::get("queend").information("database " + store::describe_conninfo(*complete) +
                                             " sessions=" + std::to_string(sessions));
     return {};

@@ -99,6 +99,7 @@ struct BrokerApp::Parts {
     std::shared_ptr<store::DatabaseAddress> database;
     std::unique_ptr<store::Executor> executor;
     std::optional<store::Asker> asker; ///< of every port
+    std::shared_ptr<store::SegmentSplitter> splitter;
     std::unique_ptr<store::PgStore> store;
     std::unique_ptr<store::PgSystemStore> system_store;
     std::unique_ptr<store::PgTaskStore> task_store;

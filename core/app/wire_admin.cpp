@@ -51,7 +51,7 @@ void BrokerApp::Parts::make_admin() {
                                                         clock, cipher.get());
     const store::StatementRunner runner(*asker, Lane::admin, clock, wait);
     tenant_store = store::make_tenant_store(runner);
-    fetch_store = store::make_fetch_store(*asker, clock, wait);
+    fetch_store = store::make_fetch_store(*asker, clock, wait, splitter);
     fetcher = std::make_unique<broker::Fetcher>(
         *fetch_store, *parking, *executor, *ticker, clock,
         broker::Fetcher::Options{.max_bytes = settings.limits.answer_bytes,

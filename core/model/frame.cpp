@@ -158,6 +158,11 @@ Result<void> append_frame(std::string& out, const Frame& frame) {
     return {};
 }
 
+std::size_t first_frame_size(std::string_view bytes) noexcept {
+    const std::size_t body = Cursor(bytes).number<std::uint32_t>().value_or(0);
+    return std::min(sizeof(std::uint32_t) + body, bytes.size());
+}
+
 Result<std::vector<Frame>> parse_frames(std::string_view bytes) {
     std::vector<Frame> frames;
     Cursor cursor(bytes);

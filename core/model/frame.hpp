@@ -22,6 +22,9 @@ struct Frame {
 /// @errors invalid_argument when the transaction id or subject is over 65,535 bytes (FMT-7)
 Result<void> append_frame(std::string& out, const Frame& frame);
 
+/// The bytes that the first frame occupies, at most all of them.
+std::size_t first_frame_size(std::string_view bytes) noexcept;
+
 /// All frames of a decompressed segment; the whole segment is refused when one frame runs past the
 /// end or bytes are left over (FMT-6).
 /// @errors corrupt

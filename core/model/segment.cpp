@@ -1,11 +1,13 @@
 #include "model/segment.hpp"
 
 #include "base/assert.hpp"
+#include "model/frame.hpp"
 
 #include <zstd.h>
 
 #include <algorithm>
 #include <memory>
+#include <vector>
 
 namespace queen {
 namespace {
@@ -81,6 +83,31 @@ Result<std::string> decompress_growing(std::string_view blob, std::size_t limit)
     }
 }
 
+void append_big_endian(std::string& out, std::size_t value) {
+    for (int shift = 24; shift >= 0; shift -= 8) {
+        out.push_back(static_cast<char>(value >> shift & 0xFF));
+    }
+}
+
+struct Piece {
+    std::size_t frames = 0;
+    std::size_t bytes = 0;
+};
+
+std::vector<Piece> cut_into_segments(std::string_view frames) {
+    std::vector<Piece> pieces;
+    while (!frames.empty()) {
+        const auto size = first_frame_size(frames);
+        if (pieces.empty() || pieces.back().bytes + size > kSegmentBytes) {
+            pieces.emplace_back();
+        }
+        ++pieces.back().frames;
+        pieces.back().bytes += size;
+        frames.remove_prefix(size);
+    }
+    return pieces;
+}
+
 } // namespace
 
 std::string compress_segment(std::string_view frames, int level) {
@@ -93,6 +120,30 @@ std::string compress_segment(std::string_view frames, int level) {
     QUEEN_ASSERT(!ZSTD_isError(written), "zstd compresses anything into its own bound");
     blob.resize(written);
     return blob;
+}
+
+std::string pack_segments(std::string_view frames, int level) {
+    constexpr std::size_t kEntryBytes = 16;
+    const auto pieces =
+        frames.size() > kSegmentBytes ? cut_into_segments(frames) : std::vector<Piece>{};
+    if (pieces.size() < 2) {
+        return compress_segment(frames, level);
+    }
+    std::string header = "QSEG";
+    append_big_endian(header, pieces.size());
+    std::string bundle(header.size() + pieces.size() * kEntryBytes, '\0');
+    std::size_t first_frame = 0;
+    for (const auto& piece : pieces) {
+        const auto blob = compress_segment(frames.substr(0, piece.bytes), level);
+        for (const auto field : {first_frame, piece.frames, bundle.size(), blob.size()}) {
+            append_big_endian(header, field);
+        }
+        bundle += blob;
+        first_frame += piece.frames;
+        frames.remove_prefix(piece.bytes);
+    }
+    std::ranges::copy(header, bundle.begin());
+    return bundle;
 }
 
 std::size_t stated_segment_size(std::string_view blob) noexcept {

@@ -9,10 +9,17 @@ namespace queen {
 
 inline constexpr int kDefaultZstdLevel = 3;
 inline constexpr std::size_t kMaxSegmentBytes = std::size_t{1} << 30; ///< decompressed
+/// The uncompressed size of a new segment, unless it holds one larger message. A reader of one
+/// message pays for its whole segment, and at this size that is less than the claim costs.
+inline constexpr std::size_t kSegmentBytes = std::size_t{64} << 10;
 
 /// zstd over the frames of one segment; contexts are kept, one set per thread (FMT-1, FMT-2).
 /// @thread any
 std::string compress_segment(std::string_view frames, int level = kDefaultZstdLevel);
+/// Compresses the frames for an append. Frames of more than kSegmentBytes become a *bundle* of
+/// several segments, which the database stores as separate rows (sql/functions/push/bundle.sql).
+/// @param frames well-formed
+std::string pack_segments(std::string_view frames, int level = kDefaultZstdLevel);
 /// The blob must be exactly one zstd frame. What it states about its own size is not believed:
 /// memory follows what really comes out, and ends at `limit` bytes.
 /// @thread any

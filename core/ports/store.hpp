@@ -51,7 +51,7 @@ struct PushSegment {
     std::string partition;
     std::uint32_t count = 0;
     std::string hashes;                    ///< 16 bytes a frame, frame order
-    std::string blob;                      ///< compressed frames
+    std::string blob;                      ///< see pack_segments()
     std::optional<VerifiedRange> verified; ///< nullopt: the broker has no dedup cache
     bool encrypted = false;                ///< the frames' payloads are
 };

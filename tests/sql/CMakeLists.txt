@@ -12,6 +12,7 @@ queen_test(sql_test WHOLE LABELS sql TIMEOUT 1500
     ack_letters_test.cpp
     ack_test.cpp
     batch_test.cpp
+    bundle_test.cpp
     cleanup_test.cpp
     configure_test.cpp
     groups_plan_test.cpp

@@ -9,7 +9,7 @@ namespace {
 
 using Part = FlushQueue::Part;
 
-/// Requests are merged into a segment up to this size, because a pop reads whole segments.
+/// Requests for one partition are merged up to this size, so that a flush has room for others.
 constexpr std::size_t kMergedBytes = 512u << 10;
 /// Memory of a pending message besides its payload and id.
 constexpr std::size_t kMessageOverhead =

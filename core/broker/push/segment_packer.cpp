@@ -97,7 +97,7 @@ PushSegment SegmentPacker::pack(const std::string& tenant, std::span<const Part>
             ++segment.count;
         }
     }
-    segment.blob = compress_segment(frames, zstd_level_);
+    segment.blob = pack_segments(frames, zstd_level_);
     return segment;
 }
 

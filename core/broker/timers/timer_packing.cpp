@@ -94,7 +94,7 @@ PackedClaim pack_claim(std::vector<ClaimedTimer>& rows, std::size_t most_bytes, 
     }
     for (std::size_t i = 0; i < frames.size(); ++i) {
         if (claim.segments[i].unfit.empty()) {
-            claim.segments[i].segment.blob = compress_segment(frames[i], zstd_level);
+            claim.segments[i].segment.blob = pack_segments(frames[i], zstd_level);
             frames[i] = {};
         }
     }

@@ -1,12 +1,15 @@
 #include "store/fetch/pg_fetch_store.hpp"
 
 #include "store/pg/batcher.hpp"
+#include "store/pg/segment_splitter.hpp"
 #include "store/pg/statement_runner.hpp"
 
 namespace queen::store {
 namespace {
 
-const Statement kFetch{"fetch", "select * from queen.log_fetch_v1($1, $2, $3, $4, $5, $6)"};
+const Statement kFetch{"fetch", R"sql(
+select f.*, (select id from queen._find_partition($1, $2[f.n], $3[f.n]) where f.bases <> '{}')
+from queen.log_fetch_v1($1, $2, $3, $4, $5, $6) f)sql"};
 const Statement kBounds{"fetch_bounds", "select * from queen.log_bounds_v1($1, $2, $3)"};
 const Statement kChanged{"changed_partitions",
                          "select queen.log_changed_partitions_v1($1, $2, $3, $4, $5, $6)"};
@@ -28,15 +31,17 @@ LogSlice read_bounds(Row& row) {
     return {.found = true, .start = row.integer(1), .end = row.integer(2) + 1, .segments = {}};
 }
 
-Result<std::vector<LogSlice>> decode_slices(const Rows& rows, std::size_t count) {
+Result<std::vector<LogSlice>> decode_slices(const Rows& rows, std::size_t count,
+                                            SegmentSplitter& splitter) {
     std::vector<LogSlice> slices(count);
-    const auto read = [&slices](std::size_t index, Row& row) {
+    const auto read = [&](std::size_t index, Row& row) {
         LogSlice& slice = slices[index] = read_bounds(row);
         const auto bases = row.int8_array(3);
         const auto times = row.timestamptz_array(4);
         const auto blobs = row.bytea_array(5);
         for (std::size_t i = 0; i < std::min({bases.size(), times.size(), blobs.size()}); ++i) {
             slice.segments.push_back({bases[i], times[i], std::string(blobs[i])});
+            splitter.report(row.uuid(6), Offset{bases[i]}, blobs[i]);
         }
     };
     return read_numbered(rows, count, read).map([&slices] { return std::move(slices); });
@@ -80,20 +85,24 @@ struct BoundsReads {
             }
         }
         const auto read = [&](std::size_t i, Row& row) { *by_position[i] = read_bounds(row); };
-        return read_numbered(rows, by_position.size(), read).map([&] { return std::move(results); });
+        return read_numbered(rows, by_position.size(), read).map([&] {
+            return std::move(results);
+        });
     }
 };
 
 class PgFetchStore final : public FetchStore {
 public:
-    PgFetchStore(const Asker& asker, const Clock& clock, std::chrono::milliseconds wait)
-        : clock_(clock), wait_(wait), runner_(asker, Lane::admin, clock, wait),
+    PgFetchStore(const Asker& asker, const Clock& clock, std::chrono::milliseconds wait,
+                 std::shared_ptr<SegmentSplitter> splitter)
+        : clock_(clock), wait_(wait), splitter_(std::move(splitter)),
+          runner_(asker, Lane::admin, clock, wait),
           bounds_(std::make_shared<Batcher<BoundsReads>>(asker, clock, Permits::kMinLimit)) {}
 
     void read(std::string_view tenant, std::vector<FetchEntry> entries, std::int64_t total_bytes,
               Done<std::vector<LogSlice>> done) override {
-        const auto decode = [count = entries.size()](const Rows& rows) {
-            return decode_slices(rows, count);
+        const auto decode = [count = entries.size(), splitter = splitter_](const Rows& rows) {
+            return decode_slices(rows, count, *splitter);
         };
         auto bind = [entries = std::move(entries), total_bytes](Parameters& to) {
             to.text_array(column<std::string_view>(entries, &FetchEntry::queue));
@@ -145,14 +154,17 @@ public:
 private:
     const Clock& clock_;
     const std::chrono::milliseconds wait_;
+    const std::shared_ptr<SegmentSplitter> splitter_;
     const StatementRunner runner_;
     const std::shared_ptr<Batcher<BoundsReads>> bounds_;
 };
 
 } // namespace
 
-std::unique_ptr<FetchStore> make_fetch_store(const Asker& asker, const Clock& clock, std::chrono::milliseconds wait) {
-    return std::make_unique<PgFetchStore>(asker, clock, wait);
+std::unique_ptr<FetchStore> make_fetch_store(const Asker& asker, const Clock& clock,
+                                             std::chrono::milliseconds wait,
+                                             std::shared_ptr<SegmentSplitter> splitter) {
+    return std::make_unique<PgFetchStore>(asker, clock, wait, std::move(splitter));
 }
 
 } // namespace queen::store

@@ -4,8 +4,11 @@
 
 namespace queen::store {
 
+class SegmentSplitter;
+
 /// @param wait the longest wait for a connection
 std::unique_ptr<FetchStore> make_fetch_store(const Asker& asker, const Clock& clock,
-                                             std::chrono::milliseconds wait);
+                                             std::chrono::milliseconds wait,
+                                             std::shared_ptr<SegmentSplitter> splitter);
 
 } // namespace queen::store

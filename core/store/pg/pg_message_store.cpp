@@ -1,6 +1,7 @@
 #include "store/pg/pg_message_store.hpp"
 
 #include "base/json.hpp"
+#include "store/pg/segment_splitter.hpp"
 #include "store/pool/statements.hpp"
 
 namespace queen::store {
@@ -183,10 +184,9 @@ void PgMessageStore::slices(Deadline deadline, MessageQuery query, Done<MessageS
 
 void PgMessageStore::segments(Deadline deadline, std::vector<std::pair<Uuid, Offset>> wanted,
                               Done<std::vector<std::optional<std::string>>> done) {
-    const std::size_t count = wanted.size();
     asker_.ask<std::vector<std::optional<std::string>>>(
         Lane::admin, deadline,
-        [wanted = std::move(wanted)](Session& session) {
+        [wanted](Session& session) {
             std::vector<Uuid> ids;
             std::vector<std::int64_t> bases;
             for (const auto& [id, base] : wanted) {
@@ -197,7 +197,9 @@ void PgMessageStore::segments(Deadline deadline, std::vector<std::pair<Uuid, Off
             parameters.uuid_array(ids).int8_array(bases);
             return session.run(sql::kMessageSegments, parameters);
         },
-        [count](const Rows& rows) -> Result<std::vector<std::optional<std::string>>> {
+        [wanted, splitter = splitter_](
+            const Rows& rows) -> Result<std::vector<std::optional<std::string>>> {
+            const std::size_t count = wanted.size();
             std::vector<std::optional<std::string>> blobs(count);
             for (int i = 0; i < rows.count(); ++i) {
                 Row row(rows, i);
@@ -210,6 +212,10 @@ void PgMessageStore::segments(Deadline deadline, std::vector<std::pair<Uuid, Off
                     return fail(not_an_answer("a segment nobody asked for"));
                 }
                 blobs[static_cast<std::size_t>(nth)].emplace(blob);
+                if (splitter) {
+                    const auto& [id, base] = wanted[static_cast<std::size_t>(nth)];
+                    splitter->report(id, base, blob);
+                }
             }
             return blobs;
         },
@@ -229,7 +235,14 @@ void PgMessageStore::find(Deadline deadline, std::string tenant, Uuid partition_
             add_offset(parameters.uuid(*id).uuid(partition_id).bytea(hash.view()), offset);
             return session.run(sql::kMessage, parameters);
         },
-        decode_found, std::move(done), Repeat::once);
+        [splitter = splitter_, partition_id](const Rows& rows) {
+            auto found = decode_found(rows);
+            if (splitter && found && *found && (*found)->segment) {
+                splitter->report(partition_id, (*found)->segment->base, (*found)->segment->blob);
+            }
+            return found;
+        },
+        std::move(done), Repeat::once);
 }
 
 } // namespace queen::store

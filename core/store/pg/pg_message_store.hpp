@@ -6,10 +6,14 @@
 
 namespace queen::store {
 
+class SegmentSplitter;
+
 /// The MessageStore port on PostgreSQL, all of it in the lane of administration. Keeps no state.
 class PgMessageStore final : public MessageStore {
 public:
-    explicit PgMessageStore(Asker asker) : asker_(std::move(asker)) {}
+    /// @param splitter null: stored segments stay as they are
+    explicit PgMessageStore(Asker asker, std::shared_ptr<SegmentSplitter> splitter = {})
+        : asker_(std::move(asker)), splitter_(std::move(splitter)) {}
 
     void slices(Deadline, MessageQuery, Done<MessageSlices>) override;
     void segments(Deadline, std::vector<std::pair<Uuid, Offset>>,
@@ -19,6 +23,7 @@ public:
 
 private:
     const Asker asker_;
+    const std::shared_ptr<SegmentSplitter> splitter_;
 };
 
 /// The answer of log_messages_v1.

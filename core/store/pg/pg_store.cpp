@@ -7,6 +7,7 @@
 #include "store/pg/batcher.hpp"
 #include "store/pg/push_arrays.hpp"
 #include "store/pg/reseed_pages.hpp"
+#include "store/pg/segment_splitter.hpp"
 #include "store/pool/statements.hpp"
 
 #include <algorithm>
@@ -221,8 +222,9 @@ AuditPage read_audit_row(Row& row) {
 
 } // namespace
 
-PgStore::PgStore(Asker asker, std::size_t max_batches, const Clock& clock)
-    : asker_(std::move(asker)),
+PgStore::PgStore(Asker asker, std::size_t max_batches, const Clock& clock,
+                 std::shared_ptr<SegmentSplitter> splitter)
+    : asker_(std::move(asker)), splitter_(std::move(splitter)),
       list_claims_(std::make_shared<Batcher<ListClaims>>(asker_, clock, max_batches)),
       pinned_claims_(std::make_shared<Batcher<PinnedClaims>>(asker_, clock, max_batches)),
       acks_(std::make_shared<Batcher<BatchAcks>>(asker_, clock, max_batches)),
@@ -250,31 +252,55 @@ void PgStore::push(Deadline deadline, std::vector<PushSegment> segments, AppendM
 
 void PgStore::segment_at(Deadline deadline, Uuid partition_id, Offset offset,
                          Done<std::optional<StoredSegment>> done) {
-    segment_reads_->submit(deadline, {partition_id, offset}, std::move(done));
+    segment_reads_->submit(deadline, {partition_id, offset},
+                           [splitter = splitter_, partition_id,
+                            done = std::move(done)](Result<std::optional<StoredSegment>> segment) {
+                               if (splitter && segment && *segment) {
+                                   splitter->report(partition_id, (*segment)->base,
+                                                    (*segment)->blob);
+                               }
+                               done(std::move(segment));
+                           });
+}
+
+/// Only a batch that starts inside a segment shows that the segment is being read more than once.
+Done<PopResult> PgStore::reporting_segments(Done<PopResult> done) const {
+    return [splitter = splitter_, done = std::move(done)](Result<PopResult> result) {
+        if (splitter && result) {
+            for (const auto& partition : result->partitions) {
+                if (const auto& all = partition.segments; !all.empty() && all[0].start > 0) {
+                    splitter->report(partition.partition_id, all[0].base, all[0].blob);
+                }
+            }
+        }
+        done(std::move(result));
+    };
 }
 
 void PgStore::pop_list(Deadline deadline, PopArgs args, std::vector<std::string> partitions,
                        Done<PopResult> done) {
     QUEEN_ASSERT(!partitions.empty(), "a claim needs a candidate");
-    list_claims_->submit(deadline, {std::move(args), std::move(partitions)}, std::move(done));
+    list_claims_->submit(deadline, {std::move(args), std::move(partitions)},
+                         reporting_segments(std::move(done)));
 }
 
 void PgStore::pop_specific(Deadline deadline, PopArgs args, std::string partition,
                            Done<PopResult> done) {
-    pinned_claims_->submit(deadline, {std::move(args), {std::move(partition)}}, std::move(done));
+    pinned_claims_->submit(deadline, {std::move(args), {std::move(partition)}},
+                           reporting_segments(std::move(done)));
 }
 
 void PgStore::pop_wildcard(Deadline deadline, PopArgs args, Done<PopResult> done) {
     std::vector<std::string> scope{args.queue};
     start_scan(asker_, deadline, {sql::kPopWildcard, std::move(scope), {std::move(args)}},
-               std::move(done));
+               reporting_segments(std::move(done)));
 }
 
 void PgStore::pop_discover(Deadline deadline, PopArgs args, std::string ns, std::string task,
                            Done<PopResult> done) {
     start_scan(asker_, deadline,
                {sql::kPopDiscover, {std::move(ns), std::move(task)}, {std::move(args)}},
-               std::move(done));
+               reporting_segments(std::move(done)));
 }
 
 void PgStore::subscribe(Deadline deadline, PendingQuery scope, std::string mode,

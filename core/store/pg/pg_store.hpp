@@ -12,6 +12,7 @@ struct PinnedClaims;
 struct BatchAcks;
 struct SegmentReads;
 struct ReseedPages;
+class SegmentSplitter;
 
 /// The Store port on PostgreSQL: prepared statements, run by the executor in the lane
 /// that its cause belongs to. Answers are decoded after the session was given back. Reads are run
@@ -22,8 +23,10 @@ struct ReseedPages;
 class PgStore final : public Store {
 public:
     /// @param max_batches upper bound of each adaptive limit on concurrent batches
+    /// @param splitter null: stored segments stay as they are
     explicit PgStore(Asker asker, std::size_t max_batches = Permits::kMinLimit,
-                     const Clock& clock = SystemClock::instance());
+                     const Clock& clock = SystemClock::instance(),
+                     std::shared_ptr<SegmentSplitter> splitter = {});
 
     struct BatchStats {
         std::string_view statement;
@@ -69,7 +72,10 @@ public:
     void ping(Deadline, Done<void>) override;
 
 private:
+    Done<PopResult> reporting_segments(Done<PopResult> done) const;
+
     const Asker asker_;
+    const std::shared_ptr<SegmentSplitter> splitter_;
     const std::shared_ptr<Batcher<ListClaims>> list_claims_;
     const std::shared_ptr<Batcher<PinnedClaims>> pinned_claims_;
     const std::shared_ptr<Batcher<BatchAcks>> acks_;

@@ -174,6 +174,7 @@ BEGIN
                   FROM (SELECT * FROM queen.log_segments g
                         WHERE g.partition_id = (t.c).partition_id
                           AND g.base_offset BETWEEN (t.c).base_offset AND (t.c).batch_end
+                          AND g.end_offset >= (t.c).batch_start  -- it may just have been split
                         ORDER BY g.base_offset) g) s;
 END $$;
 

@@ -135,6 +135,7 @@ END $$;
 -- parallel, and the optional ones may be null. The ids of a segment differ, unless p_verified is set.
 --
 --   p_hashes     16 bytes for each message of the segment
+--   p_blobs      the segment, or a bundle of several (bundle.sql)
 --   p_encrypted  whether the payloads are encrypted; null skips the check against the queue
 --   p_range_*    the broker's verified range (functions/push/dedup.sql) and the partition id it belongs to
 --   p_suspects   an int8multirange as text; null or '' if the caller has no cache to fill
@@ -181,6 +182,9 @@ BEGIN
     WITH locked AS (
         SELECT w.n::integer, w.tid, p.*, q.*,
                p.at - make_interval(secs => q.dedup_window) AS since,
+               CASE WHEN p_verified[w.n] >= 0 THEN NULL
+                    WHEN q.dedup_window > 0 THEN p.at - make_interval(secs => q.dedup_window)
+                    ELSE 'infinity' END AS distinct_since,
                greatest(p.txns_start, least(coalesce(p_verified[w.n], -1), p.last) + 1) AS lowest,
                q.encrypted <> p_encrypted[w.n] AS wrong_form,
                coalesce(p_suspects[w.n] <> '', false) AS cached,
@@ -197,9 +201,9 @@ BEGIN
         OFFSET 0),
     checked AS MATERIALIZED (
         SELECT s.n, s.tid, s.id, s.last, s.at, s.newest_at, s.encrypted, s.dedup_window, s.at_tip, d.*,
+               b.o_segments AS bundled, coalesce(b.o_bytes, octet_length(p_blobs[s.n])) AS bytes,
                s.last + octet_length(p_hashes[s.n]) / 16 AS new_last,
-               CASE WHEN p_verified[s.n] >= 0 THEN NULL WHEN s.dedup_window > 0 THEN s.since
-                    ELSE 'infinity' END AS distinct_since,
+               s.distinct_since,
                CASE WHEN s.wrong_form THEN 'form' WHEN d.deferred THEN 'deferred'
                     WHEN d.frames IS NOT NULL THEN 'duplicate' ELSE 'queued' END AS status
         FROM locked s
@@ -211,18 +215,24 @@ BEGIN
                 CASE WHEN s.cached THEN v_page ELSE 0 END, s.cached AND NOT p_wait)
             -- Usually the broker has verified the whole window, and the function is not called.
             WHERE s.dedup_window > 0 AND s.lowest <= s.last AND s.wrong_form IS NOT TRUE
-              AND (s.at_tip AND p_suspects[s.n] = '{}'
+              AND (s.at_tip AND p_suspects[s.n] IN ('{}', '{(,0)}')
                    AND (p_range_from[s.n] < s.lowest
                         OR (SELECT h.created_at < s.since
                             FROM queen._hash_row(s.id, p_range_from[s.n]) h))) IS NOT TRUE
-            OFFSET 0) d ON true),
+            OFFSET 0) d ON true
+        LEFT JOIN LATERAL (
+            SELECT * FROM queen._store_bundle(s.id, s.last + 1, s.at, s.distinct_since,
+                                              p_hashes[s.n], p_blobs[s.n])
+            WHERE substring(p_blobs[s.n] FOR 4) = 'QSEG' AND s.wrong_form IS NOT TRUE
+              AND d.deferred IS NOT TRUE AND d.frames IS NULL
+            OFFSET 0) b ON true),
     -- The indexed columns change only for an empty partition or once a second, so the update is HOT.
     advanced AS (
         UPDATE queen.log_partitions p SET
             last_offset = c.new_last,
             newest_at = c.at,
-            segment_count = p.segment_count + 1,
-            stored_bytes = p.stored_bytes + octet_length(p_blobs[c.n]),
+            segment_count = p.segment_count + coalesce(c.bundled, 1),
+            stored_bytes = p.stored_bytes + c.bytes,
             oldest_live_at = CASE WHEN p.segment_count = 0 THEN c.at ELSE p.oldest_live_at END,
             oldest_txn_at = CASE WHEN p.txns_start > c.last THEN c.at ELSE p.oldest_txn_at END,
             last_write_at = CASE WHEN p.last_write_at < v_now - interval '1 s' THEN v_now
@@ -232,11 +242,11 @@ BEGIN
         INSERT INTO queen.log_segments
             (partition_id, base_offset, end_offset, created_at, blob, distinct_since)
         SELECT c.id, c.last + 1, c.new_last, c.at, p_blobs[c.n], c.distinct_since
-        FROM checked c WHERE c.status = 'queued'),
+        FROM checked c WHERE c.status = 'queued' AND c.bundled IS NULL),
     hashes AS (
         INSERT INTO queen.log_txns (partition_id, base_offset, end_offset, created_at, hashes)
         SELECT c.id, c.last + 1, c.new_last, c.at, p_hashes[c.n]
-        FROM checked c WHERE c.status = 'queued')
+        FROM checked c WHERE c.status = 'queued' AND c.bundled IS NULL)
     SELECT c.n, c.status, c.id, c.last + 1, c.at, c.encrypted, c.dedup_window,
            coalesce(c.trusted, c.at_tip), coalesce(c.tip, c.last), coalesce(c.tip_at, c.newest_at),
            c.above, c.below, c.frames, c.offsets, c.probed

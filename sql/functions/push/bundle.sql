@@ -1,0 +1,77 @@
+-- Bundles: how a broker passes several segments of one partition in place of one blob. A bundle is
+-- never stored. Its numbers have four bytes, big-endian:
+--
+--   'QSEG', the number of segments
+--   for each segment: its first frame, its number of frames, the position and the size of its blob
+--   the blobs
+
+-- The four bytes at a position, counted from 0, as a big-endian number.
+CREATE OR REPLACE FUNCTION queen._int4_at(p_bytes bytea, p_at integer) RETURNS integer
+LANGUAGE sql IMMUTABLE PARALLEL SAFE AS $$
+    SELECT (get_byte(p_bytes, p_at) << 24) | (get_byte(p_bytes, p_at + 1) << 16)
+           | (get_byte(p_bytes, p_at + 2) << 8) | get_byte(p_bytes, p_at + 3)
+$$;
+
+-- Stores the segments of a bundle and their hashes from offset p_base on, and returns their number
+-- and stored size. The caller holds the partition's row lock and updates that row.
+CREATE OR REPLACE FUNCTION queen._store_bundle(
+    p_pid uuid, p_base bigint, p_at timestamptz, p_distinct_since timestamptz, p_hashes bytea,
+    p_bundle bytea, OUT o_segments integer, OUT o_bytes bigint)
+LANGUAGE plpgsql AS $$
+DECLARE
+    v_frames bigint;
+BEGIN
+    WITH parts AS (
+        SELECT queen._int4_at(p_bundle, entry) AS first, queen._int4_at(p_bundle, entry + 4) AS frames,
+               queen._int4_at(p_bundle, entry + 8) AS start, queen._int4_at(p_bundle, entry + 12) AS size
+        FROM generate_series(8, 16 * queen._int4_at(p_bundle, 4), 16) entry),
+    blobs AS (
+        INSERT INTO queen.log_segments
+            (partition_id, base_offset, end_offset, created_at, blob, distinct_since)
+        SELECT p_pid, p_base + p.first, p_base + p.first + p.frames - 1, p_at,
+               substring(p_bundle FROM p.start + 1 FOR p.size), p_distinct_since
+        FROM parts p),
+    hashes AS (
+        INSERT INTO queen.log_txns (partition_id, base_offset, end_offset, created_at, hashes)
+        SELECT p_pid, p_base + p.first, p_base + p.first + p.frames - 1, p_at,
+               substring(p_hashes FROM p.first * 16 + 1 FOR p.frames * 16)
+        FROM parts p)
+    SELECT count(*), sum(p.size), sum(p.frames) INTO o_segments, o_bytes, v_frames FROM parts p;
+    IF v_frames * 16 IS DISTINCT FROM octet_length(p_hashes) THEN
+        RAISE EXCEPTION 'QPUSH: a bundle of % messages has % bytes of hashes', v_frames,
+            octet_length(p_hashes) USING ERRCODE = '22023';
+    END IF;
+END $$;
+
+-- Replaces a stored segment with a bundle of the same messages. Offsets and timestamps stay the
+-- same, so leases and cursors are not affected. Returns false if the segment has changed or is gone.
+CREATE OR REPLACE FUNCTION queen.log_split_segment_v1(
+    p_pid uuid, p_base bigint, p_end bigint, p_at timestamptz, p_bundle bytea)
+RETURNS boolean
+LANGUAGE plpgsql SET enable_seqscan = off SET lock_timeout = '1s' AS $$
+DECLARE
+    v_size   bigint;
+    v_since  timestamptz;
+    v_hashes bytea;
+    v_stored record;
+BEGIN
+    PERFORM FROM queen.log_partitions p WHERE p.id = p_pid FOR NO KEY UPDATE;
+    IF NOT FOUND THEN
+        RETURN false;
+    END IF;
+    DELETE FROM queen.log_segments s
+    WHERE s.partition_id = p_pid AND s.base_offset = p_base AND s.end_offset = p_end
+      AND s.created_at = p_at
+    RETURNING octet_length(s.blob), s.distinct_since INTO v_size, v_since;
+    IF NOT FOUND THEN
+        RETURN false;
+    END IF;
+    DELETE FROM queen.log_txns t WHERE t.partition_id = p_pid AND t.base_offset = p_base
+    RETURNING substring(t.hashes FROM 1) INTO STRICT v_hashes;
+    v_stored := queen._store_bundle(p_pid, p_base, p_at, v_since, v_hashes, p_bundle);
+    UPDATE queen.log_partitions p SET
+        segment_count = p.segment_count + v_stored.o_segments - 1,
+        stored_bytes = p.stored_bytes + v_stored.o_bytes - v_size
+    WHERE p.id = p_pid;
+    RETURN true;
+END $$;

@@ -1,0 +1,81 @@
+// Several segments in one append, and the split of a stored segment.
+#include "sql/sql_fixture.hpp"
+
+namespace queen::test {
+namespace {
+
+/// The blobs "aa", "b" and "ccc", with two messages each.
+const std::string kBundle = "decode('5153454700000003"
+                            "00000000000000020000003800000002"
+                            "00000002000000020000003a00000001"
+                            "00000004000000020000003b00000003"
+                            "616162636363', 'hex')";
+
+class Bundle : public SqlTest {
+protected:
+    Bundle() : SqlTest(Database::own) {}
+
+    std::string segments() {
+        return sql
+            .query("select base_offset || '-' || end_offset || ':' || encode(blob, 'escape') "
+                   "from queen.log_segments order by base_offset")
+            .column(0);
+    }
+    std::string totals() {
+        return sql.one("select segment_count || ' ' || stored_bytes from queen.log_partitions");
+    }
+    std::string append(const std::string& ids) {
+        std::string hashes = "\\x";
+        for (const char id : ids) {
+            hashes += hash_hex(std::string(1, id));
+        }
+        return sql.one("select queen.log_push_one_v1('q', 'p', $1, $2, -1, " + kBundle +
+                           ") ->> 'status'",
+                       {ids.size(), hashes});
+    }
+    std::string split() {
+        return "queen.log_split_segment_v1('" + pid() + "', 0, 5, '2030-01-01Z', " + kBundle + ")";
+    }
+};
+
+TEST_F(Bundle, IsStoredWholeOrNotAtAll) {
+    EXPECT_EQ(append("abcdef"), "queued");
+    EXPECT_EQ(append("uvwxyf"), "duplicate");
+    EXPECT_THROW(append("uvwxy"), SqlError);
+    EXPECT_EQ(append("uvwxyz"), "queued");
+    EXPECT_EQ(segments(), "0-1:aa 2-3:b 4-5:ccc 6-7:aa 8-9:b 10-11:ccc");
+    EXPECT_EQ(totals(), "6 12");
+    EXPECT_EQ(push("q", "p", {"new", "d", "z"}), "duplicate 1:3 2:11");
+}
+
+TEST_F(Bundle, ReplacesAStoredSegmentOnce) {
+    push("q", "p", {"a", "b", "c", "d", "e", "f"});
+    clock(5);
+    EXPECT_TRUE(sql.yes("select " + split()));
+    EXPECT_FALSE(sql.yes("select " + split()));
+    EXPECT_EQ(segments(), "0-1:aa 2-3:b 4-5:ccc");
+    EXPECT_EQ(totals(), "3 6");
+    EXPECT_TRUE(sql.yes("select max(created_at) = '2030-01-01Z' from queen.log_segments"));
+    EXPECT_EQ(push("q", "p", {"e"}), "duplicate 0:4");
+}
+
+TEST_F(Bundle, KeepsWhatIsKnownAboutRepeatedIds) {
+    push("q", "p", {"a", "b", "c", "d", "e", "f"});
+    sql.script("select " + split());
+    append("uvwxyz");
+    EXPECT_EQ(sql.integer("select count(*) from queen.log_segments "
+                          "where distinct_since = created_at - interval '1 hour'"),
+              6);
+}
+
+TEST_F(Bundle, ASplitInTheMiddleOfAClaimDoesNotChangeItsBatch) {
+    push("q", "p", {"a", "b", "c", "d", "e", "f"});
+    ASSERT_EQ(pop({.budget = 3, .auto_ack = true}), "0+0*3");
+    const std::string apply = "RETURN QUERY SELECT * FROM queen._apply_claims";
+    const auto split_and_apply = "PERFORM " + split() + "; " + apply;
+    mutate({"log_claim_v1", apply.c_str(), split_and_apply.c_str()});
+    EXPECT_EQ(pop({.budget = 2}), "2+1*1 4+0*1");
+}
+
+} // namespace
+} // namespace queen::test
