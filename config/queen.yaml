@@ -115,11 +115,11 @@ ack:
   registry_size: 64MiB
 
 dedup:
-  # Check for duplicate transaction ids in memory. Without the cache, the database checks the whole
+  # Check for duplicate transaction ids in memory. Without the cache, the database indexes the whole
   # deduplication window.
   # Environment: QUEEN_DEDUP_CACHE
   cache: true
-  # Memory limit of the cache. It uses about 14 bytes per message in a deduplication window. [1MiB
+  # Memory limit of the cache. It uses about 16 bytes per message in a deduplication window. [1MiB
   # to 1TiB]
   # Environment: QUEEN_DEDUP_CACHE_MB (MiB)
   cache_size: 512MiB

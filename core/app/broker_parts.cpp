@@ -5,10 +5,12 @@
 #include "app/part_options.hpp"
 #include "auth/authenticator.hpp"
 #include "auth/tls_context.hpp"
+#include "broker/maintenance/batched_task.hpp"
 #include "broker/maintenance/kv_sweep.hpp"
 #include "model/uuid7.hpp"
 #include "pluginhost/plugin_check.hpp"
 #include "settings/secrets.hpp"
+#include "store/pg/dedup_index.hpp"
 #include "store/pg/segment_splitter.hpp"
 #include "store/pool/conninfo.hpp"
 #include "store/pool/pg_session.hpp"
@@ -274,6 +276,10 @@ Result<void> BrokerApp::Parts::plan_maintenance(const std::stop_token&) {
     scheduler->add({"retention", options.retention_interval,
                     [this](broker::TaskTurnPtr turn) { retention->run(std::move(turn)); }});
     scheduler->add(broker::kv_sweep_task(*kv_store));
+    const broker::BatchStep purge_index = std::bind_front(
+        store::purge_dedup_index, store::StatementRunner(*asker, Lane::admin, clock, wait));
+    scheduler->add({"dedup_index_purge", std::chrono::minutes{1},
+                    std::bind_front(broker::run_batches, purge_index)});
     scheduler->add({"stats_refresh", settings.system.statistics_interval,
                     [this](const broker::TaskTurnPtr& turn) {
                         statistics->refresh_when_due(

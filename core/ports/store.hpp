@@ -31,6 +31,8 @@ struct VerifiedRange {
     Offset upto{-1};
     WallTime at{};                  ///< timestamp of the segment that holds `upto`
     std::vector<Offset> suspects{}; ///< offsets in the range that may match, ascending
+    bool cache_full = false;    ///< the database should index the older offsets, not return them
+    bool generated_ids = false; ///< of the segment; nothing was compared
     friend bool operator==(const VerifiedRange&, const VerifiedRange&) = default;
 };
 
@@ -54,6 +56,7 @@ struct PushSegment {
     std::string blob;                      ///< see pack_segments()
     std::optional<VerifiedRange> verified; ///< nullopt: the broker has no dedup cache
     bool encrypted = false;                ///< the frames' payloads are
+    bool generated_ids = false; ///< all transaction ids were just generated, so none can repeat
 };
 
 /// Whether an append may take long.

@@ -383,7 +383,7 @@ constexpr std::array kOptions{
            0,
            0,
            "",
-           "Check for duplicate transaction ids in memory. Without the cache, the database checks "
+           "Check for duplicate transaction ids in memory. Without the cache, the database indexes "
            "the whole deduplication window.",
            {"QUEEN_DEDUP_CACHE"},
            [](Settings& s, Value v) { s.dedup.cache = v.flag; }},
@@ -395,7 +395,7 @@ constexpr std::array kOptions{
         kMiB,
         1024 * kGiB,
         "",
-        "Memory limit of the cache. It uses about 14 bytes per message in a deduplication window.",
+        "Memory limit of the cache. It uses about 16 bytes per message in a deduplication window.",
         {"QUEEN_DEDUP_CACHE_MB"},
         [](Settings& s, Value v) { s.dedup.cache_bytes = v.number; }},
 

@@ -15,6 +15,7 @@ queen_test(sql_test WHOLE LABELS sql TIMEOUT 1500
     bundle_test.cpp
     cleanup_test.cpp
     configure_test.cpp
+    dedup_index_test.cpp
     groups_plan_test.cpp
     groups_property_test.cpp
     groups_race_test.cpp
@@ -96,7 +97,7 @@ queen_test(sql_dedup_property_test WHOLE LABELS sql TIMEOUT 300
   SOURCES dedup_property_test.cpp
   DEPENDS queen_sql_test_support queen::broker rapidcheck
   ENVIRONMENT "RC_PARAMS=seed=1 max_success=200 max_size=150")
-broken_sql(dedup RC_PARAMS "seed=1 max_success=4000 max_size=200" BREAKS from end stamp suspects)
+broken_sql(dedup RC_PARAMS "seed=1 max_success=4000 max_size=200" BREAKS from end stamp suspects index)
 
 # The ack procedures against a model, as they are and with something wrong.
 queen_test(sql_ack_property_test WHOLE LABELS sql TIMEOUT 300

@@ -15,7 +15,8 @@ const Breaks kBreaks{
     {"from", {"p_range_from[s.n] < s.lowest", "true"}},
     {"end", {"greatest(p_upto, p_lowest - 1)", "p_last"}},
     {"stamp", {"AND p_range_at[w.n] = p.newest_at", ""}},
-    {"suspects", {"coalesce(p_suspects, '{}') +", ""}},
+    {"suspects", {"p_suspects + v_compare", "v_compare"}},
+    {"index", {"p_suspects + v_index.suspects", "p_suspects"}},
 };
 
 SqlSession& session() {
@@ -28,13 +29,14 @@ public:
     SqlDatabase() {
         session().script("create or replace function queen._dedup_page() returns integer language "
                          "sql immutable as 'select 4'");
+        session().script("delete from queen.log_dedup_runs; delete from queen.log_dedup_index");
         remove();
     }
 
     PushOutcome push(const PushSegment& segment, AppendMode mode) override {
         using Status = PushOutcome::Status;
         const auto& range = segment.verified.value();
-        std::vector<std::string> suspects;
+        std::vector<std::string> suspects(range.cache_full ? 1 : 0, "-1");
         for (const auto offset : range.suspects) {
             suspects.push_back(std::to_string(offset.value()));
         }
@@ -49,12 +51,12 @@ public:
                 array[$1::uuid], '{q}', '{p}', array[$2::bytea], '{x}', '{f}', array[$3::uuid],
                 array[$4::bigint], array[$5::bigint],
                 array[timestamptz 'epoch' + $6::bigint * interval '1 microsecond'],
-                array(select coalesce(range_agg(int8range(s, s + 1)), '{}')::text
-                      from unnest($7::bigint[]) s), $8))",
+                array(select coalesce(range_agg(int8range(nullif(s, -1), s + 1)), '{}')::text
+                      from unnest($7::bigint[]) s), $8, null, array[$9::bigint]))",
                             {segment.tenant, "\\x" + to_hex(segment.hashes),
                              to_string(range.partition_id), range.from.value(), range.upto.value(),
                              std::int64_t{range.at.time_since_epoch().count()}, suspects,
-                             mode == AppendMode::waiting});
+                             mode == AppendMode::waiting, segment.generated_ids ? -2 : -1});
         if (row.size() == 0) {
             return {.status = Status::locked};
         }
@@ -95,9 +97,12 @@ public:
                         {std::int64_t{before.count()}});
         session().script("update queen.log_partitions p set txns_start = coalesce((select "
                          "min(base_offset) from queen.log_txns), p.last_offset + 1)");
+        session().script("select queen.log_purge_dedup_index_v1(2) from generate_series(1, 2)");
     }
     void set_back() override {
         session().script(
+            "update queen.log_dedup_runs set partition_id = null where offsets @> (select "
+            "max(end_offset) from queen.log_txns); "
             "delete from queen.log_segments where base_offset = (select max(base_offset) from "
             "queen.log_txns having count(*) > 1); "
             "delete from queen.log_txns where base_offset = (select max(base_offset) from "

@@ -244,6 +244,9 @@ public:
             for (std::size_t i = 0; i <= step.pick % 3u; ++i) {
                 ids.push_back("t" + std::to_string((step.pick / 3u + i * 2) % kIds));
             }
+            if (step.pick % 8 == 7) {
+                ids.assign(ids.size(), ""); // the broker generates them
+            }
             broker.push(ids);
             break;
         }

@@ -21,7 +21,8 @@ public:
     Hook<PopArgs, std::string, std::string, Done<PopResult>> on_pop_discover;
     Hook<PendingQuery, Done<bool>> on_has_pending;
     Hook<std::vector<AuditQuery>, Done<std::vector<AuditPage>>> on_audit;
-    Hook<std::vector<Uuid>, std::string, std::string, Done<std::vector<bool>>> on_release_undelivered;
+    Hook<std::vector<Uuid>, std::string, std::string, Done<std::vector<bool>>>
+        on_release_undelivered;
     Hook<HashAcks, Done<HashAckOutcome>> on_ack_by_hash;
     Hook<std::vector<PositionAck>, Done<std::vector<PositionAckOutcome>>> on_ack_positions;
     Hook<std::string, std::chrono::seconds, Done<RenewOutcome>> on_renew_lease;
@@ -75,7 +76,8 @@ public:
     }
     void release_undelivered(Deadline, std::vector<Uuid> ids, std::string group, std::string worker,
                              Done<std::vector<bool>> done) override {
-        call_hook(on_release_undelivered, std::move(ids), std::move(group), std::move(worker), std::move(done));
+        call_hook(on_release_undelivered, std::move(ids), std::move(group), std::move(worker),
+                  std::move(done));
     }
     void ack_by_hash(Deadline, HashAcks acks, Done<HashAckOutcome> done) override {
         call_hook(on_ack_by_hash, std::move(acks), std::move(done));

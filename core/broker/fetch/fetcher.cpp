@@ -13,7 +13,7 @@ struct RunningFetch {
     FetchRequest request;
     Fetcher::Options options;
     Done<std::string> done;
-    Result<std::string> body{}; ///< of the latest read
+    Result<std::string> body{};   ///< of the latest read
     std::vector<LogSlice> seen{}; ///< the bounds at that read
 
     bool unchanged(const std::vector<LogSlice>& bounds) const {

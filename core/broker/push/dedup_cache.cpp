@@ -1,5 +1,6 @@
 #include "broker/push/dedup_cache.hpp"
 
+#include <algorithm>
 #include <new>
 #include <utility>
 
@@ -8,9 +9,11 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// A partition that was used this recently is not evicted for another one. Otherwise two windows
-/// that do not fit together would be loaded in turns.
-constexpr auto kProtected = 5s;
+/// In a full cache, a partition makes room by forgetting its own oldest hashes, so that the work of
+/// indexing them follows its pushes. It takes the room of the least recently used partition if that
+/// has been idle for kProtected, or if it has no more than kGuaranteed hashes itself.
+constexpr auto kProtected = 1min;
+constexpr std::size_t kGuaranteed = 1024;
 constexpr auto kSweepInterval = 10s;
 /// A window of up to kSmall hashes is cheap to reload, so it is dropped early. Otherwise
 /// short-lived partitions would fill the cache.
@@ -25,15 +28,23 @@ constexpr std::size_t kNodeBytes = 128;
 DedupCache::DedupCache(Ticker& ticker, const Clock& clock, Options options)
     : ticker_(ticker), clock_(clock), options_(std::move(options)) {}
 
-VerifiedRange DedupCache::verify(const std::string& key, std::string_view hashes) {
+VerifiedRange DedupCache::Entry::range() const {
+    return compared ? VerifiedRange{id, hashes.from(), hashes.upto(), hashes.at()}
+                    : VerifiedRange{id};
+}
+
+VerifiedRange DedupCache::verify(const std::string& key, std::string_view hashes,
+                                 bool generated_ids) {
     const std::lock_guard lock(mutex_);
     const auto entry = touch(key);
-    if (entry == entries_.end()) {
-        return {};
+    auto range = entry == entries_.end() ? VerifiedRange{} : entry->range();
+    range.cache_full = reserved_ > options_.bytes - options_.bytes / 16;
+    range.generated_ids = generated_ids;
+    if (entry != entries_.end() && entry->compared && !generated_ids) {
+        entry->compared = entry->used;
+        range.suspects = entry->hashes.find(hashes);
+        ++(range.suspects.empty() ? stats_.vouched : stats_.suspects);
     }
-    const auto& known = entry->hashes;
-    VerifiedRange range{entry->id, known.from(), known.upto(), known.at(), known.find(hashes)};
-    ++(range.suspects.empty() ? stats_.vouched : stats_.suspects);
     return range;
 }
 
@@ -64,60 +75,78 @@ bool DedupCache::learn(const std::string& key, std::string_view hashes, const Ve
         options_.warn("the dedup cache is full, so some pushes are slower; raise dedup.cache_size "
                       "or shorten dedupWindowSeconds");
     }
-    return fitted;
+    return fitted || outcome.update.below.empty();
 }
 
 bool DedupCache::update(const std::string& key, std::string_view hashes, const VerifiedRange& sent,
                         const PushOutcome& outcome) {
-    const auto& update = outcome.update;
+    const bool trusted = outcome.update.trusted;
     auto entry = touch(key);
     if (entry != entries_.end()) {
-        const auto& known = entry->hashes;
-        if (entry->id != sent.partition_id || known.from() != sent.from ||
-            known.upto() != sent.upto || known.at() != sent.at) {
+        const auto known = entry->range();
+        if (known.partition_id != sent.partition_id || known.from != sent.from ||
+            known.upto != sent.upto || known.at != sent.at) {
             return true; // Another result came first. The next append returns what is missing.
         }
-        if (!update.trusted || outcome.window == 0s) {
-            stats_.disbelieved += update.trusted ? 0 : 1;
-            stats_.surprises += update.trusted ? 0 : 1;
-            drop(std::exchange(entry, entries_.end()));
+        const bool valid = entry->id == outcome.partition_id && outcome.window > 0s;
+        const bool in_use = entry->compared && entry->used - *entry->compared <= outcome.window;
+        if (valid && trusted && in_use) {
+            return extend(*entry, hashes, outcome);
         }
+        // For generated ids the database trusts only a range that ends at the last offset.
+        if (valid && sent.generated_ids && (in_use || !entry->compared)) {
+            return true;
+        }
+        if (entry->compared && !sent.generated_ids && !trusted) {
+            ++stats_.disbelieved;
+            ++stats_.surprises;
+        }
+        drop(entry);
     }
-    if (outcome.window == 0s || (entry == entries_.end() && update.trusted)) {
+    if (outcome.window == 0s || (trusted && !sent.generated_ids)) {
         return true;
     }
-    if (entry == entries_.end()) {
-        entry = entries_.insert(entries_.end(),
-                                {key, outcome.partition_id, {update.tip, update.tip_at}});
-        entry->used = clock_.now();
-        by_key_.emplace(entry->key, entry);
-        if (!make_room(0)) {
-            drop(entry);
-            return false;
-        }
-        ++stats_.hydrations;
+    entry = add(key, outcome);
+    if (sent.generated_ids) {
+        return make_room();
     }
+    entry->compared = entry->used;
+    ++stats_.hydrations;
+    return extend(*entry, hashes, outcome);
+}
 
-    entry->window = outcome.window;
-    auto& known = entry->hashes;
-    const bool fits = update.below.empty() || make_room(update.below.size());
-    if (fits) {
-        known.prepend(update.below);
-    }
+DedupCache::Entries::iterator DedupCache::add(const std::string& key, const PushOutcome& outcome) {
+    Entries added;
+    added.push_back({key,
+                     outcome.partition_id,
+                     {outcome.update.tip, outcome.update.tip_at},
+                     outcome.window,
+                     clock_.now()});
+    const auto entry = added.begin();
+    by_key_.emplace(entry->key, entry);
+    entries_.splice(entries_.end(), added);
+    recount(*entry);
+    return entry;
+}
+
+bool DedupCache::extend(Entry& entry, std::string_view hashes, const PushOutcome& outcome) {
+    const auto& update = outcome.update;
+    entry.window = outcome.window;
+    // Older hashes only fill free room. Otherwise two windows that do not fit together would be
+    // loaded in turns.
+    const auto room = options_.bytes - std::min(reserved_, options_.bytes);
+    const auto taken =
+        std::min(update.below.size(), room / HashWindow::kReservedPerHash * sizeof(TxnHash));
+    auto& known = entry.hashes;
+    known.prepend(std::string_view(update.below).substr(update.below.size() - taken));
     stats_.topups += update.above.empty() ? 0 : 1;
     known.append(update.above, update.tip_at, outcome.window);
     if (outcome.status == PushOutcome::Status::queued &&
         outcome.base.value() == known.upto().value() + 1) {
         known.append(hashes, outcome.created_at, outcome.window);
     }
-    recount(*entry);
-    // Windows that are in use may grow a quarter beyond the budget.
-    if (!make_room(0) && stats_.bytes > options_.bytes + options_.bytes / 4) {
-        ++stats_.evictions;
-        drop(entry);
-        return false;
-    }
-    return fits;
+    recount(entry);
+    return make_room() && taken == update.below.size();
 }
 
 DedupCache::Entries::iterator DedupCache::touch(const std::string& key) {
@@ -130,30 +159,46 @@ DedupCache::Entries::iterator DedupCache::touch(const std::string& key) {
     return found->second;
 }
 
-/// Never evicts the most recently used entry, which the caller may be updating.
-bool DedupCache::make_room(std::size_t bytes) {
-    while (stats_.bytes + bytes > options_.bytes) {
-        if (entries_.size() < 2 || clock_.now() - entries_.front().used < kProtected) {
-            return false;
+/// The most recently used entry is the one that grew.
+bool DedupCache::make_room() {
+    const bool fits = reserved_ <= options_.bytes;
+    while (reserved_ > options_.bytes) {
+        const auto writer = std::prev(entries_.end());
+        const bool own = writer->hashes.size() > kGuaranteed &&
+                         writer->used - entries_.front().used < kProtected;
+        const auto victim = own ? writer : entries_.begin();
+        auto excess = (reserved_ - options_.bytes - 1) / HashWindow::kReservedPerHash + 1;
+        if (own) {
+            excess = std::min(excess, writer->hashes.size() - kGuaranteed);
+        } else if (excess > victim->hashes.size()) {
+            ++stats_.evictions;
+            drop(victim);
+            continue;
         }
-        ++stats_.evictions;
-        drop(entries_.begin());
+        try {
+            victim->hashes.forget(excess);
+            recount(*victim);
+        } catch (const std::bad_alloc&) {
+            drop(victim);
+        }
     }
-    return true;
+    return fits;
 }
 
 void DedupCache::recount(Entry& entry) {
-    stats_.bytes -= entry.counted_bytes;
-    stats_.hashes -= entry.counted_hashes;
-    entry.counted_bytes = sizeof(Entry) + kNodeBytes + entry.key.size() + entry.hashes.bytes();
-    entry.counted_hashes = entry.hashes.size();
+    const auto overhead = sizeof(Entry) + kNodeBytes + entry.key.size();
+    stats_.bytes -= std::exchange(entry.counted_bytes, overhead + entry.hashes.bytes());
+    stats_.hashes -= std::exchange(entry.counted_hashes, entry.hashes.size());
+    reserved_ -= std::exchange(entry.reserved, overhead + entry.hashes.reserved_bytes());
     stats_.bytes += entry.counted_bytes;
     stats_.hashes += entry.counted_hashes;
+    reserved_ += entry.reserved;
 }
 
 void DedupCache::drop(Entries::iterator entry) {
     stats_.bytes -= entry->counted_bytes;
     stats_.hashes -= entry->counted_hashes;
+    reserved_ -= entry->reserved;
     by_key_.erase(entry->key);
     entries_.erase(entry);
 }

@@ -139,7 +139,8 @@ std::vector<PushSegment> GroupCommit::pack(Flush& flush, std::span<Partition* co
         }
         auto& sent = flush.sent.emplace_back(Sent{partition, packed.back().hashes});
         if (dedup_ != nullptr) {
-            packed.back().verified = sent.range = dedup_->verify(*partition->key, sent.hashes);
+            packed.back().verified = sent.range =
+                dedup_->verify(*partition->key, sent.hashes, packed.back().generated_ids);
         }
     }
     return packed;
@@ -190,8 +191,10 @@ void GroupCommit::on_result(Flush& flush, const Sent& sent, const PushOutcome& o
         remove_duplicates(flush, segment, outcome);
         break;
     case Status::deferred:
-        // If the window does not fit in the cache, the database has to compare the rest.
-        segment.mode = learn() ? AppendMode::immediate : AppendMode::waiting;
+        // Without new hashes for the cache, the database has to compare and index the rest.
+        if (!learn() || (outcome.update.above.empty() && outcome.update.below.empty())) {
+            segment.mode = AppendMode::waiting;
+        }
         break;
     case Status::locked:
         segment.mode = AppendMode::waiting;

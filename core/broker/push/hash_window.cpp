@@ -58,6 +58,14 @@ void HashWindow::prepend(std::string_view hashes) {
     insert(hashes, from_ + 1);
 }
 
+void HashWindow::forget(std::size_t count) {
+    from_ += static_cast<std::int64_t>(std::min(count, size()));
+    std::erase_if(generations_, [this](const Generation& g) { return g.end <= from_; });
+    if (slots_ > size() * 9 / 4 + kMinSlots * tables_.size()) {
+        resize();
+    }
+}
+
 std::vector<Offset> HashWindow::find(std::string_view hashes) const {
     prefetch(hashes);
     std::vector<Offset> found;
@@ -80,6 +88,11 @@ std::vector<Offset> HashWindow::find(std::string_view hashes) const {
 std::size_t HashWindow::bytes() const noexcept {
     return slots_ * sizeof(Slot) + tables_.capacity() * sizeof(Table) +
            generations_.capacity() * sizeof(Generation);
+}
+
+std::size_t HashWindow::reserved_bytes() const noexcept {
+    return bytes() - slots_ * sizeof(Slot) + kMinSlots * sizeof(Slot) * tables_.size() +
+           size() * kReservedPerHash;
 }
 
 // The upper bits of a key select the table, and the bits after them the slot.

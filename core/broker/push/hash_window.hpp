@@ -13,7 +13,7 @@ namespace queen::broker {
 /// free slots. A search may therefore return an offset that does not match, but it never misses
 /// one.
 ///
-/// Invariant: `from` and `upto` are the last offsets of segments.
+/// Invariant: `upto` is the last offset of a segment.
 /// After an exception the object must be discarded. Locks: none; the owner's.
 class HashWindow {
 public:
@@ -23,8 +23,10 @@ public:
     /// Adds the segments that follow upto(), the last of which has the timestamp `at`, and forgets
     /// segments that are more than `window` older than that.
     void append(std::string_view hashes, WallTime at, std::chrono::seconds window);
-    /// Adds the segments that end at from().
+    /// Adds the offsets that end at from().
     void prepend(std::string_view hashes);
+    /// Forgets the `count` oldest offsets, at most all.
+    void forget(std::size_t count);
     /// The offsets that may have one of these hashes, ascending.
     std::vector<Offset> find(std::string_view hashes) const;
 
@@ -33,6 +35,9 @@ public:
     WallTime at() const noexcept { return at_; } ///< timestamp of the segment that holds upto()
     std::size_t size() const noexcept { return static_cast<std::size_t>(upto_ - from_); }
     std::size_t bytes() const noexcept; ///< of heap memory
+    /// bytes() just after a rebuild. Following forget(), bytes() can be an eighth more.
+    std::size_t reserved_bytes() const noexcept;
+    static constexpr std::size_t kReservedPerHash = 16;
 
 private:
     struct Slot {

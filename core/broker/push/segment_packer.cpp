@@ -46,6 +46,7 @@ PushLayout lay_out(std::vector<PushItem>& items, Uuid7& ids) {
     for (std::size_t i = 0; i < items.size(); ++i) {
         auto& item = items[i];
         const auto message_id = item.message_id.known() ? item.message_id : ids.next(now);
+        const bool generated = item.transaction_id.empty() && !item.message_id.known();
         if (item.transaction_id.empty()) {
             item.transaction_id = to_string(message_id);
         }
@@ -55,7 +56,8 @@ PushLayout lay_out(std::vector<PushItem>& items, Uuid7& ids) {
             layout.groups.push_back({item.queue, item.partition, {}});
         }
         layout.groups[group->second].items.push_back(i);
-        layout.slots.push_back({message_id, i, hash_transaction_id(item.transaction_id)});
+        layout.slots.push_back(
+            {message_id, i, hash_transaction_id(item.transaction_id), generated});
     }
     for (auto& group : layout.groups) {
         remove_repeats(group, layout.slots);
@@ -78,6 +80,7 @@ PushSegment SegmentPacker::pack(const std::string& tenant, std::span<const Part>
     segment.queue = parts.front().group.queue;
     segment.partition = parts.front().group.partition;
     segment.encrypted = encrypted;
+    segment.generated_ids = true;
     std::string frames;
     std::string sealed;
     for (const auto& [group, items, layout] : parts) {
@@ -94,6 +97,7 @@ PushSegment SegmentPacker::pack(const std::string& tenant, std::span<const Part>
                                         .payload = encrypted ? sealed : item.payload,
                                         .encrypted = encrypted});
             segment.hashes.append(layout.slots[i].hash.view());
+            segment.generated_ids &= layout.slots[i].generated;
             ++segment.count;
         }
     }

@@ -32,6 +32,7 @@ struct PushLayout {
         Uuid message_id;
         std::size_t leader; ///< first item of the request with the same queue, partition and id
         TxnHash hash;
+        bool generated = false; ///< the transaction id was minted for this layout
     };
     /// The items of one (queue, partition), in request order, without repeats (PUSH-3).
     struct Group {

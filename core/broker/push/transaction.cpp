@@ -115,7 +115,7 @@ struct Transactions::Job : std::enable_shared_from_this<Transactions::Job> {
                 request.tenant, group, request.pushes, layout, forms[g].encrypted));
             if (owner.dedup_ != nullptr) {
                 auto key = partition_key(request.tenant, group.queue, group.partition);
-                segment.verified = owner.dedup_->verify(key, segment.hashes);
+                segment.verified = owner.dedup_->verify(key, segment.hashes, segment.generated_ids);
                 asked.push_back({std::move(key), segment.hashes, *segment.verified});
             }
         }

@@ -5,11 +5,16 @@
 namespace queen::store {
 namespace {
 
-/// Ascending offsets as the text of an int8multirange, such as "{[3,5],[9,9]}".
-std::string multirange(const std::vector<Offset>& offsets) {
-    std::string text = "{";
+/// Values of p_verified in log_append_v1.
+constexpr std::int64_t kCheckAll = -1, kGeneratedIds = -2;
+
+/// The suspects as the text of an int8multirange, such as "{[3,5],[9,9]}". The negative offsets
+/// stand for a full cache.
+std::string suspects_text(const VerifiedRange& range) {
+    const auto& offsets = range.suspects;
+    std::string text = range.cache_full ? "{(,0)" : "{";
     for (std::size_t i = 0; i < offsets.size(); ++i) {
-        text.append(i == 0 ? "[" : ",[").append(std::to_string(offsets[i].value()));
+        text.append(text.size() == 1 ? "[" : ",[").append(std::to_string(offsets[i].value()));
         while (i + 1 < offsets.size() && offsets[i + 1].value() == offsets[i].value() + 1) {
             ++i;
         }
@@ -47,13 +52,14 @@ Result<PushArrays> PushArrays::of(const std::vector<PushSegment>& segments) {
         arrays.counts_.push_back(static_cast<std::int32_t>(segment.count));
         arrays.hashes_.push_back(segment.hashes);
         arrays.blobs_.push_back(segment.blob);
-        const auto range =
-            segment.verified.value_or(VerifiedRange{}); // no partition has the id of zeros
+        // No partition has the id of zeros.
+        const auto range = segment.verified.value_or(VerifiedRange{.cache_full = true});
+        arrays.verified_.push_back(segment.generated_ids ? kGeneratedIds : kCheckAll);
         arrays.range_ids_.push_back(range.partition_id);
         arrays.range_from_.push_back(range.from.value());
         arrays.range_upto_.push_back(range.upto.value());
         arrays.range_at_.push_back(range.at);
-        arrays.suspects_.push_back(segment.verified ? multirange(range.suspects) : "");
+        arrays.suspects_.push_back(suspects_text(range));
         arrays.encrypted_.push_back(segment.encrypted);
     }
     return arrays;
@@ -61,8 +67,7 @@ Result<PushArrays> PushArrays::of(const std::vector<PushSegment>& segments) {
 
 void PushArrays::add_segments(Parameters& parameters) const {
     parameters.text_array(queues_).text_array(partitions_).int4_array(counts_);
-    const std::vector<std::int64_t> verified(counts_.size(), -1);
-    parameters.bytea_array(hashes_).int8_array(verified).bytea_array(blobs_);
+    parameters.bytea_array(hashes_).int8_array(verified_).bytea_array(blobs_);
 }
 
 void PushArrays::add_forms(Parameters& parameters) const {
@@ -75,6 +80,7 @@ void PushArrays::add_for_append(Parameters& parameters) const {
     add_forms(parameters);
     add_ranges(parameters);
     add_suspects(parameters);
+    parameters.int8_array(verified_);
 }
 
 void PushArrays::add_suspects(Parameters& parameters) const {

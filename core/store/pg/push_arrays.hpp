@@ -16,7 +16,7 @@ public:
 
     /// queues, partitions, counts, hashes, verified, blobs
     void add_segments(Parameters& parameters) const;
-    /// The arrays of log_append_v1, up to the suspects.
+    /// The arrays of log_append_v1.
     void add_for_append(Parameters& parameters) const;
     /// whether each is encrypted
     void add_forms(Parameters& parameters) const;
@@ -27,7 +27,7 @@ public:
 private:
     std::vector<std::string_view> queues_, partitions_, hashes_, blobs_;
     std::vector<std::int32_t> counts_;
-    std::vector<std::int64_t> range_from_, range_upto_;
+    std::vector<std::int64_t> range_from_, range_upto_, verified_;
     std::vector<Uuid> tenants_, range_ids_;
     std::vector<WallTime> range_at_;
     std::vector<std::string> suspects_;

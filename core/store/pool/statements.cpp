@@ -8,7 +8,7 @@ const Statement kPing{"ping", "select queen.check_writable_v1()", StatementClass
 const Statement kPushMulti{"push_multi", R"sql(
 select n, status, partition_id, base_offset, created_at, dedup_window, trusted, tip, tip_at, above,
        below, frames::bigint[], offsets
-from queen.log_append_v1($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, '100ms'))sql" QUEEN_REPLICATED};
+from queen.log_append_v1($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $13, '100ms', $12))sql" QUEEN_REPLICATED};
 
 const Statement kSegmentAt{"segment_at", "select * from queen.log_segments_at_v1($1, $2)"};
 

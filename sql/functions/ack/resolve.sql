@@ -115,12 +115,7 @@ CREATE OR REPLACE FUNCTION queen._hashes_between(p_pid uuid, p_first bigint, p_l
 RETURNS TABLE (pos bigint, hash bytea)
 LANGUAGE sql STABLE AS $$
     SELECT t.first + u.idx, u.h
-    FROM (SELECT f.first, substring(r.hashes FROM ((f.first - r.base_offset) * 16 + 1)::integer
-                                             FOR ((p_last - f.first + 1) * 16)::integer) AS hashes
-          FROM queen._hash_rows(p_pid, p_first, p_last) r,
-               greatest(r.base_offset, p_first) AS f (first)
-          OFFSET 0) t,
-         queen.log_unnest_hashes(t.hashes) u
+    FROM queen._hash_slices(p_pid, p_first, p_last) t, queen.log_unnest_hashes(t.hashes) u
 $$;
 
 -- Decides for each ack whether it can apply. p_given are the offsets that the caller sent, and

@@ -132,14 +132,15 @@ BEGIN
 END $$;
 
 -- Appends one segment to each of the named partitions, which must be distinct. The arrays are
--- parallel, and the optional ones may be null. The ids of a segment differ, unless p_verified is set.
+-- parallel, and the optional ones may be null. The ids of a segment differ, unless p_verified >= 0.
 --
 --   p_hashes     16 bytes for each message of the segment
 --   p_blobs      the segment, or a bundle of several (bundle.sql)
 --   p_encrypted  whether the payloads are encrypted; null skips the check against the queue
 --   p_range_*    the broker's verified range (functions/push/dedup.sql) and the partition id it belongs to
 --   p_suspects   an int8multirange as text; null or '' if the caller has no cache to fill
---   p_verified   offsets up to this one are not checked for duplicates
+--   p_verified   offsets up to this one are not checked for duplicates; -2 if the ids were just
+--                generated and so differ from all others
 --   p_wait       wait for locked partitions, and compare a window of any size
 --
 -- Returns one row for each segment, numbered from 1, except for partitions that it could not lock
@@ -182,10 +183,11 @@ BEGIN
     WITH locked AS (
         SELECT w.n::integer, w.tid, p.*, q.*,
                p.at - make_interval(secs => q.dedup_window) AS since,
-               CASE WHEN p_verified[w.n] >= 0 THEN NULL
+               CASE WHEN p_verified[w.n] >= 0 THEN NULL WHEN p_verified[w.n] = -2 THEN '-infinity'
                     WHEN q.dedup_window > 0 THEN p.at - make_interval(secs => q.dedup_window)
                     ELSE 'infinity' END AS distinct_since,
                greatest(p.txns_start, least(coalesce(p_verified[w.n], -1), p.last) + 1) AS lowest,
+               coalesce(p_verified[w.n] = -2, false) AS generated,
                q.encrypted <> p_encrypted[w.n] AS wrong_form,
                coalesce(p_suspects[w.n] <> '', false) AS cached,
                coalesce(p_range_pids[w.n] = p.id AND p_range_upto[w.n] = p.last
@@ -215,6 +217,7 @@ BEGIN
                 CASE WHEN s.cached THEN v_page ELSE 0 END, s.cached AND NOT p_wait)
             -- Usually the broker has verified the whole window, and the function is not called.
             WHERE s.dedup_window > 0 AND s.lowest <= s.last AND s.wrong_form IS NOT TRUE
+              AND NOT s.generated
               AND (s.at_tip AND p_suspects[s.n] IN ('{}', '{(,0)}')
                    AND (p_range_from[s.n] < s.lowest
                         OR (SELECT h.created_at < s.since

@@ -27,6 +27,11 @@ queen_test(http_metrics_test WHOLE LABELS http
   DEPENDS queen_test_support queen::model)
 add_dependencies(http_metrics_test queend sqlscan hotlist timers)
 
+queen_test(http_data_cost_test WHOLE LABELS http
+  SOURCES data_cost_test.cpp
+  DEPENDS queen_test_support queen::model)
+add_dependencies(http_data_cost_test queend shipped_plugins)
+
 queen_test(http_system_test WHOLE LABELS http
   SOURCES system_test.cpp
   DEPENDS queen_test_support queen::model)

@@ -122,8 +122,8 @@ void FakeStore::has_pending(Deadline, PendingQuery query, Done<bool> done) {
     answer(std::move(done), pending);
 }
 
-void FakeStore::release_undelivered(Deadline, std::vector<Uuid> ids, std::string group, std::string worker,
-                                    Done<std::vector<bool>> done) {
+void FakeStore::release_undelivered(Deadline, std::vector<Uuid> ids, std::string group,
+                                    std::string worker, Done<std::vector<bool>> done) {
     for (const auto& id : ids) {
         released.push_back({id, group, worker});
     }

@@ -76,7 +76,8 @@ public:
         done(fail(Errc::unsupported, "the route tests run without the starvation guard"));
     }
     void has_pending(Deadline, PendingQuery, Done<bool>) override;
-    void release_undelivered(Deadline, std::vector<Uuid>, std::string, std::string, Done<std::vector<bool>>) override;
+    void release_undelivered(Deadline, std::vector<Uuid>, std::string, std::string,
+                             Done<std::vector<bool>>) override;
     void ack_by_hash(Deadline, HashAcks, Done<HashAckOutcome>) override;
     void ack_positions(Deadline, std::string, std::vector<PositionAck>,
                        Done<std::vector<PositionAckOutcome>>) override;

@@ -132,23 +132,69 @@ TEST_F(DedupCacheTest, SmallWindowsAreFreedAfterFiveIdleMinutesAndLargeOnesAreKe
     EXPECT_EQ(cache_.stats().hashes, 1'001u);
 }
 
-TEST_F(DedupCacheTest, AWindowInUseIsNotEvictedForAnotherButAnIdleOneIs) {
+TEST_F(DedupCacheTest, OlderHashesAreLoadedOnlyIntoFreeRoom) {
     push("a", hashes(40'000));
-    const auto load_b = [&] {
-        auto range = cache_.verify("b", "");
-        auto outcome = stored_after({range.partition_id, Offset{-1}, Offset{39'999}});
-        outcome.status = PushOutcome::Status::deferred;
-        outcome.update.below = hashes(40'000);
-        return cache_.learn("b", "", range, outcome);
-    };
-    EXPECT_FALSE(load_b());
-    EXPECT_FALSE(load_b());
-    EXPECT_EQ(cache_.stats().evictions, 0u);
+    const auto older = hashes(40'000);
+    auto outcome = stored_after({.upto = Offset{39'999}});
+    outcome.status = PushOutcome::Status::deferred;
+    outcome.update.below = older;
+    EXPECT_FALSE(cache_.verify("b", "").cache_full);
+    EXPECT_FALSE(cache_.learn("b", "", {}, outcome));
+
+    const auto range = cache_.verify("b", older.substr(older.size() - 16));
+    EXPECT_TRUE(range.cache_full);
+    EXPECT_THAT(range.suspects, ElementsAre(Offset{39'999}));
+    EXPECT_NEAR(static_cast<double>(range.from.value()), 14'500, 100);
+    EXPECT_EQ(cache_.verify("a", "").from, Offset{-1});
     EXPECT_EQ(warnings_, 1);
-    pass(6s);
-    EXPECT_TRUE(load_b());
-    EXPECT_EQ(cache_.verify("a", ""), VerifiedRange{});
-    EXPECT_EQ(cache_.stats().hashes, 40'000u);
+}
+
+TEST_F(DedupCacheTest, AFullCacheForgetsOnlyAsManyHashesAsArrive) {
+    push("p", hashes(70'000));
+    for (int i = 0; i < 1'000; ++i) {
+        const auto from = cache_.verify("p", "").from;
+        const auto segment = hashes(100);
+        push("p", segment);
+        const auto range = cache_.verify("p", segment);
+        ASSERT_LE(range.from.value() - from.value(), 110);
+        ASSERT_GE(range.suspects.size(), 100U);
+    }
+    EXPECT_EQ(cache_.stats().evictions, 0U);
+    EXPECT_EQ(warnings_, 1);
+}
+
+TEST_F(DedupCacheTest, AWindowInUseKeepsItsRoomAndAnIdleOneGivesItUp) {
+    push("a", hashes(40'000));
+    push("b", hashes(40'000));
+    EXPECT_EQ(cache_.verify("a", "").from, Offset{-1});
+    const auto from = cache_.verify("b", "").from;
+    EXPECT_GT(from, Offset{14'000});
+    pass(61s);
+    push("b", hashes(10'000));
+    EXPECT_EQ(cache_.verify("b", "").from, from);
+    EXPECT_NEAR(static_cast<double>(cache_.verify("a", "").from.value()), 10'000, 10);
+}
+
+TEST_F(DedupCacheTest, GeneratedIdsAreCachedOnlyWhileClientsSendIdsToo) {
+    const auto push_generated = [&] {
+        const auto segment = hashes(100);
+        const auto range = cache_.verify("p", segment, true);
+        cache_.learn("p", segment, range, stored_after(range));
+    };
+    push_generated();
+    push_generated();
+    EXPECT_TRUE(cache_.verify("p", "", true).partition_id.known());
+    EXPECT_EQ(cache_.stats().hashes, 0U);
+
+    cache_.learn("p", hashes(1), cache_.verify("p", ""), stored_after({}));
+    push_generated();
+    EXPECT_EQ(cache_.stats().hashes, 101U);
+    for (int i = 0; i < 3; ++i) {
+        pass(window_ / 2);
+        push_generated();
+    }
+    EXPECT_EQ(cache_.stats().hashes, 0U);
+    EXPECT_EQ(cache_.stats().disbelieved, 0U);
 }
 
 TEST_F(DedupCacheTest, NeitherOneWindowNorManyPartitionsGrowWithoutBound) {

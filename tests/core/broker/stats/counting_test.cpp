@@ -160,9 +160,13 @@ TEST_F(CountingTest, ProbesCountByTheirAnswer) {
 
 TEST_F(CountingTest, WhatWentBackIsCountedWhenTheStoreTookIt) {
     PopBatch batch{.lease_id = "lease", .partitions = took(1, 0s).partitions};
-    store_.on_release_undelivered = [](auto, auto, auto, const auto& done) { done(std::vector{true}); };
+    store_.on_release_undelivered = [](auto, auto, auto, const auto& done) {
+        done(std::vector{true});
+    };
     pops_.undelivered(wanted(), batch);
-    store_.on_release_undelivered = [](auto, auto, auto, const auto& done) { done(std::vector{false}); };
+    store_.on_release_undelivered = [](auto, auto, auto, const auto& done) {
+        done(std::vector{false});
+    };
     pops_.undelivered(wanted(), batch);
     EXPECT_EQ(activity_->pop.given_back.value(), 1u);
 }
