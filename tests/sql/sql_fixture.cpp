@@ -47,6 +47,31 @@ std::string shared_database() {
     return name;
 }
 
+constexpr int kResponseBytes = 64 << 20;
+
+// Each segment of a claimed batch as "base+start*take".
+constexpr const char* kSlice =
+    "base || '+' || start - base || '*' || least(last, (claim).batch_end) - start + 1";
+constexpr const char* kSlices =
+    ", unnest(bases, ends) s (base, last), greatest(base, (claim).batch_start) start";
+
+/// Selects `column` from the claim of one pop over these candidates.
+std::string claim(SqlSession& session, const std::string& column, const std::string& tail,
+                  const std::vector<std::string>& names, const PopCall& what, int partitions) {
+    return session
+        .query("select " + column +
+                   " from queen.log_claim_v1(array_fill($1::text, array[$3::int]), $2, "
+                   "array[$3::int], "
+                   "array[$4::uuid], array[$5], array[$6], array[$7::int], array[$8::int], "
+                   "array[$9::bigint], array[$10::int], array[$11::boolean], array[$12], "
+                   "array[$13], '{NULL}', array[$14::boolean]) " +
+                   tail,
+               {what.queue, names, names.size(), kTenant, what.group, what.worker, what.budget,
+                partitions, kResponseBytes, what.lease, what.auto_ack, what.mode, what.from,
+                what.skip_window})
+        .column(0);
+}
+
 } // namespace
 
 std::string hash_hex(std::string_view id) {
@@ -100,35 +125,26 @@ void SqlTest::configure(const std::string& queue, const std::string& options) {
 }
 
 std::string SqlTest::pop(const PopCall& what, SqlSession* session) {
-    return (session != nullptr ? *session : sql)
-        .query("select r_base || '+' || r_start_idx || '*' || r_take "
-               "from queen.log_pop_v1($1, $2, $3, $4, $5, $6, $7, $8, $9, $10)",
-               {what.queue, what.partition, what.group, what.budget, what.lease, what.worker,
-                what.auto_ack, what.mode, what.from, what.skip_window})
-        .column(0);
+    return claim(session != nullptr ? *session : sql, kSlice, kSlices, {what.partition}, what, 1);
 }
 
 std::string SqlTest::wildcard(const WildcardCall& what, SqlSession* session) {
     return (session != nullptr ? *session : sql)
-        .query("select (p ->> 'partition') || ':' || (s ->> 'seq') || '+' || (s ->> 'startOff') || "
-               "'*' || (s ->> 'take') "
-               "from queen.log_pop_wildcard_bin_v1($1, $2, $3, $4, $5, $6, $7, $8, $9) b, "
-               "jsonb_array_elements(b.meta -> 'partitions') p, "
-               "jsonb_array_elements(p -> 'segments') s order by 1",
-               {what.queue, what.group, what.budget, what.lease, what.worker, what.auto_ack,
-                what.partitions, what.mode, what.from})
+        .query("select (claim).partition || ':' || " + std::string(kSlice) +
+                   " from queen.log_claim_queue_v1($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, "
+                   "null) " +
+                   kSlices + " order by 1",
+               {what.queue, kTenant, what.group, what.worker, what.budget, what.partitions,
+                kResponseBytes, what.lease, what.auto_ack, what.mode, what.from})
         .column(0);
 }
 
 std::string SqlTest::list(const std::vector<std::string>& names, const PopCall& what,
                           SqlSession* session, int partitions) {
-    return (session != nullptr ? *session : sql)
-        .query("select (s ->> 'p') || '=' || (s ->> 's') || coalesce('(' || (s ->> 'leftMs') || "
-               "')', '') from queen.log_pop_list_v1($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11) "
-               "b, jsonb_array_elements(b.states) with ordinality as t (s, n) order by n",
-               {what.queue, what.group, names, what.budget, what.lease, what.worker, what.auto_ack,
-                partitions, what.mode, what.from, what.skip_window})
-        .column(0);
+    return claim(session != nullptr ? *session : sql,
+                 "(claim).partition || '=' || (claim).verdict || case (claim).verdict when "
+                 "'leased' then '(' || (claim).lease_ms || ')' else '' end",
+                 "order by (claim).candidate", names, what, partitions);
 }
 
 std::string SqlTest::pid(const std::string& partition, const std::string& queue) {
