@@ -114,8 +114,12 @@ std::string format_size(std::int64_t bytes) {
 }
 
 Result<bool> parse_yaml_boolean(std::string_view text) {
-    if (text == "true" || text == "false") {
-        return text == "true";
+    // The spellings of YAML 1.2's core schema.
+    if (text == "true" || text == "True" || text == "TRUE") {
+        return true;
+    }
+    if (text == "false" || text == "False" || text == "FALSE") {
+        return false;
     }
     return fail(Errc::invalid_argument, shown(text) + " is not a boolean");
 }

@@ -71,10 +71,14 @@ TEST(Values, EnvironmentBooleansHaveEightWordsInEitherCase) {
     }
 }
 
-TEST(Values, YamlBooleansHaveTwo) {
-    EXPECT_EQ(parse_yaml_boolean("true"), true);
-    EXPECT_EQ(parse_yaml_boolean("false"), false);
-    for (const char* text : {"yes", "True", "1", "on", ""}) {
+TEST(Values, YamlBooleansAreThoseOfYaml12) {
+    for (const char* text : {"true", "True", "TRUE"}) {
+        EXPECT_EQ(parse_yaml_boolean(text), true) << text;
+    }
+    for (const char* text : {"false", "False", "FALSE"}) {
+        EXPECT_EQ(parse_yaml_boolean(text), false) << text;
+    }
+    for (const char* text : {"yes", "tRUE", "1", "on", ""}) {
         EXPECT_FALSE(parse_yaml_boolean(text).has_value()) << text;
     }
 }
