@@ -21,6 +21,8 @@ protected:
         sql.wait_for("exists (select from queen.maintenance_leases where task = 'kv_sweep')");
         sql.script("update queen.maintenance_leases set enabled = false where task = 'kv_sweep'");
         sql.wait_for("lease_until is null from queen.maintenance_leases where task = 'kv_sweep'");
+        sql.script(
+            "create or replace function queen._kv_raise_version() returns void language sql as ''");
         sql.script("delete from queen.kv; select setval('queen.kv_version', 1, false)");
         set_clock("0");
     }

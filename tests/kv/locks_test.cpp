@@ -55,6 +55,22 @@ TEST_F(KvTest, TheSlotsOfASemaphoreAreOrdinaryKeys) {
     EXPECT_TRUE(has(lock(kAcquire + ",'limit':3"), "'slot':1"));
 }
 
+TEST_F(KvTest, HoldersOfHigherSlotsCountAgainstALowerLimit) {
+    for (const std::string owner : {"a", "b", "c", "d"}) {
+        lock(kAcquire + ",'limit':4,'owner':'" + owner + "'");
+    }
+    lock("'op':'release','slot':0,'token':1");
+    lock("'op':'release','slot':1,'token':2");
+    EXPECT_TRUE(has(lock(kAcquire + ",'limit':2,'owner':'e'"),
+                    "'acquired':false,'holders':[{'slot':2,'owner':'c'},{'slot':3,'owner':'d'}]"));
+    EXPECT_TRUE(has(lock(kAcquire), "'acquired':false"));
+    EXPECT_TRUE(
+        has(lock(kAcquire + ",'limit':3,'owner':'d'"), "'already':true,'slot':3,'token':4"));
+    lock("'op':'release','slot':2,'token':3");
+    EXPECT_TRUE(has(lock(kAcquire + ",'limit':2,'owner':'e'"), "'acquired':true,'slot':0"));
+    EXPECT_TRUE(has(lock(kAcquire + ",'limit':2,'owner':'f'"), "'acquired':false"));
+}
+
 TEST_F(KvTest, InvalidLockOperationsNameTheFieldAndAcquireNothing) {
     const std::vector<std::array<std::string, 3>> cases{
         {"'op':'steal'", "unknown_op", "op"},

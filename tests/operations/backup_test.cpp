@@ -145,6 +145,37 @@ TEST_F(Backup, UnderLoadRestoresEveryMessageConfirmedBeforeItBegan) {
     EXPECT_EQ(push(consumer, "a", 0), "duplicate");
 }
 
+TEST_F(Backup, ALockTokenFromAfterTheBackupIsNotIssuedAgain) {
+    const auto acquire = [](const BrokerProcess& broker, const std::string& name) {
+        const auto body = Api(broker.port())
+                              .http
+                              .post("/api/v1/locks",
+                                    R"([{"op":"acquire","ttlSeconds":600,"name":")" + name + "\"}]")
+                              .body;
+        return json::Document::parse(body)
+            .value()
+            .root()["results"]
+            .at(0)["token"]
+            .integer()
+            .value();
+    };
+    const BrokerProcess original(source.broker());
+    acquire(original, "other");
+    ASSERT_THAT(source.queenctl({"backup", backup}), Succeeds());
+    const auto old_token = acquire(original, "job");
+    ASSERT_THAT(restore(), Succeeds());
+
+    const BrokerProcess restored(target.broker());
+    EXPECT_GT(acquire(restored, "job"), old_token);
+    const auto guarded =
+        Api(restored.port())
+            .http.post(
+                "/api/v1/transaction",
+                R"({"kv":[{"op":"check","ns":"queen-locks","key":"job#0","required":true,"expect":)" +
+                    std::to_string(old_token) + "}]}");
+    EXPECT_THAT(guarded.body, testing::HasSubstr("kv_precondition"));
+}
+
 TEST_F(Backup, MovesMessagesAndCursorsIntoAndOutOfAnEmbeddedDatabase) {
     const auto pop_one = [](const BrokerProcess& broker) {
         return Api(broker.port()).pop("q", "autoAck=true&batch=1&wait=true").ids();

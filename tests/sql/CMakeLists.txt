@@ -26,6 +26,7 @@ queen_test(sql_test WHOLE LABELS sql TIMEOUT 1500
     dlq_test.cpp
     encryption_test.cpp
     install_test.cpp
+    kv_version_test.cpp
     large_queue_stats_test.cpp
     messages_plan_test.cpp
     messages_property_test.cpp

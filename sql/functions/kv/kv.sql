@@ -19,10 +19,38 @@ LANGUAGE sql IMMUTABLE AS $$
             CASE WHEN p_ns = 'queen-locks' THEN split_part(p_key, '#', 1) ELSE p_key END)) & 1023
 $$;
 
+-- A restore, a promotion or a snapshot can set kv_version back, and logical replication does not
+-- copy it. Each session therefore raises it to the time in microseconds before its first write.
+-- Versions are drawn more slowly than that, so this exceeds all that any copy has issued. If the
+-- clock goes back, the sequence stays where it is.
+--
+-- It runs as its owner, because a broker's role may have only USAGE on the sequence.
+CREATE OR REPLACE FUNCTION queen._kv_raise_version() RETURNS void
+LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+    -- Other sessions may draw this many versions between the check and setval.
+    c_margin CONSTANT bigint := 100000;
+    v_floor  bigint;
+BEGIN
+    PERFORM pg_advisory_xact_lock(778120020, -1);
+    v_floor := least(extract(epoch FROM queen._clock()) * 1000000, 8e15);
+    PERFORM setval('queen.kv_version', v_floor) FROM queen.kv_version s
+    WHERE s.last_value < v_floor - c_margin;
+    RAISE SQLSTATE 'QKV00'; -- releases the lock; setval is not rolled back
+EXCEPTION WHEN SQLSTATE 'QKV00' THEN
+    NULL;
+END $$;
+
 -- Locks the stripes until commit. Returns the time at which all of them were granted.
 CREATE OR REPLACE FUNCTION queen._kv_lock(p_stripes integer[]) RETURNS timestamptz
 LANGUAGE plpgsql SET lock_timeout = '5s' AS $$
+DECLARE
+    v_sequence text := 'queen.kv_version'::regclass::oid; -- a restore creates a new one
 BEGIN
+    IF cardinality(p_stripes) > 0
+       AND current_setting('queen.kv_version_raised', true) IS DISTINCT FROM v_sequence THEN
+        PERFORM queen._kv_raise_version(), set_config('queen.kv_version_raised', v_sequence, false);
+    END IF;
     PERFORM pg_advisory_xact_lock(778120020, s.stripe)
     FROM (SELECT DISTINCT unnest(p_stripes) AS stripe ORDER BY 1) s;
     RETURN queen._clock();

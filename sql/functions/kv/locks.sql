@@ -37,6 +37,7 @@ LANGUAGE sql STABLE AS $$
         'required', true))
 $$;
 
+-- Every holder counts against the limit, also one whose slot was granted under a higher limit.
 CREATE OR REPLACE FUNCTION queen._slot_acquire(p_tenant uuid, p_op jsonb, p_now timestamptz)
 RETURNS jsonb
 LANGUAGE plpgsql AS $$
@@ -51,7 +52,7 @@ DECLARE
 BEGIN
     FOR v_holder IN
         SELECT h.slot, h.owner, h.token FROM queen._slot_holders(p_tenant, v_name, p_now) h
-        WHERE h.slot < v_limit ORDER BY h.slot
+        ORDER BY h.slot
     LOOP
         IF v_holder.owner = v_owner THEN
             RETURN jsonb_build_object('acquired', true, 'already', true, 'owner', v_owner)
@@ -62,8 +63,9 @@ BEGIN
         END IF;
         v_holders := v_holders || jsonb_build_object('slot', v_holder.slot, 'owner', v_holder.owner);
     END LOOP;
-    IF v_slot = v_limit THEN
-        RETURN jsonb_build_object('acquired', false, 'reason', 'held', 'holders', v_holders);
+    IF cardinality(v_holders) >= v_limit THEN
+        RETURN jsonb_build_object('acquired', false, 'reason', 'held',
+                                  'holders', v_holders[:v_limit]);
     END IF;
     v_token := queen._kv_store(p_tenant, 'queen-locks', v_name || '#' || v_slot,
                                format('{"owner":%s}', coalesce(to_json(v_owner), 'null')),
