@@ -10,7 +10,7 @@
 
 namespace queen::spool {
 
-/// A cached list of the encrypted queues, for a broker without an encryption key. The database
+/// A cached list of the encrypted queues. The database
 /// normally rejects clear text for these queues, but the spool has to decide without it.
 /// Locks: `mutex_` is a leaf.
 /// @thread any

@@ -16,6 +16,12 @@
 
 namespace queen::spool {
 
+/// A broker with a key encrypts every spooled payload. If the queue is encrypted, it first puts
+/// this character before the payload, so that replay never stores the message as plaintext. No
+/// payload starts with white space, and a broker that does not know the mark still reads valid
+/// JSON.
+inline constexpr char kEncryptedQueueMark = ' ';
+
 /// A spooled message. All strings are views.
 struct Message {
     std::string_view tenant, queue, partition;

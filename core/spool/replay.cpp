@@ -57,6 +57,8 @@ broker::PushRequest Replay::next_request() {
         const auto text = std::string_view(*payloads_).substr(pending.offset, pending.size);
         item.producer_sub = text.substr(0, frame.producer_sub.size());
         item.payload = text.substr(frame.producer_sub.size());
+        item.always_encrypt = frame.encrypted && item.payload.starts_with(kEncryptedQueueMark);
+        item.payload.remove_prefix(item.always_encrypt ? 1 : 0);
         sent_.push_back(i);
     }
     return request;

@@ -44,11 +44,9 @@ Result<void> Spool::start() {
             with_.warn(message);
         }
     }
-    if (with_.cipher == nullptr) {
-        const auto loaded = std::make_shared<std::promise<void>>();
-        encrypted_queues_.refresh([loaded] { loaded->set_value(); });
-        loaded->get_future().wait();
-    }
+    const auto loaded = std::make_shared<std::promise<void>>();
+    encrypted_queues_.refresh([loaded] { loaded->set_value(); });
+    loaded->get_future().wait();
     running_ = true;
     maintenance_changed();
     return {};
@@ -61,6 +59,10 @@ void Spool::stop(std::function<void()> done) {
 
 void Spool::maintenance_changed() {
     update_bypass();
+    queues_changed();
+}
+
+void Spool::queues_changed() {
     if (running_ && !bypass_) {
         post([this] { next_refresh_ = {}; });
     }
@@ -168,7 +170,7 @@ void Spool::wake_at(SteadyTime when) {
 }
 
 void Spool::refresh_encrypted_queues() {
-    if (with_.cipher != nullptr || bypass_ || !running_ || refresh_started_) {
+    if (bypass_ || !running_ || refresh_started_) {
         return;
     }
     const auto now = with_.clock.now();
@@ -288,8 +290,12 @@ Result<Files::Records> Spool::encode(Job& job) {
     std::deque<std::string> envelopes;
     if (with_.cipher != nullptr) {
         for (Message& message : messages) {
-            message.frame.payload =
-                envelopes.emplace_back(with_.cipher->seal(message.frame.payload));
+            std::string payload;
+            if (!encrypted_queues_.check_clear_text(message.tenant, message.queue)) {
+                payload += kEncryptedQueueMark;
+            }
+            payload += message.frame.payload;
+            message.frame.payload = envelopes.emplace_back(with_.cipher->seal(payload));
             message.frame.encrypted = true;
         }
     }

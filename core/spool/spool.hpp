@@ -66,6 +66,8 @@ public:
     /// Stops replay. `done` runs when no replay request is in flight.
     void stop(std::function<void()> done);
     void maintenance_changed();
+    /// Rereads the list of encrypted queues before the next push is spooled.
+    void queues_changed();
 
     /// As broker::Push::push(). An item that cannot be written gets status `failed`, with cause
     /// `overloaded` if the spool or its disk is full.

@@ -124,5 +124,31 @@ TEST_F(SpoolCrashTest, AnEncryptedQueueIsSpooledOnlyWithTheKey) {
     EXPECT_EQ(popped.messages[0].data, "1");
 }
 
+TEST_F(SpoolCrashTest, AMessageSpooledForAnEncryptedQueueIsNeverStoredAsPlaintext) {
+    const std::string key = "encryption: {key: " + std::string(64, 'a') + "}\n";
+    start(key);
+    set_maintenance("true");
+    for (const char* queue : {"deleted", "turned-off"}) {
+        ASSERT_EQ(api_->configure(queue, R"({"encryptionEnabled":true})").status, 200);
+    }
+    const std::array queues{"deleted", "turned-off", "plain"};
+    for (const char* queue : queues) {
+        EXPECT_THAT(column(api_->push_ids(queue, "p", {"m"}), "status"), ElementsAre("buffered"));
+    }
+    ASSERT_EQ(api_->remove("deleted").status, 200);
+    ASSERT_EQ(api_->configure("turned-off", "{}").status, 200);
+    start(key);
+    set_maintenance("false");
+    for (const char* queue : queues) {
+        EXPECT_THAT(api_->pop(queue, kLongPoll).body, HasSubstr(R"("data":1,)")) << queue;
+    }
+    start(); // without the key, a consumer sees what is stored
+    for (const std::string queue : queues) {
+        EXPECT_THAT(api_->pop(queue, "consumerGroup=g").body,
+                    HasSubstr(queue == "plain" ? R"("data":1,)" : "authTag"))
+            << queue;
+    }
+}
+
 } // namespace
 } // namespace queen::test

@@ -74,7 +74,6 @@ PushSegment SegmentPacker::pack(const std::string& tenant, const PushLayout::Gro
 
 PushSegment SegmentPacker::pack(const std::string& tenant, std::span<const Part> parts,
                                 bool encrypted) const {
-    QUEEN_ASSERT(!encrypted || cipher_ != nullptr, "nothing is encrypted without a key");
     PushSegment segment;
     segment.tenant = tenant;
     segment.queue = parts.front().group.queue;
@@ -86,7 +85,9 @@ PushSegment SegmentPacker::pack(const std::string& tenant, std::span<const Part>
     for (const auto& [group, items, layout] : parts) {
         for (const auto i : group.items) {
             const auto& item = items[i];
-            if (encrypted) {
+            const bool seal = encrypted || item.always_encrypt;
+            if (seal) {
+                QUEEN_ASSERT(cipher_ != nullptr, "nothing is encrypted without a key");
                 sealed = cipher_->seal(item.payload);
             }
             // This cannot fail: the lengths of id and subject were checked with the request.
@@ -94,8 +95,8 @@ PushSegment SegmentPacker::pack(const std::string& tenant, std::span<const Part>
                                         .trace_id = item.trace_id,
                                         .transaction_id = item.transaction_id,
                                         .producer_sub = item.producer_sub,
-                                        .payload = encrypted ? sealed : item.payload,
-                                        .encrypted = encrypted});
+                                        .payload = seal ? sealed : item.payload,
+                                        .encrypted = seal});
             segment.hashes.append(layout.slots[i].hash.view());
             segment.generated_ids &= layout.slots[i].generated;
             ++segment.count;

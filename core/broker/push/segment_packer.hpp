@@ -22,7 +22,8 @@ struct PushItem {
     /// The subject of the token that the request came with, nobody else's word; empty: none
     /// (PUSH-6).
     std::string_view producer_sub{};
-    Uuid message_id{}; ///< unknown: the broker mints one
+    Uuid message_id{};           ///< unknown: the broker mints one
+    bool always_encrypt = false; ///< even if the queue is not encrypted; needs a key
 };
 
 /// The messages of one request, put in order for storing: each with its id, and those of one
