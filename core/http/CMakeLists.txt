@@ -53,7 +53,9 @@ queen_library(http
     messaging/transaction_reader.cpp
     parsing/path.cpp
     parsing/query.cpp
+    parsing/request_check.cpp
     parsing/request_names.cpp
+    parsing/request_schema.cpp
     routing/route_table.cpp
     routing/router.cpp
     streams/stream_reader.cpp

@@ -66,4 +66,43 @@ const QueueOption* find_queue_option(std::string_view name) {
     return found != kOptions.end() ? found : nullptr;
 }
 
+bool is_default(const QueueOption& option, json::Value value) {
+    switch (option.type) {
+    case integer:
+        return value.integer().value_or(option.fallback) == option.fallback;
+    case boolean:
+        return value.boolean().value_or(option.fallback != 0) == (option.fallback != 0);
+    case text:
+        break;
+    }
+    return value.string().empty();
+}
+
+std::string_view why_ineffective(const QueueOption& option, json::Value options) {
+    const std::string_view name = option.name;
+    const auto on = [&](std::string_view key) {
+        return options[key].boolean().value_or(options[key].integer().value_or(0) != 0);
+    };
+    if (name == "priority") {
+        return "only a candidate source that ranks by it reads it";
+    }
+    if (name == "maxSize" || name.starts_with("retentionSinkHold")) {
+        return "it is only stored";
+    }
+    if (name == "retentionSeconds" || name == "completedRetentionSeconds") {
+        return on(name) && !on("retentionEnabled") ? "retentionEnabled is false" : "";
+    }
+    if (name == "retentionEnabled" && on(name) && !on("retentionSeconds") &&
+        !on("completedRetentionSeconds")) {
+        return "retentionSeconds and completedRetentionSeconds are 0";
+    }
+    if (name == "deadLetterQueue" && !on(name) && on("dlqAfterMaxRetries")) {
+        return "dlqAfterMaxRetries keeps the dead letter queue on";
+    }
+    if (name == "dlqAfterMaxRetries" && !on(name) && on("deadLetterQueue")) {
+        return "deadLetterQueue keeps the dead letter queue on";
+    }
+    return {};
+}
+
 } // namespace queen

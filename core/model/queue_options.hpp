@@ -1,4 +1,6 @@
 #pragma once
+#include "base/json.hpp"
+
 #include <cstdint>
 #include <span>
 #include <string_view>
@@ -20,5 +22,12 @@ struct QueueOption {
 /// All options except namespace and task, in the order in which they are echoed.
 std::span<const QueueOption> queue_options();
 const QueueOption* find_queue_option(std::string_view name);
+
+/// Whether a value from a response equals the option's default.
+bool is_default(const QueueOption& option, json::Value value);
+/// Explains why an option's value has no effect, as in "retentionEnabled is false".
+/// @param options the `options` of a response
+/// @return empty if the value is in effect
+std::string_view why_ineffective(const QueueOption& option, json::Value options);
 
 } // namespace queen

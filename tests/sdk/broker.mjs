@@ -76,6 +76,9 @@ export class Broker {
     this.process.kill('SIGTERM');
     await this.ended;
     rmSync(this.folder, { recursive: true, force: true });
+    // The client and the console must not send anything that the broker ignores.
+    const [ignored] = /^.*warning="unknown .*$/m.exec(this.output) ?? [];
+    if (ignored) throw new Error(ignored);
   }
 }
 

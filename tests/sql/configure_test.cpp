@@ -18,7 +18,7 @@ TEST_F(Configure, EchoesEveryOptionAndCreatesNoPartition) {
     const std::string answer = set(R"({"namespace": "n", "task": "t", "leaseTime": 12})");
     EXPECT_EQ(sql.one("select $1::jsonb - 'queueId' - 'options'", {answer}),
               R"({"task": "t", "queue": "q", "storage": "segments", "namespace": "n", )"
-              R"("configured": true, "partitionId": null})");
+              R"("configured": true, "partitionId": null, "unsetOptions": ["retryDelay", "ttl"]})");
     EXPECT_EQ(member(answer, "queueId"), sql.one("select id from queen.queues"));
     EXPECT_EQ(option(answer, "leaseTime"), "12");
     EXPECT_EQ(sql.integer("select count(*) from queen.log_partitions"), 0);

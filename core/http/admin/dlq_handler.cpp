@@ -138,6 +138,13 @@ void purge_letters(const std::shared_ptr<Call>& call) {
                                  "specify the queue whose dead letters should be deleted"));
         return;
     }
+    // An empty name means queue mode elsewhere, so it must not select every group here.
+    if (!*group && call->query().text("consumerGroup").value_or(std::nullopt)) {
+        call->reply(
+            unsuccessful({Errc::invalid_argument, "consumerGroup is empty", {}},
+                         "omit it to purge all groups, or use __QUEUE_MODE__ for queue mode"));
+        return;
+    }
     call->services().letters.purge(
         std::string(call->tenant()), **queue, *group,
         [call, queue = **queue, group = *group](const Result<std::int64_t>& gone) {

@@ -3,6 +3,8 @@
 #include "http/parsing/request_names.hpp"
 #include "http/routing/error_map.hpp"
 #include "http/routing/handlers.hpp"
+#include "model/queue_options.hpp"
+#include "spool/spool.hpp"
 
 #include <optional>
 
@@ -105,6 +107,19 @@ std::optional<bool> wants_cached(const std::shared_ptr<Call>& call) {
     return *stats && **stats == "cached";
 }
 
+void warn_of_ineffective_options(std::string_view response, RequestCheck& check) {
+    const auto document = json::Document::parse(response);
+    const json::Value options = document ? document->root()["options"] : json::Value();
+    for (const QueueOption& option : queue_options()) {
+        // Clients send the defaults of options that the user never mentioned.
+        if (const auto reason = why_ineffective(option, options);
+            !reason.empty() && !is_default(option, options[option.name])) {
+            check.warn("option " + std::string(option.name) +
+                       " has no effect: " + std::string(reason));
+        }
+    }
+}
+
 } // namespace
 
 void configure(const std::shared_ptr<Call>& call) {
@@ -124,6 +139,10 @@ void configure(const std::shared_ptr<Call>& call) {
         std::string(call->tenant()), std::move(read->queue), std::move(read->options_json),
         [call](Result<std::string> answer) {
             call->guard([&] {
+                if (answer) {
+                    warn_of_ineffective_options(*answer, call->check());
+                    call->services().spool.queues_changed();
+                }
                 call->reply(answer ? procedure_reply(std::move(*answer))
                                    : error_reply(answer.error(), "configure failed"));
             });

@@ -82,11 +82,11 @@ void ack(const std::shared_ptr<Call>& call, Result<broker::AckRequest> request) 
 } // namespace
 
 void ack_one(const std::shared_ptr<Call>& call) {
-    ack(call, read_ack(call->tenant(), call->request().body));
+    ack(call, read_ack(call->tenant(), call->request().body, &call->check()));
 }
 
 void ack_batch(const std::shared_ptr<Call>& call) {
-    ack(call, read_ack_batch(call->tenant(), call->request().body));
+    ack(call, read_ack_batch(call->tenant(), call->request().body, &call->check()));
 }
 
 } // namespace queen::http

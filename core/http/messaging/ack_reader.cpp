@@ -103,7 +103,7 @@ Result<broker::AckItem> read_item(Value value) {
     return item;
 }
 
-Result<json::Document> read_object(std::string_view body) {
+Result<json::Document> read_object(std::string_view body, RequestCheck* check) {
     if (body.size() > kMaxAckBodyBytes) {
         return fail(Errc::too_large, "an acknowledgment body may have " +
                                          std::to_string(kMaxAckBodyBytes) + " bytes, got " +
@@ -112,6 +112,9 @@ Result<json::Document> read_object(std::string_view body) {
     auto document = json::Document::parse(body);
     if (document && !document->root().is(Kind::object)) {
         return fail(Errc::invalid_argument, "the body is not an object");
+    }
+    if (document && check != nullptr) {
+        check->check_body(document->root());
     }
     return document;
 }
@@ -159,8 +162,9 @@ std::string read_reason(Value value) {
     return kept;
 }
 
-Result<broker::AckRequest> read_ack(std::string_view tenant, std::string_view body) {
-    const auto document = read_object(body);
+Result<broker::AckRequest> read_ack(std::string_view tenant, std::string_view body,
+                                    RequestCheck* check) {
+    const auto document = read_object(body, check);
     if (!document) {
         return fail(document.error());
     }
@@ -176,8 +180,9 @@ Result<broker::AckRequest> read_ack(std::string_view tenant, std::string_view bo
     return request;
 }
 
-Result<broker::AckRequest> read_ack_batch(std::string_view tenant, std::string_view body) {
-    const auto document = read_object(body);
+Result<broker::AckRequest> read_ack_batch(std::string_view tenant, std::string_view body,
+                                          RequestCheck* check) {
+    const auto document = read_object(body, check);
     if (!document) {
         return fail(document.error());
     }

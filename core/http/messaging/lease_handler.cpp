@@ -13,9 +13,12 @@ constexpr std::int64_t kDefaultSeconds = 60;
 
 // A body that is missing or not JSON means the default, by contract; a `seconds` that is there and
 // unusable is refused: a shorter lease than the client believes in costs it the batch.
-Result<std::chrono::seconds> read_seconds(std::string_view body) {
+Result<std::chrono::seconds> read_seconds(std::string_view body, RequestCheck& check) {
     const auto document = json::Document::parse(body);
     if (!document) {
+        if (!body.empty()) {
+            check.warn("the request body is ignored because it is not valid JSON");
+        }
         return std::chrono::seconds{kDefaultSeconds};
     }
     const json::Value value = document->root()["seconds"];
@@ -52,7 +55,7 @@ std::string render(std::string_view lease_id, const RenewOutcome& outcome) {
 } // namespace
 
 void extend_lease(const std::shared_ptr<Call>& call) {
-    const auto seconds = read_seconds(call->request().body);
+    const auto seconds = read_seconds(call->request().body, call->check());
     if (!seconds) {
         call->reply(error_reply(seconds.error()));
         return;

@@ -20,7 +20,7 @@
 namespace queen::http {
 namespace {
 
-using Shape = broker::PopRequest::Shape;
+using PopShape = broker::PopRequest::Shape;
 
 // A pop is a GET that changes state, so a cache must never replay its response.
 Reply uncached(std::string body, int status = 200) {
@@ -177,7 +177,7 @@ void answer(const std::shared_ptr<Call>& call, const std::shared_ptr<broker::Pop
 
 // Why a request that can be read is refused all the same.
 std::optional<std::string_view> refusal_of(const broker::PopRequest& request) {
-    if (request.shape == Shape::discovery && request.ns.empty() && request.task.empty()) {
+    if (request.shape == PopShape::discovery && request.ns.empty() && request.task.empty()) {
         return "namespace or task is required";
     }
     if (request.conflation.value_or(false) && request.group == kQueueModeGroup) {
@@ -190,6 +190,18 @@ std::optional<std::string_view> refusal_of(const broker::PopRequest& request) {
     return std::nullopt;
 }
 
+/// Queue mode always starts at the oldest message.
+void warn_of_subscription(Call& call) {
+    const auto text = [&](std::string_view name) {
+        return call.query().text(name).value_or(std::nullopt).value_or("");
+    };
+    const auto wanted = parse_subscription(text("subscriptionMode"), text("subscriptionFrom"), {});
+    if (wanted && wanted->mode != Subscription{}.mode) {
+        call.check().warn(
+            "subscriptionMode and subscriptionFrom have no effect without consumerGroup");
+    }
+}
+
 void pop(const std::shared_ptr<Call>& call, const PopTarget& target) {
     auto read = read_pop(target, call->query(), call->services().settings);
     if (!read) {
@@ -199,6 +211,9 @@ void pop(const std::shared_ptr<Call>& call, const PopTarget& target) {
     if (const auto why = refusal_of(*read)) {
         call->reply(refused(*why));
         return;
+    }
+    if (read->group == kQueueModeGroup) {
+        warn_of_subscription(*call);
     }
     if (call->exchange().gone()) { // while it queued for a worker: take nothing for nobody
         call->reply(nothing());
@@ -226,16 +241,16 @@ void pop(const std::shared_ptr<Call>& call, const PopTarget& target) {
 } // namespace
 
 void pop_wildcard(const std::shared_ptr<Call>& call) {
-    pop(call, {Shape::wildcard, call->tenant(), call->parameter("queue"), {}});
+    pop(call, {PopShape::wildcard, call->tenant(), call->parameter("queue"), {}});
 }
 
 void pop_pinned(const std::shared_ptr<Call>& call) {
     pop(call,
-        {Shape::pinned, call->tenant(), call->parameter("queue"), call->parameter("partition")});
+        {PopShape::pinned, call->tenant(), call->parameter("queue"), call->parameter("partition")});
 }
 
 void pop_discovery(const std::shared_ptr<Call>& call) {
-    pop(call, {Shape::discovery, call->tenant(), {}, {}});
+    pop(call, {PopShape::discovery, call->tenant(), {}, {}});
 }
 
 } // namespace queen::http

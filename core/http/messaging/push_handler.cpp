@@ -84,7 +84,7 @@ Reply response_for(const std::vector<broker::PushItemResult>& results) {
 
 void push(const std::shared_ptr<Call>& call) {
     auto body = std::make_shared<const std::string>(std::move(call->request().body));
-    auto request = read_push(call->tenant(), std::move(body));
+    auto request = read_push(call->tenant(), std::move(body), &call->check());
     if (!request) {
         call->reply(bad_body_reply(request.error()));
         return;

@@ -218,9 +218,10 @@ private:
 
 } // namespace
 
-Result<broker::PushRequest> read_push(std::string_view tenant,
-                                      std::shared_ptr<const std::string> body) {
+Result<broker::PushRequest>
+read_push(std::string_view tenant, std::shared_ptr<const std::string> body, RequestCheck* check) {
     Reader reader(tenant, *body);
+    reader.observe(check);
     if (auto parsed = json::parse(*body, reader); !parsed) {
         return fail(reader.error ? *reader.error : parsed.error());
     }

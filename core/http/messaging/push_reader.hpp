@@ -1,6 +1,7 @@
 #pragma once
 #include "base/result.hpp"
 #include "broker/push/push.hpp"
+#include "http/parsing/request_check.hpp"
 
 #include <memory>
 #include <string>
@@ -16,6 +17,7 @@ inline constexpr std::size_t kMaxPushItems =
 /// @errors invalid_argument, name_too_long, too_large; the message names the item by its index
 /// @source PUSH-1, PUSH-5, FMT-7, FMT-10
 Result<broker::PushRequest> read_push(std::string_view tenant,
-                                      std::shared_ptr<const std::string> body);
+                                      std::shared_ptr<const std::string> body,
+                                      RequestCheck* check = nullptr);
 
 } // namespace queen::http

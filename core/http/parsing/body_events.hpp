@@ -2,6 +2,7 @@
 // common.
 #pragma once
 #include "base/json.hpp"
+#include "http/parsing/request_check.hpp"
 
 #include <optional>
 #include <string>
@@ -22,27 +23,41 @@ public:
     enum class Scalar { null, string, other };
 
     bool null(std::size_t begin, std::size_t end) final {
-        return skipping_ > 0 || value(bytes(begin, end), Scalar::null, {});
+        return skipping_ > 0 || scalar(bytes(begin, end), Scalar::null, {});
     }
     bool boolean(bool, std::size_t begin, std::size_t end) final {
-        return skipping_ > 0 || value(bytes(begin, end), Scalar::other, {});
+        return skipping_ > 0 || scalar(bytes(begin, end), Scalar::other, {});
     }
     bool number(std::string_view, std::size_t begin, std::size_t end) final {
-        return skipping_ > 0 || value(bytes(begin, end), Scalar::other, {});
+        return skipping_ > 0 || scalar(bytes(begin, end), Scalar::other, {});
     }
     bool string(std::string_view text, std::size_t begin, std::size_t end) final {
-        return skipping_ > 0 || value(bytes(begin, end), Scalar::string, text);
+        return skipping_ > 0 || scalar(bytes(begin, end), Scalar::string, text);
     }
     bool key(std::string_view name) final {
         if (skipping_ == 0) {
+            if (check_ != nullptr) {
+                check_->member(name);
+            }
             member(name);
         }
         return true;
     }
-    bool begin_object(std::size_t begin) final { return goes_deeper() || enter_object(begin); }
-    bool end_object(std::size_t end) final { return skipping_ > 0 ? close(end) : leave_object(); }
-    bool begin_array(std::size_t begin) final { return goes_deeper() || enter_array(begin); }
-    bool end_array(std::size_t end) final { return skipping_ > 0 ? close(end) : leave_array(); }
+    bool begin_object(std::size_t begin) final {
+        return goes_deeper() || (enter_object(begin) && entered(false));
+    }
+    bool end_object(std::size_t end) final {
+        return skipping_ > 0 ? close(end) : leave_object() && left();
+    }
+    bool begin_array(std::size_t begin) final {
+        return goes_deeper() || (enter_array(begin) && entered(true));
+    }
+    bool end_array(std::size_t end) final {
+        return skipping_ > 0 ? close(end) : leave_array() && left();
+    }
+
+    /// Passes everything that the reader does not skip to `check`, which may be null.
+    void observe(RequestCheck* check) noexcept { check_ = check; }
 
     std::optional<Error> error; ///< why the reader stopped the parse
 
@@ -72,6 +87,26 @@ private:
     std::string_view bytes(std::size_t begin, std::size_t end) const {
         return body_.substr(begin, end - begin);
     }
+    bool scalar(std::string_view bytes, Scalar kind, std::string_view text) {
+        if (check_ != nullptr) {
+            check_->value(bytes, text);
+        }
+        return value(bytes, kind, text);
+    }
+    bool entered(bool array) {
+        if (check_ != nullptr && skipping_ > 0) {
+            check_->value({}, {});
+        } else if (check_ != nullptr) {
+            check_->enter(array);
+        }
+        return true;
+    }
+    bool left() {
+        if (check_ != nullptr) {
+            check_->leave();
+        }
+        return true;
+    }
     bool goes_deeper() noexcept {
         skipping_ += skipping_ > 0 ? 1 : 0;
         return skipping_ > 0;
@@ -84,6 +119,7 @@ private:
     }
 
     const std::string_view body_;
+    RequestCheck* check_ = nullptr;
     std::size_t skipping_ = 0; ///< open arrays and objects of a value that is passed over
     std::size_t skip_begin_ = 0;
 };

@@ -11,8 +11,8 @@
 namespace queen::http {
 
 /// The parameters of a query string, decoded once ('+' is a space). A reader asks for those it
-/// knows; the others are ignored. A known one that is repeated or malformed is an error that says
-/// what is allowed.
+/// knows; RequestCheck reports the others. A known one that is repeated or malformed is an error
+/// that says what is allowed.
 /// @source QRY-1
 class Query {
 public:
@@ -27,6 +27,10 @@ public:
                                                 std::string_view allowed) const;
     /// Only `true` and `false`.
     Result<std::optional<bool>> boolean(std::string_view name) const;
+
+    const std::vector<std::pair<std::string, std::string>>& parameters() const noexcept {
+        return parameters_;
+    }
 
 private:
     std::vector<std::pair<std::string, std::string>> parameters_;

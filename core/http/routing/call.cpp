@@ -10,9 +10,9 @@
 namespace queen::http {
 
 Call::Call(const Services& services, Request request, std::shared_ptr<Exchange> exchange,
-           Parameters parameters)
+           Parameters parameters, const RequestSchema& schema, LogThrottle& warning_log)
     : services_(services), request_(std::move(request)), exchange_(std::move(exchange)),
-      parameters_(std::move(parameters)) {}
+      parameters_(std::move(parameters)), check_(schema), warning_log_(warning_log) {}
 
 std::string_view Call::parameter(std::string_view name) const noexcept {
     for (const auto& [key, value] : parameters_) {
@@ -25,7 +25,26 @@ std::string_view Call::parameter(std::string_view name) const noexcept {
 
 void Call::reply(Reply reply, std::function<void()> undelivered) {
     if (!replied_.exchange(true)) {
+        add_warnings(reply);
         exchange_->reply(std::move(reply), std::move(undelivered));
+    }
+}
+
+void Call::add_warnings(Reply& reply) const {
+    if (check_.warnings().empty()) {
+        return;
+    }
+    for (const std::string& warning : check_.warnings()) {
+        reply.headers.emplace_back("x-queen-warning", warning);
+    }
+    if (const std::string& route = check_.schema().route;
+        warning_log_.allow(route, SystemClock::instance().now())) {
+        std::string line = "part of a request has no effect route=\"" + route + "\" tenant=";
+        line += tenant();
+        for (const std::string& warning : check_.warnings()) {
+            line += " warning=\"" + warning + "\"";
+        }
+        Poco::Logger::get("http").warning(line);
     }
 }
 
@@ -59,6 +78,7 @@ Result<void> Call::check_query() {
         return fail(std::move(query).error());
     }
     query_ = std::move(*query);
+    check_.check_query(query_);
     return {};
 }
 

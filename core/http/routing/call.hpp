@@ -1,5 +1,6 @@
 #pragma once
 #include "base/json.hpp"
+#include "base/log_throttle.hpp"
 #include "base/workers.hpp"
 #include "broker/ack/ack.hpp"
 #include "broker/ack/dead_letters.hpp"
@@ -14,6 +15,7 @@
 #include "broker/stats/statistics.hpp"
 #include "broker/timers/timers.hpp"
 #include "http/parsing/query.hpp"
+#include "http/parsing/request_check.hpp"
 #include "http/routing/access.hpp"
 #include "http/server/message.hpp"
 #include "model/names.hpp"
@@ -110,7 +112,7 @@ Service& required(Service* service) {
 class Call : public std::enable_shared_from_this<Call> {
 public:
     Call(const Services& services, Request request, std::shared_ptr<Exchange> exchange,
-         Parameters parameters);
+         Parameters parameters, const RequestSchema& schema, LogThrottle& warning_log);
 
     const Services& services() const noexcept { return services_; }
     Request& request() noexcept { return request_; }
@@ -119,6 +121,8 @@ public:
     std::string_view parameter(std::string_view name) const noexcept;
     /// As check_query() read it; empty before.
     const Query& query() const noexcept { return query_; }
+    /// Its warnings are sent with the response, and logged.
+    RequestCheck& check() noexcept { return check_; }
     /// Of the whole request: the default tenant until admit().
     std::string_view tenant() const noexcept { return admitted_.tenant; }
     /// Whether the caller's token reaches this level. Without authentication, everyone's does.
@@ -148,12 +152,16 @@ public:
     Done<std::optional<std::string>> figures(std::string_view context, std::string_view missing);
 
 private:
+    void add_warnings(Reply& reply) const;
+
     const Services& services_;
     Request request_;
     std::shared_ptr<Exchange> exchange_;
     Parameters parameters_;
     Admitted admitted_{{}, std::string(kDefaultTenant)};
     Query query_;
+    RequestCheck check_;
+    LogThrottle& warning_log_;
     std::shared_ptr<void> reservation_;
     std::atomic<bool> replied_{false};
 };

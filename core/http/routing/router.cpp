@@ -1,8 +1,10 @@
 #include "http/routing/router.hpp"
 
+#include "base/assert.hpp"
 #include "http/parsing/path.hpp"
 #include "http/routing/browser_guard.hpp"
 #include "http/routing/error_map.hpp"
+#include "http/routing/handlers.hpp"
 
 namespace queen::http {
 namespace {
@@ -19,6 +21,19 @@ Reply wrong_method(const std::vector<std::string_view>& allowed) {
     return reply;
 }
 
+/// Runs the handler, unless ignoring a part of the request could do harm.
+void check_and_handle(const Route& route, const std::shared_ptr<Call>& call) {
+    // The busiest routes check their bodies while they read them, which saves a second pass.
+    if (route.handle != push && route.handle != ack_one && route.handle != ack_batch) {
+        call->check().check_body(call->request().body);
+    }
+    if (const auto& rejection = call->check().rejection()) {
+        call->reply(error_reply({Errc::invalid_argument, *rejection, {}}));
+    } else {
+        route.handle(call);
+    }
+}
+
 } // namespace
 
 Routes::Routes(Services services)
@@ -26,7 +41,12 @@ Routes::Routes(Services services)
       access_(services_.verifier, services_.settings.auth, services_.settings.tenancy),
       table_(all_routes()),
       bodies_(static_cast<std::size_t>(services_.settings.limits.body_bytes),
-              static_cast<std::size_t>(services_.settings.limits.bodies_in_flight_bytes)) {}
+              static_cast<std::size_t>(services_.settings.limits.bodies_in_flight_bytes)) {
+    for (const Route& route : all_routes()) {
+        schemas_.push_back(find_request_schema(route.method, route.pattern));
+        QUEEN_ASSERT(schemas_.back() != nullptr, "openapi.json describes every route");
+    }
+}
 
 void Routes::handle(Request request, std::shared_ptr<Exchange> exchange) {
     auto segments = decode_path(request.path);
@@ -49,8 +69,9 @@ void Routes::handle(Request request, std::shared_ptr<Exchange> exchange) {
         });
         return;
     }
+    const auto& schema = *schemas_[static_cast<std::size_t>(match.route - all_routes().data())];
     auto call = std::make_shared<Call>(services_, std::move(request), std::move(exchange),
-                                       std::move(match.parameters));
+                                       std::move(match.parameters), schema, warning_log_);
     services_.workers.post([this, call = std::move(call), route = match.route,
                             segments = access_.asks() ? std::move(*segments) : Segments()] {
         call->guard([&] {
@@ -73,7 +94,7 @@ void Routes::handle(Request request, std::shared_ptr<Exchange> exchange) {
                 call->reply(std::move(body.error()));
             } else {
                 call->hold(std::move(*body));
-                route->handle(call);
+                check_and_handle(*route, call);
             }
         });
     });

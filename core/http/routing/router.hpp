@@ -23,6 +23,8 @@ private:
     Access access_;
     RouteTable table_;
     BodyDecoder bodies_;
+    std::vector<const RequestSchema*> schemas_;        ///< by position in all_routes()
+    LogThrottle warning_log_{std::chrono::minutes(1)}; ///< by route
 };
 
 } // namespace queen::http

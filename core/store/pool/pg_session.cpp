@@ -1,8 +1,8 @@
 #include "store/pool/pg_session.hpp"
 
+#include "base/log_throttle.hpp"
 #include "store/pool/cancel_request.hpp"
 #include "store/pool/conninfo.hpp"
-#include "store/pool/log_throttle.hpp"
 #include "store/pool/pg_errors.hpp"
 #include "store/pool/server_settings.hpp"
 #include "store/pool/sqlstate.hpp"

@@ -74,7 +74,7 @@ LANGUAGE plpgsql STABLE SET plan_cache_mode = force_custom_plan SET enable_seqsc
 DECLARE
     v_page jsonb[] := ARRAY(
         SELECT jsonb_build_object(
-            'name', p.name, 'lastOffset', p.last_offset, 'logStart', p.log_start,
+            'id', p.id, 'name', p.name, 'lastOffset', p.last_offset, 'logStart', p.log_start,
             'lastWriteAt', queen._iso(greatest(p.last_write_at, p.newest_at)))
         FROM (SELECT * FROM queen.log_partitions p
               WHERE p.queue_id = p_qid AND p.name > p_after

@@ -56,6 +56,13 @@ LANGUAGE sql STABLE AS $$
         'retentionSinkHoldMaxSeconds', p_queue.retention_sink_hold_max_seconds)
 $$;
 
+-- The options whose reported default does not apply, because nobody has set them.
+CREATE OR REPLACE FUNCTION queen._unset_options(p_queue queen.queues) RETURNS text[]
+LANGUAGE sql IMMUTABLE AS $$
+    SELECT array_remove(ARRAY[CASE WHEN p_queue.retry_delay IS NULL THEN 'retryDelay' END,
+                              CASE WHEN p_queue.ttl IS NULL THEN 'ttl' END], NULL)
+$$;
+
 -- The options that are kept and shown while nothing acts on them (OPT-3, and
 -- docs/internals/decisions.md).
 CREATE OR REPLACE FUNCTION queen._stored_only() RETURNS text[]
@@ -199,6 +206,7 @@ BEGIN
     RETURN jsonb_build_object(
         'configured', true, 'queueId', v_queue.id, 'partitionId', NULL, 'queue', v_queue.name,
         'namespace', v_opt -> 'namespace', 'task', v_opt -> 'task', 'storage', 'segments',
+        'unsetOptions', queen._unset_options(v_queue),
         'options', (v_opt - 'namespace' - 'task')
                    || jsonb_build_object('maxQueueSize', v_opt -> 'maxSize'))
         || coalesce((SELECT jsonb_build_object('storedOnly', jsonb_agg(s.option ORDER BY s.option))

@@ -315,8 +315,7 @@ BEGIN
         'retainedBytes', v_is.bytes,
         'segments', jsonb_build_object('segments', v_is.segments,
                                        'messages', coalesce(v_is.total, 0)),
-        'unsetOptions', array_remove(ARRAY[CASE WHEN v_queue.retry_delay IS NULL THEN 'retryDelay' END,
-                                           CASE WHEN v_queue.ttl IS NULL THEN 'ttl' END], NULL),
+        'unsetOptions', queen._unset_options(v_queue),
         'options', queen._options_of(v_queue) - 'namespace' - 'task');
 END $$;
 

@@ -88,6 +88,8 @@ TEST_F(Fetch, ChangedPartitionsArePagedAndFilteredByTime) {
     }
     const auto first = changed(R"("limit":2)");
     EXPECT_EQ(pick(first, kPartitions, "name lastOffset logStart"), "a 1 0 b 1 0");
+    EXPECT_EQ(pick(first, "$.entries[0].partitions[0].id"),
+              sql.one("select id from queen._find_partition($1, 'q', 'a')", {tenant}));
     const auto second = changed("\"after\":" + json::quoted(pick(first, "$.entries[0].next")));
     EXPECT_EQ(pick(second, "$.entries[0]", "partitions.0.name next"), "c null");
 

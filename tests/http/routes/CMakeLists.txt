@@ -27,6 +27,7 @@ queen_test(http_routes_test
     timers_show_test.cpp
     timers_test.cpp
     transaction_test.cpp
+    warnings_test.cpp
   DEPENDS queen::http queen::auth queen::broker queen::settings queen::model queen::base OpenSSL::Crypto Poco::Foundation)
 
 # Ways in which somebody could pass who must not, and the test that sees each.

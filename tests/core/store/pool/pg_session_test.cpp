@@ -1,6 +1,6 @@
+#include "base/log_throttle.hpp"
 #include "core/store/pool/relay.hpp"
 #include "store/pool/conninfo.hpp"
-#include "store/pool/log_throttle.hpp"
 #include "store/pool/pg_session.hpp"
 #include "support/manual_clock.hpp"
 #include "support/postgres.hpp"

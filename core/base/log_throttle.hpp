@@ -6,7 +6,7 @@
 #include <mutex>
 #include <string>
 
-namespace queen::store {
+namespace queen {
 
 /// Limits a repeated log line to one per key and interval.
 /// Locks: `mutex_` is a leaf.
@@ -31,4 +31,4 @@ private:
     std::map<std::string, SteadyTime> next_;
 };
 
-} // namespace queen::store
+} // namespace queen

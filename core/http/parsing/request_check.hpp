@@ -1,0 +1,72 @@
+// Finds the parts of a request that its route does not read.
+#pragma once
+#include "base/json.hpp"
+#include "http/parsing/query.hpp"
+#include "http/parsing/request_schema.hpp"
+
+#include <bitset>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace queen::http {
+
+/// Compares one request with its schema. Whatever would be ignored becomes a warning, or a
+/// rejection if ignoring it could do harm. Null counts as absent.
+///
+/// Invariant: the warnings are distinct, few, short and printable ASCII, so they fit in headers.
+/// @thread one at a time
+class RequestCheck {
+public:
+    explicit RequestCheck(const RequestSchema& schema) : schema_(schema), next_(&schema.body) {}
+
+    void check_query(const Query& query);
+    /// Parses the body without copying it. Invalid JSON is left to the route.
+    void check_body(std::string_view body);
+    /// For a route that has already parsed its body.
+    void check_body(json::Value body);
+
+    // For a route that checks its body while it parses it; see BodyEvents::observe().
+    void member(std::string_view name);
+    /// A scalar, or a container that is skipped. `text` is the content of a string.
+    void value(std::string_view bytes, std::string_view text);
+    void enter(bool array);
+    void leave();
+    /// Whether the contents of the next value need to be checked.
+    bool inspects_next() const noexcept { return next_ != nullptr; }
+
+    /// @param text printable ASCII
+    void warn(std::string text);
+
+    const RequestSchema& schema() const noexcept { return schema_; }
+    const std::vector<std::string>& warnings() const noexcept { return warnings_; }
+    const std::optional<std::string>& rejection() const noexcept { return rejection_; }
+
+private:
+    static constexpr std::size_t kMaxFields = 64; ///< of one object in the schema
+
+    struct Container {
+        const Shape* shape; ///< null: not inspected
+        bool array;
+        const Shape::Field* field = nullptr; ///< the current member, if it is known
+        std::bitset<kMaxFields> given{};     ///< by position in shape->fields
+        std::string op{};
+    };
+
+    void unknown_field(const Shape& shape);
+    void check_combinations(const Container& object);
+    void ignore(const std::string& problem, std::string_view suggestion, bool harmful);
+    /// The path of a member of the innermost object: "items[].queue".
+    std::string path_of(std::string_view name) const;
+
+    const RequestSchema& schema_;
+    std::vector<Container> open_;
+    const Shape* next_;
+    std::optional<std::string> unknown_; ///< the name of the current member, if it is not known
+    std::vector<std::pair<const Shape*, std::string>> reported_;
+    std::vector<std::string> warnings_;
+    std::optional<std::string> rejection_;
+};
+
+} // namespace queen::http
