@@ -42,13 +42,14 @@ export class Tab {
     return this.page.getByRole('dialog');
   }
 
-  /** Opens the dialog of a button, fills in fields by label (true checks one), and submits it. */
+  /** Opens the dialog of a button, fills in fields by label (true checks one, { label } selects an option), and submits it. */
   async act(name, fields = {}, within = this.page) {
     await this.dialog.waitFor({ state: 'detached' });
     await this.button(name, within).click();
     for (const [label, value] of Object.entries(fields)) {
       const field = this.dialog.getByLabel(label);
-      await (value === true ? field.check() : field.fill(value));
+      if (typeof value === 'object') await field.selectOption(value);
+      else await (value === true ? field.check() : field.fill(value));
     }
     await this.button(name, this.dialog).click();
   }

@@ -69,6 +69,15 @@ describe('the console', () => {
     await tab.sees('Off', page.locator('dt:text("Time to live") + dd'));
     assert.equal(api.sql("select retry_limit, ttl is null from queen.queues where name = 'made'"), '7|t\n');
 
+    await tab.act('Change options', { 'Dead letter queue': { label: 'Off' }, 'Retain consumed messages (s)': '60' });
+    await page.getByText('Warning: option completedRetentionSeconds has no effect').waitFor();
+    await tab.sees('60 (retention is off)', tab.card('Options'));
+    await tab.sees('Off', page.locator('dt:text("Dead letter queue") + dd'));
+    assert.equal(
+      api.sql("select dead_letter_queue or dlq_after_max_retries from queen.queues where name = 'made'"),
+      'f\n',
+    );
+
     await tab.button('Delete queue').click();
     assert.ok(await tab.button('Delete queue', tab.dialog).isDisabled());
     await tab.button('Cancel').click();

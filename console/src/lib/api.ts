@@ -32,6 +32,9 @@ function errorText(response: Response, body: string): string {
   return `HTTP ${response.status} ${response.statusText}`;
 }
 
+/** The broker's warnings about changes. The dialog that made a change shows and clears them. */
+export const warnings = new Set<string>();
+
 export async function request(url: string, init: RequestInit = {}): Promise<string> {
   const token = sessionStorage.getItem(TOKEN);
   const headers = { 'X-Queen-Console': '1', ...(token && { Authorization: `Bearer ${token}` }) };
@@ -42,6 +45,8 @@ export async function request(url: string, init: RequestInit = {}): Promise<stri
   } catch {
     throw new ApiError(0, 'The broker did not respond.');
   }
+  const warning = response.headers.get('x-queen-warning');
+  if (warning && init.method && init.method !== 'GET') warnings.add(warning);
   if (response.ok) return body;
   const error = new ApiError(response.status, errorText(response, body));
   if (response.status === 401 && session.value.identity) session.set({ identity: null, problem: error });

@@ -63,7 +63,6 @@ export const OPTION_LABELS = Object.entries({
   retryLimit: 'Retry limit',
   retryDelay: 'Retry delay (ms)',
   deadLetterQueue: 'Dead letter queue',
-  dlqAfterMaxRetries: 'Dead-letter after the last retry',
   delayedProcessing: 'Delivery delay (s)',
   windowBuffer: 'Window buffer (s)',
   minPopWaitTime: 'Minimum pop wait (ms)',
@@ -86,7 +85,10 @@ export function EditOptions({ queue, options }: { queue: string; options: QueueO
         ([name, text]) =>
           [name, typeof options[name] === 'boolean' ? text === 'true' : text ? Number(text) : null] as const,
       );
-    await send('POST', v1`configure`, { queue, mode: 'merge', options: Object.fromEntries(changes) });
+    const changed = Object.fromEntries(changes);
+    // The broker keeps dead letters if either option is on.
+    if ('deadLetterQueue' in changed) changed.dlqAfterMaxRetries = changed.deadLetterQueue;
+    await send('POST', v1`configure`, { queue, mode: 'merge', options: changed });
     return `Saved the options of ${queue}.`;
   }
   return (

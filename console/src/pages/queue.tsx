@@ -20,17 +20,26 @@ interface Detail {
 
 /** Blanks the options whose reported default has no effect. */
 function OptionsCard({ queue, detail }: { queue: string; detail: Detail }) {
-  const options = { ...detail.options, ...Object.fromEntries(detail.unsetOptions.map((name) => [name, ''])) };
+  const options: QueueOptions = {
+    ...detail.options,
+    ...Object.fromEntries(detail.unsetOptions.map((name) => [name, ''])),
+    deadLetterQueue: Boolean(detail.options.deadLetterQueue || detail.options.dlqAfterMaxRetries),
+  };
   return (
     <Card title="Options" actions={<EditOptions queue={queue} options={options} />}>
       <div class="dense">
-        <Facts items={Object.fromEntries(OPTION_LABELS.map(([name, label]) => [label, showOption(options[name])]))} />
+        <Facts items={Object.fromEntries(OPTION_LABELS.map(([name, label]) => [label, showOption(options, name)]))} />
       </div>
     </Card>
   );
 }
 
-const showOption = (value: unknown) => (typeof value === 'number' ? count(value) : value ? 'On' : 'Off');
+function showOption(options: QueueOptions, name: string) {
+  const value = options[name];
+  if (typeof value !== 'number') return value ? 'On' : 'Off';
+  const needsRetention = name === 'retentionSeconds' || name === 'completedRetentionSeconds';
+  return needsRetention && value && !options.retentionEnabled ? `${count(value)} (retention is off)` : count(value);
+}
 
 export function Queue() {
   const { queue = '' } = useParams();

@@ -2,7 +2,7 @@
 // it was opened with, so a refresh cannot change what the user is confirming.
 import type { ComponentChildren } from 'preact';
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { useRole, type Role } from '../lib/api';
+import { useRole, type Role, warnings } from '../lib/api';
 import { refresh } from '../lib/poll';
 import { Store, useStore } from '../lib/store';
 import { Field, submitted, type Values } from './form';
@@ -61,7 +61,9 @@ function Dialog({ label, title = label, danger, confirm, run, children }: Props)
     setError('');
     setProgress('Working…');
     try {
-      notice.set({ text: await run(values, { report: setProgress, cancelled }) });
+      warnings.clear();
+      const result = await run(values, { report: setProgress, cancelled });
+      notice.set({ text: [result, ...warnings].join(' Warning: ') });
       close();
     } catch (failure) {
       const { message } = failure as Error;
