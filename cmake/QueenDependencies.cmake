@@ -12,6 +12,7 @@ pkg_check_modules(xxhash REQUIRED IMPORTED_TARGET libxxhash)
 pkg_check_modules(jemalloc REQUIRED IMPORTED_TARGET jemalloc)
 # Its own CMake package wants curl and a web server for parts that are not used.
 pkg_check_modules(prometheus REQUIRED IMPORTED_TARGET prometheus-cpp-core)
+find_library(CSV_LIBRARY csv REQUIRED) # it has no package file
 find_package(Boost 1.74 REQUIRED COMPONENTS filesystem system)
 if(QUEEN_BUILD_TESTS)
   find_package(GTest REQUIRED)

@@ -8,7 +8,7 @@ QUEEN_BUILD_PACKAGES=(
     cmake ninja-build g++ ccache lld pkg-config
     libpoco-dev libssl-dev libyaml-cpp-dev libboost-dev libboost-filesystem-dev libboost-system-dev
     libzstd-dev zlib1g-dev libxxhash-dev libexpected-dev rapidjson-dev libpq-dev prometheus-cpp-dev
-    libjemalloc-dev postgresql
+    libcsv-dev libjemalloc-dev postgresql
 )
 QUEEN_TEST_PACKAGES=(
     libgtest-dev libgmock-dev librapidcheck-dev

@@ -7,6 +7,8 @@ add_library(queen_ctl STATIC
   command.cpp
   complete_command.cpp
   config_commands.cpp
+  csv_reader.cpp
+  format_check.cpp
   groups_commands.cpp
   dlq_commands.cpp
   json_text.cpp
@@ -21,6 +23,7 @@ add_library(queen_ctl STATIC
   operations/host_checks.cpp
   operations/installation.cpp
   operations/pg_tools.cpp
+  option_report.cpp
   plugin_commands.cpp
   plugin_new_command.cpp
   plugin_test_command.cpp
@@ -39,7 +42,7 @@ target_link_libraries(queen_ctl PRIVATE "$<LINK_LIBRARY:WHOLE_ARCHIVE,queen_conf
 target_include_directories(queen_ctl PUBLIC "${PROJECT_SOURCE_DIR}/tools")
 target_link_libraries(queen_ctl PUBLIC queen::settings PRIVATE queen::auth queen::pluginhost queen_warnings Poco::Net Poco::Util Poco::Foundation)
 target_link_libraries(queen_ctl PRIVATE queen::app PostgreSQL::PostgreSQL PkgConfig::xxhash) # operations/
-target_link_libraries(queen_ctl PRIVATE Poco::NetSSL OpenSSL::SSL)
+target_link_libraries(queen_ctl PRIVATE Poco::NetSSL OpenSSL::SSL "${CSV_LIBRARY}")
 set_source_files_properties(queenctl.cpp PROPERTIES COMPILE_DEFINITIONS QUEEN_VERSION="${PROJECT_VERSION}")
 
 add_executable(queenctl main.cpp)

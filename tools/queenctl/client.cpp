@@ -13,6 +13,7 @@
 #include <Poco/Net/HTTPResponse.h>
 #include <Poco/Net/HTTPSClientSession.h>
 #include <Poco/StreamCopier.h>
+#include <Poco/String.h>
 #include <Poco/Timespan.h>
 #include <Poco/URI.h>
 
@@ -80,6 +81,7 @@ struct Client::Impl {
     std::string url, prefix;
     std::vector<std::pair<std::string, std::string>> fields; ///< of every request
     std::chrono::milliseconds timeout{0};
+    std::function<void(const std::string&)> report_warning;
 };
 
 Client::Client(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
@@ -129,6 +131,10 @@ void Client::bear(std::string name, std::string value) {
     impl_->fields.emplace_back(std::move(name), std::move(value));
 }
 
+void Client::on_warning(std::function<void(const std::string&)> report) {
+    impl_->report_warning = std::move(report);
+}
+
 Result<Answer> Client::call(const std::string& method, const std::string& path, const Query& query,
                             const std::string& body, std::chrono::milliseconds extra) {
     auto& session = *impl_->session;
@@ -155,6 +161,11 @@ Result<Answer> Client::call(const std::string& method, const std::string& path, 
             static_cast<std::size_t>(response.getContentLength64()) != answer.body.size()) {
             session.reset();
             return fail(Errc::unavailable, impl_->url + ": the response is truncated");
+        }
+        for (const auto& [name, value] : response) {
+            if (impl_->report_warning && Poco::icompare(name, "x-queen-warning") == 0) {
+                impl_->report_warning(value);
+            }
         }
         const auto seconds = parse_int(response.get("Retry-After", "0"));
         answer.retry_after = std::chrono::seconds(seconds.value_or(0));

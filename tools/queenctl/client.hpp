@@ -2,6 +2,7 @@
 #include "base/result.hpp"
 
 #include <chrono>
+#include <functional>
 #include <memory>
 #include <string>
 #include <utility>
@@ -39,6 +40,8 @@ public:
 
     /// A field that every request bears.
     void bear(std::string name, std::string value);
+    /// `report` receives each x-queen-warning header of every response.
+    void on_warning(std::function<void(const std::string&)> report);
     /// @param path begins with a slash, its segments are encoded (see segment())
     /// @param extra time to wait for the answer on top of the usual, for long polls
     /// @errors unavailable: no connection, or it broke before the whole answer was there

@@ -2,6 +2,7 @@
 
 #include "auth/verifier.hpp"
 #include "base/text_input.hpp"
+#include "queenctl/text_table.hpp"
 #include "settings/values.hpp"
 
 #include <algorithm>
@@ -212,11 +213,12 @@ std::span<const Command> commands() {
             "(default: 60s) on the others. Timers can always be cancelled.",
             {},
             timers_switch},
-        Command{"configure", "QUEUE [OPTION=VALUE...]", "Create a queue or set its options.",
-                "Omitted options are reset to their defaults unless --merge is given. "
-                "namespace=TEXT and\n"
-                "task=TEXT set the queue's labels. See docs/http-api.md for the options.",
-                kConfigureFlags, configure},
+        Command{
+            "configure", "QUEUE [OPTION=VALUE...]", "Create a queue or set its options.",
+            "Omitted options and labels are reset unless --merge is given. The command lists them\n"
+            "first, and asks for confirmation on a terminal. namespace=TEXT and task=TEXT set the\n"
+            "labels. See docs/api/admin.md for the options.",
+            kConfigureFlags, configure},
         Command{"delete",
                 "QUEUE",
                 "Delete a queue with all its messages, cursors and settings.",
@@ -326,6 +328,13 @@ Result<Client> Session::client() const {
     }
     if (const auto tenant = arguments.text("tenant", ""); client && !tenant.empty()) {
         client->bear("x-queen-tenant", tenant);
+    }
+    if (client) {
+        client->on_warning([this](const std::string& warning) {
+            if (warned.insert(warning).second) {
+                terminal.err << "warning: " << printable(warning) << "\n";
+            }
+        });
     }
     return client;
 }

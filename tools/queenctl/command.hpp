@@ -5,6 +5,7 @@
 #include "queenctl/client.hpp"
 #include "queenctl/terminal.hpp"
 
+#include <set>
 #include <span>
 #include <string>
 #include <string_view>
@@ -16,6 +17,7 @@ namespace queen::ctl {
 struct Session {
     Arguments arguments;
     Terminal& terminal;
+    mutable std::set<std::string> warned{}; ///< the broker's warnings that have been printed
 
     bool json() const { return arguments.has("json"); }
     /// Long values are truncated only for a person at a terminal.

@@ -86,7 +86,10 @@ namespace {
 
 /// The text of a member that can be a name: a string or a number.
 Result<std::string> name_at(json::Value value, const std::string& path) {
-    const json::Value member = at_path(value, path);
+    json::Value member = at_path(value, path);
+    if (member.is(json::Kind::missing)) {
+        member = value[path]; // a name with a dot, such as a CSV column
+    }
     switch (member.kind()) {
     case json::Kind::string:
         return std::string(member.string());

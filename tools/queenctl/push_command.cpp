@@ -1,4 +1,6 @@
 #include "queenctl/command.hpp"
+#include "queenctl/csv_reader.hpp"
+#include "queenctl/format_check.hpp"
 #include "queenctl/line_reader.hpp"
 #include "queenctl/pusher.hpp"
 
@@ -15,6 +17,9 @@ constexpr std::chrono::milliseconds kLinger{
 constexpr std::chrono::seconds kProgressEvery{1};
 
 constexpr std::array kFlags{
+    Flag{"format", "FORMAT", "lines (default), or csv to send each row as a JSON object."},
+    Flag{"delimiter", "CHAR", "CSV delimiter, or the word tab (default: from the header)."},
+    Flag{"skip-lines", "N", "Skip the first N lines, such as a title above the CSV header."},
     Flag{"partition", "NAME", "Partition for all messages (default: set by the broker)."},
     Flag{"partition-field", "A.B", "Read the partition from this field of the JSON line."},
     Flag{"partition-regex", "RE", "Extract the partition with a regular expression."},
@@ -71,6 +76,40 @@ Result<MessageRules> rules_of(const Arguments& arguments, const std::string& fil
     const std::string name = std::filesystem::path(file).filename().string() + ":";
     rules.transaction_prefix = arguments.text("txn-prefix", name);
     return rules;
+}
+
+struct InputFormat {
+    bool csv = false;
+    std::optional<char> delimiter{};
+    std::int64_t skip_lines = 0;
+};
+
+Result<InputFormat> format_of(const Arguments& arguments) {
+    const std::string name = arguments.text("format", "lines");
+    if (name != "lines" && name != "csv") {
+        return fail(Errc::invalid_argument, "--format must be lines or csv");
+    }
+    const auto skip_lines = arguments.whole("skip-lines", 0, 0, INT64_MAX);
+    if (!skip_lines) {
+        return fail(skip_lines.error());
+    }
+    InputFormat format{.csv = name == "csv", .skip_lines = *skip_lines};
+    if (format.csv && arguments.has("raw")) {
+        return fail(Errc::invalid_argument, "--raw cannot be used with --format csv");
+    }
+    if (arguments.has("delimiter")) {
+        const std::string text = arguments.text("delimiter");
+        const bool tab = text == "tab" || text == "\\t";
+        if (!format.csv) {
+            return fail(Errc::invalid_argument, "--delimiter needs --format csv");
+        }
+        if (!tab && (text.size() != 1 || text.find_first_of("\"\r\n") == 0)) {
+            return fail(Errc::invalid_argument,
+                        "--delimiter must be tab, or one ASCII character other than a quote");
+        }
+        format.delimiter = tab ? '\t' : text.front();
+    }
+    return format;
 }
 
 /// Reports how far a long input is, at most once a second.
@@ -130,52 +169,20 @@ void print_totals(Session& session, const PushTotals& totals, std::int64_t lines
     out << ", failed " << totals.failed << "\n";
 }
 
-/// Warns once if lines that were probably meant as JSON become strings.
-class FormatCheck {
-public:
-    FormatCheck(std::ostream& err, bool enabled) : err_(err), enabled_(enabled) {}
-
-    /// @param line not blank
-    void check(std::string_view line, const Message& message) {
-        if (!enabled_) {
-            return;
-        }
-        const char first = line[line.find_first_not_of(" \t")];
-        const char last = line[line.find_last_not_of(" \t")];
-        if (message.payload == line) {
-            has_object_ = has_object_ || first == '{';
-        } else if (first_string_ == 0) {
-            first_string_ = message.line;
-            if ((first == '{' || first == '[') && (last == '{' || last == '[' || last == ',')) {
-                warn("seems to start one JSON document, but each line becomes a message; convert "
-                     "the input with `jq -c .`");
-                return;
-            }
-        }
-        if (has_object_ && first_string_ != 0) {
-            warn("is not valid JSON, unlike other lines; such lines are sent as strings");
-        }
-    }
-
-private:
-    void warn(std::string_view text) {
-        err_ << "warning: line " << first_string_ << " " << text << "\n";
-        enabled_ = false;
-    }
-
-    std::ostream& err_;
-    bool enabled_;
-    bool has_object_ = false;
-    std::int64_t first_string_ = 0; ///< line number; 0: none
-};
-
 /// Turns lines into batches. A batch is sent when it is full, or soon if the input is slow.
 class Batcher {
 public:
-    Batcher(Session& session, MessageMaker& maker, Pusher& pusher, std::size_t batch_size)
+    Batcher(Session& session, MessageMaker& maker, Pusher& pusher, std::size_t batch_size,
+            const InputFormat& format)
         : terminal_(session.terminal), maker_(maker), pusher_(pusher), batch_size_(batch_size),
           progress_(terminal_, terminal_.err_is_terminal || session.arguments.has("progress")),
-          format_(terminal_.err, !session.arguments.has("raw")) {}
+          format_(terminal_.err, !session.arguments.has("raw") && !format.csv,
+                  !session.arguments.has("format")),
+          skip_lines_(format.skip_lines) {
+        if (format.csv) {
+            csv_.emplace(format.delimiter);
+        }
+    }
 
     Result<void> send_all(LineReader& reader) {
         Result<void> sent;
@@ -183,9 +190,11 @@ public:
             sent = send_available(reader);
         }
         progress_.end();
-        return sent;
+        format_.finish();
+        return sent && csv_ && !reader.interrupted() ? csv_->finish() : sent;
     }
     std::int64_t lines() const { return line_; }
+    bool has_partial_row() const { return csv_ && !csv_->finish(); }
 
 private:
     Result<void> send_available(LineReader& reader) {
@@ -196,7 +205,10 @@ private:
                                                   ": the input " + arrived.error().message);
         }
         while (const auto text = reader.next()) {
-            add(*text);
+            if (const auto read = read_line(*text); !read) {
+                // The rows before the error are sent, so that the user can resume from its line.
+                return (batch_.empty() ? Result<void>() : flush()).and_then([&] { return read; });
+            }
             if (batch_.size() >= batch_size_ || bytes_ >= kBatchBytes) {
                 if (auto sent = flush(); !sent) {
                     return sent;
@@ -207,10 +219,27 @@ private:
         return due && !batch_.empty() ? flush() : Result<void>();
     }
 
-    void add(std::string_view text) {
-        auto message = maker_.read(++line_, text);
+    Result<void> read_line(std::string_view text) {
+        if (++line_ <= skip_lines_) {
+            return {};
+        }
+        if (!csv_) {
+            add(line_, text);
+            return {};
+        }
+        return csv_->feed(line_, text).map([this](const std::optional<CsvReader::Row>& row) {
+            if (row && row->json) {
+                add(row->line, *row->json);
+            } else if (row) {
+                pusher_.count_failed(row->line, row->json.error().message);
+            }
+        });
+    }
+
+    void add(std::int64_t line, std::string_view text) {
+        auto message = maker_.read(line, text);
         if (!message) {
-            pusher_.count_failed(line_, message.error().message);
+            pusher_.count_failed(line, message.error().message);
             return;
         }
         if (!*message) {
@@ -242,6 +271,8 @@ private:
     const std::size_t batch_size_;
     Progress progress_;
     FormatCheck format_;
+    const std::int64_t skip_lines_;
+    std::optional<CsvReader> csv_;
     std::int64_t line_ = 0;
     std::vector<Message> batch_;
     std::size_t bytes_ = 0;
@@ -261,7 +292,8 @@ Result<Exit> push(Session& session) {
     const auto batch = arguments.whole("batch", 100, 1, 10'000);
     const auto retries = arguments.whole("retries", 5, 0, 1'000);
     auto rules = rules_of(arguments, file);
-    if (const Error* error = first_error(batch, retries, rules)) {
+    const auto format = format_of(arguments);
+    if (const Error* error = first_error(batch, retries, rules, format)) {
         return fail(*error);
     }
     const bool own_ids = !rules->transaction_line && rules->transaction_field.empty() &&
@@ -282,7 +314,7 @@ Result<Exit> push(Session& session) {
     Pusher pusher(*client, terminal,
                   {arguments.words()[0], *retries, own_ids, arguments.has("keep-going")});
     LineReader reader(file == "-" ? terminal.in : opened->get());
-    Batcher batcher(session, *maker, pusher, static_cast<std::size_t>(*batch));
+    Batcher batcher(session, *maker, pusher, static_cast<std::size_t>(*batch), *format);
     const auto done = batcher.send_all(reader);
     print_totals(session, pusher.totals(), batcher.lines());
     if (!done) {
@@ -290,7 +322,9 @@ Result<Exit> push(Session& session) {
     }
     if (reader.interrupted()) {
         terminal.err << "interrupted after line " << batcher.lines()
-                     << (reader.has_partial_line() ? "; an incomplete line was not sent\n" : "\n");
+                     << (reader.has_partial_line() || batcher.has_partial_row()
+                             ? "; an incomplete line was not sent\n"
+                             : "\n");
         return Exit::interrupted;
     }
     return pusher.totals().failed > 0 ? Exit::failed : Exit::ok;

@@ -1,8 +1,13 @@
+#include "base/text_input.hpp"
 #include "model/queue_options.hpp"
 #include "queenctl/command.hpp"
 #include "queenctl/json_text.hpp"
+#include "queenctl/option_report.hpp"
 #include "queenctl/text_table.hpp"
 #include "settings/values.hpp"
+
+#include <Poco/String.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <array>
@@ -14,6 +19,7 @@ namespace {
 
 constexpr std::array kFlags{
     Flag{"merge", "", "Keep the current values of omitted options."},
+    Flag{"yes", "", "Reset omitted options without asking."},
 };
 
 /// Options of a configure request: JSON where the text is JSON, else a string.
@@ -22,7 +28,8 @@ std::string option_json(const QueueOption* option, const std::string& text) {
     return !text_option && is_json(text) ? text : json::quoted(text);
 }
 
-Result<std::string> configure_body(const Arguments& arguments) {
+/// @param given receives the names of the options and labels
+Result<std::string> configure_body(const Arguments& arguments, std::set<std::string>& given) {
     std::string top;
     std::string options;
     json::Writer body(top);
@@ -30,7 +37,6 @@ Result<std::string> configure_body(const Arguments& arguments) {
     body.begin_object().key("queue").string(arguments.words()[0]);
     body.key("mode").string(arguments.has("merge") ? "merge" : "replace");
     inner.begin_object();
-    std::set<std::string> seen;
     for (std::size_t i = 1; i < arguments.words().size(); ++i) {
         const std::string& word = arguments.words()[i];
         const std::size_t equals = word.find('=');
@@ -39,7 +45,7 @@ Result<std::string> configure_body(const Arguments& arguments) {
         }
         const std::string name = word.substr(0, equals);
         const std::string value = word.substr(equals + 1);
-        if (!seen.insert(name).second) {
+        if (!given.insert(name).second) {
             return fail(Errc::invalid_argument, name + " is given twice");
         }
         if (name == "namespace" || name == "task") {
@@ -65,6 +71,46 @@ Result<std::string> configure_body(const Arguments& arguments) {
     inner.end_object();
     body.key("options").raw(options).end_object();
     return top;
+}
+
+/// Lists what replacing the options resets, and asks for confirmation on a terminal.
+Result<void> confirm_resets(Session& session, const std::set<std::string>& given) {
+    auto client = session.client();
+    if (!client) {
+        return fail(client.error());
+    }
+    const auto current =
+        client->call("GET", "/api/v1/resources/queues" + segment(session.arguments.words()[0]),
+                     {{"limit", "1"}});
+    if (!current) {
+        return fail(current.error());
+    }
+    Terminal& terminal = session.terminal;
+    const auto queue = json::Document::parse(current->body);
+    if (current->status == 200 && queue) {
+        const auto resets = resets_of(queue->root(), given);
+        if (resets.empty()) {
+            return {};
+        }
+        terminal.err << "warning: without --merge, this also resets:\n";
+        for (const std::string& reset : resets) {
+            terminal.err << "  " << reset << "\n";
+        }
+    } else if (current->status >= 500) {
+        terminal.err << "warning: cannot list the options that this resets: " << refusal(*current)
+                     << "\n";
+    } else {
+        return {}; // a new queue, or an error that configure reports too
+    }
+    if (session.arguments.has("yes") || !terminal.err_is_terminal || ::isatty(terminal.in) == 0) {
+        return {};
+    }
+    terminal.err << "Continue? [y/N] " << std::flush;
+    const auto reply = Poco::toLower(Poco::trim(read_chunk(terminal.in).value_or("")));
+    if (reply != "y" && reply != "yes") {
+        return fail(Errc::conflict, "cancelled; nothing was changed");
+    }
+    return {};
 }
 
 } // namespace
@@ -123,10 +169,7 @@ Result<Exit> queue(Session& session) {
           std::pair{"created", "createdAt"}, std::pair{"bytes", "retainedBytes"}}) {
         facts.add({title, to_plain(root[name])});
     }
-    const json::Value options = root["options"];
-    for (std::size_t i = 0; i < options.size(); ++i) {
-        facts.add({std::string(options.key_at(i)), to_plain(options.value_at(i))});
-    }
+    add_option_rows(facts, root);
     facts.print(out);
     out << "\n";
     TextTable table({{"PARTITION"},
@@ -159,9 +202,15 @@ Result<Exit> configure(Session& session) {
     if (auto words = session.arguments.expect(1, SIZE_MAX, "QUEUE"); !words) {
         return fail(words.error());
     }
-    const auto body = configure_body(session.arguments);
+    std::set<std::string> given;
+    const auto body = configure_body(session.arguments, given);
     if (!body) {
         return fail(body.error());
+    }
+    if (!session.arguments.has("merge")) {
+        if (const auto confirmed = confirm_resets(session, given); !confirmed) {
+            return fail(confirmed.error());
+        }
     }
     const auto reply = ask(session, "POST", "/api/v1/configure", {}, *body);
     if (!reply) {
@@ -174,10 +223,7 @@ Result<Exit> configure(Session& session) {
     TextTable table({{"OPTION"}, {"VALUE"}});
     table.add({"namespace", to_plain(root["namespace"])});
     table.add({"task", to_plain(root["task"])});
-    const json::Value options = root["options"];
-    for (std::size_t i = 0; i < options.size(); ++i) {
-        table.add({std::string(options.key_at(i)), to_plain(options.value_at(i))});
-    }
+    add_option_rows(table, root);
     table.print(session.terminal.out);
     return Exit::ok;
 }

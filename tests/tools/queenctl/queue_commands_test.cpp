@@ -2,6 +2,7 @@
 #include "scripted_server.hpp"
 
 #include <gmock/gmock.h>
+#include <pty.h>
 
 namespace queen::ctl::testing {
 namespace {
@@ -74,11 +75,73 @@ TEST(QueueCommands, ConfigureSendsTypedValuesAndItsMode) {
                     "retentionSinkHold=7", "namespace=shop", "retryLimit=null"});
     EXPECT_EQ(outcome.exit, Exit::ok) << outcome.err;
     EXPECT_EQ(outcome.out, "OPTION     VALUE\nnamespace  shop\ntask\nleaseTime  60\n");
-    EXPECT_EQ(server.seen().at(0).body,
+    EXPECT_EQ(server.seen().at(1).body,
               R"({"queue":"orders","mode":"replace","namespace":"shop","options":{"leaseTime":60,)"
               R"("deadLetterQueue":false,"retentionSinkHold":"7","retryLimit":null}})");
     EXPECT_EQ(at(server, {"configure", "orders", "--merge"}).exit, Exit::ok);
-    EXPECT_EQ(server.seen().at(1).body, R"({"queue":"orders","mode":"merge","options":{}})");
+    EXPECT_EQ(server.seen().at(2).body, R"({"queue":"orders","mode":"merge","options":{}})");
+}
+
+const Reaction kConfiguredQueue{
+    200,
+    R"({"name":"shop.bill","namespace":"shop","task":"bill","unsetOptions":["retryDelay"],"options":{"leaseTime":300,)"
+    R"("retryLimit":9,"retryDelay":1000,"ttl":3600,"maxSize":5,"encryptionEnabled":true,"retentionSeconds":60}})",
+    {},
+    false};
+
+TEST(QueueCommands, QueueMarksTheOptionsWithoutEffect) {
+    ScriptedServer server(in_order({kConfiguredQueue}));
+    EXPECT_THAT(at(server, {"queue", "shop.bill"}).out,
+                HasSubstr("retryDelay         (not set)\n"
+                          "ttl                3600\n"
+                          "maxSize            5 (no effect: it is only stored)\n"
+                          "encryptionEnabled  true\n"
+                          "retentionSeconds   60 (no effect: retentionEnabled is false)\n"));
+}
+
+TEST(QueueCommands, ConfigureListsWhatItResets) {
+    ScriptedServer server(in_order({kConfiguredQueue}));
+    const Outcome outcome = at(server, {"configure", "shop.bill", "retryLimit=5", "task=x"});
+    EXPECT_EQ(outcome.exit, Exit::ok);
+    EXPECT_EQ(outcome.err, "warning: without --merge, this also resets:\n"
+                           "  namespace: shop -> (not set)\n"
+                           "  maxSize: 5 -> 0\n"
+                           "  ttl: 3600 -> (not set)\n"
+                           "  retentionSeconds: 60 -> 0\n"
+                           "  encryptionEnabled: true -> false\n");
+    EXPECT_EQ(server.seen().back().method, "POST");
+    EXPECT_EQ(at(server, {"configure", "shop.bill", "--merge"}).err, "");
+}
+
+TEST(QueueCommands, ConfigureAsksOnATerminalBeforeItResets) {
+    const auto is_sent = [](const std::string& typed, std::vector<std::string> words) {
+        ScriptedServer server(in_order({kConfiguredQueue}));
+        int ends[2] = {-1, -1};
+        EXPECT_EQ(::openpty(&ends[0], &ends[1], nullptr, nullptr, nullptr), 0);
+        const Descriptor keyboard(ends[0]), in(ends[1]);
+        EXPECT_EQ(::write(keyboard.get(), typed.data(), typed.size()), std::ssize(typed));
+        std::ostringstream out;
+        queen::test::ManualClock clock;
+        Terminal terminal{in.get(), out, out, true, true, clock, {}, {}};
+        words.insert(words.begin(), {"configure", "shop.bill", "--url", server.url()});
+        const Exit exit = run(words, terminal);
+        const bool sent = server.seen().back().method == "POST";
+        EXPECT_EQ(exit, sent ? Exit::ok : Exit::failed);
+        return sent;
+    };
+    EXPECT_TRUE(is_sent("Y\n", {}));
+    EXPECT_FALSE(is_sent("\n", {}));
+    EXPECT_FALSE(is_sent("no\n", {}));
+    EXPECT_TRUE(is_sent("no\n", {"--yes"}));
+}
+
+TEST(QueueCommands, EachWarningOfTheBrokerIsPrintedOnce) {
+    ScriptedServer server(
+        in_order({{200, "{}", {{"X-Queen-Warning", "option x has no effect"}}, false}}));
+    const Outcome outcome = at(server, {"configure", "q"});
+    EXPECT_EQ(server.seen().size(), 2u);
+    EXPECT_EQ(outcome.exit, Exit::ok);
+    EXPECT_EQ(outcome.err, "warning: option x has no effect\n");
 }
 
 TEST(QueueCommands, ConfigureKnowsTheOptions) {

@@ -1,0 +1,78 @@
+#include "queenctl/option_report.hpp"
+
+#include "model/queue_options.hpp"
+#include "queenctl/json_text.hpp"
+
+namespace queen::ctl {
+namespace {
+
+constexpr const char* kNotSet = "(not set)";
+
+/// The broker reports a default for these, but applies them only if they are set.
+bool applies_only_if_set(std::string_view name) {
+    return name == "retryDelay" || name == "ttl";
+}
+
+bool is_unset(json::Value queue, std::string_view name) {
+    const json::Value unset = queue["unsetOptions"];
+    for (std::size_t i = 0; i < unset.size(); ++i) {
+        if (unset.at(i).string() == name) {
+            return true;
+        }
+    }
+    return false;
+}
+
+std::string default_of(const QueueOption& option) {
+    switch (option.type) {
+    case QueueOption::Type::integer:
+        return applies_only_if_set(option.name) ? kNotSet : std::to_string(option.fallback);
+    case QueueOption::Type::boolean:
+        return option.fallback != 0 ? "true" : "false";
+    case QueueOption::Type::text:
+        break;
+    }
+    return kNotSet;
+}
+
+} // namespace
+
+void add_option_rows(TextTable& table, json::Value queue) {
+    const json::Value options = queue["options"];
+    for (std::size_t i = 0; i < options.size(); ++i) {
+        const std::string name(options.key_at(i));
+        std::string value = is_unset(queue, name) ? kNotSet : to_plain(options.value_at(i));
+        const QueueOption* option = find_queue_option(name == "maxQueueSize" ? "maxSize" : name);
+        if (const auto reason = option != nullptr ? why_ineffective(*option, options) : "";
+            !reason.empty()) {
+            value.append(value.empty() ? "" : " ").append("(no effect: ").append(reason) += ")";
+        }
+        table.add({name, value});
+    }
+}
+
+std::vector<std::string> resets_of(json::Value queue, const std::set<std::string>& given) {
+    std::vector<std::string> resets;
+    const auto add = [&](const std::string& name, json::Value value, const std::string& to) {
+        if (!given.contains(name)) {
+            resets.push_back(name + ": " + printable(to_plain(value)) + " -> " + to);
+        }
+    };
+    for (const char* label : {"namespace", "task"}) {
+        if (!queue[label].string().empty()) {
+            add(label, queue[label], kNotSet);
+        }
+    }
+    for (const QueueOption& option : queue_options()) {
+        const json::Value value = queue["options"][option.name];
+        const bool changes = applies_only_if_set(option.name)
+                                 ? value.integer() && !is_unset(queue, option.name)
+                                 : !is_default(option, value);
+        if (changes) {
+            add(std::string(option.name), value, default_of(option));
+        }
+    }
+    return resets;
+}
+
+} // namespace queen::ctl
