@@ -173,7 +173,7 @@ describe('the console', () => {
 
   it('renders names, payloads, errors and traces as text', async () => {
     const names = { partition: MARKUP, transactionId: MARKUP, consumerGroup: MARKUP };
-    await api.push(MARKUP, [MARKUP], names);
+    await api.push(MARKUP, [MARKUP], { partition: MARKUP, transactionId: MARKUP });
     const [{ partitionId }] = await api.consume(MARKUP, { ...names, status: 'dlq', error: MARKUP });
     await api.post('traces', {
       ...names,
