@@ -37,7 +37,6 @@ add_executable(queen-bench
   chaos/faults.cpp
   chaos/link.cpp
   chaos/replicated_postgres.cpp
-  chaos/small_disk.cpp
   chaos/testbed.cpp
   churn.cpp
   cluster.cpp

@@ -18,6 +18,7 @@ void BackgroundTraffic::run(Traffic& traffic) {
         pushed_ = traffic.statistics().pushed;
         delivered_ = traffic.statistics().delivered;
         throttled_ = traffic.statistics().throttled;
+        errors_ = traffic.statistics().errors;
     }
 }
 
@@ -32,6 +33,10 @@ bool BackgroundTraffic::await_progress(Nanoseconds timeout) {
 
 bool BackgroundTraffic::await_throttling(Nanoseconds timeout) const {
     return poll_until(timeout, [this, before = throttled_.load()] { return throttled_ > before; });
+}
+
+bool BackgroundTraffic::await_error(Nanoseconds timeout) const {
+    return poll_until(timeout, [this, before = errors_.load()] { return errors_ > before; });
 }
 
 } // namespace queen::bench

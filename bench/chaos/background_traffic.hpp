@@ -18,12 +18,14 @@ public:
     bool await_progress(Nanoseconds timeout);
     /// Waits for the next response with status 429.
     bool await_throttling(Nanoseconds timeout) const;
+    /// Waits for the next failed request.
+    bool await_error(Nanoseconds timeout) const;
 
 private:
     void run(Traffic& traffic);
 
     std::atomic<bool> stopping_{false}, disconnect_{false};
-    std::atomic<std::int64_t> pushed_{0}, delivered_{0}, throttled_{0};
+    std::atomic<std::int64_t> pushed_{0}, delivered_{0}, throttled_{0}, errors_{0};
     std::future<void> thread_; ///< its destructor joins
 };
 

@@ -79,6 +79,13 @@ void fill_spool(const Injection& fault) {
     fault.testbed.spool_disk.free_space();
 }
 
+void fill_database(const Injection& fault) {
+    fault.testbed.postgres.fill_disk(/*spare_wal=*/fault.length % 2 == 0ms);
+    fault.traffic.await_error(500ms);
+    pause(fault.length);
+    fault.testbed.postgres.free_disk();
+}
+
 constexpr FaultKind kKinds[] = {
     {"kill-broker", "SIGKILL a broker and restart it", 5, kill_broker},
     {"kill-postgres", "SIGKILL every process of the primary and restart it", 2, kill_postgres},
@@ -89,6 +96,7 @@ constexpr FaultKind kKinds[] = {
     {"cut-standby", "cut replication and cancel the waiting commits", 2, cut_standby},
     {"promote-standby", "as cut-standby, then fail over to the standby", 1, promote_standby},
     {"fill-spool", "fill the spool's disk during an outage", 2, fill_spool, true},
+    {"fill-database", "fill the primary's data disk, then free it", 2, fill_database, true},
 };
 
 } // namespace

@@ -5,6 +5,7 @@
 #include "pause.hpp"
 #include "process_figures.hpp"
 
+#include <fcntl.h>
 #include <libpq-fe.h>
 
 #include <csignal>
@@ -16,9 +17,12 @@ namespace queen::bench {
 using namespace std::chrono_literals;
 using Shutdown = app::EmbeddedPostgres::Shutdown;
 
-ReplicatedPostgres::ReplicatedPostgres(std::string directory)
-    : directory_(std::move(directory)), replication_(directory_ + "/replication"),
-      primary_(start(next_directory())) {
+/// A tmpfs uses memory only for what is stored.
+constexpr std::uint64_t kDiskBytes = std::uint64_t{16} << 30U;
+
+ReplicatedPostgres::ReplicatedPostgres(const std::string& directory)
+    : disks_{{{directory + "/disk0", kDiskBytes}, {directory + "/disk1", kDiskBytes}}},
+      replication_(directory + "/replication"), primary_(start(next_directory())) {
     // This is set after the start, whose CREATE DATABASE would wait for a standby. Clones inherit
     // it.
     test::SqlSession sql = connect();
@@ -36,7 +40,8 @@ ReplicatedPostgres::~ReplicatedPostgres() {
 }
 
 std::string ReplicatedPostgres::next_directory() {
-    return directory_ + "/node" + std::to_string(nodes_created_++);
+    const std::size_t node = nodes_created_++;
+    return disks_.at(node % 2).path() + "/node" + std::to_string(node);
 }
 
 ReplicatedPostgres::Node ReplicatedPostgres::start(const std::string& directory) const {
@@ -97,6 +102,34 @@ void ReplicatedPostgres::crash_backend() {
     };
     if (!poll_until(1min, recovered)) {
         throw std::runtime_error("PostgreSQL did not recover from the crash of a backend");
+    }
+}
+
+void ReplicatedPostgres::fill_disk(bool spare_wal) {
+    if (spare_wal) { // the segments are sparse files
+        const std::string segment = connect().one("SELECT pg_walfile_name(pg_current_wal_lsn())");
+        const std::string path = primary_.directory + "/postgres/pg_wal/" + segment;
+        const app::UniqueFd file(open(path.c_str(), O_WRONLY | O_CLOEXEC));
+        if (posix_fallocate(file.get(), 0, static_cast<off_t>(std::filesystem::file_size(path))) !=
+            0) {
+            throw std::runtime_error("cannot allocate " + path);
+        }
+    }
+    primary_disk().fill();
+}
+
+void ReplicatedPostgres::free_disk() {
+    primary_disk().free_space();
+    // A server that failed to write WAL tries to recover, and exits if the disk is still full.
+    PGPing state = PQPING_REJECT;
+    if (!poll_until(1min, [&] {
+            state = PQping(primary_.server->conninfo().c_str());
+            return state != PQPING_REJECT;
+        })) {
+        throw std::runtime_error("PostgreSQL did not recover from a full disk");
+    }
+    if (state != PQPING_OK) {
+        crash();
     }
 }
 

@@ -1,6 +1,5 @@
 #pragma once
 #include "chaos/replicated_postgres.hpp"
-#include "chaos/small_disk.hpp"
 #include "load/deployment.hpp"
 
 #include <Poco/Net/ServerSocket.h>
@@ -39,7 +38,7 @@ struct Testbed {
     void check_brokers();
 
     test::TempDirectory directory;
-    SmallDisk spool_disk;
+    test::SmallDisk spool_disk;
     ReplicatedPostgres postgres;
     std::array<LinkedBroker, 2> brokers;
 };

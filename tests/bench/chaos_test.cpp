@@ -8,7 +8,7 @@ namespace {
 TEST(Chaos, NoFaultLosesDuplicatesOrReordersAMessage) {
     const auto document = bench_report({"chaos", "--faults", "15"});
     const json::Value report = document.root();
-    EXPECT_EQ(report["faults"].size() + report["skipped"].size(), 9U);
+    EXPECT_EQ(report["faults"].size() + report["skipped"].size(), 10U);
     EXPECT_GT(report["errors"].integer(), 0) << "the faults did not affect any request";
     EXPECT_GT(report["resent"].integer(), 0);
 

@@ -5,6 +5,7 @@ add_library(queen_test_support STATIC
   free_port.cpp
   http_client.cpp
   postgres.cpp
+  small_disk.cpp
   sql_files.cpp
   sql_session.cpp
   temp_directory.cpp)
