@@ -7,6 +7,7 @@
 #include "auth/tls_context.hpp"
 #include "broker/maintenance/batched_task.hpp"
 #include "broker/maintenance/kv_sweep.hpp"
+#include "broker/maintenance/lease_purge.hpp"
 #include "model/uuid7.hpp"
 #include "pluginhost/plugin_check.hpp"
 #include "settings/secrets.hpp"
@@ -280,6 +281,7 @@ Result<void> BrokerApp::Parts::plan_maintenance(const std::stop_token&) {
         store::purge_dedup_index, store::StatementRunner(*asker, Lane::admin, clock, wait));
     scheduler->add({"dedup_index_purge", std::chrono::minutes{1},
                     std::bind_front(broker::run_batches, purge_index)});
+    scheduler->add(broker::lease_purge_task(*retention_store, clock, wait));
     scheduler->add({"stats_refresh", settings.system.statistics_interval,
                     [this](const broker::TaskTurnPtr& turn) {
                         statistics->refresh_when_due(

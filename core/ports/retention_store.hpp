@@ -86,9 +86,13 @@ public:
     /// log_watermark_walk_step_v1
     virtual void walk_step(Deadline, std::optional<Uuid> after, std::int32_t rows,
                            Done<WalkStep>) = 0;
-    /// Records older than `age` (log_history_purge_step_v1).
+    /// Records older than `age` (log_history_purge_step_v2).
     virtual void history_step(Deadline, std::chrono::seconds age, std::int32_t rows,
                               Done<RowsStep>) = 0;
+    /// Deletes the ended leases in a range of pages of their table. The result is whether more
+    /// pages follow (log_purge_leases_step_v1).
+    virtual void lease_purge_step(Deadline, std::int64_t first_page, std::int32_t pages,
+                                  Done<bool>) = 0;
 };
 
 } // namespace queen

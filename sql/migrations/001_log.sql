@@ -171,7 +171,7 @@ CREATE TABLE IF NOT EXISTS queen.log_consumers (
 -- @
 -- Finds the cursors of a lease id. An index on log_consumers.worker_id would cost every claim and
 -- every ack their HOT update, so a claim inserts a row here instead. The cursor row decides whether
--- the lease is still live; log_purge_leases_v1 deletes the rows of leases that have ended.
+-- the lease is still live; the task lease_purge deletes the rows of ended leases.
 DO $$
 BEGIN
     IF to_regclass('queen.log_leases') IS NULL THEN

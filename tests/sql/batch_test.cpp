@@ -186,11 +186,25 @@ TEST_F(Batch, ExtendingALeaseDoesNotReadOtherCursorsAndEndedLeasesArePurged) {
     sql.script("insert into queen.log_consumers (partition_id, consumer_group) select id, 'g' || "
                "generate_series(1, 20000) from queen.log_partitions");
     EXPECT_LT(pages(extend), 40);
-    EXPECT_EQ(sql.integer("select queen.log_purge_leases_v1()"), 0);
+    EXPECT_FALSE(sql.yes("select queen.log_purge_leases_step_v1(0, 100)"));
     EXPECT_EQ(member(sql.one(extend), "renewed"), "1");
     ack({{"a", "completed"}});
     sql.script("select queen.log_history_purge_step_v1(now(), 1)");
     EXPECT_EQ(sql.integer("select count(*) from queen.log_leases"), 0);
+}
+
+TEST_F(Batch, AStepOfTheLeasePurgeReadsOnlyItsOwnPages) {
+    sql.script("insert into queen.log_leases "
+               "select i, gen_random_uuid(), 'g' from generate_series(1, 30000) i");
+    const auto size = sql.integer("select pg_relation_size('queen.log_leases') / 8192");
+    const auto leases = [&] { return sql.integer("select count(*) from queen.log_leases"); };
+    const auto per_page = sql.integer("select count(*) from queen.log_leases where ctid < '(1,0)'");
+    EXPECT_TRUE(sql.yes("select queen.log_purge_leases_step_v1(0, 1)"));
+    EXPECT_EQ(leases(), 30000 - per_page);
+    EXPECT_LT(pages("select queen.log_purge_leases_step_v1(0, 1)"), size / 10);
+    EXPECT_TRUE(sql.yes("select queen.log_purge_leases_step_v1(1, $1)", {size - 2}));
+    EXPECT_FALSE(sql.yes("select queen.log_purge_leases_step_v1($1, 1)", {size - 1}));
+    EXPECT_EQ(leases(), 0);
 }
 
 TEST_F(Batch, LookupsAndUpdatesDoNotVisitTheRowVersionsThatAnOpenSnapshotKeeps) {

@@ -29,17 +29,12 @@ protected:
 
 TEST_F(Cleanup, AnEmptyAndUnusedPartitionGoesWithAllThatIsItsOwn) {
     empty_partition();
-    const std::string id = pid();
     EXPECT_EQ(cleanup(41 * kDay), 0);
     EXPECT_EQ(cleanup(30 * kDay), 1);
     EXPECT_EQ(partitions(), "");
     EXPECT_EQ(sql.one("select (select count(*) from queen.log_consumers) + (select count(*) from "
                       "queen.log_txns)"),
               "0");
-    EXPECT_EQ(sql.one("select retention_type || ' ' || messages_deleted from "
-                      "queen.retention_history where partition_id = $1 order by id desc limit 1",
-                      {id}),
-              "__partition_deleted__ 0");
     EXPECT_EQ(sql.one("select partitions_deleted from queen.queues"), "1");
     EXPECT_EQ(cleanup(30 * kDay), 0);
 }

@@ -255,18 +255,38 @@ TEST_F(Retention, WhatIsInTheDedupWindowIsKnownThoughItsMessageWent) {
     expect_invariants();
 }
 
+TEST_F(Retention, HistoryIsSummedByQueueAndMinuteWithoutWaitingForOtherSteps) {
+    for (int i = 0; i < 50; ++i) {
+        push("q", "p" + std::to_string(i), {"m"});
+    }
+    const auto expire = [](const std::string& condition) {
+        return "select queen.log_retention_step_v1(id, 'infinity', null, 10) "
+               "from queen.log_partitions where " +
+               condition;
+    };
+    clock(1);
+    sql.script(expire("name not in ('p0', 'p1')"));
+    EXPECT_EQ(history(), "retention:48");
+
+    SqlSession other = connect();
+    other.script("begin; select from queen.retention_history for update");
+    sql.script(expire("name in ('p0', 'p1')"));
+    other.script("commit");
+    EXPECT_EQ(history(), "retention:48 retention:2");
+}
+
 TEST_F(Retention, HistoryGoesByAgeOldestFirst) {
     for (int i = 0; i < 5; ++i) {
-        push_at(i * 10, {"m" + std::to_string(i)});
-        clock(i * 10 + 1);
-        evict(i * 10 + 0.5);
+        push_at(i * 60, {"m" + std::to_string(i)});
+        clock(i * 60 + 1);
+        evict(i * 60 + 0.5);
     }
     clock(1000);
-    EXPECT_EQ(sql.one("select deleted || ' ' || done from queen.log_history_purge_step_v1("
-                      "timestamptz '2030-01-01 00:00:30+00', 2)"),
+    EXPECT_EQ(sql.one("select deleted || ' ' || done from queen.log_history_purge_step_v2("
+                      "timestamptz '2030-01-01 00:03:00+00', 2)"),
               "2 false");
-    EXPECT_EQ(sql.one("select deleted || ' ' || done from queen.log_history_purge_step_v1("
-                      "timestamptz '2030-01-01 00:00:30+00', 2)"),
+    EXPECT_EQ(sql.one("select deleted || ' ' || done from queen.log_history_purge_step_v2("
+                      "timestamptz '2030-01-01 00:03:00+00', 2)"),
               "1 true");
     EXPECT_EQ(sql.integer("select count(*) from queen.retention_history"), 2);
 }

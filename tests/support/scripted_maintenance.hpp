@@ -43,6 +43,7 @@ public:
     Hook<std::optional<Uuid>, std::int32_t, Done<WalkStep>> on_walk;
     Hook<std::chrono::seconds, std::int32_t, Done<RowsStep>> on_history =
         [](auto, auto, const auto& done) { done(RowsStep{}); };
+    Hook<std::int64_t, std::int32_t, Done<bool>> on_lease_purge;
 
     void due(Deadline, DueWork work, std::optional<DueKey> after, std::int32_t limit,
              Done<std::vector<DuePartition>> done) override {
@@ -72,6 +73,10 @@ public:
     void history_step(Deadline, std::chrono::seconds age, std::int32_t rows,
                       Done<RowsStep> done) override {
         on_history(age, rows, std::move(done));
+    }
+    void lease_purge_step(Deadline, std::int64_t first_page, std::int32_t pages,
+                          Done<bool> done) override {
+        call_hook(on_lease_purge, first_page, pages, std::move(done));
     }
 };
 

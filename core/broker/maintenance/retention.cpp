@@ -9,7 +9,6 @@ namespace {
 
 constexpr std::int32_t kPage = 1000;        ///< entries of a work list at a time
 constexpr std::size_t kMostDue = 1'000'000; ///< of a list in a turn, whatever is asked for
-constexpr int kHistorySteps = 20;           ///< of a turn: old records are in nobody's way
 
 constexpr std::size_t index_of(DueWork work) {
     return static_cast<std::size_t>(work);
@@ -42,6 +41,7 @@ struct Retention::Run : std::enable_shared_from_this<Retention::Run> {
         }
         const DueWork work = kOrder[list];
         seen = 0;
+        removed = false;
         {
             const std::lock_guard lock(owner.mutex_);
             after = owner.ended_[index_of(work)];
@@ -141,6 +141,9 @@ struct Retention::Run : std::enable_shared_from_this<Retention::Run> {
             owner.steps_.add();
             const bool lost = count(*step);
             item.lost_anything = item.lost_anything || lost;
+            if (lost) {
+                removed = true;
+            }
             if (!step->done && lost) {
                 const std::lock_guard lock(mutex);
                 items.push_back(item);
@@ -187,17 +190,23 @@ struct Retention::Run : std::enable_shared_from_this<Retention::Run> {
             owner.due_[index_of(kOrder[list])] = seen;
             owner.ended_[index_of(kOrder[list])] = last_page ? std::nullopt : page_end;
         }
+        behind = behind || (!last_page && removed);
         ++list;
         begin_list();
     }
 
+    /// A run that removed data and stopped at the cap is due again at once. Otherwise the cap and
+    /// the interval would limit how many partitions a second retention can keep up with.
+    void finish() const { turn->finish(behind ? fail(cut_short()) : Result<void>()); }
+
     /// Partitions that nobody uses, page by page.
     void clean() {
         {
-            const std::lock_guard lock(owner.mutex_);
+            std::unique_lock lock(owner.mutex_);
             const SteadyTime now = owner.clock_.now();
             if (owner.cleaned_ && now - *owner.cleaned_ < kCleanupEvery) {
-                turn->finish({});
+                lock.unlock();
+                finish();
                 return;
             }
             owner.cleaned_ = now;
@@ -205,7 +214,7 @@ struct Retention::Run : std::enable_shared_from_this<Retention::Run> {
         if (owner.options_.cleanup) {
             clean_page(std::nullopt);
         } else {
-            purge_history(kHistorySteps);
+            purge_history();
         }
     }
 
@@ -227,18 +236,18 @@ struct Retention::Run : std::enable_shared_from_this<Retention::Run> {
                                       if (step->next) {
                                           self->clean_page(step->next);
                                       } else {
-                                          self->purge_history(kHistorySteps);
+                                          self->purge_history();
                                       }
                                   });
     }
 
-    void purge_history(int left) {
+    void purge_history() {
         if (turn->over()) {
             turn->finish(fail(cut_short()));
             return;
         }
         owner.store_.history_step(deadline(), owner.options_.history, owner.options_.batch,
-                                  [self = shared_from_this(), left](Result<RowsStep> step) {
+                                  [self = shared_from_this()](Result<RowsStep> step) {
                                       if (!step) {
                                           self->owner.failed_steps_.add();
                                           self->turn->finish(fail(std::move(step.error())));
@@ -247,17 +256,19 @@ struct Retention::Run : std::enable_shared_from_this<Retention::Run> {
                                       self->owner.steps_.add();
                                       self->owner.records_.add(
                                           static_cast<std::uint64_t>(step->rows));
-                                      if (step->done || left <= 1) {
-                                          self->turn->finish({});
+                                      if (step->done) {
+                                          self->finish();
                                       } else {
-                                          self->purge_history(left - 1);
+                                          self->purge_history();
                                       }
                                   });
     }
 
     Retention& owner;
     const TaskTurnPtr turn;
-    std::size_t list = 0; ///< of kOrder
+    std::size_t list = 0;             ///< of kOrder
+    std::atomic<bool> removed{false}; ///< a step of this list removed something
+    bool behind = false;
 
     // Of the page; written while no step is on its way.
     std::optional<DueKey> after, page_end;

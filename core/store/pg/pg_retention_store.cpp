@@ -190,4 +190,16 @@ void PgRetentionStore::history_step(Deadline deadline, std::chrono::seconds age,
         decode_rows, std::move(done));
 }
 
+void PgRetentionStore::lease_purge_step(Deadline deadline, std::int64_t first_page,
+                                        std::int32_t pages, Done<bool> done) {
+    static constexpr Statement kStep{"lease_purge_step",
+                                     "select queen.log_purge_leases_step_v1($1, $2)"};
+    asker_.ask<bool>(
+        Lane::admin, deadline,
+        [first_page, pages](Session& session) {
+            return session.run(kStep, Parameters().int8(first_page).int4(pages));
+        },
+        decode_bool, std::move(done));
+}
+
 } // namespace queen::store

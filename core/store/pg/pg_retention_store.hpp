@@ -23,6 +23,8 @@ public:
     void walk_step(Deadline, std::optional<Uuid> after, std::int32_t rows, Done<WalkStep>) override;
     void history_step(Deadline, std::chrono::seconds age, std::int32_t rows,
                       Done<RowsStep>) override;
+    void lease_purge_step(Deadline, std::int64_t first_page, std::int32_t pages,
+                          Done<bool>) override;
 
 private:
     const Asker asker_;

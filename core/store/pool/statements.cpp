@@ -138,7 +138,7 @@ const Statement kRetentionDue{"retention_due",
 
 const Statement kRetentionHistoryStep{
     "retention_history_step",
-    "select * from queen.log_history_purge_step_v1(queen._clock() - $1 * interval '1 s', $2)"};
+    "select * from queen.log_history_purge_step_v2(queen._clock() - $1 * interval '1 s', $2)"};
 
 const Statement kRetentionMaxWaitStep{"retention_max_wait_step",
                                       "select deleted, messages, bytes, done from "

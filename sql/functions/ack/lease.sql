@@ -42,16 +42,22 @@ BEGIN
     RETURN jsonb_build_object('renewed', v_renewed, 'expiresAt', queen._iso(v_earliest));
 END $$;
 
--- Deletes the rows of log_leases whose lease has ended, and returns their number.
-CREATE OR REPLACE FUNCTION queen.log_purge_leases_v1() RETURNS bigint
-LANGUAGE sql SET jit = off AS $$
-    WITH purged AS (
-        DELETE FROM queen.log_leases l
-        WHERE NOT EXISTS (SELECT FROM queen._cursor(l.partition_id, l.consumer_group) c
-                          WHERE c.worker_id = l.worker_id)
-        RETURNING 1)
-    SELECT count(*) FROM purged
-$$;
+-- Deletes the ended leases in p_pages pages of log_leases, and returns whether more pages follow.
+-- A range of pages bounds the work however many of its leases are live, and needs no index.
+CREATE OR REPLACE FUNCTION queen.log_purge_leases_step_v1(p_first_page bigint, p_pages integer)
+RETURNS boolean
+LANGUAGE plpgsql SET jit = off SET enable_seqscan = off AS $$
+DECLARE
+    v_from  tid := format('(%s,0)', p_first_page)::tid;
+    v_until tid := format('(%s,0)', p_first_page + p_pages)::tid;
+BEGIN
+    DELETE FROM queen.log_leases l
+    WHERE l.ctid >= v_from AND l.ctid < v_until
+      AND NOT EXISTS (SELECT FROM queen._cursor(l.partition_id, l.consumer_group) c
+                      WHERE c.worker_id = l.worker_id);
+    RETURN (p_first_page + p_pages) * current_setting('block_size')::integer
+           < pg_relation_size('queen.log_leases');
+END $$;
 
 -- Releases leased batches as if they had never been delivered, because the response could not be
 -- written. Returns the positions in p_pids of the partitions on which the worker held a live lease.

@@ -271,7 +271,7 @@ LANGUAGE sql STABLE AS $$
     FROM jsonb_array_elements(queen._brokers(p_scope)) AS b (broker)
 $$;
 
--- Messages that retention removed from the partitions that still exist.
+-- Messages that retention removed from the queues that still exist. Older rows name a partition.
 CREATE OR REPLACE FUNCTION queen.report_retention_v1(p_scope queen.report_scope) RETURNS jsonb
 LANGUAGE sql STABLE AS $$
     SELECT queen._time_range(p_scope) || jsonb_build_object(
@@ -288,7 +288,8 @@ LANGUAGE sql STABLE AS $$
                      FILTER (WHERE h.retention_type = 'max_wait_time_eviction') AS evicted
           FROM queen.retention_history h
           WHERE h.executed_at >= p_scope.from_at AND h.executed_at < p_scope.to_at
-            AND (SELECT p.queue_id FROM queen.log_partitions p WHERE p.id = h.partition_id)
+            AND coalesce(h.queue_id, (SELECT p.queue_id FROM queen.log_partitions p
+                                      WHERE p.id = h.partition_id))
                 IN (SELECT unnest(p_scope.queue_ids)) IS TRUE  -- a hashed filter, never a join
           GROUP BY 1) r
 $$;

@@ -1,5 +1,5 @@
 -- Removing what is not wanted any more: messages by age, their hashes,
--- partitions that nobody uses, whole queues, old records of all that.
+-- partitions that nobody uses, and whole queues.
 --
 -- What goes when. Only whole segments go, from the front of a partition (RT-4):
 --   retention             older than retentionSeconds, consumed or not; needs retentionEnabled
@@ -270,13 +270,9 @@ BEGIN
             stored_bytes = p.stored_bytes - v_walk.size,
             oldest_live_at = v_walk.oldest
         WHERE p.id = p_pid;
-        INSERT INTO queen.retention_history
-            (partition_id, messages_deleted, retention_type, executed_at)
-        SELECT p_pid, h.messages, h.type, queen._clock()
-        FROM (VALUES (v_walk.frames - v_walk.consumed_frames,
-                      coalesce(p_history_type, 'retention')),
-                     (v_walk.consumed_frames, 'completed_retention')) AS h (messages, type)
-        WHERE h.messages > 0;
+        PERFORM queen._record_removal(v_part.queue_id, coalesce(p_history_type, 'retention'),
+                                      v_walk.frames - v_walk.consumed_frames);
+        PERFORM queen._record_removal(v_part.queue_id, 'completed_retention', v_walk.consumed_frames);
     ELSIF v_walk.oldest IS DISTINCT FROM v_part.oldest_live_at THEN
         -- Else a watermark that is wrong would bring the partition here for ever.
         UPDATE queen.log_partitions p SET oldest_live_at = v_walk.oldest WHERE p.id = p_pid;
@@ -504,32 +500,9 @@ BEGIN
         FROM (SELECT p.queue_id, count(*) AS n FROM queen.log_partitions p
               WHERE p.id = ANY (v_pids) GROUP BY p.queue_id) w
         WHERE q.id = w.queue_id AND q.id = ANY (v_qids);
-        INSERT INTO queen.retention_history
-            (partition_id, messages_deleted, retention_type, executed_at)
-        SELECT u.pid, 0, '__partition_deleted__', queen._clock() FROM unnest(v_pids) AS u (pid);
         DELETE FROM queen.log_consumers c WHERE c.partition_id = ANY (v_pids);
         DELETE FROM queen.log_txns t WHERE t.partition_id = ANY (v_pids);
         DELETE FROM queen.log_partitions p WHERE p.id = ANY (v_pids);
     END IF;
     RETURN QUERY SELECT cardinality(v_pids)::bigint, v_page.rows < v_limit, v_page.at, v_page.id;
-END $$;
-
--- Removes records of what retention did that are older than p_cutoff, oldest first, and the
--- records of leases that have ended.
-CREATE OR REPLACE FUNCTION queen.log_history_purge_step_v1(
-    p_cutoff timestamptz, p_max_rows integer)
-RETURNS TABLE (deleted bigint, done boolean)
-LANGUAGE plpgsql AS $$
-DECLARE
-    v_ids bigint[];
-BEGIN
-    IF p_cutoff IS NULL THEN
-        RAISE EXCEPTION 'a cutoff is required' USING ERRCODE = '22004';
-    END IF;
-    PERFORM queen.log_purge_leases_v1();
-    -- Ids first: a limit inside of a delete's own subquery is no bound when that is run again.
-    v_ids := ARRAY(SELECT h.id FROM queen.retention_history h WHERE h.executed_at < p_cutoff
-                   ORDER BY h.executed_at LIMIT greatest(p_max_rows, 1));
-    DELETE FROM queen.retention_history h WHERE h.id = ANY (v_ids);
-    RETURN QUERY SELECT cardinality(v_ids)::bigint, cardinality(v_ids) < greatest(p_max_rows, 1);
 END $$;

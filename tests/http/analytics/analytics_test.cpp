@@ -192,9 +192,12 @@ TEST_F(Analytics, ReportsWhatRetentionRemoved) {
         "insert into queen.retention_history (partition_id, messages_deleted, retention_type) "
         "values ($1, 5, 'retention'), ($1, 2, 'max_wait_time_eviction')",
         {pop("q", "").at(0).partition_id});
+    sql.script("insert into queen.retention_history (queue_id, messages_deleted, retention_type, "
+               "executed_at) select id, 10, 'retention', (select min(executed_at) from "
+               "queen.retention_history) from queen.queues where name = 'q'");
     EXPECT_EQ(
         pick(get("analytics/retention"), "$.series[*]", "retentionMsgs evictionMsgs totalMsgs"),
-        "5 2 7");
+        "15 2 17");
     EXPECT_EQ(pick(get("analytics/retention?queue=other"), "$.series"), "[]");
 }
 

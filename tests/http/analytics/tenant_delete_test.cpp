@@ -74,14 +74,13 @@ TEST_F(TenantDelete, ContinuesAfterAFullBatch) {
 }
 
 TEST_F(TenantDelete, CoversEveryTable) {
-    const std::vector<std::string> exempt{
-        // Not tenant data.
-        "broker_minutes", "cluster_counts", "count_sources", "maintenance_leases", "stats_state",
-        "system_state",
-        // Deleted by delete_queue_v1.
-        "log_dropped", "log_segments", "log_txns",
-        // Bookkeeping by partition id, which the retention task expires.
-        "log_leases", "retention_history"};
+    const std::vector<std::string> exempt{// Not tenant data.
+                                          "broker_minutes", "cluster_counts", "count_sources",
+                                          "maintenance_leases", "stats_state", "system_state",
+                                          // Deleted by delete_queue_v1.
+                                          "log_dropped", "log_segments", "log_txns",
+                                          // Bookkeeping by id, which maintenance tasks purge.
+                                          "log_leases", "retention_history"};
     const auto forgotten = sql.query(R"(
         with recursive covered (oid) as (
             select ('queen.' || t)::regclass::oid

@@ -113,6 +113,12 @@ TEST_F(RetentionBrokerTest, K46_ABacklogGoesInBoundedStepsWhilePushesGoOn) {
     for (int p = 0; p < 10; ++p) {
         ASSERT_EQ(api.push_ids("q", "p" + std::to_string(p), ids(p, p + 1)).status, 201);
     }
+    sql.script(R"sql(
+        create table steps (messages bigint);
+        create function count_step() returns trigger language plpgsql as
+        $$ begin insert into steps select count(*) from removed; return null; end $$;
+        create trigger count_step after delete on queen.log_segments
+            referencing old table as removed execute function count_step())sql");
     sql.script("insert into queen.log_segments select id, i, i, clock_timestamp() - interval '1 "
                "hour', 'x' from queen.log_partitions, generate_series(-100, -1) i; update "
                "queen.log_partitions set log_start = -100, segment_count = 101, stored_bytes = "
@@ -121,9 +127,8 @@ TEST_F(RetentionBrokerTest, K46_ABacklogGoesInBoundedStepsWhilePushesGoOn) {
         ASSERT_EQ(api.push_ids("q", "p" + std::to_string(i % 10), ids(i, i + 1)).status, 201);
     }
     sql.wait_for("not exists (select from queen.log_segments where base_offset < 0)");
-    EXPECT_EQ(sql.one("select count(*) || ' ' || sum(messages_deleted) || ' ' || "
-                      "max(messages_deleted) from queen.retention_history"),
-              "50 1000 20");
+    EXPECT_EQ(sql.one("select sum(messages_deleted) from queen.retention_history"), "1000");
+    EXPECT_EQ(sql.one("select count(*) || ' ' || max(messages) from steps"), "50 20");
     EXPECT_EQ(sql.one("select count(*) from queen.log_segments"), "30");
 }
 

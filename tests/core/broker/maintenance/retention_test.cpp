@@ -1,3 +1,4 @@
+#include "broker/maintenance/lease_purge.hpp"
 #include "broker/maintenance/retention.hpp"
 #include "support/manual_clock.hpp"
 #include "support/scripted_maintenance.hpp"
@@ -237,6 +238,43 @@ TEST_F(RetentionTaskTest, ATurnLooksAtSoManyAndTheNextOneGoesOnBehindThem) {
     run(); // from the front again, where both are left alone
     EXPECT_THAT(stepped(), IsEmpty());
     EXPECT_EQ(asked_.front().limit, 2);
+}
+
+TEST_F(RetentionTaskTest, ARunThatRemovesDataUpToTheCapIsDueAgainAtOnce) {
+    due(3);
+    make(1, 2);
+    const auto capped = run();
+    answer(1);
+    answer(0);
+    ASSERT_TRUE(capped->outcome && !*capped->outcome);
+    EXPECT_EQ(capped->outcome->error().code, Errc::shutting_down);
+    const auto last = run();
+    answer(1);
+    EXPECT_EQ(last->ended(), "well");
+}
+
+TEST_F(RetentionTaskTest, TheHistoryIsPurgedUntilNothingIsLeft) {
+    int steps = 0;
+    store_.on_history = [&](auto, auto, auto done) { done(RowsStep{1000, ++steps == 100}); };
+    make();
+    EXPECT_EQ(run()->ended(), "well");
+    EXPECT_EQ(steps, 100);
+}
+
+TEST_F(RetentionTaskTest, AnInterruptedLeasePurgeContinuesWhereItStopped) {
+    std::vector<std::int64_t> steps;
+    store_.on_lease_purge = [&](std::int64_t first_page, std::int32_t pages, auto done) {
+        steps.push_back(first_page / pages);
+        done(steps.back() < 2);
+    };
+    const MaintenanceTask task = lease_purge_task(store_, clock_, 30s);
+    for (const bool interrupted : {true, false, false}) {
+        const auto turn = std::make_shared<FakeTurn>();
+        turn->is_over = interrupted;
+        task.run(turn);
+        EXPECT_EQ(turn->ended() == "well", !interrupted);
+    }
+    EXPECT_THAT(steps, ElementsAre(0, 1, 2, 0, 1, 2));
 }
 
 TEST_F(RetentionTaskTest, ALockedRowIsForLaterAndAnotherFailureEndsTheTurn) {
