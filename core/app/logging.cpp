@@ -1,20 +1,28 @@
 #include "app/logging.hpp"
 
+#include "app/log_writer.hpp"
 #include "base/json.hpp"
 #include "base/text.hpp"
 
 #include <Poco/AutoPtr.h>
-#include <Poco/ConsoleChannel.h>
+#include <Poco/Channel.h>
 #include <Poco/Formatter.h>
-#include <Poco/FormattingChannel.h>
 #include <Poco/Logger.h>
 #include <Poco/Message.h>
+#include <unistd.h>
 
 #include <array>
-#include <iostream>
+#include <atomic>
+#include <mutex>
 
 namespace queen::app {
 namespace {
+
+constexpr std::size_t kBufferBytes = 1 << 20; // a guess: several thousand lines
+constexpr std::chrono::seconds kFlushTime{2};
+
+/// Never destroyed, because a thread may still log while the process exits.
+std::atomic<LogWriter*> log_writer{nullptr};
 
 const char* level_name(Poco::Message::Priority priority) {
     static constexpr std::array<const char*, 9> kNames{
@@ -57,15 +65,71 @@ public:
     }
 };
 
+/// Locks: `mutex_` is taken before the writer's.
+class WriterChannel final : public Poco::Channel {
+public:
+    WriterChannel(LogWriter& writer, Poco::AutoPtr<Poco::Formatter> formatter)
+        : writer_(writer), formatter_(std::move(formatter)) {}
+
+    void log(const Poco::Message& message) override {
+        const std::string line = line_of(message);
+        const std::lock_guard lock(mutex_);
+        const std::uint64_t dropped = writer_.dropped();
+        if (dropped == reported_) {
+            writer_.write(line);
+            return;
+        }
+        const Poco::Message gap("log",
+                                "dropped " + std::to_string(dropped - reported_) +
+                                    " lines that standard error did not accept",
+                                Poco::Message::PRIO_WARNING);
+        if (writer_.write(line_of(gap) + line)) {
+            reported_ = dropped;
+        }
+    }
+
+private:
+    std::string line_of(const Poco::Message& message) {
+        std::string line;
+        formatter_->format(message, line);
+        return line += '\n';
+    }
+
+    LogWriter& writer_;
+    Poco::AutoPtr<Poco::Formatter> formatter_;
+    std::mutex mutex_;
+    std::uint64_t reported_ = 0; ///< dropped lines that the log has mentioned
+};
+
 } // namespace
 
 void start_logging(const std::string& level, bool json) {
-    const Poco::AutoPtr<Poco::Channel> console(new Poco::ConsoleChannel(std::cerr));
+    if (log_writer == nullptr) {
+        log_writer = new LogWriter(STDERR_FILENO, kBufferBytes);
+    }
     const Poco::AutoPtr<Poco::Formatter> formatter(
         json ? static_cast<Poco::Formatter*>(new JsonFormatter) : new KeyValueFormatter);
-    const Poco::AutoPtr<Poco::Channel> channel(new Poco::FormattingChannel(formatter, console));
+    const Poco::AutoPtr<Poco::Channel> channel(new WriterChannel(*log_writer, formatter));
     Poco::Logger::root().setChannel(channel);
     Poco::Logger::root().setLevel(level);
+}
+
+void flush_log() {
+    if (LogWriter* writer = log_writer) {
+        writer->flush(kFlushTime);
+    }
+}
+
+std::uint64_t dropped_log_lines() {
+    const LogWriter* writer = log_writer;
+    return writer != nullptr ? writer->dropped() : 0;
+}
+
+void print_after_log(int descriptor, const std::string& text) {
+    flush_log();
+    LogWriter writer(descriptor, text.size());
+    writer.write(text);
+    writer.flush(kFlushTime);
 }
 
 } // namespace queen::app

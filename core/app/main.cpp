@@ -93,16 +93,19 @@ void print_help() {
     formatter.format(std::cout);
 }
 
-/// The line that scripts wait for, and an example to try. Flushed: it often goes into a pipe.
+/// The line that scripts wait for, and an example to try.
 void print_ready(const settings::Settings& settings, std::uint16_t port) {
     const bool v6 = settings.listen_address.find(':') != std::string::npos;
     const auto host = v6 ? "[" + settings.listen_address + "]" : settings.listen_address;
     const auto url =
         (settings.tls.enabled() ? "https://" : "http://") + host + ":" + std::to_string(port);
-    // One insertion, so that another thread's log line cannot split it.
     const auto line = "queend ready on " + url + "  try: curl -s " + url +
                       R"(/api/v1/push -d '{"items":[{"queue":"hello","payload":"world"}]}')" + "\n";
-    std::cout << line << std::flush;
+    print_after_log(STDOUT_FILENO, line);
+}
+
+void print_error(const std::string& text) {
+    print_after_log(STDERR_FILENO, "queend: " + text + "\n");
 }
 
 BrokerApp::Configuration load(const CommandLine& line) {
@@ -144,6 +147,7 @@ int run(const CommandLine& line) {
     }
 
     std::signal(SIGPIPE, SIG_IGN);
+    std::signal(SIGXFSZ, SIG_IGN); // a write beyond the file size limit fails instead
     ReloadRequests reloads;
     StopSignal stop([&reloads] { reloads.add([](const auto&) {}); }); // the outcome is logged
 
@@ -153,7 +157,7 @@ int run(const CommandLine& line) {
         return 0;
     }
     if (!broker) {
-        std::cerr << "queend: " << broker.error().message << '\n';
+        print_error(broker.error().message);
         return kExitFailed;
     }
     print_ready(settings, (*broker)->port());
@@ -185,14 +189,16 @@ int main(int argc, char** argv) {
             std::cout << "queend " QUEEN_VERSION "\n";
             return 0;
         }
-        return getpid() == 1 ? queen::app::run_as_init(argv) : queen::app::run(line);
+        const int status = getpid() == 1 ? queen::app::run_as_init(argv) : queen::app::run(line);
+        queen::app::flush_log();
+        return status;
     } catch (const Poco::Util::OptionException& e) {
         std::cerr << "queend: " << e.displayText() << "; see queend --help\n";
         return queen::app::kExitUsage;
     } catch (const Poco::Exception& e) {
-        std::cerr << "queend: " << e.displayText() << '\n';
+        queen::app::print_error(e.displayText());
     } catch (const std::exception& e) {
-        std::cerr << "queend: " << e.what() << '\n';
+        queen::app::print_error(e.what());
     }
     return queen::app::kExitFailed;
 }
