@@ -36,6 +36,9 @@ database:
   # Create or upgrade the queen schema at startup.
   # Environment: QUEEN_APPLY_SCHEMA
   apply_schema: true
+  # Free disk space below which the embedded database rejects new data. With 0B, it is derived from
+  # the size of the volume. [0B to 1TiB]
+  disk_reserve: 0B
 
 limits:
   # Maximum combined size of the request line and headers. [1KiB to 1MiB]
@@ -51,6 +54,9 @@ limits:
   bodies_in_flight: 512MiB
   # Maximum size of the messages in one pop response. [1KiB to 1GiB]
   answer: 64MiB
+  # Maximum total size of the responses being read or sent. A pop or fetch gets at most a quarter of
+  # what is free. [1MiB to 64GiB]
+  responses_in_flight: 256MiB
   # Maximum number of open client connections. With 0, it is derived from the file descriptor limit.
   # [0 to 1048576 connections]
   connections: 0

@@ -10,11 +10,13 @@ queen_library(app
     embedded/child_process.cpp
     embedded/cluster_directory.cpp
     embedded/data_directory.cpp
+    embedded/disk_keeper.cpp
     embedded/embedded_postgres.cpp
     embedded/postgres_log.cpp
     embedded/postgres_settings.cpp
     embedded/server_package.cpp
     embedded/socket_folder.cpp
+    embedded/volume.cpp
     init_process.cpp
     log_writer.cpp
     logging.cpp
@@ -27,6 +29,7 @@ queen_library(app
     stop_signal.cpp
     wire_admin.cpp
     wire_analytics.cpp
+    wire_disk.cpp
     wire_http.cpp
     wire_messaging.cpp
   DEPENDS queen::base queen::settings queen::pluginhost queen::broker queen::broker_maintenance queen::metrics queen::spool queen::store Threads::Threads

@@ -123,6 +123,9 @@ void BrokerApp::stop(std::chrono::milliseconds grace) {
     parts.ticker.reset();
     parts.key_reader.reset();
     parts.routes.reset();
+    if (parts.disk_keeper) {
+        parts.disk_keeper->stop();
+    }
     if (parts.postgres) {
         if (const auto stopped = parts.postgres->stop(EmbeddedPostgres::Shutdown::fast); !stopped) {
             Poco::Logger::get("queend").warning(stopped.error().message);

@@ -47,6 +47,7 @@ std::string BrokerMetrics::prometheus(const ClusterFigures* cluster) const {
     collect_executor(page, parts_.executor());
     collect_statements(page, parts_.statements);
     collect_front(page, parts_.front());
+    parts_.limits(page);
     return page.text();
 }
 

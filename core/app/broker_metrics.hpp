@@ -37,6 +37,7 @@ public:
         std::function<store::Executor::Statistics()> executor;
         const store::StatementCounters& statements;
         std::function<http::FrontStatistics()> front;
+        std::function<void(metrics::Page&)> limits; ///< of the disk, responses and the log
     };
     /// @param log takes the lines of the rate watch
     BrokerMetrics(Parts parts, Ticker& ticker, Workers& workers, const Clock& clock,

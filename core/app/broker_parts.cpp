@@ -109,6 +109,7 @@ Result<void> BrokerApp::Parts::open_database(const std::stop_token& stop) {
         postgres = std::move(*started);
         url = postgres->conninfo();
     }
+    guard_disk();
     auto complete = store::complete_conninfo(url);
     if (!complete) {
         return fail(std::move(complete).error());
@@ -131,7 +132,7 @@ Result<void> BrokerApp::Parts::open_database(const std::stop_token& stop) {
     executor = std::make_unique<store::Executor>(
         store::Executor::Options{.sessions = sessions, .spare_sessions = sessions / 8},
         [this, limits]() -> std::unique_ptr<store::Session> {
-            return std::make_unique<store::PgSession>(database, limits);
+            return disk->guard(std::make_unique<store::PgSession>(database, limits));
         },
         clock);
     asker.emplace(*executor);
@@ -210,10 +211,11 @@ void BrokerApp::Parts::open_timers() {
     }
     timer_firing = std::make_shared<broker::TimerFiring>(
         *timer_store, *announcer, clock,
-        broker::TimerFiring::Options{.zstd_level = static_cast<int>(settings.zstd_level),
-                                     .wait = settings.database.statement_timeout,
-                                     .enabled = [this] { return switches->timers_fire(); },
-                                     .activity = activity});
+        broker::TimerFiring::Options{
+            .zstd_level = static_cast<int>(settings.zstd_level),
+            .wait = settings.database.statement_timeout,
+            .enabled = [this] { return switches->timers_fire() && !disk->status().full; },
+            .activity = activity});
     timer_firing->serve(timer_driver);
     plugins->serve_timers(timer_firing);
     timer_driver->scheduled(clock.now());

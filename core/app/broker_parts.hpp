@@ -1,8 +1,10 @@
 #pragma once
 #include "app/broker_app.hpp"
 #include "app/broker_metrics.hpp"
+#include "app/embedded/disk_keeper.hpp"
 #include "app/embedded/embedded_postgres.hpp"
 #include "app/plugin_services.hpp"
+#include "base/response_budget.hpp"
 #include "base/ticker.hpp"
 #include "broker/ack/ack.hpp"
 #include "broker/ack/dead_letters.hpp"
@@ -73,6 +75,7 @@ struct BrokerApp::Parts {
     Result<void> load_plugins(const std::stop_token& stop);
     Result<void> plan_maintenance(const std::stop_token& stop);
     Result<void> open_network(const std::stop_token& stop);
+    void guard_disk();
     void make_switches();
     void make_push();
     void make_spool();
@@ -95,7 +98,11 @@ struct BrokerApp::Parts {
     std::vector<settings::Effective> effective; ///< as of the last reload; main thread only
     ReloadRequests& reloads;
     const SystemClock& clock = SystemClock::instance();
+    ResponseBudget responses{settings.limits.responses_in_flight_bytes};
     std::unique_ptr<EmbeddedPostgres> postgres;
+    std::unique_ptr<DiskKeeper> disk_keeper; ///< null with an external database
+    std::unique_ptr<store::DiskGuard> external_disk;
+    store::DiskGuard* disk = nullptr; ///< the guard of one of these two
     std::shared_ptr<store::DatabaseAddress> database;
     std::unique_ptr<store::Executor> executor;
     std::optional<store::Asker> asker; ///< of every port

@@ -483,4 +483,16 @@ void collect_front(Page& page, const http::FrontStatistics& front) {
     page.add(m::kLoopLag, {}, front.lag);
 }
 
+void collect_limits(metrics::Page& page, const store::DiskGuard::Status& disk,
+                    std::int64_t response_bytes, std::uint64_t dropped_log_lines) {
+    page.add(metrics::kDiskFull, disk.full ? 1 : 0);
+    page.add(metrics::kDiskRejected, static_cast<double>(disk.rejected));
+    if (disk.reserve > 0) {
+        page.add(metrics::kDiskFree, static_cast<double>(disk.free_bytes));
+        page.add(metrics::kDiskReserve, static_cast<double>(disk.reserve));
+    }
+    page.add(metrics::kResponseBytes, static_cast<double>(response_bytes));
+    page.add(metrics::kLogDropped, static_cast<double>(dropped_log_lines));
+}
+
 } // namespace queen::app

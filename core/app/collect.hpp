@@ -22,6 +22,7 @@
 #include "pluginhost/plugin_host.hpp"
 #include "ports/system_store.hpp"
 #include "spool/spool.hpp"
+#include "store/pool/disk_guard.hpp"
 #include "store/pool/executor.hpp"
 #include "store/pool/statement_counters.hpp"
 
@@ -64,5 +65,7 @@ void collect_timers(metrics::Page& page, const broker::TimerFiring::Stats& stats
 void collect_executor(metrics::Page& page, const store::Executor::Statistics& executor);
 void collect_statements(metrics::Page& page, const store::StatementCounters& statements);
 void collect_front(metrics::Page& page, const http::FrontStatistics& front);
+void collect_limits(metrics::Page& page, const store::DiskGuard::Status& disk,
+                    std::int64_t response_bytes, std::uint64_t dropped_log_lines);
 
 } // namespace queen::app

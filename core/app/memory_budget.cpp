@@ -26,6 +26,7 @@ std::vector<std::string> fit_defaults_to_memory(settings::Loaded& loaded, std::u
     fit("ack.registry_size", settings.ack.registry_bytes, 32, kMiB);
     fit("limits.bodies_in_flight", settings.limits.bodies_in_flight_bytes, 8,
         settings.limits.body_bytes);
+    fit("limits.responses_in_flight", settings.limits.responses_in_flight_bytes, 16, kMiB);
     return lines;
 }
 

@@ -56,7 +56,8 @@ void BrokerApp::Parts::make_admin() {
         *fetch_store, *parking, *executor, *ticker, clock,
         broker::Fetcher::Options{.max_bytes = settings.limits.answer_bytes,
                                  .max_parked = static_cast<std::size_t>(settings.limits.parked),
-                                 .cipher = cipher.get()});
+                                 .cipher = cipher.get(),
+                                 .responses = &responses});
 }
 
 } // namespace queen::app

@@ -1,6 +1,7 @@
 // Connects the metrics and the HTTP routes to the parts that serve them.
 #include "app/broker_parts.hpp"
 #include "app/candidates_report.hpp"
+#include "app/logging.hpp"
 #include "app/mesh_report.hpp"
 #include "app/part_options.hpp"
 #include "base/json.hpp"
@@ -53,7 +54,12 @@ void BrokerApp::Parts::make_metrics() {
                              .permits = permits,
                              .executor = admission,
                              .statements = asker->statements(),
-                             .front = [this] { return front->statistics(); }},
+                             .front = [this] { return front->statistics(); },
+                             .limits =
+                                 [this](metrics::Page& page) {
+                                     collect_limits(page, disk->status(), responses.sending(),
+                                                    dropped_log_lines());
+                                 }},
         *ticker, *executor, clock,
         [](const std::string& line) { Poco::Logger::get("metrics").information(line); });
 }
@@ -107,7 +113,9 @@ void BrokerApp::Parts::make_routes() {
             },
         .kv = kv_store.get(),
         .cipher = cipher.get(),
-        .verifier = verifier.get()});
+        .verifier = verifier.get(),
+        .responses = &responses,
+        .disk_full = [this] { return disk->status().full; }});
 }
 
 } // namespace queen::app

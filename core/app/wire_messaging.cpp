@@ -42,7 +42,13 @@ void BrokerApp::Parts::make_spool() {
                                    .thread = *spool_thread,
                                    .workers = *executor,
                                    .clock = clock,
-                                   .cipher = cipher.get()},
+                                   .cipher = cipher.get(),
+                                   .has_room =
+                                       [this](std::uint64_t bytes) {
+                                           return !disk_keeper ||
+                                                  disk_keeper->has_room_to_spool(
+                                                      settings.spool.directory, bytes);
+                                       }},
         spool::Spool::Options{.directory = settings.spool.directory,
                               .on_outage = settings.spool.on_outage,
                               .max_bytes = static_cast<std::uint64_t>(settings.spool.max_bytes)});
@@ -59,7 +65,8 @@ void BrokerApp::Parts::make_pop_and_ack() {
                              .activity = activity,
                              .max_bytes = settings.limits.answer_bytes,
                              .starvation_limit = settings.pop.starvation_limit,
-                             .warn = warn});
+                             .warn = warn,
+                             .responses = &responses});
     if (settings.ack.registry) {
         ack_registry = std::make_unique<broker::AckRegistry>(
             clock, broker::AckRegistry::Options{

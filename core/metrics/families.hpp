@@ -24,6 +24,20 @@ inline constexpr Family kResidentMemory{"queen_process_resident_memory_bytes", K
     "Resident memory of the broker process, excluding the embedded database."};
 inline constexpr Family kCpu{"queen_process_cpu_seconds_total", Kind::counter, "mode",
     "CPU time of the broker process, excluding the embedded database."};
+inline constexpr Family kLogDropped{"queen_log_dropped_lines_total", Kind::counter, "",
+    "Log lines that standard error did not accept."};
+inline constexpr Family kResponseBytes{"queen_http_responses_in_flight_bytes", Kind::gauge, "",
+    "Size of the responses over 64 KiB that are being sent."};
+
+// The database's disk.
+inline constexpr Family kDiskFull{"queen_db_disk_full", Kind::gauge, "",
+    "1 while the database's disk is below its reserve or PostgreSQL reports that it is full."};
+inline constexpr Family kDiskFree{"queen_db_disk_free_bytes", Kind::gauge, "",
+    "Free space on the volume of the embedded database, excluding the ballast file."};
+inline constexpr Family kDiskReserve{"queen_db_disk_reserve_bytes", Kind::gauge, "",
+    "Free space below which the embedded database rejects new data."};
+inline constexpr Family kDiskRejected{"queen_db_disk_rejected_total", Kind::counter, "",
+    "Statements that were rejected to protect the reserve."};
 
 // What clients asked for and got, since the start.
 inline constexpr Family kPushRequests{"queen_process_push_requests_total", Kind::counter, "",

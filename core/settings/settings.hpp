@@ -24,7 +24,8 @@ struct DatabaseSettings {
     std::int64_t sessions = 0; ///< 0: 8 per core, 8 to 64
     std::chrono::milliseconds statement_timeout{30'000};
     bool apply_schema = true;
-    std::string url_file; ///< absolute path that `url` was read from; empty if none
+    std::string url_file;          ///< absolute path that `url` was read from; empty if none
+    std::int64_t disk_reserve = 0; ///< bytes; 0: derived from the size of the volume
 };
 
 struct LimitSettings {
@@ -32,6 +33,7 @@ struct LimitSettings {
     std::int64_t connections, parked; ///< 0: what the descriptor limit allows
     std::chrono::milliseconds head_time, body_progress_time, idle_time, write_time;
     std::chrono::milliseconds max_wait; ///< upper bound of `timeout`
+    std::int64_t responses_in_flight_bytes;
 };
 
 struct AckSettings {

@@ -104,6 +104,13 @@ constexpr std::array kOptions{
            "Create or upgrade the queen schema at startup.",
            {"QUEEN_APPLY_SCHEMA"},
            [](Settings& s, Value v) { s.database.apply_schema = v.flag; }},
+    Option{.name = "database.disk_reserve",
+           .type = Type::size,
+           .fallback = "0B",
+           .max = 1024 * kGiB,
+           .meaning = "Free disk space below which the embedded database rejects new data. With "
+                      "0B, it is derived from the size of the volume.",
+           .put = [](Settings& s, Value v) { s.database.disk_reserve = v.number; }},
 
     Option{"limits.head",
            Type::size,
@@ -165,6 +172,14 @@ constexpr std::array kOptions{
            "Maximum size of the messages in one pop response.",
            {},
            [](Settings& s, Value v) { s.limits.answer_bytes = v.number; }},
+    Option{.name = "limits.responses_in_flight",
+           .type = Type::size,
+           .fallback = "256MiB",
+           .min = kMiB,
+           .max = 64 * kGiB,
+           .meaning = "Maximum total size of the responses being read or sent. A pop or fetch gets "
+                      "at most a quarter of what is free.",
+           .put = [](Settings& s, Value v) { s.limits.responses_in_flight_bytes = v.number; }},
     Option{"limits.connections",
            Type::whole,
            "connections",

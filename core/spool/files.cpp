@@ -259,7 +259,16 @@ Result<void> Files::load_failed() {
         messages += decode_file(read_file(path).value_or("")).messages.size();
         last_number_ = std::max(last_number_, number);
     }
+    std::uint64_t bytes = 0;
+    for (const auto* files : {&*rejected, &*damaged}) {
+        for (const auto& [number, path] : *files) {
+            std::error_code error;
+            const auto size = std::filesystem::file_size(path, error);
+            bytes += error ? 0 : size;
+        }
+    }
     const std::lock_guard lock(mutex_);
+    usage_.failed_bytes = bytes;
     usage_.rejected_messages = messages;
     usage_.damaged_files = damaged->size();
     return {};
@@ -348,6 +357,7 @@ Result<void> Files::remove_oldest(const Records& rejected, bool damaged) {
     usage_.files = files_.size();
     usage_.rejected_messages += rejected.partitions.size();
     usage_.damaged_files += damaged ? 1 : 0;
+    usage_.failed_bytes += rejected.bytes.size() + (damaged ? file.bytes : 0);
     return {};
 }
 

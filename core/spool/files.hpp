@@ -46,6 +46,7 @@ public:
     struct Usage {
         std::uint64_t messages = 0, bytes = 0, files = 0;
         std::uint64_t rejected_messages = 0, damaged_files = 0; ///< in failed/
+        std::uint64_t failed_bytes = 0;                         ///< of both
     };
     /// Encoded records with the partition of each message in them.
     struct Records {

@@ -211,7 +211,8 @@ void Spool::dispatch() {
 
 /// Writes the jobs with one fsync.
 void Spool::write(const std::vector<JobPtr>& jobs) {
-    const auto used = files_.usage().bytes;
+    const auto usage = files_.usage();
+    const auto used = usage.bytes + usage.failed_bytes;
     Files::Records batch;
     std::vector<JobPtr> included;
     for (const JobPtr& job : jobs) {
@@ -223,6 +224,9 @@ void Spool::write(const std::vector<JobPtr>& jobs) {
         } else if (used + batch.bytes.size() + record->bytes.size() > options_.max_bytes) {
             set_error(&Status::write_failing, "write", "spool.max_size is reached");
             finish(job, fail(Errc::overloaded, "the spool is full"));
+        } else if (with_.has_room && !with_.has_room(batch.bytes.size() + record->bytes.size())) {
+            set_error(&Status::write_failing, "write", "the database needs the rest of the disk");
+            finish(job, fail(Errc::overloaded, "the spool's disk is full"));
         } else {
             batch.bytes += record->bytes;
             batch.partitions.insert(batch.partitions.end(), record->partitions.begin(),

@@ -40,6 +40,8 @@ public:
         Workers& workers;
         const Clock& clock;
         const Cipher* cipher = nullptr; ///< if set, every spooled payload is encrypted
+        /// Whether the disk may take this many more bytes; null: until a write fails.
+        std::function<bool(std::uint64_t)> has_room{};
     };
     struct Options {
         std::string directory;

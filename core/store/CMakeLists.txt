@@ -49,6 +49,7 @@ queen_library(store
     pool/cancel_request.cpp
     pool/conninfo.cpp
     pool/database_address.cpp
+    pool/disk_guard.cpp
     pool/executor.cpp
     pool/parameters.cpp
     pool/pg_errors.cpp
@@ -58,6 +59,7 @@ queen_library(store
     pool/sqlstate.cpp
     pool/statement_counters.cpp
     pool/statements.cpp
+    pool/vacuum.cpp
     schema/install_plan.cpp
     schema/installer.cpp
     schema/sql_script.cpp

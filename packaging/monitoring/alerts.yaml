@@ -26,6 +26,28 @@ groups:
           summary: Broker {{ $labels.instance }} cannot connect to PostgreSQL.
           description: Run `queenctl doctor` on that machine.
 
+      - alert: QueenDatabaseDiskFull
+        expr: max_over_time(queen_db_disk_full[5m]) == 1
+        labels: {severity: critical}
+        annotations:
+          summary: The database disk of {{ $labels.instance }} is full, and new data is rejected.
+          description: Enlarge the disk, enable retention or delete queues. See docs/operations.md.
+
+      - alert: QueenDatabaseDiskFilling
+        expr: predict_linear(queen_db_disk_free_bytes[1h], 6 * 3600) < queen_db_disk_reserve_bytes
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: The database disk of {{ $labels.instance }} will be full within six hours.
+          description: Enlarge the disk, enable retention or delete queues.
+
+      - alert: QueenLogLinesDropped
+        expr: increase(queen_log_dropped_lines_total[15m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: Broker {{ $labels.instance }} cannot write its log.
+          description: Check the program or file that receives its standard error.
+
       - alert: QueenStatementTimeouts
         expr: rate(queen_db_timeouts_total[2m]) > 0
         for: 5m

@@ -18,6 +18,7 @@ add_library(queen_ctl STATIC
   messages.cpp
   operations/backup_commands.cpp
   operations/backup_files.cpp
+  operations/compact_command.cpp
   operations/database_checks.cpp
   operations/doctor_command.cpp
   operations/host_checks.cpp

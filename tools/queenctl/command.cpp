@@ -235,6 +235,10 @@ std::span<const Command> commands() {
                 "Run it on the broker's machine, with the broker's configuration and environment.\n"
                 "Exit status: 0 no errors (there may be warnings), 1 a check found an error.",
                 kDoctorFlags, doctor},
+        Command{"compact", "", "Return the space of deleted data to the file system.",
+                "Run it on the broker's machine, with the broker's configuration and environment.\n"
+                "The broker can keep running. Without --full, only the end of a table is returned.",
+                kCompactFlags, compact},
         Command{"backup", "DIR", "Save the database and the spool in a new directory.",
                 "Run it on the broker's machine, with the broker's configuration and environment.\n"
                 "The broker can keep running. The configuration and encryption.key are not saved.",

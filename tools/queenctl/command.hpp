@@ -76,6 +76,7 @@ Result<Exit> configure(Session& session);
 Result<Exit> delete_queue(Session& session);
 Result<Exit> health(Session& session);
 Result<Exit> doctor(Session& session);
+Result<Exit> compact(Session& session);
 Result<Exit> backup(Session& session);
 Result<Exit> restore(Session& session);
 Result<Exit> complete(Session& session);
@@ -89,7 +90,7 @@ Result<Exit> plugin_test(Session& session);
 Result<Exit> plugin_inspect(Session& session);
 Result<Exit> plugin_list(Session& session);
 
-extern const std::span<const Flag> kBackupFlags, kRestoreFlags, kDoctorFlags;
+extern const std::span<const Flag> kBackupFlags, kRestoreFlags, kDoctorFlags, kCompactFlags;
 extern const std::span<const Flag> kPushFlags, kPopFlags, kAckFlags, kConfigureFlags, kPageFlags,
     kDepthFlags, kCandidatesFlags, kOverviewFlags, kLaggingFlags, kSeekFlags, kDeleteGroupFlags,
     kMessagesFlags, kTailFlags, kDlqListFlags, kDlqReplayFlags, kDlqDeleteFlags, kDlqPurgeFlags,

@@ -4,6 +4,7 @@
 #include "app/embedded/data_directory.hpp"
 #include "app/embedded/postgres_settings.hpp"
 #include "app/embedded/socket_folder.hpp"
+#include "app/embedded/volume.hpp"
 #include "base/resource_limits.hpp"
 
 #include <Poco/Logger.h>
@@ -131,6 +132,7 @@ Result<void> EmbeddedPostgres::open() {
     }
     revoke_group_access(cluster_, account_);
     revoke_group_access(data_ + "/run", account_);
+    Volume(data_, account_).prepare_start();
     socket_folder_ = socket_folder_for(data_, account_);
     if (auto opened = open_socket_folder(socket_folder_, account_); !opened) {
         return opened;
@@ -208,8 +210,10 @@ Result<void> EmbeddedPostgres::remove_leftovers() {
 
 Result<bool> EmbeddedPostgres::write_configuration() const {
     const std::string path = cluster_ + "/queen.conf";
-    const std::string text = postgres_configuration(options_.max_connections, options_.durable,
-                                                    usable_memory(), options_.settings);
+    const std::uint64_t memory = usable_memory();
+    const std::string text = postgres_configuration(
+        options_.max_connections, options_.durable, memory,
+        Volume(data_, account_).limit_buffers(options_.settings, shared_buffers(memory)));
     std::ifstream file(path, std::ios::binary);
     std::ostringstream old;
     old << file.rdbuf();
@@ -351,6 +355,7 @@ Result<void> EmbeddedPostgres::launch() {
 /// @return false when the predecessor has not let go yet
 Result<bool> EmbeddedPostgres::launch_once(SteadyTime deadline) {
     log_.trim();
+    Volume(data_, account_).prepare_start();
     const UniqueFd log(
         ::open(log_.path().c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600));
     if (!log) {
@@ -501,16 +506,12 @@ void EmbeddedPostgres::supervise() {
             const std::lock_guard lock(mutex_);
             watched[1] = {process_ ? process_->descriptor() : -1, POLLIN, 0};
         }
-        // An hour, so that the log is trimmed even when nothing ever happens.
-        const auto quiet = std::chrono::duration_cast<std::chrono::milliseconds>(1h);
-        poll(watched.data(), watched.size(), static_cast<int>(quiet.count()));
+        poll(watched.data(), watched.size(), -1);
         if ((watched[0].revents & POLLIN) != 0) {
             return;
         }
         if ((watched[1].revents & POLLIN) != 0) {
             revive();
-        } else {
-            log_.trim();
         }
     }
 }

@@ -2,7 +2,8 @@
 //
 //   <data>/queend.lock     flock of the broker that owns the directory, holds its process number
 //   <data>/postgres/       the cluster; queen.conf in it is ours and rewritten at each start
-//   <data>/postgres.log    what the server said; cut at 32 MiB (one older copy, .1)
+//   <data>/postgres.log    what the server said; trimmed by size (one older copy, .1)
+//   <data>/ballast         space for a crash recovery on a full disk; see Volume
 //   <data>/postgres.init-* a cluster being made; renamed when whole, removed when found at start
 //   <data>/run/            the unix socket; of a long path, a private folder elsewhere
 //
@@ -22,6 +23,7 @@
 #include "base/clock.hpp"
 
 #include <condition_variable>
+#include <csignal>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -83,6 +85,15 @@ public:
     int major() const noexcept { return server_.major; }
     /// Why the server is away, "" while it is up. @thread any
     std::string trouble() const;
+    const std::string& data_directory() const noexcept { return data_; }
+    const Account& account() const noexcept { return account_; }
+    const PostgresLog& log() const noexcept { return log_; }
+    /// Makes a running server read its configuration files again. @thread any
+    void reload_configuration() const {
+        if (const std::lock_guard lock(mutex_); process_) {
+            process_->signal(SIGHUP);
+        }
+    }
 
     /// Ends the server (started and adopted alike) and its supervision. Idempotent.
     /// @errors timeout when it neither stops fast in 60 s nor at once in 10 s more

@@ -1,5 +1,10 @@
 #include "app/embedded/postgres_log.hpp"
 
+#include "app/embedded/child_process.hpp"
+
+#include <fcntl.h>
+#include <unistd.h>
+
 #include <filesystem>
 #include <fstream>
 #include <sstream>
@@ -11,8 +16,6 @@ namespace queen::app {
 namespace fs = std::filesystem;
 
 namespace {
-
-constexpr std::uintmax_t kLimit = 32U << 20U; // guess: days of an unhappy server
 
 /// What follows `mark` in `line`; empty without it.
 std::string_view after(std::string_view line, std::string_view mark) {
@@ -60,12 +63,21 @@ std::string PostgresLog::reason(std::uintmax_t from) const {
 
 /// The server holds the file open, so it is copied and cut, not renamed; what is written between
 /// the two is lost.
-void PostgresLog::trim() const {
-    if (size() > kLimit) {
-        std::error_code error;
-        fs::copy_file(path_, path_ + ".1", fs::copy_options::overwrite_existing, error);
-        fs::resize_file(path_, 0, error);
+void PostgresLog::trim(std::uintmax_t limit) const {
+    const std::uintmax_t bytes = size();
+    if (bytes <= limit) {
+        return;
     }
+    std::string tail(limit, '\0');
+    std::ifstream file(path_, std::ios::binary);
+    file.seekg(static_cast<std::streamoff>(bytes - limit));
+    file.read(tail.data(), std::ssize(tail));
+    std::error_code ignored;
+    fs::resize_file(path_, 0, ignored); // first, because the disk may have no room for a copy
+    const UniqueFd copy(
+        open((path_ + ".1").c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600));
+    [[maybe_unused]] const ssize_t written =
+        write(copy.get(), tail.data(), static_cast<std::size_t>(file.gcount()));
 }
 
 } // namespace queen::app

@@ -12,13 +12,16 @@ std::string telling_line(const std::string& text);
 /// The server's log file, which the server writes through a descriptor the broker gave it.
 class PostgresLog {
 public:
+    static constexpr std::uintmax_t kMaxBytes = 32U << 20U; ///< a guess: days of errors
+
     explicit PostgresLog(std::string path) : path_(std::move(path)) {}
     const std::string& path() const noexcept { return path_; }
     std::uintmax_t size() const; ///< bytes; 0 when there is none
     /// telling_line() of what was written from byte `from` on.
     std::string reason(std::uintmax_t from) const;
-    /// Beyond 32 MiB: moves what is there to a second file with the suffix .1.
-    void trim() const;
+    /// If the log has more than `limit` bytes, moves the last `limit` of them to a second file with
+    /// the suffix .1 and empties the log.
+    void trim(std::uintmax_t limit = kMaxBytes) const;
 
 private:
     std::string path_;

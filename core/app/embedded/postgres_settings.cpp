@@ -14,16 +14,18 @@ std::string megabytes(std::uint64_t bytes) {
 
 } // namespace
 
+std::uint64_t shared_buffers(std::uint64_t memory) {
+    // An eighth: the broker and the page cache want the rest. Segments are read once and soon.
+    return std::clamp(memory / 8, 64 * kMiB, 4'096 * kMiB);
+}
+
 std::string postgres_configuration(int max_connections, bool durable, std::uint64_t memory,
                                    const std::map<std::string, std::string>& extra) {
-    // An eighth: the broker and the page cache want the rest. Segments are read once and soon.
-    const std::uint64_t buffers = std::clamp(memory / 8, 64 * kMiB, 4'096 * kMiB);
     std::map<std::string, std::string> settings{
         {"max_connections", std::to_string(max_connections)},
-        {"shared_buffers", megabytes(buffers)},
+        {"shared_buffers", megabytes(shared_buffers(memory))},
         {"effective_cache_size", megabytes(std::max(memory / 2, 128 * kMiB))},
         // Checkpoints by time, not by the rate of pushes, so that full-page images stay rare.
-        {"max_wal_size", "4GB"},
         {"checkpoint_timeout", "15min"},
         {"wal_buffers", "16MB"},
         // Statements are short: compiling a plan costs more than it ever saves.
@@ -50,6 +52,7 @@ std::string postgres_configuration(int max_connections, bool durable, std::uint6
         settings[name] = value;
     }
     std::string text = "# The broker rewrites this file at startup. Put overrides in local.conf.\n";
+    text += "include_if_exists 'volume.conf'\n"; // max_wal_size; see Volume
     for (const auto& [name, value] : settings) {
         text += name + " = '";
         for (const char c : value) {

@@ -15,6 +15,8 @@ struct RunningFetch {
     Done<std::string> done;
     Result<std::string> body{};   ///< of the latest read
     std::vector<LogSlice> seen{}; ///< the bounds at that read
+    ResponseBudget::Reservation memory{};
+    std::int64_t max_bytes = options.max_bytes; ///< of the latest read
 
     bool unchanged(const std::vector<LogSlice>& bounds) const {
         return std::ranges::equal(bounds, seen, [](const LogSlice& a, const LogSlice& b) {
@@ -22,17 +24,27 @@ struct RunningFetch {
         });
     }
 
+    void reserve_memory() {
+        if (options.responses == nullptr) {
+            return;
+        }
+        memory = {};
+        memory = options.responses->reserve(options.max_bytes);
+        max_bytes = memory.bytes();
+    }
+
     LookOutcome polled(const Result<std::vector<LogSlice>>& slices) {
         LookOutcome outcome;
         if (slices) {
             auto response =
-                write_fetch_response(request.entries, *slices, options.max_bytes, options.cipher);
+                write_fetch_response(request.entries, *slices, max_bytes, options.cipher);
             outcome.over = !response.caught_up || response.bytes >= request.min_bytes;
             body = std::move(response.body);
             seen.clear();
             for (const auto& slice : *slices) {
                 seen.push_back({slice.found, slice.start, slice.end, {}});
             }
+            memory.shrink_to(std::ssize(*body)); // a parked fetch keeps its response
         } else { // unlike a pop, a fetch has no valid empty response without the database
             outcome.over = true;
             body = fail(slices.error());
@@ -78,7 +90,8 @@ std::function<void()> Fetcher::fetch(FetchRequest request, Done<std::string> don
         std::make_shared<RunningFetch>(RunningFetch{std::move(request), options_, std::move(done)});
     using Next = std::function<void(LookOutcome)>;
     const auto read = [this, running](const Next& next) {
-        store_.read(running->request.tenant, running->request.entries, options_.max_bytes,
+        running->reserve_memory();
+        store_.read(running->request.tenant, running->request.entries, running->max_bytes,
                     [running, next](const auto& slices) { next(running->polled(slices)); });
     };
     const auto poll = [this, running, read](bool again, const Next& next) {

@@ -1,5 +1,6 @@
 #pragma once
 #include "base/burst_workers.hpp"
+#include "base/response_budget.hpp"
 #include "broker/pop/parking.hpp"
 #include "model/encryption.hpp"
 #include "ports/fetch_store.hpp"
@@ -22,6 +23,7 @@ public:
         std::int64_t max_bytes = 0; ///< of one response
         std::size_t max_parked = 0; ///< pops and fetches together; 0: no limit
         const Cipher* cipher = nullptr;
+        ResponseBudget* responses = nullptr; ///< may lower `max_bytes`; null: no total limit
     };
 
     Fetcher(FetchStore& store, Parking& parking, Workers& workers, Ticker& ticker,

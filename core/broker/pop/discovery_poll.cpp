@@ -47,7 +47,8 @@ private:
         queues_.pop_back();
 
         auto part = std::make_shared<PopState>(context_, std::move(request), state_->lease_id);
-        part->max_bytes = state_->max_bytes;
+        part->max_bytes = state_->byte_limit();
+        part->memory.emplace(); // the whole pop holds the reservation
         part->loading_until = state_->loading_until;
         make_pending_queue_poll(part, [this, self = shared_from_this(), part](LookOutcome outcome) {
             polled(*part, std::move(outcome));

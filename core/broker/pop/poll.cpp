@@ -24,6 +24,13 @@ PopState::PopState(PopContext& shared, PopRequest pop, std::string lease)
                 : nullptr),
       fill(deadline, context.activity->pop) {}
 
+std::int64_t PopState::byte_limit() {
+    if (!memory && context.options.responses != nullptr) {
+        max_bytes = memory.emplace(context.options.responses->reserve(max_bytes)).bytes();
+    }
+    return max_bytes;
+}
+
 Poll::Poll(std::shared_ptr<PopState> state, End end)
     : state_(std::move(state)), context_(state_->context),
       request_(state_->request), size_{request_.batch, request_.partitions}, end_(std::move(end)) {}
@@ -116,7 +123,7 @@ PopArgs Poll::claim_args(bool skip_window) const {
             .sub_from = request_.subscription.sql_from(),
             .skip_window = skip_window,
             .conflate = request_.conflation,
-            .max_bytes = state_->max_bytes};
+            .max_bytes = state_->byte_limit()};
 }
 
 Done<PopResult> Poll::on_claim(std::function<void(PopResult&)> next) {
@@ -172,6 +179,10 @@ void Poll::deliver(PopResult& result, bool more) {
 void Poll::end(LookOutcome outcome) const {
     if (!outcome.took && !state_->batch.partitions.empty()) {
         outcome = {.took = true, .more = true};
+    }
+    if (!outcome.took) {
+        state_->memory.reset();
+        state_->max_bytes = context_.options.max_bytes;
     }
     end_(std::move(outcome));
 }

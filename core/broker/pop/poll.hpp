@@ -37,6 +37,9 @@ struct PopContext {
 struct PopState {
     PopState(PopContext& shared, PopRequest pop, std::string lease);
 
+    /// The bytes that the batch can still take. The first call of a poll reserves their memory.
+    std::int64_t byte_limit();
+
     PopContext& context;
     const PopRequest request;
     const std::string key; ///< of the queue
@@ -44,6 +47,7 @@ struct PopState {
     const SteadyTime deadline;               ///< of a waiting pop
     const std::shared_ptr<GroupWatch> watch; ///< of a wildcard pop, unless the guard is off
     std::int64_t max_bytes = context.options.max_bytes;
+    std::optional<ResponseBudget::Reservation> memory; ///< from a claim until the pop parks or ends
     std::optional<SteadyTime> loading_until;  ///< when to stop waiting for a source that is loading
     std::vector<std::string> unpolled_queues; ///< of a discovery pop that waits for such a source
     FillWait fill;

@@ -1,4 +1,5 @@
 #pragma once
+#include "base/response_budget.hpp"
 #include "base/workers.hpp"
 #include "broker/candidates/sources.hpp"
 #include "broker/cluster/announce.hpp"
@@ -72,6 +73,7 @@ public:
         std::chrono::milliseconds starvation_limit{0};   ///< see StarvationGuard; 0: none
         /// Reports failures that a waiting client does not see. Called at most once a second.
         std::function<void(const std::string&)> warn{};
+        ResponseBudget* responses = nullptr; ///< may lower `max_bytes`; null: no total limit
     };
     Pop(Store& store, const Sources& sources, Announcer& announcer, Parking& parking,
         Workers& workers, Ticker& ticker, const Clock& clock, Options options);

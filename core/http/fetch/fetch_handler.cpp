@@ -20,6 +20,7 @@ void fetch(const std::shared_ptr<Call>& call) {
     }
     request->tenant = call->tenant();
     request->max_wait = std::min(request->max_wait, call->services().settings.limits.max_wait);
+    call->set_repeatable(true);
     const bool waits = request->max_wait.count() > 0;
     auto cancel = required(call->services().fetcher).fetch(std::move(*request), respond(*call));
     if (waits) {

@@ -7,6 +7,8 @@
 #include "http/kv/lock_reader.hpp"
 #include "http/routing/error_map.hpp"
 
+#include <algorithm>
+
 namespace queen::http::kv {
 namespace {
 
@@ -115,7 +117,14 @@ void run(const std::shared_ptr<Call>& call, Validated<std::vector<KvOp>> ops, Re
     };
     if (!ops) {
         call->reply(rejected(ops.error()));
-    } else if (KvStore* store = store_if_enabled(*call)) {
+        return;
+    }
+    const auto reads = std::ranges::count_if(*ops, &KvOp::is_read);
+    call->set_repeatable(reads == std::ssize(*ops));
+    if (reads > 0 && reads < std::ssize(*ops) && !call->admit_large_response()) {
+        return;
+    }
+    if (KvStore* store = store_if_enabled(*call)) {
         store->apply(tenant_of(*call), std::move(*ops), respond);
     }
 }
@@ -159,6 +168,7 @@ void list_keys(const std::shared_ptr<Call>& call) {
     if (const auto request = read_list(call->request().body); !request) {
         call->reply(rejected(request.error()));
     } else if (KvStore* store = store_if_enabled(*call)) {
+        call->set_repeatable(true);
         store->list(tenant_of(*call), request->page, request->include_expired, send_body(call));
     }
 }

@@ -219,6 +219,10 @@ void pop(const std::shared_ptr<Call>& call, const PopTarget& target) {
         call->reply(nothing());
         return;
     }
+    call->set_repeatable(!read->auto_ack);
+    if (read->auto_ack && !call->admit_large_response()) {
+        return;
+    }
     const bool wait = read->wait;
     auto request = std::make_shared<broker::PopRequest>(std::move(*read));
     auto waiting =

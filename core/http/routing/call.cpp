@@ -1,5 +1,6 @@
 #include "http/routing/call.hpp"
 
+#include "base/response_budget.hpp"
 #include "http/parsing/request_names.hpp"
 #include "http/routing/error_map.hpp"
 
@@ -8,6 +9,16 @@
 #include <exception>
 
 namespace queen::http {
+namespace {
+
+Reply budget_exceeded() {
+    return error_reply({Errc::overloaded,
+                        "responses that clients have not read yet exceed "
+                        "limits.responses_in_flight; try again later",
+                        {}});
+}
+
+} // namespace
 
 Call::Call(const Services& services, Request request, std::shared_ptr<Exchange> exchange,
            Parameters parameters, const RequestSchema& schema, LogThrottle& warning_log)
@@ -24,10 +35,29 @@ std::string_view Call::parameter(std::string_view name) const noexcept {
 }
 
 void Call::reply(Reply reply, std::function<void()> undelivered) {
-    if (!replied_.exchange(true)) {
-        add_warnings(reply);
-        exchange_->reply(std::move(reply), std::move(undelivered));
+    if (replied_.exchange(true)) {
+        return;
     }
+    const std::int64_t bytes = std::ssize(reply.body);
+    if (ResponseBudget* budget = services_.responses; budget && bytes > ResponseBudget::kSmall) {
+        reply.charge = repeatable_ ? budget->try_charge(bytes) : budget->charge(bytes);
+        if (!reply.charge) {
+            reply = budget_exceeded();
+            if (undelivered) {
+                std::exchange(undelivered, nullptr)();
+            }
+        }
+    }
+    add_warnings(reply);
+    exchange_->reply(std::move(reply), std::move(undelivered));
+}
+
+bool Call::admit_large_response() {
+    if (services_.responses == nullptr || !services_.responses->exceeded()) {
+        return true;
+    }
+    reply(budget_exceeded());
+    return false;
 }
 
 void Call::add_warnings(Reply& reply) const {

@@ -35,6 +35,7 @@
 namespace queen {
 class AnalyticsStore;
 class FetchStore;
+class ResponseBudget;
 class SearchStore;
 class TenantStore;
 class TraceStore;
@@ -96,6 +97,8 @@ struct Services {
     const Cipher* cipher = nullptr;
     /// Checks tokens; null: authentication is off.
     const auth::Verifier* verifier = nullptr;
+    ResponseBudget* responses = nullptr; ///< null: no limit
+    std::function<bool()> disk_full{};   ///< whether the database's disk is full; null: never
 };
 
 /// A service that the broker always has but a test may leave out. Call::guard turns the exception
@@ -136,6 +139,13 @@ public:
     /// Keeps a decompressed body counted against its limit until the call ends.
     void hold(std::shared_ptr<void> reservation) { reservation_ = std::move(reservation); }
 
+    /// Declares whether the client loses nothing by sending the request again; by default, that
+    /// holds for a GET. If so, status 503 replaces a response that exceeds the response budget.
+    void set_repeatable(bool repeatable) noexcept { repeatable_ = repeatable; }
+    /// Call it before work that is not repeatable and may have a large response.
+    /// @return false, after responding with status 503, if the response budget is exceeded
+    bool admit_large_response();
+
     /// @thread any. A second answer is dropped.
     void reply(Reply reply, std::function<void()> undelivered = {});
     /// Puts queue, partition and group of the path through the one rule for names.
@@ -164,6 +174,7 @@ private:
     LogThrottle& warning_log_;
     std::shared_ptr<void> reservation_;
     std::atomic<bool> replied_{false};
+    bool repeatable_ = request_.method == "GET";
 };
 
 } // namespace queen::http

@@ -1,6 +1,7 @@
 #include "http/routing/router.hpp"
 
 #include "base/assert.hpp"
+#include "base/response_budget.hpp"
 #include "http/parsing/path.hpp"
 #include "http/routing/browser_guard.hpp"
 #include "http/routing/error_map.hpp"
@@ -92,7 +93,8 @@ void Routes::handle(Request request, std::shared_ptr<Exchange> exchange) {
                 call->reply(error_reply(query.error()));
             } else if (auto body = bodies_.decode(call->request()); !body) {
                 call->reply(std::move(body.error()));
-            } else {
+            } else if (std::ssize(call->request().body) <= ResponseBudget::kSmall ||
+                       call->admit_large_response()) { // a response has a result for each item
                 call->hold(std::move(*body));
                 check_and_handle(*route, call);
             }

@@ -8,6 +8,7 @@ namespace queen::http {
 /// database.
 inline void reply_with_shared_read(Call& call,
                                    std::function<void(Done<std::optional<std::string>>)> read) {
+    call.set_repeatable(true);
     const Request& request = call.request();
     call.services().admin.figures().ask(
         broker::figure_question("route",

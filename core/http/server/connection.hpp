@@ -50,7 +50,8 @@ struct Connection : DeadlineEntry {
 
     // The answer in work: head (and an interim answer before it), then body.
     std::string out_head, out_body;
-    std::size_t out_sent = 0; ///< of both together
+    std::shared_ptr<void> out_charge; ///< see Reply::charge
+    std::size_t out_sent = 0;         ///< of both together
     std::function<void()> undelivered;
 
     // Lingering.

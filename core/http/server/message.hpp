@@ -26,7 +26,8 @@ struct Reply {
     std::string body; ///< ignored for 204: no body, no Content-Length (POP-8)
     std::string content_type = "application/json";
     std::vector<std::pair<std::string, std::string>> headers; ///< beyond the front's own
-    bool close = false; ///< end the connection after this answer
+    bool close = false;             ///< end the connection after this answer
+    std::shared_ptr<void> charge{}; ///< released when the server no longer holds the body
 };
 
 /// One request in flight. The front keeps the connection; whoever holds the Exchange owes the

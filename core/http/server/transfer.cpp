@@ -263,6 +263,7 @@ void Loop::answer(Connection& connection, Reply reply, std::function<void()> und
     connection.out_head += build_head(reply, form);
     if (has_body(reply.status) && !connection.to_head) {
         connection.out_body = std::move(reply.body);
+        connection.out_charge = std::move(reply.charge);
     }
     start_wait(connection, Wait::write);
     flush(connection);
@@ -290,6 +291,7 @@ void Loop::flush(Connection& connection) {
     }
     release(connection.out_head);
     release(connection.out_body);
+    connection.out_charge.reset();
     connection.out_sent = 0;
     if (connection.state == State::answering) {
         answered(connection);

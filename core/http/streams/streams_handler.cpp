@@ -116,6 +116,7 @@ void get_stream_state(const std::shared_ptr<Call>& call) {
         call->reply(error_reply(filter.error()));
         return;
     }
+    call->set_repeatable(true);
     filter->max_bytes = call->services().settings.limits.answer_bytes;
     filter->may_flush = call->may(auth::Level::read_write);
     call->services().streams->read_state(

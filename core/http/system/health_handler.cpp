@@ -23,6 +23,10 @@ void liveness(const std::shared_ptr<Call>& call) {
 }
 
 void readiness(const std::shared_ptr<Call>& call) {
+    if (const auto& disk_full = call->services().disk_full; disk_full && disk_full()) {
+        call->reply(json_reply(R"({"status":"not_ready","reason":"disk_full"})", 503));
+        return;
+    }
     call->services().readiness.check([call](const Result<void>& ready) {
         call->guard([&] {
             std::string body;

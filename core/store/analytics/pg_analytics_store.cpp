@@ -43,7 +43,9 @@ public:
     explicit PgAnalyticsStore(StatementRunner runner) : runner_(std::move(runner)) {}
 
     void record(std::string sample, Done<void> done) override {
-        auto bind = [sample = std::move(sample)](Parameters& to) { to.jsonb(sample); };
+        auto bind = [sample = std::move(sample)](Parameters& to) {
+            to.jsonb(sample).adds(Growth::data);
+        };
         const auto ignore = [](const Rows&) { return Result<void>{}; };
         runner_.run(kRecord, std::move(bind), ignore, std::move(done), Repeat::once);
     }

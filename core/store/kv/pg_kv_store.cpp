@@ -2,6 +2,7 @@
 
 #include "base/json.hpp"
 #include "store/kv/kv_codec.hpp"
+#include "store/pg/growth.hpp"
 #include "store/pool/statements.hpp"
 
 namespace queen::store {
@@ -82,7 +83,7 @@ struct KvPuts {
         Parameters parameters;
         parameters.uuid_array(tenants).text_array(namespaces).text_array(keys);
         parameters.text_array(values).int8_array(ttls);
-        return session.run(kPutMulti, parameters);
+        return session.run(kPutMulti, parameters.adds(Growth::data));
     }
 
     static Result<std::vector<std::optional<Outcome>>> decode(const Rows& rows,
@@ -116,9 +117,9 @@ void PgKvStore::apply(Uuid tenant, std::vector<KvOp> ops, Done<KvOutcome> done) 
     }
     asker_.ask<KvOutcome>(
         {read_only ? Lane::pop : Lane::push, to_string(tenant)}, deadline(),
-        [tenant, read_only, encoded = encode_ops(ops)](Session& session) {
+        [tenant, read_only, growth = growth_of(ops), encoded = encode_ops(ops)](Session& session) {
             Parameters parameters;
-            parameters.uuid(tenant).jsonb(encoded);
+            parameters.uuid(tenant).jsonb(encoded).adds(growth);
             return read_only ? session.run(kRead, parameters) : run_write(session, parameters);
         },
         decode_results,

@@ -226,7 +226,7 @@ void PgLetterStore::move(Deadline deadline, LetterMove move, Done<LetterMoved> d
                   [move = std::move(move)](Parameters& parameters) {
                       parameters.uuid(move.id).text(move.queue).text(move.partition);
                       parameters.bytea(move.hash.view()).bytea(move.blob);
-                      parameters.boolean(move.encrypted);
+                      parameters.boolean(move.encrypted).adds(Growth::data);
                   }),
         decode_moved, std::move(done));
 }

@@ -26,7 +26,7 @@ Result<Rows> run_push(Session& session, const std::vector<PushSegment>& segments
     Parameters parameters;
     arrays->add_for_append(parameters);
     parameters.boolean(mode == AppendMode::waiting);
-    return session.run(sql::kPushMulti, parameters);
+    return session.run(sql::kPushMulti, parameters.adds(Growth::data));
 }
 
 PushOutcome read_push_row(Row& row) {
@@ -166,7 +166,7 @@ Result<Rows> run_hash_acks(Session& session, const HashAcks& acks) {
     }
     letters.add_to(parameters);
     parameters.boolean(acks.no_further_letters);
-    return session.run(sql::kAckLetters, parameters.int8_array(offsets));
+    return session.run(sql::kAckLetters, parameters.int8_array(offsets).adds(Growth::dead_letters));
 }
 
 Result<Rows> run_pending(Session& session, const PendingQuery& query) {

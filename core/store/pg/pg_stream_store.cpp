@@ -1,6 +1,7 @@
 #include "store/pg/pg_stream_store.hpp"
 
 #include "store/pg/answers.hpp"
+#include "store/pg/growth.hpp"
 #include "store/pg/pg_transaction_store.hpp"
 #include "store/pg/push_arrays.hpp"
 #include "store/pool/statements.hpp"
@@ -89,7 +90,7 @@ Result<Rows> run_cycle(Session& session, const StreamCycle& cycle, const Transac
     segments->add_forms(parameters);
     segments->add_suspects(parameters);
     add_offset(parameters, call.acks.empty() ? std::nullopt : call.acks.front().offset);
-    return session.run(kCycle, parameters);
+    return session.run(kCycle, parameters.adds(growth_of(cycle, call)));
 }
 
 Result<CycleOutcome> decode_cycle(const Rows& rows, std::size_t segments) {

@@ -1,5 +1,6 @@
 #include "store/pg/pg_timer_store.hpp"
 
+#include "store/pg/growth.hpp"
 #include "store/pg/timer_arrays.hpp"
 #include "store/pool/statements.hpp"
 
@@ -144,7 +145,7 @@ Result<Rows> run_fire(Session& session, const TimerFire& fire) {
     parameters.uuid_array(tenants).text_array(queues).text_array(partitions).int4_array(counts);
     parameters.bytea_array(hashes).bytea_array(blobs);
     parameters.int4_array(places).text_array(keys).uuid_array(tokens);
-    return session.run(sql::kTimersFire, parameters);
+    return session.run(sql::kTimersFire, parameters.adds(Growth::data));
 }
 
 Result<TimerFired> read_fired(Row& row) {
@@ -220,7 +221,7 @@ void PgTimerStore::apply(Deadline deadline, TimerCallOps call,
             parameters.uuid(*tenant);
             arrays.add_to(parameters);
             parameters.text(call.producer_sub);
-            return session.run(sql::kTimersApply, parameters);
+            return session.run(sql::kTimersApply, parameters.adds(growth_of(call.ops)));
         },
         [ops](const Rows& rows) {
             return one_each(read_each<TimerVerdict>(rows, read_verdict), ops,

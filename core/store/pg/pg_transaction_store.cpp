@@ -4,6 +4,7 @@
 #include "base/text.hpp"
 #include "store/kv/kv_codec.hpp"
 #include "store/pg/answers.hpp"
+#include "store/pg/growth.hpp"
 #include "store/pg/push_arrays.hpp"
 #include "store/pg/timer_arrays.hpp"
 #include "store/pool/statements.hpp"
@@ -99,7 +100,7 @@ Result<Rows> run_transaction(Session& session, const TransactionCall& call) {
     const std::vector<std::string_view> leases(call.required_leases.begin(),
                                                call.required_leases.end());
     Parameters parameters;
-    parameters.uuid(*tenant);
+    parameters.adds(growth_of(call)).uuid(*tenant);
     arrays->add_segments(parameters);
     arrays->add_ranges(parameters);
     parameters.uuid_array(partitions).text_array(groups).text_array(workers);

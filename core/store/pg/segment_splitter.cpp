@@ -85,6 +85,7 @@ void SegmentSplitter::write(const Key& key, const StoredSegment& segment) {
         [id = key.first, base = segment.base, end = segment.end, at = segment.created_at,
          bytes = std::make_shared<std::string>(std::move(*bundle))](Parameters& to) {
             to.uuid(id).int8(base.value()).int8(end.value()).timestamptz_or_null(at).bytea(*bytes);
+            to.adds(Growth::data); // the old row keeps its space until a vacuum
         },
         decode_bool,
         [self = shared_from_this(), key](const Result<bool>& split) { self->finish(key, !split); });

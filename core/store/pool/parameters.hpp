@@ -28,6 +28,13 @@ inline constexpr std::uint32_t kBool = 16, kBytea = 17, kInt8 = 20, kInt2 = 21, 
 /// 2000-01-01, where the server's timestamps start, in Unix time.
 inline constexpr std::chrono::microseconds kServerEpoch{946'684'800'000'000};
 
+/// What a statement adds to the database, which decides when DiskGuard rejects it.
+enum class Growth {
+    none,         ///< nothing, or too little to matter; it runs even on a full disk
+    dead_letters, ///< a consumer needs it to get past a message, so it may use most of the reserve
+    data,         ///< messages, timers, keys and so on; rejected below the reserve
+};
+
 /// Grows by one argument per call, in order ($1, $2, ...).
 ///
 /// Invariant: a non-null argument never has a null pointer, not even an empty one: libpq would send
@@ -74,6 +81,12 @@ public:
     void accept_unreplicated(bool accept) noexcept { accept_unreplicated_ = accept; }
     bool accepts_unreplicated() const noexcept { return accept_unreplicated_; }
 
+    Parameters& adds(Growth growth) noexcept {
+        growth_ = growth;
+        return *this;
+    }
+    Growth growth() const noexcept { return growth_; }
+
 private:
     Parameters& add(std::uint32_t type, const char* data, std::size_t size);
     Parameters& own(std::uint32_t type, std::string bytes);
@@ -84,6 +97,7 @@ private:
     std::vector<int> formats_;
     std::deque<std::string> owned_; ///< a deque: growing it moves no element
     bool accept_unreplicated_ = false;
+    Growth growth_ = Growth::none;
 };
 
 } // namespace queen::store

@@ -19,6 +19,7 @@ public:
             const std::vector<std::string_view> names(trace.names.begin(), trace.names.end());
             to.uuid(trace.partition_id).text(trace.transaction_id).text(trace.group);
             to.text(trace.event_type).text_array(names).text(trace.data).text(trace.broker);
+            to.adds(Growth::data);
         };
         runner_.run_as(tenant, kAdd, std::move(bind), decode_if_any, std::move(done));
     }

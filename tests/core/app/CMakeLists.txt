@@ -9,6 +9,7 @@ queen_test(app_test LABELS unit
     embedded/postgres_settings_test.cpp
     embedded/server_package_test.cpp
     embedded/socket_folder_test.cpp
+    embedded/volume_test.cpp
     log_writer_test.cpp
     mesh_report_test.cpp
   DEPENDS queen::app queen::store queen::http queen_test_support)

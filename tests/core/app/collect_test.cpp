@@ -223,6 +223,7 @@ protected:
                                     .responses = {{200, 20}, {503, 1}},
                                     .lag = {}};
         collect_front(page, front);
+        collect_limits(page, {.full = true, .free_bytes = 5, .reserve = 6, .rejected = 7}, 8, 9);
         return test::parse_exposition(page.text());
     }
 
@@ -468,6 +469,12 @@ TEST_F(Collect, EveryFigureStandsUnderItsName) {
         {"queen_http_responses_total{code=\"200\"}", "20"},
         {"queen_http_responses_total{code=\"503\"}", "1"},
         {"queen_http_bodies_in_flight_bytes", "1024"},
+        {"queen_db_disk_full", "1"},
+        {"queen_db_disk_free_bytes", "5"},
+        {"queen_db_disk_reserve_bytes", "6"},
+        {"queen_db_disk_rejected_total", "7"},
+        {"queen_http_responses_in_flight_bytes", "8"},
+        {"queen_log_dropped_lines_total", "9"},
     };
     for (const auto& [series, value] : expected) {
         EXPECT_EQ(page.value(series), value) << series;

@@ -83,6 +83,7 @@ TEST(MemoryBudget, LowersOnlyTheDefaultsThatDoNotFit) {
                 testing::Contains("dedup.cache_size defaults to 32MiB with 256 MiB of memory"));
     EXPECT_EQ(loaded.settings.dedup.cache_bytes, 32 * kMiB);
     EXPECT_EQ(loaded.settings.ack.registry_bytes, 64 * kMiB);
+    EXPECT_EQ(loaded.settings.limits.responses_in_flight_bytes, 16 * kMiB);
     EXPECT_EQ(loaded.settings.limits.bodies_in_flight_bytes, loaded.settings.limits.body_bytes);
 }
 

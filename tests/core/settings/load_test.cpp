@@ -100,7 +100,7 @@ q.yaml:14:25: pop.default_subscription: "nwe" is not a valid choice; did you mea
 q.yaml:15:17: pop.pending_gate: "yes" is not a boolean; allowed: true or false
 q.yaml:16:23: pop.backoff_multiplier: ".nan" is not a number; allowed: 1 to 100
 q.yaml:17:1: zstd_level: is unknown; did you mean segments.zstd_level?
-q.yaml:18:11: database: is a list; allowed: a map of url, sessions, statement_timeout, apply_schema
+q.yaml:18:11: database: is a list; allowed: a map of url, sessions, statement_timeout, apply_schema, disk_reserve
 q.yaml:20:5: plugins: an entry has no path
 q.yaml:21:12: plugins.name: "a b" is not a valid name; allowed: 1 to 64 letters, digits, '_', '-', '.'
 q.yaml:21:31: plugins.opts: is unknown; allowed here: name, path, options

@@ -141,6 +141,8 @@ TEST(Table, EveryOptionReachesItsField) {
                                               s.limits.body_bytes,
                                               s.limits.bodies_in_flight_bytes,
                                               s.limits.answer_bytes,
+                                              s.limits.responses_in_flight_bytes,
+                                              s.database.disk_reserve,
                                               s.limits.connections,
                                               s.limits.parked,
                                               s.limits.head_time.count(),

@@ -289,6 +289,21 @@ TEST_F(SpoolTest, RejectedMessagesAreKeptAndCanBeMovedBack) {
     EXPECT_THAT(stored_["b"], ElementsAre("b1"));
 }
 
+TEST_F(SpoolTest, RejectedMessagesCountTowardsTheSizeLimit) {
+    options_.max_bytes = 1024;
+    payload_ = std::string(600, '1');
+    ASSERT_TRUE(start());
+    push({"a1"});
+    errors_["a"] = Errc::store_failed;
+    drain();
+    ASSERT_EQ(usage().rejected_messages, 1u);
+    maintenance_ = true;
+    spool_->maintenance_changed();
+    EXPECT_EQ(push({"a2"}).at(0).cause, Errc::overloaded);
+    ASSERT_TRUE(start());
+    EXPECT_EQ(push({"a3"}).at(0).cause, Errc::overloaded);
+}
+
 TEST_F(SpoolTest, PayloadsAreEncryptedAndAnotherKeyPreventsTheStart) {
     const auto use_key = [this](char digit) {
         cipher_.emplace(*Cipher::from_hex(std::string(64, digit)));

@@ -5,6 +5,7 @@ queen_test(store_test
     pg/answers_test.cpp
     pg/transaction_answers_test.cpp
     pool/conninfo_test.cpp
+    pool/disk_guard_test.cpp
     pool/executor_outage_test.cpp
     pool/executor_test.cpp
     pool/sqlstate_test.cpp

@@ -27,6 +27,9 @@ std::vector<Finding> check_database(const Database& database, std::size_t pool_s
 Finding check_disk(const std::string& name, std::filesystem::path directory,
                    std::uintmax_t reserve);
 
+/// Checks the volume of the embedded database against its reserve.
+Finding check_database_disk(const settings::Settings& settings);
+
 /// @param connections the broker's limits.connections
 Finding check_descriptors(pid_t broker, std::int64_t connections);
 

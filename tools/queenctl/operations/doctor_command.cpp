@@ -19,8 +19,6 @@ constexpr std::array kDoctor{
     Flag{"pid", "N", "Process id of the broker (default: the owner of the embedded database)."},
     Flag{"snapshot-age", "TIME", "Report transactions that are at least this old (default: 1m)."}};
 
-constexpr std::uintmax_t kEmbeddedWalBytes = std::uintmax_t{4} << 30; // its max_wal_size
-
 const char* name_of(Status status) {
     constexpr std::array kNames{"ok", "skipped", "warning", "error"};
     return kNames.at(static_cast<std::size_t>(status));
@@ -44,11 +42,10 @@ std::vector<Finding> examine(const settings::Settings& settings, pid_t broker,
                                 ? "Start the broker, or pass its --config or --data."
                                 : "Check database.url and the server's log."});
     }
-    findings.push_back(
-        settings.database.embedded
-            ? check_disk("database disk", settings.data_directory + "/postgres", kEmbeddedWalBytes)
-            : Finding{"database disk", Status::skipped, "the database is external",
-                      "Check the free space on the database server."});
+    findings.push_back(settings.database.embedded
+                           ? check_database_disk(settings)
+                           : Finding{"database disk", Status::skipped, "the database is external",
+                                     "Check the free space on the database server."});
     findings.push_back(check_disk("spool disk", settings.spool.directory,
                                   static_cast<std::uintmax_t>(settings.spool.max_bytes)));
     findings.push_back(check_descriptors(broker, settings.limits.connections));

@@ -1,3 +1,4 @@
+#include "app/embedded/volume.hpp"
 #include "queenctl/operations/checks.hpp"
 
 #include <algorithm>
@@ -47,6 +48,20 @@ Finding check_disk(const std::string& name, fs::path directory, std::uintmax_t r
     return {name, space.available < reserve / 10 ? Status::error : Status::warning, detail,
             "Keep " + rounded_size(wanted) +
                 " free: enlarge the disk, or enable retention on the queues."};
+}
+
+Finding check_database_disk(const settings::Settings& settings) {
+    const app::Volume volume(settings.data_directory, {});
+    const auto reserve = app::disk_reserve(volume.room(), settings.database.disk_reserve);
+    Finding finding = check_disk("database disk", settings.data_directory + "/postgres",
+                                 static_cast<std::uintmax_t>(reserve + reserve / 2));
+    if (finding.status != Status::skipped && volume.free_bytes() < reserve) {
+        finding.status = Status::error;
+        finding.advice = "The broker rejects new data below " +
+                         rounded_size(static_cast<std::uintmax_t>(reserve)) +
+                         ". Enlarge the disk, delete data, or run queenctl compact.";
+    }
+    return finding;
 }
 
 Finding check_descriptors(pid_t broker, std::int64_t connections) {

@@ -54,7 +54,18 @@ TEST(PostgresLog, OneThatGrewTooLongIsMovedToASecondFile) {
     std::filesystem::resize_file(log.path(), (32U << 20U) + 1U); // sparse
     log.trim();
     EXPECT_EQ(log.size(), 0U);
-    EXPECT_EQ(std::filesystem::file_size(log.path() + ".1"), (32U << 20U) + 1U);
+    EXPECT_EQ(std::filesystem::file_size(log.path() + ".1"), 32U << 20U);
+}
+
+TEST(PostgresLog, TrimmingKeepsTheNewestBytesUpToTheLimit) {
+    const test::TempDirectory folder;
+    const PostgresLog log(folder.path() + "/log");
+    std::ofstream(log.path()) << "oldest-newest";
+    log.trim(6);
+    std::string kept;
+    std::ifstream(log.path() + ".1") >> kept;
+    EXPECT_EQ(kept, "newest");
+    EXPECT_EQ(log.size(), 0U);
 }
 
 } // namespace

@@ -1,0 +1,40 @@
+#include "app/embedded/volume.hpp"
+
+#include <gtest/gtest.h>
+
+namespace queen::app {
+namespace {
+
+constexpr std::int64_t kMiB = 1 << 20;
+constexpr std::int64_t kGiB = 1 << 30;
+
+TEST(Volume, TheReserveIsFivePercentAndMoreOfASmallVolume) {
+    EXPECT_EQ(disk_reserve(0, 0), 48 * kMiB);
+    EXPECT_EQ(disk_reserve(240 * kMiB, 0), 80 * kMiB);
+    EXPECT_EQ(disk_reserve(kGiB, 0), 256 * kMiB);
+    EXPECT_EQ(disk_reserve(10 * kGiB, 0), 512 * kMiB);
+    EXPECT_EQ(disk_reserve(1000 * kGiB, 0), 12 * kGiB);
+    EXPECT_EQ(disk_reserve(1000 * kGiB, 5 * kMiB), 5 * kMiB);
+}
+
+TEST(Volume, TheSharedBuffersAreAtMostAThirdOfTheReserve) {
+    EXPECT_EQ(buffer_limit(250 * kMiB), 16 * kMiB);
+    EXPECT_EQ(buffer_limit(100 * kGiB), kGiB);
+    EXPECT_EQ(buffer_limit(1000 * kGiB), 4 * kGiB);
+}
+
+TEST(Volume, TheWalGetsAtMostAQuarterOfTheRoom) {
+    EXPECT_EQ(wal_limit(-kMiB, 0), 32 * kMiB);
+    EXPECT_EQ(wal_limit(200 * kMiB, 0), 32 * kMiB);
+    EXPECT_EQ(wal_limit(3 * kGiB, 0), 512 * kMiB);
+    EXPECT_EQ(wal_limit(1000 * kGiB, 0), 4 * kGiB);
+}
+
+TEST(Volume, TheWalLimitFallsAtOnceAndRisesWithAMargin) {
+    EXPECT_EQ(wal_limit(4 * kGiB - 1, kGiB), 512 * kMiB);
+    EXPECT_EQ(wal_limit(4 * kGiB + 1, 512 * kMiB), 512 * kMiB);
+    EXPECT_EQ(wal_limit(5 * kGiB, 512 * kMiB), kGiB);
+}
+
+} // namespace
+} // namespace queen::app
