@@ -25,6 +25,18 @@ add_library(queen_ab_report STATIC
   ab/report.cpp)
 target_link_libraries(queen_ab_report PUBLIC queen_load PRIVATE queen_warnings Boost::headers Poco::Foundation)
 
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS sweep/cases.yaml)
+file(READ sweep/cases.yaml sweep_cases)
+configure_file(sweep/built_in.cpp.in sweep_built_in.cpp @ONLY)
+
+add_library(queen_sweep STATIC
+  sweep/growth.cpp
+  sweep/plan.cpp
+  sweep/script.cpp
+  "${CMAKE_CURRENT_BINARY_DIR}/sweep_built_in.cpp")
+target_include_directories(queen_sweep PUBLIC "${CMAKE_CURRENT_SOURCE_DIR}")
+target_link_libraries(queen_sweep PUBLIC queen_test_support PRIVATE queen_warnings yaml-cpp)
+
 # Starts brokers and talks HTTP as the tests do, so it shares their support code.
 add_executable(queen-bench
   ab/command.cpp
@@ -59,8 +71,10 @@ add_executable(queen-bench
   scrape.cpp
   sparse.cpp
   subject.cpp
+  sweep/command.cpp
+  sweep/runner.cpp
   timed.cpp
   timer_client.cpp
   vacuumed.cpp)
-target_link_libraries(queen-bench PRIVATE queen_warnings queen_ab_report queen_load queen_test_support yaml-cpp Poco::Net)
+target_link_libraries(queen-bench PRIVATE queen_warnings queen_ab_report queen_load queen_sweep queen_test_support yaml-cpp Poco::Net)
 add_dependencies(queen-bench queend hotlist sqlscan ranked mesh meshpg timers)

@@ -5,6 +5,7 @@
 #include "scale.hpp"
 #include "scenario.hpp"
 #include "settings/values.hpp"
+#include "sweep/command.hpp"
 
 #include <sys/resource.h>
 
@@ -178,6 +179,7 @@ std::vector<Command> all_commands() {
     std::vector<Command> commands = queen::bench::load_commands();
     commands.insert(commands.begin(), queen::bench::ab::command());
     commands.push_back(queen::bench::scale_command());
+    commands.push_back(queen::bench::sweep::command());
     const auto add = [&](std::string_view name, std::string_view summary, auto run) {
         commands.push_back({name, summary, kScenarioFlags, run});
     };

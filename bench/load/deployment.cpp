@@ -18,13 +18,15 @@ CpuTimes CpuTimes::operator-(const CpuTimes& earlier) const {
 Deployment::Deployment(Options options) : options_(std::move(options)) {
     if (options_.url.empty() && options_.database.empty()) {
         // Commits are durable. Only initdb skips its fsync of a thousand files.
-        const app::EmbeddedPostgres::Options server{
-            .data_directory = directory_.path() + "/database",
-            .max_connections = 200,
-            .durable = false,
-            .supervise = false,
-            .die_with_parent = true,
-            .settings = {{"fsync", "on"}, {"full_page_writes", "on"}}};
+        auto settings = options_.postgres_settings;
+        settings.insert({{"fsync", "on"}, {"full_page_writes", "on"}});
+        const app::EmbeddedPostgres::Options server{.data_directory =
+                                                        directory_.path() + "/database",
+                                                    .max_connections = 200,
+                                                    .durable = false,
+                                                    .supervise = false,
+                                                    .die_with_parent = true,
+                                                    .settings = std::move(settings)};
         postgres_ = require(app::EmbeddedPostgres::start(server));
     }
 }
@@ -69,6 +71,15 @@ void Deployment::restart_brokers(std::size_t count) {
 Endpoint Deployment::endpoint(std::size_t broker) const {
     return options_.url.empty() ? Endpoint::loopback(brokers_.at(broker)->port())
                                 : Endpoint::resolve(options_.url);
+}
+
+std::vector<pid_t> Deployment::processes() const {
+    const pid_t postmaster = postgres_ ? postgres_->pid() : options_.postgres_pid;
+    std::vector<pid_t> all = postmaster == 0 ? std::vector<pid_t>() : tree_of(postmaster);
+    for (const auto& broker : brokers_) {
+        all.push_back(broker->pid());
+    }
+    return all;
 }
 
 CpuTimes Deployment::cpu() const {

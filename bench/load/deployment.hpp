@@ -38,6 +38,7 @@ public:
         std::string config;   ///< YAML for that program
         pid_t broker_pid = 0;
         pid_t postgres_pid = 0;
+        std::map<std::string, std::string> postgres_settings{}; ///< for a server that is started
     };
 
     explicit Deployment(Options options);
@@ -56,6 +57,8 @@ public:
     std::string conninfo() const { return postgres_ ? postgres_->conninfo() : options_.database; }
     bool owns_database() const noexcept { return postgres_ != nullptr; }
 
+    /// The brokers and the PostgreSQL processes, as far as they are known.
+    std::vector<pid_t> processes() const;
     CpuTimes cpu() const;
     std::optional<double> broker_rss_mib() const;
 

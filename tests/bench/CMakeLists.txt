@@ -17,3 +17,8 @@ queen_test(bench_chaos_test PATHS LABELS crash
   SOURCES chaos_test.cpp
   DEPENDS queen::app)
 add_dependencies(bench_chaos_test queen-bench)
+
+queen_test(bench_sweep_test PATHS LABELS http
+  SOURCES sweep_test.cpp
+  DEPENDS queen_sweep)
+add_dependencies(bench_sweep_test queen-bench)

@@ -1,0 +1,353 @@
+# The cases of `queen-bench sweep`. Every route needs at least one.
+#
+# For each dimension, the sweep builds the data at size ${n}, runs every case, and repeats both at
+# ten times that size. A case's cost must stay flat unless `linear` lists the dimension.
+#
+# A step is `[COUNT x] [NAME =] METHOD TARGET [BODY]`. NAME saves the response. Templates can use:
+#   <COUNT:TEXT>      TEXT, COUNT times, separated by commas; ${i} counts from 0
+#   ${k}              the repetition of the step, from 0
+#   ${request} ${run} a number unique to the request, and to one run of a case
+#   ${items}          10, or the size of the `items` dimension
+#   ${NAME.a.0.b}     a value of a saved response; an array index can also be i, k or last
+#
+# A case has a `request`, which is measured, and optionally:
+#   variant           tells cases of one route apart
+#   before, after     steps around each run, which are not measured
+#   expect            text that "STATUS BODY" must contain; a leading status permits an error
+#   linear            the dimensions in which the request's own work grows
+#   max_items         the most ${items} it accepts; such a case may be linear in `items`
+#   once              it destroys the data, so it runs once and belongs at the end
+
+config:
+  tenancy: {header: true, trusted_proxy: true}
+  dedup: {cache_size: 1MiB}
+  analytics: {enabled: false}  # otherwise the reports would depend on when the recorder last ran
+  statistics: {interval: 1h}
+  maintenance: {retention_interval: 1h}
+
+# The cases work on queue `main`, partition `p` and group `g`. Each dimension adds to those.
+setup:
+  - POST /api/v1/configure {"queue":"main","namespace":"shop","task":"bill","options":{}}
+  - POST /api/v1/push {"items":[<10:{"queue":"main","partition":"p","transactionId":"first${i}","payload":${i}}>]}
+  - first = GET /api/v1/pop/queue/main?consumerGroup=g&batch=10&wait=true
+  - POST /api/v1/ack/batch {"consumerGroup":"g","acknowledgments":[<10:{"partitionId":"${first.partitionId}","transactionId":"first${i}","leaseId":"${first.leaseId}","status":"dlq"}>]}
+  - query = POST /streams/v1/queries {"name":"totals","source_queue":"main","config_hash":"1"}
+  - &trace POST /api/v1/traces {"partitionId":"${first.partitionId}","transactionId":"first0","traceNames":["order"],"data":1}
+  - &put PUT /api/v1/kv/ns/key {"value":1,"forever":true}
+  - &timer POST /api/v1/timers [{"op":"schedule","queue":"main","timerKey":"timer","delayMs":86400000,"txn":"t","payload":"MQ=="}]
+
+finish:
+  - POST /api/v1/push {"items":[<200:{"queue":"main","partition":"p","transactionId":"last${i}","payload":${i}}>]}
+  - &refresh POST /api/v1/stats/refresh {}
+
+dimensions:
+  # Segments of 100 messages in the partition. The group has consumed the older half.
+  messages:
+    quick: 30
+    full: 500
+    setup:
+      - POST /api/v1/configure {"queue":"main","mode":"merge","options":{"dedupWindowSeconds":0}}
+      - &segments ${n} x POST /api/v1/push {"items":[<100:{"queue":"main","partition":"p","transactionId":"${request}-${i}","payload":${i}}>]}
+      - &seek POST /api/v1/consumer-groups/g/queues/main/partitions/p/seek {"toEnd":true}
+      - *segments
+  # Thousands of ids in the dedup window. The larger size does not fit in the cache.
+  ids:
+    quick: 10
+    full: 50
+    setup:
+      - ${n} x POST /api/v1/push {"items":[<1000:{"queue":"main","partition":"p","transactionId":"${request}-${i}","payload":${i}}>]}
+  # Messages in the request that the group is about to read.
+  segment:
+    quick: 2000
+    full: 10000
+    setup:
+      - POST /api/v1/configure {"queue":"main","mode":"merge","options":{"dedupWindowSeconds":0}}
+      - POST /api/v1/push {"items":[<${n}:{"queue":"main","partition":"p","payload":${i}}>]}
+  # Other groups of the queue, each with a cursor in 20 partitions.
+  groups:
+    quick: 30
+    full: 300
+    setup:
+      - POST /api/v1/push {"items":[<19:{"queue":"main","partition":"other${i}","payload":1}>]}
+      - POST /api/v1/consumer-groups/g/queues/main/seek {"toEnd":true}
+      - ${n} x GET /api/v1/pop/queue/main?consumerGroup=group${k}&batch=1&autoAck=true
+  # Other partitions of the queue, which the group has consumed.
+  partitions:
+    quick: 200
+    full: 2000
+    setup:
+      - POST /api/v1/push {"items":[<${n}:{"queue":"main","partition":"other${i}","payload":1}>]}
+      - POST /api/v1/consumer-groups/g/queues/main/seek {"toEnd":true}
+  # Other queues of the tenant, in another namespace and with another group.
+  queues:
+    quick: 100
+    full: 1000
+    setup:
+      - POST /api/v1/push {"items":[<${n}:{"queue":"other.${i}","payload":1}>]}
+      - GET /api/v1/pop?namespace=other&consumerGroup=other&batch=1&autoAck=true
+  # Tens of traces, and hundreds of dead letters, timers, keys and stream state rows.
+  records:
+    quick: 3
+    full: 30
+    setup:
+      - ${n} x POST /api/v1/push {"items":[<100:{"queue":"main","partition":"p","transactionId":"dead${k}-${i}","payload":${i}}>]}
+      - ${n} x POST /api/v1/ack/batch {"consumerGroup":"g","acknowledgments":[<100:{"partitionId":"${first.partitionId}","transactionId":"dead${k}-${i}","status":"dlq"}>]}
+      - ${n} x POST /api/v1/timers [<100:{"op":"schedule","queue":"main","timerKey":"z${k}-${i}","delayMs":86400000,"txn":"t","payload":"MQ=="}>]
+      - ${n} x POST /api/v1/kv [<100:{"op":"put","ns":"ns","key":"z${k}-${i}","value":1,"forever":true}>]
+      - ${n} x POST /streams/v1/cycle {"query_id":"${query.query_id}","partition_id":"${first.partitionId}","state_ops":[<100:{"type":"upsert","key":"z${k}-${i}","value":1}>]}
+      - ${n}0 x POST /api/v1/traces {"partitionId":"${first.partitionId}","transactionId":"other${k}","traceNames":["other${k}"],"data":1}
+  # Items in the request, or rows in the page.
+  items:
+    quick: 25
+    full: 1000
+    setup:
+      - POST /api/v1/push {"items":[<${n}:{"queue":"main","partition":"p","payload":${i}}>]}
+
+# Steps that several cases share.
+steps:
+  - &supply POST /api/v1/push {"items":[<${items}:{"queue":"main","partition":"p","payload":${i}}>]}
+  - &pop batch = GET /api/v1/pop/queue/main/partition/p?consumerGroup=g&batch=${items}
+  - &release POST /api/v1/ack {"consumerGroup":"g","partitionId":"${batch.partitionId}","transactionId":"${batch.messages.0.transactionId}","leaseId":"${batch.leaseId}","status":"retry"}
+  - &complete POST /api/v1/ack {"consumerGroup":"g","partitionId":"${batch.partitionId}","transactionId":"${batch.messages.last.transactionId}","leaseId":"${batch.leaseId}"}
+  - &bury POST /api/v1/ack/batch {"consumerGroup":"g","acknowledgments":[<${items}:{"partitionId":"${batch.partitionId}","transactionId":"${batch.messages.i.transactionId}","leaseId":"${batch.leaseId}","status":"dlq"}>]}
+  - &letters letters = GET /api/v1/dlq?queue=main&limit=${items}
+  - &join GET /api/v1/pop/queue/main?consumerGroup=new&batch=1&autoAck=true
+  - &leave DELETE /api/v1/consumer-groups/new
+  - &drop DELETE /api/v1/resources/queues/small
+  - &small POST /api/v1/push {"items":[{"queue":"small","payload":1}]}
+
+cases:
+  # Pops and acks
+  - request: batch = GET /api/v1/pop/queue/main?consumerGroup=g&batch=${items}&wait=true
+    after: [*release]
+    max_items: 10000
+  - variant: first pop of a group
+    request: *join
+    after: [*leave]
+    linear: [partitions]
+  - variant: first pop of a group that skips stored messages
+    request: GET /api/v1/pop/queue/main?consumerGroup=new&batch=1&autoAck=true&subscriptionFrom=${recent.messages.0.createdAt}
+    before:
+      - *supply
+      - recent = GET /api/v1/messages?queue=main&partition=p&limit=1
+    after: [*leave]
+    linear: [partitions]
+  - request: *pop
+    after: [*release]
+    max_items: 10000
+  - request: batch = GET /api/v1/pop?namespace=shop&consumerGroup=g&batch=${items}&wait=true
+    before: ['POST /api/v1/push {"items":[{"queue":"main","partition":"new${run}","payload":1}]}']
+    after: [*release]
+    max_items: 10000
+  - variant: nothing pending
+    request: GET /api/v1/pop?namespace=shop&consumerGroup=new&subscriptionMode=new
+    before: ['GET /api/v1/pop?namespace=shop&consumerGroup=new&subscriptionMode=new']
+    after: [*leave]
+    expect: '204'
+    linear: [partitions]  # it checks those that were written in the last two minutes
+  - request: POST /api/v1/lease/${batch.leaseId}/extend {"seconds":60}
+    before: [*pop]
+    after: [*release]
+  - {variant: last of a batch, request: *complete, before: [*supply, *pop], max_items: 10000}
+  - {variant: retry, request: *release, before: [*pop], max_items: 10000}
+  - variant: below the cursor
+    request: POST /api/v1/ack {"consumerGroup":"g","partitionId":"${batch.partitionId}","transactionId":"${batch.messages.0.transactionId}","leaseId":"${batch.leaseId}"}
+    before:
+      - *supply
+      - *pop
+      - POST /api/v1/ack {"consumerGroup":"g","partitionId":"${batch.partitionId}","transactionId":"${batch.messages.8.transactionId}","leaseId":"${batch.leaseId}"}
+    after: [*complete]
+    expect: '"noop":true'
+  - variant: resent
+    request: *complete
+    before: [*supply, *pop, *complete]
+    expect: '"noop":true'
+  - request: POST /api/v1/ack/batch {"consumerGroup":"g","acknowledgments":[<${items}:{"partitionId":"${batch.partitionId}","transactionId":"${batch.messages.i.transactionId}","leaseId":"${batch.leaseId}"}>]}
+    before: [*supply, *pop]
+    max_items: 10000
+  - {variant: dead letters, request: *bury, before: [*supply, *pop], max_items: 1000}
+  - variant: acks and pushes
+    request: POST /api/v1/transaction {"operations":[<${items}:{"type":"ack","consumerGroup":"g","partitionId":"${batch.partitionId}","transactionId":"${batch.messages.i.transactionId}","leaseId":"${batch.leaseId}"},{"type":"push","queue":"main","partition":"p","payload":1}>]}
+    before: [*pop]
+    max_items: 5000
+  - variant: positions
+    request: POST /api/v1/transaction {"positions":[<${items}:{"queue":"small","partition":"${i}","consumerGroup":"g","offset":0}>]}
+    before: [*small]
+    after: [*drop]
+    max_items: 10000
+  - request: POST /streams/v1/cycle {"query_id":"${query.query_id}","partition_id":"${batch.partitionId}","consumer_group":"g","state_ops":[<${items}:{"type":"upsert","key":"${i}","value":1}>],"push_items":[<${items}:{"queue":"main","partition":"p","payload":1}>],"ack":{"transactionId":"${batch.messages.last.transactionId}","leaseId":"${batch.leaseId}"}}
+    before: [*pop]
+    max_items: 10000
+  - request: POST /streams/v1/state/get {"query_id":"${query.query_id}","partition_id":"${first.partitionId}","keys":[<${items}:"${i}">]}
+    max_items: 10000
+  - request: POST /streams/v1/state/partitions {"query_id":"${query.query_id}","limit":1}
+  - request: POST /streams/v1/claim {"query_id":"${query.query_id}","consumer_group":"g","partition_ids":["${first.partitionId}"]}
+    expect: backlog
+  - request: POST /streams/v1/queries {"name":"totals","source_queue":"main","config_hash":"1"}
+
+  # Pushes
+  - {request: *supply, max_items: 10000}
+  - variant: with ids
+    request: POST /api/v1/push {"items":[<${items}:{"queue":"main","partition":"p","transactionId":"${run}/${i}","payload":1}>]}
+    max_items: 2000  # more would overflow the cache, which is what `ids` measures
+  - variant: duplicates
+    before: [&again 'POST /api/v1/push {"items":[<${items}:{"queue":"main","partition":"p","transactionId":"${run}/${i}","payload":1}>]}']
+    request: *again
+    max_items: 2000
+  - variant: new partitions
+    request: POST /api/v1/push {"items":[<${items}:{"queue":"small","partition":"${i}","payload":1}>]}
+    after: [*drop]
+    max_items: 10000
+
+  # Reading by offset
+  - request: POST /api/v1/fetch {"entries":[<${items}:{"queue":"main","partition":"p","offset":10,"maxBytes":1000}>]}
+    expect: '"payload"'
+    max_items: 1000
+  - request: POST /api/v1/partitions/changed {"entries":[{"queue":"main","limit":1}]}
+    expect: '"lastOffset"'
+  - request: POST /api/v1/consumer-groups/positions {"consumerGroup":"g","entries":[<${items}:{"queue":"main","partition":"p"}>]}
+    max_items: 10000
+  - variant: all
+    request: POST /api/v1/consumer-groups/positions {"consumerGroup":"g"}
+    linear: [partitions, queues]
+
+  # Messages and dead letters. A message's status comes from the cursors of all groups.
+  - {request: 'GET /api/v1/messages?queue=main&partition=p&limit=${items}', max_items: 1000, linear: [groups]}
+  - variant: all queues
+    request: GET /api/v1/messages?limit=10
+    linear: [groups, partitions, queues]
+  - variant: by status
+    request: GET /api/v1/messages?queue=main&status=pending&limit=10
+    linear: [groups, partitions]
+  - variant: by offset
+    request: GET /api/v1/messages/${first.partitionId}/first0?offset=0
+    linear: [groups]
+  - variant: by id  # it searches the partition from the newest message backwards
+    request: GET /api/v1/messages/${first.partitionId}/first0
+    linear: [groups, messages, ids, segment, records]
+  - {request: *letters, max_items: 1000, linear: [records]}  # `total` counts them all
+  - request: DELETE /api/v1/messages/${batch.partitionId}/${batch.messages.0.transactionId}
+    before: [*supply, *pop, *bury]
+  - request: POST /api/v1/messages/${batch.partitionId}/${batch.messages.0.transactionId}/retry
+    before: [*pop, *bury]
+  - request: POST /api/v1/dlq/${letters.messages.0.id}/replay
+    before: [*letters]
+  - request: POST /api/v1/dlq/replay {"queue":"main","limit":${items}}
+    before: [*pop, *bury]
+    max_items: 100
+  - request: DELETE /api/v1/dlq?queue=small
+    before: [*small]
+    after: [*drop]
+
+  # Queues. Live counts read each partition, cursor and dead letter of the queues that they cover.
+  - request: POST /api/v1/configure {"queue":"main","mode":"merge","options":{"retryLimit":3}}
+  - {request: GET /api/v1/resources/queues, linear: &tenant [queues, partitions, groups, records]}
+  - {variant: cached, request: 'GET /api/v1/resources/queues?stats=cached', linear: [queues]}
+  - {request: GET /api/v1/resources/queues/main, linear: &queue [partitions, groups, records]}
+  - {request: GET /api/v1/resources/queues/main/depth, linear: *queue}
+  - {variant: of a group, request: 'GET /api/v1/resources/queues/main/depth?group=g', linear: [partitions]}
+  - {request: GET /api/v1/resources/queues/main/sizes, linear: [partitions]}
+  - {request: GET /api/v1/resources/overview, linear: *tenant}
+  - {variant: cached, request: 'GET /api/v1/resources/overview?stats=cached', linear: [queues]}
+  - {request: GET /api/v1/resources/namespaces, linear: *tenant}
+  - {request: GET /api/v1/resources/tasks, linear: *tenant}
+  - {variant: queues, request: 'GET /api/v1/resources/search/queues?sort=pending', linear: [queues]}
+  - {variant: partitions, request: 'GET /api/v1/resources/search/partitions?queue=main&sort=pending', linear: *queue}
+  - {variant: groups, request: 'GET /api/v1/resources/search/groups?sort=lag', linear: [queues, groups]}
+  - {variant: timers, request: GET /api/v1/resources/search/timers, linear: [records]}
+  - {request: *refresh, before: [*supply], linear: *tenant}
+
+  # Groups
+  - {request: GET /api/v1/consumer-groups, linear: [queues, partitions, groups]}
+  - {variant: one page, request: 'GET /api/v1/consumer-groups?limit=10', linear: [queues, partitions]}
+  - {request: 'GET /api/v1/consumer-groups/lagging?minLagSeconds=0', linear: [queues, partitions, groups]}
+  - {request: GET /api/v1/consumer-groups/g, linear: [queues, partitions]}
+  - {variant: in one queue, request: 'GET /api/v1/consumer-groups/g?queue=main', linear: [partitions]}
+  - {request: *leave, before: [*join], linear: [queues, partitions]}
+  - {request: DELETE /api/v1/consumer-groups/new/queues/main, before: [*join], linear: [partitions]}
+  - request: POST /api/v1/consumer-groups/new/subscription {"subscriptionTimestamp":"2020-01-01T00:00:00Z"}
+    before: [*join]
+    after: [*leave]
+  - request: POST /api/v1/consumer-groups/new/queues/main/seek {"timestamp":"${recent.messages.0.createdAt}"}
+    after: [*leave]
+    before: ['recent = GET /api/v1/messages?queue=main&partition=p&limit=1']
+    linear: [partitions]
+  - request: POST /api/v1/consumer-groups/new/queues/main/partitions/p/seek {"toEnd":true}
+    after: [*leave]
+
+  # Timers, keys, locks and traces
+  - request: POST /api/v1/timers [<${items}:{"op":"schedule","queue":"main","timerKey":"t${i}","delayMs":86400000,"txn":"t","payload":"MQ=="}>]
+    max_items: 250
+  - {request: 'GET /api/v1/timers/main?limit=${items}', max_items: 250}
+  - request: GET /api/v1/timers/main/timer
+  - {request: DELETE /api/v1/timers/main/timer, after: [*timer]}
+  - request: POST /api/v1/kv [<${items}:{"op":"incr","ns":"ns","key":"k${i}","delta":1,"forever":true}>]
+    max_items: 250
+  - request: GET /api/v1/kv/ns/key
+  - request: *put
+  - {request: DELETE /api/v1/kv/ns/key, after: [*put]}
+  - {request: GET /api/v1/resources/kv/namespaces, linear: [records]}
+  - request: POST /api/v1/resources/kv/list {"namespace":"ns","limit":${items}}
+    max_items: 250
+  - request: POST /api/v1/locks [<${items}:{"op":"acquire","name":"${run}-${i}","ttlSeconds":60}>]
+    max_items: 60
+  - request: *trace
+  - {request: GET /api/v1/traces/names, linear: [records]}
+  - request: GET /api/v1/traces/by-name/order
+  - request: GET /api/v1/traces/${first.partitionId}/first0
+
+  # Status and analytics. Each report first lists the queues that it covers.
+  - {request: GET /api/v1/status, linear: *tenant}
+  - {request: 'GET /api/v1/status/queues?limit=1', linear: *tenant}
+  - {request: GET /api/v1/status/queues/main, linear: *queue}
+  - {request: GET /api/v1/status/analytics, linear: [queues]}
+  - {variant: worker-metrics, request: GET /api/v1/analytics/worker-metrics, linear: [queues]}
+  - {variant: queue-ops, request: GET /api/v1/analytics/queue-ops, linear: [queues, partitions]}
+  - {variant: queue-lag, request: GET /api/v1/analytics/queue-lag, linear: [queues]}
+  - {variant: queue-parked-replicas, request: GET /api/v1/analytics/queue-parked-replicas, linear: [queues]}
+  - {variant: workload, request: GET /api/v1/analytics/workload, linear: [queues]}
+  - {variant: system-metrics, request: GET /api/v1/analytics/system-metrics, linear: [queues]}
+  - {variant: retention, request: GET /api/v1/analytics/retention, linear: [queues]}
+  - {variant: dlq-signatures, request: 'GET /api/v1/analytics/dlq-signatures?queue=main', linear: [records]}
+  - {variant: partition-liveness, request: GET /api/v1/analytics/partition-liveness, linear: *tenant}
+  - {variant: postgres-stats, request: GET /api/v1/analytics/postgres-stats, linear: [queues]}
+
+  # System
+  - request: GET /health
+  - request: GET /health/live
+  - request: GET /health/ready
+  - request: GET /status
+  - request: GET /metrics
+  - {request: GET /metrics/prometheus, linear: [queues, groups]}
+  - request: GET /openapi.json
+  - request: GET /
+  - {request: GET /console/missing.js, expect: '404'}
+  - request: GET /auth/me
+  - request: GET /auth/login
+  - request: POST /auth/logout
+  - request: GET /internal/api/inter-instance/stats
+  - request: GET /api/v1/status/buffers
+  - request: GET /api/v1/system/candidates
+  - request: GET /api/v1/system/shared-state
+  - request: GET /api/v1/system/kv-timers
+  - request: POST /api/v1/system/kv-timers {"kv":true}
+  - request: GET /api/v1/system/maintenance
+  - request: POST /api/v1/system/maintenance {"enabled":false}
+  - request: GET /api/v1/system/maintenance/pop
+  - request: POST /api/v1/system/maintenance/pop {"enabled":false}
+  - request: POST /api/v1/system/reload
+
+  # These leave queues behind, so they come late.
+  - variant: new queues
+    request: POST /api/v1/push {"items":[<${items}:{"queue":"pushed${run}-${i}","payload":1}>]}
+    max_items: 2000
+  - variant: new queues
+    request: POST /api/v1/transaction {"operations":[<${items}:{"type":"push","queue":"new${run}-${i}","payload":1}>]}
+    max_items: 2000
+
+  # Deletion
+  - {variant: a small queue, request: *drop, before: [*small]}
+  - request: DELETE /api/v1/resources/queues/main
+    linear: [messages, ids, segment, groups, partitions, records]
+    once: true
+  - {request: DELETE /api/v1/resources/tenant, linear: [queues, records], once: true}

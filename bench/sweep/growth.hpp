@@ -1,0 +1,34 @@
+// The results of the sweep, the rule that validates them, and their reports.
+#pragma once
+#include "base/json.hpp"
+
+#include <iosfwd>
+
+namespace queen::bench::sweep {
+
+/// The cost of one request.
+struct Cost {
+    std::int64_t buffers = 0; ///< pages that its statements read from shared buffers or disk
+    double cpu_ms = 0;        ///< of the broker and PostgreSQL; 0 if not measured
+};
+
+/// One case at both sizes of one dimension.
+struct Growth {
+    std::string name, dimension;
+    bool linear = false; ///< otherwise the cost should be flat
+    Cost small, large;
+
+    bool too_fast() const;
+};
+
+struct Report {
+    std::vector<Growth> rows;
+
+    bool passed() const;
+};
+
+/// Prints a table of ratios, and then the costs of each case that grew too fast.
+void print(std::ostream& out, const Report& report);
+void write(json::Writer& out, const Report& report);
+
+} // namespace queen::bench::sweep

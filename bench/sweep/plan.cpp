@@ -1,0 +1,103 @@
+#include "sweep/plan.hpp"
+
+#include "http/parsing/path.hpp"
+#include "http/routing/route_table.hpp"
+
+#include <yaml-cpp/yaml.h>
+
+#include <algorithm>
+
+namespace queen::bench::sweep {
+namespace {
+
+void check(bool condition, const std::string& problem) {
+    if (!condition) {
+        throw std::invalid_argument(problem);
+    }
+}
+
+void check_keys(const YAML::Node& map, const std::set<std::string>& known) {
+    for (const auto& entry : map) {
+        check(known.contains(entry.first.Scalar()), "unknown key " + entry.first.Scalar());
+    }
+}
+
+std::string name_of(const http::Route& route) {
+    return std::string(route.method).append(" ").append(route.pattern);
+}
+
+std::string route_of(const Step& request) {
+    static const http::RouteTable kTable(http::all_routes());
+    const auto segments = http::decode_path(request.target.substr(0, request.target.find('?')));
+    const auto* route = segments ? kTable.find(request.method, *segments).route : nullptr;
+    check(route != nullptr, "no route matches " + request.method + " " + request.target);
+    return name_of(*route);
+}
+
+std::vector<Step> read_steps(const YAML::Node& list) {
+    std::vector<Step> steps;
+    for (const auto& line : list) {
+        steps.push_back(Step::parse(line.as<std::string>()));
+    }
+    return steps;
+}
+
+Case read_case(const YAML::Node& node, const std::vector<Dimension>& dimensions) {
+    check_keys(node,
+               {"request", "variant", "before", "after", "expect", "linear", "max_items", "once"});
+    Case one;
+    one.request = Step::parse(node["request"].as<std::string>());
+    one.route = route_of(one.request);
+    one.name = one.route + (node["variant"] ? " (" + node["variant"].Scalar() + ")" : "");
+    one.before = read_steps(node["before"]);
+    one.after = read_steps(node["after"]);
+    one.expected = node["expect"].as<std::string>("");
+    one.max_items = node["max_items"].as<std::int64_t>(0);
+    one.once = node["once"].as<bool>(false);
+    for (const auto& name : node["linear"]) {
+        check(std::ranges::count(dimensions, name.Scalar(), &Dimension::name) > 0,
+              one.name + ": unknown dimension " + name.Scalar());
+        one.linear.insert(name.Scalar());
+    }
+    check(one.max_items > 0 || node["request"].Scalar().find("${items}") == std::string::npos,
+          one.name + ": a request with ${items} needs max_items");
+    return one;
+}
+
+} // namespace
+
+Plan Plan::parse(std::string_view yaml) try {
+    const YAML::Node root = YAML::Load(std::string(yaml));
+    check_keys(root, {"config", "setup", "finish", "steps", "dimensions", "cases"});
+    Plan plan;
+    plan.config = root["config"] ? YAML::Dump(root["config"]) : "";
+    plan.setup = read_steps(root["setup"]);
+    plan.finish = read_steps(root["finish"]);
+    for (const auto& entry : root["dimensions"]) {
+        const YAML::Node node = entry.second;
+        check_keys(node, {"quick", "full", "setup"});
+        plan.dimensions.push_back({entry.first.Scalar(), node["quick"].as<std::int64_t>(),
+                                   node["full"].as<std::int64_t>(), read_steps(node["setup"])});
+    }
+    for (const auto& node : root["cases"]) {
+        Case one = read_case(node, plan.dimensions);
+        check(std::ranges::count(plan.cases, one.name, &Case::name) == 0,
+              one.name + " appears twice; give one of them a variant");
+        plan.cases.push_back(std::move(one));
+    }
+    return plan;
+} catch (const YAML::Exception& error) {
+    throw std::invalid_argument(error.what());
+}
+
+std::vector<std::string> Plan::missing_routes() const {
+    std::vector<std::string> missing;
+    for (const http::Route& route : http::all_routes()) {
+        if (std::ranges::count(cases, name_of(route), &Case::route) == 0) {
+            missing.push_back(name_of(route));
+        }
+    }
+    return missing;
+}
+
+} // namespace queen::bench::sweep

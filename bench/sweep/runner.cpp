@@ -1,0 +1,136 @@
+#include "sweep/runner.hpp"
+
+#include "load/deployment.hpp"
+#include "support/sql_session.hpp"
+
+#include <algorithm>
+#include <ctime>
+#include <ostream>
+
+namespace queen::bench::sweep {
+namespace {
+
+/// ${items} while another dimension grows.
+constexpr std::int64_t kUsualItems = 10;
+constexpr int kMostRuns = 10;
+
+/// Unlike /proc, these clocks are exact enough for a single request.
+double cpu_ms(const std::vector<pid_t>& processes) {
+    double total = 0;
+    for (const pid_t pid : processes) {
+        clockid_t clock{};
+        timespec time{};
+        if (clock_getcpuclockid(pid, &clock) == 0 && clock_gettime(clock, &time) == 0) {
+            total +=
+                static_cast<double>(time.tv_sec) * 1e3 + static_cast<double>(time.tv_nsec) / 1e6;
+        }
+    }
+    return total;
+}
+
+/// One size of one dimension, stored as a tenant of its own.
+class Dataset {
+public:
+    Dataset(const Deployment& deployment, const Plan& plan, const Dimension& dimension, bool quick,
+            std::int64_t factor)
+        : quick_(quick), factor_(factor),
+          size_((quick ? dimension.quick : dimension.full) * factor),
+          grows_items_(dimension.name == kItems), deployment_(deployment),
+          sql_(deployment.conninfo()),
+          script_(deployment.broker().port(),
+                  "00000000-0000-0000-0000-" + std::to_string(100'000'000'000 + factor)) {
+        script_.variables.set("n", size_);
+        script_.run(plan.setup);
+        script_.run(dimension.setup);
+        script_.run(plan.finish);
+        sql_.script("CREATE EXTENSION IF NOT EXISTS pg_stat_statements");
+        sql_.script("VACUUM ANALYZE");
+        sql_.script("SET pg_stat_statements.track = none");
+    }
+
+    /// Fills in the row's cost at this size with the lowest of several runs, which leaves out cold
+    /// caches and the broker's background work. A cost that looks too high gets more runs.
+    void measure(const Case& one, Growth& row) {
+        const std::int64_t items = std::min(size_, one.max_items / kFactor * factor_);
+        script_.variables.set("items", grows_items_ ? items : kUsualItems);
+        Cost& lowest = factor_ == 1 ? row.small : row.large;
+        lowest = measure_once(one);
+        const int usual_runs = quick_ ? 2 : 5;
+        for (int run = 1; !one.once && run < (row.too_fast() ? kMostRuns : usual_runs); ++run) {
+            const Cost cost = measure_once(one);
+            lowest = {std::min(lowest.buffers, cost.buffers), std::min(lowest.cpu_ms, cost.cpu_ms)};
+        }
+    }
+
+private:
+    std::int64_t buffers() {
+        return sql_.integer("SELECT coalesce(sum(shared_blks_hit + shared_blks_read), 0) "
+                            "FROM pg_stat_statements(false)");
+    }
+
+    Cost measure_once(const Case& one) {
+        script_.variables.set("run", ++runs_);
+        script_.run(one.before);
+        const Step request = script_.prepare(one.request);
+        const auto processes = quick_ ? std::vector<pid_t>() : deployment_.processes();
+        const std::int64_t buffers_before = buffers();
+        const double cpu_before = cpu_ms(processes);
+        script_.send(request, one.expected);
+        const double cpu = cpu_ms(processes) - cpu_before;
+        const Cost cost{buffers() - buffers_before, cpu};
+        script_.run(one.after);
+        return cost;
+    }
+
+    const bool quick_;
+    const std::int64_t factor_, size_;
+    const bool grows_items_;
+    const Deployment& deployment_;
+    test::SqlSession sql_;
+    Script script_;
+    std::int64_t runs_ = 0;
+};
+
+} // namespace
+
+Report run(const Plan& plan, const RunOptions& options, std::ostream& progress) {
+    // Without autovacuum, the planner's statistics are the same in every run.
+    Deployment deployment({.queend = options.queend,
+                           .config = plan.config,
+                           .postgres_settings = {{"shared_preload_libraries", "pg_stat_statements"},
+                                                 {"autovacuum", "off"},
+                                                 {"fsync", "off"}}});
+    Report report;
+    for (const Dimension& dimension : plan.dimensions) {
+        progress << dimension.name << "\n";
+        std::vector<const Case*> cases;
+        std::vector<Growth> rows;
+        for (const Case& one : plan.cases) {
+            if (dimension.name != kItems || one.max_items > 0) {
+                cases.push_back(&one);
+                rows.push_back({one.name,
+                                dimension.name,
+                                dimension.name == kItems || one.linear.contains(dimension.name),
+                                {},
+                                {}});
+            }
+        }
+        deployment.reset();
+        for (const std::int64_t factor : {std::int64_t{1}, kFactor}) {
+            Dataset dataset(deployment, plan, dimension, options.quick, factor);
+            for (std::size_t i = 0; i < cases.size(); ++i) {
+                try {
+                    dataset.measure(*cases[i], rows[i]);
+                } catch (const std::runtime_error& error) {
+                    throw std::runtime_error(rows[i].name + ", " + dimension.name + ": " +
+                                             error.what());
+                }
+            }
+        }
+        report.rows.insert(report.rows.end(), rows.begin(), rows.end());
+    }
+    deployment.stop_brokers();
+    return report;
+}
+
+} // namespace queen::bench::sweep
