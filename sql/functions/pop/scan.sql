@@ -130,9 +130,13 @@ BEGIN
                                         CASE p_scan WHEN 'recent' THEN queen._recent_floor(q.id) END)
                                    AS floor
                         FROM queen.queues q WHERE q.id = u.qid OFFSET 0) q,
-               LATERAL (SELECT c.name FROM queen._claimable(u.qid, q.delay, q.wait, p_group, v_now) c
-                        WHERE c.last_write_at >= q.floor
-                        OFFSET 0 LIMIT CASE p_scan WHEN 'queues' THEN 1 END) l
+               LATERAL ((SELECT c.name FROM queen._claimable(u.qid, q.delay, q.wait, p_group, v_now) c
+                         WHERE p_scan <> 'queues' AND c.last_write_at >= q.floor OFFSET 0)
+                        UNION ALL
+                        -- One candidate is enough, and the latest write is the likeliest.
+                        (SELECT c.name FROM queen._claimable(u.qid, q.delay, q.wait, p_group, v_now) c
+                         WHERE p_scan = 'queues' AND c.last_write_at >= q.floor
+                         ORDER BY c.last_write_at DESC LIMIT 1)) l
           ORDER BY random()
           LIMIT v_limit) s;
     IF v_names IS NOT NULL AND p_scan = 'queues' THEN
