@@ -255,6 +255,8 @@ LANGUAGE plpgsql SET enable_seqscan = off AS $$
 DECLARE
     v_group  text;
     v_sealed boolean;
+    v_failed timestamptz;
+    v_older  bigint;
     v_pushed jsonb;
 BEGIN
     IF coalesce(p_queue, '') = '' OR coalesce(p_partition, '') = '' THEN
@@ -268,12 +270,18 @@ BEGIN
     IF NOT FOUND THEN
         RETURN jsonb_build_object('result', 'gone');
     END IF;
-    SELECT l.consumer_group, l.encrypted INTO v_group, v_sealed
+    SELECT l.consumer_group, l.encrypted, l.failed_at INTO v_group, v_sealed, v_failed
     FROM queen.log_dlq l WHERE l.id = p_id FOR UPDATE;
     IF NOT FOUND THEN
         RETURN jsonb_build_object('result', 'gone');
     END IF;
-    v_pushed := queen.log_push_one_v1(p_queue, p_partition, 1, p_hashes, -1, p_blob,
+    -- The new id contains the dead letter's, so no message stored before the failure can have it.
+    SELECT nullif(queen._offset_until(p.id, v_failed - interval '1 microsecond', p.log_start - 1,
+                                      p.last_offset), p.log_start - 1)
+    INTO v_older
+    FROM queen.queues q, queen._partition_by_name(q.id, p_partition) p
+    WHERE q.tenant_id = p_tenant AND q.name = p_queue;
+    v_pushed := queen.log_push_one_v1(p_queue, p_partition, 1, p_hashes, coalesce(v_older, -1), p_blob,
                                       p_tenant => p_tenant,
                                       p_encrypted => coalesce(p_encrypted, v_sealed));
     IF v_pushed ->> 'status' = 'queued' THEN
