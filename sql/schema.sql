@@ -32,6 +32,18 @@ CREATE TYPE claim_result AS (
     blobs bytea[]
 );
 
+CREATE TYPE failed_message AS (
+    partition_id uuid,
+    "offset" bigint,
+    message_id uuid,
+    transaction_id text,
+    trace_id uuid,
+    producer_sub text,
+    payload bytea,
+    encrypted boolean,
+    created_at timestamp with time zone
+);
+
 CREATE SEQUENCE kv_version;
 
 CREATE SEQUENCE replication_barrier;
@@ -88,6 +100,7 @@ CREATE TABLE consumer_groups_metadata (
     PRIMARY KEY (id),
     UNIQUE NULLS NOT DISTINCT (tenant_id, consumer_group, queue_id, partition_name, namespace, task)
 );
+CREATE INDEX consumer_groups_metadata_new ON queen.consumer_groups_metadata USING btree (subscription_timestamp) WHERE (subscription_mode = 'new'::text);
 CREATE INDEX consumer_groups_metadata_queue ON queen.consumer_groups_metadata USING btree (queue_id, consumer_group);
 
 CREATE TABLE consumer_watermarks (
@@ -176,6 +189,8 @@ CREATE TABLE log_consumers (
     created_at timestamp with time zone NOT NULL DEFAULT now(),
     lease_conflated boolean NOT NULL DEFAULT false,
     expired_to bigint,
+    implied int8multirange,
+    implied_lease text,
     FOREIGN KEY (partition_id) REFERENCES log_partition_keys(id) ON DELETE CASCADE,
     PRIMARY KEY (partition_id, consumer_group)
 ) WITH (autovacuum_vacuum_cost_delay=0,
@@ -184,6 +199,27 @@ CREATE TABLE log_consumers (
         fillfactor=50,
         vacuum_truncate=false);
 CREATE TRIGGER skip_expired AFTER UPDATE OF committed ON queen.log_consumers FOR EACH ROW WHEN ((new.expired_to IS NOT NULL)) EXECUTE FUNCTION _skip_expired();
+
+CREATE TABLE log_dedup_index (
+    run bigint NOT NULL,
+    key integer NOT NULL,
+    place integer NOT NULL,
+    PRIMARY KEY (run, key, place)
+) WITH (autovacuum_vacuum_cost_delay=0,
+        autovacuum_vacuum_scale_factor=0.1,
+        vacuum_truncate=false);
+
+CREATE TABLE log_dedup_runs (
+    id bigint NOT NULL DEFAULT uuid_hash_extended(gen_random_uuid(), (0)::bigint),
+    partition_id uuid,
+    offsets int8range NOT NULL,
+    started_at timestamp with time zone NOT NULL,
+    newest_at timestamp with time zone NOT NULL,
+    purged_upto integer NOT NULL DEFAULT '-2147483648'::integer,
+    PRIMARY KEY (id)
+) WITH (fillfactor=70,
+        vacuum_truncate=false);
+CREATE INDEX log_dedup_runs_partition ON queen.log_dedup_runs USING btree (partition_id);
 
 CREATE TABLE log_dlq (
     id uuid NOT NULL DEFAULT gen_random_uuid(),
@@ -274,6 +310,7 @@ CREATE TABLE log_segments (
     end_offset bigint NOT NULL,
     created_at timestamp with time zone NOT NULL,
     blob bytea STORAGE EXTERNAL NOT NULL,
+    distinct_since timestamp with time zone,
     PRIMARY KEY (partition_id, base_offset)
 ) WITH (autovacuum_vacuum_cost_delay=0,
         autovacuum_vacuum_cost_limit=4000,
@@ -454,13 +491,14 @@ CREATE INDEX queues_task ON queen.queues USING btree (task, tenant_id);
 
 CREATE TABLE retention_history (
     id bigint NOT NULL GENERATED ALWAYS AS IDENTITY,
-    partition_id uuid NOT NULL,
+    partition_id uuid,
     messages_deleted bigint NOT NULL,
     retention_type character varying(50) NOT NULL,
     executed_at timestamp with time zone NOT NULL DEFAULT now(),
+    queue_id uuid,
     PRIMARY KEY (id)
 );
-CREATE INDEX retention_history_executed ON queen.retention_history USING btree (executed_at DESC);
+CREATE INDEX retention_history_minute ON queen.retention_history USING btree (executed_at, queue_id);
 
 CREATE TABLE stats_state (
     only_row boolean NOT NULL DEFAULT true,
@@ -490,11 +528,13 @@ CREATE TABLE stream_state (
     window_end bigint,
     updated_at timestamp with time zone NOT NULL,
     flush_stale boolean,
+    flush_skipped boolean,
     FOREIGN KEY (partition_id) REFERENCES log_partition_keys(id) ON DELETE CASCADE,
     FOREIGN KEY (query_id) REFERENCES stream_queries(id) ON DELETE CASCADE,
     PRIMARY KEY (partition_id, query_id, key)
 ) WITH (fillfactor=50,
         vacuum_truncate=false);
+CREATE INDEX stream_state_query ON queen.stream_state USING btree (query_id, partition_id, key);
 
 CREATE TABLE system_state (
     key text NOT NULL,
