@@ -21,17 +21,25 @@ BEGIN
     GRANT SELECT ON queen.migrations, queen.function_revision TO PUBLIC;
 END $$;
 
+-- The tables, sequences and functions that exist. Null if no other role has access to the messages,
+-- which is the usual case: there is then nothing to grant.
 CREATE OR REPLACE FUNCTION queen._schema_objects() RETURNS oid[]
-LANGUAGE sql STABLE AS $$
-    SELECT ARRAY(SELECT oid FROM pg_class WHERE relnamespace = 'queen'::regnamespace
+LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    PERFORM FROM pg_class m, aclexplode(coalesce(m.relacl, acldefault('r', m.relowner))) a
+    WHERE m.oid = to_regclass('queen.log_segments') AND pg_get_userbyid(a.grantee) <> current_user;
+    IF NOT FOUND THEN
+        RETURN NULL;
+    END IF;
+    RETURN ARRAY(SELECT oid FROM pg_class WHERE relnamespace = 'queen'::regnamespace
                  UNION ALL
-                 SELECT oid FROM pg_proc WHERE pronamespace = 'queen'::regnamespace)
-$$;
+                 SELECT oid FROM pg_proc WHERE pronamespace = 'queen'::regnamespace);
+END $$;
 
 -- Gives each role the access to new objects that it has to the messages. Brokers and backups that
 -- run as another role than the owner then keep working after an upgrade.
 CREATE OR REPLACE FUNCTION queen._grant_new_objects(p_known oid[]) RETURNS void
-LANGUAGE plpgsql AS $$
+LANGUAGE plpgsql STRICT AS $$
 DECLARE
     v_grant text;
 BEGIN
