@@ -293,6 +293,9 @@ BEGIN
     freed := v_release AND v_delayed AND v_hold IS NULL;
 
     v_implied := queen._implied_after(v_cursor, v_first, v_plan.target, v_offsets || v_late);
+    IF released AND NOT p_once AND v_implied.lease = v_cursor.worker_id THEN
+        v_implied.offsets := '{}';  -- the consumer has finished the batch without transactions
+    END IF;
     IF v_release OR acked > 0 THEN
         PERFORM queen._settle(
             p_pid, p_group, v_plan.target, v_release, v_plan.charge,

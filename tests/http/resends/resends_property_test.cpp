@@ -40,6 +40,9 @@ struct ModelPartition {
             complete(offset);
         }
         if (request.status != "completed" || cursor == batch_end) {
+            if (!request.transaction && implied_lease == lease) {
+                implied.clear();
+            }
             lease.clear();
         }
         return true;
@@ -154,7 +157,7 @@ protected:
 };
 
 TEST_F(RandomResends, NothingIsLostAndNoTransactionAppliesTwice) {
-    for (int i = 0; i < 1500; ++i) {
+    for (int i = 0; i < 3000; ++i) {
         ASSERT_NO_FATAL_FAILURE(step()) << "step " << i;
     }
     while (!network_.empty()) {
