@@ -86,7 +86,7 @@ END $$;
 -- Bodies are not checked here, so their order does not matter. The tests check them.
 CREATE OR REPLACE FUNCTION queen._install_functions(p_revision bigint, p_checksum text, p_sql text)
 RETURNS void
-LANGUAGE plpgsql SET check_function_bodies = off AS $$
+LANGUAGE plpgsql SET check_function_bodies = off SET quote_all_identifiers = off AS $$
 DECLARE
     v_known      oid[] := queen._schema_objects();
     v_old        text[] := ARRAY(SELECT p.oid || '/' || p.xmin FROM pg_proc p

@@ -12,4 +12,4 @@ DROP FUNCTION IF EXISTS
     queen._append, queen._other_form, queen._claim, queen._claim_many, queen._leased, queen._policy,
     queen._scan_and_claim, queen._wire, queen.log_pop_specific_v1,
     queen.log_pop_wildcard_wire_v1, queen.log_pop_discover_wire_v1, queen._partition_figures,
-    queen._timers_held, queen._keep_only, queen._resolve;
+    queen._timers_held, queen._keep_only, queen._resolve, queen.log_purge_leases_v1;

@@ -558,6 +558,7 @@ TEST_F(UpgradeFromSchema4, EveryPublicFunctionKeepsItsArgumentsAndResult) {
         "unnest(proargnames, proargmodes) u (a, mode) where mode is null or mode = 'i') as names "
         "from pg_proc where pronamespace = 'queen'::regnamespace and proname !~ '^_'";
     sql.script("create table released as " + functions);
+    sql.script("delete from released where proname = 'log_purge_leases_v1'"); // only SQL called it
     install_schema(sql);
     EXPECT_EQ(sql.query("select proname from released r where not exists (select from (" +
                         functions +
