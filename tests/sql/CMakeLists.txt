@@ -7,7 +7,8 @@ target_link_libraries(queen_sql_test_support
   PRIVATE queen::base queen::model PostgreSQL::PostgreSQL queen_warnings)
 
 # One entry: all tests share one cluster, and the races want the machine to themselves.
-queen_test(sql_test WHOLE LABELS sql TIMEOUT 1500
+set(mutation_checks "*.EveryBrokenVariantIsFalsified")
+queen_test(sql_test WHOLE LABELS sql TIMEOUT 1500 ENVIRONMENT "GTEST_FILTER=-${mutation_checks}"
   SOURCES
     ack_letters_test.cpp
     ack_test.cpp
@@ -63,6 +64,12 @@ queen_test(sql_test WHOLE LABELS sql TIMEOUT 1500
 target_compile_definitions(sql_test PRIVATE
   QUEEN_LOOP_ORACLE="${CMAKE_CURRENT_SOURCE_DIR}/loop_oracle.sql"
   QUEEN_RELEASE_1="${CMAKE_CURRENT_SOURCE_DIR}/upgrade/release_1.sql")
+
+if(QUEEN_BUILD_MUTATIONS)
+  queen_label_program(sql_test mutation)
+  add_test(NAME broken_copy.sql_test COMMAND sql_test "--gtest_filter=${mutation_checks}")
+  set_tests_properties(broken_copy.sql_test PROPERTIES LABELS mutation TIMEOUT 1500)
+endif()
 
 queen_test(sql_schema_test WHOLE PATHS LABELS sql
   SOURCES schema/schema_test.cpp DEPENDS queen_sql_test_support)
