@@ -214,6 +214,7 @@ TEST_F(MeshFault, FiguresAndPeersWithoutProperNamesAreLeftOut) {
 }
 
 TEST_F(MeshFault, ThreeSlowPublishesPauseTheMeshAndItsHintsAreCounted) {
+    step_ = 200ms;
     const auto mesh = this->mesh("mesh_bad_slow");
     mesh->start();
     EXPECT_TRUE(mesh->listened());
@@ -234,10 +235,11 @@ TEST_F(MeshFault, ThreeSlowPublishesPauseTheMeshAndItsHintsAreCounted) {
 }
 
 TEST_F(MeshFault, ThousandsOfHintsHaveThatManyTimesTheBudget) {
+    step_ = 200ms;
     const auto mesh = this->mesh("mesh_bad_slow");
     mesh->start();
     for (int i = 0; i < 5; ++i) {
-        publish(*mesh, 2'000); // 2 ms of work
+        publish(*mesh, 2'000);
     }
     EXPECT_EQ(faults("mesh_bad_slow").total(), 0u);
 }

@@ -176,7 +176,8 @@ describe('the console', () => {
     await api.push(MARKUP, [MARKUP], { partition: MARKUP, transactionId: MARKUP });
     const [{ partitionId }] = await api.consume(MARKUP, { ...names, status: 'dlq', error: MARKUP });
     await api.post('traces', {
-      ...names,
+      transactionId: MARKUP,
+      consumerGroup: MARKUP,
       partitionId,
       traceNames: [MARKUP],
       eventType: 'charged',

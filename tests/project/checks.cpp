@@ -208,8 +208,10 @@ Findings clocks(const Tree& tree) {
                                    R"(|\bstd::time\s*\(|\bpg_sleep\b)");
     static const std::string waits(R"(\bsleep_(for|until)\b|\b(u|nano|clock_nano)?sleep\s*\()"
                                    R"(|\bpoll\s*\(\s*(nullptr|NULL|0)\s*,\s*0\b)");
-    // Suites against real processes need deadlines of real time; others have a ManualClock.
-    static const std::string may_read(R"(^(examples|tests/(http|crash|cluster|sdk|support))/.*)");
+    // Suites against real processes need deadlines of real time; others have a ManualClock. The
+    // sweep reads the CPU clocks of other processes.
+    static const std::string may_read(
+        R"(^(bench/sweep|examples|tests/(http|crash|cluster|sdk|support))/.*)");
     // Each with its reason in the source.
     const std::set<std::string> may_wait{"bench/pause.cpp", "core/app/embedded/data_directory.cpp"};
     Findings findings;

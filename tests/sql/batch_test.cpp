@@ -90,7 +90,7 @@ TEST_F(Batch, AnAppendSkipsACachedIdOfADeletedPartition) {
 TEST_F(Batch, AColdCacheGetsOnePageOfALargeWindowInsteadOfAComparison) {
     sql.script("select queen.log_append_v1(tenants(1), '{q}', '{p}', array[ids(i + 1, i + 10000)], "
                "'{x}', p_verified => '{1000000}') from generate_series(0, 190000, 10000) i");
-    EXPECT_EQ(sql.one("select concat_ws(' ', status, tip, below = ids(60001, 200000)) from "
+    EXPECT_EQ(sql.one("select concat_ws(' ', status, tip, below = ids(68929, 200000)) from "
                       "queen.log_append_v1(tenants(1), '{q}', '{p}', array[ids(1, 1)], '{x}', "
                       "p_suspects => array['{}'], p_wait => false)"),
               "deferred 199999 t");

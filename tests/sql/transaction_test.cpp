@@ -121,13 +121,12 @@ TEST_F(Transaction, ALaterRefusalTakesEarlierAcksBack) {
     }
 }
 
-TEST_F(Transaction, ARepeatedCompletedAckIsHonouredARepeatedNackIsNot) {
+TEST_F(Transaction, ARepeatedAckIsRejectedWithAnyStatus) {
     push("in", "p", {"a", "b"});
     lease("w");
     ASSERT_EQ(run({.acks = {done("a", "w")}}), "ok");
     EXPECT_EQ(committed(), "0");
-    EXPECT_EQ(run({.acks = {done("a", "w")}}), "ok");
-    for (const std::string word : {"failed", "retry", "dlq"}) {
+    for (const std::string word : {"completed", "failed", "retry", "dlq"}) {
         expect_refusal({.acks = {done("a", "w", word)}}, R"([{"n": 0, "error": "noop"}])");
     }
 }

@@ -28,13 +28,15 @@ public:
             push.base = Offset{10};
         }
         for (std::size_t i = 0; i < call.acks.size(); ++i) {
-            outcome.settled.push_back({.acks = {i},
-                                       .partition_id = call.acks[i].partition_id,
-                                       .group = call.acks[i].group,
-                                       .queue = "in",
-                                       .partition = "p",
-                                       .lease_released = true,
-                                       .covered = true});
+            outcome.settled.push_back(
+                {.acks = {i},
+                 .partition_id = call.acks[i].partition_id,
+                 .group = call.acks[i].group,
+                 .queue = "in",
+                 .partition = "p",
+                 .lease_released = true,
+                 .covered = true,
+                 .completed = call.acks[i].status == AckStatus::completed ? 1 : 0});
         }
         for (const TimerOp& op : call.timers) {
             TimerVerdict& verdict = outcome.timers.emplace_back();

@@ -74,13 +74,14 @@ TEST_F(TenantDelete, ContinuesAfterAFullBatch) {
 }
 
 TEST_F(TenantDelete, CoversEveryTable) {
-    const std::vector<std::string> exempt{// Not tenant data.
-                                          "broker_minutes", "cluster_counts", "count_sources",
-                                          "maintenance_leases", "stats_state", "system_state",
-                                          // Deleted by delete_queue_v1.
-                                          "log_dropped", "log_segments", "log_txns",
-                                          // Bookkeeping by id, which maintenance tasks purge.
-                                          "log_leases", "retention_history"};
+    const std::vector<std::string> exempt{
+        // Not tenant data.
+        "broker_minutes", "cluster_counts", "count_sources", "function_revision",
+        "maintenance_leases", "migrations", "stats_state", "system_state",
+        // Deleted by delete_queue_v1.
+        "log_dropped", "log_segments", "log_txns",
+        // Bookkeeping by id, which maintenance tasks purge.
+        "log_dedup_index", "log_dedup_runs", "log_leases", "retention_history"};
     const auto forgotten = sql.query(R"(
         with recursive covered (oid) as (
             select ('queen.' || t)::regclass::oid

@@ -114,11 +114,11 @@ TEST_F(SystemTest, CountsOfAllBrokersOutliveThem) {
          {std::pair{"queen_cluster_push_messages_total{scope=\"cluster\"}", "5"},
           {"queen_cluster_push_requests_total{scope=\"cluster\"}", "2"},
           {"queen_cluster_pop_messages_total{scope=\"cluster\"}", "3"},
-          {"queen_cluster_ack_messages_total{scope=\"cluster\"}", "2"},
+          {"queen_cluster_ack_messages_total{scope=\"cluster\"}", "3"},
           {"queen_cluster_ack_total{scope=\"cluster\",result=\"dlq\"}", "1"},
           {"queen_cluster_dlq_total{scope=\"cluster\"}", "1"},
           {"queen_cluster_transactions_total{scope=\"cluster\"}", "1"},
-          {"queen_cluster_ack_total{scope=\"cluster\",result=\"completed\"}", "1"},
+          {"queen_cluster_ack_total{scope=\"cluster\",result=\"completed\"}", "2"},
           {"queen_cluster_ack_total{scope=\"cluster\",result=\"refused\"}", "0"},
           {"queen_process_push_messages_total", "0"}}) {
         EXPECT_EQ(seen.value(series), value) << series;

@@ -62,8 +62,9 @@ const std::map<std::string, Probe>& probes() {
         {"POST /streams/v1/queries",
          {"", R"({"name":"$queue","source_queue":"q","config_hash":"new","reset":true})"}},
         {"POST /streams/v1/state/get", {"", R"({"query_id":"$stream","partition_id":"$pid"})"}},
-        {"POST /streams/v1/state/partitions", {"", R"({"query_id":"$stream"})"}},
-        {"POST /streams/v1/claim", {"", R"({"query_id":"$stream","partition_ids":["$pid"]})"}},
+        {"POST /streams/v1/state/partitions", {"", R"({"query_id":"$stream"})", "$pid"}},
+        {"POST /streams/v1/claim",
+         {"", R"({"query_id":"$stream","partition_ids":["$pid"]})", "$pid"}},
         {"POST /streams/v1/cycle",
          {"", R"({"query_id":"$stream","partition_id":"$pid",)"
               R"("state_ops":[{"type":"delete","key":"k"}]})"}},

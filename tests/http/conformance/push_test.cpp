@@ -116,7 +116,7 @@ TEST_F(PushContract, ADedupWindowOfZeroKnowsNoDuplicates) {
     ASSERT_EQ(configured.status(), 200);
     push(queue(), "p", {"1"}, {"same"});
     push(queue(), "p", {"2"}, {"same"});
-    EXPECT_THAT(take(queue(), "batch=10"), SizeIs(2));
+    EXPECT_THAT(take(queue(), "batch=10&autoAck=true"), SizeIs(2));
 }
 
 TEST_F(PushContract, AFirstPushMakesTheQueueWithLabelsOfItsName) {

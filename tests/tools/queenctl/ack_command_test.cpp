@@ -56,5 +56,12 @@ TEST(AckCommand, ChecksItsWords) {
     EXPECT_TRUE(server.seen().empty());
 }
 
+TEST(AckCommand, AnOffsetNeedsNoTransactionId) {
+    ScriptedServer server(in_order({{200, R"([{"success":true}])", {}, false}}));
+    EXPECT_EQ(ack_at(server, {"p", "--offset", "4"}).exit, Exit::ok);
+    EXPECT_THAT(server.seen().at(0).body, testing::HasSubstr(R"("offset":4)"));
+    EXPECT_EQ(ack_at(server, {"p", "a", "b", "--offset", "4"}).exit, Exit::usage);
+}
+
 } // namespace
 } // namespace queen::ctl::testing

@@ -17,7 +17,7 @@ TEST(DlqCommands, ListShowsLettersTheirNumberAndHowToGoOn) {
     ScriptedServer server(
         in_order({{200,
                    R"({"messages":[{"id":"id-1","transactionId":"t","queue":"q","partition":"p",)"
-                   R"("consumerGroup":"g","errorMessage":"bad\u001b[2J","retryCount":3,)"
+                   R"("consumerGroup":"g","errorMessage":"bad\u001b[2J","retryCount":3,"offset":4,)"
                    R"("failedAt":"2026-01-01T00:00:00.000Z"}],"pagination":{"limit":1,"offset":0,)"
                    R"("next":"7.id-1"},"total":12})",
                    {},
@@ -27,9 +27,9 @@ TEST(DlqCommands, ListShowsLettersTheirNumberAndHowToGoOn) {
     EXPECT_EQ(outcome.exit, Exit::ok) << outcome.err;
     EXPECT_EQ(outcome.out,
               "FAILED                    QUEUE  PARTITION  GROUP  TRIES  TRANSACTION  ERROR     "
-              "  ID\n"
+              "  ID    OFFSET\n"
               "2026-01-01T00:00:00.000Z  q      p          g          3  t            "
-              "bad\\x1b[2J  id-1\n"
+              "bad\\x1b[2J  id-1       4\n"
               "12 in total; more with --after 7.id-1\n");
     EXPECT_EQ(server.seen().at(0).target,
               "/api/v1/dlq?limit=1&queue=a%20b&consumerGroup=g&after=x");
@@ -81,6 +81,12 @@ TEST(DlqCommands, DeleteAndPurgeSayHowMany) {
     EXPECT_EQ(server.seen().at(2).target, "/api/v1/dlq?queue=q&consumerGroup=g");
     EXPECT_EQ(at(server, {"dlq", "purge"}).exit, Exit::usage);
     EXPECT_EQ(at(server, {"dlq", "delete", "pid"}).exit, Exit::usage);
+}
+
+TEST(DlqCommands, DeleteNamesTheMessageByOffset) {
+    ScriptedServer server(in_order({{200, R"({"success":true,"deleted":1})", {}, false}}));
+    EXPECT_EQ(at(server, {"dlq", "delete", "p", "t", "--offset", "4"}).exit, Exit::ok);
+    EXPECT_EQ(server.seen().at(0).target, "/api/v1/messages/p/t?offset=4");
 }
 
 } // namespace

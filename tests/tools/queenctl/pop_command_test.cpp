@@ -99,8 +99,8 @@ TEST(PopCommand, AckSettlesWhatWasPrinted) {
     EXPECT_EQ(
         seen[2].body,
         R"({"consumerGroup":"g","acknowledgments":[)"
-        R"({"transactionId":"t1","partitionId":"id-1","leaseId":"lease-1","status":"completed"},)"
-        R"({"transactionId":"t2","partitionId":"id-2","leaseId":"lease-1","status":"completed"}]})");
+        R"({"transactionId":"t1","partitionId":"id-1","offset":12,"leaseId":"lease-1","status":"completed"},)"
+        R"({"transactionId":"t2","partitionId":"id-2","offset":3,"leaseId":"lease-1","status":"completed"}]})");
 }
 
 TEST(PopCommand, AnAckThatIsRefusedFails) {

@@ -38,6 +38,7 @@ protected:
             auto outcome = settled();
             outcome.ok = acks.worker != "gone";
             outcome.error = outcome.ok ? "" : "invalid or expired lease";
+            outcome.completed = outcome.ok ? std::ssize(acks.items) : 0;
             done(outcome);
         };
     }
