@@ -99,6 +99,8 @@ Cluster::Cluster(Options options) : options_(std::move(options)) {
 std::string Cluster::config(std::size_t index) const {
     std::string text = "server_id: " + nodes_[index].name + "\ndatabase: {url: \"" + conninfo() +
                        "\", sessions: 6}\n" + options_.more;
+    // A node's client keeps one connection, however late a busy machine lets it send a request.
+    text += "limits: {head_time: 1h, idle_time: 1h}\n";
     std::string ring = "{name: hotlist, path: hotlist.so";
     std::string scan = "{name: sqlscan, path: sqlscan.so";
     if (options_.patient) {

@@ -41,7 +41,8 @@ void pushes(const std::string& settings) {
         auto on_b = cluster.park(kB, "q", "consumerGroup=b&autoAck=true");
         const auto id = std::to_string(number);
         const auto start = std::chrono::steady_clock::now();
-        ASSERT_EQ(cluster[kA].api->push_ids("q", "p", {id}).status, 201);
+        // A delivery starts a window of its own, which could end just after the next round's push.
+        ASSERT_EQ(cluster[kA].api->push_ids("q", "p" + id, {id}).status, 201);
         EXPECT_THAT(when_due(on_a, start).ids(), ElementsAre(id));
         EXPECT_THAT(when_due(on_b, start).ids(), ElementsAre(id));
         if (somebody_knows()) {
