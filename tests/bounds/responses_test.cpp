@@ -6,6 +6,8 @@
 #include <gmock/gmock.h>
 #include <sys/socket.h>
 
+#include <deque>
+
 namespace queen::test {
 namespace {
 

@@ -100,7 +100,7 @@ TEST_F(SharedLocks, OnlyAFireOfOneTenantWaitsLongForAPartition) {
                    "'{x,x}', '{1,2}', '{k,k}', t) from (select array[$1, $2]::uuid[], $3::bytea) "
                    "v (t, h)",
                    {kTenant, second_tenant, hash("m")});
-        const std::string timeout = slow.one("show lock_timeout");
+        std::string timeout = slow.one("show lock_timeout");
         slow.script("rollback");
         return timeout;
     };

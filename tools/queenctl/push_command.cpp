@@ -205,7 +205,7 @@ private:
                                                   ": the input " + arrived.error().message);
         }
         while (const auto text = reader.next()) {
-            if (const auto read = read_line(*text); !read) {
+            if (auto read = read_line(*text); !read) {
                 // The rows before the error are sent, so that the user can resume from its line.
                 return (batch_.empty() ? Result<void>() : flush()).and_then([&] { return read; });
             }
