@@ -24,6 +24,7 @@ queen_library(http
     messaging/ack_reader.cpp
     messaging/lease_handler.cpp
     parsing/body_object.cpp
+    parsing/body_value.cpp
     parsing/page_reader.cpp
     routing/access.cpp
     routing/body_decoder.cpp

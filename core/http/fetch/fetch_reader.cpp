@@ -25,7 +25,7 @@ constexpr std::size_t kMaxListed = 50'000;
 /// The member is required if there is no fallback.
 std::int64_t read_count(BodyObject& object, std::string_view name,
                         std::optional<std::int64_t> fallback = {}) {
-    const auto value = object[name].given ? parse_int(object[name].bytes) : fallback;
+    const auto value = object[name].given() ? parse_int(object[name].bytes()) : fallback;
     if (!value || *value < 0) {
         object.reject(std::string(name) + " must be a whole number, 0 or more");
     }
@@ -34,17 +34,17 @@ std::int64_t read_count(BodyObject& object, std::string_view name,
 
 template <class Entry>
 std::vector<Entry> read_entries(BodyObject& body, std::size_t max_entries,
-                                Result<Entry> (*read)(std::string_view)) {
-    if (!body["entries"].given) {
+                                Result<Entry> (*read)(BodyValue)) {
+    if (!body["entries"].given()) {
         body.reject("entries is required");
     }
     std::vector<Entry> entries;
     // The API returns 400 for too many entries, whereas the limit of each() means 413.
-    body.each("entries", std::numeric_limits<std::size_t>::max(), [&](const BodyField& element) {
+    body.each("entries", std::numeric_limits<std::size_t>::max(), [&](BodyValue element) {
         if (entries.size() == max_entries) {
             body.reject("too many entries: the limit is " + std::to_string(max_entries));
         }
-        return read(element.bytes).map([&](Entry entry) { entries.push_back(std::move(entry)); });
+        return read(element).map([&](Entry entry) { entries.push_back(std::move(entry)); });
     });
     return entries;
 }
@@ -54,25 +54,25 @@ NamedPartition read_names(BodyObject& object) {
             object.check(read_partition(object.string("partition")))};
 }
 
-Result<NamedPartition> read_position_entry(std::string_view text) {
-    BodyObject object(text, {"queue", "partition"});
+Result<NamedPartition> read_position_entry(BodyValue value) {
+    BodyObject object(value, {"queue", "partition"});
     return object.finish(read_names(object));
 }
 
-Result<FetchEntry> read_fetch_entry(std::string_view text) {
-    BodyObject object(text, {"queue", "partition", "offset", "maxBytes"});
+Result<FetchEntry> read_fetch_entry(BodyValue value) {
+    BodyObject object(value, {"queue", "partition", "offset", "maxBytes"});
     return object.finish(FetchEntry{
         read_names(object), read_count(object, "offset"),
         std::clamp<std::int64_t>(read_count(object, "maxBytes", kDefaultBytes), 1, kMaxBytes)});
 }
 
-Result<ChangedEntry> read_changed_entry(std::string_view text) {
-    BodyObject object(text, {"queue", "since", "after", "limit"});
+Result<ChangedEntry> read_changed_entry(BodyValue value) {
+    BodyObject object(value, {"queue", "since", "after", "limit"});
     ChangedEntry entry;
     entry.queue = object.check(read_queue(object.required("queue")));
     if (const auto since = parse_time(object.string("since"))) {
         entry.since = *since;
-    } else if (object["since"].given) {
+    } else if (object["since"].given()) {
         object.reject("since must be a timestamp such as 2026-01-31T12:00:00Z");
     }
     if (const auto after = from_hex(object.string("after")); after && read_label("after", *after)) {
@@ -111,7 +111,7 @@ Result<PositionsRequest> read_positions(std::string_view text) {
     BodyObject body(text, {"consumerGroup", "entries"});
     PositionsRequest request;
     request.group = body.check(read_group(body.required("consumerGroup")));
-    if (body["entries"].given) {
+    if (body["entries"].given()) {
         request.entries = read_entries(body, kMaxPositions, read_position_entry);
     }
     return body.finish(std::move(request));

@@ -1,6 +1,6 @@
 // The parts of validation that key-value and lock requests share.
 #pragma once
-#include "http/parsing/body_events.hpp"
+#include "http/parsing/body_object.hpp"
 
 #include <chrono>
 #include <limits>
@@ -23,75 +23,49 @@ struct Rejection {
 template <class T>
 using Validated = tl::expected<T, Rejection>;
 
-/// The direct children of a JSON object or array. Nested values remain slices of the text, so
-/// memory use does not depend on their structure.
-struct Children {
-    json::Kind kind = json::Kind::missing; ///< object, array, or missing for a scalar
-    std::vector<std::pair<std::string, BodyField>> items; ///< array elements have no name
-};
+/// The members of a request or of an operation, with the checks that apply to all of them.
+/// @param reason is reported if the value is not a JSON object
+BodyObject read_fields(const Result<BodyValue>& value, std::string_view reason);
 
-/// @errors invalid_argument for invalid JSON; too_large for more than `max` children
-Result<Children> split(std::string_view text, std::size_t max);
+/// An optional boolean.
+bool read_flag(BodyObject& fields, std::string_view name);
+std::int64_t read_integer(BodyObject& fields, std::string_view name, std::int64_t min,
+                          std::int64_t max, std::string_view reason);
+std::chrono::seconds read_ttl(BodyObject& fields);
+/// @return the position of the member `op` in `names`
+std::size_t read_op_name(BodyObject& fields, std::span<const std::string_view> names);
 
-/// Reads the members of one JSON object and keeps the first validation error. After an error, the
-/// accessors return placeholders. The text must outlive the object.
-class Fields {
-public:
-    /// @param reason is reported if the text is not a JSON object
-    Fields(std::string_view text, std::string_view reason);
-
-    const BodyField& operator[](std::string_view name) const;
-    /// Unlike BodyField::given, this is also true for null.
-    bool has(std::string_view name) const { return !(*this)[name].bytes.empty(); }
-
-    /// An optional boolean.
-    bool flag(std::string_view name);
-    std::int64_t integer(std::string_view name, std::int64_t min, std::int64_t max,
-                         std::string_view reason);
-    std::chrono::seconds ttl();
-    /// @return the position of the member `op` in `names`
-    std::size_t op(std::span<const std::string_view> names);
-
-    void reject(std::string_view reason, std::string detail);
-
-    /// @return the value, or the first error
-    template <class T>
-    Validated<T> result(T value) const {
-        if (rejection_) {
-            return tl::unexpected(*rejection_);
-        }
-        return value;
+/// @return the value, or the first error in `fields`
+template <class T>
+Validated<T> finish(const BodyObject& fields, T value) {
+    if (!fields.ok()) {
+        return tl::unexpected(Rejection{fields.reason(), fields.finish().error().message});
     }
+    return value;
+}
 
-private:
-    Children members_;
-    std::optional<Rejection> rejection_;
-};
+/// The array in `[...]` or `{"operations":[...]}`.
+Validated<BodyValue> find_operations(std::string_view body, std::size_t max);
 
-/// The elements of `[...]` or `{"operations":[...]}`.
-Validated<Children> split_operations(std::string_view body, std::size_t max);
-
-/// Calls `read(Fields&) -> Op` for each operation, and adds the position to an error.
+/// Calls `read(BodyObject&) -> Op` for each operation, and adds the position to an error.
 template <class Op, class Read>
 Validated<std::vector<Op>> read_operations(std::string_view body, std::size_t max, Read read) {
-    const auto elements = split_operations(body, max);
+    const auto elements = find_operations(body, max);
     if (!elements) {
         return tl::unexpected(elements.error());
     }
     std::vector<Op> ops;
-    for (const auto& element : elements->items) {
-        Fields fields(element.second.bytes, "bad_request");
-        auto op = fields.result(read(fields));
+    for (const auto& element : *elements) {
+        BodyObject fields = read_fields(element.value, "bad_request");
+        auto op = finish(fields, read(fields));
         if (!op) {
             const auto& [reason, detail] = op.error();
             return tl::unexpected(
-                Rejection{reason, "operation " + std::to_string(ops.size()) + ": " + detail});
+                Rejection{reason, "operation " + std::to_string(element.index) + ": " + detail});
         }
         ops.push_back(std::move(*op));
     }
     return ops;
 }
-
-bool is_number(const BodyField& field) noexcept;
 
 } // namespace queen::http::kv

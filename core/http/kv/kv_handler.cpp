@@ -87,8 +87,8 @@ Reply single_reply(const KvOutcome& outcome) {
 Reply get_reply(const KvOutcome& outcome) {
     Reply reply = single_reply(outcome);
     reply.headers.emplace_back("Cache-Control", "no-store");
-    if (const Fields result(reply.body, {}); result.has("version")) {
-        reply.headers.emplace_back("ETag", json::quoted(result["version"].bytes));
+    if (const BodyObject result(reply.body, {"version"}); result["version"].exists()) {
+        reply.headers.emplace_back("ETag", json::quoted(result["version"].bytes()));
     }
     return reply;
 }

@@ -34,38 +34,76 @@ std::optional<AckStatus> status_of(std::string_view word) {
 
 } // namespace
 
+std::string read_text(BodyObject& object, std::string_view name) {
+    const BodyValue value = object[name];
+    if (value.given() && !value.is(json::Kind::string)) {
+        object.reject(std::string(name) + " is not a string");
+    }
+    return value.text();
+}
+
 std::string read_lease_id(std::string_view text) {
+    if (text.empty()) {
+        return {};
+    }
     const auto lease = parse_uuid(text);
     return lease ? to_string(*lease) : std::string(kNobodysLease);
 }
 
-Result<void> read_ack_offset(std::string_view json, broker::AckItem& item) {
-    if (json.empty() || json == "null") {
-        return {};
+void read_ack_status(BodyObject& ack, broker::AckItem& item) {
+    if (!ack["status"].given()) {
+        return;
     }
-    const auto offset = parse_int(json);
-    if (!offset || *offset < 0) {
-        return fail(Errc::invalid_argument, "offset must be a whole number from 0");
+    std::string word = ack["status"].text();
+    if (word.empty()) {
+        ack.reject(bad_ack_status().message);
+    } else if (const auto status = status_of(word)) {
+        item.status = *status;
+    } else {
+        item.status = AckStatus::failed; // never loses a message; the item's error names the word
+        item.unknown_word = std::move(word);
     }
-    item.offset = Offset{*offset};
-    return {};
 }
 
 Error bad_ack_status() {
     return {Errc::invalid_argument, "status must be one of " + std::string(kAllowedWords), {}};
 }
 
-Result<void> read_ack_status(std::string_view word, broker::AckItem& item) {
-    if (word.empty()) {
-        return fail(bad_ack_status());
+std::optional<Offset> read_ack_offset(BodyObject& ack) {
+    const BodyValue value = ack["offset"];
+    if (const auto offset = parse_int(value.bytes()); offset && *offset >= 0) {
+        return Offset{*offset};
     }
-    if (const auto status = status_of(word)) {
-        item.status = *status;
-    } else {
-        item.status = AckStatus::failed; // never loses a message; the item's error names the word
-        item.unknown_word = word;
+    if (value.given()) {
+        ack.reject("offset must be a whole number from 0");
     }
-    return {};
+    return std::nullopt;
+}
+
+std::string read_reason(BodyValue value) {
+    if (!value.given()) {
+        return {};
+    }
+    const std::string text =
+        value.is(json::Kind::string) ? value.text() : value.compact(BodyValue::Escapes::normalize);
+    std::string kept;
+    for (const char c : std::string_view(text).substr(0, kMaxReasonBytes + 1)) {
+        // PostgreSQL's text type cannot hold NUL.
+        kept.append(c == '\0' ? "\xEF\xBF\xBD" : std::string_view(&c, 1));
+    }
+    if (kept.size() > kMaxReasonBytes) {
+        auto end = kMaxReasonBytes;
+        while ((static_cast<unsigned char>(kept[end]) & 0xC0) == 0x80) {
+            --end; // inside a character
+        }
+        kept.resize(end);
+    }
+    return kept;
+}
+
+std::string_view read_payload(const BodyObject& message) {
+    const BodyValue payload = message["payload"].exists() ? message["payload"] : message["data"];
+    return payload.exists() ? payload.bytes() : "{}";
 }
 
 } // namespace queen::http

@@ -1,6 +1,6 @@
 #pragma once
-#include "base/result.hpp"
 #include "broker/ack/ack.hpp"
+#include "http/parsing/body_object.hpp"
 
 #include <optional>
 #include <string>
@@ -8,21 +8,27 @@
 
 namespace queen::http {
 
-// What the fields of an acknowledgment mean, in /ack and in transactions alike.
+// The fields that acks, transactions and stream cycles have in common.
 
-/// A lease id as pops mint it. Something else becomes an id that no lease has, so that its ack is
-/// refused as one of a lost lease.
+inline constexpr std::size_t kMaxReasonBytes = std::size_t{64} << 10;
+
+/// Like BodyObject::string(), with the error message of the ack and transaction routes.
+std::string read_text(BodyObject& object, std::string_view name);
+
+/// The canonical form of a lease id. Any other string becomes an id that no lease has, so its ack
+/// is rejected like that of an expired lease. An empty string stays empty.
 std::string read_lease_id(std::string_view text);
 
-/// A status word, in any case; one that nobody knows counts as failed, and the item says so.
-/// @errors invalid_argument: empty
-/// @source AK-1
-Result<void> read_ack_status(std::string_view word, broker::AckItem& item);
-/// @param json the value as sent; empty or `null` if there is none
-/// @errors invalid_argument: not a whole number from 0
-Result<void> read_ack_offset(std::string_view json, broker::AckItem& item);
-
-/// For a status that is not a string.
+/// Reads `status`, in any letter case. An unknown word counts as failed, and the item records it.
+void read_ack_status(BodyObject& ack, broker::AckItem& item);
 Error bad_ack_status();
+std::optional<Offset> read_ack_offset(BodyObject& ack);
+
+/// The `error` of an ack, which is never rejected. A value that is not a string is kept as JSON,
+/// NUL becomes U+FFFD, and the result is cut to kMaxReasonBytes between characters.
+std::string read_reason(BodyValue value);
+
+/// The `payload` or else the `data` of a pushed message, as sent; `{}` if it has neither.
+std::string_view read_payload(const BodyObject& message);
 
 } // namespace queen::http

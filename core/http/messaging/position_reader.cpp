@@ -1,7 +1,6 @@
 #include "http/messaging/position_reader.hpp"
 
 #include "base/text.hpp"
-#include "http/parsing/body_object.hpp"
 #include "http/parsing/request_names.hpp"
 
 #include <set>
@@ -16,21 +15,21 @@ constexpr std::size_t kMaxMetadataBytes = 4'096;
 /// Each pair of queue and group takes one of the few thousand slots in PostgreSQL's lock table.
 constexpr std::size_t kMaxScopes = 1'000;
 
-Result<PositionOp> read_position_op(std::string_view tenant, std::string_view text) {
+Result<PositionOp> read_position_op(std::string_view tenant, BodyValue value) {
     BodyObject object(
-        text, {"queue", "partition", "consumerGroup", "offset", "metadata", "subscriptionMode"});
+        value, {"queue", "partition", "consumerGroup", "offset", "metadata", "subscriptionMode"});
     PositionOp op;
     op.queue = object.check(read_queue(object.required("queue")));
     op.partition = object.check(read_partition(object.string("partition")));
     op.group = object.check(read_group(object.required("consumerGroup")));
     object.check(check_fit(tenant, op.queue, op.group, op.partition));
-    if (object["offset"].bytes != "null") { // a missing offset must not delete the cursor
-        op.offset = parse_int(object["offset"].bytes);
+    if (object["offset"].bytes() != "null") { // a missing offset must not delete the cursor
+        op.offset = parse_int(object["offset"].bytes());
         if (op.offset.value_or(-1) < 0) {
             object.reject("offset must be null or a whole number, 0 or more");
         }
     }
-    if (object["metadata"].given) {
+    if (object["metadata"].given()) {
         const auto& metadata = op.metadata.emplace(object.string("metadata"));
         if (metadata.size() > kMaxMetadataBytes) {
             object.reject("metadata is longer than " + std::to_string(kMaxMetadataBytes) +
@@ -48,12 +47,11 @@ Result<PositionOp> read_position_op(std::string_view tenant, std::string_view te
 
 } // namespace
 
-Result<std::vector<PositionOp>> read_position_ops(std::string_view tenant, std::string_view body) {
-    BodyObject root(body, {"positions"});
+std::vector<PositionOp> read_position_ops(std::string_view tenant, BodyObject& root) {
     std::vector<PositionOp> ops;
     std::set<std::pair<std::string, std::string>> scopes;
-    root.each("positions", kMaxPositionOps, [&](const BodyField& element) {
-        return read_position_op(tenant, element.bytes).map([&](PositionOp op) {
+    root.each("positions", kMaxPositionOps, [&](BodyValue element) {
+        return read_position_op(tenant, element).map([&](PositionOp op) {
             scopes.emplace(op.queue, op.group);
             ops.push_back(std::move(op));
         });
@@ -63,7 +61,7 @@ Result<std::vector<PositionOp>> read_position_ops(std::string_view tenant, std::
                         " pairs of queue and consumerGroup",
                     Errc::too_large);
     }
-    return root.finish(std::move(ops));
+    return ops;
 }
 
 } // namespace queen::http

@@ -243,7 +243,8 @@ void stage(const std::shared_ptr<Call>& call, broker::TransactionRequest request
 
 void transaction(const std::shared_ptr<Call>& call) {
     auto body = std::make_shared<const std::string>(std::move(call->request().body));
-    auto read = read_transaction(call->tenant(), std::move(body), call->services().settings.timers);
+    auto read = read_transaction(call->tenant(), std::move(body), call->services().settings.timers,
+                                 &call->check());
     auto& timers = call->services().timers;
     if (!read) {
         const auto& refusal = read.error();

@@ -32,12 +32,11 @@ struct TransactionRefusal {
     std::optional<TimerRefusal> timers{};
 };
 
-/// Reads the body in one pass. Payloads are slices of `body`, byte for byte; the request keeps
+/// Payloads are slices of `body`, byte for byte; the request keeps
 /// `body` alive. Timers come as they are written: Timers::stage() makes them ready.
 /// @errors invalid_argument, name_too_long; too_large
-/// @source TX-1, TX-5, TX-8
 tl::expected<TransactionBody, TransactionRefusal>
 read_transaction(std::string_view tenant, std::shared_ptr<const std::string> body,
-                 const settings::TimerSettings& timers);
+                 const settings::TimerSettings& timers, RequestCheck* check = nullptr);
 
 } // namespace queen::http

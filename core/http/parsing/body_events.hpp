@@ -1,5 +1,5 @@
-// http/parsing/body_events.hpp - what the readers that follow a body as it is parsed have in
-// common.
+// Follows a body while it is parsed. Only the push reader and RequestCheck do that, to save a pass.
+// Other readers use BodyObject.
 #pragma once
 #include "base/json.hpp"
 #include "http/parsing/request_check.hpp"
@@ -122,21 +122,6 @@ private:
     RequestCheck* check_ = nullptr;
     std::size_t skipping_ = 0; ///< open arrays and objects of a value that is passed over
     std::size_t skip_begin_ = 0;
-};
-
-/// A member as it came. Of an array or object only the bytes are known.
-struct BodyField {
-    bool given = false; ///< null counts as not given
-    bool is_string = false;
-    std::string text;       ///< of a string
-    std::string_view bytes; ///< of any value, as sent; of null, too
-
-    void put(std::string_view sent, BodyEvents::Scalar kind, std::string_view string) {
-        given = kind != BodyEvents::Scalar::null;
-        is_string = kind == BodyEvents::Scalar::string;
-        text = string;
-        bytes = sent;
-    }
 };
 
 } // namespace queen::http

@@ -1,5 +1,5 @@
 #pragma once
-#include "http/parsing/body_events.hpp"
+#include "http/parsing/body_value.hpp"
 
 #include <queen/plugin/types.hpp>
 
@@ -9,32 +9,40 @@
 
 namespace queen::http {
 
-/// The members of one JSON object. Unlike json::Document it builds no tree, so it suits large
-/// bodies: nested values stay slices of the text, which must outlive the object.
+/// Reads the members of one JSON object and keeps the first validation error, so a reader runs from
+/// top to bottom and checks once, with finish(). An accessor that fails returns an empty value.
 ///
-/// A null member counts as absent. An accessor that fails returns an empty value, and finish()
-/// reports the first such error with the member's name.
+/// A null member counts as absent. If a name is repeated, the last member counts. The body must
+/// outlive the object.
 class BodyObject {
 public:
-    /// Keeps the members listed in `names` and ignores the others.
-    BodyObject(std::string_view json, std::initializer_list<std::string_view> names);
+    /// The members that may be read. Others are skipped, which bounds the memory for any body.
+    using Names = std::initializer_list<std::string_view>;
 
-    const BodyField& operator[](std::string_view name) const;
+    /// Reads a whole body, and validates its syntax.
+    BodyObject(std::string_view body, Names names) : BodyObject(BodyValue::parse(body), names) {}
+    /// Reads a value of a validated body, or starts with the error.
+    BodyObject(const Result<BodyValue>& value, Names names);
+
+    BodyValue operator[](std::string_view name) const;
     std::string string(std::string_view name);   ///< empty if absent
     std::string required(std::string_view name); ///< a string that is not empty
     Uuid uuid(std::string_view name);            ///< required
     bool boolean(std::string_view name, bool fallback);
     std::optional<double> number(std::string_view name);
-    /// Reads the elements of an array in order, up to the first error.
+    /// Reads the elements of an optional array in order, up to the first error.
     void each(std::string_view name, std::size_t max_elements,
-              const std::function<Result<void>(const BodyField&)>& read);
+              const std::function<Result<void>(BodyValue)>& read);
 
     void reject(std::string message, Errc code = Errc::invalid_argument);
+    /// For the routes whose errors have a `reason` field. @param reason a constant
+    void reject_as(std::string_view reason, std::string message,
+                   Errc code = Errc::invalid_argument);
     /// Returns the value of a result, or records its error.
     template <class T>
-    T check(Result<T> result) {
+    T check(Result<T> result, std::string_view reason = {}) {
         if (!result) {
-            reject(result.error().message, result.error().code);
+            reject_as(reason, std::move(result.error().message), result.error().code);
             return T();
         }
         if constexpr (!std::is_void_v<T>) {
@@ -42,6 +50,9 @@ public:
         }
     }
 
+    bool ok() const noexcept { return status_.has_value(); }
+    /// The reason of the first error; empty if it has none.
+    std::string_view reason() const noexcept { return reason_; }
     Result<void> finish() const { return status_; }
     template <class T>
     Result<T> finish(T value) const {
@@ -49,8 +60,9 @@ public:
     }
 
 private:
-    std::vector<std::pair<std::string_view, BodyField>> members_;
+    std::vector<std::pair<std::string_view, BodyValue>> members_;
     Result<void> status_;
+    std::string_view reason_;
 };
 
 } // namespace queen::http

@@ -50,37 +50,26 @@ void RequestCheck::check_query(const Query& query) {
     }
 }
 
-void RequestCheck::check_body(std::string_view body) {
+Result<void> RequestCheck::check_body(std::string_view body) {
     const auto start = body.find_first_not_of(" \t\r\n");
     if (start == body.npos) {
-        return;
+        return json::check(body);
     }
+    if (body.data() == valid_body_.data() && body.size() == valid_body_.size()) {
+        return {};
+    }
+    open_.clear(); // an earlier call may have stopped at a syntax error
+    unknown_.reset();
+    next_ = &schema_.body;
     BodyScan scan(body, *this);
-    const bool valid = json::parse(body, scan).has_value();
+    auto valid = json::parse(body, scan);
+    valid_body_ = valid ? body : std::string_view();
     // The fields of an object have been reported, and clients send null or [] for "no body".
     const bool reported = valid && (body[start] == '{' || body[start] == 'n');
     if (!schema_.has_body && !reported && body != "[]") {
         ignore("unexpected request body", {}, false);
     }
-}
-
-void RequestCheck::check_body(json::Value body) {
-    const bool array = body.is(json::Kind::array);
-    if (!inspects_next() || (!array && !body.is(json::Kind::object))) {
-        value(body.is(json::Kind::null) ? "null"
-              : body.boolean() == false ? "false"
-                                        : "",
-              body.string());
-        return;
-    }
-    enter(array);
-    for (std::size_t i = 0; i < body.size(); ++i) {
-        if (!array) {
-            member(body.key_at(i));
-        }
-        check_body(body.value_at(i));
-    }
-    leave();
+    return valid;
 }
 
 void RequestCheck::member(std::string_view name) {

@@ -22,10 +22,9 @@ public:
     explicit RequestCheck(const RequestSchema& schema) : schema_(schema), next_(&schema.body) {}
 
     void check_query(const Query& query);
-    /// Parses the body without copying it. Invalid JSON is left to the route.
-    void check_body(std::string_view body);
-    /// For a route that has already parsed its body.
-    void check_body(json::Value body);
+    /// Parses the body without copying it. A second call for the same buffer costs nothing.
+    /// @return whether the body is valid JSON; reporting that is left to the route
+    Result<void> check_body(std::string_view body);
 
     // For a route that checks its body while it parses it; see BodyEvents::observe().
     void member(std::string_view name);
@@ -61,6 +60,7 @@ private:
     std::string path_of(std::string_view name) const;
 
     const RequestSchema& schema_;
+    std::string_view valid_body_; ///< only its address and size are used
     std::vector<Container> open_;
     const Shape* next_;
     std::optional<std::string> unknown_; ///< the name of the current member, if it is not known

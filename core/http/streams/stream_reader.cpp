@@ -2,7 +2,6 @@
 
 #include "base/text.hpp"
 #include "http/messaging/ack_fields.hpp"
-#include "http/messaging/ack_reader.hpp"
 #include "http/messaging/push_reader.hpp"
 #include "http/parsing/body_object.hpp"
 #include "http/parsing/request_names.hpp"
@@ -23,14 +22,15 @@ constexpr std::int32_t kMaxPartitions = 1000;
 constexpr std::int32_t kMaxLeaseSeconds = 604800;
 
 /// Unlike names, keys may contain control characters: the clients use them as separators.
-Result<std::string> read_key(const std::string& name, const BodyField& field) {
-    if (!field.is_string || field.text.find('\0') != std::string::npos) {
+Result<std::string> read_key(const std::string& name, BodyValue field) {
+    std::string key = field.text();
+    if (!field.is(json::Kind::string) || key.find('\0') != std::string::npos) {
         return fail(Errc::invalid_argument, name + " must be a string without NUL");
     }
-    if (field.text.size() > kMaxKeyBytes) {
+    if (key.size() > kMaxKeyBytes) {
         return fail(Errc::too_large, name + " exceeds " + std::to_string(kMaxKeyBytes) + " bytes");
     }
-    return field.text;
+    return key;
 }
 
 std::optional<std::int64_t> whole_millis(std::optional<double> time) {
@@ -62,14 +62,14 @@ std::string read_consumer_group(BodyObject& object) {
                                                    : read_name(object, "consumer_group");
 }
 
-Result<void> add_state_op(std::string_view json, StreamCycle& cycle) {
+Result<void> add_state_op(BodyValue json, StreamCycle& cycle) {
     BodyObject op(json, {"type", "key", "value"});
     const auto type = op.required("type");
     auto& change = cycle.changes[op.check(read_key("key", op["key"]))];
     if (type == "upsert") {
-        const auto value = op["value"].given ? op["value"].bytes : "null";
-        const auto window_end = BodyObject(value, {"windowEnd"}).number("windowEnd");
-        change = StateValue{std::string(value), whole_millis(window_end)};
+        const BodyValue value = op["value"];
+        change = StateValue{std::string(value.given() ? value.bytes() : "null"),
+                            whole_millis(value["windowEnd"].number())};
     } else if (type == "delete") {
         change.reset();
     } else {
@@ -78,7 +78,7 @@ Result<void> add_state_op(std::string_view json, StreamCycle& cycle) {
     return op.finish();
 }
 
-Result<void> add_push(std::string_view json, broker::TransactionRequest& transaction) {
+Result<void> add_push(BodyValue json, broker::TransactionRequest& transaction) {
     BodyObject fields(
         json, {"queue", "partition", "payload", "data", "transactionId", "messageId", "traceId"});
     broker::PushItem& item = transaction.pushes.emplace_back();
@@ -89,35 +89,32 @@ Result<void> add_push(std::string_view json, broker::TransactionRequest& transac
     if (!item.transaction_id.empty()) {
         fields.check(check_transaction_id("transactionId", item.transaction_id));
     }
-    if (fields["messageId"].given) {
+    if (fields["messageId"].given()) {
         item.message_id = fields.uuid("messageId");
     }
-    item.trace_id = parse_uuid(fields["traceId"].text).value_or(Uuid{});
-    const auto payload = fields[fields["payload"].bytes.empty() ? "data" : "payload"].bytes;
-    item.payload = payload.empty() ? "{}" : payload;
+    item.trace_id = parse_uuid(fields["traceId"].text()).value_or(Uuid{});
+    item.payload = read_payload(fields);
     return fields.finish();
 }
 
-Result<void> add_ack(std::string_view json, CycleBody& body) {
+Result<void> add_ack(BodyValue json, CycleBody& body) {
     BodyObject fields(json, {"transactionId", "offset", "leaseId", "status", "count", "error"});
     broker::AckItem item;
     item.partition_id = to_string(body.cycle.partition_id);
-    fields.check(read_ack_offset(fields["offset"].bytes, item));
+    item.offset = read_ack_offset(fields);
     // The ack of a claim's empty batch names no message.
-    const bool optional = item.offset || fields["count"].bytes == "0";
+    const bool optional = item.offset || fields["count"].bytes() == "0";
     item.transaction_id =
         optional ? fields.string("transactionId") : fields.required("transactionId");
     item.lease_id = read_lease_id(fields.required("leaseId"));
-    if (fields["status"].given) {
-        fields.check(read_ack_status(fields.string("status"), item));
-    }
+    fields.string("status"); // rejects other kinds with the message of the stream routes
+    read_ack_status(fields, item);
     // Treating an unknown word as failed would store the output and redeliver the input.
     if (!item.unknown_word.empty()) {
         fields.reject(bad_ack_status().message);
     }
-    if (const auto error = fields.string("error"); !error.empty()) {
-        const auto reason = json::Document::parse(fields["error"].bytes);
-        item.error = reason ? read_reason(reason->root()) : std::string();
+    if (!fields.string("error").empty()) {
+        item.error = read_reason(fields["error"]);
     }
     body.cycle.ack_count = read_count(fields, "count", 0, std::numeric_limits<std::int32_t>::max());
     body.transaction.acks.push_back({std::move(item), body.cycle.group});
@@ -144,12 +141,12 @@ Result<StateFilter> read_state_filter(std::string_view tenant, std::string_view 
     filter.tenant = tenant;
     filter.query_id = root.uuid("query_id");
     filter.partition_id = root.uuid("partition_id");
-    root.each("keys", kMaxElements, [&](const BodyField& element) {
+    root.each("keys", kMaxElements, [&](BodyValue element) {
         return read_key("key", element).map([&](std::string key) {
             filter.keys.push_back(std::move(key));
         });
     });
-    if (root["key_prefix"].given) {
+    if (root["key_prefix"].given()) {
         filter.key_prefix = root.check(read_key("key_prefix", root["key_prefix"]));
     }
     filter.ripe_at = whole_millis(root.number("ripe_at_or_before"));
@@ -159,7 +156,7 @@ Result<StateFilter> read_state_filter(std::string_view tenant, std::string_view 
 Result<StatePartitions> read_state_partitions(std::string_view tenant, std::string_view body) {
     BodyObject root(body, {"query_id", "after", "limit", "untouched_for_ms"});
     StatePartitions page{std::string(tenant), root.uuid("query_id")};
-    if (root["after"].given) {
+    if (root["after"].given()) {
         page.after = root.uuid("after");
     }
     constexpr auto kAny = std::numeric_limits<std::int32_t>::max();
@@ -171,11 +168,11 @@ Result<StatePartitions> read_state_partitions(std::string_view tenant, std::stri
 Result<StreamClaim> read_stream_claim(std::string_view tenant, std::string_view body) {
     BodyObject root(body, {"query_id", "partition_ids", "consumer_group", "lease_seconds"});
     StreamClaim claim{std::string(tenant), root.uuid("query_id")};
-    if (!root["partition_ids"].given) {
+    if (!root["partition_ids"].given()) {
         root.reject("partition_ids is required");
     }
-    root.each("partition_ids", kMaxPartitions, [&](const BodyField& element) -> Result<void> {
-        const auto id = parse_uuid(element.text);
+    root.each("partition_ids", kMaxPartitions, [&](BodyValue element) -> Result<void> {
+        const auto id = parse_uuid(element.text());
         if (!id) {
             return fail(Errc::invalid_argument, "a partition id must be a UUID");
         }
@@ -196,15 +193,15 @@ Result<CycleBody> read_cycle(std::string_view tenant, std::shared_ptr<const std:
     read.cycle.query_id = root.uuid("query_id");
     read.cycle.partition_id = root.uuid("partition_id");
     read.cycle.release_lease = root.boolean("release_lease", true);
-    root.each("state_ops", kMaxElements, [&](const BodyField& op) {
+    root.each("state_ops", kMaxElements, [&](BodyValue op) {
         ++read.state_ops;
-        return add_state_op(op.bytes, read.cycle);
+        return add_state_op(op, read.cycle);
     });
     root.each("push_items", kMaxElements,
-              [&](const BodyField& item) { return add_push(item.bytes, read.transaction); });
+              [&](BodyValue item) { return add_push(item, read.transaction); });
     read.cycle.group = read_consumer_group(root);
-    if (root["ack"].given) {
-        if (const auto ok = add_ack(root["ack"].bytes, read); !ok) {
+    if (root["ack"].given()) {
+        if (const auto ok = add_ack(root["ack"], read); !ok) {
             root.reject("ack: " + ok.error().message, ok.error().code);
         }
     }

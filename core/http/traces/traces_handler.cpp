@@ -19,16 +19,17 @@ constexpr std::int32_t kDefaultLimit = 100;
 
 std::vector<std::string> read_names(BodyObject& body) {
     std::vector<std::string> names;
-    const auto add = [&names](const BodyField& name) -> Result<void> {
-        if (!name.is_string) {
+    const auto add = [&names](BodyValue name) -> Result<void> {
+        if (!name.is(json::Kind::string)) {
             return fail(Errc::invalid_argument, "must be a string");
         }
-        if (name.text.empty() || std::ranges::find(names, name.text) != names.end()) {
+        std::string text = name.text();
+        if (text.empty() || std::ranges::find(names, text) != names.end()) {
             return {};
         }
-        return check_name("traceNames", names.emplace_back(name.text));
+        return check_name("traceNames", names.emplace_back(std::move(text)));
     };
-    if (body["traceNames"].is_string) {
+    if (body["traceNames"].is(json::Kind::string)) {
         body.check(add(body["traceNames"]));
     } else {
         body.each("traceNames", kMaxNames, add);
@@ -41,7 +42,7 @@ Result<Trace> read_trace(std::string_view text) {
         text, {"transactionId", "partitionId", "consumerGroup", "eventType", "traceNames", "data"});
     Trace trace;
     trace.transaction_id = body.string("transactionId");
-    if (trace.transaction_id.empty() || !body["partitionId"].given) {
+    if (trace.transaction_id.empty() || !body["partitionId"].given()) {
         body.reject("transactionId and partitionId are required");
     }
     body.check(check_transaction_id("transactionId", trace.transaction_id));
@@ -52,13 +53,13 @@ Result<Trace> read_trace(std::string_view text) {
         trace.event_type = "info";
     }
     trace.names = read_names(body);
-    if (!body["data"].given) {
+    if (!body["data"].given()) {
         body.reject("data is required");
-    } else if (body["data"].bytes.size() > kMaxDataBytes) {
+    } else if (body["data"].bytes().size() > kMaxDataBytes) {
         body.reject("data is larger than " + std::to_string(kMaxDataBytes) + " bytes",
                     Errc::too_large);
     } else {
-        trace.data = body["data"].bytes;
+        trace.data = body["data"].bytes();
     }
     return body.finish(std::move(trace));
 }
