@@ -31,18 +31,6 @@ Defaults documented_defaults(const std::string& path) {
     return defaults;
 }
 
-std::string default_of(const QueueOption& option) {
-    switch (option.type) {
-    case QueueOption::Type::integer:
-        return std::to_string(option.fallback);
-    case QueueOption::Type::boolean:
-        return option.fallback != 0 ? "true" : "false";
-    case QueueOption::Type::text:
-        break;
-    }
-    return "empty";
-}
-
 /// The link targets that a page's headings define.
 std::set<std::string> anchors(const std::string& page) {
     std::set<std::string> result;
@@ -80,7 +68,8 @@ TEST(ManualReference, ListsExactlyTheServedRoutes) {
 TEST(ManualReference, ListsEveryQueueOptionWithItsDefault) {
     Defaults actual;
     for (const QueueOption& option : queue_options()) {
-        actual.emplace(option.name, default_of(option));
+        const std::string text = default_text(option);
+        actual.emplace(option.name, text.empty() ? "empty" : text);
     }
     EXPECT_THAT(documented_defaults("docs/api/admin.md"), ContainerEq(actual));
 }

@@ -1,4 +1,5 @@
 add_subdirectory(server)
+add_subdirectory(parsing)
 add_subdirectory(routes)
 add_subdirectory(streams)
 add_subdirectory(analytics)

@@ -24,33 +24,65 @@ TEST_F(Configure, EchoesEveryOptionAndCreatesNoPartition) {
     EXPECT_EQ(sql.integer("select count(*) from queen.log_partitions"), 0);
 }
 
-// The broker's table and the procedure's are one contract.
+/// A valid JSON value that differs from the default.
+std::string other_value(const QueueOption& option) {
+    switch (option.type) {
+    case QueueOption::Type::integer:
+        return std::to_string(option.fallback + 1);
+    case QueueOption::Type::boolean:
+        return option.fallback != 0 ? "false" : "true";
+    case QueueOption::Type::text:
+        break;
+    }
+    return json::quoted(option.choices.empty() ? "x" : option.choices.back());
+}
+
 TEST_F(Configure, OptionsAndDefaultsAreThoseOfTheModel) {
-    const std::string answer = set("{}");
-    EXPECT_EQ(sql.integer("select count(*) from jsonb_object_keys(($1::jsonb -> 'options') - "
-                          "'maxQueueSize')",
-                          {answer}),
-              static_cast<std::int64_t>(queue_options().size()));
-    for (const QueueOption& o : queue_options()) {
-        const std::string name(o.name);
-        const std::string want = o.type == QueueOption::Type::text ? ""
-                                 : o.type == QueueOption::Type::boolean
-                                     ? (o.fallback ? "true" : "false")
-                                     : std::to_string(o.fallback);
-        EXPECT_EQ(option(answer, name), want) << name;
-        if (o.type == QueueOption::Type::integer) {
-            const std::string low = set("{\"" + name + "\": " + std::to_string(o.min - 1) + "}");
-            const std::string high = set("{\"" + name + "\": " + std::to_string(o.max + 1) + "}");
-            if (name == "minPopWaitTime" || name == "dedupWindowSeconds") {
-                EXPECT_EQ(option(low, name), std::to_string(o.min)) << low;
-                EXPECT_EQ(option(high, name), std::to_string(o.max)) << high;
-            } else {
-                EXPECT_NE(member(low, "error"), "") << low;
-                EXPECT_NE(member(high, "error"), "") << high;
-            }
-            EXPECT_EQ(option(set("{\"" + name + "\": " + std::to_string(o.max) + "}"), name),
-                      std::to_string(o.max));
+    const std::string response = set("{}");
+    std::int64_t names = 0;
+    for (const QueueOption& declared : queue_options()) {
+        const std::string name(declared.name);
+        EXPECT_EQ(option(response, name), default_text(declared)) << name;
+        EXPECT_EQ(member(response, "unsetOptions").find(json::quoted(name)) != std::string::npos,
+                  declared.only_if_set) << name;
+        if (!declared.alias.empty()) {
+            EXPECT_EQ(option(response, std::string(declared.alias)), default_text(declared));
         }
+        names += declared.alias.empty() ? 1 : 2;
+    }
+    EXPECT_EQ(sql.integer("select count(*) from jsonb_object_keys($1::jsonb -> 'options')", {response}), names);
+}
+
+TEST_F(Configure, RangesAreThoseOfTheModel) {
+    for (const QueueOption& declared : queue_options()) {
+        if (declared.type != QueueOption::Type::integer) {
+            continue;
+        }
+        const std::string name(declared.name);
+        const auto stored = [&](std::int64_t value) {
+            const auto response = set("{" + json::quoted(name) + ":" + std::to_string(value) + "}");
+            return member(response, "error").empty() ? option(response, name) : "rejected";
+        };
+        const auto min = std::to_string(declared.min);
+        const auto max = std::to_string(declared.max);
+        EXPECT_EQ(stored(declared.min), min) << name;
+        EXPECT_EQ(stored(declared.max), max) << name;
+        EXPECT_EQ(stored(declared.min - 1), declared.clamps ? min : "rejected") << name;
+        EXPECT_EQ(stored(declared.max + 1), declared.clamps ? max : "rejected") << name;
+    }
+}
+
+TEST_F(Configure, ReplaceKeepsExactlyTheOptionsThatTheModelDeclares) {
+    for (const QueueOption& declared : queue_options()) {
+        const std::string name(declared.name);
+        const std::string start = "{" + json::quoted(name) + ":";
+        const std::string response = set(start + other_value(declared) + "}", name);
+        const std::string changed = option(response, name);
+        const std::string fallback = default_text(declared);
+        EXPECT_NE(changed, fallback) << name;
+        EXPECT_EQ(member(response, "storedOnly").empty(), declared.unused.empty()) << name;
+        EXPECT_EQ(option(set("{}", name), name), declared.kept_by_replace ? changed : fallback) << name;
+        EXPECT_EQ(option(set(start + "null}", name), name), fallback) << name;
     }
 }
 

@@ -8,11 +8,6 @@ namespace {
 
 constexpr const char* kNotSet = "(not set)";
 
-/// The broker reports a default for these, but applies them only if they are set.
-bool applies_only_if_set(std::string_view name) {
-    return name == "retryDelay" || name == "ttl";
-}
-
 bool is_unset(json::Value queue, std::string_view name) {
     const json::Value unset = queue["unsetOptions"];
     for (std::size_t i = 0; i < unset.size(); ++i) {
@@ -24,15 +19,17 @@ bool is_unset(json::Value queue, std::string_view name) {
 }
 
 std::string default_of(const QueueOption& option) {
-    switch (option.type) {
-    case QueueOption::Type::integer:
-        return applies_only_if_set(option.name) ? kNotSet : std::to_string(option.fallback);
-    case QueueOption::Type::boolean:
-        return option.fallback != 0 ? "true" : "false";
-    case QueueOption::Type::text:
-        break;
+    const std::string text = default_text(option);
+    return option.only_if_set || text.empty() ? kNotSet : text;
+}
+
+const QueueOption* find_reported_option(std::string_view name) {
+    for (const QueueOption& option : queue_options()) {
+        if (option.name == name || (!option.alias.empty() && option.alias == name)) {
+            return &option;
+        }
     }
-    return kNotSet;
+    return nullptr;
 }
 
 } // namespace
@@ -42,7 +39,7 @@ void add_option_rows(TextTable& table, json::Value queue) {
     for (std::size_t i = 0; i < options.size(); ++i) {
         const std::string name(options.key_at(i));
         std::string value = is_unset(queue, name) ? kNotSet : to_plain(options.value_at(i));
-        const QueueOption* option = find_queue_option(name == "maxQueueSize" ? "maxSize" : name);
+        const QueueOption* option = find_reported_option(name);
         if (const auto reason = option != nullptr ? why_ineffective(*option, options) : "";
             !reason.empty()) {
             value.append(value.empty() ? "" : " ").append("(no effect: ").append(reason) += ")";
@@ -58,17 +55,17 @@ std::vector<std::string> resets_of(json::Value queue, const std::set<std::string
             resets.push_back(name + ": " + printable(to_plain(value)) + " -> " + to);
         }
     };
-    for (const char* label : {"namespace", "task"}) {
+    for (const std::string_view label : kQueueLabels) {
         if (!queue[label].string().empty()) {
-            add(label, queue[label], kNotSet);
+            add(std::string(label), queue[label], kNotSet);
         }
     }
     for (const QueueOption& option : queue_options()) {
         const json::Value value = queue["options"][option.name];
-        const bool changes = applies_only_if_set(option.name)
+        const bool changes = option.only_if_set
                                  ? value.integer() && !is_unset(queue, option.name)
                                  : !is_default(option, value);
-        if (changes) {
+        if (changes && !option.kept_by_replace) {
             add(std::string(option.name), value, default_of(option));
         }
     }

@@ -48,23 +48,21 @@ Result<std::string> configure_body(const Arguments& arguments, std::set<std::str
         if (!given.insert(name).second) {
             return fail(Errc::invalid_argument, name + " is given twice");
         }
-        if (name == "namespace" || name == "task") {
+        if (is_queue_label(name)) {
             body.key(name).string(value);
             continue;
         }
         const QueueOption* option = find_queue_option(name);
         if (option == nullptr) {
-            std::vector<std::string> names{"namespace", "task"};
-            std::string list = "namespace, task";
+            std::vector<std::string> names(kQueueLabels.begin(), kQueueLabels.end());
             for (const QueueOption& known : queue_options()) {
                 names.emplace_back(known.name);
-                list += ", " + std::string(known.name);
             }
             const std::string meant = settings::nearest(name, names);
             return fail(
                 Errc::invalid_argument,
                 "unknown option " + name +
-                    (meant.empty() ? "; valid options: " + list : "; did you mean " + meant + "?"));
+                    (meant.empty() ? "; valid options: " + queue_option_names() : "; did you mean " + meant + "?"));
         }
         inner.key(name).raw(option_json(option, value));
     }

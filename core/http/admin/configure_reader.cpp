@@ -1,9 +1,8 @@
 #include "http/admin/configure_reader.hpp"
 
-#include "base/json.hpp"
+#include "http/parsing/body_object.hpp"
 #include "http/parsing/query.hpp"
 #include "http/parsing/request_names.hpp"
-#include "model/queue_options.hpp"
 
 #include <algorithm>
 
@@ -11,260 +10,185 @@ namespace queen::http {
 namespace {
 
 using json::Kind;
-using json::Value;
-using Refusal = tl::unexpected<ConfigurationError>;
+using Type = QueueOption::Type;
+using Checked = tl::expected<void, ConfigurationError>;
 
-Refusal refuse(std::string text, std::string_view option = {}) {
-    return Refusal(
-        ConfigurationError{{Errc::invalid_argument, std::move(text), {}}, std::string(option)});
+tl::unexpected<ConfigurationError> reject(Error error, std::string_view option = {}) {
+    return tl::unexpected(ConfigurationError{std::move(error), std::string(option)});
 }
-Refusal refuse(Error error, std::string_view option = {}) {
-    return Refusal(ConfigurationError{std::move(error), std::string(option)});
-}
-Refusal unreadable(Error error) {
-    return Refusal(ConfigurationError{std::move(error), {}, true});
+tl::unexpected<ConfigurationError> reject(std::string message, std::string_view option = {}) {
+    return reject(Error{Errc::invalid_argument, std::move(message), {}}, option);
 }
 
-bool absent(Value value) noexcept {
-    return value.is(Kind::missing) || value.is(Kind::null);
+/// A value as an error message shows it.
+std::string shown(BodyValue value) {
+    return value.is(Kind::string)   ? value.text()
+           : value.is(Kind::array)  ? "an array"
+           : value.is(Kind::object) ? "an object"
+                                    : std::string(value.bytes());
 }
 
-bool is_label(std::string_view name) noexcept {
-    return name == "namespace" || name == "task";
-}
-
-bool is_frame(std::string_view name) noexcept { // of the request, not options
-    return name == "queue" || name == "mode" || name == "options";
-}
-
-std::string option_names() {
-    std::string names = "namespace, task";
-    for (const QueueOption& option : queue_options()) {
-        names.append(", ").append(option.name);
+Result<std::string> read_number(const QueueOption& option, BodyValue value) {
+    if (const auto n = value.integer(); n && (option.clamps || (*n >= option.min && *n <= option.max))) {
+        return std::to_string(std::clamp(*n, option.min, option.max));
     }
-    return names;
+    if (const auto n = value.number(); n && option.fractional && *n >= static_cast<double>(option.min) && *n <= static_cast<double>(option.max)) {
+        std::string rounded; // PostgreSQL limits the digits of a number
+        json::Writer(rounded).number(*n);
+        return rounded;
+    }
+    const std::string allowed = (option.fractional ? "a number from " : "an integer from ") + std::to_string(option.min) + " to " +
+                              std::to_string(option.max) + (option.unit.empty() ? "" : " ") +
+                              std::string(option.unit);
+    return fail(not_allowed(option.name, allowed, shown(value)));
 }
 
-std::string echo_of(Value value) {
-    switch (value.kind()) {
-    case Kind::missing:
-    case Kind::null:
-        return "null";
-    case Kind::boolean:
-        return value.boolean().value_or(false) ? "true" : "false";
-    case Kind::number:
-        return std::string(value.raw_number());
-    case Kind::string:
-        return std::string(value.string());
-    case Kind::array:
-        return "an array";
-    case Kind::object:
-        return "an object";
+Result<std::string> read_flag(const QueueOption& option, BodyValue value, bool has_key) {
+    if (!value.is(Kind::boolean)) {
+        return fail(not_allowed(option.name, "a boolean", shown(value)));
     }
-    return {};
+    if (value.boolean() == true && option.needs_key && !has_key) {
+        return fail(Errc::invalid_argument, std::string(option.name) + " needs an encryption key; set encryption.key on the broker");
+    }
+    return std::string(value.bytes());
 }
 
-bool is_hold_name(std::string_view text, std::int64_t max) noexcept {
-    return static_cast<std::int64_t>(text.size()) <= max &&
-           std::all_of(text.begin(), text.end(), [](char c) {
-               return (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') ||
-                      c == '.' || c == '_' || c == '-';
-           });
+Result<std::string> read_word(const QueueOption& option, BodyValue value) {
+    constexpr std::string_view kCharacters =
+        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._-";
+    const std::string text = value.text();
+    if (value.is(Kind::string) && std::ssize(text) <= option.max && text.find_first_not_of(kCharacters) == std::string::npos) {
+        return json::quoted(text);
+    }
+    return fail(not_allowed(option.name, "at most " + std::to_string(option.max) + " characters out of A-Z a-z 0-9 . _ -", shown(value)));
 }
 
-tl::expected<void, ConfigurationError> write_option(json::Writer& writer, const QueueOption& option,
-                                                    Value value, bool has_key) {
-    switch (option.type) {
-    case QueueOption::Type::integer: {
-        const std::string allowed = "an integer from " + std::to_string(option.min) + " to " +
-                                    std::to_string(option.max) +
-                                    (option.unit.empty() ? "" : " " + std::string(option.unit));
-        auto number = value.integer();
-        if (number && option.clamps) {
-            number = std::clamp(*number, option.min, option.max);
+Result<std::string> read_choice(const QueueOption& option, BodyValue value) {
+    std::string allowed;
+    for (const std::string_view choice : option.choices) {
+        if (value.text() == choice) {
+            return json::quoted(choice);
         }
-        if (!number || *number < option.min || *number > option.max) {
-            return refuse(not_allowed(option.name, allowed, echo_of(value)), option.name);
-        }
-        writer.key(option.name).integer(*number);
-        return {};
+        allowed.append(allowed.empty() ? "" : " or ").append(json::quoted(choice));
     }
-    case QueueOption::Type::boolean: {
-        const auto flag = value.boolean();
-        if (!flag) {
-            return refuse(not_allowed(option.name, "a boolean", echo_of(value)), option.name);
-        }
-        if (*flag && !has_key && option.name == "encryptionEnabled") {
-            return refuse(
-                "encryptionEnabled needs an encryption key; set encryption.key on the broker",
-                option.name);
-        }
-        writer.key(option.name).boolean(*flag);
-        return {};
-    }
-    case QueueOption::Type::text:
-        if (!value.is(Kind::string) || !is_hold_name(value.string(), option.max)) {
-            return refuse(not_allowed(option.name,
-                                      "at most " + std::to_string(option.max) +
-                                          " characters out of A-Z a-z 0-9 . _ -",
-                                      echo_of(value)),
-                          option.name);
-        }
-        writer.key(option.name).string(value.string());
-        return {};
-    }
-    return {};
+    return fail(not_allowed(option.name, allowed, shown(value)));
 }
 
-// The options of a request: its `options`, or its top level when it has none.
-struct Sources {
-    Value root;
-    Value options;
-    bool nested;
-    bool has_key; ///< of the broker
-};
-
-// Every name must be known, and options stand in one place only.
-tl::expected<void, ConfigurationError> check_keys(const Sources& from) {
-    for (std::size_t i = 0; i < from.root.size(); ++i) {
-        const std::string_view name = from.root.key_at(i);
-        if (is_frame(name) || is_label(name)) {
+/// Every name must be known, and options are either all at the top level or all in `options`.
+Checked check_names(BodyValue root, BodyValue nested) {
+    for (const auto& member : root) {
+        const std::string name(member.name);
+        if (name == "queue" || name == "mode" || name == "options" || is_queue_label(name)) {
             continue;
         }
         if (find_queue_option(name) == nullptr) {
-            return refuse("unknown key \"" + std::string(name) +
-                              "\"; allowed: queue, mode, options, " + option_names(),
-                          name);
+            return reject("unknown key \"" + name + "\"; allowed: queue, mode, options, " +
+                              queue_option_names(), name);
         }
-        if (from.nested) {
-            return refuse(std::string(name) + " must be inside options when options is present",
-                          name);
+        if (nested.given()) {
+            return reject(name + " must be inside options when options is present", name);
         }
     }
-    for (std::size_t i = 0; from.nested && i < from.options.size(); ++i) {
-        const std::string_view name = from.options.key_at(i);
-        if (!is_label(name) && find_queue_option(name) == nullptr) {
-            return refuse(
-                "unknown option \"" + std::string(name) + "\"; allowed: " + option_names(), name);
+    for (const auto& member : nested) {
+        const std::string name(member.name);
+        if (!is_queue_label(name) && find_queue_option(name) == nullptr) {
+            return reject("unknown option \"" + name + "\"; allowed: " + queue_option_names(), name);
         }
     }
     return {};
 }
 
-// A label may stand at the top or among the options; the top one goes first.
-tl::expected<void, ConfigurationError> write_label(json::Writer& writer, const Sources& from,
-                                                   std::string_view name, bool merge) {
-    Value value = from.root[name];
-    if (absent(value) && from.nested && !from.options[name].is(Kind::missing)) {
-        value = from.options[name];
-    }
-    if (absent(value)) {
-        if (merge && value.is(Kind::null)) {
+/// A label at the top level takes precedence over one among the options.
+Checked write_labels(json::Writer& writer, BodyValue root, BodyValue options, bool merge) {
+    for (const std::string_view name : kQueueLabels) {
+        const BodyValue value = root[name].given() || !options[name].exists() ? root[name] : options[name];
+        if (value.is(Kind::null) && merge) {
             writer.key(name).null();
+        } else if (value.given()) {
+            const auto label = value.is(Kind::string) ? read_label(name, value.text())
+                                   : fail(not_allowed(name, "a string", shown(value)));
+            if (!label) {
+                return reject(label.error(), name);
+            }
+            writer.key(name).string(*label);
         }
-        return {};
     }
-    if (!value.is(Kind::string)) {
-        return refuse(not_allowed(name, "a string", echo_of(value)), name);
-    }
-    const auto label = read_label(name, value.string());
-    if (!label) {
-        return refuse(label.error(), name);
-    }
-    writer.key(name).string(*label);
     return {};
 }
 
-tl::expected<bool, ConfigurationError> read_merge(Value mode, bool merges) {
-    if (absent(mode)) {
-        return merges;
-    }
-    if (mode.string() == "merge") {
-        return true;
-    }
-    if (mode.string() == "replace") {
-        return false;
-    }
-    return refuse("mode must be \"merge\" or \"replace\", got " + echo_of(mode));
-}
-
-tl::expected<std::string, ConfigurationError> write_options(const Sources& from, bool merge) {
-    std::string out;
-    json::Writer writer(out);
-    writer.begin_object().key("mode").string(merge ? "merge" : "replace");
-    for (const std::string_view name : {"namespace", "task"}) {
-        if (auto ok = write_label(writer, from, name, merge); !ok) {
-            return Refusal(ok.error());
-        }
-    }
+Checked write_options(json::Writer& writer, BodyValue options, bool merge, bool has_key) {
     for (const QueueOption& option : queue_options()) {
-        const Value value = from.options[option.name];
-        if (value.is(Kind::missing)) {
-            continue;
-        }
-        if (value.is(Kind::null)) {
-            if (merge) { // with replace what is left out is the default anyway
-                writer.key(option.name).null();
+        const BodyValue value = options[option.name];
+        if (value.is(Kind::null) && (merge || option.kept_by_replace)) {
+            writer.key(option.name).null();
+        } else if (value.given()) {
+            const auto checked = read_queue_option(option, value, has_key);
+            if (!checked) {
+                return reject(checked.error(), option.name);
             }
-            continue;
-        }
-        if (auto ok = write_option(writer, option, value, from.has_key); !ok) {
-            return Refusal(ok.error());
+            writer.key(option.name).raw(*checked);
         }
     }
-    writer.end_object();
-    return out;
+    return {};
 }
 
 } // namespace
 
+Result<std::string> read_queue_option(const QueueOption& option, BodyValue value, bool has_key) {
+    switch (option.type) {
+    case Type::integer:
+        return read_number(option, value);
+    case Type::boolean:
+        return read_flag(option, value, has_key);
+    case Type::text:
+        break;
+    }
+    return option.choices.empty() ? read_word(option, value) : read_choice(option, value);
+}
+
 tl::expected<Configuration, ConfigurationError>
 read_configuration(std::string_view tenant, std::string_view body, bool merges, bool has_key) {
     if (body.size() > kMaxConfigureBodyBytes) {
-        return refuse(Error{Errc::too_large,
+        return reject(Error{Errc::too_large,
                             "a configure body must not exceed " +
                                 std::to_string(kMaxConfigureBodyBytes) + " bytes, got " +
                                 std::to_string(body.size()),
                             {}});
     }
-    const auto document = json::Document::parse(body);
-    if (!document) {
-        return unreadable(document.error());
+    const auto root = BodyValue::parse_object(body);
+    if (!root) {
+        return tl::unexpected(ConfigurationError{root.error(), {}, true});
     }
-    const Value root = document->root();
-    if (!root.is(Kind::object)) {
-        return unreadable({Errc::invalid_argument, "the body is not an object", {}});
+    BodyObject fields(root, {"queue", "mode", "options"});
+    if (!fields["queue"].given()) {
+        fields.reject("queue is required");
     }
-    if (absent(root["queue"])) {
-        return refuse("queue is required");
+    Configuration read;
+    read.queue = fields.check(read_label("queue", fields.string("queue")));
+    fields.check(check_fit(tenant, read.queue, {}, {}));
+    if (!fields.ok()) {
+        return reject(fields.finish().error());
     }
-    if (!root["queue"].is(Kind::string)) {
-        return refuse("queue must be a string");
+    const BodyValue nested = fields["options"];
+    if (nested.given() && !nested.is(Kind::object)) {
+        return reject("options must be an object, got " + shown(nested), "options");
     }
-    auto queue = read_label("queue", root["queue"].string());
-    if (!queue) {
-        return refuse(queue.error());
+    if (auto known = check_names(*root, nested); !known) {
+        return tl::unexpected(known.error());
     }
-    if (auto fit = check_fit(tenant, *queue, {}, {}); !fit) {
-        return refuse(fit.error());
+    const std::string mode = fields["mode"].given() ? fields["mode"].text() : merges ? "merge" : "replace";
+    if (mode != "merge" && mode != "replace") {
+        return reject(R"(mode must be "merge" or "replace", got )" + shown(fields["mode"]));
     }
-    const Value options = root["options"];
-    if (!absent(options) && !options.is(Kind::object)) {
-        return refuse("options must be an object, got " + echo_of(options), "options");
-    }
-    const Sources from{root, absent(options) ? root : options, !absent(options), has_key};
-    if (auto ok = check_keys(from); !ok) {
-        return Refusal(ok.error());
-    }
-    const auto merge = read_merge(root["mode"], merges);
-    if (!merge) {
-        return Refusal(merge.error());
-    }
-    auto written = write_options(from, *merge);
-    if (!written) {
-        return Refusal(written.error());
-    }
-    return Configuration{std::move(*queue), std::move(*written)};
+    const BodyValue options = nested.given() ? nested : *root;
+    json::Writer writer(read.options_json);
+    writer.begin_object().key("mode").string(mode);
+    return write_labels(writer, *root, options, mode == "merge")
+        .and_then([&] { return write_options(writer, options, mode == "merge", has_key); })
+        .map([&] {
+            writer.end_object();
+            return std::move(read);
+        });
 }
 
 } // namespace queen::http

@@ -1,5 +1,6 @@
 #pragma once
-#include "base/result.hpp"
+#include "http/parsing/body_value.hpp"
+#include "model/queue_options.hpp"
 
 #include <string>
 #include <string_view>
@@ -9,23 +10,26 @@ namespace queen::http {
 inline constexpr std::size_t kMaxConfigureBodyBytes = std::size_t{1} << 20;
 
 /// A checked configure request. `options_json` is what Admin::configure takes: `mode`, `namespace`,
-/// `task` and the options given; with merge a null stands for "back to the default".
+/// `task` and the options given; a null resets an option that would otherwise be kept.
 struct Configuration {
     std::string queue; ///< may be empty
     std::string options_json;
 };
 
-/// Why a configuration is refused: `option` is the one at fault, "" when it is something else.
+/// `option` names the invalid option; it is empty if the error is about something else.
 struct ConfigurationError {
     Error error;
     std::string option;
-    bool unreadable = false; ///< the body is no JSON object at all
+    bool unreadable = false; ///< the body is not a JSON object
 };
 
-/// Unknown option names, wrong types and values out of bounds are refused by name (K37).
+/// Validates the value of one option.
+/// @return the JSON text to store
+Result<std::string> read_queue_option(const QueueOption& option, BodyValue value, bool has_key);
+
+/// Rejects unknown option names, wrong types and values out of range.
 /// @param merges what a request without `mode` does
-/// @param has_key whether the broker can encrypt; without a key nobody may ask for it (ENC-1)
-/// @source CFG-1
+/// @param has_key whether the broker can encrypt
 tl::expected<Configuration, ConfigurationError>
 read_configuration(std::string_view tenant, std::string_view body, bool merges, bool has_key);
 
