@@ -24,7 +24,7 @@ struct QueueOption {
     /// The values of a text, with the default first. Without choices, the default is empty and the
     /// text may consist of A-Z a-z 0-9 . _ -
     std::span<const std::string_view> choices{};
-    bool fractional = false; ///< widens an integer to every number in its range, such as 1.5
+    bool fractional = false;      ///< widens an integer to every number in its range, such as 1.5
     bool clamps = false;          ///< an integer out of range becomes the nearest bound
     bool only_if_set = false;     ///< the default is reported, but has no effect
     bool kept_by_replace = false; ///< `replace` resets it only if it is given as null

@@ -1,5 +1,5 @@
-#include "model/queue_options.hpp"
 #include "http/system/openapi.hpp"
+#include "model/queue_options.hpp"
 
 #include <gtest/gtest.h>
 

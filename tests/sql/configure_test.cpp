@@ -44,13 +44,16 @@ TEST_F(Configure, OptionsAndDefaultsAreThoseOfTheModel) {
         const std::string name(declared.name);
         EXPECT_EQ(option(response, name), default_text(declared)) << name;
         EXPECT_EQ(member(response, "unsetOptions").find(json::quoted(name)) != std::string::npos,
-                  declared.only_if_set) << name;
+                  declared.only_if_set)
+            << name;
         if (!declared.alias.empty()) {
             EXPECT_EQ(option(response, std::string(declared.alias)), default_text(declared));
         }
         names += declared.alias.empty() ? 1 : 2;
     }
-    EXPECT_EQ(sql.integer("select count(*) from jsonb_object_keys($1::jsonb -> 'options')", {response}), names);
+    EXPECT_EQ(
+        sql.integer("select count(*) from jsonb_object_keys($1::jsonb -> 'options')", {response}),
+        names);
 }
 
 TEST_F(Configure, RangesAreThoseOfTheModel) {
@@ -81,7 +84,8 @@ TEST_F(Configure, ReplaceKeepsExactlyTheOptionsThatTheModelDeclares) {
         const std::string fallback = default_text(declared);
         EXPECT_NE(changed, fallback) << name;
         EXPECT_EQ(member(response, "storedOnly").empty(), declared.unused.empty()) << name;
-        EXPECT_EQ(option(set("{}", name), name), declared.kept_by_replace ? changed : fallback) << name;
+        EXPECT_EQ(option(set("{}", name), name), declared.kept_by_replace ? changed : fallback)
+            << name;
         EXPECT_EQ(option(set(start + "null}", name), name), fallback) << name;
     }
 }

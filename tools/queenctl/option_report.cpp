@@ -62,9 +62,8 @@ std::vector<std::string> resets_of(json::Value queue, const std::set<std::string
     }
     for (const QueueOption& option : queue_options()) {
         const json::Value value = queue["options"][option.name];
-        const bool changes = option.only_if_set
-                                 ? value.integer() && !is_unset(queue, option.name)
-                                 : !is_default(option, value);
+        const bool changes = option.only_if_set ? value.integer() && !is_unset(queue, option.name)
+                                                : !is_default(option, value);
         if (changes && !option.kept_by_replace) {
             add(std::string(option.name), value, default_of(option));
         }

@@ -59,10 +59,10 @@ Result<std::string> configure_body(const Arguments& arguments, std::set<std::str
                 names.emplace_back(known.name);
             }
             const std::string meant = settings::nearest(name, names);
-            return fail(
-                Errc::invalid_argument,
-                "unknown option " + name +
-                    (meant.empty() ? "; valid options: " + queue_option_names() : "; did you mean " + meant + "?"));
+            return fail(Errc::invalid_argument,
+                        "unknown option " + name +
+                            (meant.empty() ? "; valid options: " + queue_option_names()
+                                           : "; did you mean " + meant + "?"));
         }
         inner.key(name).raw(option_json(option, value));
     }

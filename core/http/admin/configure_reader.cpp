@@ -29,17 +29,20 @@ std::string shown(BodyValue value) {
 }
 
 Result<std::string> read_number(const QueueOption& option, BodyValue value) {
-    if (const auto n = value.integer(); n && (option.clamps || (*n >= option.min && *n <= option.max))) {
+    if (const auto n = value.integer();
+        n && (option.clamps || (*n >= option.min && *n <= option.max))) {
         return std::to_string(std::clamp(*n, option.min, option.max));
     }
-    if (const auto n = value.number(); n && option.fractional && *n >= static_cast<double>(option.min) && *n <= static_cast<double>(option.max)) {
+    if (const auto n = value.number(); n && option.fractional &&
+                                       *n >= static_cast<double>(option.min) &&
+                                       *n <= static_cast<double>(option.max)) {
         std::string rounded; // PostgreSQL limits the digits of a number
         json::Writer(rounded).number(*n);
         return rounded;
     }
-    const std::string allowed = (option.fractional ? "a number from " : "an integer from ") + std::to_string(option.min) + " to " +
-                              std::to_string(option.max) + (option.unit.empty() ? "" : " ") +
-                              std::string(option.unit);
+    const std::string allowed = (option.fractional ? "a number from " : "an integer from ") +
+                                std::to_string(option.min) + " to " + std::to_string(option.max) +
+                                (option.unit.empty() ? "" : " ") + std::string(option.unit);
     return fail(not_allowed(option.name, allowed, shown(value)));
 }
 
@@ -48,7 +51,9 @@ Result<std::string> read_flag(const QueueOption& option, BodyValue value, bool h
         return fail(not_allowed(option.name, "a boolean", shown(value)));
     }
     if (value.boolean() == true && option.needs_key && !has_key) {
-        return fail(Errc::invalid_argument, std::string(option.name) + " needs an encryption key; set encryption.key on the broker");
+        return fail(Errc::invalid_argument,
+                    std::string(option.name) +
+                        " needs an encryption key; set encryption.key on the broker");
     }
     return std::string(value.bytes());
 }
@@ -57,10 +62,14 @@ Result<std::string> read_word(const QueueOption& option, BodyValue value) {
     constexpr std::string_view kCharacters =
         "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._-";
     const std::string text = value.text();
-    if (value.is(Kind::string) && std::ssize(text) <= option.max && text.find_first_not_of(kCharacters) == std::string::npos) {
+    if (value.is(Kind::string) && std::ssize(text) <= option.max &&
+        text.find_first_not_of(kCharacters) == std::string::npos) {
         return json::quoted(text);
     }
-    return fail(not_allowed(option.name, "at most " + std::to_string(option.max) + " characters out of A-Z a-z 0-9 . _ -", shown(value)));
+    return fail(not_allowed(option.name,
+                            "at most " + std::to_string(option.max) +
+                                " characters out of A-Z a-z 0-9 . _ -",
+                            shown(value)));
 }
 
 Result<std::string> read_choice(const QueueOption& option, BodyValue value) {
@@ -83,7 +92,8 @@ Checked check_names(BodyValue root, BodyValue nested) {
         }
         if (find_queue_option(name) == nullptr) {
             return reject("unknown key \"" + name + "\"; allowed: queue, mode, options, " +
-                              queue_option_names(), name);
+                              queue_option_names(),
+                          name);
         }
         if (nested.given()) {
             return reject(name + " must be inside options when options is present", name);
@@ -92,7 +102,8 @@ Checked check_names(BodyValue root, BodyValue nested) {
     for (const auto& member : nested) {
         const std::string name(member.name);
         if (!is_queue_label(name) && find_queue_option(name) == nullptr) {
-            return reject("unknown option \"" + name + "\"; allowed: " + queue_option_names(), name);
+            return reject("unknown option \"" + name + "\"; allowed: " + queue_option_names(),
+                          name);
         }
     }
     return {};
@@ -101,11 +112,13 @@ Checked check_names(BodyValue root, BodyValue nested) {
 /// A label at the top level takes precedence over one among the options.
 Checked write_labels(json::Writer& writer, BodyValue root, BodyValue options, bool merge) {
     for (const std::string_view name : kQueueLabels) {
-        const BodyValue value = root[name].given() || !options[name].exists() ? root[name] : options[name];
+        const BodyValue value =
+            root[name].given() || !options[name].exists() ? root[name] : options[name];
         if (value.is(Kind::null) && merge) {
             writer.key(name).null();
         } else if (value.given()) {
-            const auto label = value.is(Kind::string) ? read_label(name, value.text())
+            const auto label = value.is(Kind::string)
+                                   ? read_label(name, value.text())
                                    : fail(not_allowed(name, "a string", shown(value)));
             if (!label) {
                 return reject(label.error(), name);
@@ -176,7 +189,9 @@ read_configuration(std::string_view tenant, std::string_view body, bool merges, 
     if (auto known = check_names(*root, nested); !known) {
         return tl::unexpected(known.error());
     }
-    const std::string mode = fields["mode"].given() ? fields["mode"].text() : merges ? "merge" : "replace";
+    const std::string mode = fields["mode"].given() ? fields["mode"].text()
+                             : merges               ? "merge"
+                                                    : "replace";
     if (mode != "merge" && mode != "replace") {
         return reject(R"(mode must be "merge" or "replace", got )" + shown(fields["mode"]));
     }

@@ -292,14 +292,22 @@ read_timers(std::string_view tenant, std::string_view body, const settings::Time
     if (!root) {
         return tl::unexpected(bad_body(root.error().message));
     }
-    const BodyValue array = root->is(json::Kind::array) ? *root : (*root)["operations"];
-    if (!array.is(json::Kind::array)) {
-        return tl::unexpected(bad_body(
-            array.exists()
-                ? "operations is not an array"
-                : "the body must be an array of operations or an object with an operations array"));
+    if (root->is(json::Kind::array)) {
+        return read_timer_ops(tenant, *root, limits);
     }
-    return read_timer_ops(tenant, array, limits);
+    tl::expected<std::vector<TimerOp>, TimerRefusal> ops = tl::unexpected(
+        bad_body("the body must be an array of operations or an object with an operations array"));
+    for (const auto& member : *root) {
+        if (member.name == "operations") { // if it is repeated, each must be valid
+            ops = member.value.is(json::Kind::array)
+                      ? read_timer_ops(tenant, member.value, limits)
+                      : tl::unexpected(bad_body("operations is not an array"));
+            if (!ops) {
+                break;
+            }
+        }
+    }
+    return ops;
 }
 
 } // namespace queen::http

@@ -6,6 +6,8 @@
 #include "http/parsing/request_names.hpp"
 #include "model/names.hpp"
 
+#include <algorithm>
+#include <span>
 #include <utility>
 
 namespace queen::http {
@@ -72,21 +74,29 @@ Result<void> add_ack(BodyObject& fields, TransactionBody& body) {
     return fields.finish();
 }
 
-Result<void> add_items(std::size_t operation, BodyValue items, TransactionBody& body) {
-    if (!items.is(Kind::array)) {
-        return fail_at(operation, {}, "items is not an array");
-    }
-    for (const auto& item : items) {
+/// The elements of `items` must be objects, whatever the type of the operation.
+Result<std::vector<BodyValue>> list_items(std::size_t operation, BodyValue array,
+                                          std::size_t room) {
+    std::vector<BodyValue> items;
+    for (const auto& item : array.is(Kind::array) ? array : BodyValue()) {
         if (!item.value.is(Kind::object)) {
             return fail_at(operation, item.index, "is not an object");
         }
-        if (body.order.size() == kMaxTransactionItems) {
+        if (item.index == room) {
             return too_many_items();
         }
-        BodyObject fields(item.value,
+        items.push_back(item.value);
+    }
+    return items;
+}
+
+Result<void> add_items(std::size_t operation, std::span<const BodyValue> items,
+                       TransactionBody& body) {
+    for (std::size_t i = 0; i < items.size(); ++i) {
+        BodyObject fields(items[i],
                           {"queue", "partition", "transactionId", "payload", "data", "traceId"});
         if (const auto added = add_push(fields, body); !added) {
-            return fail_at(operation, item.index, added.error().message, added.error().code);
+            return fail_at(operation, i, added.error().message, added.error().code);
         }
     }
     return {};
@@ -99,6 +109,11 @@ Result<void> add_operation(std::size_t index, BodyValue value, TransactionBody& 
     BodyObject fields(value, {"type", "transactionId", "partitionId", "leaseId", "consumerGroup",
                               "status", "offset", "error", "items", "queue", "partition", "payload",
                               "data", "traceId"});
+    const std::size_t room = kMaxTransactionItems - body.order.size();
+    const auto items = list_items(index, fields["items"], room);
+    if (!items) {
+        return fail(items.error());
+    }
     if (!fields["type"].is(Kind::string)) {
         return fail(Errc::invalid_argument,
                     "every transaction operation needs a type of push or ack");
@@ -108,9 +123,10 @@ Result<void> add_operation(std::size_t index, BodyValue value, TransactionBody& 
         return unknown_type(type);
     }
     if (type == "push" && fields["items"].given()) {
-        return add_items(index, fields["items"], body);
+        return fields["items"].is(Kind::array) ? add_items(index, *items, body)
+                                               : fail_at(index, {}, "items is not an array");
     }
-    if (body.order.size() == kMaxTransactionItems) {
+    if (room == 0) {
         return too_many_items();
     }
     if (const auto added = type == "push" ? add_push(fields, body) : add_ack(fields, body);
@@ -120,12 +136,23 @@ Result<void> add_operation(std::size_t index, BodyValue value, TransactionBody& 
     return {};
 }
 
-std::vector<std::string> read_required_leases(BodyObject& root) {
+Result<void> read_operations(BodyValue array, TransactionBody& body) {
+    body.request.pushes.clear();
+    body.request.acks.clear();
+    body.order.clear();
+    for (const auto& operation : array) {
+        if (auto added = add_operation(operation.index, operation.value, body); !added) {
+            return added;
+        }
+    }
+    return {};
+}
+
+Result<std::vector<std::string>> read_required_leases(BodyValue array) {
     std::vector<std::string> leases;
-    for (const auto& lease : root["requiredLeases"]) {
+    for (const auto& lease : array) {
         if (lease.value.given() && !lease.value.is(Kind::string)) {
-            root.reject("requiredLeases must contain only strings");
-            break;
+            return fail(Errc::invalid_argument, "requiredLeases must contain only strings");
         }
         if (auto id = read_lease_id(lease.value.text()); !id.empty()) {
             leases.push_back(std::move(id));
@@ -140,29 +167,30 @@ tl::expected<TransactionBody, TransactionRefusal>
 read_transaction(std::string_view tenant, std::shared_ptr<const std::string> body,
                  const settings::TimerSettings& timers, RequestCheck* check) {
     const BodyObject::Names arrays{"operations", "requiredLeases", "kv", "timers", "positions"};
-    BodyObject root(BodyValue::parse_object(*body, check), arrays);
-    for (const std::string_view name : arrays) {
-        if (root[name].given() && !root[name].is(Kind::array)) {
-            root.reject(std::string(name) + " is not an array");
-        }
-    }
+    const auto value = BodyValue::parse_object(*body, check);
+    BodyObject root(value, arrays);
     TransactionBody read;
     read.request.tenant = tenant;
     read.request.hold = std::move(body);
-    for (const auto& operation : root["operations"]) {
+    // A repeated array replaces the earlier one, but both must be valid.
+    for (const auto& [index, name, array] : value.value_or(BodyValue())) {
+        if (array.given() && !array.is(Kind::array) && std::ranges::count(arrays, name) > 0) {
+            root.reject(std::string(name) + " is not an array");
+        } else if (name == "operations") {
+            root.check(read_operations(array, read));
+        } else if (name == "requiredLeases") {
+            read.request.required_leases = root.check(read_required_leases(array));
+        } else if (name == "timers") {
+            auto ops = read_timer_ops(tenant, array, timers);
+            if (!ops) {
+                return tl::unexpected(TransactionRefusal{
+                    {Errc::invalid_argument, ops.error().detail, {}}, ops.error()});
+            }
+            read.request.timers = std::move(*ops);
+        }
         if (!root.ok()) {
             break;
         }
-        root.check(add_operation(operation.index, operation.value, read));
-    }
-    read.request.required_leases = read_required_leases(root);
-    if (root.ok()) {
-        auto ops = read_timer_ops(tenant, root["timers"], timers);
-        if (!ops) {
-            return tl::unexpected(
-                TransactionRefusal{{Errc::invalid_argument, ops.error().detail, {}}, ops.error()});
-        }
-        read.request.timers = std::move(*ops);
     }
     read.request.positions = read_position_ops(tenant, root);
     read.kv = root["kv"].given() ? root["kv"].bytes() : std::string_view();
