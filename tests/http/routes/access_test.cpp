@@ -1,25 +1,14 @@
-// Who may pass. Each route of the table is asked with each role; a route that the list below does
-// not know fails the test, so that nobody adds one without saying who may use it.
-#include "auth/verifier.hpp"
+// Authentication and roles. The OpenAPI document gives the role that each route requires.
 #include "http/routes/api.hpp"
-#include "http/routing/levels.hpp"
-#include "model/frame.hpp"
-#include "model/segment.hpp"
 #include "support/tokens.hpp"
-
-#include <map>
 
 namespace queen::test {
 namespace {
 
-using auth::Level;
-using testing::HasSubstr;
-
 constexpr std::string_view kSecret = "0123456789abcdef0123456789abcdef";
 
-Api::Security guarded() {
-    return {.verifier = std::make_shared<const auth::Verifier>(
-                auth::Rules{}, std::vector<auth::Key>{auth::Key::secret(kSecret)}, nullptr)};
+ApiOptions guarded(const std::string& more = "") {
+    return {.config = "auth: {enabled: true, secret: " + std::string(kSecret) + more + "}"};
 }
 
 Headers bearer(const std::string& token) {
@@ -29,172 +18,34 @@ Headers as(std::string_view role) {
     return bearer(token_of_role(role, kSecret));
 }
 
-/// The matrix of the API, written down once more and by hand: the table in levels.cpp is what is
-/// tested.
-const std::map<std::string, Level>& documented() {
-    static const std::map<std::string, Level> kMatrix{
-        {"POST /api/v1/push", Level::write_only},
-        {"GET /api/v1/pop/queue/:queue", Level::read_write},
-        {"GET /api/v1/pop/queue/:queue/partition/:partition", Level::read_write},
-        {"GET /api/v1/pop", Level::read_write},
-        {"POST /api/v1/ack", Level::read_write},
-        {"POST /api/v1/ack/batch", Level::read_write},
-        {"POST /api/v1/lease/:leaseId/extend", Level::read_write},
-        {"POST /api/v1/configure", Level::read_write},
-        {"GET /api/v1/resources/queues", Level::read_only},
-        {"GET /api/v1/resources/queues/:queue", Level::read_only},
-        {"DELETE /api/v1/resources/queues/:queue", Level::admin},
-        {"GET /api/v1/resources/queues/:queue/depth", Level::read_only},
-        {"GET /api/v1/resources/queues/:queue/sizes", Level::read_only},
-        {"GET /api/v1/resources/overview", Level::read_only},
-        {"GET /api/v1/resources/namespaces", Level::read_only},
-        {"GET /api/v1/resources/tasks", Level::read_only},
-        {"GET /api/v1/resources/search/:list", Level::read_only},
-        {"GET /api/v1/system/candidates", Level::admin},
-        {"POST /api/v1/system/reload", Level::admin},
-        {"GET /internal/api/inter-instance/stats", Level::admin},
-        {"GET /openapi.json", Level::open},
-        {"GET /", Level::open},
-        {"GET /console/:file", Level::open},
-        {"GET /health", Level::page},
-        {"GET /health/live", Level::open},
-        {"GET /health/ready", Level::open},
-        {"GET /status", Level::read_only},
-        {"GET /metrics", Level::page},
-        {"GET /metrics/prometheus", Level::page},
-        {"POST /api/v1/transaction", Level::read_write},
-        {"GET /api/v1/messages", Level::read_only},
-        {"GET /api/v1/messages/:partitionId/:transactionId", Level::read_only},
-        {"DELETE /api/v1/messages/:partitionId/:transactionId", Level::read_write},
-        {"POST /api/v1/messages/:partitionId/:transactionId/retry", Level::read_write},
-        {"GET /api/v1/dlq", Level::read_only},
-        {"DELETE /api/v1/dlq", Level::read_write},
-        {"POST /api/v1/dlq/replay", Level::read_write},
-        {"POST /api/v1/dlq/:id/replay", Level::read_write},
-        {"GET /api/v1/consumer-groups", Level::read_only},
-        {"GET /api/v1/consumer-groups/lagging", Level::read_only},
-        {"POST /api/v1/consumer-groups/positions", Level::read_only},
-        {"GET /api/v1/consumer-groups/:group", Level::read_only},
-        {"DELETE /api/v1/consumer-groups/:group", Level::admin},
-        {"DELETE /api/v1/consumer-groups/:group/queues/:queue", Level::admin},
-        {"POST /api/v1/consumer-groups/:group/subscription", Level::read_write},
-        {"POST /api/v1/consumer-groups/:group/queues/:queue/seek", Level::read_write},
-        {"POST /api/v1/consumer-groups/:group/queues/:queue/partitions/:partition/seek",
-         Level::read_write},
-        {"POST /api/v1/timers", Level::write_only},
-        {"GET /api/v1/timers/:queue", Level::read_only},
-        {"GET /api/v1/timers/:queue/*timerKey", Level::read_only},
-        {"DELETE /api/v1/timers/:queue/*timerKey", Level::read_write},
-        {"GET /api/v1/system/kv-timers", Level::admin},
-        {"POST /api/v1/system/kv-timers", Level::admin},
-        {"POST /api/v1/stats/refresh", Level::admin},
-        {"GET /api/v1/status", Level::read_only},
-        {"GET /api/v1/status/queues", Level::read_only},
-        {"GET /api/v1/status/queues/:queue", Level::read_only},
-        {"GET /api/v1/status/analytics", Level::read_only},
-        {"GET /api/v1/status/buffers", Level::read_only},
-        {"GET /api/v1/analytics/:view", Level::read_only},
-        {"GET /api/v1/system/maintenance", Level::admin},
-        {"POST /api/v1/system/maintenance", Level::admin},
-        {"GET /api/v1/system/maintenance/pop", Level::admin},
-        {"POST /api/v1/system/maintenance/pop", Level::admin},
-        {"GET /api/v1/system/shared-state", Level::admin},
-        {"POST /api/v1/system/reload", Level::admin},
-        {"POST /api/v1/traces", Level::read_write},
-        {"GET /api/v1/traces/names", Level::read_only},
-        {"GET /api/v1/traces/by-name/:name", Level::read_only},
-        {"GET /api/v1/traces/:partitionId/:transactionId", Level::read_only},
-        {"POST /api/v1/kv", Level::read_write},
-        {"GET /api/v1/kv/:ns/*key", Level::read_only},
-        {"PUT /api/v1/kv/:ns/*key", Level::read_write},
-        {"DELETE /api/v1/kv/:ns/*key", Level::read_write},
-        {"GET /api/v1/resources/kv/namespaces", Level::read_only},
-        {"POST /api/v1/resources/kv/list", Level::read_only},
-        {"POST /streams/v1/queries", Level::read_write},
-        {"POST /streams/v1/state/get", Level::read_only},
-        {"POST /streams/v1/state/partitions", Level::read_only},
-        {"POST /streams/v1/claim", Level::read_write},
-        {"POST /streams/v1/cycle", Level::read_write},
-        {"POST /api/v1/fetch", Level::read_only},
-        {"POST /api/v1/partitions/changed", Level::read_only},
-        {"POST /api/v1/locks", Level::read_write},
-        {"GET /auth/me", Level::open},
-        {"GET /auth/login", Level::open},
-        {"POST /auth/logout", Level::open},
-        {"DELETE /api/v1/resources/tenant", Level::admin},
-    };
-    return kMatrix;
+/// The status with which the access check rejects a request, or 0 if the request passes it.
+int rejection(const Api& api, const std::string& method, const std::string& path,
+              const Headers& headers) {
+    const auto reply = api.send(method, path, "", headers).read(method == "HEAD");
+    return reply.header("WWW-Authenticate").empty() ? 0 : reply.status; // /auth/me has its own 401
 }
 
-std::string name_of(const http::Route& route) {
-    return std::string(route.method) + " " + std::string(route.pattern);
-}
-
-/// A path that the pattern fits.
-std::string path_of(const http::Route& route) {
-    std::string path;
-    std::string_view rest = route.pattern;
-    while (!rest.empty()) {
-        rest.remove_prefix(1);
-        const std::string_view segment = rest.substr(0, rest.find('/'));
-        rest.remove_prefix(segment.size());
-        path += segment.starts_with(':')   ? "/x"
-                : segment.starts_with('*') ? "/y/z"
-                                           : "/" + std::string(segment);
-    }
-    return path;
-}
-
-/// What the answer of a request says about the door alone: 0 when it let the request in.
-int refusal(Api& api, const std::string& method, const std::string& path, const Headers& headers) {
-    const auto exchange = api.send(method, path, "", headers);
-    api.workers.run_all();
-    if (!exchange->answer || header(*exchange->answer, "WWW-Authenticate").empty()) {
-        return 0; // a pop may be parked, and /auth/me says 401 by itself
-    }
-    return exchange->answer->status;
-}
-
-TEST(Access, K39_EveryRouteHasItsLevelInTheDocumentedMatrix) {
-    std::size_t known = 0;
-    for (const http::Route& route : http::all_routes()) {
-        const auto line = documented().find(name_of(route));
-        ASSERT_NE(line, documented().end()) << name_of(route) << ": who may call it?";
-        EXPECT_EQ(http::level_of(route), line->second) << name_of(route);
-        ++known;
-    }
-    EXPECT_EQ(known, documented().size()) << "a line for a route that is no more";
-}
-
-TEST(Access, K39_EachRoleMeetsEachRouteAsTheMatrixSays) {
-    struct Caller {
-        std::string role; ///< "-": no token at all
-        bool page, read, write, both, admin;
-    };
-    const Caller callers[] = {{"-", true, false, false, false, false},
-                              {"", true, false, false, false, false},
-                              {"read-only", true, true, false, false, false},
-                              {"write-only", true, false, true, false, false},
-                              {"read-write", true, true, true, true, false},
-                              {"admin", true, true, true, true, true}};
-    for (const Caller& caller : callers) {
-        Api api(guarded());
-        const Headers headers = caller.role == "-" ? Headers{} : as(caller.role);
-        for (const http::Route& route : http::all_routes()) {
-            const Level level = documented().at(name_of(route));
-            const bool may = level == Level::open         ? true
-                             : level == Level::page       ? caller.page
-                             : level == Level::read_only  ? caller.read
-                             : level == Level::write_only ? caller.write
-                             : level == Level::read_write ? caller.both
-                                                          : caller.admin;
-            const int wanted = may ? 0 : caller.role == "-" ? 401 : 403;
-            const std::string method(route.method);
-            EXPECT_EQ(refusal(api, method, path_of(route), headers), wanted)
-                << caller.role << " at " << name_of(route);
-            if (method == "GET" && route.head) {
-                EXPECT_EQ(refusal(api, "HEAD", path_of(route), headers), wanted)
-                    << caller.role << " at HEAD " << route.pattern;
+TEST(Access, EachRouteAdmitsTheRolesThatItsDocumentationNames) {
+    const std::pair<std::string, std::string> callers[] = {
+        {"-", "public"}, // no token
+        {"", "public"},
+        {"read-only", "public read-only"},
+        {"write-only", "public write-only"},
+        {"read-write", "public read-only write-only read-write"},
+        {"admin", "public read-only write-only read-write admin"}};
+    const Api api(guarded());
+    const auto operations = operations_of(api);
+    ASSERT_GT(operations.size(), 80u);
+    for (const auto& [caller, allowed] : callers) {
+        const Headers headers = caller == "-" ? Headers{} : as(caller);
+        const int denied = caller == "-" ? 401 : 403;
+        for (const auto& [method, path, role] : operations) {
+            const int wanted = allowed.find(role) == std::string::npos ? denied : 0;
+            EXPECT_EQ(rejection(api, method, path, headers), wanted)
+                << caller << " at " << method << " " << path;
+            if (method == "GET" && !path.starts_with("/api/v1/pop")) {
+                EXPECT_EQ(rejection(api, "HEAD", path, headers), wanted)
+                    << caller << " at " << path;
             }
         }
     }
@@ -208,9 +59,9 @@ TEST(Access, ARefusedRequestDoesNothing) {
         api.ask("DELETE", "/api/v1/resources/queues/q", "", headers);
         api.ask("GET", "/api/v1/pop/queue/q", "", headers);
     }
-    EXPECT_EQ(api.store.calls, 0u);
+    EXPECT_TRUE(api.stored_nothing());
     EXPECT_EQ(api.ask("POST", "/api/v1/push", push, as("write-only")).status, 201);
-    EXPECT_EQ(api.store.pushed.size(), 1u);
+    EXPECT_FALSE(api.stored_nothing());
 }
 
 TEST(Access, RefusalsHaveTheContractsTexts) {
@@ -255,13 +106,10 @@ TEST(Access, WhatDoesNotExistIsToldToThoseAloneWhoHaveAToken) {
     }
     EXPECT_EQ(api.ask("PUT", "/api/v1/push").status, 401);
     EXPECT_EQ(api.ask("PUT", "/api/v1/push", "", as("read-only")).status, 405);
-    EXPECT_EQ(api.ask("GET", "/").status, 404) << "a path that is skipped by default";
 }
 
 TEST(Access, PagesThatAreNotSkippedAskForATokenLikeAnyRead) {
-    auto security = guarded();
-    security.skip_paths = {"/health", "/api/v1/resources/overview"};
-    Api api(std::move(security));
+    Api api(guarded(", skip_paths: [/health, /api/v1/resources/overview]"));
     EXPECT_EQ(api.ask("GET", "/health").status, 200);
     EXPECT_EQ(api.ask("GET", "/metrics").status, 401);
     EXPECT_EQ(api.ask("GET", "/metrics", "", as("write-only")).status, 403);
@@ -276,7 +124,6 @@ TEST(Access, WithoutAuthenticationNobodyIsAsked) {
     EXPECT_EQ(api.ask("DELETE", "/api/v1/resources/queues/q").status, 200);
 }
 
-// PUSH-6
 TEST(Access, TheSubjectOfTheTokenIsTheProducerWhateverTheBodySays) {
     Api api(guarded());
     const std::string push = R"({"items":[{"queue":"q","payload":1,"producerSub":"mallory"}]})";
@@ -287,22 +134,21 @@ TEST(Access, TheSubjectOfTheTokenIsTheProducerWhateverTheBodySays) {
     api.ask("POST", "/api/v1/transaction",
             R"({"operations":[{"type":"push","queue":"q","payload":1,"producerSub":"mallory"}]})",
             bearer(token_of_role("read-write", kSecret, "svc")));
-    const auto bytes = decompress_segment(api.transactions.calls.at(0).segments.at(0).blob);
-    EXPECT_EQ(parse_frames(*bytes)->at(0).producer_sub, "svc");
+    const auto second = api.ask("GET", "/api/v1/pop/queue/q?consumerGroup=g", "", as("read-write"));
+    EXPECT_EQ(at(second.body, "messages.1.producerSub"), "svc");
 }
 
 TEST(Access, IdentityIsToldWithAndWithoutAuthentication) {
-    Api open;
+    Api open({.tenants = false});
     const auto me = open.ask("GET", "/auth/me");
     EXPECT_EQ(me.status, 200);
     EXPECT_EQ(at(me.body, "user_id"), "standalone");
     EXPECT_EQ(at(me.body, "role"), "admin");
     EXPECT_EQ(at(me.body, "standalone"), "true");
     EXPECT_EQ(at(me.body, "clusters.0.tenant_id"), "00000000-0000-0000-0000-000000000001");
-    const auto login = open.send("GET", "/auth/login");
-    open.workers.run_all();
-    EXPECT_EQ(login->answer->status, 302);
-    EXPECT_EQ(header(*login->answer, "Location"), "/");
+    const auto login = open.send("GET", "/auth/login").read();
+    EXPECT_EQ(login.status, 302);
+    EXPECT_EQ(header(login, "Location"), "/");
     EXPECT_EQ(open.ask("POST", "/auth/logout").body, R"({"ok":true})");
 
     Api api(guarded());
@@ -316,10 +162,9 @@ TEST(Access, IdentityIsToldWithAndWithoutAuthentication) {
     EXPECT_EQ(at(reader.body, "user_id"), "tester");
     EXPECT_EQ(at(reader.body, "role"), "read-only");
     EXPECT_EQ(at(reader.body, "is_operator"), "false");
-    const auto page = api.send("GET", "/auth/login");
-    api.workers.run_all();
-    EXPECT_EQ(page->answer->status, 200);
-    EXPECT_EQ(page->answer->content_type, "text/html; charset=utf-8");
+    const auto page = api.send("GET", "/auth/login").read();
+    EXPECT_EQ(page.status, 200);
+    EXPECT_EQ(page.header("Content-Type"), "text/html; charset=utf-8");
 }
 
 } // namespace

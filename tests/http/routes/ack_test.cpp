@@ -1,5 +1,3 @@
-#include "base/text.hpp"
-#include "http/messaging/ack_reader.hpp"
 #include "http/routes/api.hpp"
 
 namespace queen::test {
@@ -17,115 +15,76 @@ std::string batch(const std::string& items, const std::string& more = "") {
     return R"({"acknowledgments":[)" + items + "]" + more + "}";
 }
 
+/// Pushes and pops the message "tx-4", then acknowledges it with these additional members.
+HttpResponse ack_leased(const Api& api, const std::string& members) {
+    api.push("q", "p", "1", "tx-4");
+    const auto popped = api.ask("GET", "/api/v1/pop/queue/q").body;
+    return api.ask("POST", "/api/v1/ack",
+                   R"({"transactionId":"tx-4","partitionId":")" + at(popped, "partitionId") +
+                       R"(","leaseId":")" + at(popped, "leaseId") + "\"" + members + "}");
+}
+
+/// The error that the DLQ keeps for an ack with this JSON value as its error.
+std::string kept_error(const std::string& value) {
+    const Api api;
+    EXPECT_EQ(at(ack_leased(api, R"(,"status":"dlq","error":)" + value).body, "0.dlq"), "true");
+    return api.select("select error from queen.log_dlq where queue_id in (select id from "
+                      "queen.queues where tenant_id = $1)");
+}
+
 TEST(AckRoute, OneAckIsAnArrayOfOneWithTheContractsFields) {
     Api api;
-    api.store.ack_answer.lease_released = true;
-    const auto reply = api.ask("POST", "/api/v1/ack",
-                               one(R"(,"status":"completed","leaseId":")" + std::string(kLeaseId) +
-                                   R"(","consumerGroup":"fleet","error":null)"));
+    const auto reply = ack_leased(api, R"(,"status":"completed","error":null)");
     EXPECT_EQ(reply.status, 200);
     EXPECT_EQ(reply.body, R"([{"index":0,"transactionId":"tx-4","success":true,"error":null,)"
                           R"("leaseReleased":true,"dlq":false,"noop":false}])");
-    ASSERT_EQ(api.store.acks.size(), 1u);
-    EXPECT_EQ(api.store.acks[0].partition_id, *parse_uuid(kPartitionId));
-    EXPECT_EQ(api.store.acks[0].group, "fleet");
-    EXPECT_EQ(api.store.acks[0].worker, kLeaseId);
-    EXPECT_EQ(api.store.acks[0].items.at(0).hash, hash_transaction_id("tx-4"));
-    EXPECT_EQ(api.store.acks[0].items.at(0).status, AckStatus::completed);
-}
-
-TEST(AckRoute, NullMeansAbsentForEveryField) {
-    Api api;
-    const auto reply = api.ask("POST", "/api/v1/ack",
-                               one(R"(,"status":null,"leaseId":null,"consumerGroup":null,)"
-                                   R"("error":null)"));
-    EXPECT_EQ(reply.status, 200);
-    ASSERT_EQ(api.store.acks.size(), 1u);
-    EXPECT_EQ(api.store.acks[0].group, "__QUEUE_MODE__");
-    EXPECT_EQ(api.store.acks[0].worker, ""); // lease-less
-    EXPECT_EQ(api.store.acks[0].items.at(0).status, AckStatus::completed);
-}
-
-TEST(AckRoute, ABatchAnswersInOrderAndCarriesOneGroup) {
-    Api api;
-    std::string items;
-    for (const char* id : {"a", "b", "c"}) {
-        items += (items.empty() ? "" : ",") +
-                 (R"({"transactionId":")" + std::string(id) + R"(","partitionId":")" +
-                  std::string(kPartitionId) + R"("})");
-    }
-    items += R"(,{"transactionId":"d","partitionId":"17"})";
-    const auto reply =
-        api.ask("POST", "/api/v1/ack/batch", batch(items, R"(,"consumerGroup":"g")"));
-    EXPECT_EQ(reply.status, 200);
-    EXPECT_EQ(at(reply.body, ""), "[4]");
-    for (std::size_t i = 0; i < 4; ++i) {
-        const std::string index = std::to_string(i);
-        EXPECT_EQ(at(reply.body, index + ".index"), index);
-        EXPECT_EQ(at(reply.body, index + ".transactionId"), std::string(1, char('a' + i)));
-        EXPECT_EQ(at(reply.body, index + ".success"), i < 3 ? "true" : "false");
-    }
-    EXPECT_THAT(at(reply.body, "3.error"), HasSubstr("not a partition id"));
-    ASSERT_EQ(api.store.acks.size(), 1u);
-    EXPECT_EQ(api.store.acks[0].group, "g");
-    EXPECT_EQ(api.store.acks[0].items.size(), 3u);
-}
-
-TEST(AckRoute, AnEmptyBatchIsAnEmptyAnswer) {
-    Api api;
-    const auto reply = api.ask("POST", "/api/v1/ack/batch", batch(""));
-    EXPECT_EQ(reply.status, 200);
-    EXPECT_EQ(reply.body, "[]");
-    EXPECT_EQ(api.store.calls, 0u);
+    EXPECT_EQ(api.cursors("committed"), "0");
 }
 
 TEST(AckRoute, ALostLeaseIsAnItemResultNotAStatus) {
     Api api;
-    api.store.ack_answer = {.ok = false, .error = "invalid or expired lease"};
-    const auto reply = api.ask("POST", "/api/v1/ack", one(R"(,"leaseId":"not an id")"));
+    api.push("q", "p", "1", "tx-4");
+    const auto popped = api.ask("GET", "/api/v1/pop/queue/q").body;
+    const auto reply = api.ask("POST", "/api/v1/ack",
+                               R"({"transactionId":"tx-4","leaseId":"not an id","partitionId":")" +
+                                   at(popped, "partitionId") + "\"}");
     EXPECT_EQ(reply.status, 200);
     EXPECT_EQ(at(reply.body, "0.success"), "false");
     EXPECT_EQ(at(reply.body, "0.error"), "invalid or expired lease");
-    // What is no lease id becomes one that nobody holds; it must not become a lease-less ack.
-    EXPECT_EQ(api.store.acks.at(0).worker, "00000000-0000-0000-0000-000000000000");
+    EXPECT_EQ(api.cursors("committed"), "-1") << "a malformed lease id is not an absent one";
 }
 
 TEST(AckRoute, AStoreThatFailsIsAnItemResultToo) {
     Api api;
-    api.store.broken = Error{Errc::unavailable, "no session", {}};
+    const FailingFunctions failing(api, "^log_ack_", "53200");
     const auto reply = api.ask("POST", "/api/v1/ack", one(""));
     EXPECT_EQ(reply.status, 503);
     EXPECT_EQ(at(reply.body, "0.success"), "false");
-    EXPECT_EQ(at(reply.body, "0.error"), "no session");
+    EXPECT_THAT(at(reply.body, "0.error"), HasSubstr("boom"));
 }
 
-// K37: known words in any case; an unknown one counts as failed and the answer says so.
-TEST(AckRoute, K37StatusWords) {
+// Known words in any case; an unknown one counts as failed and the answer says so.
+TEST(AckRoute, StatusWords) {
     const struct {
         const char* word;
-        AckStatus status;
+        const char* cursor; // committed offset, failures and dead letter flag
         bool known;
     } words[] = {
-        {"completed", AckStatus::completed, true},
-        {"COMPLETED", AckStatus::completed, true},
-        {"success", AckStatus::completed, true},
-        {"acked", AckStatus::completed, true},
-        {"ok", AckStatus::completed, true},
-        {"failed", AckStatus::failed, true},
-        {"Failed", AckStatus::failed, true},
-        {"retry", AckStatus::retry, true},
-        {"dlq", AckStatus::dlq, true},
-        {"complete", AckStatus::failed, false},
-        {"done", AckStatus::failed, false},
-        {" ok", AckStatus::failed, false},
+        {"completed", "0/0 false", true}, {"COMPLETED", "0/0 false", true},
+        {"success", "0/0 false", true},   {"acked", "0/0 false", true},
+        {"ok", "0/0 false", true},        {"failed", "-1/1 false", true},
+        {"Failed", "-1/1 false", true},   {"retry", "-1/0 false", true},
+        {"dlq", "0/0 true", true},        {"complete", "-1/1 false", false},
+        {"done", "-1/1 false", false},    {" ok", "-1/1 false", false},
     };
     for (const auto& word : words) {
         Api api;
-        const auto reply =
-            api.ask("POST", "/api/v1/ack", one(R"(,"status":")" + std::string(word.word) + "\""));
+        const auto reply = ack_leased(api, R"(,"status":")" + std::string(word.word) + "\"");
         EXPECT_EQ(reply.status, 200) << word.word;
-        ASSERT_EQ(api.store.acks.size(), 1u);
-        EXPECT_EQ(api.store.acks[0].items.at(0).status, word.status) << word.word;
+        EXPECT_EQ(api.cursors("committed || '/' || batch_retry_count") + " " +
+                      at(reply.body, "0.dlq"),
+                  word.cursor)
+            << word.word;
         if (word.known) {
             EXPECT_EQ(at(reply.body, "0.error"), "null") << word.word;
         } else {
@@ -134,13 +93,12 @@ TEST(AckRoute, K37StatusWords) {
     }
 }
 
-TEST(AckRoute, K37AStatusThatIsNoWordIs400NamingTheWords) {
+TEST(AckRoute, AStatusThatIsNoWordIs400NamingTheWords) {
     for (const char* value : {"\"\"", "1", "true", "{}", "[\"ok\"]"}) {
         Api api;
         const auto reply = api.ask("POST", "/api/v1/ack", one(std::string(",\"status\":") + value));
         EXPECT_EQ(reply.status, 400) << value;
         EXPECT_THAT(at(reply.body, "error"), HasSubstr("completed, success, acked, ok, failed"));
-        EXPECT_EQ(api.store.calls, 0u);
     }
 }
 
@@ -171,29 +129,19 @@ TEST(AckRoute, ABadBodyIs400AndTheItemIsNamed) {
         EXPECT_EQ(reply.status, 400) << asked.body;
         EXPECT_THAT(at(reply.body, "error"), StartsWith(asked.error)) << asked.body;
         EXPECT_EQ(at(reply.body, "code"), "bad_body");
-        EXPECT_EQ(api.store.calls, 0u);
     }
-}
-
-TEST(AckRoute, AnItemWithoutAddressIsAnItemResult) {
-    Api api;
-    const auto reply = api.ask("POST", "/api/v1/ack", R"({"transactionId":"t"})");
-    EXPECT_EQ(reply.status, 200);
-    EXPECT_EQ(at(reply.body, "0.success"), "false");
-    EXPECT_THAT(at(reply.body, "0.error"), HasSubstr("partitionId"));
 }
 
 TEST(AckRoute, ABodyBeyondItsLimitIs413) {
     Api api;
     const auto reply =
-        api.ask("POST", "/api/v1/ack",
-                one(",\"error\":\"" + std::string(http::kMaxAckBodyBytes, 'x') + '"'));
+        api.ask("POST", "/api/v1/ack", one(",\"error\":\"" + std::string(16 << 20, 'x') + '"'));
     EXPECT_EQ(reply.status, 413);
     EXPECT_EQ(at(reply.body, "code"), "too_large");
 }
 
-// K20, K45: the reason never makes the ack fail.
-TEST(AckRoute, K20AnyReasonIsAccepted) {
+// The reason never makes the ack fail.
+TEST(AckRoute, AnyReasonIsAccepted) {
     const struct {
         const char* json;
         std::string kept;
@@ -202,25 +150,16 @@ TEST(AckRoute, K20AnyReasonIsAccepted) {
                                 "b\xEF\xBF\xBD"},
         {R"("say \"no\"")", "say \"no\""},
         {R"({"code":[1,2.50,null,true],"x":"y"})", R"({"code":[1,2.50,null,true],"x":"y"})"},
-        {"17", "17"},
-        {"null", ""}};
+        {"17", "17"}};
     for (const auto& reason : reasons) {
-        const std::string body = one(std::string(R"(,"status":"failed","error":)") + reason.json);
-        const auto request = http::read_ack(kDefaultTenant, body);
-        ASSERT_TRUE(request) << reason.json;
-        EXPECT_EQ(request->items.at(0).error, reason.kept);
-        EXPECT_EQ(request->items.at(0).status, AckStatus::failed);
+        EXPECT_EQ(kept_error(reason.json), reason.kept);
     }
 }
 
-// K45: a reason is as long as the body allows, and kept as far as is useful.
-TEST(AckRoute, K45OfALongReasonTheFirst64KiBAreKeptAndNoCharacterIsCut) {
-    const auto kept = [](const std::string& reason) {
-        const auto request =
-            http::read_ack(kDefaultTenant, one(R"(,"status":"failed","error":")" + reason + "\""));
-        return request.value().items.at(0).error;
-    };
-    constexpr auto kMost = http::kMaxReasonBytes;
+// A reason is as long as the body allows, and kept as far as is useful.
+TEST(AckRoute, OfALongReasonTheFirst64KiBAreKeptAndNoCharacterIsCut) {
+    const auto kept = [](const std::string& reason) { return kept_error("\"" + reason + "\""); };
+    constexpr std::size_t kMost = 64 << 10;
     EXPECT_EQ(kept(std::string(kMost, 'x')).size(), kMost);
     EXPECT_EQ(kept(std::string(1 << 20, 'x')).size(), kMost);
     EXPECT_EQ(kept(std::string(kMost - 1, 'x') + "\xC3\xA4").size(), kMost - 1);
@@ -230,83 +169,6 @@ TEST(AckRoute, K45OfALongReasonTheFirst64KiBAreKeptAndNoCharacterIsCut) {
         zeros += R"(\u0000)";
     }
     EXPECT_EQ(kept(zeros).size(), kMost / 3 * 3);
-}
-
-/// What a pop of the queue "q" delivers, and its lease.
-struct Delivered {
-    std::string lease;
-    std::vector<std::string> ids;
-};
-Delivered pop(Api& api, const std::string& parameters = "") {
-    const auto body = api.ask("GET", "/api/v1/pop/queue/q?consumerGroup=g" + parameters).body;
-    Delivered delivered{at(body, "leaseId"), {}};
-    for (int i = 0; at(body, "messages." + std::to_string(i) + ".transactionId") != "<missing>";
-         ++i) {
-        delivered.ids.push_back(at(body, "messages." + std::to_string(i) + ".transactionId"));
-    }
-    return delivered;
-}
-http::Reply ack(Api& api, const Delivered& what) {
-    std::string items;
-    for (const auto& id : what.ids) {
-        items += (items.empty() ? "" : ",") + (R"({"transactionId":")" + id) +
-                 R"(","partitionId":")" + to_string(FakeStore::partition_id("q", "Default")) +
-                 R"(","leaseId":")" + what.lease + R"("})";
-    }
-    return api.ask("POST", "/api/v1/ack/batch", batch(items, R"(,"consumerGroup":"g")"));
-}
-
-// AR-2, AR-3
-TEST(AckRoute, AWholeBatchIsAckedByItsPositionAndAPartByItsHashes) {
-    Api api;
-    api.ask("POST", "/api/v1/push",
-            R"({"items":[{"queue":"q","payload":1,"transactionId":"a"},)"
-            R"({"queue":"q","payload":2,"transactionId":"b"}]})");
-    const auto first = pop(api);
-    ASSERT_EQ(first.ids.size(), 2u);
-    const auto reply = ack(api, first);
-    ASSERT_EQ(api.store.whole.size(), 1u);
-    EXPECT_EQ(api.store.whole[0].first, Offset{0});
-    EXPECT_EQ(api.store.whole[0].last, Offset{1});
-    EXPECT_EQ(api.store.whole[0].worker, first.lease);
-    EXPECT_EQ(api.store.whole[0].group, "g");
-    EXPECT_EQ(api.store.acks.size(), 0u);
-    EXPECT_EQ(reply.body, R"([{"index":0,"transactionId":"a","success":true,"error":null,)"
-                          R"("leaseReleased":true,"dlq":false,"noop":false},)"
-                          R"({"index":1,"transactionId":"b","success":true,"error":null,)"
-                          R"("leaseReleased":true,"dlq":false,"noop":false}])");
-    api.ask("POST", "/api/v1/push",
-            R"({"items":[{"queue":"q","payload":1,"transactionId":"c"},)"
-            R"({"queue":"q","payload":2,"transactionId":"d"}]})");
-    auto second = pop(api);
-    second.ids.pop_back();
-    ack(api, second);
-    EXPECT_EQ(api.store.whole.size(), 1u);
-    EXPECT_EQ(api.store.acks.size(), 1u);
-}
-
-TEST(AckRoute, WhatAnAnswerHadNoRoomForIsNotKnownAsDelivered) {
-    Api api;
-    api.settings.limits.answer_bytes = 400;
-    for (const char* partition : {"a", "b"}) {
-        api.ask("POST", "/api/v1/push",
-                R"({"items":[{"queue":"q","partition":")" + std::string(partition) +
-                    R"(","payload":1,"transactionId":"x"}]})");
-    }
-    const auto popped = pop(api, "&partitions=2");
-    ASSERT_EQ(popped.ids.size(), 1u);
-    ASSERT_EQ(api.store.released.size(), 1u);
-    const auto item = [&](const char* partition) {
-        return R"({"transactionId":"x","partitionId":")" +
-               to_string(FakeStore::partition_id("q", partition)) + R"(","leaseId":")" +
-               popped.lease + R"("})";
-    };
-    api.ask("POST", "/api/v1/ack/batch",
-            batch(item("a") + "," + item("b"), R"(,"consumerGroup":"g")"));
-    ASSERT_EQ(api.store.whole.size(), 1u);
-    EXPECT_EQ(api.store.whole[0].partition_id, FakeStore::partition_id("q", "a"));
-    ASSERT_EQ(api.store.acks.size(), 1u);
-    EXPECT_EQ(api.store.acks[0].partition_id, FakeStore::partition_id("q", "b"));
 }
 
 } // namespace

@@ -1,180 +1,202 @@
 #include "http/routes/api.hpp"
 
-#include "broker/candidates/sources.hpp"
-#include "spool/spool.hpp"
+#include "support/exposition.hpp"
+#include "support/postgres.hpp"
+#include "support/temp_directory.hpp"
+
+#include <algorithm>
+#include <cctype>
+#include <map>
 
 namespace queen::test {
 namespace {
 
-/// Knows nothing and lets the store look, each time.
-class ColdSource final : public plugin::CandidateSource {
-public:
-    plugin::Readiness peek(const plugin::Scope&) override {
-        return {.state = plugin::ReadyState::cold};
-    }
-    plugin::Selection take(const plugin::Take&, plugin::Names&) override {
-        return {.pick = plugin::Pick::scan};
-    }
-    void settle(const plugin::Scope&, std::unique_ptr<plugin::Cookie>,
-                std::span<const plugin::Verdict>) override {}
-};
+constexpr std::string_view kTenantHeader = "X-Queen-Tenant";
+
+/// Background work is off or rare, so that only the requests of a test reach the database.
+std::string config_of(const ApiOptions& options, const std::string& conninfo) {
+    return "database: {url: \"" + conninfo + "\", sessions: 4" +
+           (options.own_database ? ", statement_timeout: 2s" : "") + R"(}
+plugins: [{name: sqlscan, path: sqlscan.so}]
+candidates: {default: sqlscan}
+switches: {refresh: 1h}
+statistics: {interval: 1h}
+maintenance: {retention_interval: 1h}
+groups: {repair_interval: 1h}
+)" + (options.tenants ? "tenancy: {header: true, trusted_proxy: true}\n" : "") +
+           options.config + "\n";
+}
 
 } // namespace
 
-void FakeExchange::reply(http::Reply reply, std::function<void()> on_undelivered) {
-    ++replies;
-    answer = std::move(reply);
-    undelivered = std::move(on_undelivered);
-    on_gone_ = nullptr;
-}
+struct Api::Server {
+    explicit Server(const ApiOptions& options)
+        : database(options.own_database ? TestPostgres::shared().create_database() : "postgres"),
+          broker({.config = config_of(options, TestPostgres::shared().conninfo(database)),
+                  .data_directory = directory.path() + "/data"}),
+          sql(TestPostgres::shared().conninfo(database)) {}
 
-void FakeExchange::watch(std::function<void()> on_gone) {
-    if (gone_) {
-        on_gone();
-    } else if (!answer) {
-        on_gone_ = std::move(on_gone);
-    }
-}
-
-void FakeExchange::leave() {
-    gone_ = true;
-    if (const auto on_gone = std::exchange(on_gone_, nullptr)) {
-        on_gone();
-    }
-}
-
-struct Api::Broker {
-    explicit Broker(Api& api)
-        : sources({{"cold", std::make_shared<ColdSource>()}}, "cold"),
-          parking(api.ticker, api.clock, {}), announcer(sources, parking),
-          push(api.store, announcer, api.clock,
-               {.encryption = std::make_shared<broker::Encryption>(api.security.cipher)}),
-          switches(api.system, parking, api.ticker, api.clock, {}),
-          spool({.push = std::bind_front(&broker::Push::push, &push),
-                 .forms = api.forms,
-                 .thread = api.ticker,
-                 .workers = api.workers,
-                 .clock = api.clock},
-                {}),
-          pop(api.store, sources, announcer, parking, api.workers, api.ticker, api.clock,
-              {.paused = [this] { return switches.pops_paused(); }}),
-          ack_registry(api.clock, {}),
-          acks(api.store, announcer, api.clock, std::chrono::seconds(30), {}, &ack_registry),
-          transactions(api.transactions, api.store, announcer, api.clock,
-                       {.encryption = std::make_shared<broker::Encryption>(api.security.cipher)}),
-          timers(api.timers, api.forms, api.clock,
-                 {.activity = api.activity,
-                  .encryption = std::make_shared<broker::Encryption>(api.security.cipher),
-                  .taken = [this] { return switches.timers_schedule(); },
-                  .scheduled = [&api](SteadyTime earliest) { api.rung.push_back(earliest); }}),
-          admin(api.store, pop, announcer, api.clock, std::chrono::seconds(30)),
-          readiness(api.store, api.ticker, api.clock),
-          statistics(api.system, admin.figures(), api.clock, {}), moved(pop, announcer),
-          groups(api.group_store, moved, admin.figures(), api.clock, std::chrono::seconds(30)),
-          browsing(api.clock, std::chrono::seconds(30)),
-          letters(api.letters, announcer, browsing, api.clock,
-                  {.encryption = std::make_shared<broker::Encryption>(api.security.cipher)}),
-          messages(api.messages, api.letters, browsing, api.clock, api.security.cipher.get()),
-          routes(
-              {.spool = spool,
-               .pop = pop,
-               .acks = acks,
-               .transactions = transactions,
-               .timers = timers,
-               .admin = admin,
-               .readiness = readiness,
-               .statistics = statistics,
-               .switches = switches,
-               .groups = groups,
-               .letters = letters,
-               .messages = messages,
-               .workers = api.workers,
-               .settings = api.settings,
-               .version = "1.2.3",
-               .plugins = [](json::Writer& writer) { writer.begin_array().integer(7).end_array(); },
-               .candidates =
-                   [](json::Writer& writer) { writer.raw(R"({"default":"cold","sources":[]})"); },
-               .reload = [](const Done<std::string>& done) { done(std::string("{}")); },
-               .mesh = [](json::Writer& writer) { writer.raw(R"({"peers":[]})"); },
-               .metrics =
-                   [](json::Writer& writer) {
-                       writer.begin_object().key("uptime").integer(5).end_object();
-                   },
-               .prometheus =
-                   [](const std::function<void(http::Reply)>& reply) {
-                       reply({.body = "queen_page 1\n",
-                              .content_type = "text/plain; version=0.0.4",
-                              .headers = {}});
-                   },
-               .cipher = api.security.cipher.get(),
-               .verifier = api.security.verifier.get()}) {}
-
-    broker::Sources sources;
-    broker::Parking parking;
-    broker::Announcer announcer;
-    broker::Push push;
-    broker::Switches switches;
-    spool::Spool spool; ///< never started, so it only forwards
-    broker::Pop pop;
-    broker::AckRegistry ack_registry;
-    broker::Acks acks;
-    broker::Transactions transactions;
-    broker::Timers timers;
-    broker::Admin admin;
-    broker::Readiness readiness;
-    broker::Statistics statistics;
-    broker::MovedCursors moved;
-    broker::Groups groups;
-    broker::FigureReads browsing;
-    broker::DeadLetters letters;
-    broker::MessageBrowser messages;
-    http::Routes routes;
+    std::string database;
+    TempDirectory directory;
+    BrokerProcess broker;
+    SqlSession sql;
 };
 
-Api::Api() : Api(Security()) {}
+namespace {
 
-Api::Api(Security given) : security(std::move(given)) {
-    settings.auth.skip_paths = security.skip_paths;
-    settings.tenancy.header = security.tenants;
-    settings.limits = {};
-    settings.limits.max_wait = std::chrono::seconds(60);
-    settings.limits.body_bytes = settings.limits.bodies_in_flight_bytes = 64 << 20;
-    settings.limits.answer_bytes = 64 << 20;
-    broker_ = std::make_unique<Broker>(*this);
+Api::Server& server_for(const ApiOptions& options) {
+    const std::string key = config_of(options, TestPostgres::shared().conninfo());
+    static std::map<std::string, Api::Server> servers; // destroyed before PostgreSQL
+    return servers.try_emplace(key, options).first->second;
 }
 
-Api::~Api() {
-    broker_->pop.close();
-    workers.run_all();
+} // namespace
+
+Api::Api(const ApiOptions& options)
+    : server_(server_for(options)), tenant_(server_.sql.one("select gen_random_uuid()")) {}
+
+BrokerProcess& Api::broker() const {
+    return server_.broker;
 }
 
-std::shared_ptr<FakeExchange> Api::send(std::string_view method, std::string_view target,
-                                        std::string body, Headers headers) {
-    auto exchange = std::make_shared<FakeExchange>();
-    http::Request request;
-    request.method = method;
-    const std::size_t question = target.find('?');
-    request.path = target.substr(0, question);
-    request.query = question == std::string_view::npos ? "" : target.substr(question + 1);
-    request.body = std::move(body);
-    request.headers = std::move(headers);
-    broker_->routes.handle(std::move(request), exchange);
-    return exchange;
+SqlSession& Api::sql() const {
+    return server_.sql;
 }
 
-http::Reply Api::ask(std::string_view method, std::string_view target, std::string body,
-                     Headers headers) {
-    const auto exchange = send(method, target, std::move(body), std::move(headers));
-    workers.run_all();
-    EXPECT_EQ(exchange->replies, 1u) << method << " " << target;
-    http::Reply reply = exchange->answer.value_or(http::Reply{});
-    if (reply.status != 204) {
-        EXPECT_EQ(reply.content_type, "application/json");
+HttpClient Api::send(std::string_view method, std::string_view target, std::string_view body,
+                     Headers headers) const {
+    if (std::none_of(headers.begin(), headers.end(),
+                     [](const auto& field) { return field.first == kTenantHeader; })) {
+        headers.emplace_back(kTenantHeader, tenant_);
+    }
+    HttpClient client(broker().port(), std::chrono::minutes(2));
+    client.start(method, target, body, headers);
+    return client;
+}
+
+HttpResponse Api::ask(std::string_view method, std::string_view target, std::string_view body,
+                      Headers headers) const {
+    HttpResponse reply = send(method, target, body, std::move(headers)).read(method == "HEAD");
+    if (reply.status != 204 && method != "HEAD") {
+        EXPECT_EQ(reply.header("Content-Type"), "application/json") << target;
         EXPECT_TRUE(json::Document::parse(reply.body)) << reply.body;
-    } else {
-        EXPECT_EQ(reply.body, "");
     }
     return reply;
+}
+
+void Api::push(const std::string& queue, const std::string& partition, const std::string& payload,
+               const std::string& id) const {
+    const auto reply = ask("POST", "/api/v1/push",
+                           R"({"items":[{"queue":)" + json::quoted(queue) + R"(,"partition":)" +
+                               json::quoted(partition) + R"(,"payload":)" + payload +
+                               R"(,"transactionId":)" + json::quoted(id) + "}]}");
+    EXPECT_EQ(at(reply.body, "0.status"), "queued") << reply.body;
+}
+
+std::string Api::make_dead_letter() const {
+    push("q", "p", "{}", "t/1");
+    const auto popped = ask("GET", "/api/v1/pop/queue/q?consumerGroup=g").body;
+    const auto acked =
+        ask("POST", "/api/v1/ack",
+            R"({"transactionId":"t/1","status":"dlq","consumerGroup":"g","partitionId":")" +
+                at(popped, "partitionId") + R"(","leaseId":")" + at(popped, "leaseId") + "\"}");
+    EXPECT_EQ(at(acked.body, "0.dlq"), "true") << acked.body;
+    return at(popped, "partitionId");
+}
+
+std::string Api::select(const std::string& query) const {
+    return sql().query(query, {tenant_}).column(0);
+}
+
+std::string Api::cursors(const std::string& column) const {
+    return select("select " + column + R"( from queen.queues q
+        join queen.log_partitions p on p.queue_id = q.id
+        join queen.log_consumers c on c.partition_id = p.id
+        where q.tenant_id = $1 order by q.name, p.name, c.consumer_group)");
+}
+
+bool Api::stored_nothing() const {
+    return select("select name from queen.queues where tenant_id = $1 union all "
+                  "select timer_key from queen.log_timers where tenant_id = $1")
+        .empty();
+}
+
+double Api::metric(std::string_view series) const {
+    auto page = parse_exposition(send("GET", "/metrics/prometheus").read().body);
+    return page.by_series[std::string(series)];
+}
+
+void Api::await_parked(int pops) const {
+    const auto deadline = std::chrono::steady_clock::now() + std::chrono::minutes(1);
+    while (static_cast<int>(metric("queen_parked_pops")) != pops) {
+        ASSERT_LT(std::chrono::steady_clock::now(), deadline) << pops << " pops did not park";
+    }
+}
+
+void Api::take_database_down() const {
+    const auto& postgres = TestPostgres::shared();
+    postgres.execute("postgres", "alter database " + server_.database + " allow_connections false");
+    sql().query("select pg_terminate_backend(pid, 60000) from pg_stat_activity where datname = "
+                "current_database() and pid <> pg_backend_pid()");
+}
+
+FailingFunctions::FailingFunctions(const Api& api, const std::string& names,
+                                   const std::string& state, const std::string& message)
+    : sql_(api.sql()) {
+    const auto rows = sql_.query(R"(
+        select string_agg(pg_get_functiondef(oid), ';'), string_agg(format(
+            'create or replace function queen.%I(%s) returns %s language plpgsql as %L',
+            proname, pg_get_function_arguments(oid), pg_get_function_result(oid),
+            format('begin raise %L using errcode = %L; end', $3::text, $2::text)), ';')
+        from pg_proc where pronamespace = 'queen'::regnamespace and proname ~ $1)",
+                                 {names, state, message});
+    EXPECT_FALSE(rows.null(0, 0)) << "no function matches " << names;
+    definitions_ = rows.get(0, 0);
+    sql_.script(rows.get(0, 1));
+}
+
+FailingFunctions::~FailingFunctions() {
+    EXPECT_NO_THROW(sql_.script(definitions_));
+}
+
+void ApiTest::TearDown() {
+    api.ask("POST", "/api/v1/system/maintenance", R"({"enabled":false})");
+    api.ask("POST", "/api/v1/system/maintenance/pop", R"({"enabled":false})");
+    api.ask("POST", "/api/v1/system/kv-timers",
+            R"({"kv":true,"timersSchedule":true,"timersFire":true})");
+}
+
+std::vector<Operation> operations_of(const Api& api) {
+    const std::string text = api.ask("GET", "/openapi.json").body;
+    const auto document = json::Document::parse(text);
+    const auto paths = document.value().root()["paths"];
+    std::vector<Operation> operations;
+    for (std::size_t i = 0; i < paths.size(); ++i) {
+        std::string path(paths.key_at(i));
+        for (auto open = path.find('{'); open != std::string::npos; open = path.find('{')) {
+            path.replace(open, path.find('}') - open + 1, kPartitionId);
+        }
+        const auto methods = paths.value_at(i);
+        for (std::size_t j = 0; j < methods.size(); ++j) {
+            std::string method(methods.key_at(j));
+            std::transform(method.begin(), method.end(), method.begin(),
+                           [](unsigned char c) { return static_cast<char>(std::toupper(c)); });
+            operations.push_back(
+                {method, path, std::string(methods.value_at(j)["x-level"].string())});
+        }
+    }
+    return operations;
+}
+
+std::vector<std::string> raw_payloads(const std::string& body) {
+    constexpr std::string_view kBefore = "\"data\":";
+    std::vector<std::string> payloads;
+    for (auto start = body.find(kBefore); start != std::string::npos;
+         start = body.find(kBefore, start)) {
+        start += kBefore.size();
+        payloads.push_back(body.substr(start, body.find(",\"producerSub\"", start) - start));
+    }
+    return payloads;
 }
 
 std::string at(const std::string& json, std::string_view path) {
@@ -204,15 +226,6 @@ std::string at(const std::string& json, std::string_view path) {
         return "[" + std::to_string(value.size()) + "]";
     case json::Kind::object:
         return "{" + std::to_string(value.size()) + "}";
-    }
-    return {};
-}
-
-std::string header(const http::Reply& reply, std::string_view name) {
-    for (const auto& [key, value] : reply.headers) {
-        if (key == name) {
-            return value;
-        }
     }
     return {};
 }

@@ -1,100 +1,111 @@
 #pragma once
-#include "auth/verifier.hpp"
 #include "base/json.hpp"
-#include "broker/cluster/announce.hpp"
-#include "http/routes/fake_group_store.hpp"
-#include "http/routes/fake_store.hpp"
-#include "http/routing/router.hpp"
-#include "support/manual_clock.hpp"
-#include "support/manual_ticker.hpp"
-#include "support/manual_workers.hpp"
-#include "support/scripted_letter_store.hpp"
-#include "support/scripted_message_store.hpp"
-#include "support/scripted_system_store.hpp"
-#include "support/scripted_timer_store.hpp"
-#include "support/scripted_transaction_store.hpp"
+#include "support/broker_process.hpp"
+#include "support/http_client.hpp"
+#include "support/sql_session.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include <functional>
-#include <memory>
-#include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace queen::test {
 
-/// A connection that is only looked at.
-class FakeExchange final : public http::Exchange {
-public:
-    void reply(http::Reply reply, std::function<void()> undelivered) override;
-    bool gone() const noexcept override { return gone_; }
-    void watch(std::function<void()> on_gone) override;
-
-    /// The peer closes. Runs what watches it.
-    void leave();
-
-    std::optional<http::Reply> answer;
-    std::function<void()> undelivered;
-    std::size_t replies = 0;
-
-private:
-    bool gone_ = false;
-    std::function<void()> on_gone_;
+struct ApiOptions {
+    std::string config{};      ///< top-level YAML keys, added to the common configuration
+    bool tenants = true;       ///< whether the broker reads the tenant header
+    bool own_database = false; ///< for a test that takes the database down
 };
 
-using Headers = std::vector<std::pair<std::string, std::string>>;
-
-/// The routes over the real broker over a store in memory, on one thread: nothing happens that the
-/// test does not run.
+/// A client of a real broker, with a new tenant that no other client uses. Clients with equal
+/// options share one broker, which runs until the program ends. No broker fires timers.
 class Api {
 public:
-    /// What a broker may have to protect itself with.
-    struct Security {
-        std::shared_ptr<const Cipher> cipher{};
-        std::shared_ptr<const auth::Verifier> verifier{};
-        std::vector<std::string> skip_paths{"/health", "/metrics/prometheus", "/metrics", "/"};
-        bool tenants = false;
-    };
-    Api();
-    explicit Api(Security security);
-    ~Api();
+    explicit Api(const ApiOptions& options = {});
 
-    /// Hands a request over, as the front does. `target` is path and query as sent.
-    std::shared_ptr<FakeExchange> send(std::string_view method, std::string_view target,
-                                       std::string body = {}, Headers headers = {});
-    /// Sends it and runs the workers until nothing is left to do.
-    http::Reply ask(std::string_view method, std::string_view target, std::string body = {},
-                    Headers headers = {});
+    /// Sends a request on a new connection. Adds the tenant header unless `headers` has one.
+    HttpClient send(std::string_view method, std::string_view target, std::string_view body = {},
+                    Headers headers = {}) const;
+    /// Sends a request and expects a response with a JSON body or no body.
+    HttpResponse ask(std::string_view method, std::string_view target, std::string_view body = {},
+                     Headers headers = {}) const;
+    void push(const std::string& queue, const std::string& partition = "p",
+              const std::string& payload = "1", const std::string& id = "tx") const;
+    /// Moves the message "t/1" of queue "q" to the DLQ of group "g". @return its partition id
+    std::string make_dead_letter() const;
 
-    const Security security;
-    settings::Settings settings;
-    ManualClock clock;
-    ManualTicker ticker{clock};
-    ManualWorkers workers;
-    const std::shared_ptr<metrics::Activity> activity =
-        std::make_shared<metrics::Activity>(clock); ///< of timers
-    FakeStore store{workers};
-    ScriptedSystemStore system; ///< a question that the test did not script fails
-    FakeGroupStore group_store{workers};
-    ScriptedTransactionStore transactions;
-    ScriptedTimerStore timers;
-    ScriptedFormStore forms;
-    std::vector<SteadyTime> rung; ///< what was told of timers that were set
-    ScriptedLetterStore letters;
-    ScriptedMessageStore messages;
+    /// Runs a query in which $1 is the tenant. @return the first column, separated by spaces
+    std::string select(const std::string& query) const;
+    /// The same for a column of the tenant's rows in queues q, log_partitions p, log_consumers c.
+    std::string cursors(const std::string& column) const;
+    bool stored_nothing() const;
+    /// The value of a Prometheus series, or 0 if it is absent.
+    double metric(std::string_view series) const;
+    void await_parked(int pops) const;
+    /// Closes the connections of a broker with its own database and rejects new ones.
+    void take_database_down() const;
+
+    BrokerProcess& broker() const;
+    SqlSession& sql() const;
+    const std::string& tenant() const { return tenant_; }
+
+    struct Server;
 
 private:
-    struct Broker;
-    std::unique_ptr<Broker> broker_;
+    Server& server_;
+    std::string tenant_;
 };
 
-/// A member of a JSON object by a path such as "messages.0.id"; "<missing>" when there is none.
-/// Strings come without quotes, numbers as written, null, true and false as words, containers as
-/// "[n]" and "{n}".
+/// While it exists, the SQL functions whose names match the regular expression raise an error.
+class FailingFunctions {
+public:
+    FailingFunctions(const Api& api, const std::string& names, const std::string& state = "XX000",
+                     const std::string& message = "boom");
+    ~FailingFunctions();
+    FailingFunctions(const FailingFunctions&) = delete;
+    FailingFunctions& operator=(const FailingFunctions&) = delete;
+
+private:
+    SqlSession& sql_;
+    std::string definitions_;
+};
+
+/// Restores the default switches when a test ends, because all tenants share them.
+class ApiTest : public testing::Test {
+protected:
+    explicit ApiTest(const ApiOptions& options = {}) : api(options) {}
+    void TearDown() override;
+    Api api;
+};
+
+/// An operation of the broker's OpenAPI document, with kPartitionId for each path parameter.
+struct Operation {
+    std::string method, path, role;
+};
+std::vector<Operation> operations_of(const Api& api);
+
+/// The JSON value at a path such as "messages.0.id", or "<missing>". Strings have no quotes, other
+/// scalars are as written, and containers are "[size]" and "{size}".
 std::string at(const std::string& json, std::string_view path);
-std::string header(const http::Reply& reply, std::string_view name);
+
+/// The payloads of a pop response, byte for byte.
+std::vector<std::string> raw_payloads(const std::string& body);
+
+template <class Response>
+std::string header(const Response& response, std::string_view name) {
+    for (const auto& [key, value] : response.headers) {
+        if (key == name) {
+            return value;
+        }
+    }
+    return {};
+}
+
+inline ApiOptions with_key(char digit) {
+    return {.config = "encryption: {key: '" + std::string(64, digit) + "'}"};
+}
 
 inline constexpr std::string_view kPartitionId = "0199f0aa-0000-7000-8000-0000000000f1";
 inline constexpr std::string_view kLeaseId = "0199f0d1-0000-7000-8000-000000000777";

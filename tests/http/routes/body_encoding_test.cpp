@@ -22,8 +22,8 @@ std::string gzip(const std::string& text) {
     return bytes.str();
 }
 
-http::Reply push(std::string body, Headers headers = {}) {
-    return Api().ask("POST", "/api/v1/push", std::move(body), std::move(headers));
+HttpResponse push(const std::string& body, Headers headers = {}) {
+    return Api().ask("POST", "/api/v1/push", body, std::move(headers));
 }
 
 TEST(BodyEncoding, AcceptsAByteOrderMarkAndGzip) {
@@ -34,8 +34,8 @@ TEST(BodyEncoding, AcceptsAByteOrderMarkAndGzip) {
 }
 
 TEST(BodyEncoding, ALeaseExtensionDoesNotFallBackToItsDefault) {
-    const auto extend = [](std::string body) {
-        return Api().ask("POST", "/api/v1/lease/x/extend", std::move(body)).body;
+    const auto extend = [](const std::string& body) {
+        return Api().ask("POST", "/api/v1/lease/x/extend", body).body;
     };
     EXPECT_THAT(extend("\uFEFF{\"seconds\":\"x\"}"), HasSubstr("seconds must be"));
     EXPECT_THAT(extend("\xff\xfe{\0}\0"s), HasSubstr("UTF-16LE"));

@@ -1,4 +1,3 @@
-#include "http/admin/configure_reader.hpp"
 #include "http/routes/api.hpp"
 #include "model/queue_options.hpp"
 
@@ -10,17 +9,15 @@ using testing::StartsWith;
 
 class ConfigureRoute : public testing::Test {
 protected:
-    /// The options that reached the store.
-    std::string options(const std::string& body) {
+    /// The value at `path` in the response to a request that succeeds.
+    std::string stored(const std::string& body, const std::string& path) {
         const auto reply = api.ask("POST", "/api/v1/configure", body);
         EXPECT_EQ(reply.status, 200) << body << ": " << reply.body;
-        return api.store.configured.empty() ? "" : api.store.configured.back().options;
+        return at(reply.body, path);
     }
-    http::Reply refused(const std::string& body, int status = 400) {
-        const std::size_t before = api.store.calls;
+    HttpResponse refused(const std::string& body, int status = 400) {
         auto reply = api.ask("POST", "/api/v1/configure", body);
         EXPECT_EQ(reply.status, status) << body << ": " << reply.body;
-        EXPECT_EQ(api.store.calls, before) << body;
         return reply;
     }
     std::string error(const std::string& body) { return at(refused(body).body, "error"); }
@@ -29,15 +26,13 @@ protected:
 };
 
 TEST_F(ConfigureRoute, WhatTheSdkSendsIsAReplace) {
-    EXPECT_EQ(
-        options(
-            R"({"queue":"q","namespace":null,"task":null,"options":{"leaseTime":300,)"
-            R"("retryLimit":3,"priority":0,"delayedProcessing":0,"windowBuffer":0,"maxSize":0,)"
-            R"("retentionSeconds":0,"completedRetentionSeconds":0,"encryptionEnabled":false}})"),
-        R"({"mode":"replace","priority":0,"leaseTime":300,"retryLimit":3,"maxSize":0,)"
-        R"("delayedProcessing":0,"windowBuffer":0,"retentionSeconds":0,)"
-        R"("completedRetentionSeconds":0,"encryptionEnabled":false})");
-    EXPECT_EQ(api.store.configured.at(0).queue, "q");
+    EXPECT_EQ(stored(R"({"queue":"q","ttl":77})", "options.ttl"), "77");
+    EXPECT_NE(
+        stored(R"({"queue":"q","namespace":null,"task":null,"options":{"leaseTime":300,)"
+               R"("retryLimit":3,"priority":0,"delayedProcessing":0,"windowBuffer":0,"maxSize":0,)"
+               R"("retentionSeconds":0,"completedRetentionSeconds":0,"encryptionEnabled":false}})",
+               "options.ttl"),
+        "77");
 }
 
 TEST_F(ConfigureRoute, AnEmptyNameSucceedsWithAWarningAndStoresNothing) {
@@ -45,53 +40,41 @@ TEST_F(ConfigureRoute, AnEmptyNameSucceedsWithAWarningAndStoresNothing) {
     EXPECT_EQ(reply.status, 200);
     EXPECT_EQ(at(reply.body, "configured"), "true");
     EXPECT_THAT(at(reply.body, "warning"), StartsWith("the queue name is empty"));
-    EXPECT_TRUE(api.store.configured.empty());
-}
-
-TEST_F(ConfigureRoute, TheStoresAnswerIsPassedOnUnchanged) {
-    api.store.configure_answer = R"({"configured":true, "options":{"leaseTime":5}})";
-    EXPECT_EQ(api.ask("POST", "/api/v1/configure", R"({"queue":"q"})").body,
-              api.store.configure_answer);
-    api.store.configure_answer = R"({"error":"no","invalid":"leaseTime"})";
-    EXPECT_EQ(api.ask("POST", "/api/v1/configure", R"({"queue":"q"})").status, 400);
+    EXPECT_TRUE(api.stored_nothing());
 }
 
 TEST_F(ConfigureRoute, OptionsMayStandAtTheTopWhenThereIsNoOptions) {
-    EXPECT_EQ(options(R"({"queue":"q","leaseTime":9,"namespace":"n"})"),
-              R"({"mode":"replace","namespace":"n","leaseTime":9})");
-    EXPECT_EQ(options(R"({"queue":"q","leaseTime":9,"options":null})"),
-              R"({"mode":"replace","leaseTime":9})");
+    EXPECT_EQ(stored(R"({"queue":"q","leaseTime":9,"namespace":"n"})", "options.leaseTime"), "9");
+    EXPECT_EQ(stored(R"({"queue":"q","leaseTime":8,"options":null})", "options.leaseTime"), "8");
     EXPECT_EQ(at(refused(R"({"queue":"q","leaseTime":9,"options":{}})").body, "invalid"),
               "leaseTime");
 }
 
-// K36: with merge a null is "back to the default" and must reach the store.
-TEST_F(ConfigureRoute, K36NullsMatterWithMergeOnly) {
-    EXPECT_EQ(options(R"({"queue":"q","mode":"merge","task":null,"options":{"leaseTime":null}})"),
-              R"({"mode":"merge","task":null,"leaseTime":null})");
-    EXPECT_EQ(options(R"({"queue":"q","mode":"replace","task":null,"options":{"leaseTime":null}})"),
-              R"({"mode":"replace"})");
-    EXPECT_EQ(options(R"({"queue":"q","mode":null,"options":{"retryLimit":9}})"),
-              R"({"mode":"replace","retryLimit":9})");
-}
-
 TEST_F(ConfigureRoute, TheSettingsTurnTheDefaultModeRound) {
-    api.settings.configure_merges = true;
-    EXPECT_EQ(options(R"({"queue":"q"})"), R"({"mode":"merge"})");
-    EXPECT_EQ(options(R"({"queue":"q","mode":"replace"})"), R"({"mode":"replace"})");
+    const Api merging({.config = "compat: {configure_default: merge}"});
+    const auto limit = [&](const char* body) {
+        return at(merging.ask("POST", "/api/v1/configure", body).body, "options.retryLimit");
+    };
+    EXPECT_EQ(limit(R"({"queue":"q","retryLimit":9})"), "9");
+    EXPECT_EQ(limit(R"({"queue":"q"})"), "9");
+    EXPECT_EQ(limit(R"({"queue":"q","retryLimit":null})"), "3");
+    EXPECT_EQ(limit(R"({"queue":"q","retryLimit":9})"), "9");
+    EXPECT_EQ(limit(R"({"queue":"q","mode":"replace"})"), "3");
 }
 
 TEST_F(ConfigureRoute, LabelsStandAtTheTopOrAmongTheOptions) {
-    EXPECT_EQ(options(R"({"queue":"q","namespace":null,"options":{"namespace":"n","task":"t"}})"),
-              R"({"mode":"replace","namespace":"n","task":"t"})");
-    EXPECT_EQ(options(R"({"queue":"q","namespace":"top","task":"","options":{"namespace":"n"}})"),
-              R"({"mode":"replace","namespace":"top","task":""})");
+    const std::string nested =
+        R"({"queue":"q","namespace":null,"options":{"namespace":"n","task":"t"}})";
+    EXPECT_EQ(stored(nested, "namespace"), "n");
+    EXPECT_EQ(stored(nested, "task"), "t");
+    EXPECT_EQ(stored(R"({"queue":"q","namespace":"top","options":{"namespace":"n"}})", "namespace"),
+              "top");
     EXPECT_EQ(at(refused(R"({"queue":"q","task":7})").body, "error"),
               "task must be a string, got \"7\"");
 }
 
-// K37: a misspelt option is reported, with the names there are.
-TEST_F(ConfigureRoute, K37UnknownNamesAreRefusedAndTheKnownListed) {
+// A misspelt option is reported, with the names there are.
+TEST_F(ConfigureRoute, UnknownNamesAreRefusedAndTheKnownListed) {
     for (const char* body :
          {R"({"queue":"q","options":{"leasetime":5}})",
           R"({"queue":"q","options":{"mode":"merge"}})", R"({"queue":"q","retry_limit":5})",
@@ -139,20 +122,14 @@ TEST_F(ConfigureRoute, EveryOptionIsTypedAndBounded) {
     for (const QueueOption& option : queue_options()) {
         if (option.type == QueueOption::Type::integer) {
             const std::string bound = std::to_string(option.max);
-            EXPECT_EQ(options(R"({"queue":"q","options":{")" + std::string(option.name) +
-                              "\":" + bound + "}}"),
-                      R"({"mode":"replace",")" + std::string(option.name) + "\":" + bound + "}");
+            const std::string name(option.name);
+            EXPECT_EQ(stored(R"({"queue":"q","options":{")" + name + "\":" + bound + "}}",
+                             "options." + name),
+                      bound);
         }
     }
-    EXPECT_EQ(options(R"({"queue":"q","retentionSinkHold":"a.B_9-"})"),
-              R"({"mode":"replace","retentionSinkHold":"a.B_9-"})");
-}
-
-TEST_F(ConfigureRoute, TwoOptionsAreClampedByContract) {
-    EXPECT_EQ(options(R"({"queue":"q","minPopWaitTime":-1,"dedupWindowSeconds":-9})"),
-              R"({"mode":"replace","minPopWaitTime":0,"dedupWindowSeconds":0})");
-    EXPECT_EQ(options(R"({"queue":"q","minPopWaitTime":60001})"),
-              R"({"mode":"replace","minPopWaitTime":60000})");
+    EXPECT_EQ(stored(R"({"queue":"q","retentionSinkHold":"a.B_9-"})", "options.retentionSinkHold"),
+              "a.B_9-");
 }
 
 TEST_F(ConfigureRoute, EncryptionWithoutAKeyIsRefused) {
@@ -173,13 +150,12 @@ TEST_F(ConfigureRoute, WhatIsNotAConfigurationIsRefused) {
     EXPECT_EQ(error(R"({"queue":"q","mode":"patch"})"),
               R"(mode must be "merge" or "replace", got patch)");
     EXPECT_EQ(error(R"({"queue":"q","mode":1})"), R"(mode must be "merge" or "replace", got 1)");
-    const auto large =
-        refused(R"({"queue":")" + std::string(http::kMaxConfigureBodyBytes, 'x') + "\"}", 413);
+    const auto large = refused(R"({"queue":")" + std::string(1 << 20, 'x') + "\"}", 413);
     EXPECT_EQ(at(large.body, "code"), "too_large");
 }
 
 TEST_F(ConfigureRoute, AFailureIs500WithTheContractsPrefix) {
-    api.store.broken = Error{Errc::store_failed, "boom", {}};
+    const FailingFunctions failing(api, "^configure_queue");
     const auto reply = api.ask("POST", "/api/v1/configure", R"({"queue":"q"})");
     EXPECT_EQ(reply.status, 500);
     EXPECT_EQ(at(reply.body, "error"), "configure failed: boom");

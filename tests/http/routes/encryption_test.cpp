@@ -1,60 +1,41 @@
 #include "http/routes/api.hpp"
-#include "model/frame.hpp"
-#include "model/segment.hpp"
 
 namespace queen::test {
 namespace {
 
-std::shared_ptr<const Cipher> key(char digit) {
-    return std::make_shared<const Cipher>(std::move(*Cipher::from_hex(std::string(64, digit))));
+constexpr const char* kEncrypted = R"({"queue":"q","options":{"encryptionEnabled":true}})";
+
+/// Pops from the queue of `owner` through the broker of `reader`.
+HttpResponse pop(const Api& reader, const Api& owner, const std::string& group) {
+    return reader.ask("GET", "/api/v1/pop/queue/q?consumerGroup=" + group, "",
+                      {{"X-Queen-Tenant", owner.tenant()}});
 }
 
-/// A broker whose store holds one message, encrypted under key 7, and then one in clear text that
-/// looks like an envelope.
-struct Stored {
-    explicit Stored(std::shared_ptr<const Cipher> cipher) : api({.cipher = std::move(cipher)}) {
-        api.ask("POST", "/api/v1/push",
-                R"({"items":[{"queue":"q","payload":1},{"queue":"q","payload":2}]})");
-        api.store.spoil_pop = [this](PopResult& result) {
-            std::string frames;
-            (void)append_frame(frames,
-                               {.transaction_id = "a", .payload = sealed, .encrypted = true});
-            (void)append_frame(frames, {.transaction_id = "b", .payload = sealed});
-            result.partitions.at(0).segments.at(0).blob = compress_segment(frames);
-        };
-    }
-    const std::string sealed = key('7')->seal(R"({"card":42})");
-    Api api;
-};
+TEST(EncryptionRoutes, APopDecryptsOnlyEncryptedMessagesAndOnlyWithTheirKey) {
+    const Api api(with_key('7'));
+    api.ask("POST", "/api/v1/configure", kEncrypted);
+    api.push("q", "p", R"({"card":42})");
+    const auto envelope = pop(Api(), api, "no-key").body;
+    EXPECT_NE(at(envelope, "messages.0.data.authTag"), "<missing>");
+    EXPECT_EQ(at(pop(Api(with_key('8')), api, "other-key").body, "messages.0.data.authTag"),
+              at(envelope, "messages.0.data.authTag"));
 
-TEST(EncryptionRoutes, ENC3_APopDecryptsWhatIsMarkedAndNothingElse) {
-    Stored stored(key('7'));
-    const auto popped = stored.api.ask("GET", "/api/v1/pop/queue/q");
+    api.ask("POST", "/api/v1/configure", R"({"queue":"q"})");
+    api.push("q", "p", api.sql().one("select $1::json #> '{messages,0,data}'", {envelope}), "copy");
+    const auto popped = pop(api, api, "key");
     EXPECT_EQ(at(popped.body, "messages.0.data.card"), "42");
     EXPECT_EQ(at(popped.body, "messages.1.data.card"), "<missing>") << "no oracle for envelopes";
     EXPECT_NE(at(popped.body, "messages.1.data.authTag"), "<missing>");
 }
 
-TEST(EncryptionRoutes, ENC3_WithoutTheKeyTheEnvelopeIsDelivered) {
-    for (const auto& cipher : {std::shared_ptr<const Cipher>(), key('8')}) {
-        Stored stored(cipher);
-        const auto popped = stored.api.ask("GET", "/api/v1/pop/queue/q");
-        EXPECT_EQ(popped.status, 200);
-        EXPECT_THAT(popped.body, testing::HasSubstr("\"data\":" + stored.sealed));
-    }
-}
-
-TEST(EncryptionRoutes, ENC1_ConfigureTakesEncryptionWithAKeyAlone) {
-    const std::string body = R"({"queue":"q","options":{"encryptionEnabled":true}})";
-    Api with({.cipher = key('7')});
-    EXPECT_EQ(with.ask("POST", "/api/v1/configure", body).status, 200);
-    EXPECT_THAT(with.store.configured.at(0).options,
-                testing::HasSubstr("\"encryptionEnabled\":true"));
+TEST(EncryptionRoutes, ConfigureTakesEncryptionWithAKeyAlone) {
+    Api with(with_key('7'));
+    EXPECT_EQ(with.ask("POST", "/api/v1/configure", kEncrypted).status, 200);
     Api without;
-    const auto refused = without.ask("POST", "/api/v1/configure", body);
+    const auto refused = without.ask("POST", "/api/v1/configure", kEncrypted);
     EXPECT_EQ(refused.status, 400);
     EXPECT_EQ(at(refused.body, "invalid"), "encryptionEnabled");
-    EXPECT_EQ(without.store.calls, 0u);
+    EXPECT_TRUE(without.stored_nothing());
     EXPECT_EQ(without
                   .ask("POST", "/api/v1/configure",
                        R"({"queue":"q","options":{"encryptionEnabled":false}})")
@@ -62,13 +43,10 @@ TEST(EncryptionRoutes, ENC1_ConfigureTakesEncryptionWithAKeyAlone) {
               200);
 }
 
-TEST(EncryptionRoutes, ENC1_APushToAnEncryptedQueueIsAnItemErrorWithoutAKey) {
+TEST(EncryptionRoutes, APushToAnEncryptedQueueIsAnItemErrorWithoutAKey) {
     Api api;
-    api.store.spoil_push = [](std::vector<PushOutcome>& outcomes) {
-        for (auto& outcome : outcomes) {
-            outcome.status = PushOutcome::Status::wrong_form;
-        }
-    };
+    Api(with_key('7'))
+        .ask("POST", "/api/v1/configure", kEncrypted, {{"X-Queen-Tenant", api.tenant()}});
     const auto answer =
         api.ask("POST", "/api/v1/push", R"({"items":[{"queue":"q","payload":"clear"}]})");
     EXPECT_EQ(answer.status, 201);

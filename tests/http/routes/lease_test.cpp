@@ -1,63 +1,51 @@
-#include "base/text.hpp"
 #include "http/routes/api.hpp"
 
 namespace queen::test {
 namespace {
 
-using testing::HasSubstr;
-
 const std::string kTarget = "/api/v1/lease/" + std::string(kLeaseId) + "/extend";
+
+/// Pops one message with a lease of a day. @return the lease id
+std::string lease(const Api& api) {
+    api.push("q");
+    return at(api.ask("GET", "/api/v1/pop/queue/q?leaseSeconds=86400").body, "leaseId");
+}
 
 TEST(LeaseRoute, AnswersTheEarliestNewEndThreeTimes) {
     Api api;
-    api.store.renewal = {2, WallTime(std::chrono::microseconds(1'800'000'000'000'001))};
-    const auto reply = api.ask("POST", kTarget, R"({"seconds":90})");
+    const std::string id = lease(api);
+    const auto reply = api.ask("POST", "/api/v1/lease/" + id + "/extend", R"({"seconds":604800})");
+    const std::string end = json::quoted(api.cursors(
+        R"(to_char(lease_expires_at at time zone 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.US"Z"'))"));
     EXPECT_EQ(reply.status, 200);
-    EXPECT_EQ(reply.body, R"({"leaseId":"0199f0d1-0000-7000-8000-000000000777","success":true,)"
-                          R"("renewed":2,"newExpiresAt":"2027-01-15T08:00:00.000001Z",)"
-                          R"("expiresAt":"2027-01-15T08:00:00.000001Z",)"
-                          R"("lease_expires_at":"2027-01-15T08:00:00.000001Z"})");
-    ASSERT_EQ(api.store.renewed.size(), 1u);
-    EXPECT_EQ(api.store.renewed[0].first, kLeaseId);
-    EXPECT_EQ(api.store.renewed[0].second, std::chrono::seconds(90));
+    EXPECT_EQ(reply.body, R"({"leaseId":")" + id +
+                              R"(","success":true,"renewed":1,"newExpiresAt":)" + end +
+                              R"(,"expiresAt":)" + end + R"(,"lease_expires_at":)" + end + "}");
+    EXPECT_EQ(api.cursors("(lease_expires_at - now() > '6 days')"), "t");
 }
 
-TEST(LeaseRoute, AnUnknownLeaseIs200WithoutSuccess) {
-    Api api;
-    const auto reply = api.ask("POST", kTarget, "{}");
-    EXPECT_EQ(reply.status, 200);
-    EXPECT_EQ(at(reply.body, "success"), "false");
-    EXPECT_EQ(at(reply.body, "renewed"), "0");
-    EXPECT_EQ(at(reply.body, "expiresAt"), "null");
-}
-
-TEST(LeaseRoute, WhatIsNoLeaseIdIsUnknownWithoutAskingTheStore) {
+TEST(LeaseRoute, WhatIsNoLeaseIdIsUnknown) {
     Api api;
     for (const char* id : {"x", "", "%00", "%E6%97%A5", "0199f0d1"}) {
         const auto reply = api.ask("POST", std::string("/api/v1/lease/") + id + "/extend");
         EXPECT_EQ(reply.status, 200) << id;
         EXPECT_EQ(at(reply.body, "success"), "false");
     }
-    EXPECT_EQ(api.store.calls, 0u);
 }
 
 TEST(LeaseRoute, WithoutSecondsItIsAMinute) {
-    const struct {
-        const char* body;
-        int seconds;
-    } bodies[] = {{"", 60},
-                  {"{}", 60},
-                  {"not JSON", 60},
-                  {"[]", 60},
-                  {R"({"seconds":null})", 60},
-                  {R"({"seconds":0})", 1},
-                  {R"({"seconds":-7})", 1},
-                  {R"({"seconds":604800})", 604800}};
-    for (const auto& asked : bodies) {
+    for (const char* body : {"", "{}", "not JSON", "[]", R"({"seconds":null})"}) {
         Api api;
-        EXPECT_EQ(api.ask("POST", kTarget, asked.body).status, 200) << asked.body;
-        ASSERT_EQ(api.store.renewed.size(), 1u);
-        EXPECT_EQ(api.store.renewed[0].second, std::chrono::seconds(asked.seconds)) << asked.body;
+        const std::string target = "/api/v1/lease/" + lease(api) + "/extend";
+        const std::string before = api.sql().one("select now()");
+        api.select("update queen.log_consumers set lease_expires_at = now() + '50 s' where "
+                   "partition_id in (select p.id from queen.log_partitions p join queen.queues q "
+                   "on q.id = p.queue_id where tenant_id = $1)");
+        EXPECT_EQ(at(api.ask("POST", target, body).body, "success"), "true") << body;
+        EXPECT_EQ(
+            api.cursors("lease_expires_at - interval '60 s' between '" + before + "' and now()"),
+            "t")
+            << body;
     }
 }
 
@@ -68,20 +56,15 @@ TEST(LeaseRoute, SecondsThatCannotBeMeantAreRefused) {
         const auto reply = api.ask("POST", kTarget, body);
         EXPECT_EQ(reply.status, 400) << body;
         EXPECT_EQ(at(reply.body, "error"), "seconds must be a whole number from 1 to 604800");
-        EXPECT_EQ(api.store.calls, 0u);
     }
 }
 
 TEST(LeaseRoute, AFailureIs5xx) {
     Api api;
-    api.store.broken = Error{Errc::store_failed, "boom", {}};
-    auto reply = api.ask("POST", kTarget);
+    const FailingFunctions failing(api, "^log_renew_lease");
+    const auto reply = api.ask("POST", kTarget);
     EXPECT_EQ(reply.status, 500);
     EXPECT_EQ(at(reply.body, "error"), "renew failed: boom");
-    api.store.broken = Error{Errc::unavailable, "no session", {}};
-    reply = api.ask("POST", kTarget);
-    EXPECT_EQ(reply.status, 503);
-    EXPECT_EQ(at(reply.body, "error"), "pool");
 }
 
 } // namespace

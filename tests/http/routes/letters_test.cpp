@@ -1,64 +1,38 @@
-// Dead letters and messages as routes: what reaches the store, what its answers become.
-#include "base/text.hpp"
 #include "http/routes/api.hpp"
-#include "model/names.hpp"
 
 namespace queen::test {
 namespace {
 
 using testing::HasSubstr;
 
-const Uuid kLetter = *parse_uuid("0199f0aa-0000-4000-8000-000000000001");
-constexpr std::string_view kLetterText = "0199f0aa-0000-4000-8000-000000000001";
-
-std::string replay() {
-    return "/api/v1/dlq/" + std::string(kLetterText) + "/replay";
-}
-std::string message(std::string_view rest = {}) {
-    return "/api/v1/messages/" + std::string(kPartitionId) + "/t%2F1" + std::string(rest);
+std::string message(const std::string& partition_id) {
+    return "/api/v1/messages/" + partition_id + "/t%2F1";
 }
 
-DeadLetter letter() {
-    DeadLetter out;
-    out.id = kLetter;
-    out.partition_id = *parse_uuid(kPartitionId);
-    out.queue = "q";
-    out.partition = "p";
-    out.group = "g";
-    out.transaction_id = "t/1";
-    out.payload = "{}";
-    return out;
-}
-
-TEST(LettersRoutes, TheListHandsItsFiltersToTheStore) {
+TEST(LettersRoutes, TheListAppliesItsFilters) {
     Api api;
-    LetterQuery asked;
-    api.letters.on_list = [&](LetterQuery query, const auto& done) {
-        asked = std::move(query);
-        done(LetterPage{});
+    api.make_dead_letter();
+    api.select(
+        "update queen.log_dlq set failed_at = '2026-01-01 10:15:50Z', created_at = '2026-01-01 "
+        "10:15:50Z' where queue_id in (select id from queen.queues where tenant_id = $1)");
+    const auto found = [&](const std::string& query) {
+        return at(api.ask("GET", "/api/v1/dlq?" + query).body, "messages");
     };
-    const auto reply =
-        api.ask("GET", "/api/v1/dlq?queue=a%20b&consumerGroup=__QUEUE_MODE__&partition=p"
-                       "&from=2026-01-01T00:00:00Z&to=2026-01-01T10:15:20Z&limit=7"
-                       "&offset=3");
-    EXPECT_EQ(reply.status, 200);
-    EXPECT_EQ(reply.body,
+    EXPECT_EQ(found("queue=q&consumerGroup=g&partition=p&from=2026-01-01T00:00:00Z&to=2026-01-"
+                    "01T10:15:20Z"),
+              "[1]")
+        << "`to` includes its whole minute";
+    for (const char* query : {"queue=r", "consumerGroup=__QUEUE_MODE__", "partition=o",
+                              "from=2026-01-02", "to=2026-01-01T10:14:59Z"}) {
+        EXPECT_EQ(found(query), "[0]") << query;
+    }
+    EXPECT_EQ(api.ask("GET", "/api/v1/dlq?queue=r&limit=7&offset=3").body,
               R"({"messages":[],"pagination":{"limit":7,"offset":3,"next":null},"total":0})");
-    EXPECT_EQ(asked.tenant, kDefaultTenant);
-    EXPECT_EQ(asked.queue, "a b");
-    EXPECT_EQ(asked.group, kQueueModeGroup);
-    EXPECT_EQ(asked.partition, "p");
-    EXPECT_EQ(format_micros(*asked.from), "2026-01-01T00:00:00.000000Z");
-    EXPECT_EQ(format_micros(*asked.to), "2026-01-01T10:16:00.000000Z") << "its whole minute";
-    EXPECT_EQ(asked.limit, 7);
-    EXPECT_EQ(asked.offset, 3);
-    api.ask("GET", "/api/v1/dlq");
-    EXPECT_FALSE(asked.queue);
-    EXPECT_EQ(asked.limit, 100);
+    EXPECT_EQ(at(api.ask("GET", "/api/v1/dlq").body, "pagination.limit"), "100");
 }
 
-TEST(LettersRoutes, WhatCannotBeReadIs400AndTouchesNoStore) {
-    Api api; // its stores refuse every call
+TEST(LettersRoutes, WhatCannotBeReadIs400) {
+    Api api;
     for (const std::string bad :
          {"limit=x", "limit=99999999999", "offset=-1", "offset=1.5", "from=soon", "to=2026-13-01",
           "after=x", "queue=..", "queue=a&queue=b", "from=2026-01-02&to=2026-01-01"}) {
@@ -78,9 +52,8 @@ TEST(LettersRoutes, WhatCannotBeReadIs400AndTouchesNoStore) {
 }
 
 // A limit out of bounds is moved, as clients of this API expect; so it is told.
-TEST(LettersRoutes, K41_LimitsAreMovedIntoTheirBounds) {
+TEST(LettersRoutes, LimitsAreMovedIntoTheirBounds) {
     Api api;
-    api.letters.on_list = [](const LetterQuery&, const auto& done) { done(LetterPage{}); };
     for (const auto& [given, used] :
          {std::pair{"0", "1"}, {"-1", "1"}, {"1000000000", "1000"}, {"1000", "1000"}}) {
         EXPECT_EQ(
@@ -91,55 +64,36 @@ TEST(LettersRoutes, K41_LimitsAreMovedIntoTheirBounds) {
 
 TEST(LettersRoutes, AReplayAnswersByItsOutcome) {
     Api api;
-    api.letters.on_find = [](const std::string& tenant, Uuid id, const auto& done) {
-        EXPECT_EQ(tenant, kDefaultTenant);
-        done(id == kLetter ? std::optional(letter()) : std::nullopt);
-    };
-    Result<LetterMoved> outcome =
-        LetterMoved{LetterMoved::Result::moved, "g", *parse_uuid(kPartitionId), Offset{7}};
-    LetterMove moved;
-    api.letters.on_move = [&](LetterMove move, const auto& done) {
-        moved = std::move(move);
-        done(outcome);
-    };
-    auto reply = api.ask("POST", replay(), R"({"queue":" r "})");
-    EXPECT_EQ(reply.status, 200);
-    EXPECT_EQ(moved.queue + "/" + moved.partition, "r/p");
-    EXPECT_EQ(at(reply.body, "result"), "moved");
-    EXPECT_EQ(at(reply.body, "replayedAs.offset"), "7");
-    EXPECT_EQ(at(reply.body, "dlqRowRemoved"), "true");
-
-    outcome->result = LetterMoved::Result::duplicate;
-    reply = api.ask("POST", replay());
+    api.make_dead_letter();
+    const std::string id = at(api.ask("GET", "/api/v1/dlq").body, "messages.0.id");
+    const std::string replay = "/api/v1/dlq/" + id + "/replay";
+    {
+        const FailingFunctions failing(api, "^log_dlq_move", "57014");
+        const auto reply = api.ask("POST", replay);
+        EXPECT_EQ(reply.status, 503);
+        EXPECT_EQ(at(reply.body, "dlqRowRemoved"), "false");
+    }
+    api.push("q", "p", "1", "dlq:" + id);
+    auto reply = api.ask("POST", replay);
     EXPECT_EQ(at(reply.body, "replayedAs.message_id"), "00000000-0000-0000-0000-000000000000");
     EXPECT_EQ(at(reply.body, "replayedAs.status"), "duplicate");
     EXPECT_EQ(at(reply.body, "dlqRowRemoved"), "false");
 
-    outcome->result = LetterMoved::Result::gone;
-    reply = api.ask("POST", replay());
-    EXPECT_EQ(reply.status, 404);
-    EXPECT_EQ(at(reply.body, "dlqId"), kLetterText);
+    reply = api.ask("POST", replay, R"({"queue":" r "})");
+    EXPECT_EQ(reply.status, 200);
+    EXPECT_EQ(at(reply.body, "result"), "moved");
+    EXPECT_EQ(at(reply.body, "replayedAs.offset"), "0");
+    EXPECT_EQ(at(reply.body, "dlqRowRemoved"), "true");
+    EXPECT_EQ(api.ask("GET", "/api/v1/pop/queue/r/partition/p").status, 200);
 
-    outcome = fail(Errc::transient, "the link broke");
-    reply = api.ask("POST", replay());
-    EXPECT_EQ(reply.status, 503);
-    EXPECT_EQ(at(reply.body, "dlqRowRemoved"), "null");
-    outcome = fail(Errc::unavailable, "no session");
-    reply = api.ask("POST", replay());
-    EXPECT_EQ(reply.status, 503);
-    EXPECT_EQ(header(reply, "Retry-After"), "1");
-    EXPECT_EQ(at(reply.body, "dlqRowRemoved"), "false");
+    reply = api.ask("POST", replay);
+    EXPECT_EQ(reply.status, 404);
+    EXPECT_EQ(at(reply.body, "dlqId"), id);
 }
 
 TEST(LettersRoutes, ARetryIsAReplayOfTheNewestLetterOfAnAddress) {
     Api api;
-    api.letters.on_newest = [](const std::string&, Uuid id, const std::string& txn,
-                               const auto& done) {
-        EXPECT_EQ(to_string(id), kPartitionId);
-        EXPECT_EQ(txn, "t/1") << "decoded once";
-        done(std::optional<DeadLetter>{});
-    };
-    const auto reply = api.ask("POST", message("/retry"));
+    const auto reply = api.ask("POST", message(std::string(kPartitionId)) + "/retry");
     EXPECT_EQ(reply.status, 404);
     EXPECT_EQ(at(reply.body, "result"), "gone");
     EXPECT_EQ(at(reply.body, "transactionId"), "t/1");
@@ -147,31 +101,17 @@ TEST(LettersRoutes, ARetryIsAReplayOfTheNewestLetterOfAnAddress) {
 
 TEST(LettersRoutes, DeleteAndPurgeSayWhatTheyRemoved) {
     Api api;
-    std::int64_t there = 2;
-    api.letters.on_remove = [&](const std::string&, Uuid, const std::string& txn,
-                                const auto& done) {
-        EXPECT_EQ(txn, "t/1");
-        done(std::exchange(there, 0));
-    };
-    EXPECT_EQ(at(api.ask("DELETE", message()).body, "deleted"), "2");
-    const auto gone = api.ask("DELETE", message());
+    const std::string target = message(api.make_dead_letter());
+    EXPECT_EQ(at(api.ask("DELETE", target).body, "deleted"), "1");
+    const auto gone = api.ask("DELETE", target);
     EXPECT_EQ(gone.status, 404);
     EXPECT_EQ(at(gone.body, "success"), "false");
     EXPECT_EQ(at(gone.body, "error"), "Message not found");
 
-    std::optional<std::string> group = "unset";
-    api.letters.on_purge = [&](const std::string&, const std::string& queue,
-                               std::optional<std::string> of, const auto& done) {
-        EXPECT_EQ(queue, "q");
-        group = std::move(of);
-        done(std::int64_t{5});
-    };
     EXPECT_EQ(api.ask("DELETE", "/api/v1/dlq?queue=q").body,
-              R"({"success":true,"deleted":5,"queue":"q","consumerGroup":null})");
-    EXPECT_FALSE(group);
+              R"({"success":true,"deleted":0,"queue":"q","consumerGroup":null})");
     EXPECT_EQ(at(api.ask("DELETE", "/api/v1/dlq?queue=q&consumerGroup=g").body, "consumerGroup"),
               "g");
-    EXPECT_EQ(group, "g");
     const auto refused = api.ask("DELETE", "/api/v1/dlq?consumerGroup=g");
     EXPECT_EQ(refused.status, 400);
     EXPECT_EQ(at(refused.body, "success"), "false");
@@ -179,20 +119,12 @@ TEST(LettersRoutes, DeleteAndPurgeSayWhatTheyRemoved) {
 
 TEST(LettersRoutes, AMessageThatNobodyKnowsIs404AndAFaultIsOurs) {
     Api api;
-    Result<std::optional<FoundMessage>> found = std::optional<FoundMessage>{};
-    api.messages.on_find = [&](const std::string& tenant, Uuid, TxnHash hash, const auto& done) {
-        EXPECT_EQ(tenant, kDefaultTenant);
-        EXPECT_EQ(hash, hash_transaction_id("t/1"));
-        done(found);
-    };
-    api.letters.on_newest = [](const std::string&, Uuid, const std::string&, const auto& done) {
-        done(std::optional<DeadLetter>{});
-    };
-    const auto missing = api.ask("GET", message());
+    const std::string target = message(std::string(kPartitionId));
+    const auto missing = api.ask("GET", target);
     EXPECT_EQ(missing.status, 404);
     EXPECT_EQ(missing.body, R"({"error":"Message not found","code":"not_found"})");
-    found = fail(Errc::store_failed, "no");
-    EXPECT_EQ(api.ask("GET", message()).status, 500);
+    const FailingFunctions failing(api, "^log_message_");
+    EXPECT_EQ(api.ask("GET", target).status, 500);
 }
 
 } // namespace

@@ -139,5 +139,12 @@ TEST_F(OpenApiTest, ReferencesLeadToSchemas) {
     EXPECT_GT(seen, 10u);
 }
 
+TEST(RouteTable, NamesEachRouteOnce) {
+    std::set<std::string> seen;
+    for (const auto& route : http::all_routes()) {
+        EXPECT_TRUE(seen.insert(operation(route.method, route.pattern)).second) << route.pattern;
+    }
+}
+
 } // namespace
 } // namespace queen::test

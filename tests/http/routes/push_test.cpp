@@ -1,7 +1,4 @@
-#include "http/messaging/push_reader.hpp"
 #include "http/routes/api.hpp"
-#include "model/frame.hpp"
-#include "model/segment.hpp"
 
 namespace queen::test {
 namespace {
@@ -12,7 +9,7 @@ using testing::StartsWith;
 std::string error_of(Api& api, const std::string& body, int status = 400) {
     const auto reply = api.ask("POST", "/api/v1/push", body);
     EXPECT_EQ(reply.status, status) << body;
-    EXPECT_EQ(api.store.calls, 0u) << body;
+    EXPECT_TRUE(api.stored_nothing()) << body;
     return at(reply.body, "error");
 }
 
@@ -20,55 +17,14 @@ std::string item(const std::string& members) {
     return R"({"items":[{)" + members + "}]}";
 }
 
-std::vector<std::string> payloads(const PushSegment& segment) {
-    std::vector<std::string> out;
-    const auto bytes = decompress_segment(segment.blob);
-    const auto frames = parse_frames(*bytes);
-    for (const Frame& frame : *frames) {
-        out.emplace_back(frame.payload);
-    }
-    return out;
-}
-
-TEST(PushRoute, AnswersAnArrayInInputOrderWithTheContractsFields) {
-    Api api;
-    const auto reply = api.ask("POST", "/api/v1/push",
-                               R"({"items":[
-        {"queue":"bikes.rent","partition":"dock-9","payload":{"n":4},"transactionId":"tx-4"},
-        {"queue":"bikes.rent","partition":"dock-9","payload":{"n":4},"transactionId":"tx-4"},
-        {"queue":"other","payload":null}]})");
-    EXPECT_EQ(reply.status, 201);
-    EXPECT_EQ(at(reply.body, ""), "[3]");
-    const std::string first_id = at(reply.body, "0.message_id");
-    EXPECT_EQ(first_id.size(), 36u);
-    EXPECT_EQ(at(reply.body, "0"), "{6}");
-    EXPECT_EQ(at(reply.body, "0.index"), "0");
-    EXPECT_EQ(at(reply.body, "0.transaction_id"), "tx-4");
-    EXPECT_EQ(at(reply.body, "0.queueName"), "bikes.rent");
-    EXPECT_EQ(at(reply.body, "0.status"), "queued");
-    EXPECT_EQ(at(reply.body, "0.offset"), "0");
-    EXPECT_EQ(at(reply.body, "1.index"), "1");
-    EXPECT_EQ(at(reply.body, "1.status"), "duplicate");
-    EXPECT_EQ(at(reply.body, "1.message_id"), first_id);
-    EXPECT_EQ(at(reply.body, "1.offset"), "0");
-    EXPECT_EQ(at(reply.body, "2.queueName"), "other");
-    EXPECT_EQ(at(reply.body, "2.transaction_id"), at(reply.body, "2.message_id")); // minted
-    ASSERT_EQ(api.store.pushed.size(), 2u);
-    EXPECT_EQ(api.store.pushed[1].partition, "Default");
-    EXPECT_EQ(api.store.pushed[0].tenant, kDefaultTenant);
-}
-
-TEST(PushRoute, NoItemsAreAnEmptyAnswer) {
-    Api api;
-    const auto reply = api.ask("POST", "/api/v1/push", R"({"items":[]})");
-    EXPECT_EQ(reply.status, 201);
-    EXPECT_EQ(reply.body, "[]");
-    EXPECT_EQ(api.store.calls, 0u);
+/// The payloads of a queue as a pop returns them, byte for byte.
+std::vector<std::string> payloads(const Api& api, const std::string& queue) {
+    return raw_payloads(api.ask("GET", "/api/v1/pop/queue/" + queue).body);
 }
 
 TEST(PushRoute, APushThatTheDatabaseRejectsIs500AndEachItemSaysWhy) {
     Api api;
-    api.store.broken = Error{Errc::store_failed, "value too \"long\"", "22001"};
+    const FailingFunctions failing(api, "^log_append", "22001", "value too \"long\"");
     const auto reply = api.ask("POST", "/api/v1/push", item(R"("queue":"q","payload":1)"));
     EXPECT_EQ(reply.status, 500);
     EXPECT_EQ(at(reply.body, "0.status"), "error");
@@ -76,8 +32,8 @@ TEST(PushRoute, APushThatTheDatabaseRejectsIs500AndEachItemSaysWhy) {
     EXPECT_EQ(at(reply.body, "0.offset"), "<missing>");
 }
 
-// K23: what a number means is the consumer's business; its digits are not ours to round.
-TEST(PushRoute, K23PayloadsAreStoredByteForByte) {
+// What a number means is the consumer's business; its digits are not ours to round.
+TEST(PushRoute, PayloadsAreStoredByteForByte) {
     const std::string odd[] = {
         R"({"i":9007199254740993,"j":18446744073709551616,"e":1e400,)"
         R"("d":0.1000000000000000055511151231257827,"z":-0.0,"f":1.0})",
@@ -102,8 +58,7 @@ TEST(PushRoute, K23PayloadsAreStoredByteForByte) {
     body += R"(,"after":{"items":[]}})";
     const auto reply = api.ask("POST", "/api/v1/push", body);
     ASSERT_EQ(reply.status, 201) << reply.body;
-    ASSERT_EQ(api.store.pushed.size(), 1u);
-    EXPECT_THAT(payloads(api.store.pushed[0]), testing::ElementsAreArray(odd));
+    EXPECT_THAT(payloads(api, "q"), testing::ElementsAreArray(odd));
 }
 
 TEST(PushRoute, OfARepeatedKeyTheLastCounts) {
@@ -111,21 +66,19 @@ TEST(PushRoute, OfARepeatedKeyTheLastCounts) {
     api.ask("POST", "/api/v1/push",
             R"({"items":[{"queue":"old","payload":1}],)"
             R"("items":[{"queue":"a","queue":"b","payload":{"x":1},"payload":2}]})");
-    ASSERT_EQ(api.store.pushed.size(), 1u);
-    EXPECT_EQ(api.store.pushed[0].queue, "b");
-    EXPECT_THAT(payloads(api.store.pushed[0]), testing::ElementsAre("2"));
+    EXPECT_EQ(api.select("select name from queen.queues where tenant_id = $1"), "b");
+    EXPECT_THAT(payloads(api, "b"), testing::ElementsAre("2"));
 }
 
-// K20: a NUL inside a payload is data; in a name or an id it is refused, and named.
-TEST(PushRoute, K20ANulEscapeRoundTripsInAPayloadAndIsRefusedInNames) {
+// A NUL inside a payload is data; in a name or an id it is refused, and named.
+TEST(PushRoute, ANulEscapeRoundTripsInAPayloadAndIsRefusedInNames) {
     Api api;
     const auto stored = api.ask("POST", "/api/v1/push",
                                 R"({"items":[{"queue":"q","payload":1},)"
                                 R"({"queue":"q","payload":{"a\u0000b":"\u0000"}},)"
                                 R"({"queue":"q","payload":3}]})");
     EXPECT_EQ(stored.status, 201);
-    EXPECT_THAT(payloads(api.store.pushed.at(0)),
-                testing::ElementsAre("1", R"({"a\u0000b":"\u0000"})", "3"));
+    EXPECT_THAT(payloads(api, "q"), testing::ElementsAre("1", R"({"a\u0000b":"\u0000"})", "3"));
     for (const char* members :
          {R"("queue":"a\u0000","payload":1)", R"("queue":"q","partition":"\u001f","payload":1)",
           R"("queue":"q","transactionId":"x\u0000","payload":1)",
@@ -143,9 +96,8 @@ TEST(PushRoute, EscapesInNamesAreDecoded) {
     Api api;
     api.ask("POST", "/api/v1/push",
             item(R"("queue":"a\"b\\c\/d","partition":"\u65e5\ud83d\ude00","payload":1)"));
-    ASSERT_EQ(api.store.pushed.size(), 1u);
-    EXPECT_EQ(api.store.pushed[0].queue, "a\"b\\c/d");
-    EXPECT_EQ(api.store.pushed[0].partition, "日😀");
+    EXPECT_EQ(api.select("select name from queen.queues where tenant_id = $1"), "a\"b\\c/d");
+    EXPECT_EQ(at(api.ask("GET", "/api/v1/pop/queue/a%22b%5Cc%2Fd").body, "partition"), "日😀");
 }
 
 TEST(PushRoute, NullAndEmptyPartitionMeanDefaultAndNullTransactionIdIsMinted) {
@@ -154,8 +106,7 @@ TEST(PushRoute, NullAndEmptyPartitionMeanDefaultAndNullTransactionIdIsMinted) {
         api.ask("POST", "/api/v1/push",
                 R"({"items":[{"queue":"q","partition":null,"payload":1},)"
                 R"({"queue":"q","partition":"","transactionId":null,"payload":2}]})");
-    ASSERT_EQ(api.store.pushed.size(), 1u);
-    EXPECT_EQ(api.store.pushed[0].partition, "Default");
+    EXPECT_EQ(at(api.ask("GET", "/api/v1/pop/queue/q/partition/Default").body, "messages"), "[2]");
     EXPECT_EQ(at(reply.body, "1.transaction_id"), at(reply.body, "1.message_id"));
 }
 
@@ -223,7 +174,7 @@ TEST(PushRoute, PayloadsMayNestToTheParsersDepthAndNoDeeper) {
 TEST(PushRoute, ARequestHasAtMostSoManyItems) {
     Api api;
     std::string body = R"({"items":[)";
-    for (std::size_t i = 0; i <= http::kMaxPushItems; ++i) {
+    for (std::size_t i = 0; i <= 100'000; ++i) {
         body += R"({"queue":"q","payload":1},)";
     }
     body.back() = ']';

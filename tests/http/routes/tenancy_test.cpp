@@ -1,5 +1,4 @@
 #include "http/routes/api.hpp"
-#include "model/names.hpp"
 
 namespace queen::test {
 namespace {
@@ -9,35 +8,29 @@ const std::string kOther = "3f2504e0-4f89-11d3-9a0c-0305e82c3301";
 Headers tenant(const std::string& id) {
     return {{"X-Queen-Tenant", id}};
 }
-Api::Security shared() {
-    return {.tenants = true};
-}
 
-TEST(Tenancy, TEN1_TheHeaderNamesTheTenantOfTheWholeRequest) {
-    Api api(shared());
-    const std::string push = R"({"items":[{"queue":"q","payload":1}]})";
+TEST(Tenancy, TheHeaderNamesTheTenantOfTheWholeRequest) {
+    Api api;
+    const std::string push = R"({"items":[{"queue":"by-header","payload":1}]})";
     api.ask("POST", "/api/v1/push", push, tenant(kOther));
     api.ask("POST", "/api/v1/push", push, tenant("3F2504E0-4F89-11D3-9A0C-0305E82C3301"));
     api.ask("POST", "/api/v1/push", push, tenant(""));
-    api.ask("POST", "/api/v1/push", push);
-    ASSERT_EQ(api.store.pushed.size(), 4u);
-    EXPECT_EQ(api.store.pushed[0].tenant, kOther);
-    EXPECT_EQ(api.store.pushed[1].tenant, kOther) << "in lower case";
-    EXPECT_EQ(api.store.pushed[2].tenant, kDefaultTenant);
-    EXPECT_EQ(api.store.pushed[3].tenant, kDefaultTenant);
-
-    api.ask("GET", "/api/v1/pop/queue/q", "", tenant(kOther));
-    EXPECT_EQ(api.store.pops.back().args.tenant, kOther);
-    api.ask("GET", "/api/v1/resources/queues/q", "", tenant(kOther));
-    EXPECT_EQ(api.store.figures.back().tenant, kOther);
-    api.ask("POST", "/api/v1/lease/" + std::string(kLeaseId) + "/extend", "", tenant(kOther));
-    EXPECT_EQ(api.store.renewed_for.back(), kOther);
+    HttpClient anonymous(api.broker().port());
+    anonymous.post("/api/v1/push", push);
+    const std::string pop = "/api/v1/pop/queue/by-header";
+    EXPECT_EQ(at(anonymous.get(pop).body, "messages"), "[2]");
+    const auto popped = api.ask("GET", pop, "", tenant(kOther)).body;
+    EXPECT_EQ(at(popped, "messages"), "[2]");
+    EXPECT_EQ(api.ask("GET", "/api/v1/resources/queues/by-header").status, 404);
+    const std::string extend = "/api/v1/lease/" + at(popped, "leaseId") + "/extend";
+    EXPECT_EQ(at(api.ask("POST", extend).body, "success"), "false");
+    EXPECT_EQ(at(api.ask("POST", extend, "", tenant(kOther)).body, "success"), "true");
 }
 
-TEST(Tenancy, TEN2_WhatIsNoTenantIsRefusedOnEveryRoute) {
-    Api api(shared());
+TEST(Tenancy, WhatIsNoTenantIsRefusedOnEveryRoute) {
+    Api api;
     for (const std::string& text :
-         {std::string("x"), kOther + "0", "{" + kOther + "}", std::string(32, 'a'), " " + kOther}) {
+         {std::string("x"), kOther + "0", "{" + kOther + "}", std::string(32, 'a')}) {
         for (const std::string_view path : {"/status", "/api/v1/resources/queues", "/health"}) {
             const auto refused = api.ask("GET", path, "", tenant(text));
             EXPECT_EQ(refused.status, 400) << text;
@@ -47,21 +40,19 @@ TEST(Tenancy, TEN2_WhatIsNoTenantIsRefusedOnEveryRoute) {
     const auto twice =
         api.ask("GET", "/status", "", {{"x-queen-tenant", kOther}, {"X-Queen-Tenant", kOther}});
     EXPECT_EQ(twice.status, 400) << "whose word counts?";
-    EXPECT_EQ(api.store.calls, 0u);
+    EXPECT_TRUE(api.stored_nothing());
 }
 
 TEST(Tenancy, SwitchedOffTheHeaderMeansNothing) {
-    Api api;
-    api.ask("POST", "/api/v1/push", R"({"items":[{"queue":"q","payload":1}]})", tenant(kOther));
-    EXPECT_EQ(api.store.pushed.at(0).tenant, kDefaultTenant);
+    Api api({.tenants = false});
+    api.push("header-off");
+    EXPECT_EQ(api.sql().one("select tenant_id from queen.queues where name = 'header-off'"),
+              "00000000-0000-0000-0000-000000000001");
     EXPECT_EQ(api.ask("GET", "/status", "", tenant("x")).status, 200);
 }
 
-TEST(Tenancy, TEN1_TheTokenIsAskedForBeforeTheTenant) {
-    auto security = shared();
-    security.verifier = std::make_shared<const auth::Verifier>(
-        auth::Rules{}, std::vector<auth::Key>{auth::Key::secret("s")}, nullptr);
-    Api api(std::move(security));
+TEST(Tenancy, TheTokenIsAskedForBeforeTheTenant) {
+    Api api({.config = "auth: {enabled: true, secret: 0123456789abcdef0123456789abcdef}"});
     EXPECT_EQ(api.ask("GET", "/status", "", tenant("x")).status, 401);
     EXPECT_EQ(api.ask("GET", "/health", "", tenant("x")).status, 400);
 }

@@ -1,4 +1,4 @@
-// What the tests of /api/v1/timers share: the routes over a timer store that takes everything.
+// What the tests of /api/v1/timers share.
 #pragma once
 #include "http/routes/api.hpp"
 
@@ -34,49 +34,33 @@ inline std::string array(const std::vector<std::string>& ops) {
     return out + "]";
 }
 
-class TimerRoutes : public testing::Test {
+class TimerRoutes : public ApiTest {
 protected:
-    explicit TimerRoutes(Api::Security security = {}) : api(std::move(security)) {
-        api.timers.on_apply = [this](const TimerCallOps& call,
-                                     const Done<std::vector<TimerVerdict>>& done) {
-            calls.push_back(call);
-            done(answer(call));
-        };
-        api.system.on_set_switch = [](SwitchKey, bool, const Done<void>& done) { done({}); };
-    }
-    /// Every timer is new and every cancel finds one.
-    static std::vector<TimerVerdict> answer(const TimerCallOps& call) {
-        std::vector<TimerVerdict> verdicts;
-        for (const auto& op : call.ops) {
-            const bool cancel = op.kind == TimerOp::Kind::cancel;
-            verdicts.push_back(
-                {.kind = cancel ? TimerVerdict::Kind::cancelled : TimerVerdict::Kind::scheduled,
-                 .transaction_id = cancel ? "its" : op.transaction_id,
-                 .message_id = op.message_id,
-                 .deliver_at = WallTime(std::chrono::microseconds(1'000'001)),
-                 .left = op.delay});
-        }
-        return verdicts;
-    }
-    http::Reply post(const std::string& body) { return api.ask("POST", kTimerRoute, body); }
+    explicit TimerRoutes(const ApiOptions& options = {}) : ApiTest(options) {}
+    HttpResponse post(const std::string& body) const { return api.ask("POST", kTimerRoute, body); }
     void expect_refusal(const std::string& body, int status, const std::string& error,
                         const std::string& reason) {
-        calls.clear();
+        const std::string before = stored("t");
         const auto reply = post(body);
         EXPECT_EQ(reply.status, status) << body;
         EXPECT_EQ(at(reply.body, "error"), error) << body << reply.body;
         EXPECT_EQ(at(reply.body, "code"), error);
         EXPECT_EQ(at(reply.body, "reason"), reason) << body << reply.body;
         EXPECT_NE(at(reply.body, "detail"), "<missing>");
-        EXPECT_THAT(calls, testing::IsEmpty()) << body;
+        EXPECT_EQ(stored("t"), before) << body;
     }
     void expect_bad(const std::string& body, const std::string& reason) {
         expect_refusal(body, 400, "timers_bad_request", reason);
     }
-    std::uint64_t refused(metrics::TimerRefused why) { return api.activity->timers[why].value(); }
-
-    Api api;
-    std::vector<TimerCallOps> calls;
+    /// A column of the tenant's timers t, in the order of their queues and keys.
+    std::string stored(const std::string& column) const {
+        return api.select(
+            "select " + column +
+            " from queen.log_timers t where tenant_id = $1 order by queue, timer_key");
+    }
+    double refused(const std::string& reason) const {
+        return api.metric("queen_timers_schedule_rejected_total{reason=\"" + reason + "\"}");
+    }
 };
 
 } // namespace queen::test

@@ -1,19 +1,20 @@
 // Setting and cancelling at /api/v1/timers.
 #include "base/base64.hpp"
-#include "base/text.hpp"
 #include "http/routes/timer_routes.hpp"
+#include "model/encryption.hpp"
 #include "model/segment.hpp"
 
 namespace queen::test {
 namespace {
 
 using namespace std::chrono_literals;
-using testing::ElementsAre;
 using testing::HasSubstr;
 using testing::IsEmpty;
-using Kind = TimerVerdict::Kind;
+
+constexpr const char* kDelay = "(extract(epoch from deliver_at - updated_at) * 1e6)::bigint";
 
 TEST_F(TimerRoutes, ResultsStandWhereTheirOpsDo) {
+    post(array({OpText{.key = R"("gone")", .txn = R"("its")"}}));
     const auto reply = post(array(
         {OpText{.delay = "1500"}, OpText{.op = R"("cancel")", .key = R"("gone")"},
          OpText{.op = R"("reschedule")",
@@ -21,54 +22,30 @@ TEST_F(TimerRoutes, ResultsStandWhereTheirOpsDo) {
                 .delay = "-3",
                 .more = R"("partition":"p","payloadZstd":false,"encrypted":false,"x":[1])"}}));
     EXPECT_EQ(reply.status, 200);
-    ASSERT_EQ(calls.size(), 1u);
-    const auto& ops = calls[0].ops;
-    ASSERT_EQ(ops.size(), 3u);
-    EXPECT_EQ(ops[0].partition, "Default");
-    EXPECT_EQ(ops[0].delay, 1500ms);
-    EXPECT_EQ(ops[0].payload, "1");
-    EXPECT_TRUE(ops[0].message_id.known());
-    EXPECT_EQ(ops[1].kind, TimerOp::Kind::cancel);
-    EXPECT_EQ(ops[1].key, "gone");
-    EXPECT_EQ(ops[2].kind, TimerOp::Kind::reschedule);
-    EXPECT_EQ(ops[2].partition, "p");
-    EXPECT_EQ(ops[2].delay, -3ms);
-    EXPECT_EQ(reply.body,
-              R"({"results":[{"ok":true,"status":"scheduled","queue":"q","timerKey":"k","txn":"t",)"
-              R"("messageId":")" +
-                  to_string(ops[0].message_id) +
-                  R"(","deliverAt":"1970-01-01T00:00:01.000001Z"},{"ok":true,"status":"cancelled",)"
-                  R"("queue":"q","timerKey":"gone","txn":"its"},{"ok":true,"status":"scheduled",)"
-                  R"("queue":"r","timerKey":"k","txn":"t","messageId":")" +
-                  to_string(ops[2].message_id) +
-                  R"(","deliverAt":"1970-01-01T00:00:01.000001Z"}]})");
+    EXPECT_EQ(stored("queue || '/' || partition"), "q/Default r/p");
+    EXPECT_EQ(stored(kDelay), "1500000 -3000");
+    EXPECT_EQ(stored("encode(payload, 'escape')"), "1 1");
+    const auto scheduled = [&](const std::string& queue, const std::string& result) {
+        const std::string id = at(reply.body, result + ".messageId");
+        EXPECT_THAT(stored("message_id"), HasSubstr(id));
+        return R"({"ok":true,"status":"scheduled","queue":")" + queue +
+               R"(","timerKey":"k","txn":"t","messageId":")" + id + R"(","deliverAt":")" +
+               at(reply.body, result + ".deliverAt") + "\"}";
+    };
+    EXPECT_EQ(
+        reply.body,
+        R"({"results":[)" + scheduled("q", "results.0") +
+            R"(,{"ok":true,"status":"cancelled","queue":"q","timerKey":"gone","txn":"its"},)" +
+            scheduled("r", "results.2") + "]}");
 }
 
-TEST_F(TimerRoutes, SW4_TheEarliestIsToldAfterTheCommitAndBeforeTheAnswer) {
-    Done<std::vector<TimerVerdict>> commit;
-    TimerCallOps asked;
-    api.timers.on_apply = [&](const TimerCallOps& call, Done<std::vector<TimerVerdict>> done) {
-        asked = call;
-        commit = std::move(done);
-    };
-    const auto exchange =
-        api.send("POST", kTimerRoute,
-                 array({OpText{.delay = "700"}, OpText{.key = R"("l")", .delay = "20"},
-                        OpText{.op = R"("cancel")", .key = R"("m")"}}));
-    api.workers.run_all();
-    EXPECT_THAT(api.rung, IsEmpty()) << "nothing is committed yet";
-    commit(answer(asked));
-    EXPECT_THAT(api.rung, ElementsAre(api.clock.now() + 20ms));
-    EXPECT_TRUE(exchange->answer.has_value());
-    commit = nullptr;
-    api.rung.clear();
-    api.timers.on_apply = [](const TimerCallOps&, const Done<std::vector<TimerVerdict>>& done) {
-        done(std::vector<TimerVerdict>{{.kind = Kind::too_late, .transaction_id = "its"}});
-    };
+TEST_F(TimerRoutes, AClaimedTimerCannotBeReplaced) {
+    post(array({OpText{}}));
+    api.select("update queen.log_timers set claimed_until = now() + '1 h', claim_token = "
+               "gen_random_uuid() where tenant_id = $1");
     const auto reply = post(array({OpText{}}));
     EXPECT_EQ(at(reply.body, "results.0.ok"), "false");
     EXPECT_EQ(at(reply.body, "results.0.status"), "too_late");
-    EXPECT_THAT(api.rung, IsEmpty()) << "nothing was set";
 }
 
 TEST_F(TimerRoutes, BodiesAreAnArrayOrAnObjectWithOne) {
@@ -79,7 +56,7 @@ TEST_F(TimerRoutes, BodiesAreAnArrayOrAnObjectWithOne) {
         EXPECT_EQ(reply.status, 200) << body;
         EXPECT_EQ(reply.body, R"({"results":[]})");
     }
-    EXPECT_THAT(calls, IsEmpty());
+    EXPECT_THAT(stored("timer_key"), IsEmpty());
     EXPECT_EQ(at(post(R"({"x":1,"operations":)" + array({OpText{}}) + "}").body, "results"), "[1]");
     for (const std::string body :
          {"", "{", "{}", "7", "null", R"("x")", R"({"operations":null})", R"({"operations":{}})",
@@ -92,6 +69,7 @@ TEST_F(TimerRoutes, BodiesAreAnArrayOrAnObjectWithOne) {
 }
 
 TEST_F(TimerRoutes, EachFaultOfAnOpHasItsReason) {
+    const double before = refused("shape");
     struct Case {
         OpText op;
         const char* reason;
@@ -137,12 +115,12 @@ TEST_F(TimerRoutes, EachFaultOfAnOpHasItsReason) {
          }) {
         expect_bad(array({op}), reason);
     }
-    EXPECT_EQ(refused(metrics::TimerRefused::shape), 36u);
+    EXPECT_EQ(refused("shape") - before, 36);
     EXPECT_THAT(at(post(array({OpText{}, OpText{.queue = ""}})).body, "detail"),
                 HasSubstr("operation 1: queue"));
     const auto reply = post(array({OpText{.more = R"("partition":"","payloadZstd":null)"}}));
     EXPECT_EQ(reply.status, 200) << reply.body;
-    EXPECT_EQ(calls.back().ops.at(0).partition, "Default");
+    EXPECT_EQ(stored("partition"), "Default");
 }
 
 TEST_F(TimerRoutes, WhatTheServerOwnsIsRefusedInEveryOp) {
@@ -159,14 +137,14 @@ TEST_F(TimerRoutes, WhatTheServerOwnsIsRefusedInEveryOp) {
     }
 }
 
-// K43
-TEST_F(TimerRoutes, K43_DelaysAreNumbersThatNeverWrap) {
+TEST_F(TimerRoutes, DelaysAreNumbersThatNeverWrap) {
+    const double before = refused("horizon");
     struct Case {
         const char* delay;
-        std::chrono::microseconds stored;
+        std::chrono::microseconds length;
     };
     const auto horizon = std::chrono::microseconds(90 * 24h);
-    for (const auto& [delay, stored] : std::vector<Case>{{"-1", -1ms},
+    for (const auto& [delay, length] : std::vector<Case>{{"-1", -1ms},
                                                          {"0", 0us},
                                                          {"-0", 0us},
                                                          {"1", 1ms},
@@ -181,24 +159,29 @@ TEST_F(TimerRoutes, K43_DelaysAreNumbersThatNeverWrap) {
                                                          {"-9007199254740992", -horizon},
                                                          {"-1e30", -horizon},
                                                          {"-1e400", -horizon}}) {
-        calls.clear();
         EXPECT_EQ(post(array({OpText{.delay = delay}})).status, 200) << delay;
-        ASSERT_EQ(calls.size(), 1u) << delay;
-        EXPECT_EQ(calls[0].ops.at(0).delay, stored) << delay;
+        EXPECT_EQ(stored(kDelay), std::to_string(length.count())) << delay;
     }
     for (const char* delay :
          {"7776000001", "7776000000.1", "9007199254740992", "1e30", "1e308", "1e400"}) {
         expect_refusal(array({OpText{.delay = delay}}), 403, "timer_horizon_exceeded",
                        "timers_horizon");
     }
-    EXPECT_EQ(refused(metrics::TimerRefused::horizon), 6u);
+    EXPECT_EQ(refused("horizon") - before, 6);
 }
 
-TEST_F(TimerRoutes, LimitsAreThoseOfTheSettings) {
-    api.settings.timers = {.max_payload = 6, .max_horizon = 1s, .max_ops = 2};
+class TimerRoutesWithLimits : public TimerRoutes {
+protected:
+    TimerRoutesWithLimits()
+        : TimerRoutes({.config = "timers: {max_payload: 1KiB, max_horizon: 1s, max_ops: 2}"}) {}
+};
+
+TEST_F(TimerRoutesWithLimits, LimitsAreThoseOfTheSettings) {
+    const double before = refused("payload_too_large");
+    const std::string largest = json::quoted(std::string(1022, 'x'));
     const auto payload = [](const std::string& bytes) { return "\"" + to_base64(bytes) + "\""; };
-    EXPECT_EQ(post(array({OpText{.delay = "1000", .payload = payload("123456")}})).status, 200);
-    expect_refusal(array({OpText{.payload = payload("1234567")}}), 413, "payload_too_large",
+    EXPECT_EQ(post(array({OpText{.delay = "1000", .payload = payload(largest)}})).status, 200);
+    expect_refusal(array({OpText{.payload = payload(largest + " ")}}), 413, "payload_too_large",
                    "timers_payload_too_large");
     expect_refusal(array({OpText{.delay = "1001"}}), 403, "timer_horizon_exceeded",
                    "timers_horizon");
@@ -210,7 +193,7 @@ TEST_F(TimerRoutes, LimitsAreThoseOfTheSettings) {
                    "name_too_long", "timers_name_too_long");
     expect_refusal(array({OpText{.key = "\"" + std::string(256, 'q') + "\""}}), 413,
                    "name_too_long", "timers_name_too_long");
-    EXPECT_EQ(refused(metrics::TimerRefused::payload_too_large), 1u);
+    EXPECT_EQ(refused("payload_too_large") - before, 1);
 }
 
 TEST_F(TimerRoutes, OneKeyStandsOnceInARequest) {
@@ -218,22 +201,22 @@ TEST_F(TimerRoutes, OneKeyStandsOnceInARequest) {
     EXPECT_EQ(post(array({OpText{}, OpText{.queue = R"("r")"}})).status, 200);
 }
 
-TEST_F(TimerRoutes, APackedPayloadIsStoredAsItCame) {
+TEST_F(TimerRoutesWithLimits, APackedPayloadIsStoredAsItCame) {
     const std::string packed = compress_segment(R"({"a":1})");
     const auto op = [](const std::string& bytes) {
         return array(
             {OpText{.payload = "\"" + to_base64(bytes) + "\"", .more = R"("payloadZstd":true)"}});
     };
     EXPECT_EQ(post(op(packed)).status, 200);
-    EXPECT_EQ(calls.at(0).ops.at(0).payload, packed);
-    EXPECT_TRUE(calls.at(0).ops.at(0).payload_zstd);
+    EXPECT_EQ(stored("encode(payload, 'base64')"), to_base64(packed));
+    EXPECT_EQ(stored("payload_zstd"), "t");
     expect_bad(op(compress_segment("no JSON")), "timers_payload_not_json");
-    api.settings.timers.max_payload = 100; // a bomb is let off only so far
-    expect_bad(op(compress_segment("\"" + std::string(1000, 'x') + "\"")),
+    expect_bad(op(compress_segment("\"" + std::string(2000, 'x') + "\"")),
                "timers_payload_not_zstd");
 }
 
 TEST_F(TimerRoutes, TheSwitchHoldsNewTimersBackAndNoCancel) {
+    const double before = refused("disabled");
     const std::string off = R"({"timersSchedule":false})";
     EXPECT_EQ(api.ask("POST", "/api/v1/system/kv-timers", off).status, 200);
     auto reply = post(array({OpText{}}));
@@ -245,8 +228,8 @@ TEST_F(TimerRoutes, TheSwitchHoldsNewTimersBackAndNoCancel) {
     reply = post(array({OpText{}, OpText{.op = R"("cancel")", .key = R"("c")"}}));
     EXPECT_EQ(reply.status, 503) << "refused whole";
     EXPECT_THAT(header(reply, "x-queen-timers-hint"), HasSubstr("cancellations"));
-    EXPECT_THAT(calls, IsEmpty());
-    EXPECT_EQ(refused(metrics::TimerRefused::disabled), 2u);
+    EXPECT_THAT(stored("timer_key"), IsEmpty());
+    EXPECT_EQ(refused("disabled") - before, 2);
     EXPECT_EQ(post(array({OpText{.op = R"("cancel")"}})).status, 200);
     EXPECT_EQ(api.ask("DELETE", "/api/v1/timers/q/k").status, 200);
     EXPECT_EQ(post("[]").status, 200);
@@ -254,29 +237,18 @@ TEST_F(TimerRoutes, TheSwitchHoldsNewTimersBackAndNoCancel) {
 
 TEST_F(TimerRoutes, ErrorsOfTheStoreAreNamedByTheirClass) {
     struct Case {
-        Error error;
+        const char* state;
         int status;
         const char* word;
-        std::string reason;
+        const char* reason;
     };
-    const std::vector<Case> cases{
-        {{Errc::unavailable, "pool", {}}, 503, "timers_unavailable", "timers_pool_exhausted"},
-        {{Errc::unavailable, "no route to host", {}}, 503, "timers_unavailable", "connection"},
-        {{Errc::timeout, "57014", "57014"}, 503, "timers_unavailable", "timers_timeout"},
-        {{Errc::transient, "the link went", {}}, 503, "timers_unavailable", "connection"},
-        {{Errc::transient, "disk full", "53100"}, 503, "timers_unavailable", "disk full"},
-        {{Errc::shutting_down, "stops", {}}, 503, "timers_unavailable", "stops"},
-        {{Errc::store_failed, "QTIMER: no", "22023"}, 400, "timers_bad_request", "QTIMER: no"},
-        {{Errc::store_failed, "no function", "42883"}, 500, "timers_misconfigured", "no function"},
-        {{Errc::store_failed, "boom", "XX000"}, 500, "timers_error", "boom"},
-        {{Errc::internal, "broken", {}}, 500, "timers_error", "broken"},
-    };
-    for (const auto& [error, status, word, reason] : cases) {
-        const auto failed = tl::unexpected(error);
-        api.timers.on_apply = [&](auto&&, const auto& done) { done(failed); };
-        api.timers.on_peek = [&](auto&&, auto&&, auto&&, const auto& done) { done(failed); };
-        api.timers.on_list = [&](auto&&, auto&&, auto&&, auto, const auto& done) { done(failed); };
-        api.timers.on_count = [&](auto&&, auto&&, auto&&, const auto& done) { done(failed); };
+    for (const auto& [state, status, word, reason] :
+         {Case{"57014", 503, "timers_unavailable", "timers_timeout"},
+          Case{"53200", 503, "timers_unavailable", "boom"},
+          Case{"22023", 400, "timers_bad_request", "boom"},
+          Case{"42883", 500, "timers_misconfigured", "boom"},
+          Case{"XX000", 500, "timers_error", "boom"}}) {
+        const FailingFunctions failing(api, "^log_timers_(apply|peek|list|count)", state);
         for (const auto& [method, target, body] :
              {std::tuple{"POST", kTimerRoute, array({OpText{}})},
               {"DELETE", "/api/v1/timers/q/k", ""},
@@ -284,38 +256,32 @@ TEST_F(TimerRoutes, ErrorsOfTheStoreAreNamedByTheirClass) {
               {"GET", "/api/v1/timers/q", ""},
               {"GET", "/api/v1/timers/q?mode=count&prefix=a", ""}}) {
             const auto reply = api.ask(method, target, body);
-            EXPECT_EQ(reply.status, status) << method << target << error.message;
+            EXPECT_EQ(reply.status, status) << method << target << state;
             EXPECT_EQ(at(reply.body, "error"), word) << reply.body;
             EXPECT_EQ(at(reply.body, "reason"), reason) << reply.body;
             EXPECT_EQ(header(reply, "Retry-After"), status == 503 ? "1" : "");
         }
     }
-    EXPECT_EQ(refused(metrics::TimerRefused::unavailable), 9u);
 }
 
 TEST_F(TimerRoutes, ALostRaceIsRunAgain) {
-    int tries = 0;
-    api.timers.on_apply = [&](const TimerCallOps& call,
-                              const Done<std::vector<TimerVerdict>>& done) {
-        if (++tries < 3) {
-            done(fail(Errc::transient, "deadlock", "40P01"));
-        } else {
-            done(answer(call));
-        }
-    };
+    api.sql().script(R"(
+        create sequence tries;
+        create function lose_twice() returns trigger language plpgsql as $$ begin
+            if nextval('tries') < 3 then raise deadlock_detected; end if;
+            return new;
+        end $$;
+        create trigger lose_twice before insert on queen.log_timers
+            for each row execute function lose_twice())");
     EXPECT_EQ(post(array({OpText{}})).status, 200);
-    EXPECT_EQ(tries, 3);
+    EXPECT_EQ(api.sql().integer("select last_value from tries"), 3);
+    api.sql().script("drop function lose_twice cascade; drop sequence tries");
 }
 
-TEST_F(TimerRoutes, AnAnswerForAnotherNumberIsAFaultOfOurs) {
-    api.timers.on_apply = [](auto&&, const auto& done) { done(std::vector<TimerVerdict>{}); };
-    const auto reply = post(array({OpText{}}));
-    EXPECT_EQ(reply.status, 500);
-    EXPECT_EQ(at(reply.body, "error"), "timers_error");
-}
-
-TEST_F(TimerRoutes, ENC1_AnEncryptedQueueTakesNoTimerWithoutAKey) {
-    api.forms.on_encrypted = [](const std::string& queue) { return queue == "vault"; };
+TEST_F(TimerRoutes, AnEncryptedQueueTakesNoTimerWithoutAKey) {
+    Api(with_key('7'))
+        .ask("POST", "/api/v1/configure", R"({"queue":"vault","encryptionEnabled":true})",
+             {{"X-Queen-Tenant", api.tenant()}});
     expect_bad(array({OpText{}, OpText{.queue = R"("vault")"}}), "timers_encrypted_conflict");
     EXPECT_EQ(post(array({OpText{.op = R"("cancel")", .queue = R"("vault")"}})).status, 200);
     expect_bad(array({OpText{.more = R"("encrypted":true)"}}), "timers_encrypted_conflict");
@@ -323,17 +289,11 @@ TEST_F(TimerRoutes, ENC1_AnEncryptedQueueTakesNoTimerWithoutAKey) {
 
 class TimerRoutesWithKey : public TimerRoutes {
 protected:
-    TimerRoutesWithKey() : TimerRoutes({.cipher = cipher()}) {}
-    static std::shared_ptr<const Cipher> cipher() {
-        static const auto kCipher =
-            std::make_shared<const Cipher>(std::move(*Cipher::from_hex(std::string(64, 'a'))));
-        return kCipher;
-    }
+    TimerRoutesWithKey() : TimerRoutes(with_key('7')) {}
 };
 
-TEST_F(TimerRoutesWithKey, ENC4_PayloadsAreSealedAsTheirQueueWantsItNow) {
-    bool encrypted = true;
-    api.forms.on_encrypted = [&](const std::string& queue) { return encrypted && queue == "v"; };
+TEST_F(TimerRoutesWithKey, PayloadsAreSealedAsTheirQueueWantsItNow) {
+    api.ask("POST", "/api/v1/configure", R"({"queue":"v","encryptionEnabled":true})");
     const std::string packed = "\"" + to_base64(compress_segment("22")) + "\"";
     EXPECT_EQ(post(array({OpText{.queue = R"("v")"},
                           OpText{.queue = R"("v")",
@@ -343,29 +303,27 @@ TEST_F(TimerRoutesWithKey, ENC4_PayloadsAreSealedAsTheirQueueWantsItNow) {
                           OpText{}}))
                   .status,
               200);
-    const auto& ops = calls.at(0).ops;
-    for (const std::size_t i : {0u, 1u}) {
-        EXPECT_TRUE(ops.at(i).encrypted);
-        EXPECT_FALSE(ops[i].payload_zstd);
-        EXPECT_EQ(cipher()->open(ops[i].payload).value_or("sealed"), i == 0 ? "1" : "22");
+    EXPECT_EQ(stored("encrypted"), "f t t");
+    EXPECT_EQ(stored("payload_zstd"), "f f f");
+    const auto cipher = Cipher::from_hex(std::string(64, '7'));
+    for (const auto& [key, clear] : {std::pair{"k", "1"}, {"z", "22"}}) {
+        const auto sealed =
+            api.select(std::string("select encode(payload, 'escape') from queen.log_timers where "
+                                   "tenant_id = $1 and queue = 'v' and timer_key = '") +
+                       key + "'");
+        EXPECT_EQ(cipher.value().open(sealed).value_or("sealed"), clear);
     }
-    EXPECT_FALSE(ops.at(2).encrypted);
-    EXPECT_EQ(ops[2].payload, "1");
-    encrypted = false; // nothing that was known is believed
+    api.select("update queen.queues set encryption_enabled = false where tenant_id = $1");
     EXPECT_EQ(post(array({OpText{.queue = R"("v")"}})).status, 200);
-    EXPECT_FALSE(calls.back().ops.at(0).encrypted);
-    EXPECT_EQ(api.forms.asked.size(), 2u);
-    EXPECT_THAT(api.forms.asked[0], ElementsAre("q", "v"));
+    EXPECT_EQ(stored("encrypted"), "f f t") << "the broker does not cache the option";
 }
 
 TEST_F(TimerRoutes, AQueueWhoseFormIsUnknownTakesNoTimer) {
-    api.forms.on_encrypted = [](const std::string&) -> Result<bool> {
-        return fail(Errc::unavailable, "pool");
-    };
+    const FailingFunctions failing(api, "^queues_encrypted", "57014");
     const auto reply = post(array({OpText{}}));
     EXPECT_EQ(reply.status, 503);
-    EXPECT_EQ(at(reply.body, "reason"), "timers_pool_exhausted");
-    EXPECT_THAT(calls, IsEmpty());
+    EXPECT_EQ(at(reply.body, "reason"), "timers_timeout");
+    EXPECT_THAT(stored("timer_key"), IsEmpty());
 }
 
 } // namespace

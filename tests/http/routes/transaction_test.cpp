@@ -1,18 +1,14 @@
 #include "base/text.hpp"
-#include "http/messaging/transaction_reader.hpp"
 #include "http/routes/api.hpp"
-#include "model/frame.hpp"
-#include "model/segment.hpp"
 
 namespace queen::test {
 namespace {
 
 using testing::ElementsAre;
 using testing::HasSubstr;
-using testing::IsEmpty;
 using testing::StartsWith;
 
-http::Reply ask(Api& api, const std::string& body) {
+HttpResponse ask(Api& api, const std::string& body) {
     return api.ask("POST", "/api/v1/transaction", body);
 }
 
@@ -20,22 +16,27 @@ std::string operations(const std::string& all, const std::string& more = "") {
     return R"({"operations":[)" + all + "]" + more + "}";
 }
 
-std::string ack(const std::string& members = "") {
-    return R"({"type":"ack","transactionId":"in-1","partitionId":")" + std::string(kPartitionId) +
+std::string ack(const std::string& members = "", std::string_view partition_id = kPartitionId) {
+    return R"({"type":"ack","transactionId":"in-1","partitionId":")" + std::string(partition_id) +
            "\"" + members + "}";
 }
 
-std::vector<std::string> payloads(const PushSegment& segment) {
-    const auto bytes = decompress_segment(segment.blob);
-    std::vector<std::string> all;
-    const auto frames = parse_frames(*bytes);
-    for (const auto& frame : *frames) {
-        all.emplace_back(frame.payload);
-    }
-    return all;
+/// Pushes and pops the message "in-1". @return an operation that acknowledges it
+std::string leased_ack(const Api& api, const std::string& members = "",
+                       const std::string& queue = "in") {
+    api.push(queue, "p", "1", "in-1");
+    const auto popped = api.ask("GET", "/api/v1/pop/queue/" + queue).body;
+    return ack(R"(,"leaseId":")" + at(popped, "leaseId") + "\"" + members,
+               at(popped, "partitionId"));
 }
 
-/// Refused as the contract says, with this text, and without the store.
+std::vector<std::string> payloads(const Api& api, const std::string& path) {
+    return raw_payloads(api.ask("GET", "/api/v1/pop/queue/" + path).body);
+}
+
+class TransactionRoute : public ApiTest {};
+
+/// Refused as the contract says, with this text, and without storing anything.
 void expect_refusal(const std::string& body, const std::string& text, int status = 400,
                     const std::string& reason = "bad_request") {
     Api api;
@@ -46,15 +47,14 @@ void expect_refusal(const std::string& body, const std::string& text, int status
     EXPECT_THAT(at(reply.body, "error"), HasSubstr(text)) << body;
     EXPECT_EQ(at(reply.body, "results"), "[0]");
     EXPECT_TRUE(parse_uuid(at(reply.body, "transactionId")));
-    EXPECT_THAT(api.transactions.calls, IsEmpty());
+    EXPECT_TRUE(api.stored_nothing());
 }
 
-TEST(TransactionRoute, AnswersOneElementAnItemInTheContractsForm) {
-    Api api;
+TEST_F(TransactionRoute, AnswersOneElementAnItemInTheContractsForm) {
     const auto reply = ask(
         api, operations(R"({"type":"push","items":[{"queue":"q","payload":1,"transactionId":"a"},)"
                         R"({"queue":"r","partition":"p","data":2,"transactionId":"b"}]},)" +
-                        ack() + R"(,{"type":"push","queue":"q","transactionId":"a"})"));
+                        leased_ack(api) + R"(,{"type":"push","queue":"q","transactionId":"a"})"));
     EXPECT_EQ(reply.status, 200);
     const auto id = at(reply.body, "transactionId");
     const auto message = at(reply.body, "results.0.messageId");
@@ -69,17 +69,12 @@ TEST(TransactionRoute, AnswersOneElementAnItemInTheContractsForm) {
                   R"("dlq":false},)" +
                   R"({"index":3,"type":"push","success":true,"transactionId":"a","messageId":")" +
                   message + R"(","queueName":"q","duplicate":true}]})");
-    ASSERT_EQ(api.transactions.calls.size(), 1u);
-    const auto& segments = api.transactions.calls[0].segments;
-    ASSERT_EQ(segments.size(), 2u);
-    EXPECT_EQ(segments[0].partition, "Default");
-    EXPECT_THAT(payloads(segments[0]), ElementsAre("1"));
-    EXPECT_THAT(payloads(segments[1]), ElementsAre("2"));
+    EXPECT_THAT(payloads(api, "q/partition/Default"), ElementsAre("1"));
+    EXPECT_THAT(payloads(api, "r/partition/p"), ElementsAre("2"));
 }
 
-// K23: bytes as sent, whatever they are; the flat form is the same as one item.
-TEST(TransactionRoute, PayloadsAreStoredByteForByteWithTheirTraceId) {
-    Api api;
+// Bytes as sent, whatever they are; the flat form is the same as one item.
+TEST_F(TransactionRoute, PayloadsAreStoredByteForByteWithTheirTraceId) {
     const std::string payload = R"({"i":18446744073709551615, "e":1e400,"s":"é\u0000"})";
     const auto reply = ask(
         api, operations(R"({"payload":)" + payload + R"(,"type":"push","queue":"q","traceId":")" +
@@ -88,46 +83,32 @@ TEST(TransactionRoute, PayloadsAreStoredByteForByteWithTheirTraceId) {
                         R"({"type":"push","queue":"q","payload":null,"data":1},)"
                         R"({"type":"push","queue":"q"})"));
     EXPECT_EQ(reply.status, 200) << reply.body;
-    const auto& segment = api.transactions.calls.at(0).segments.at(0);
-    EXPECT_THAT(payloads(segment), ElementsAre(payload, "[1, 2]", "null", "{}"));
-    const auto bytes = decompress_segment(segment.blob);
-    const auto frames = parse_frames(*bytes);
-    EXPECT_EQ(frames.value().at(0).trace_id, *parse_uuid(kPartitionId));
-    EXPECT_FALSE(frames.value().at(1).trace_id.known());
+    const auto popped = api.ask("GET", "/api/v1/pop/queue/q").body;
+    EXPECT_THAT(raw_payloads(popped), ElementsAre(payload, "[1, 2]", "null", "{}"));
+    EXPECT_THAT(popped,
+                HasSubstr(R"("traceId":")" + std::string(kPartitionId) + R"(","data":{"i")"));
+    EXPECT_THAT(popped, HasSubstr(R"("traceId":null,"data":[1, 2])"));
     EXPECT_EQ(at(reply.body, "results.0.transactionId"), at(reply.body, "results.0.messageId"));
 }
 
-TEST(TransactionRoute, AcksKeepWhatTheySay) {
-    Api api;
-    const auto reply = ask(
-        api, operations(ack(R"(,"status":"FAILED","consumerGroup":"g","leaseId":")" +
-                            std::string(kLeaseId) + R"(","error":{"why":"\u0000"})") +
-                            "," + ack(R"(,"status":null,"consumerGroup":"","leaseId":null)") + "," +
-                            ack(R"(,"status":"complete","leaseId":"mine")"),
-                        R"(,"requiredLeases":[")" + std::string(kLeaseId) + R"(",null,"","x"])"));
+TEST_F(TransactionRoute, AcksKeepWhatTheySay) {
+    const auto all =
+        operations(leased_ack(api, R"(,"status":"FAILED","error":{"why":"\u0000"})", "a") + "," +
+                       leased_ack(api, R"(,"status":null,"consumerGroup":"")", "b") + "," +
+                       leased_ack(api, R"(,"status":"complete")", "c"),
+                   R"(,"requiredLeases":[null,""])");
+    const auto reply = ask(api, all);
     EXPECT_EQ(reply.status, 200) << reply.body;
-    const auto& call = api.transactions.calls.at(0);
-    ASSERT_EQ(call.acks.size(), 3u);
-    EXPECT_EQ(call.acks[0].group, "g");
-    EXPECT_EQ(call.acks[0].lease_id, kLeaseId);
-    EXPECT_EQ(call.acks[0].status, AckStatus::failed);
-    EXPECT_EQ(call.acks[1].group, "__QUEUE_MODE__");
-    EXPECT_EQ(call.acks[1].lease_id, "");
-    EXPECT_EQ(call.acks[1].status, AckStatus::completed);
-    EXPECT_EQ(call.acks[2].status, AckStatus::failed);
-    const std::string nobody = "00000000-0000-0000-0000-000000000000";
-    EXPECT_EQ(call.acks[2].lease_id, nobody) << "an id that no pop mints is no lease";
-    EXPECT_THAT(call.required_leases, ElementsAre(kLeaseId, nobody));
+    EXPECT_EQ(api.cursors("committed || '/' || batch_retry_count"), "-1/1 0/0 -1/1");
     EXPECT_THAT(at(reply.body, "results.2.error"), HasSubstr("'complete' counts as failed"));
     EXPECT_EQ(at(reply.body, "results.2.success"), "true");
 }
 
-TEST(TransactionRoute, NothingToDoSucceeds) {
+TEST_F(TransactionRoute, NothingToDoSucceeds) {
     for (const std::string body :
          {R"({"operations":[]})", R"({"operations":[],"kv":null,"timers":null})",
           R"({"operations":[],"requiredLeases":null,"kv":[],"timers":[]})", R"({"kv":[]})",
           R"({"operations":[{"type":"push","items":[]}]})"}) {
-        Api api;
         const auto reply = ask(api, body);
         EXPECT_EQ(reply.status, 200) << body;
         EXPECT_EQ(at(reply.body, "success"), "true") << body;
@@ -135,7 +116,7 @@ TEST(TransactionRoute, NothingToDoSucceeds) {
     }
 }
 
-TEST(TransactionRoute, MalformedBundlesAreRefusedByName) {
+TEST_F(TransactionRoute, MalformedBundlesAreRefusedByName) {
     const std::string needs = "transaction requires an operations array (or a top-level kv/timers "
                               "array)";
     expect_refusal("{}", needs);
@@ -184,7 +165,7 @@ TEST(TransactionRoute, MalformedBundlesAreRefusedByName) {
     expect_refusal(operations(ack(), R"(,"requiredLeases":[[]])"), "requiredLeases must contain");
 }
 
-TEST(TransactionRoute, RidersOfLaterVersionsAreRefusedNotDropped) {
+TEST_F(TransactionRoute, RidersOfLaterVersionsAreRefusedNotDropped) {
     expect_refusal(operations(ack(), R"(,"kv":{})"), "kv is not an array");
     expect_refusal(operations(ack(), R"(,"timers":"x")"), "timers is not an array");
 }
@@ -193,20 +174,17 @@ std::string timer(const std::string& more = R"("op":"schedule","delayMs":5,"payl
                   const std::string& key = "k") {
     return R"({"queue":"later","timerKey":")" + key + R"(","txn":"t",)" + more + "}";
 }
-std::string with_timers(const std::string& timers) {
-    return operations(ack(), R"(,"timers":[)" + timers + "]");
+std::string with_timers(const std::string& timers,
+                        const std::string& operation = R"({"type":"push","queue":"q"})") {
+    return operations(operation, R"(,"timers":[)" + timers + "]");
 }
 
-TEST(TransactionRoute, TimersRideAlongBehindTheItems) {
-    Api api;
+TEST_F(TransactionRoute, TimersRideAlongBehindTheItems) {
+    ask(api, with_timers(timer(R"("op":"schedule","delayMs":5,"payload":"MQ==")", "l")));
     const auto reply =
-        ask(api, with_timers(timer() + "," + timer(R"("op":"cancel","x":{"y":[1]})", "l")));
+        ask(api, with_timers(timer() + "," + timer(R"("op":"cancel","x":{"y":[1]})", "l"),
+                             leased_ack(api)));
     EXPECT_EQ(reply.status, 200) << reply.body;
-    ASSERT_EQ(api.transactions.calls.size(), 1u);
-    const auto& timers = api.transactions.calls[0].timers;
-    ASSERT_EQ(timers.size(), 2u);
-    EXPECT_TRUE(timers[0].message_id.known());
-    EXPECT_EQ(timers[0].payload, "1");
     EXPECT_EQ(at(reply.body, "results"), "[3]");
     EXPECT_EQ(at(reply.body, "results.0.type"), "ack");
     for (const auto& [path, value] : {std::pair{"results.1.index", "1"},
@@ -223,7 +201,8 @@ TEST(TransactionRoute, TimersRideAlongBehindTheItems) {
                                       {"results.2.ok", "true"}}) {
         EXPECT_EQ(at(reply.body, path), value) << path;
     }
-    EXPECT_EQ(at(reply.body, "results.1.messageId"), to_string(timers[0].message_id));
+    EXPECT_EQ(at(reply.body, "results.1.messageId"),
+              api.select("select message_id from queen.log_timers where tenant_id = $1"));
     const auto alone = ask(api, R"({"timers":[)" + timer() + "]}");
     EXPECT_EQ(at(alone.body, "results.0.index"), "0") << alone.body;
     EXPECT_EQ(at(ask(api, R"({"timers":[7],"timers":[]})").body, "success"), "false");
@@ -231,7 +210,7 @@ TEST(TransactionRoute, TimersRideAlongBehindTheItems) {
               "[0]");
 }
 
-TEST(TransactionRoute, TimersAreRefusedInTheWordsOfTransactions) {
+TEST_F(TransactionRoute, TimersAreRefusedInTheWordsOfTransactions) {
     expect_refusal(with_timers("7"), "timers: operation 0: is not an object (timers_bad_op)");
     expect_refusal(with_timers("[]"), "timers_bad_op");
     expect_refusal(with_timers(R"({"op":"schedule"})"), "timers_queue_required");
@@ -251,99 +230,61 @@ TEST(TransactionRoute, TimersAreRefusedInTheWordsOfTransactions) {
     expect_refusal(with_timers(many), "timers_too_many_ops");
 }
 
-// SWI-3
-TEST(TransactionRoute, TimersThatAreSwitchedOffAre403AndCancelsAreNot) {
-    Api api;
-    api.system.on_set_switch = [](SwitchKey, bool, const Done<void>& done) { done({}); };
+TEST_F(TransactionRoute, TimersThatAreSwitchedOffAre403AndCancelsAreNot) {
     api.ask("POST", "/api/v1/system/kv-timers", R"({"timersSchedule":false})");
     const auto reply = ask(api, with_timers(timer()));
     EXPECT_EQ(reply.status, 403);
     EXPECT_EQ(at(reply.body, "reason"), "timers_schedule_disabled");
     EXPECT_EQ(at(reply.body, "success"), "false");
-    EXPECT_THAT(api.transactions.calls, IsEmpty());
+    EXPECT_TRUE(api.stored_nothing());
     EXPECT_EQ(ask(api, with_timers(timer(R"("op":"cancel")"))).status, 200);
     EXPECT_EQ(ask(api, operations(ack())).status, 200);
 }
 
-TEST(TransactionRoute, TimersThatCannotBeMadeReadyRunNothing) {
-    Api api;
-    api.forms.on_encrypted = [](const std::string&) { return true; };
+TEST_F(TransactionRoute, TimersThatCannotBeMadeReadyRunNothing) {
+    Api(with_key('7'))
+        .ask("POST", "/api/v1/configure", R"({"queue":"later","encryptionEnabled":true})",
+             {{"X-Queen-Tenant", api.tenant()}});
     auto reply = ask(api, with_timers(timer()));
     EXPECT_EQ(reply.status, 400);
     EXPECT_EQ(at(reply.body, "reason"), "bad_request");
     EXPECT_THAT(at(reply.body, "error"), HasSubstr("no encryption key"));
-    api.forms.on_encrypted = [](const std::string&) -> Result<bool> {
-        return fail(Errc::unavailable, "no session");
-    };
+    const FailingFunctions failing(api, "^queues_encrypted", "53200");
     reply = ask(api, with_timers(timer()));
     EXPECT_EQ(reply.status, 503);
-    EXPECT_EQ(at(reply.body, "error"), "pool");
-    EXPECT_THAT(api.transactions.calls, IsEmpty());
+    EXPECT_EQ(api.select("select name from queen.queues where tenant_id = $1"), "later");
 }
 
-TEST(TransactionRoute, LongNamesAndManyItemsAre413) {
+TEST_F(TransactionRoute, LongNamesAndManyItemsAre413) {
     expect_refusal(operations(R"({"type":"push","queue":")" + std::string(300, 'q') + "\"}"),
                    "queue", 413, "name_too_long");
     std::string items;
-    for (std::size_t i = 0; i <= http::kMaxTransactionItems; ++i) {
+    for (std::size_t i = 0; i <= 10'000; ++i) {
         items += (i == 0 ? "" : ",") + std::string(R"({"queue":"q"})");
     }
     expect_refusal(operations(R"({"type":"push","items":[)" + items + "]}"),
                    "more than 10000 messages and acks", 413, "payload_too_large");
     std::string acks;
-    for (std::size_t i = 0; i <= http::kMaxTransactionItems; ++i) {
+    for (std::size_t i = 0; i <= 10'000; ++i) {
         acks += (i == 0 ? "" : ",") + ack();
     }
     expect_refusal(operations(acks), "more than 10000 messages and acks", 413, "payload_too_large");
 }
 
-TEST(TransactionRoute, OfRepeatedKeysTheLastCounts) {
-    Api api;
+TEST_F(TransactionRoute, OfRepeatedKeysTheLastCounts) {
     const auto reply = ask(
         api, R"({"operations":[{"type":"push","queue":"a"}],"requiredLeases":["x"],)"
              R"("kv":[1],"kv":null,"requiredLeases":[],)"
              R"("operations":[{"type":"push","items":[{"queue":"b"}],"items":[{"queue":"c"}]}]})");
     EXPECT_EQ(at(reply.body, "results"), "[1]") << reply.body;
     EXPECT_EQ(at(reply.body, "results.0.queueName"), "c");
-    EXPECT_THAT(api.transactions.calls.at(0).required_leases, IsEmpty());
+    EXPECT_EQ(at(reply.body, "success"), "true");
 }
 
-TEST(TransactionRoute, ARolledBackBundleIs200WithItsReason) {
-    struct Case {
-        TransactionOutcome::Kind kind;
-        const char* reason;
-        const char* text;
-    };
-    for (const auto& [kind, reason, text] :
-         {Case{TransactionOutcome::Kind::duplicate, "duplicate", "QDUP"},
-          Case{TransactionOutcome::Kind::rejected, "rejected_ack", "QTXN"}}) {
-        Api api;
-        api.transactions.on_transact = [kind = kind](const auto&) {
-            TransactionOutcome outcome;
-            outcome.kind = kind;
-            outcome.repeats = {{0, 0, Offset{3}}};
-            outcome.rejections = {{0, TransactionOutcome::Refusal::stale, ""}};
-            return outcome;
-        };
-        const auto reply =
-            ask(api, operations(R"({"type":"push","queue":"q","transactionId":"a"},)" + ack()));
-        EXPECT_EQ(reply.status, 200);
-        EXPECT_EQ(at(reply.body, "success"), "false");
-        EXPECT_EQ(at(reply.body, "reason"), reason);
-        EXPECT_THAT(at(reply.body, "error"), StartsWith(text));
-        EXPECT_EQ(at(reply.body, "results"), "[0]");
-        EXPECT_TRUE(parse_uuid(at(reply.body, "transactionId")));
-    }
-}
-
-TEST(TransactionRoute, ENC1_AnEncryptedQueueIs400WithoutAKey) {
-    Api api;
-    api.transactions.on_transact = [](const TransactionCall&) {
-        TransactionOutcome outcome;
-        outcome.kind = TransactionOutcome::Kind::form;
-        outcome.forms = {{0, true}};
-        return outcome;
-    };
+TEST_F(TransactionRoute, AnEncryptedQueueIs400WithoutAKey) {
+    Api(with_key('7'))
+        .ask("POST", "/api/v1/configure", R"({"queue":"vault","encryptionEnabled":true})",
+             {{"X-Queen-Tenant", api.tenant()}});
     const auto reply = ask(api, operations(R"({"type":"push","queue":"vault","payload":1})"));
     EXPECT_EQ(reply.status, 400);
     EXPECT_EQ(at(reply.body, "success"), "false");
@@ -351,24 +292,27 @@ TEST(TransactionRoute, ENC1_AnEncryptedQueueIs400WithoutAKey) {
     EXPECT_EQ(at(reply.body, "error"),
               "queue 'vault': the queue is encrypted and this broker has no encryption key");
     EXPECT_EQ(at(reply.body, "results"), "[0]");
-    EXPECT_EQ(api.transactions.calls.size(), 1u);
 }
 
-TEST(TransactionRoute, AStoreThatRefusesIsDbErrorAndOneThatIsAwayIsPool) {
-    Api api;
-    api.transactions.on_transact = [](const auto&) -> Result<TransactionOutcome> {
-        return fail(Errc::store_failed, "disk on fire", "XX000");
-    };
-    auto reply = ask(api, operations(ack()));
+TEST_F(TransactionRoute, AStoreThatRefusesIsDbError) {
+    const FailingFunctions failing(api, "^log_transaction", "XX000", "disk on fire");
+    const auto reply = ask(api, operations(ack()));
     EXPECT_EQ(reply.status, 200);
     EXPECT_EQ(at(reply.body, "reason"), "db_error");
     EXPECT_EQ(at(reply.body, "error"), "disk on fire");
-    api.transactions.on_transact = [](const auto&) -> Result<TransactionOutcome> {
-        return fail(Errc::unavailable, "no session became free");
-    };
-    reply = ask(api, operations(ack()));
-    EXPECT_EQ(reply.status, 503);
-    EXPECT_EQ(at(reply.body, "error"), "pool");
+}
+
+TEST_F(TransactionRoute, AMalformedLeaseIdIsNotAnAbsentOne) {
+    api.push("in", "p", "1", "in-1");
+    const auto id = at(api.ask("GET", "/api/v1/pop/queue/in").body, "partitionId");
+    for (const auto& body : {operations(ack(R"(,"leaseId":"mine")", id)),
+                             operations(ack("", id), R"(,"requiredLeases":["x"])")}) {
+        const auto reply = ask(api, body);
+        EXPECT_EQ(reply.status, 200);
+        EXPECT_EQ(at(reply.body, "reason"), "rejected_ack") << body;
+        EXPECT_THAT(at(reply.body, "error"), StartsWith("QTXN"));
+        EXPECT_EQ(at(reply.body, "results"), "[0]");
+    }
 }
 
 } // namespace

@@ -1,12 +1,8 @@
 // A request that is only partly honoured gets a warning, or is rejected if that could do harm.
+#include "http/parsing/query.hpp"
+#include "http/parsing/request_check.hpp"
 #include "http/routes/api.hpp"
 #include "http/routing/route_table.hpp"
-
-#include <Poco/AutoPtr.h>
-#include <Poco/Logger.h>
-#include <Poco/StreamChannel.h>
-
-#include <sstream>
 
 namespace queen::test {
 namespace {
@@ -18,7 +14,7 @@ using testing::SizeIs;
 
 using Strings = std::vector<std::string>;
 
-Strings warnings_of(const http::Reply& reply) {
+Strings warnings_of(const HttpResponse& reply) {
     Strings warnings;
     for (const auto& [name, value] : reply.headers) {
         if (name == "x-queen-warning") {
@@ -34,16 +30,6 @@ http::RequestCheck checked(std::string_view method, std::string_view pattern,
     http::RequestCheck check(*http::find_request_schema(method, pattern));
     check.check_body(body);
     return check;
-}
-
-/// A path that matches the pattern.
-std::string path_of(std::string_view pattern) {
-    std::string path;
-    std::istringstream segments{std::string(pattern.substr(1))};
-    for (std::string segment; std::getline(segments, segment, '/');) {
-        path += "/" + (segment.find_first_of(":*") == 0 ? std::string(kPartitionId) : segment);
-    }
-    return path.empty() ? "/" : path;
 }
 
 const std::string kAck =
@@ -135,25 +121,24 @@ TEST(Warnings, EveryRouteReportsAnUnknownParameterAndField) {
 TEST(Warnings, NoDeletionReplaySeekOrSwitchRunsWithAnIgnoredFilter) {
     Api api;
     std::size_t routes = 0;
-    for (const http::Route& route : http::all_routes()) {
-        const std::string_view path = route.pattern;
+    for (const auto& [method, path, role] : operations_of(api)) {
         const bool harmful =
-            route.method == "DELETE"
+            method == "DELETE"
                 ? !path.starts_with("/api/v1/kv/") // it rejects any query
-                : route.method == "POST" &&
+                : method == "POST" &&
                       (path.ends_with("/replay") || path.ends_with("/retry") ||
                        path.ends_with("/seek") || path.ends_with("/subscription") ||
                        path.ends_with("/configure") || path.starts_with("/api/v1/system/"));
         if (harmful) {
             ++routes;
-            const auto reply = api.ask(route.method, path_of(path) + "?only=p");
+            const auto reply = api.ask(method, path + "?only=p");
             EXPECT_EQ(reply.status, 400) << path;
             EXPECT_EQ(at(reply.body, "error"), "nothing was changed: unknown query parameter only")
                 << path;
         }
     }
     EXPECT_GE(routes, 18u);
-    EXPECT_EQ(api.store.calls, 0u);
+    EXPECT_TRUE(api.stored_nothing());
 }
 
 TEST(Warnings, AnIgnoredFilterInTheBodyIsRejectedToo) {
@@ -213,7 +198,6 @@ TEST(Warnings, AFieldOfAnotherOperationHasNoEffect) {
 TEST(Warnings, ConfigureReportsOptionsWithoutEffect) {
     Api api;
     const auto stored = [&](const std::string& options) {
-        api.store.configure_answer = R"({"configured":true,"options":{)" + options + "}}";
         return warnings_of(
             api.ask("POST", "/api/v1/configure", R"({"queue":"q",)" + options + "}"));
     };
@@ -244,19 +228,15 @@ TEST(Warnings, HostileNamesStayShortAndPrintable) {
 }
 
 TEST(Warnings, TheLogGetsOneLinePerRoute) {
-    std::ostringstream log;
-    Poco::Logger& logger = Poco::Logger::get("http");
-    const auto channel = logger.getChannel();
-    logger.setChannel(Poco::makeAuto<Poco::StreamChannel>(log));
-    Api api;
+    Api api({.config = "server_id: empty-log"});
     for (const char* target : {"/health/live?a=1", "/health/live?b=1", "/metrics?c=1"}) {
         EXPECT_THAT(warnings_of(api.ask("GET", target)), SizeIs(1));
     }
-    logger.setChannel(channel);
-    EXPECT_THAT(log.str(), HasSubstr(R"(route="GET /health/live")"));
-    EXPECT_THAT(log.str(), HasSubstr("parameter a is"));
-    EXPECT_THAT(log.str(), testing::Not(HasSubstr("parameter b is")));
-    EXPECT_THAT(log.str(), HasSubstr("parameter c is"));
+    ASSERT_TRUE(api.broker().printed("parameter c is", std::chrono::minutes(1)));
+    const std::string log = api.broker().output();
+    EXPECT_THAT(log, HasSubstr(R"(route="GET /health/live")"));
+    EXPECT_THAT(log, HasSubstr("parameter a is"));
+    EXPECT_THAT(log, testing::Not(HasSubstr("parameter b is")));
 }
 
 } // namespace
