@@ -121,8 +121,8 @@ Result<void> BrokerApp::Parts::open_database(const std::stop_token& stop) {
             return text.and_then(settings::check_uri_password).and_then([&text] { return text; });
         };
     }
-    database = std::make_shared<store::DatabaseAddress>(*complete, std::move(reload));
-    store::Installer installer(database, {.apply = settings.database.apply_schema});
+    address = std::make_shared<store::DatabaseAddress>(*complete, std::move(reload));
+    store::Installer installer(address, {.apply = settings.database.apply_schema});
     const std::stop_callback interrupt(stop, [&installer] { installer.interrupt(); });
     auto installed = installer.run();
     if (!installed) {
@@ -132,10 +132,12 @@ Result<void> BrokerApp::Parts::open_database(const std::stop_token& stop) {
     executor = std::make_unique<store::Executor>(
         store::Executor::Options{.sessions = sessions, .spare_sessions = sessions / 8},
         [this, limits]() -> std::unique_ptr<store::Session> {
-            return disk->guard(std::make_unique<store::PgSession>(database, limits));
+            return disk->guard(std::make_unique<store::PgSession>(address, limits));
         },
         clock);
     asker.emplace(*executor);
+    database = std::make_unique<store::PooledDatabase>(*executor, asker->statements(), clock,
+                                                       settings.database.statement_timeout);
     splitter = std::make_shared<store::SegmentSplitter>(
         *asker, clock, settings.database.statement_timeout, static_cast<int>(settings.zstd_level));
     store = std::make_unique<store::PgStore>(*asker, max_batches(sessions), clock, splitter);
@@ -164,7 +166,7 @@ Result<void> BrokerApp::Parts::load_plugins(const std::stop_token&) {
         *parking, *store, *executor, *ticker, clock,
         broker::Reseeder::Options{.parallel = parallel_reseeds(session_count(settings)),
                                   .wait = settings.database.statement_timeout},
-        [this] { return database->plugin_conninfo(); });
+        [this] { return address->plugin_conninfo(); });
     plugins = std::make_unique<pluginhost::PluginHost>(
         pluginhost::PluginHost::Config{.folders = settings.plugin_folders,
                                        .environment = settings::process_environment(),
@@ -280,7 +282,7 @@ Result<void> BrokerApp::Parts::plan_maintenance(const std::stop_token&) {
                     [this](broker::TaskTurnPtr turn) { retention->run(std::move(turn)); }});
     scheduler->add(broker::kv_sweep_task(*kv_store));
     const broker::BatchStep purge_index = std::bind_front(
-        store::purge_dedup_index, store::StatementRunner(*asker, Lane::admin, clock, wait));
+        store::purge_dedup_index, store::StatementRunner(*asker, store::Lane::admin, clock, wait));
     scheduler->add({"dedup_index_purge", std::chrono::minutes{1},
                     std::bind_front(broker::run_batches, purge_index)});
     scheduler->add(broker::lease_purge_task(*retention_store, clock, wait));

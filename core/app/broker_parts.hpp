@@ -11,6 +11,7 @@
 #include "broker/admin/admin.hpp"
 #include "broker/admin/groups.hpp"
 #include "broker/admin/message_browser.hpp"
+#include "broker/admin/readiness.hpp"
 #include "broker/analytics/recorder.hpp"
 #include "broker/candidates/counted_source.hpp"
 #include "broker/cluster/announce.hpp"
@@ -38,7 +39,6 @@
 #include "http/server/front.hpp"
 #include "pluginhost/plugin_host.hpp"
 #include "ports/tenant_store.hpp"
-#include "ports/trace_store.hpp"
 #include "spool/spool.hpp"
 #include "store/kv/pg_kv_store.hpp"
 #include "store/pg/pg_form_store.hpp"
@@ -55,6 +55,7 @@
 #include "store/pg/pg_transaction_store.hpp"
 #include "store/pool/database_address.hpp"
 #include "store/pool/executor.hpp"
+#include "store/pool/pooled_database.hpp"
 
 #include <memory>
 #include <optional>
@@ -103,9 +104,12 @@ struct BrokerApp::Parts {
     std::unique_ptr<DiskKeeper> disk_keeper; ///< null with an external database
     std::unique_ptr<store::DiskGuard> external_disk;
     store::DiskGuard* disk = nullptr; ///< the guard of one of these two
-    std::shared_ptr<store::DatabaseAddress> database;
+    std::shared_ptr<store::DatabaseAddress> address;
     std::unique_ptr<store::Executor> executor;
     std::optional<store::Asker> asker; ///< of every port
+    std::unique_ptr<store::PooledDatabase> database;
+    broker::SharedReads reads{clock, settings.database.statement_timeout};
+
     std::shared_ptr<store::SegmentSplitter> splitter;
     std::unique_ptr<store::PgStore> store;
     std::unique_ptr<store::PgSystemStore> system_store;
@@ -164,10 +168,10 @@ struct BrokerApp::Parts {
     std::unique_ptr<FetchStore> fetch_store;
     std::unique_ptr<broker::Fetcher> fetcher;
     std::unique_ptr<TenantStore> tenant_store;
-    std::unique_ptr<TraceStore> trace_store;
     std::unique_ptr<AnalyticsStore> analytics_store;
     std::unique_ptr<broker::AnalyticsRecorder> recorder; ///< null when switched off
     std::unique_ptr<BrokerMetrics> metrics;
+    std::unique_ptr<broker::Engine> engine;
     std::unique_ptr<http::Routes> routes;
     std::unique_ptr<http::Front> front;
 };

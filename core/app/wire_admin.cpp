@@ -49,7 +49,7 @@ void BrokerApp::Parts::make_admin() {
                                      .encryption = encryption});
     messages = std::make_unique<broker::MessageBrowser>(*message_store, *letter_store, *browsing,
                                                         clock, cipher.get());
-    const store::StatementRunner runner(*asker, Lane::admin, clock, wait);
+    const store::StatementRunner runner(*asker, store::Lane::admin, clock, wait);
     tenant_store = store::make_tenant_store(runner);
     fetch_store = store::make_fetch_store(*asker, clock, wait, splitter);
     fetcher = std::make_unique<broker::Fetcher>(

@@ -1,9 +1,9 @@
 // Constructs the parts behind the analytics and trace routes.
 #include "app/broker_parts.hpp"
 #include "broker/maintenance/batched_task.hpp"
+#include "broker/traces/traces.hpp"
 #include "model/uuid7.hpp"
 #include "store/analytics/pg_analytics_store.hpp"
-#include "store/traces/pg_trace_store.hpp"
 
 namespace queen::app {
 namespace {
@@ -19,11 +19,15 @@ broker::MaintenanceTask prune_task(std::string name, PrunedStore& store, const L
 } // namespace
 
 void BrokerApp::Parts::make_analytics() {
-    const store::StatementRunner runner(*asker, Lane::admin, clock,
+    const store::StatementRunner runner(*asker, store::Lane::admin, clock,
                                         settings.database.statement_timeout);
-    trace_store = store::make_trace_store(runner);
     analytics_store = store::make_analytics_store(runner);
-    scheduler->add(prune_task("traces_prune", *trace_store, settings.traces));
+    const broker::BatchStep prune_traces = [this](Done<bool> done) {
+        spawn(broker::prune_traces(*database, settings.traces.retention, settings.traces.max_rows),
+              std::move(done));
+    };
+    scheduler->add({"traces_prune", std::chrono::minutes{1},
+                    std::bind_front(broker::run_batches, prune_traces)});
     scheduler->add(prune_task("analytics_prune", *analytics_store, settings.analytics));
     if (!settings.analytics.enabled) {
         return;

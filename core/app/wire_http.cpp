@@ -14,8 +14,8 @@ namespace queen::app {
 void BrokerApp::Parts::make_metrics() {
     const auto batches = [this] {
         auto all = store->batches();
-        all.push_back({"push_multi", Lane::push, push->permits()});
-        all.push_back({"kv_put_multi", Lane::push, kv_store->permits()});
+        all.push_back({"push_multi", store::Lane::push, push->permits()});
+        all.push_back({"kv_put_multi", store::Lane::push, kv_store->permits()});
         return all;
     };
     const auto permits = [batches](metrics::Page& page) {
@@ -65,24 +65,34 @@ void BrokerApp::Parts::make_metrics() {
 }
 
 void BrokerApp::Parts::make_routes() {
-    routes = std::make_unique<http::Routes>(http::Services{
+    engine = std::make_unique<broker::Engine>(broker::Engine{
+        .database = *database,
+        .reads = reads,
+
         .spool = *spool,
+
         .pop = *pop,
+
         .acks = *acks,
         .transactions = *transactions,
+        .streams = *streams,
+
         .timers = *timers,
-        .streams = streams.get(),
+
         .admin = *admin,
-        .readiness = *readiness,
-        .statistics = *statistics,
-        .switches = *switches,
         .groups = *groups,
         .letters = *letters,
         .messages = *messages,
-        .fetcher = fetcher.get(),
+        .fetcher = *fetcher,
+
+        .readiness = *readiness,
+        .statistics = *statistics,
+        .switches = *switches,
+    });
+    routes = std::make_unique<http::Routes>(http::Services{
+        .engine = *engine,
         .offsets = fetch_store.get(),
         .analytics = analytics_store.get(),
-        .traces = trace_store.get(),
         .tenants = tenant_store.get(),
         .search = search_store.get(),
         .workers = *executor,

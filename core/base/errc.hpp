@@ -20,6 +20,7 @@ enum class Errc {
     internal = 12,        ///< a broken promise inside the broker
     too_large = 13,       ///< over a stated size limit
     shutting_down = 14,   ///< the broker stops
+    bad_body = 15,        ///< like invalid_argument, for the content of a request body
 };
 
 } // namespace queen

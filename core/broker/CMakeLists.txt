@@ -47,6 +47,7 @@ queen_library(broker
     push/push_job.cpp
     push/segment_packer.cpp
     push/transaction.cpp
+    shared_reads.cpp
     stats/cluster_counts.cpp
     stats/cluster_figures.cpp
     stats/figure_reads.cpp
@@ -58,6 +59,7 @@ queen_library(broker
     timers/timer_outcome.cpp
     timers/timer_packing.cpp
     timers/timers.cpp
-  DEPENDS queen::ports queen::model queen::metrics queen::plugin_api
+    traces/traces.cpp
+  DEPENDS queen::store queen::ports queen::model queen::metrics queen::plugin_api
   PRIVATE_DEPENDS queen::settings)
 add_subdirectory(maintenance)

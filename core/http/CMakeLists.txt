@@ -27,11 +27,11 @@ queen_library(http
     parsing/body_value.cpp
     parsing/page_reader.cpp
     routing/access.cpp
+    routing/all_routes.cpp
     routing/body_decoder.cpp
     routing/browser_guard.cpp
     routing/call.cpp
     routing/error_map.cpp
-    routing/levels.cpp
     system/console_handler.cpp
     system/health_handler.cpp
     system/identity_handler.cpp

@@ -17,9 +17,6 @@
 
 namespace queen {
 
-/// Who goes first when sessions are short: ack, push, pop, admin; each lane is sure of one session.
-enum class Lane { ack, push, pop, admin };
-
 template <class T>
 using Done = std::function<void(Result<T>)>;
 

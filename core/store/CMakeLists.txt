@@ -22,6 +22,9 @@ add_custom_command(
 
 queen_library(store
   SOURCES
+    arguments.cpp
+    query.cpp
+    results.cpp
     analytics/pg_analytics_store.cpp
     fetch/pg_fetch_store.cpp
     kv/kv_codec.cpp
@@ -64,7 +67,6 @@ queen_library(store
     schema/installer.cpp
     schema/sql_script.cpp
     tenants/pg_tenant_store.cpp
-    traces/pg_trace_store.cpp
     "${queen_sql_source}"
   DEPENDS queen::ports queen::model
   PRIVATE_DEPENDS Poco::DataPostgreSQL PostgreSQL::PostgreSQL)

@@ -4,6 +4,7 @@ add_library(queen_test_support STATIC
   exposition.cpp
   free_port.cpp
   http_client.cpp
+  manual_database.cpp
   postgres.cpp
   small_disk.cpp
   sql_files.cpp

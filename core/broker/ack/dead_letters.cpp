@@ -46,6 +46,7 @@ bool open_end(const Error& error) {
     case Errc::internal:
         return error.sqlstate.empty();
     case Errc::invalid_argument:
+    case Errc::bad_body:
     case Errc::name_too_long:
     case Errc::not_found:
     case Errc::conflict:

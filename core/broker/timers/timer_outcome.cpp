@@ -18,6 +18,7 @@ TimerOutcome timer_outcome(const Error& error) noexcept {
     case Errc::shutting_down:
         return TimerOutcome::transient;
     case Errc::invalid_argument:
+    case Errc::bad_body:
     case Errc::name_too_long:
     case Errc::not_found:
     case Errc::conflict:

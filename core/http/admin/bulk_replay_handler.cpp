@@ -1,8 +1,9 @@
 #include "base/json.hpp"
 #include "base/text.hpp"
+#include "broker/ack/dead_letters.hpp"
 #include "broker/admin/page_cursor.hpp"
+#include "http/routing/call.hpp"
 #include "http/routing/error_map.hpp"
-#include "http/routing/handlers.hpp"
 
 namespace queen::http {
 namespace {
@@ -120,9 +121,16 @@ void replay_letters(const std::shared_ptr<Call>& call) {
         call->reply(bad_body_reply(query.error()));
         return;
     }
-    call->services().letters.replay_many(*query, [call](const broker::BulkReplay& result) {
+    call->engine().letters.replay_many(*query, [call](const broker::BulkReplay& result) {
         call->guard([&] { call->reply(render(result)); });
     });
+}
+
+std::span<const Route> bulk_replay_routes() {
+    static constexpr Route kRoutes[] = {
+        {"POST", "/api/v1/dlq/replay", Level::read_write, replay_letters},
+    };
+    return kRoutes;
 }
 
 } // namespace queen::http

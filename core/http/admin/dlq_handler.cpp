@@ -1,11 +1,12 @@
 #include "base/json.hpp"
 #include "base/text.hpp"
+#include "broker/ack/dead_letters.hpp"
 #include "broker/admin/page_cursor.hpp"
 #include "http/admin/replay_writer.hpp"
 #include "http/parsing/page_reader.hpp"
 #include "http/parsing/request_names.hpp"
+#include "http/routing/call.hpp"
 #include "http/routing/error_map.hpp"
-#include "http/routing/handlers.hpp"
 
 #include <array>
 #include <optional>
@@ -117,13 +118,12 @@ void list_letters(const std::shared_ptr<Call>& call) {
         call->reply(error_reply(query.error()));
         return;
     }
-    call->services().letters.list(
-        std::move(*query), [call](Result<std::optional<std::string>> body) {
-            call->guard([&] {
-                call->reply(body ? json_reply(std::move(**body))
-                                 : error_reply(body.error(), "list failed"));
-            });
+    call->engine().letters.list(std::move(*query), [call](Result<std::optional<std::string>> body) {
+        call->guard([&] {
+            call->reply(body ? json_reply(std::move(**body))
+                             : error_reply(body.error(), "list failed"));
         });
+    });
 }
 
 void purge_letters(const std::shared_ptr<Call>& call) {
@@ -145,7 +145,7 @@ void purge_letters(const std::shared_ptr<Call>& call) {
                          "omit it to purge all groups, or use __QUEUE_MODE__ for queue mode"));
         return;
     }
-    call->services().letters.purge(
+    call->engine().letters.purge(
         std::string(call->tenant()), **queue, *group,
         [call, queue = **queue, group = *group](const Result<std::int64_t>& gone) {
             call->guard([&] {
@@ -178,7 +178,7 @@ void replay_letter(const std::shared_ptr<Call>& call) {
         call->reply(unsuccessful(!id ? id.error() : target.error()));
         return;
     }
-    call->services().letters.replay(
+    call->engine().letters.replay(
         std::string(call->tenant()), *id, std::move(*target),
         [call, id = *id](const broker::Replay& replay) {
             call->guard([&] {
@@ -187,6 +187,15 @@ void replay_letter(const std::shared_ptr<Call>& call) {
                 call->reply(render_replay(replay, address));
             });
         });
+}
+
+std::span<const Route> dlq_routes() {
+    static constexpr Route kRoutes[] = {
+        {"GET", "/api/v1/dlq", Level::read_only, list_letters},
+        {"DELETE", "/api/v1/dlq", Level::read_write, purge_letters},
+        {"POST", "/api/v1/dlq/:id/replay", Level::read_write, replay_letter},
+    };
+    return kRoutes;
 }
 
 } // namespace queen::http

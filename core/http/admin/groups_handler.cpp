@@ -5,8 +5,8 @@
 #include "http/admin/groups_reader.hpp"
 #include "http/parsing/page_reader.hpp"
 #include "http/parsing/request_names.hpp"
+#include "http/routing/call.hpp"
 #include "http/routing/error_map.hpp"
-#include "http/routing/handlers.hpp"
 #include "model/names.hpp"
 
 #include <algorithm>
@@ -158,7 +158,7 @@ void seek(const std::shared_ptr<Call>& call, std::optional<std::string> partitio
                 .group = std::string(call->parameter("group")),
                 .partition = std::move(partition),
                 .to = target->to};
-    call->services().groups.seek(wanted, [call, wanted](const Result<SeekOutcome>& outcome) {
+    call->engine().groups.seek(wanted, [call, wanted](const Result<SeekOutcome>& outcome) {
         call->guard([&] {
             if (outcome) {
                 call->reply(json_reply(render_seek(wanted, *outcome)));
@@ -181,7 +181,7 @@ void remove(const std::shared_ptr<Call>& call, std::optional<std::string> queue)
         return;
     }
     const std::string group(call->parameter("group"));
-    call->services().groups.remove(
+    call->engine().groups.remove(
         std::string(call->tenant()), group, queue, metadata->value_or(true),
         [call, group, queue](const Result<RemovedGroup>& removed) {
             call->guard([&] {
@@ -199,8 +199,8 @@ void list_groups(const std::shared_ptr<Call>& call) {
         call->reply(error_reply(page.error()));
         return;
     }
-    call->services().groups.list(std::string(call->tenant()), *page,
-                                 call->figures("list failed", kMissing));
+    call->engine().groups.list(std::string(call->tenant()), *page,
+                               call->figures("list failed", kMissing));
 }
 
 void lagging_groups(const std::shared_ptr<Call>& call) {
@@ -209,8 +209,8 @@ void lagging_groups(const std::shared_ptr<Call>& call) {
     const auto limit = seconds ? number(call, "limit", kMostLagging, 1, kMostLagging)
                                : std::optional<std::int32_t>();
     if (limit) {
-        call->services().groups.lagging(std::string(call->tenant()), std::chrono::seconds(*seconds),
-                                        *limit, call->figures("list failed", kMissing));
+        call->engine().groups.lagging(std::string(call->tenant()), std::chrono::seconds(*seconds),
+                                      *limit, call->figures("list failed", kMissing));
     }
 }
 
@@ -232,9 +232,8 @@ void group_detail(const std::shared_ptr<Call>& call) {
         }
         queue = std::move(*name);
     }
-    call->services().groups.detail(std::string(call->tenant()),
-                                   std::string(call->parameter("group")), queue,
-                                   call->figures("group detail failed", kMissing));
+    call->engine().groups.detail(std::string(call->tenant()), std::string(call->parameter("group")),
+                                 queue, call->figures("group detail failed", kMissing));
 }
 
 void delete_group(const std::shared_ptr<Call>& call) {
@@ -271,7 +270,7 @@ void subscribe_group(const std::shared_ptr<Call>& call) {
                      {}}));
         return;
     }
-    call->services().groups.subscribe(
+    call->engine().groups.subscribe(
         std::string(call->tenant()), group, *from,
         [call, group, from = *from](const Result<std::int64_t>& updated) {
             call->guard([&] {
@@ -289,6 +288,23 @@ void subscribe_group(const std::shared_ptr<Call>& call) {
                 call->reply(json_reply(std::move(body)));
             });
         });
+}
+
+std::span<const Route> groups_routes() {
+    static constexpr Route kRoutes[] = {
+        {"GET", "/api/v1/consumer-groups", Level::read_only, list_groups},
+        {"GET", "/api/v1/consumer-groups/lagging", Level::read_only, lagging_groups},
+        {"GET", "/api/v1/consumer-groups/:group", Level::read_only, group_detail},
+        {"DELETE", "/api/v1/consumer-groups/:group", Level::admin, delete_group},
+        {"DELETE", "/api/v1/consumer-groups/:group/queues/:queue", Level::admin,
+         delete_group_in_queue},
+        {"POST", "/api/v1/consumer-groups/:group/subscription", Level::read_write, subscribe_group},
+        {"POST", "/api/v1/consumer-groups/:group/queues/:queue/seek", Level::read_write,
+         seek_group},
+        {"POST", "/api/v1/consumer-groups/:group/queues/:queue/partitions/:partition/seek",
+         Level::read_write, seek_partition},
+    };
+    return kRoutes;
 }
 
 } // namespace queen::http

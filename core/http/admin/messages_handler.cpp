@@ -1,11 +1,13 @@
 #include "base/json.hpp"
 #include "base/text.hpp"
+#include "broker/ack/dead_letters.hpp"
+#include "broker/admin/message_browser.hpp"
 #include "broker/admin/message_status.hpp"
 #include "broker/admin/page_cursor.hpp"
 #include "http/admin/replay_writer.hpp"
 #include "http/parsing/page_reader.hpp"
+#include "http/routing/call.hpp"
 #include "http/routing/error_map.hpp"
-#include "http/routing/handlers.hpp"
 #include "model/names.hpp"
 
 #include <array>
@@ -140,7 +142,7 @@ void list_messages(const std::shared_ptr<Call>& call) {
         call->reply(error_reply(query.error()));
         return;
     }
-    call->services().messages.list(
+    call->engine().messages.list(
         std::move(*query), [call](Result<std::optional<std::string>> body) {
             call->guard([&] {
                 call->reply(body ? json_reply(std::move(**body))
@@ -154,7 +156,7 @@ void message_detail(const std::shared_ptr<Call>& call) {
     if (!address) {
         return;
     }
-    call->services().messages.find(
+    call->engine().messages.find(
         std::string(call->tenant()), address->partition_id, address->transaction_id,
         address->offset, [call](Result<std::optional<std::string>> body) {
             call->guard([&] {
@@ -174,7 +176,7 @@ void delete_message(const std::shared_ptr<Call>& call) {
     if (!address) {
         return;
     }
-    call->services().letters.remove(
+    call->engine().letters.remove(
         std::string(call->tenant()), address->partition_id, address->transaction_id,
         address->offset, [call, address = *address](const Result<std::int64_t>& gone) {
             call->guard([&] {
@@ -189,11 +191,23 @@ void retry_message(const std::shared_ptr<Call>& call) {
     if (!address) {
         return;
     }
-    call->services().letters.retry(
+    call->engine().letters.retry(
         std::string(call->tenant()), address->partition_id, address->transaction_id,
         address->offset, [call, address = *address](const broker::Replay& replay) {
             call->guard([&] { call->reply(render_replay(replay, address.members())); });
         });
+}
+
+std::span<const Route> messages_routes() {
+    static constexpr Route kRoutes[] = {
+        {"GET", "/api/v1/messages", Level::read_only, list_messages},
+        {"GET", "/api/v1/messages/:partitionId/:transactionId", Level::read_only, message_detail},
+        {"DELETE", "/api/v1/messages/:partitionId/:transactionId", Level::read_write,
+         delete_message},
+        {"POST", "/api/v1/messages/:partitionId/:transactionId/retry", Level::read_write,
+         retry_message},
+    };
+    return kRoutes;
 }
 
 } // namespace queen::http

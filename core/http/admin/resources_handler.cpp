@@ -1,8 +1,10 @@
 #include "base/json.hpp"
+#include "broker/admin/admin.hpp"
+#include "broker/stats/statistics.hpp"
 #include "http/admin/configure_reader.hpp"
 #include "http/parsing/request_names.hpp"
+#include "http/routing/call.hpp"
 #include "http/routing/error_map.hpp"
-#include "http/routing/handlers.hpp"
 #include "model/queue_options.hpp"
 #include "spool/spool.hpp"
 
@@ -135,13 +137,13 @@ void configure(const std::shared_ptr<Call>& call) {
                                R"("warning":"the queue name is empty, so nothing was stored"})"));
         return;
     }
-    call->services().admin.configure(
+    call->engine().admin.configure(
         std::string(call->tenant()), std::move(read->queue), std::move(read->options_json),
         [call](Result<std::string> answer) {
             call->guard([&] {
                 if (answer) {
                     warn_of_ineffective_options(*answer, call->check());
-                    call->services().spool.queues_changed();
+                    call->engine().spool.queues_changed();
                 }
                 call->reply(answer ? procedure_reply(std::move(*answer))
                                    : error_reply(answer.error(), "configure failed"));
@@ -153,48 +155,47 @@ void list_queues(const std::shared_ptr<Call>& call) {
     const std::string tenant(call->tenant());
     if (const auto cached = wants_cached(call)) {
         if (*cached) {
-            call->services().statistics.queues(tenant, call->figures("list failed", kMissing));
+            call->engine().statistics.queues(tenant, call->figures("list failed", kMissing));
         } else {
-            call->services().admin.list_queues(tenant, call->figures("list failed", kMissing));
+            call->engine().admin.list_queues(tenant, call->figures("list failed", kMissing));
         }
     }
 }
 
 void list_namespaces(const std::shared_ptr<Call>& call) {
-    call->services().admin.list_labels(std::string(call->tenant()), Label::name_space,
-                                       call->figures("list failed", kMissing));
+    call->engine().admin.list_labels(std::string(call->tenant()), Label::name_space,
+                                     call->figures("list failed", kMissing));
 }
 
 void list_tasks(const std::shared_ptr<Call>& call) {
-    call->services().admin.list_labels(std::string(call->tenant()), Label::task,
-                                       call->figures("list failed", kMissing));
+    call->engine().admin.list_labels(std::string(call->tenant()), Label::task,
+                                     call->figures("list failed", kMissing));
 }
 
 void overview(const std::shared_ptr<Call>& call) {
     const std::string tenant(call->tenant());
     if (const auto cached = wants_cached(call)) {
         if (*cached) {
-            call->services().statistics.overview(tenant,
-                                                 call->figures("overview failed", kMissing));
+            call->engine().statistics.overview(tenant, call->figures("overview failed", kMissing));
         } else {
-            call->services().admin.overview(tenant, call->figures("overview failed", kMissing));
+            call->engine().admin.overview(tenant, call->figures("overview failed", kMissing));
         }
     }
 }
 
 void queue_detail(const std::shared_ptr<Call>& call) {
     if (const auto page = page_of(call)) {
-        call->services().admin.queue_detail(std::string(call->tenant()),
-                                            std::string(call->parameter("queue")), *page,
-                                            call->figures("queue detail failed", kMissing));
+        call->engine().admin.queue_detail(std::string(call->tenant()),
+                                          std::string(call->parameter("queue")), *page,
+                                          call->figures("queue detail failed", kMissing));
     }
 }
 
 void queue_sizes(const std::shared_ptr<Call>& call) {
     if (const auto page = page_of(call)) {
-        call->services().admin.queue_sizes(std::string(call->tenant()),
-                                           std::string(call->parameter("queue")), *page,
-                                           call->figures("sizes failed", kMissing));
+        call->engine().admin.queue_sizes(std::string(call->tenant()),
+                                         std::string(call->parameter("queue")), *page,
+                                         call->figures("sizes failed", kMissing));
     }
 }
 
@@ -203,22 +204,37 @@ void queue_depth(const std::shared_ptr<Call>& call) {
     if (!group) {
         call->reply(error_reply(group.error()));
     } else if (const auto page = page_of(call)) {
-        call->services().admin.queue_depth(std::string(call->tenant()),
-                                           std::string(call->parameter("queue")), *group, *page,
-                                           call->figures("depth failed", kMissing));
+        call->engine().admin.queue_depth(std::string(call->tenant()),
+                                         std::string(call->parameter("queue")), *group, *page,
+                                         call->figures("depth failed", kMissing));
     }
 }
 
 // 200 whether or not there was such a queue: clients delete before they create.
 void delete_queue(const std::shared_ptr<Call>& call) {
     const std::string queue(call->parameter("queue"));
-    call->services().admin.delete_queue(
+    call->engine().admin.delete_queue(
         std::string(call->tenant()), queue, [call, queue](const Result<bool>& existed) {
             call->guard([&] {
                 call->reply(existed ? json_reply(render_deleted(queue, *existed))
                                     : error_reply(existed.error(), "delete failed"));
             });
         });
+}
+
+std::span<const Route> resources_routes() {
+    static constexpr Route kRoutes[] = {
+        {"POST", "/api/v1/configure", Level::read_write, configure},
+        {"GET", "/api/v1/resources/queues", Level::read_only, list_queues},
+        {"GET", "/api/v1/resources/queues/:queue", Level::read_only, queue_detail},
+        {"DELETE", "/api/v1/resources/queues/:queue", Level::admin, delete_queue},
+        {"GET", "/api/v1/resources/queues/:queue/depth", Level::read_only, queue_depth},
+        {"GET", "/api/v1/resources/queues/:queue/sizes", Level::read_only, queue_sizes},
+        {"GET", "/api/v1/resources/overview", Level::read_only, overview},
+        {"GET", "/api/v1/resources/namespaces", Level::read_only, list_namespaces},
+        {"GET", "/api/v1/resources/tasks", Level::read_only, list_tasks},
+    };
+    return kRoutes;
 }
 
 } // namespace queen::http

@@ -1,6 +1,7 @@
+#include "broker/admin/admin.hpp"
 #include "http/parsing/page_reader.hpp"
+#include "http/routing/call.hpp"
 #include "http/routing/error_map.hpp"
-#include "http/routing/handlers.hpp"
 #include "ports/search_store.hpp"
 
 #include <algorithm>
@@ -97,13 +98,20 @@ void search_resources(const std::shared_ptr<Call>& call) {
         call->reply(error_reply(query.error()));
         return;
     }
-    call->services().admin.figures().ask(
+    call->engine().admin.figures().ask(
         broker::figure_question("search", {call->tenant(), name, call->request().query}),
         [store = call->services().search,
          query = std::move(*query)](SteadyTime deadline, Done<std::optional<std::string>> done) {
             store->search(deadline, query, std::move(done));
         },
         call->figures("search failed", "Queue not found"));
+}
+
+std::span<const Route> search_routes() {
+    static constexpr Route kRoutes[] = {
+        {"GET", "/api/v1/resources/search/:list", Level::read_only, search_resources},
+    };
+    return kRoutes;
 }
 
 } // namespace queen::http

@@ -1,6 +1,6 @@
 #include "http/parsing/page_reader.hpp"
+#include "http/routing/call.hpp"
 #include "http/routing/error_map.hpp"
-#include "http/routing/handlers.hpp"
 #include "http/routing/shared_read.hpp"
 #include "ports/analytics_store.hpp"
 
@@ -105,6 +105,17 @@ void analytics_view(const std::shared_ptr<Call>& call) {
         }
     }
     call->reply(error_reply(404, "no_such_route", "Not Found"));
+}
+
+std::span<const Route> analytics_routes() {
+    static constexpr Route kRoutes[] = {
+        {"GET", "/api/v1/status", Level::read_only, status_summary},
+        {"GET", "/api/v1/status/queues", Level::read_only, status_queues},
+        {"GET", "/api/v1/status/queues/:queue", Level::read_only, status_queue},
+        {"GET", "/api/v1/status/analytics", Level::read_only, status_pushes},
+        {"GET", "/api/v1/analytics/:view", Level::read_only, analytics_view},
+    };
+    return kRoutes;
 }
 
 } // namespace queen::http

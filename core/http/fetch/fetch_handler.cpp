@@ -1,6 +1,7 @@
+#include "broker/fetch/fetcher.hpp"
 #include "http/fetch/fetch_reader.hpp"
+#include "http/routing/call.hpp"
 #include "http/routing/error_map.hpp"
-#include "http/routing/handlers.hpp"
 #include "http/routing/shared_read.hpp"
 
 namespace queen::http {
@@ -22,7 +23,7 @@ void fetch(const std::shared_ptr<Call>& call) {
     request->max_wait = std::min(request->max_wait, call->services().settings.limits.max_wait);
     call->set_repeatable(true);
     const bool waits = request->max_wait.count() > 0;
-    auto cancel = required(call->services().fetcher).fetch(std::move(*request), respond(*call));
+    auto cancel = call->engine().fetcher.fetch(std::move(*request), respond(*call));
     if (waits) {
         call->exchange().watch(std::move(cancel));
     }
@@ -54,6 +55,15 @@ void group_positions(const std::shared_ptr<Call>& call) {
     reply_with_shared_read(*call, [&store, call, group = request->group](auto done) {
         store.all_positions(call->tenant(), group, broker::always(std::move(done)));
     });
+}
+
+std::span<const Route> fetch_routes() {
+    static constexpr Route kRoutes[] = {
+        {"POST", "/api/v1/consumer-groups/positions", Level::read_only, group_positions},
+        {"POST", "/api/v1/fetch", Level::read_only, fetch},
+        {"POST", "/api/v1/partitions/changed", Level::read_only, changed_partitions},
+    };
+    return kRoutes;
 }
 
 } // namespace queen::http

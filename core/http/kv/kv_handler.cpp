@@ -2,6 +2,7 @@
 
 #include "base/assert.hpp"
 #include "base/text.hpp"
+#include "broker/cluster/switches.hpp"
 #include "http/kv/kv_reader.hpp"
 #include "http/kv/kv_writer.hpp"
 #include "http/kv/lock_reader.hpp"
@@ -39,7 +40,7 @@ Reply store_failure(const Error& error) {
 /// Sends an error response if the store is switched off.
 KvStore* store_if_enabled(Call& call) {
     const Services& services = call.services();
-    if (services.kv == nullptr || !services.switches.kv()) {
+    if (services.kv == nullptr || !services.engine.switches.kv()) {
         call.reply(failure(503, "kv_disabled", "kv_disabled", "the key-value store is disabled"));
         return nullptr;
     }
@@ -182,3 +183,20 @@ void locks(const std::shared_ptr<Call>& call) {
 }
 
 } // namespace queen::http::kv
+
+namespace queen::http {
+
+std::span<const Route> kv_routes() {
+    static constexpr Route kRoutes[] = {
+        {"POST", "/api/v1/kv", Level::read_write, kv::batch},
+        {"GET", "/api/v1/kv/:ns/*key", Level::read_only, kv::get_key},
+        {"PUT", "/api/v1/kv/:ns/*key", Level::read_write, kv::put_key},
+        {"DELETE", "/api/v1/kv/:ns/*key", Level::read_write, kv::delete_key},
+        {"GET", "/api/v1/resources/kv/namespaces", Level::read_only, kv::list_namespaces},
+        {"POST", "/api/v1/resources/kv/list", Level::read_only, kv::list_keys},
+        {"POST", "/api/v1/locks", Level::read_write, kv::locks},
+    };
+    return kRoutes;
+}
+
+} // namespace queen::http

@@ -1,7 +1,8 @@
 #include "base/json.hpp"
+#include "broker/ack/ack.hpp"
 #include "http/messaging/ack_reader.hpp"
+#include "http/routing/call.hpp"
 #include "http/routing/error_map.hpp"
-#include "http/routing/handlers.hpp"
 
 namespace queen::http {
 namespace {
@@ -68,7 +69,7 @@ void ack(const std::shared_ptr<Call>& call, Result<broker::AckRequest> request) 
     for (const broker::AckItem& item : request->items) {
         ids.push_back(item.transaction_id);
     }
-    call->services().acks.ack(
+    call->engine().acks.ack(
         std::move(*request),
         [call, ids = std::move(ids)](const std::vector<broker::AckItemResult>& results) {
             call->guard([&] {
@@ -87,6 +88,22 @@ void ack_one(const std::shared_ptr<Call>& call) {
 
 void ack_batch(const std::shared_ptr<Call>& call) {
     ack(call, read_ack_batch(call->tenant(), call->request().body, &call->check()));
+}
+
+std::span<const Route> ack_routes() {
+    static constexpr Route kRoutes[] = {
+        {.method = "POST",
+         .pattern = "/api/v1/ack",
+         .level = Level::read_write,
+         .handle = ack_one,
+         .checks_body = true},
+        {.method = "POST",
+         .pattern = "/api/v1/ack/batch",
+         .level = Level::read_write,
+         .handle = ack_batch,
+         .checks_body = true},
+    };
+    return kRoutes;
 }
 
 } // namespace queen::http

@@ -1,8 +1,9 @@
 #include "base/json.hpp"
 #include "base/text.hpp"
+#include "broker/ack/ack.hpp"
 #include "http/messaging/pop_reader.hpp"
+#include "http/routing/call.hpp"
 #include "http/routing/error_map.hpp"
-#include "http/routing/handlers.hpp"
 
 #include <algorithm>
 
@@ -65,7 +66,7 @@ void extend_lease(const std::shared_ptr<Call>& call) {
         call->reply(json_reply(render(call->parameter("leaseId"), {})));
         return;
     }
-    call->services().acks.extend(
+    call->engine().acks.extend(
         std::string(call->tenant()), to_string(*lease), *seconds,
         [call](const Result<RenewOutcome>& outcome) {
             call->guard([&] {
@@ -73,6 +74,13 @@ void extend_lease(const std::shared_ptr<Call>& call) {
                                     : error_reply(outcome.error(), "renew failed"));
             });
         });
+}
+
+std::span<const Route> lease_routes() {
+    static constexpr Route kRoutes[] = {
+        {"POST", "/api/v1/lease/:leaseId/extend", Level::read_write, extend_lease},
+    };
+    return kRoutes;
 }
 
 } // namespace queen::http

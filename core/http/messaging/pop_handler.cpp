@@ -5,10 +5,12 @@
 // what autoAck consumed is gone, which is what at-most-once means. A waiting pop is given up as
 // soon as the peer goes.
 #include "base/json.hpp"
+#include "broker/ack/ack.hpp"
+#include "broker/pop/pop.hpp"
 #include "http/messaging/pop_reader.hpp"
 #include "http/messaging/pop_writer.hpp"
+#include "http/routing/call.hpp"
 #include "http/routing/error_map.hpp"
-#include "http/routing/handlers.hpp"
 #include "model/names.hpp"
 
 #include <Poco/Logger.h>
@@ -92,6 +94,7 @@ Reply failure(const Error& error) {
     case Errc::internal:
         return pop_failed(error);
     case Errc::invalid_argument:
+    case Errc::bad_body:
     case Errc::name_too_long:
     case Errc::not_found:
     case Errc::conflict:
@@ -136,7 +139,7 @@ void answer(const std::shared_ptr<Call>& call, const std::shared_ptr<broker::Pop
         Poco::Logger::get("http").error("pop failed queue=\"" + request->queue + "\" group=\"" +
                                         request->group + "\" reason=\"" + rendered.error().message +
                                         "\"");
-        services.pop.undelivered(*request, *batch);
+        services.engine.pop.undelivered(*request, *batch);
         call->reply(pop_failed(rendered.error()));
         return;
     }
@@ -152,16 +155,16 @@ void answer(const std::shared_ptr<Call>& call, const std::shared_ptr<broker::Pop
         return;
     }
     if (rendered->body.empty()) { // claimed partitions without a single message
-        services.pop.undelivered(*request, *batch);
+        services.engine.pop.undelivered(*request, *batch);
         call->guard([&] { call->reply(nothing(*request, *batch)); });
         return;
     }
     if (rendered->partitions < batch->partitions.size()) {
-        services.pop.undelivered(*request, split_off(*batch, rendered->partitions));
+        services.engine.pop.undelivered(*request, split_off(*batch, rendered->partitions));
     }
     for (std::size_t i = 0; i < rendered->partitions; ++i) { // before its ack can come
-        services.acks.delivered(request->tenant, request->group, batch->lease_id,
-                                batch->partitions[i], std::move(rendered->hashes[i]));
+        services.engine.acks.delivered(request->tenant, request->group, batch->lease_id,
+                                       batch->partitions[i], std::move(rendered->hashes[i]));
     }
     for (PoppedPartition& partition : batch->partitions) {
         for (PoppedSegment& segment : partition.segments) {
@@ -171,7 +174,7 @@ void answer(const std::shared_ptr<Call>& call, const std::shared_ptr<broker::Pop
     // Not the call: the exchange keeps this function, and the call keeps the exchange.
     call->reply(uncached(std::move(rendered->body)), [services = &services, request, batch] {
         services->workers.post(
-            [services, request, batch] { services->pop.undelivered(*request, *batch); });
+            [services, request, batch] { services->engine.pop.undelivered(*request, *batch); });
     });
 }
 
@@ -226,7 +229,7 @@ void pop(const std::shared_ptr<Call>& call, const PopTarget& target) {
     const bool wait = read->wait;
     auto request = std::make_shared<broker::PopRequest>(std::move(*read));
     auto waiting =
-        call->services().pop.pop(*request, [call, request](Result<broker::PopBatch> outcome) {
+        call->engine().pop.pop(*request, [call, request](Result<broker::PopBatch> outcome) {
             answer(call, request, std::move(outcome));
         });
     if (wait && waiting) {
@@ -255,6 +258,27 @@ void pop_pinned(const std::shared_ptr<Call>& call) {
 
 void pop_discovery(const std::shared_ptr<Call>& call) {
     pop(call, {PopShape::discovery, call->tenant(), {}, {}});
+}
+
+std::span<const Route> pop_routes() {
+    static constexpr Route kRoutes[] = {
+        {.method = "GET",
+         .pattern = "/api/v1/pop/queue/:queue",
+         .level = Level::read_write,
+         .handle = pop_wildcard,
+         .head = false},
+        {.method = "GET",
+         .pattern = "/api/v1/pop/queue/:queue/partition/:partition",
+         .level = Level::read_write,
+         .handle = pop_pinned,
+         .head = false},
+        {.method = "GET",
+         .pattern = "/api/v1/pop",
+         .level = Level::read_write,
+         .handle = pop_discovery,
+         .head = false},
+    };
+    return kRoutes;
 }
 
 } // namespace queen::http

@@ -1,8 +1,8 @@
 #include "base/json.hpp"
 #include "base/text.hpp"
 #include "http/messaging/push_reader.hpp"
+#include "http/routing/call.hpp"
 #include "http/routing/error_map.hpp"
-#include "http/routing/handlers.hpp"
 #include "spool/spool.hpp"
 
 #include <algorithm>
@@ -99,7 +99,7 @@ void push(const std::shared_ptr<Call>& call) {
     for (const broker::PushItem& item : request->items) {
         queues.push_back(item.queue);
     }
-    call->services().spool.push(
+    call->engine().spool.push(
         std::move(*request),
         [call, queues = std::move(queues)](const std::vector<broker::PushItemResult>& results) {
             call->guard([&] {
@@ -108,6 +108,17 @@ void push(const std::shared_ptr<Call>& call) {
                 call->reply(std::move(reply));
             });
         });
+}
+
+std::span<const Route> push_routes() {
+    static constexpr Route kRoutes[] = {
+        {.method = "POST",
+         .pattern = "/api/v1/push",
+         .level = Level::write_only,
+         .handle = push,
+         .checks_body = true},
+    };
+    return kRoutes;
 }
 
 } // namespace queen::http

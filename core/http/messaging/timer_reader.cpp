@@ -216,6 +216,7 @@ TimerRefusal timer_refusal(const Error& error) {
         }
         break;
     case Errc::invalid_argument:
+    case Errc::bad_body:
         return {.reason = error.message};
     case Errc::name_too_long:
     case Errc::not_found:

@@ -1,9 +1,10 @@
 // http/messaging/timers_handler.cpp - messages that wait for their time: set, cancelled, shown.
 #include "base/json.hpp"
+#include "broker/timers/timers.hpp"
 #include "http/messaging/timer_reader.hpp"
 #include "http/messaging/timer_writer.hpp"
+#include "http/routing/call.hpp"
 #include "http/routing/error_map.hpp"
-#include "http/routing/handlers.hpp"
 
 #include <algorithm>
 #include <optional>
@@ -22,7 +23,7 @@ void refuse(const std::shared_ptr<Call>& call, const TimerRefusal& refusal) {
 
 /// The same of a request that was to set timers, which is counted.
 void refuse_change(const std::shared_ptr<Call>& call, const TimerRefusal& refusal) {
-    call->services().timers.count_refused(refusal.why);
+    call->engine().timers.count_refused(refusal.why);
     refuse(call, refusal);
 }
 
@@ -36,7 +37,7 @@ void refuse_switched_off(const std::shared_ptr<Call>& call, const std::vector<Ti
                                    "timer scheduling is disabled; timers can still be cancelled",
                                .why = metrics::TimerRefused::disabled,
                                .retry = true};
-    call->services().timers.count_refused(refusal.why);
+    call->engine().timers.count_refused(refusal.why);
     auto reply = timer_refusal_reply(refusal);
     if (std::any_of(ops.begin(), ops.end(),
                     [](const TimerOp& op) { return op.kind == TimerOp::Kind::cancel; })) {
@@ -116,7 +117,7 @@ void count_timers(const std::shared_ptr<Call>& call) {
         refuse(call, prefix.error());
         return;
     }
-    call->services().timers.count(
+    call->engine().timers.count(
         std::string(call->tenant()), std::string(call->parameter("queue")), std::move(*prefix),
         [call](const Result<std::int64_t>& count) {
             call->guard([&] {
@@ -162,7 +163,7 @@ void change_timers(const std::shared_ptr<Call>& call) {
         call->reply(json_reply(R"({"results":[]})"));
         return;
     }
-    auto& timers = call->services().timers;
+    auto& timers = call->engine().timers;
     if (!timers.takes(*ops)) {
         refuse_switched_off(call, *ops);
         return;
@@ -204,7 +205,7 @@ void cancel_timer(const std::shared_ptr<Call>& call) {
     }
     std::vector<TimerOp> ops{std::move(op)};
     auto names = names_of(ops);
-    call->services().timers.apply(
+    call->engine().timers.apply(
         {.tenant = std::string(call->tenant()),
          .producer_sub = call->subject(),
          .ops = std::move(ops)},
@@ -229,7 +230,7 @@ void peek_timer(const std::shared_ptr<Call>& call) {
     if (!key) {
         return;
     }
-    call->services().timers.peek(
+    call->engine().timers.peek(
         std::string(call->tenant()), std::string(call->parameter("queue")), *key,
         [call, key = *key](const Result<std::optional<WaitingTimer>>& timer) {
             call->guard([&] {
@@ -275,7 +276,7 @@ void list_timers(const std::shared_ptr<Call>& call) {
         refuse(call, bad_query("timers_list_page_parameters", "after must not contain a NUL byte"));
         return;
     }
-    call->services().timers.list(
+    call->engine().timers.list(
         std::string(call->tenant()), std::string(call->parameter("queue")), std::move(behind),
         std::clamp(limit->value_or(kListed), 1, kMostListed),
         [call](const Result<TimerPage>& page) {
@@ -287,6 +288,16 @@ void list_timers(const std::shared_ptr<Call>& call) {
                 }
             });
         });
+}
+
+std::span<const Route> timers_routes() {
+    static constexpr Route kRoutes[] = {
+        {"POST", "/api/v1/timers", Level::write_only, change_timers},
+        {"GET", "/api/v1/timers/:queue", Level::read_only, list_timers},
+        {"GET", "/api/v1/timers/:queue/*timerKey", Level::read_only, peek_timer},
+        {"DELETE", "/api/v1/timers/:queue/*timerKey", Level::read_write, cancel_timer},
+    };
+    return kRoutes;
 }
 
 } // namespace queen::http

@@ -1,11 +1,14 @@
 #include "base/json.hpp"
 #include "base/text.hpp"
+#include "broker/cluster/switches.hpp"
+#include "broker/push/transaction.hpp"
+#include "broker/timers/timers.hpp"
 #include "http/kv/kv_reader.hpp"
 #include "http/kv/kv_writer.hpp"
 #include "http/messaging/timer_writer.hpp"
 #include "http/messaging/transaction_reader.hpp"
+#include "http/routing/call.hpp"
 #include "http/routing/error_map.hpp"
-#include "http/routing/handlers.hpp"
 #include "model/uuid7.hpp"
 
 namespace queen::http {
@@ -92,7 +95,7 @@ tl::expected<std::vector<KvOp>, Reply> read_kv(const Call& call, std::string_vie
         return tl::unexpected(refused(error.status(), std::string("kv_").append(error.reason),
                                       "kv: " + error.detail));
     }
-    if (!ops->empty() && !call.services().switches.kv()) {
+    if (!ops->empty() && !call.engine().switches.kv()) {
         return tl::unexpected(refused(403, "kv_disabled", "kv: the key-value store is disabled"));
     }
     return std::move(*ops);
@@ -212,7 +215,7 @@ Reply unstaged(const Error& error) {
 }
 
 void run(const std::shared_ptr<Call>& call, broker::TransactionRequest request, Names names) {
-    call->services().transactions.run(
+    call->engine().transactions.run(
         std::move(request),
         [call, names = std::move(names)](const broker::TransactionResult& result) {
             call->guard([&] { call->reply(answer_of(names, result)); });
@@ -223,13 +226,13 @@ void run(const std::shared_ptr<Call>& call, broker::TransactionRequest request, 
 void stage(const std::shared_ptr<Call>& call, broker::TransactionRequest request, Names names) {
     auto timers = std::move(request.timers);
     const auto tenant = request.tenant;
-    call->services().timers.stage(
+    call->engine().timers.stage(
         tenant, std::move(timers),
         [call, request = std::move(request),
          names = std::move(names)](Result<std::vector<TimerOp>> staged) mutable {
             call->guard([&] {
                 if (!staged) {
-                    call->services().timers.count_refused(timer_refusal(staged.error()).why);
+                    call->engine().timers.count_refused(timer_refusal(staged.error()).why);
                     call->reply(unstaged(staged.error()));
                     return;
                 }
@@ -245,7 +248,7 @@ void transaction(const std::shared_ptr<Call>& call) {
     auto body = std::make_shared<const std::string>(std::move(call->request().body));
     auto read = read_transaction(call->tenant(), std::move(body), call->services().settings.timers,
                                  &call->check());
-    auto& timers = call->services().timers;
+    auto& timers = call->engine().timers;
     if (!read) {
         const auto& refusal = read.error();
         if (refusal.timers) {
@@ -283,6 +286,13 @@ void transaction(const std::shared_ptr<Call>& call) {
     } else {
         stage(call, std::move(request), std::move(names));
     }
+}
+
+std::span<const Route> transaction_routes() {
+    static constexpr Route kRoutes[] = {
+        {"POST", "/api/v1/transaction", Level::read_write, transaction},
+    };
+    return kRoutes;
 }
 
 } // namespace queen::http

@@ -5,7 +5,6 @@
 #include "base/text.hpp"
 #include "http/parsing/path.hpp"
 #include "http/routing/error_map.hpp"
-#include "http/routing/levels.hpp"
 #include "model/names.hpp"
 
 #include <algorithm>
@@ -100,7 +99,7 @@ tl::expected<Admitted, Reply> Access::admit(const Request& request,
 tl::expected<auth::Identity, Reply> Access::identify(const Request& request,
                                                      const std::vector<std::string>& segments,
                                                      const Route* route) const {
-    if (skipped(segments) || (route != nullptr && level_of(*route) == auth::Level::open)) {
+    if (skipped(segments) || (route != nullptr && route->level == auth::Level::open)) {
         return auth::Identity{};
     }
     const auto field = only_header(request, "authorization");
@@ -115,7 +114,7 @@ tl::expected<auth::Identity, Reply> Access::identify(const Request& request,
     if (!identity) {
         return tl::unexpected<Reply>(unauthorized(auth::text_of(identity.error()), true));
     }
-    if (route != nullptr && !identity->roles.may(level_of(*route))) {
+    if (route != nullptr && !identity->roles.may(route->level)) {
         return tl::unexpected<Reply>(forbidden());
     }
     return std::move(*identity);

@@ -5,7 +5,6 @@
 
 #include "http/routing/access.hpp"
 #include "http/routing/error_map.hpp"
-#include "http/routing/levels.hpp"
 #include "settings/address.hpp"
 
 #include <Poco/String.h>
@@ -94,7 +93,7 @@ std::optional<Reply> reject_foreign_page(const Request& request, const Route& ro
                       settings::Address{settings.listen_address}.loopback())) {
         return std::nullopt;
     }
-    if (const auto level = level_of(route); level == auth::Level::page || roles.may(level)) {
+    if (const auto level = route.level; level == auth::Level::page || roles.may(level)) {
         return std::nullopt;
     }
     if (!has_trusted_host(request, allowed_origins)) {

@@ -126,6 +126,27 @@ Done<std::optional<std::string>> Call::figures(std::string_view context, std::st
     };
 }
 
+Response Call::report(Task<broker::Report> read, std::string_view missing) {
+    set_repeatable(true);
+    auto key = broker::SharedReads::key({tenant(), request_.path, request_.query, request_.body});
+    QUEEN_TRY(auto json, engine().reads.share(std::move(key), std::move(read)));
+    if (!json) {
+        co_return fail(Errc::not_found, std::string(missing));
+    }
+    co_return json_reply(std::move(*json));
+}
+
+Task<> Call::serve(const Route& route) {
+    const auto self = shared_from_this();
+    try {
+        QUEEN_AWAIT(auto response, route.handle.run(*this));
+        reply(response ? std::move(*response) : error_reply(response.error(), route.failure),
+              std::move(undelivered_));
+    } catch (const std::exception&) {
+        guard([] { throw; });
+    }
+}
+
 void Call::guard(const std::function<void()>& render) noexcept {
     try {
         render();

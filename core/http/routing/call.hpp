@@ -2,24 +2,14 @@
 #include "base/json.hpp"
 #include "base/log_throttle.hpp"
 #include "base/workers.hpp"
-#include "broker/ack/ack.hpp"
-#include "broker/ack/dead_letters.hpp"
-#include "broker/admin/admin.hpp"
-#include "broker/admin/groups.hpp"
-#include "broker/admin/message_browser.hpp"
-#include "broker/admin/readiness.hpp"
-#include "broker/cluster/switches.hpp"
-#include "broker/pop/pop.hpp"
-#include "broker/push/push.hpp"
-#include "broker/push/transaction.hpp"
-#include "broker/stats/statistics.hpp"
-#include "broker/timers/timers.hpp"
+#include "broker/engine.hpp"
+#include "broker/shared_reads.hpp"
 #include "http/parsing/query.hpp"
 #include "http/parsing/request_check.hpp"
 #include "http/routing/access.hpp"
 #include "http/server/message.hpp"
 #include "model/names.hpp"
-#include "ports/kv_store.hpp"
+#include "ports/store.hpp"
 #include "settings/settings.hpp"
 
 #include <atomic>
@@ -38,39 +28,17 @@ class FetchStore;
 class ResponseBudget;
 class SearchStore;
 class TenantStore;
-class TraceStore;
+class Cipher;
+class KvStore;
 } // namespace queen
-
-namespace queen::broker {
-class Fetcher;
-class Streams;
-} // namespace queen::broker
-
-namespace queen::spool {
-class Spool;
-}
 
 namespace queen::http {
 
 /// What the routes work with. Everything outlives the Routes.
 struct Services {
-    spool::Spool& spool; ///< every push goes through it
-    broker::Pop& pop;
-    broker::Acks& acks;
-    broker::Transactions& transactions;
-    broker::Timers& timers;
-    broker::Streams* streams = nullptr;
-    broker::Admin& admin;
-    broker::Readiness& readiness;
-    broker::Statistics& statistics;
-    broker::Switches& switches;
-    broker::Groups& groups;
-    broker::DeadLetters& letters;
-    broker::MessageBrowser& messages;
-    broker::Fetcher* fetcher = nullptr;
+    broker::Engine& engine;
     FetchStore* offsets = nullptr;
     AnalyticsStore* analytics = nullptr;
-    TraceStore* traces = nullptr;
     TenantStore* tenants = nullptr;
     SearchStore* search = nullptr;
     Workers& workers;
@@ -118,6 +86,7 @@ public:
          Parameters parameters, const RequestSchema& schema, LogThrottle& warning_log);
 
     const Services& services() const noexcept { return services_; }
+    broker::Engine& engine() const noexcept { return services_.engine; }
     Request& request() noexcept { return request_; }
     Exchange& exchange() noexcept { return *exchange_; }
     /// "" when the route has none of that name.
@@ -146,6 +115,15 @@ public:
     /// @return false, after responding with status 503, if the response budget is exceeded
     bool admit_large_response();
 
+    /// Responds with a report, or with status 404 and `missing`. The read goes through SharedReads,
+    /// where identical requests share one.
+    Response report(Task<broker::Report> read, std::string_view missing = "Queue not found");
+    /// `action` runs if the client is gone before the handler's response is sent. It must only
+    /// hand work on.
+    void if_undelivered(std::function<void()> action) { undelivered_ = std::move(action); }
+    /// Runs a route's handler and sends its response. An exception is logged, with status 500.
+    Task<> serve(const Route& route);
+
     /// @thread any. A second answer is dropped.
     void reply(Reply reply, std::function<void()> undelivered = {});
     /// Puts queue, partition and group of the path through the one rule for names.
@@ -173,6 +151,7 @@ private:
     RequestCheck check_;
     LogThrottle& warning_log_;
     std::shared_ptr<void> reservation_;
+    std::function<void()> undelivered_;
     std::atomic<bool> replied_{false};
     bool repeatable_ = request_.method == "GET";
 };

@@ -39,6 +39,8 @@ ErrorRule rule_for(Errc code) noexcept {
     switch (code) {
     case Errc::invalid_argument:
         return {400, "bad_request"};
+    case Errc::bad_body:
+        return {400, "bad_body"};
     case Errc::name_too_long:
         return {413, "name_too_long"};
     case Errc::not_found:
@@ -80,12 +82,14 @@ Reply error_reply(const Error& error, std::string_view context) {
     return body_of(rule, std::string(context) + ": " + error.message, {});
 }
 
+Error bad_body(Error error) {
+    error.code = error.code == Errc::invalid_argument ? Errc::bad_body : error.code;
+    error.message = "bad body: " + error.message;
+    return error;
+}
+
 Reply bad_body_reply(const Error& error) {
-    ErrorRule rule = rule_for(error.code);
-    if (rule.status == 400) {
-        rule.code = "bad_body";
-    }
-    return body_of(rule, "bad body: " + error.message, {});
+    return error_reply(bad_body(error));
 }
 
 Reply error_reply(int status, std::string_view code, std::string_view text) {

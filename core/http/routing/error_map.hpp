@@ -24,6 +24,11 @@ ErrorRule rule_for(Errc code) noexcept;
 Reply error_reply(const Error& error, std::string_view context = {});
 
 /// For what is wrong inside a body: `bad body: …`, code bad_body unless the error is about a size.
+Error bad_body(Error error);
+template <class T>
+Result<T> bad_body(Result<T> result) {
+    return result ? std::move(result) : fail(bad_body(std::move(result.error())));
+}
 Reply bad_body_reply(const Error& error);
 
 /// An answer that no Errc stands for (routing, features of later versions).

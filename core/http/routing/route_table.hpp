@@ -1,4 +1,6 @@
 #pragma once
+#include "auth/identity.hpp"
+#include "base/task.hpp"
 #include "http/server/message.hpp"
 
 #include <memory>
@@ -11,21 +13,30 @@ namespace queen::http {
 
 class Call;
 
-/// What a route does once it was matched. Runs on a worker; answers now or later through the call.
-/// Nothing here waits for I/O.
-using Handle = void (*)(const std::shared_ptr<Call>& call);
+using auth::Level;
+using Response = Task<Result<Reply>>;
 
-/// One line of the API.
-struct Route {
-    std::string_view method;
-    std::string_view
-        pattern; ///< literal segments, `:name` for one, `*name` last for all that follow
-    Handle handle = nullptr;
-    bool head = true; ///< a GET may be asked as HEAD: it changes nothing
+/// A handler runs on a worker. Its error becomes a response through error_reply().
+struct Handle {
+    constexpr Handle(Response (*handler)(Call&)) : run(handler) {}
+    constexpr Handle(void (*handler)(const std::shared_ptr<Call>&)) : with_callbacks(handler) {}
+
+    Response (*run)(Call&) = nullptr;
+    void (*with_callbacks)(const std::shared_ptr<Call>&) = nullptr;
 };
 
-/// The whole API, one table. Of two patterns that fit a path the earlier wins.
-/// @source RT-1
+struct Route {
+    std::string_view method;
+    /// Literal segments, `:name` for any one segment, and `*name` for all remaining segments.
+    std::string_view pattern;
+    Level level;
+    Handle handle;
+    std::string_view failure{}; ///< precedes the message of a server error: "configure failed"
+    bool head = true;           ///< a GET that changes nothing, and so also serves HEAD
+    bool checks_body = false;   ///< the handler runs RequestCheck while it reads, to save a pass
+};
+
+/// The whole API. If two patterns match a path, the earlier one wins.
 std::span<const Route> all_routes();
 
 /// Finds the route of a request: a comparison of segments, no parsing. @thread any

@@ -5,7 +5,6 @@
 #include "http/parsing/path.hpp"
 #include "http/routing/browser_guard.hpp"
 #include "http/routing/error_map.hpp"
-#include "http/routing/handlers.hpp"
 
 namespace queen::http {
 namespace {
@@ -24,14 +23,15 @@ Reply wrong_method(const std::vector<std::string_view>& allowed) {
 
 /// Runs the handler, unless ignoring a part of the request could do harm.
 void check_and_handle(const Route& route, const std::shared_ptr<Call>& call) {
-    // The busiest routes check their bodies while they read them, which saves a second pass.
-    if (route.handle != push && route.handle != ack_one && route.handle != ack_batch) {
+    if (!route.checks_body) {
         call->check().check_body(call->request().body);
     }
     if (const auto& rejection = call->check().rejection()) {
         call->reply(error_reply({Errc::invalid_argument, *rejection, {}}));
+    } else if (route.handle.run != nullptr) {
+        spawn(call->serve(route));
     } else {
-        route.handle(call);
+        route.handle.with_callbacks(call);
     }
 }
 

@@ -1,4 +1,5 @@
 #pragma once
+#include "broker/admin/admin.hpp"
 #include "http/routing/call.hpp"
 
 namespace queen::http {
@@ -10,7 +11,7 @@ inline void reply_with_shared_read(Call& call,
                                    std::function<void(Done<std::optional<std::string>>)> read) {
     call.set_repeatable(true);
     const Request& request = call.request();
-    call.services().admin.figures().ask(
+    call.engine().admin.figures().ask(
         broker::figure_question("route",
                                 {call.tenant(), request.path, request.query, request.body}),
         [read = std::move(read)](SteadyTime, auto done) { read(std::move(done)); },

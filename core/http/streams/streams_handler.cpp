@@ -1,8 +1,8 @@
 // The routes under /streams/v1.
 #include "base/text.hpp"
 #include "broker/streams/streams.hpp"
+#include "http/routing/call.hpp"
 #include "http/routing/error_map.hpp"
-#include "http/routing/handlers.hpp"
 #include "http/streams/stream_reader.hpp"
 
 namespace queen::http {
@@ -101,7 +101,7 @@ void register_stream_query(const std::shared_ptr<Call>& call) {
         call->reply(error_reply(query.error()));
         return;
     }
-    call->services().streams->register_query(
+    call->engine().streams.register_query(
         *query, [call, query = *query](const Result<StreamRegistration>& registration) {
             call->guard([&] {
                 call->reply(registration ? registration_reply(query, *registration)
@@ -119,13 +119,12 @@ void get_stream_state(const std::shared_ptr<Call>& call) {
     call->set_repeatable(true);
     filter->max_bytes = call->services().settings.limits.answer_bytes;
     filter->may_flush = call->may(auth::Level::read_write);
-    call->services().streams->read_state(
-        std::move(*filter), [call](const Result<std::string>& rows) {
-            call->guard([&] {
-                call->reply(rows ? json_reply(R"({"success":true,"rows":)" + *rows + "}")
-                                 : error_reply(rows.error(), "state read failed"));
-            });
+    call->engine().streams.read_state(std::move(*filter), [call](const Result<std::string>& rows) {
+        call->guard([&] {
+            call->reply(rows ? json_reply(R"({"success":true,"rows":)" + *rows + "}")
+                             : error_reply(rows.error(), "state read failed"));
         });
+    });
 }
 
 void list_stream_partitions(const std::shared_ptr<Call>& call) {
@@ -134,8 +133,8 @@ void list_stream_partitions(const std::shared_ptr<Call>& call) {
         call->reply(error_reply(page.error()));
         return;
     }
-    call->services().streams->list_partitions(std::move(*page),
-                                              reply_with_json(call, "state read failed"));
+    call->engine().streams.list_partitions(std::move(*page),
+                                           reply_with_json(call, "state read failed"));
 }
 
 void claim_stream_partitions(const std::shared_ptr<Call>& call) {
@@ -144,7 +143,7 @@ void claim_stream_partitions(const std::shared_ptr<Call>& call) {
         call->reply(error_reply(claim.error()));
         return;
     }
-    call->services().streams->claim(std::move(*claim), reply_with_json(call, "claim failed"));
+    call->engine().streams.claim(std::move(*claim), reply_with_json(call, "claim failed"));
 }
 
 void commit_stream_cycle(const std::shared_ptr<Call>& call) {
@@ -159,11 +158,22 @@ void commit_stream_cycle(const std::shared_ptr<Call>& call) {
         echo.sink_queues.push_back(item.queue);
     }
     body->transaction.producer_sub = call->subject();
-    call->services().streams->commit(
+    call->engine().streams.commit(
         std::move(body->cycle), std::move(body->transaction),
         [call, echo = std::move(echo)](const broker::CycleResult& result) {
             call->guard([&] { call->reply(cycle_reply(echo, result)); });
         });
+}
+
+std::span<const Route> streams_routes() {
+    static constexpr Route kRoutes[] = {
+        {"POST", "/streams/v1/queries", Level::read_write, register_stream_query},
+        {"POST", "/streams/v1/state/get", Level::read_only, get_stream_state},
+        {"POST", "/streams/v1/state/partitions", Level::read_only, list_stream_partitions},
+        {"POST", "/streams/v1/claim", Level::read_write, claim_stream_partitions},
+        {"POST", "/streams/v1/cycle", Level::read_write, commit_stream_cycle},
+    };
+    return kRoutes;
 }
 
 } // namespace queen::http

@@ -1,5 +1,5 @@
+#include "http/routing/call.hpp"
 #include "http/routing/error_map.hpp"
-#include "http/routing/handlers.hpp"
 
 #include <algorithm>
 #include <array>
@@ -43,6 +43,14 @@ void console_page(const std::shared_ptr<Call>& call) {
 
 void console_asset(const std::shared_ptr<Call>& call) {
     call->reply(serve(call->services(), "console/" + std::string(call->parameter("file"))));
+}
+
+std::span<const Route> console_routes() {
+    static constexpr Route kRoutes[] = {
+        {"GET", "/", Level::open, console_page},
+        {"GET", "/console/:file", Level::open, console_asset},
+    };
+    return kRoutes;
 }
 
 } // namespace queen::http

@@ -1,6 +1,7 @@
 #include "base/json.hpp"
+#include "broker/admin/readiness.hpp"
+#include "http/routing/call.hpp"
 #include "http/routing/error_map.hpp"
-#include "http/routing/handlers.hpp"
 
 namespace queen::http {
 namespace {
@@ -27,7 +28,7 @@ void readiness(const std::shared_ptr<Call>& call) {
         call->reply(json_reply(R"({"status":"not_ready","reason":"disk_full"})", 503));
         return;
     }
-    call->services().readiness.check([call](const Result<void>& ready) {
+    call->engine().readiness.check([call](const Result<void>& ready) {
         call->guard([&] {
             std::string body;
             json::Writer writer(body);
@@ -42,7 +43,7 @@ void readiness(const std::shared_ptr<Call>& call) {
 }
 
 void health(const std::shared_ptr<Call>& call) {
-    call->services().readiness.check([call](const Result<void>& ping) {
+    call->engine().readiness.check([call](const Result<void>& ping) {
         call->guard([&] {
             std::string body;
             json::Writer writer(body);
@@ -89,6 +90,19 @@ void mesh(const std::shared_ptr<Call>& call) {
     json::Writer writer(body);
     call->services().mesh(writer);
     call->reply(json_reply(std::move(body)));
+}
+
+std::span<const Route> health_routes() {
+    static constexpr Route kRoutes[] = {
+        {"GET", "/api/v1/system/candidates", Level::admin, candidates},
+        {"POST", "/api/v1/system/reload", Level::admin, reload},
+        {"GET", "/internal/api/inter-instance/stats", Level::admin, mesh},
+        {"GET", "/health", Level::page, health},
+        {"GET", "/health/live", Level::open, liveness},
+        {"GET", "/health/ready", Level::open, readiness},
+        {"GET", "/status", Level::read_only, status},
+    };
+    return kRoutes;
 }
 
 } // namespace queen::http

@@ -2,8 +2,8 @@
 // stands before the broker; the broker knows tokens and says that much.
 #include "base/json.hpp"
 #include "http/routing/access.hpp"
+#include "http/routing/call.hpp"
 #include "http/routing/error_map.hpp"
-#include "http/routing/handlers.hpp"
 
 namespace queen::http {
 namespace {
@@ -70,6 +70,15 @@ void auth_login(const std::shared_ptr<Call>& call) {
 
 void auth_logout(const std::shared_ptr<Call>& call) {
     call->reply(json_reply(R"({"ok":true})"));
+}
+
+std::span<const Route> identity_routes() {
+    static constexpr Route kRoutes[] = {
+        {"GET", "/auth/me", Level::open, auth_me},
+        {"GET", "/auth/login", Level::open, auth_login},
+        {"POST", "/auth/logout", Level::open, auth_logout},
+    };
+    return kRoutes;
 }
 
 } // namespace queen::http

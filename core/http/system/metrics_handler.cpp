@@ -1,6 +1,6 @@
 #include "base/json.hpp"
+#include "http/routing/call.hpp"
 #include "http/routing/error_map.hpp"
-#include "http/routing/handlers.hpp"
 
 namespace queen::http {
 namespace {
@@ -22,6 +22,14 @@ void metrics(const std::shared_ptr<Call>& call) {
 
 void metrics_prometheus(const std::shared_ptr<Call>& call) {
     call->services().prometheus([call](Reply reply) { call->reply(fresh(std::move(reply))); });
+}
+
+std::span<const Route> metrics_routes() {
+    static constexpr Route kRoutes[] = {
+        {"GET", "/metrics", Level::page, metrics},
+        {"GET", "/metrics/prometheus", Level::page, metrics_prometheus},
+    };
+    return kRoutes;
 }
 
 } // namespace queen::http

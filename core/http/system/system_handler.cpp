@@ -1,7 +1,9 @@
 // http/system/system_handler.cpp - the switches of all brokers, and the statistics.
 #include "base/json.hpp"
+#include "broker/cluster/switches.hpp"
+#include "broker/stats/statistics.hpp"
+#include "http/routing/call.hpp"
 #include "http/routing/error_map.hpp"
-#include "http/routing/handlers.hpp"
 #include "spool/spool.hpp"
 
 #include <array>
@@ -102,7 +104,7 @@ tl::expected<WantedSwitches, Reply> read_kv_timers(const std::string& body) {
 
 // One after the other; of two the first holds when the second fails.
 void set_from(const std::shared_ptr<Call>& call, const WantedSwitches& wanted, std::size_t at) {
-    auto& switches = call->services().switches;
+    auto& switches = call->engine().switches;
     if (at == wanted.size()) {
         call->reply(kv_timers(switches.known()));
         return;
@@ -122,8 +124,8 @@ void set_from(const std::shared_ptr<Call>& call, const WantedSwitches& wanted, s
 } // namespace
 
 void get_maintenance(const std::shared_ptr<Call>& call) {
-    const SwitchStates states = call->services().switches.known();
-    const auto status = call->services().spool.status();
+    const SwitchStates states = call->engine().switches.known();
+    const auto status = call->engine().spool.status();
     std::string body;
     json::Writer writer(body);
     writer.begin_object().key("maintenanceMode").boolean(states.maintenance);
@@ -141,11 +143,11 @@ void set_maintenance(const std::shared_ptr<Call>& call) {
     if (!enabled) {
         return;
     }
-    call->services().switches.set(
+    call->engine().switches.set(
         SwitchKey::maintenance, *enabled,
         [call, enabled = *enabled](const Result<SwitchStates>& set) {
             call->guard([&] {
-                call->reply(set ? push_maintenance(enabled, call->services().spool.status())
+                call->reply(set ? push_maintenance(enabled, call->engine().spool.status())
                                 : error_reply(set.error(), "push maintenance failed"));
             });
         });
@@ -153,7 +155,7 @@ void set_maintenance(const std::shared_ptr<Call>& call) {
 
 void spool_status(const std::shared_ptr<Call>& call) {
     const Services& services = call->services();
-    const auto status = services.spool.status();
+    const auto status = services.engine.spool.status();
     std::string body;
     json::Writer writer(body);
     writer.begin_object();
@@ -164,7 +166,7 @@ void spool_status(const std::shared_ptr<Call>& call) {
     write_count(writer, "bytes", status.usage.bytes);
     writer.key("maxBytes").integer(services.settings.spool.max_bytes);
     writer.key("onOutage").boolean(services.settings.spool.on_outage);
-    writer.key("maintenanceMode").boolean(services.switches.push_maintenance());
+    writer.key("maintenanceMode").boolean(services.engine.switches.push_maintenance());
     writer.key("bufferHealthy").boolean(!status.write_failing);
     writer.key("dbHealthy").boolean(!status.replay_failing);
     writer.key("worker").integer(0).end_object();
@@ -172,7 +174,7 @@ void spool_status(const std::shared_ptr<Call>& call) {
 }
 
 void get_pop_maintenance(const std::shared_ptr<Call>& call) {
-    const bool paused = call->services().switches.pops_paused();
+    const bool paused = call->engine().switches.pops_paused();
     call->reply(pop_maintenance(paused, paused ? "Pop maintenance mode is ENABLED."
                                                : "Pop maintenance mode is DISABLED."));
 }
@@ -182,7 +184,7 @@ void set_pop_maintenance(const std::shared_ptr<Call>& call) {
     if (!enabled) {
         return;
     }
-    call->services().switches.pause_pops(
+    call->engine().switches.pause_pops(
         *enabled, [call, enabled = *enabled](const Result<SwitchStates>& set) {
             call->guard([&] {
                 call->reply(!set ? error_reply(set.error(), "pop maintenance failed")
@@ -196,7 +198,7 @@ void set_pop_maintenance(const std::shared_ptr<Call>& call) {
 }
 
 void get_kv_timers(const std::shared_ptr<Call>& call) {
-    call->reply(kv_timers(call->services().switches.known()));
+    call->reply(kv_timers(call->engine().switches.known()));
 }
 
 void set_kv_timers(const std::shared_ptr<Call>& call) {
@@ -209,7 +211,7 @@ void set_kv_timers(const std::shared_ptr<Call>& call) {
 }
 
 void shared_state(const std::shared_ptr<Call>& call) {
-    const SwitchStates states = call->services().switches.known();
+    const SwitchStates states = call->engine().switches.known();
     Reply reply;
     json::Writer(reply.body)
         .begin_object()
@@ -226,7 +228,7 @@ void shared_state(const std::shared_ptr<Call>& call) {
 }
 
 void refresh_statistics(const std::shared_ptr<Call>& call) {
-    call->services().statistics.refresh([call](const Result<broker::Refreshed>& outcome) {
+    call->engine().statistics.refresh([call](const Result<broker::Refreshed>& outcome) {
         call->guard([&] {
             if (!outcome) {
                 call->reply(error_reply(outcome.error(), "stats refresh failed"));
@@ -251,6 +253,21 @@ void refresh_statistics(const std::shared_ptr<Call>& call) {
             call->reply(std::move(reply));
         });
     });
+}
+
+std::span<const Route> system_routes() {
+    static constexpr Route kRoutes[] = {
+        {"GET", "/api/v1/system/kv-timers", Level::admin, get_kv_timers},
+        {"POST", "/api/v1/system/kv-timers", Level::admin, set_kv_timers},
+        {"POST", "/api/v1/stats/refresh", Level::admin, refresh_statistics},
+        {"GET", "/api/v1/status/buffers", Level::read_only, spool_status},
+        {"GET", "/api/v1/system/maintenance", Level::admin, get_maintenance},
+        {"POST", "/api/v1/system/maintenance", Level::admin, set_maintenance},
+        {"GET", "/api/v1/system/maintenance/pop", Level::admin, get_pop_maintenance},
+        {"POST", "/api/v1/system/maintenance/pop", Level::admin, set_pop_maintenance},
+        {"GET", "/api/v1/system/shared-state", Level::admin, shared_state},
+    };
+    return kRoutes;
 }
 
 } // namespace queen::http

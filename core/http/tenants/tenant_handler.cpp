@@ -1,7 +1,8 @@
 #include "base/text.hpp"
+#include "broker/admin/admin.hpp"
 #include "broker/tenants/delete_tenant.hpp"
+#include "http/routing/call.hpp"
 #include "http/routing/error_map.hpp"
-#include "http/routing/handlers.hpp"
 
 namespace queen::http {
 namespace {
@@ -44,8 +45,15 @@ void delete_tenant(const std::shared_ptr<Call>& call) {
                                : error_reply(queues.error(), "delete failed"));
         });
     };
-    broker::delete_tenant(required(call->services().tenants), call->services().admin,
+    broker::delete_tenant(required(call->services().tenants), call->engine().admin,
                           std::string(call->tenant()), respond);
+}
+
+std::span<const Route> tenant_routes() {
+    static constexpr Route kRoutes[] = {
+        {"DELETE", "/api/v1/resources/tenant", Level::admin, delete_tenant},
+    };
+    return kRoutes;
 }
 
 } // namespace queen::http

@@ -1,15 +1,17 @@
+#include "broker/traces/traces.hpp"
 #include "http/parsing/body_object.hpp"
 #include "http/parsing/page_reader.hpp"
 #include "http/parsing/request_names.hpp"
+#include "http/routing/call.hpp"
 #include "http/routing/error_map.hpp"
-#include "http/routing/handlers.hpp"
-#include "http/routing/shared_read.hpp"
-#include "ports/trace_store.hpp"
 
 #include <algorithm>
 
 namespace queen::http {
 namespace {
+
+using broker::Trace;
+using broker::TracePage;
 
 // Guesses. Together with traces.max_rows they bound the size of the table.
 constexpr std::size_t kMaxDataBytes = std::size_t{64} << 10;
@@ -64,65 +66,55 @@ Result<Trace> read_trace(std::string_view text) {
     return body.finish(std::move(trace));
 }
 
-Reply added_reply(const Result<std::optional<std::string>>& id) {
+Response post_trace(Call& call) {
+    QUEEN_TRY(Trace trace, read_trace(call.request().body));
+    trace.broker = call.services().settings.server_id;
+    QUEEN_TRY(const auto id, broker::add_trace(call.engine(), call.tenant(), trace));
     if (!id) {
-        return error_reply(id.error(), "trace failed");
+        co_return fail(Errc::not_found, "Message not found");
     }
-    if (!*id) {
-        return error_reply({Errc::not_found, "Message not found", {}});
-    }
-    return json_reply(R"({"success":true,"traceId":)" + json::quoted(**id) + "}", 201);
+    co_return json_reply(R"({"success":true,"traceId":)" + json::quoted(*id) + "}", 201);
 }
 
-/// @param path_check the result of validating the path's parameters
-void send_page(Call& call, const Result<void>& path_check,
-               std::function<void(TraceStore&, TracePage, Done<std::string>)> read) {
-    const auto page = path_check.and_then([&] { return read_page(call.query(), kDefaultLimit); });
-    if (!page) {
-        call.reply(error_reply(page.error()));
-        return;
-    }
-    TraceStore& store = required(call.services().traces);
-    reply_with_shared_read(call, [&store, page, read = std::move(read)](auto done) {
-        read(store, {page->limit, page->offset}, broker::always(std::move(done)));
+Result<TracePage> read_trace_page(const Call& call) {
+    return read_page(call.query(), kDefaultLimit).map([](const PageQuery& page) {
+        return TracePage{page.limit, page.offset};
     });
 }
+
+Response get_names(Call& call) {
+    QUEEN_TRY(const TracePage page, read_trace_page(call));
+    QUEEN_RETURN(call.report(broker::trace_names(call.engine(), call.tenant(), page)));
+}
+
+Response get_by_name(Call& call) {
+    const auto name = call.parameter("name");
+    QUEEN_CHECK(check_name("name", name));
+    QUEEN_TRY(const TracePage page, read_trace_page(call));
+    QUEEN_RETURN(call.report(broker::traces_by_name(call.engine(), call.tenant(), name, page)));
+}
+
+Response get_of_message(Call& call) {
+    QUEEN_TRY(const Uuid partition, read_id("partitionId", call.parameter("partitionId")));
+    const auto id = call.parameter("transactionId");
+    QUEEN_CHECK(check_transaction_id("transactionId", id));
+    QUEEN_TRY(const TracePage page, read_trace_page(call));
+    QUEEN_RETURN(
+        call.report(broker::traces_of_message(call.engine(), call.tenant(), partition, id, page)));
+}
+
+constexpr Route kRoutes[] = {
+    {"POST", "/api/v1/traces", Level::read_write, post_trace, "trace failed"},
+    {"GET", "/api/v1/traces/names", Level::read_only, get_names, "read failed"},
+    {"GET", "/api/v1/traces/by-name/:name", Level::read_only, get_by_name, "read failed"},
+    {"GET", "/api/v1/traces/:partitionId/:transactionId", Level::read_only, get_of_message,
+     "read failed"},
+};
 
 } // namespace
 
-void add_trace(const std::shared_ptr<Call>& call) {
-    auto trace = read_trace(call->request().body);
-    if (!trace) {
-        call->reply(error_reply(trace.error()));
-        return;
-    }
-    trace->broker = call->services().settings.server_id;
-    TraceStore& store = required(call->services().traces);
-    store.add(call->tenant(), std::move(*trace),
-              [call](const auto& id) { call->guard([&] { call->reply(added_reply(id)); }); });
-}
-
-void trace_names(const std::shared_ptr<Call>& call) {
-    send_page(*call, {}, [call](TraceStore& store, TracePage page, auto done) {
-        store.names(call->tenant(), page, std::move(done));
-    });
-}
-
-void traces_by_name(const std::shared_ptr<Call>& call) {
-    const std::string name(call->parameter("name"));
-    send_page(*call, check_name("name", name), [=](TraceStore& store, TracePage page, auto done) {
-        store.by_name(call->tenant(), name, page, std::move(done));
-    });
-}
-
-void traces_of_message(const std::shared_ptr<Call>& call) {
-    const auto partition = read_id("partitionId", call->parameter("partitionId"));
-    const std::string id(call->parameter("transactionId"));
-    const auto valid =
-        partition ? check_transaction_id("transactionId", id) : fail(partition.error());
-    send_page(*call, valid, [=](TraceStore& store, TracePage page, auto done) {
-        store.of_message(call->tenant(), *partition, id, page, std::move(done));
-    });
+std::span<const Route> traces_routes() {
+    return kRoutes;
 }
 
 } // namespace queen::http

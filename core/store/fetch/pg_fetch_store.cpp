@@ -47,7 +47,7 @@ Result<std::vector<LogSlice>> decode_slices(const Rows& rows, std::size_t count,
     return read_numbered(rows, count, read).map([&slices] { return std::move(slices); });
 }
 
-/// The polls of waiting fetches. Batcher describes the members.
+/// The polls of waiting fetches. CallbackBatcher describes the members.
 struct BoundsReads {
     struct Request {
         Uuid tenant;
@@ -97,7 +97,8 @@ public:
                  std::shared_ptr<SegmentSplitter> splitter)
         : clock_(clock), wait_(wait), splitter_(std::move(splitter)),
           runner_(asker, Lane::admin, clock, wait),
-          bounds_(std::make_shared<Batcher<BoundsReads>>(asker, clock, Permits::kMinLimit)) {}
+          bounds_(
+              std::make_shared<CallbackBatcher<BoundsReads>>(asker, clock, Permits::kMinLimit)) {}
 
     void read(std::string_view tenant, std::vector<FetchEntry> entries, std::int64_t total_bytes,
               Done<std::vector<LogSlice>> done) override {
@@ -156,7 +157,7 @@ private:
     const std::chrono::milliseconds wait_;
     const std::shared_ptr<SegmentSplitter> splitter_;
     const StatementRunner runner_;
-    const std::shared_ptr<Batcher<BoundsReads>> bounds_;
+    const std::shared_ptr<CallbackBatcher<BoundsReads>> bounds_;
 };
 
 } // namespace

@@ -9,7 +9,7 @@ namespace queen::store {
 namespace {
 
 const Statement kPutMulti{"kv_put_multi", "select queen.kv_put_multi_v1($1, $2, $3, $4, $5)"};
-const Statement kRead{"kv_read", "select queen.kv_apply_v1($1, $2)"};
+const Statement kReadKeys{"kv_read", "select queen.kv_apply_v1($1, $2)"};
 const Statement kWrite{"kv_write", "select queen.kv_apply_v1($1, $2)" QUEEN_REPLICATED};
 const Statement kLocks{"kv_locks", "select queen.kv_locks_v1($1, $2)" QUEEN_REPLICATED};
 const Statement kList{"kv_list", "select queen.kv_list_v1($1, $2, $3)"};
@@ -54,7 +54,7 @@ Result<KvOutcome> decode_results(const Rows& rows) {
 
 } // namespace
 
-/// Describes kv_put_multi_v1 to the Batcher.
+/// Describes kv_put_multi_v1 to the CallbackBatcher.
 struct KvPuts {
     struct Request {
         Uuid tenant;
@@ -107,7 +107,7 @@ struct KvPuts {
 
 PgKvStore::PgKvStore(Asker asker, const Clock& clock, std::chrono::milliseconds wait)
     : asker_(std::move(asker)), clock_(clock), wait_(wait),
-      puts_(std::make_shared<Batcher<KvPuts>>(asker_, clock, kMaxPutBatches)) {}
+      puts_(std::make_shared<CallbackBatcher<KvPuts>>(asker_, clock, kMaxPutBatches)) {}
 
 void PgKvStore::apply(Uuid tenant, std::vector<KvOp> ops, Done<KvOutcome> done) {
     const bool read_only = std::ranges::all_of(ops, &KvOp::is_read);
@@ -120,7 +120,7 @@ void PgKvStore::apply(Uuid tenant, std::vector<KvOp> ops, Done<KvOutcome> done) 
         [tenant, read_only, growth = growth_of(ops), encoded = encode_ops(ops)](Session& session) {
             Parameters parameters;
             parameters.uuid(tenant).jsonb(encoded).adds(growth);
-            return read_only ? session.run(kRead, parameters) : run_write(session, parameters);
+            return read_only ? session.run(kReadKeys, parameters) : run_write(session, parameters);
         },
         decode_results,
         [done = std::move(done)](Result<KvOutcome> outcome) {

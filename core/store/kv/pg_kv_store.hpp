@@ -28,7 +28,7 @@ private:
     const Asker asker_;
     const Clock& clock_;
     const std::chrono::milliseconds wait_;
-    const std::shared_ptr<Batcher<KvPuts>> puts_;
+    const std::shared_ptr<CallbackBatcher<KvPuts>> puts_;
 };
 
 } // namespace queen::store

@@ -2,6 +2,7 @@
 // the plainest answers are read.
 #pragma once
 #include "base/text.hpp"
+#include "ports/store.hpp"
 #include "store/pool/executor.hpp"
 #include "store/pool/rows.hpp"
 #include "store/pool/statement_counters.hpp"
@@ -25,7 +26,7 @@ public:
         : executor_(executor), counters_(std::make_shared<StatementCounters>(clock)) {}
 
     Workers& workers() const noexcept { return executor_; }
-    const StatementCounters& statements() const noexcept { return *counters_; }
+    StatementCounters& statements() const noexcept { return *counters_; }
 
     /// `call` runs a statement, `decode` reads its answer after the session was given back.
     template <class X>

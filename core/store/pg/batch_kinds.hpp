@@ -1,4 +1,4 @@
-// The statements that concurrent calls share. Batcher describes the members.
+// The statements that concurrent calls share. CallbackBatcher describes the members.
 #pragma once
 #include "store/pg/asker.hpp"
 

@@ -27,14 +27,14 @@ namespace queen::store {
 /// Locks: `mutex_` is taken before that of the permits.
 /// @thread any
 template <class Kind>
-class Batcher : public std::enable_shared_from_this<Batcher<Kind>> {
+class CallbackBatcher : public std::enable_shared_from_this<CallbackBatcher<Kind>> {
 public:
     using Request = typename Kind::Request;
     using Outcome = typename Kind::Outcome;
     /// Calls beyond this many waiting ones fail as overloaded.
     static constexpr std::size_t kMaxWaiting = 16 * 1024;
 
-    Batcher(Asker asker, const Clock& clock, std::size_t max_batches)
+    CallbackBatcher(Asker asker, const Clock& clock, std::size_t max_batches)
         : asker_(std::move(asker)), clock_(clock), permits_(clock, max_batches) {}
 
     /// `done` runs once, on a worker. The call fails if it has not started by `deadline`.
@@ -80,7 +80,7 @@ private:
         Caller caller;
     };
     struct Batch {
-        std::shared_ptr<Batcher> owner;
+        std::shared_ptr<CallbackBatcher> owner;
         Permits::Permit permit;
         std::vector<Request> requests;
         std::vector<Caller> callers;

@@ -225,11 +225,13 @@ AuditPage read_audit_row(Row& row) {
 PgStore::PgStore(Asker asker, std::size_t max_batches, const Clock& clock,
                  std::shared_ptr<SegmentSplitter> splitter)
     : asker_(std::move(asker)), splitter_(std::move(splitter)),
-      list_claims_(std::make_shared<Batcher<ListClaims>>(asker_, clock, max_batches)),
-      pinned_claims_(std::make_shared<Batcher<PinnedClaims>>(asker_, clock, max_batches)),
-      acks_(std::make_shared<Batcher<BatchAcks>>(asker_, clock, max_batches)),
-      segment_reads_(std::make_shared<Batcher<SegmentReads>>(asker_, clock, Permits::kMinLimit)),
-      reseed_pages_(std::make_shared<Batcher<ReseedPages>>(asker_, clock, Permits::kMinLimit)) {}
+      list_claims_(std::make_shared<CallbackBatcher<ListClaims>>(asker_, clock, max_batches)),
+      pinned_claims_(std::make_shared<CallbackBatcher<PinnedClaims>>(asker_, clock, max_batches)),
+      acks_(std::make_shared<CallbackBatcher<BatchAcks>>(asker_, clock, max_batches)),
+      segment_reads_(
+          std::make_shared<CallbackBatcher<SegmentReads>>(asker_, clock, Permits::kMinLimit)),
+      reseed_pages_(
+          std::make_shared<CallbackBatcher<ReseedPages>>(asker_, clock, Permits::kMinLimit)) {}
 
 std::vector<PgStore::BatchStats> PgStore::batches() const {
     return {{sql::kPopList.name, Lane::pop, list_claims_->permits()},

@@ -6,7 +6,7 @@
 namespace queen::store {
 
 template <class Kind>
-class Batcher;
+class CallbackBatcher;
 struct ListClaims;
 struct PinnedClaims;
 struct BatchAcks;
@@ -19,7 +19,7 @@ class SegmentSplitter;
 /// again, once, when their link broke under them.
 ///
 /// Concurrent claims, acks of whole batches, segment reads and reseeds share statements (see
-/// Batcher).
+/// CallbackBatcher).
 class PgStore final : public Store {
 public:
     /// @param max_batches upper bound of each adaptive limit on concurrent batches
@@ -76,11 +76,11 @@ private:
 
     const Asker asker_;
     const std::shared_ptr<SegmentSplitter> splitter_;
-    const std::shared_ptr<Batcher<ListClaims>> list_claims_;
-    const std::shared_ptr<Batcher<PinnedClaims>> pinned_claims_;
-    const std::shared_ptr<Batcher<BatchAcks>> acks_;
-    const std::shared_ptr<Batcher<SegmentReads>> segment_reads_;
-    const std::shared_ptr<Batcher<ReseedPages>> reseed_pages_;
+    const std::shared_ptr<CallbackBatcher<ListClaims>> list_claims_;
+    const std::shared_ptr<CallbackBatcher<PinnedClaims>> pinned_claims_;
+    const std::shared_ptr<CallbackBatcher<BatchAcks>> acks_;
+    const std::shared_ptr<CallbackBatcher<SegmentReads>> segment_reads_;
+    const std::shared_ptr<CallbackBatcher<ReseedPages>> reseed_pages_;
 };
 
 } // namespace queen::store

@@ -5,7 +5,7 @@
 
 namespace queen::store {
 
-/// Pages of reseed scans (log_reseed_v1). Batcher describes the members.
+/// Pages of reseed scans (log_reseed_v1). CallbackBatcher describes the members.
 struct ReseedPages {
     using Request = ReseedQuery;
     using Outcome = ReseedPage;

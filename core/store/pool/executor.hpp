@@ -30,7 +30,6 @@
 #include "base/histogram.hpp"
 #include "base/result.hpp"
 #include "base/workers.hpp"
-#include "ports/store.hpp"
 #include "store/pool/idle_workers.hpp"
 #include "store/pool/session.hpp"
 
@@ -51,12 +50,6 @@
 namespace queen::store {
 
 inline constexpr std::size_t kLanes = 4;
-
-/// Whether a statement may be run again when its link broke under it.
-enum class Repeat {
-    never, ///< it may have taken effect
-    once   ///< it only reads
-};
 
 /// A queue of jobs within a lane. The owner is usually a tenant; jobs without one share a flow.
 struct Flow {
@@ -97,7 +90,7 @@ public:
     /// @thread any
     template <class X>
     void submit(Flow flow, SteadyTime deadline, std::function<Result<X>(Session&)> call,
-                Done<X> done, Repeat repeat = Repeat::never) {
+                std::function<void(Result<X>)> done, Repeat repeat = Repeat::never) {
         enqueue(std::make_unique<TypedJob<X>>(std::move(flow), deadline, repeat, std::move(call),
                                               std::move(done)));
     }
@@ -164,7 +157,7 @@ private:
     class TypedJob final : public Job {
     public:
         TypedJob(Flow flow, SteadyTime deadline, Repeat repeat,
-                 std::function<Result<X>(Session&)> call, Done<X> done)
+                 std::function<Result<X>(Session&)> call, std::function<void(Result<X>)> done)
             : Job(std::move(flow), deadline, repeat), call_(std::move(call)),
               done_(std::move(done)) {}
         void run(Session& session) override { outcome_.emplace(call_(session)); }
@@ -179,7 +172,7 @@ private:
 
     private:
         std::function<Result<X>(Session&)> call_;
-        Done<X> done_;
+        std::function<void(Result<X>)> done_;
         std::optional<Result<X>> outcome_;
     };
 

@@ -22,7 +22,8 @@ inline constexpr std::uint32_t kBool = 16, kBytea = 17, kInt8 = 20, kInt2 = 21, 
                                kText = 25, kJson = 114, kVarchar = 1043, kTimestamptz = 1184,
                                kUuid = 2950, kJsonb = 3802, kBoolArray = 1000, kTextArray = 1009,
                                kByteaArray = 1001, kInt4Array = 1007, kInt8Array = 1016,
-                               kUuidArray = 2951, kTimestamptzArray = 1185;
+                               kUuidArray = 2951, kTimestamptzArray = 1185, kFloat8 = 701,
+                               kFloat8Array = 1022, kJsonbArray = 3807, kVarcharArray = 1015;
 } // namespace oid
 
 /// 2000-01-01, where the server's timestamps start, in Unix time.
@@ -49,6 +50,8 @@ public:
     Parameters(const Parameters&) = delete; ///< pointers lead into `owned_`
     Parameters& operator=(const Parameters&) = delete;
 
+    /// Adds a value in the binary format of its type.
+    Parameters& add(std::uint32_t type, std::string bytes) { return own(type, std::move(bytes)); }
     Parameters& null(std::uint32_t type);
     Parameters& text(std::string_view value);
     Parameters& text_or_null(std::optional<std::string_view> value);

@@ -49,6 +49,19 @@ std::string_view Rows::command() const noexcept {
     return result_ ? std::string_view(PQcmdStatus(result_.get())) : std::string_view{};
 }
 
+std::uint32_t Rows::type(int column) const noexcept {
+    return PQftype(result_.get(), column);
+}
+
+std::optional<std::string_view> Rows::value(int row, int column) const noexcept {
+    const pg_result* result = result_.get();
+    if (PQgetisnull(result, row, column) == 1) {
+        return std::nullopt;
+    }
+    return std::string_view(PQgetvalue(result, row, column),
+                            static_cast<std::size_t>(PQgetlength(result, row, column)));
+}
+
 void Row::fault(int column, const char* wanted, const char* found) {
     if (!error_) {
         error_ = Error{Errc::internal,

@@ -25,6 +25,10 @@ public:
     int columns() const noexcept;
     /// What the server calls the command: "SELECT 1", "CREATE TABLE"; empty without an answer.
     std::string_view command() const noexcept;
+    /// The server's number for the type of a column.
+    std::uint32_t type(int column) const noexcept;
+    /// The bytes of a value; nullopt for NULL.
+    std::optional<std::string_view> value(int row, int column) const noexcept;
 
 private:
     friend class Row;

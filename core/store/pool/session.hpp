@@ -8,6 +8,15 @@
 
 namespace queen::store {
 
+/// The priority class of a statement. The classes take turns, and each has a reserved connection.
+enum class Lane { ack, push, pop, admin };
+
+/// Whether a statement is run again when its connection breaks.
+enum class Repeat {
+    never, ///< it may have taken effect
+    once   ///< it only reads
+};
+
 /// How long a statement may run (PL-2: the broker decides, not the server).
 enum class StatementClass {
     normal,     ///< the configured time-out, 30 s by default

@@ -2,7 +2,7 @@
 #include "base/clock.hpp"
 #include "base/counter.hpp"
 #include "base/histogram.hpp"
-#include "store/pool/statements.hpp"
+#include "store/pool/session.hpp"
 
 #include <array>
 #include <cstdint>

@@ -7,11 +7,7 @@
 // plan of the candidate scan reads every partition of the database (F-54). A function that needs a
 // mode sets it in its own definition.
 #pragma once
-#include "store/pool/session.hpp"
-
-// Ends a write that may find its work already done. Its commit then still waits for the synchronous
-// standby, so a retry cannot confirm a change that was never replicated.
-#define QUEEN_REPLICATED " where (select queen._await_replication())"
+#include "store/query.hpp"
 
 namespace queen::store {
 

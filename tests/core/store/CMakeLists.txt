@@ -29,3 +29,8 @@ queen_test(store_sql_test
     pool/relay.cpp
     schema/installer_test.cpp
   DEPENDS queen::store queen_test_support)
+
+# It links all of the broker, because nothing else refers to the declarations that it checks.
+queen_test(query_test WHOLE LABELS unit
+  SOURCES query_test.cpp
+  DEPENDS -Wl,--whole-archive queen::broker -Wl,--no-whole-archive queen_test_support)

@@ -1,6 +1,5 @@
 // GET /openapi.json against the route table: neither knows what the other does not.
 #include "http/routes/api.hpp"
-#include "http/routing/levels.hpp"
 #include "http/routing/route_table.hpp"
 #include "http/system/openapi.hpp"
 
@@ -119,7 +118,7 @@ TEST_F(OpenApiTest, EachOperationNamesTheLevelOfItsRoute) {
         described[name] = operation_of["x-level"].string();
     });
     for (const auto& route : http::all_routes()) {
-        asked[operation(route.method, route.pattern)] = word(http::level_of(route));
+        asked[operation(route.method, route.pattern)] = word(route.level);
     }
     EXPECT_EQ(described, asked);
 }

@@ -62,8 +62,8 @@ protected:
 
     test::ManualClock clock_;
     test::SqlSession gate_{conninfo_};
-    std::shared_ptr<Batcher<BatchSize>> batcher_ =
-        std::make_shared<Batcher<BatchSize>>(Asker(*executor_), clock_, 2);
+    std::shared_ptr<CallbackBatcher<BatchSize>> batcher_ =
+        std::make_shared<CallbackBatcher<BatchSize>>(Asker(*executor_), clock_, 2);
     std::vector<std::future<Result<std::int64_t>>> futures_;
 };
 
@@ -90,7 +90,7 @@ TEST_F(BatcherTest, ACallPastItsDeadlineIsNotSent) {
 }
 
 TEST_F(BatcherTest, TheQueueIsBounded) {
-    submit(std::vector(Batcher<BatchSize>::kMaxWaiting + 1, 1));
+    submit(std::vector(CallbackBatcher<BatchSize>::kMaxWaiting + 1, 1));
     EXPECT_EQ(futures_.back().get().error().code, Errc::overloaded);
 }
 

@@ -1,0 +1,245 @@
+// Coroutines for the engine.
+//
+// A Task starts when it is awaited, and continues on whichever thread resumes it. Three rules keep
+// that safe:
+//
+// - Await named values only, because GCC 12 and Clang 14 miscompile temporaries in a co_await
+//   expression. A temporary Task does not compile; QUEEN_AWAIT and QUEEN_TRY give it a name.
+// - A task outlives the statement that creates it. A reference or view parameter must therefore
+//   refer to a named object of the awaiting caller, never to a temporary.
+// - A lambda with captures must not be a coroutine. It may return the task of a named function.
+#pragma once
+#include "base/result.hpp"
+
+#include <atomic>
+#include <coroutine>
+#include <exception>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <utility>
+#include <variant>
+
+namespace queen {
+namespace detail {
+
+/// The value or exception that a coroutine waits for.
+template <class T>
+struct Outcome {
+    void return_value(T result) { value.emplace(std::move(result)); }
+    T take() {
+        if (exception) {
+            std::rethrow_exception(exception);
+        }
+        return std::move(*value);
+    }
+
+    std::optional<T> value;
+    std::exception_ptr exception;
+};
+
+template <>
+struct Outcome<void> {
+    void return_void() noexcept {}
+    void take() const {
+        if (exception) {
+            std::rethrow_exception(exception);
+        }
+    }
+
+    std::exception_ptr exception;
+};
+
+} // namespace detail
+
+/// An operation that produces a T. It can be awaited once.
+template <class T = void>
+class [[nodiscard]] Task {
+public:
+    struct promise_type : detail::Outcome<T> {
+        struct ResumeCaller : std::suspend_always {
+            std::coroutine_handle<>
+            await_suspend(std::coroutine_handle<promise_type> self) noexcept {
+                return self.promise().caller;
+            }
+        };
+        Task get_return_object() noexcept { return Task(Handle::from_promise(*this)); }
+        std::suspend_always initial_suspend() noexcept { return {}; }
+        ResumeCaller final_suspend() noexcept { return {}; }
+        void unhandled_exception() noexcept { this->exception = std::current_exception(); }
+
+        std::coroutine_handle<> caller;
+    };
+
+    Task(Task&& other) noexcept : handle_(std::exchange(other.handle_, {})) {}
+    Task& operator=(Task other) noexcept {
+        std::swap(handle_, other.handle_);
+        return *this;
+    }
+    ~Task() {
+        if (handle_) {
+            handle_.destroy();
+        }
+    }
+
+    struct Awaiter : std::suspend_always {
+        std::coroutine_handle<> await_suspend(std::coroutine_handle<> caller) noexcept {
+            task->handle_.promise().caller = caller;
+            return task->handle_;
+        }
+        T await_resume() {
+            const Task finished = std::move(*task); // frees the arguments now
+            return finished.handle_.promise().take();
+        }
+
+        Task* task;
+    };
+    Awaiter operator co_await() & noexcept { return {{}, this}; }
+    Awaiter operator co_await() && = delete;
+
+private:
+    using Handle = std::coroutine_handle<promise_type>;
+    explicit Task(Handle handle) noexcept : handle_(handle) {}
+
+    Handle handle_;
+};
+
+/// Unwinds a task whose Resume was dropped, as happens to timers and posted work at shutdown. It is
+/// not a std::exception, so only spawn() catches it.
+struct Abandoned {};
+
+/// Continues a suspended task with a value, on the calling thread and before the call returns. Of
+/// all calls to all copies, only the first has an effect. Do not call it, or drop its last copy,
+/// while holding a lock.
+/// @thread any
+template <class T>
+class Resume {
+public:
+    Resume(std::coroutine_handle<> task, detail::Outcome<T>& outcome)
+        : state_(std::make_shared<State>(task, outcome)) {}
+
+    template <class... Value>
+    void operator()(Value&&... value) const {
+        if (!state_->used.exchange(true)) {
+            if constexpr (!std::is_void_v<T>) {
+                state_->outcome.value.emplace(std::forward<Value>(value)...);
+            }
+            state_->task.resume();
+        }
+    }
+    void raise(std::exception_ptr exception) const { state_->raise(std::move(exception)); }
+
+private:
+    struct State {
+        State(std::coroutine_handle<> suspended, detail::Outcome<T>& awaited)
+            : task(suspended), outcome(awaited) {}
+        ~State() {
+            if (!used) {
+                raise(std::make_exception_ptr(Abandoned{}));
+            }
+        }
+        void raise(std::exception_ptr exception) {
+            if (!used.exchange(true)) {
+                outcome.exception = std::move(exception);
+                task.resume();
+            }
+        }
+
+        const std::coroutine_handle<> task;
+        detail::Outcome<T>& outcome;
+        std::atomic<bool> used{false};
+    };
+    std::shared_ptr<State> state_;
+};
+
+namespace detail {
+
+template <class T>
+struct Suspension : std::suspend_always {
+    // Once `start` has shared the Resume, another thread may destroy this object. It is not
+    // inlined, because Clang 14 would keep its local variables in the coroutine's frame.
+    [[gnu::noinline]] void await_suspend(std::coroutine_handle<> task) {
+        const auto run = std::move(start);
+        const Resume<T> resume(task, outcome);
+        try {
+            run(resume);
+        } catch (...) {
+            resume.raise(std::current_exception());
+        }
+    }
+    T await_resume() { return outcome.take(); }
+
+    std::function<void(Resume<T>)> start;
+    Outcome<T> outcome;
+};
+
+template <class T>
+struct Ready : std::suspend_never {
+    T await_resume() { return std::move(*value); }
+
+    T* value;
+};
+
+} // namespace detail
+
+/// Suspends the task, and calls `start` with the means to continue it. The task may continue, and
+/// end, as soon as `start` has passed the Resume on.
+template <class T = void>
+Task<T> suspend(std::type_identity_t<std::function<void(Resume<T>)>> start) {
+    detail::Suspension<T> suspension;
+    suspension.start = std::move(start);
+    co_return co_await suspension;
+}
+
+/// Runs a task that nobody awaits, on this thread until it first suspends. An exception is logged.
+void spawn(Task<> task);
+
+namespace detail {
+
+template <class T>
+Task<> report(Task<T> task, std::function<void(T)> done) {
+    T result = co_await task;
+    done(std::move(result));
+}
+
+} // namespace detail
+
+/// Like spawn(), and passes the result to `done`. For callers that cannot be coroutines.
+template <class T>
+void spawn(Task<T> task, std::type_identity_t<std::function<void(T)>> done) {
+    spawn(detail::report(std::move(task), std::move(done)));
+}
+
+/// Lets QUEEN_TRY take a Result as well as a task that produces one.
+template <class T>
+detail::Ready<Result<T>> operator co_await(Result<T>& result) noexcept {
+    return {{}, &result};
+}
+
+} // namespace queen
+
+#define QUEEN_JOIN_TOKENS(a, b) a##b
+#define QUEEN_NAME(prefix, id) QUEEN_JOIN_TOKENS(prefix, id)
+#define QUEEN_AWAIT_AS(id, target, ...)                                                            \
+    auto QUEEN_NAME(awaited_, id) = (__VA_ARGS__);                                                 \
+    target co_await QUEEN_NAME(awaited_, id)
+#define QUEEN_CHECK_AS(id, ...)                                                                    \
+    QUEEN_AWAIT_AS(id, auto QUEEN_NAME(result_, id) =, __VA_ARGS__);                               \
+    if (!QUEEN_NAME(result_, id))                                                                  \
+    co_return ::queen::fail(std::move(QUEEN_NAME(result_, id).error()))
+#define QUEEN_TRY_AS(id, target, ...)                                                              \
+    QUEEN_CHECK_AS(id, __VA_ARGS__);                                                               \
+    target = std::move(*QUEEN_NAME(result_, id))
+
+// Each of these is several statements. `target` is a declaration or an existing variable.
+
+/// Awaits a task and assigns what it produces: `QUEEN_AWAIT(auto result, read(id));`
+#define QUEEN_AWAIT(target, ...) QUEEN_AWAIT_AS(__COUNTER__, target =, __VA_ARGS__)
+/// Awaits a task and discards what it produces.
+#define QUEEN_RUN(...) QUEEN_AWAIT_AS(__COUNTER__, (void), __VA_ARGS__)
+/// Awaits a task and returns what it produces from the coroutine.
+#define QUEEN_RETURN(...) QUEEN_AWAIT_AS(__COUNTER__, co_return, __VA_ARGS__)
+/// Takes a Result, or awaits one. Assigns its value, or returns its error from the coroutine.
+#define QUEEN_TRY(target, ...) QUEEN_TRY_AS(__COUNTER__, target, __VA_ARGS__)
+/// Like QUEEN_TRY, without a value.
+#define QUEEN_CHECK(...) QUEEN_CHECK_AS(__COUNTER__, __VA_ARGS__)

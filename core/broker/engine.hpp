@@ -1,0 +1,55 @@
+#pragma once
+
+namespace queen::store {
+class Database;
+}
+
+namespace queen::spool {
+class Spool;
+}
+
+namespace queen::broker {
+
+class Acks;
+class Admin;
+class DeadLetters;
+class Fetcher;
+class Groups;
+class MessageBrowser;
+class Pop;
+class Readiness;
+class SharedReads;
+class Statistics;
+class Streams;
+class Switches;
+class Timers;
+class Transactions;
+
+/// What the broker offers to its protocols. A feature with state is a member; a feature without
+/// state is a set of functions that take the engine. Callers include the headers of what they use.
+struct Engine {
+    store::Database& database; ///< for the features; a protocol runs no statement itself
+    SharedReads& reads;
+
+    spool::Spool& spool; ///< every push goes through it
+
+    Pop& pop;
+
+    Acks& acks;
+    Transactions& transactions;
+    Streams& streams;
+
+    Timers& timers;
+
+    Admin& admin;
+    Groups& groups;
+    DeadLetters& letters;
+    MessageBrowser& messages;
+    Fetcher& fetcher;
+
+    Readiness& readiness;
+    Statistics& statistics;
+    Switches& switches;
+};
+
+} // namespace queen::broker

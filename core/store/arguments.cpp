@@ -1,0 +1,107 @@
+#include "store/arguments.hpp"
+
+#include "base/text.hpp"
+
+#include <bit>
+
+namespace queen::store {
+namespace {
+
+template <class T>
+void write_big_endian(char* out, T value) {
+    auto bits = static_cast<std::make_unsigned_t<T>>(value);
+    for (std::size_t i = sizeof(T); i-- > 0; bits >>= 8) {
+        out[i] = static_cast<char>(bits & 0xff);
+    }
+}
+
+template <class T>
+void append_integer(std::string& out, T value) {
+    char bytes[sizeof(T)];
+    write_big_endian(bytes, value);
+    out.append(bytes, sizeof(T));
+}
+
+} // namespace
+
+void append_binary(std::string& out, const bool& value) {
+    out += value ? '\1' : '\0';
+}
+
+void append_binary(std::string& out, const std::int32_t& value) {
+    append_integer(out, value);
+}
+
+void append_binary(std::string& out, const std::int64_t& value) {
+    append_integer(out, value);
+}
+
+void append_binary(std::string& out, const double& value) {
+    append_integer(out, std::bit_cast<std::int64_t>(value));
+}
+
+void append_binary(std::string& out, const Text& value) {
+    out += value;
+}
+
+void append_binary(std::string& out, const std::string& value) {
+    out += value;
+}
+
+void append_binary(std::string& out, const Bytea& value) {
+    out += value.text;
+}
+
+void append_binary(std::string& out, const Jsonb& value) {
+    out += '\1'; // the version of the format
+    out += value.text;
+}
+
+void append_binary(std::string& out, const Uuid& value) {
+    out.append(reinterpret_cast<const char*>(value.bytes.data()), value.bytes.size());
+}
+
+void append_binary(std::string& out, const Tenant& value) {
+    if (const auto id = parse_uuid(value.text)) {
+        append_binary(out, *id);
+    }
+}
+
+void append_binary(std::string& out, const WallTime& value) {
+    const bool infinite = value == WallTime::max() || value == WallTime::min();
+    append_integer(out, (infinite ? value : value - kServerEpoch).time_since_epoch().count());
+}
+
+void append_binary(std::string& out, const Offset& value) {
+    append_integer(out, value.value());
+}
+
+void append_binary(std::string& out, const std::chrono::milliseconds& value) {
+    append_integer(out, value.count());
+}
+
+ArrayWriter::ArrayWriter(std::uint32_t element, std::size_t count) {
+    bytes_.reserve(20 + count * 20);
+    append_integer<std::int32_t>(bytes_, count == 0 ? 0 : 1); // dimensions
+    append_integer<std::int32_t>(bytes_, 0);                  // the server finds the NULLs itself
+    append_integer(bytes_, element);
+    if (count > 0) {
+        append_integer(bytes_, static_cast<std::int32_t>(count));
+        append_integer<std::int32_t>(bytes_, 1); // the first subscript
+    }
+}
+
+void ArrayWriter::add_null() {
+    append_integer<std::int32_t>(bytes_, -1);
+}
+
+std::size_t ArrayWriter::begin_element() {
+    append_integer<std::int32_t>(bytes_, 0);
+    return bytes_.size();
+}
+
+void ArrayWriter::end_element(std::size_t start) {
+    write_big_endian(&bytes_[start - 4], static_cast<std::int32_t>(bytes_.size() - start));
+}
+
+} // namespace queen::store
