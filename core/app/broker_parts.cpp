@@ -8,10 +8,10 @@
 #include "broker/maintenance/batched_task.hpp"
 #include "broker/maintenance/kv_sweep.hpp"
 #include "broker/maintenance/lease_purge.hpp"
+#include "broker/push/append.hpp"
 #include "model/uuid7.hpp"
 #include "pluginhost/plugin_check.hpp"
 #include "settings/secrets.hpp"
-#include "store/pg/dedup_index.hpp"
 #include "store/pg/segment_splitter.hpp"
 #include "store/pool/conninfo.hpp"
 #include "store/pool/pg_session.hpp"
@@ -138,8 +138,11 @@ Result<void> BrokerApp::Parts::open_database(const std::stop_token& stop) {
     asker.emplace(*executor);
     database = std::make_unique<store::PooledDatabase>(*executor, asker->statements(), clock,
                                                        settings.database.statement_timeout);
+    segments = std::make_unique<broker::Segments>(*database, *executor, clock,
+                                                  settings.database.statement_timeout,
+                                                  static_cast<int>(settings.zstd_level));
     splitter = std::make_shared<store::SegmentSplitter>(
-        *asker, clock, settings.database.statement_timeout, static_cast<int>(settings.zstd_level));
+        store::SegmentSplitter{std::bind_front(&broker::Segments::report, segments.get())});
     store = std::make_unique<store::PgStore>(*asker, max_batches(sessions), clock, splitter);
     system_store = std::make_unique<store::PgSystemStore>(*asker);
     task_store = std::make_unique<store::PgTaskStore>(*asker);
@@ -281,8 +284,9 @@ Result<void> BrokerApp::Parts::plan_maintenance(const std::stop_token&) {
     scheduler->add({"retention", options.retention_interval,
                     [this](broker::TaskTurnPtr turn) { retention->run(std::move(turn)); }});
     scheduler->add(broker::kv_sweep_task(*kv_store));
-    const broker::BatchStep purge_index = std::bind_front(
-        store::purge_dedup_index, store::StatementRunner(*asker, store::Lane::admin, clock, wait));
+    const broker::BatchStep purge_index = [this](Done<bool> done) {
+        spawn(broker::purge_dedup_index(*database), std::move(done));
+    };
     scheduler->add({"dedup_index_purge", std::chrono::minutes{1},
                     std::bind_front(broker::run_batches, purge_index)});
     scheduler->add(broker::lease_purge_task(*retention_store, clock, wait));

@@ -28,6 +28,7 @@
 #include "broker/push/dedup_cache.hpp"
 #include "broker/push/push.hpp"
 #include "broker/push/transaction.hpp"
+#include "broker/segments.hpp"
 #include "broker/stats/cluster_counts.hpp"
 #include "broker/stats/cluster_figures.hpp"
 #include "broker/stats/figure_reads.hpp"
@@ -110,6 +111,7 @@ struct BrokerApp::Parts {
     std::unique_ptr<store::PooledDatabase> database;
     broker::SharedReads reads{clock, settings.database.statement_timeout};
 
+    std::unique_ptr<broker::Segments> segments;
     std::shared_ptr<store::SegmentSplitter> splitter;
     std::unique_ptr<store::PgStore> store;
     std::unique_ptr<store::PgSystemStore> system_store;

@@ -68,6 +68,8 @@ void BrokerApp::Parts::make_routes() {
     engine = std::make_unique<broker::Engine>(broker::Engine{
         .database = *database,
         .reads = reads,
+        .segments = *segments,
+        .encryption = *encryption,
 
         .spool = *spool,
 

@@ -38,6 +38,7 @@ queen_library(broker
     pop/seeded_groups.cpp
     pop/source_poll.cpp
     pop/starvation_guard.cpp
+    push/append.cpp
     push/dedup_cache.cpp
     push/encryption.cpp
     push/flush_queue.cpp
@@ -47,6 +48,7 @@ queen_library(broker
     push/push_job.cpp
     push/segment_packer.cpp
     push/transaction.cpp
+    segments.cpp
     shared_reads.cpp
     stats/cluster_counts.cpp
     stats/cluster_figures.cpp

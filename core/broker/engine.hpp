@@ -13,11 +13,13 @@ namespace queen::broker {
 class Acks;
 class Admin;
 class DeadLetters;
+class Encryption;
 class Fetcher;
 class Groups;
 class MessageBrowser;
 class Pop;
 class Readiness;
+class Segments;
 class SharedReads;
 class Statistics;
 class Streams;
@@ -30,6 +32,8 @@ class Transactions;
 struct Engine {
     store::Database& database; ///< for the features; a protocol runs no statement itself
     SharedReads& reads;
+    Segments& segments;
+    Encryption& encryption;
 
     spool::Spool& spool; ///< every push goes through it
 

@@ -47,7 +47,6 @@ queen_library(store
     pg/pg_timer_store.cpp
     pg/pg_transaction_store.cpp
     pg/push_arrays.cpp
-    pg/segment_splitter.cpp
     pg/timer_arrays.cpp
     pool/cancel_request.cpp
     pool/conninfo.cpp

@@ -2,10 +2,21 @@
 
 #include "base/eviction.hpp"
 #include "model/names.hpp"
+#include "store/database.hpp"
 
 #include <utility>
 
 namespace queen::broker {
+namespace {
+
+using namespace store;
+
+const Query<std::vector<bool>(Tenant, std::span<const std::string> queues)> kQueuesEncrypted{
+    "queues_encrypted",
+    "select encrypted from queen.queues_encrypted_v1($1, $2)",
+    {.lane = Lane::push, .repeat = Repeat::once}};
+
+} // namespace
 
 bool Encryption::wanted(std::string_view tenant, std::string_view queue) const {
     if (!cipher_) {
@@ -29,6 +40,15 @@ void Encryption::learn(std::string_view tenant, std::string_view queue, bool wan
         evict_a_tenth(queues_);
     }
     queues_.insert(std::move(key));
+}
+
+Task<Result<std::vector<bool>>> Encryption::look_up(Database& database, std::string_view tenant,
+                                                    std::span<const std::string> queues) {
+    QUEEN_TRY(auto encrypted, database.run(kQueuesEncrypted(tenant, queues)));
+    for (std::size_t i = 0; i < queues.size(); ++i) {
+        learn(tenant, queues[i], encrypted.at(i));
+    }
+    co_return encrypted;
 }
 
 Result<void> Encryption::change(SegmentForm& form, std::string_view tenant, std::string_view queue,

@@ -1,5 +1,6 @@
 #pragma once
-#include "ports/store.hpp"
+#include "broker/push/push_types.hpp"
+#include "model/hash.hpp"
 
 #include <cstdint>
 #include <string_view>

@@ -1,8 +1,8 @@
 #pragma once
+#include "broker/push/push_types.hpp"
 #include "model/encryption.hpp"
 #include "model/hash.hpp"
 #include "model/uuid7.hpp"
-#include "ports/store.hpp"
 
 #include <cstddef>
 #include <span>
