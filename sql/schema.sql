@@ -191,6 +191,10 @@ CREATE TABLE log_consumers (
     expired_to bigint,
     implied int8multirange,
     implied_lease text,
+    delivered_to bigint,
+    unfinished integer,
+    shared boolean,
+    narrowed_to bigint,
     FOREIGN KEY (partition_id) REFERENCES log_partition_keys(id) ON DELETE CASCADE,
     PRIMARY KEY (partition_id, consumer_group)
 ) WITH (autovacuum_vacuum_cost_delay=0,
@@ -198,6 +202,7 @@ CREATE TABLE log_consumers (
         autovacuum_vacuum_threshold=500,
         fillfactor=50,
         vacuum_truncate=false);
+CREATE TRIGGER delete_deliveries AFTER DELETE ON queen.log_consumers FOR EACH ROW WHEN ((old.unfinished IS NOT NULL)) EXECUTE FUNCTION _delete_deliveries();
 CREATE TRIGGER skip_expired AFTER UPDATE OF committed ON queen.log_consumers FOR EACH ROW WHEN ((new.expired_to IS NOT NULL)) EXECUTE FUNCTION _skip_expired();
 
 CREATE TABLE log_dedup_index (
@@ -220,6 +225,25 @@ CREATE TABLE log_dedup_runs (
 ) WITH (fillfactor=70,
         vacuum_truncate=false);
 CREATE INDEX log_dedup_runs_partition ON queen.log_dedup_runs USING btree (partition_id);
+
+CREATE TABLE log_deliveries (
+    partition_id uuid NOT NULL,
+    "offset" bigint NOT NULL,
+    visible_at timestamp with time zone NOT NULL,
+    first_at timestamp with time zone NOT NULL,
+    attempts integer NOT NULL,
+    failures integer NOT NULL,
+    expiries integer NOT NULL,
+    consumer_group text NOT NULL,
+    lease text COLLATE "C",
+    hash bytea,
+    PRIMARY KEY (partition_id, consumer_group, "offset")
+) WITH (autovacuum_vacuum_cost_delay=0,
+        autovacuum_vacuum_scale_factor=0,
+        autovacuum_vacuum_threshold=5000,
+        vacuum_truncate=false);
+CREATE INDEX log_deliveries_lease ON queen.log_deliveries USING btree (lease, hash) WHERE (lease IS NOT NULL);
+CREATE INDEX log_deliveries_visible ON queen.log_deliveries USING btree (partition_id, consumer_group, visible_at, "offset") WHERE (attempts >= 0);
 
 CREATE TABLE log_dlq (
     id uuid NOT NULL DEFAULT gen_random_uuid(),
@@ -311,6 +335,7 @@ CREATE TABLE log_segments (
     created_at timestamp with time zone NOT NULL,
     blob bytea STORAGE EXTERNAL NOT NULL,
     distinct_since timestamp with time zone,
+    only_group text,
     PRIMARY KEY (partition_id, base_offset)
 ) WITH (autovacuum_vacuum_cost_delay=0,
         autovacuum_vacuum_cost_limit=4000,
@@ -482,6 +507,14 @@ CREATE TABLE queues (
     retention_sink_hold_max_seconds integer NOT NULL DEFAULT 604800,
     created_at timestamp with time zone NOT NULL DEFAULT now(),
     partitions_deleted bigint NOT NULL DEFAULT 0,
+    ack_mode text NOT NULL DEFAULT 'cumulative'::text,
+    ordering text NOT NULL DEFAULT 'partition'::text,
+    max_deliveries integer NOT NULL DEFAULT 0,
+    redrive_queue text NOT NULL DEFAULT ''::text,
+    retry_backoff double precision NOT NULL DEFAULT 1,
+    retry_delay_max integer NOT NULL DEFAULT 0,
+    paused boolean NOT NULL DEFAULT false,
+    has_group_segments boolean NOT NULL DEFAULT false,
     CHECK (((name)::text <> ''::text)),
     PRIMARY KEY (id),
     UNIQUE (tenant_id, name)

@@ -17,6 +17,9 @@ queen_test(sql_test WHOLE LABELS sql TIMEOUT 1500 ENVIRONMENT "GTEST_FILTER=-${m
     cleanup_test.cpp
     configure_test.cpp
     dedup_index_test.cpp
+    deliveries_model_test.cpp
+    deliveries_test.cpp
+    delivery_limits_test.cpp
     groups_plan_test.cpp
     groups_property_test.cpp
     groups_race_test.cpp

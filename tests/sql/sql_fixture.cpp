@@ -43,6 +43,7 @@ std::string shared_database() {
                      "'client backend'");
     session.script(
         "truncate queen.queues, queen.log_segments, queen.log_txns, queen.log_leases, "
+        "queen.log_deliveries, "
         "queen.log_dropped, queen.log_dedup_runs, queen.log_dedup_index, queen.log_timers cascade");
     return name;
 }

@@ -159,11 +159,11 @@ END $$;
 CREATE OR REPLACE FUNCTION queen._lock_for_ack(
     p_tenant uuid, p_pid uuid, p_group text, p_files boolean,
     OUT error text, OUT queue_id uuid, OUT queue text, OUT partition text, OUT log_start bigint,
-    OUT last_offset bigint, OUT retry_limit integer, OUT retry_delay integer,
-    OUT dead_letters boolean, OUT cursor queen.log_consumers)
+    OUT last_offset bigint, OUT settings queen.queues, OUT dead_letters boolean,
+    OUT cursor queen.log_consumers)
 LANGUAGE plpgsql AS $$
 DECLARE
-    v_tenant uuid;
+    v_found  record;
     v_cursor queen.log_consumers;
 BEGIN
     IF p_files THEN
@@ -171,31 +171,33 @@ BEGIN
         WHERE q.id = (SELECT p.queue_id FROM queen.log_partitions p WHERE p.id = p_pid)
         FOR KEY SHARE;
     END IF;
-    SELECT q.tenant_id, q.id, q.name, p.name, p.log_start, p.last_offset, q.retry_limit,
-           q.retry_delay, q.dead_letter_queue OR q.dlq_after_max_retries
-    INTO v_tenant, queue_id, queue, partition, log_start, last_offset, retry_limit, retry_delay,
-         dead_letters
-    FROM queen.log_partitions p,
-         LATERAL (SELECT * FROM queen.queues q WHERE q.id = p.queue_id LIMIT 1) q
-    WHERE p.id = p_pid;
+    SELECT p.name, p.log_start, p.last_offset,
+           (SELECT q FROM queen.queues q WHERE q.id = p.queue_id) AS settings
+    INTO v_found
+    FROM queen.log_partitions p WHERE p.id = p_pid;
+    settings := v_found.settings;
     IF NOT FOUND THEN
         error := 'partition not found';
-    ELSIF v_tenant <> p_tenant THEN
+    ELSIF settings.tenant_id <> p_tenant THEN
         error := 'partition not owned by tenant';
-        queue := NULL;
-        partition := NULL;
     ELSE
+        queue_id := settings.id;
+        queue := settings.name;
+        partition := v_found.name;
+        log_start := v_found.log_start;
+        dead_letters := settings.dead_letter_queue OR settings.dlq_after_max_retries;
         SELECT * INTO v_cursor FROM queen.log_consumers c
         WHERE c.partition_id = p_pid AND c.consumer_group = p_group FOR UPDATE;
         error := CASE WHEN NOT FOUND THEN 'consumer not found' END;
         cursor := v_cursor;
         -- A claim may have leased newer messages while this waited for the lock.
-        last_offset := greatest(last_offset, v_cursor.batch_end, v_cursor.committed);
+        last_offset := greatest(v_found.last_offset, v_cursor.batch_end, v_cursor.committed);
     END IF;
 END $$;
 
 -- Applies acks under the lease p_worker, or without a lease if it is ''. An ack has an offset, the
--- hash of a transaction id, or both. p_offsets and p_errors may be null.
+-- hash of a transaction id, or both. p_offsets, p_errors and p_delays may be null. A delay, in
+-- milliseconds, replaces the queue's retry delay for a nack.
 --
 -- With p_once the acks belong to a transaction, whose effects must not repeat. An ack then has the
 -- outcome `applied` at most once for each delivery of a message. That includes the first ack of a
@@ -205,7 +207,7 @@ END $$;
 CREATE OR REPLACE FUNCTION queen._ack(
     p_tenant uuid, p_pid uuid, p_group text, p_worker text, p_hashes bytea[], p_offsets bigint[],
     p_statuses text[], p_errors text[], p_messages queen.failed_message[], p_final boolean,
-    p_once boolean,
+    p_once boolean, p_delays integer[] DEFAULT NULL,
     OUT error text, OUT queue text, OUT partition text,
     OUT outcomes text[],    -- of _ack_outcomes and _planned_outcomes, one for each ack
     OUT wanted bigint[],    -- the messages that the broker has to read
@@ -239,6 +241,12 @@ BEGIN
     partition := v_at.partition;
     IF error IS NOT NULL THEN
         RETURN;
+    ELSIF queen._acks_individually(v_cursor, v_at.settings) THEN
+        SELECT a.*, 0 INTO error, outcomes, wanted, repeated, filed, acked, completed, released, covered,
+                           freed, conflated
+        FROM queen._ack_individually(v_cursor, v_at.settings, p_worker, p_hashes, p_offsets, p_statuses,
+                                     p_delays, p_errors, p_messages, p_final, p_once) a;
+        RETURN;
     END IF;
     v_offsets := queen._ack_offsets(
         v_cursor, v_at.log_start, p_worker, v_held, p_hashes,
@@ -268,7 +276,11 @@ BEGIN
     END LOOP;
 
     v_plan := queen._plan_ack(
-        v_cursor, v_offsets, p_statuses, v_at.retry_limit, v_at.dead_letters,
+        v_cursor, v_offsets, p_statuses,
+        -- The count of deliveries is a message's own only if it was delivered alone.
+        queen._retry_limit(v_at.settings, CASE WHEN v_cursor.batch_end = v_cursor.attempt_offset
+                                               THEN v_cursor.attempt_count ELSE 0 END),
+        v_at.dead_letters,
         ARRAY(SELECT m."offset" FROM unnest(p_messages) m), p_final, v_newest);
     head := v_plan.head;
     IF v_plan.missing THEN
@@ -280,8 +292,14 @@ BEGIN
     v_release := NOT repeated AND coalesce(CASE
         WHEN v_delayed THEN v_plan.charge IS NOT NULL OR v_plan.target >= v_cursor.retry_offset
         ELSE head IS NOT NULL OR v_plan.target >= v_cursor.batch_end END, false);
-    IF v_plan.charge IS NOT NULL AND v_at.retry_delay > 0 THEN
-        v_hold := v_now + v_at.retry_delay * interval '1 ms';
+    IF head IS NOT NULL AND v_release THEN
+        v_hold := nullif(v_now + coalesce(
+            -- The first nack that is redelivered decides.
+            (SELECT a.delay * interval '1 ms' FROM unnest(v_offsets, p_statuses, p_delays) AS a (pos, status, delay)
+             WHERE a.pos > v_plan.target AND a.status <> 'completed' ORDER BY a.pos LIMIT 1),
+            CASE WHEN v_plan.charge IS NOT NULL THEN queen._retry_delay(
+                v_at.settings, CASE WHEN v_plan.charge <= v_cursor.retry_offset AND NOT v_plan.passed
+                                    THEN v_cursor.batch_retry_count ELSE 0 END) END), v_now);
     END IF;
     filed := v_plan.filed;
     acked := v_plan.target - v_cursor.committed;

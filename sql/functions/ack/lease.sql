@@ -2,14 +2,20 @@
 
 -- The cursors on which a worker holds a live lease. A null tenant matches any.
 CREATE OR REPLACE FUNCTION queen._leased_cursors(p_tenant uuid, p_worker text, p_now timestamptz)
-RETURNS TABLE (partition_id uuid, consumer_group text)
+RETURNS TABLE (partition_id uuid, consumer_group text, individual boolean)
 LANGUAGE sql STABLE AS $$
-    SELECT DISTINCT l.partition_id, l.consumer_group
+    SELECT l.partition_id, l.consumer_group, false
     FROM queen.log_leases l,
          queen._cursor(l.partition_id, l.consumer_group) c,
          queen._partition_names(l.partition_id) p
     WHERE l.worker_id = p_worker AND c.worker_id = p_worker AND c.lease_expires_at > p_now
       AND p.tenant_id = coalesce(p_tenant, p.tenant_id)
+    UNION
+    SELECT l.partition_id, l.consumer_group, true
+    FROM (SELECT DISTINCT d.partition_id, d.consumer_group FROM queen._deliveries_of(p_worker) d
+          WHERE d.visible_at > p_now) l,
+         queen._partition_names(l.partition_id) p
+    WHERE p.tenant_id = coalesce(p_tenant, p.tenant_id)
 $$;
 
 -- Extends every live lease of a worker to p_seconds from now, at least one second. It never shortens
@@ -21,6 +27,7 @@ RETURNS jsonb
 LANGUAGE plpgsql SET enable_seqscan = off AS $$
 DECLARE
     v_now      timestamptz := queen._clock();
+    v_until    timestamptz := v_now + make_interval(secs => greatest(p_seconds, 1));
     v_cursor   record;
     v_expires  timestamptz;
     v_earliest timestamptz;
@@ -31,12 +38,15 @@ BEGIN
         WHERE p_pids IS NULL OR l.partition_id = ANY (p_pids)
         ORDER BY l.partition_id, l.consumer_group
     LOOP
-        UPDATE queen.log_consumers c SET lease_expires_at = greatest(
-            c.lease_expires_at, v_now + make_interval(secs => greatest(p_seconds, 1)))
-        WHERE c.partition_id = v_cursor.partition_id AND c.consumer_group = v_cursor.consumer_group
-          AND c.worker_id = p_worker AND c.lease_expires_at > v_now
-        RETURNING c.lease_expires_at INTO v_expires;
-        v_renewed := v_renewed + FOUND::integer;
+        IF v_cursor.individual THEN
+            v_expires := queen._reset_lease(v_cursor.partition_id, v_cursor.consumer_group, p_worker, v_until);
+        ELSE
+            UPDATE queen.log_consumers c SET lease_expires_at = greatest(c.lease_expires_at, v_until)
+            WHERE c.partition_id = v_cursor.partition_id AND c.consumer_group = v_cursor.consumer_group
+              AND c.worker_id = p_worker AND c.lease_expires_at > v_now
+            RETURNING c.lease_expires_at INTO v_expires;
+        END IF;
+        v_renewed := v_renewed + (v_expires IS NOT NULL)::integer;
         v_earliest := least(v_earliest, v_expires);
     END LOOP;
     RETURN jsonb_build_object('renewed', v_renewed, 'expiresAt', queen._iso(v_earliest));
@@ -75,6 +85,9 @@ BEGIN
         WHERE c.partition_id = p_pids[v_n] AND c.consumer_group = p_group
           AND c.worker_id = p_worker AND p_worker <> '' AND c.lease_expires_at > queen._clock();
         IF FOUND THEN
+            RETURN NEXT v_n;
+        ELSIF EXISTS (SELECT FROM queen._deliveries_of(p_worker) d WHERE d.partition_id = p_pids[v_n]) THEN
+            CONTINUE WHEN queen._reset_lease(p_pids[v_n], p_group, p_worker, NULL) IS NULL;
             RETURN NEXT v_n;
         END IF;
     END LOOP;

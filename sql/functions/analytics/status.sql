@@ -35,7 +35,11 @@ LANGUAGE sql STABLE AS $$
     FROM queen.log_partitions p,
          LATERAL (SELECT c.batch_end - c.committed AS size FROM queen.log_consumers c
                   WHERE c.partition_id = p.id AND c.lease_expires_at >= p_now
-                    AND c.batch_end IS NOT NULL OFFSET 0) c
+                    AND c.batch_end IS NOT NULL
+                  UNION ALL
+                  SELECT count(*) FROM queen.log_deliveries d
+                  WHERE d.partition_id = p.id AND d.lease IS NOT NULL AND d.visible_at > p_now
+                  GROUP BY d.lease) c
     WHERE p.queue_id = ANY (p_scope.queue_ids)
 $$;
 

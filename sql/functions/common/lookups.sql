@@ -29,9 +29,11 @@ LANGUAGE sql STABLE AS $$
 $$;
 
 CREATE OR REPLACE FUNCTION queen._cursor(p_pid uuid, p_group text)
-RETURNS TABLE (tid tid, committed bigint, worker_id text, lease_expires_at timestamptz)
+RETURNS TABLE (tid tid, committed bigint, worker_id text, lease_expires_at timestamptz,
+               delivered_to bigint, shared boolean)
 LANGUAGE sql STABLE AS $$
-    SELECT c.ctid, c.committed, c.worker_id, c.lease_expires_at FROM queen.log_consumers c
+    SELECT c.ctid, c.committed, c.worker_id, c.lease_expires_at, c.delivered_to, c.shared
+    FROM queen.log_consumers c
     WHERE c.partition_id = p_pid AND c.consumer_group BETWEEN p_group AND p_group
     ORDER BY c.consumer_group DESC LIMIT 1
 $$;

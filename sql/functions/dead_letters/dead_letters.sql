@@ -245,17 +245,19 @@ END $$;
 -- is no such letter, or somebody else moved it first: he holds it until he is done; {result:
 -- refused, encrypted, ...} when the destination wants the frame in the other form, which encrypted
 -- says, and the letter stays (ENC-5).
--- p_encrypted: whether the frame is; null: as the letter is stored.
+-- p_encrypted: whether the frame is; null: as the letter is stored. p_to_group: only the group that
+-- failed receives the message. A timer's dead letter has no such group, and goes to all.
 -- The predecessor goes in the same transaction: two that fit one call would fail it (DM-4).
 CREATE OR REPLACE FUNCTION queen.log_dlq_move_v1(
     p_tenant uuid, p_id uuid, p_queue text, p_partition text, p_hashes bytea, p_blob bytea,
-    p_encrypted boolean DEFAULT NULL)
+    p_encrypted boolean DEFAULT NULL, p_to_group boolean DEFAULT false)
 RETURNS jsonb
 LANGUAGE plpgsql SET enable_seqscan = off AS $$
 DECLARE
     v_group  text;
     v_sealed boolean;
     v_failed timestamptz;
+    v_timer  boolean;
     v_older  bigint;
     v_pushed jsonb;
 BEGIN
@@ -270,10 +272,16 @@ BEGIN
     IF NOT FOUND THEN
         RETURN jsonb_build_object('result', 'gone');
     END IF;
-    SELECT l.consumer_group, l.encrypted, l.failed_at INTO v_group, v_sealed, v_failed
+    SELECT l.consumer_group, l.encrypted, l.failed_at, l."offset" < 0
+    INTO v_group, v_sealed, v_failed, v_timer
     FROM queen.log_dlq l WHERE l.id = p_id FOR UPDATE;
     IF NOT FOUND THEN
         RETURN jsonb_build_object('result', 'gone');
+    END IF;
+    IF p_to_group AND NOT v_timer THEN
+        PERFORM queen._provision_queues(ARRAY[p_tenant], ARRAY[p_queue]);
+        UPDATE queen.queues q SET has_group_segments = true
+        WHERE q.tenant_id = p_tenant AND q.name = p_queue AND NOT q.has_group_segments;
     END IF;
     -- The new id contains the dead letter's, so no message stored before the failure can have it.
     SELECT nullif(queen._offset_until(p.id, v_failed - interval '1 microsecond', p.log_start - 1,
@@ -286,6 +294,9 @@ BEGIN
                                       p_encrypted => coalesce(p_encrypted, v_sealed));
     IF v_pushed ->> 'status' = 'queued' THEN
         DELETE FROM queen.log_dlq l WHERE l.id = p_id;
+        UPDATE queen.log_segments s SET only_group = v_group
+        WHERE p_to_group AND NOT v_timer AND s.partition_id = (v_pushed ->> 'partitionId')::uuid
+          AND s.base_offset = (v_pushed ->> 'baseOffset')::bigint;
     END IF;
     RETURN jsonb_build_object(
         'result', CASE v_pushed ->> 'status' WHEN 'queued' THEN 'moved'

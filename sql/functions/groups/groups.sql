@@ -33,7 +33,7 @@ RETURNS TABLE (queue_id uuid, consumer_group text, pid uuid, name text, is_row b
                lag bigint, oldest_at timestamptz, consumed bigint, worker_id text, held boolean)
 LANGUAGE sql STABLE ROWS 1000 AS $$
     SELECT p.queue_id, g.consumer_group, p.id, p.name, g.is_row,
-           greatest(p.last_offset - d.done, 0), o.created_at, g.consumed, g.worker_id, g.held
+           greatest(p.last_offset - d.done - g.finished, 0), o.created_at, g.consumed, g.worker_id, g.held
     FROM unnest(p_qids) AS u (qid)
     CROSS JOIN LATERAL (
         SELECT * FROM queen.log_partitions l WHERE l.queue_id = u.qid OFFSET 0) p
@@ -41,6 +41,7 @@ LANGUAGE sql STABLE ROWS 1000 AS $$
         SELECT consumer_group, c.committed IS NOT NULL AS is_row,
                coalesce(c.committed, queen._offset_before(p.id, m.subscription_timestamp, p.log_start,
                                                           p.last_offset, p.newest_at)) AS at,
+               coalesce(c.delivered_to - c.committed - c.unfinished, 0) AS finished,  -- above the cursor
                coalesce(c.total_consumed, 0) AS consumed,
                CASE WHEN c.lease_expires_at >= p_now THEN nullif(c.worker_id, '') END AS worker_id,
                coalesce(c.worker_id <> '' AND c.lease_expires_at >= p_now, false) AS held
@@ -394,7 +395,8 @@ BEGIN
         worker_id = NULL, lease_expires_at = NULL, lease_acquired_at = NULL, batch_end = NULL,
         lease_conflated = false, batch_retry_count = 0, retry_offset = NULL,
         attempt_offset = NULL, attempt_count = 0, prior_attempt_offset = NULL,
-        prior_attempt_count = 0, expired_to = NULL
+        prior_attempt_count = 0, expired_to = NULL, narrowed_to = NULL,
+        delivered_to = NULL, unfinished = NULL, shared = NULL
     WHERE c.ctid = ANY (v_rows);
     GET DIAGNOSTICS v_moved = ROW_COUNT;
 

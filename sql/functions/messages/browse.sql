@@ -24,20 +24,22 @@
 CREATE OR REPLACE FUNCTION queen._message_groups(
     p_qid uuid, p_pid uuid, p_log_start bigint, p_last_offset bigint, p_newest timestamptz,
     p_now timestamptz)
-RETURNS TABLE (name text, committed bigint, leased_to bigint, expires_at timestamptz)
+RETURNS TABLE (name text, committed bigint, leased_to bigint, expires_at timestamptz,
+               delivered_to bigint)
 LANGUAGE sql STABLE ROWS 4 AS $$
     SELECT c.consumer_group, c.committed,
            CASE WHEN c.lease_expires_at >= p_now AND c.batch_end > c.committed
                 THEN c.batch_end END,
            CASE WHEN c.lease_expires_at >= p_now AND c.batch_end > c.committed
-                THEN c.lease_expires_at END
+                THEN c.lease_expires_at END,
+           c.delivered_to
     FROM queen.log_consumers c
     WHERE c.partition_id = p_pid
     UNION ALL
     SELECT m.consumer_group,
            queen._offset_before(p_pid, m.subscription_timestamp, p_log_start, p_last_offset,
                                 p_newest),
-           NULL, NULL
+           NULL, NULL, NULL
     FROM queen.consumer_groups_metadata m
     WHERE m.queue_id = p_qid AND m.consumer_group <> '__QUEUE_MODE__'
       AND NOT EXISTS (SELECT 1 FROM queen.log_consumers c
@@ -119,8 +121,8 @@ LANGUAGE sql STABLE AS $$
 $$;
 
 -- What an answer says of a partition: names, settings and cursors. Times as microseconds.
--- `dropped` lists the dropped offsets from p_low to p_high. The defaults serve callers that an
--- upgrade has not replaced yet.
+-- `dropped` lists the dropped offsets from p_low to p_high, and each group's `unfinished` the rows of
+-- _unfinished in that range. The defaults serve callers that an upgrade has not replaced yet.
 CREATE OR REPLACE FUNCTION queen._message_place(
     p_pid uuid, p_now timestamptz, p_low bigint DEFAULT NULL, p_high bigint DEFAULT NULL)
 RETURNS jsonb
@@ -133,7 +135,15 @@ LANGUAGE sql STABLE AS $$
                            AND o."offset" BETWEEN p_low AND p_high),
         'groups', (SELECT coalesce(jsonb_agg(jsonb_build_object(
                               'name', g.name, 'committed', g.committed, 'leasedTo', g.leased_to,
-                              'expires', (extract(epoch FROM g.expires_at) * 1000000)::bigint)
+                              'expires', (extract(epoch FROM g.expires_at) * 1000000)::bigint,
+                              'deliveredTo', g.delivered_to,
+                              'unfinished', ARRAY(
+                                  SELECT jsonb_build_array(
+                                      u."offset", u.attempts, u.failures, u.expiries, u.leased,
+                                      (extract(epoch FROM u.visible_at) * 1000000)::bigint)
+                                  FROM queen.log_consumers c, queen._unfinished(c, p_low, p_high, p_now) u
+                                  WHERE c.partition_id = p.id AND c.consumer_group = g.name
+                                    AND p_low IS NOT NULL))
                               ORDER BY g.name), '[]')
                    FROM queen._message_groups(q.id, p.id, p.log_start, p.last_offset, p.newest_at,
                                               p_now) g))
@@ -245,15 +255,16 @@ BEGIN
                           ELSE queen._offset_until(f.id, f.bound, f.log_start - 1, f.last_offset)
                           END,
                      CASE WHEN f.id = p_after_pid THEN p_after_offset - 1 END,
-                     CASE p_status WHEN 'completed' THEN s.done
-                                   WHEN 'processing' THEN coalesce(s.lease_to, -1) END) AS high
+                     CASE p_status WHEN 'completed' THEN greatest(s.done, s.delivered_to)
+                                   WHEN 'processing' THEN greatest(s.lease_to, s.delivered_to, -1) END) AS high
         FROM few f
         LEFT JOIN LATERAL (
             SELECT greatest(coalesce(
                        min(g.committed) FILTER (WHERE g.name <> '__QUEUE_MODE__'),
                        min(g.committed), -1), f.log_start - 1) AS done,
-                   min(g.committed) FILTER (WHERE g.leased_to IS NOT NULL) AS lease_from,
-                   max(g.leased_to) AS lease_to
+                   min(g.committed) FILTER (WHERE coalesce(g.leased_to, g.delivered_to) IS NOT NULL)
+                       AS lease_from,
+                   max(g.leased_to) AS lease_to, max(g.delivered_to) AS delivered_to
             FROM queen._message_groups(f.queue_id, f.id, f.log_start, f.last_offset, f.newest_at,
                                        v_now) g) s ON p_status IN ('pending', 'processing', 'completed'))
     SELECT array_agg(r.id), array_agg(r.low), array_agg(r.high),

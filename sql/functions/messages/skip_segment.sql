@@ -1,13 +1,13 @@
 -- Lets an operator move consumer groups past a damaged segment.
 
 -- Skips the segment that starts at offset p_base for every group that has reached it, and returns
--- the number of those groups. A group with unacknowledged messages before the segment is left alone,
+-- the number of those groups. No message before the segment is skipped,
 -- so the call is safe to repeat. The segment stays stored, and its messages count as dropped.
 CREATE OR REPLACE FUNCTION queen.skip_segment_v1(p_pid uuid, p_base bigint) RETURNS integer
 LANGUAGE plpgsql AS $$
 DECLARE
     v_segment record;
-    v_cursor  record;
+    v_cursor  queen.log_consumers;
     v_groups  text[] := '{}';
     v_first   bigint;
 BEGIN
@@ -19,14 +19,19 @@ BEGIN
             USING ERRCODE = '22023';
     END IF;
     FOR v_cursor IN
-        SELECT c.consumer_group, c.committed FROM queen.log_consumers c
+        SELECT * FROM queen.log_consumers c
         WHERE c.partition_id = p_pid
           AND (greatest(c.committed + 1, v_segment.log_start) BETWEEN p_base AND v_segment.end_offset
-               OR c.lease_conflated AND c.batch_end BETWEEN p_base AND v_segment.end_offset)
+               OR c.lease_conflated AND c.batch_end BETWEEN p_base AND v_segment.end_offset
+               OR c.committed < p_base AND c.delivered_to + 1 >= p_base)
         ORDER BY c.consumer_group FOR UPDATE
     LOOP
-        PERFORM queen._settle(p_pid, v_cursor.consumer_group, v_segment.end_offset,
-                              p_release => true, p_charge => NULL, p_reset => true, p_consumed => 0);
+        IF v_cursor.unfinished IS NOT NULL THEN
+            PERFORM queen._discard_deliveries(v_cursor, p_base, v_segment.end_offset, false);
+        ELSE
+            PERFORM queen._settle(p_pid, v_cursor.consumer_group, v_segment.end_offset,
+                                  p_release => true, p_charge => NULL, p_reset => true, p_consumed => 0);
+        END IF;
         v_groups := v_groups || v_cursor.consumer_group;
         v_first := least(v_first, greatest(v_cursor.committed + 1, p_base));
     END LOOP;

@@ -4,7 +4,8 @@
 -- client, a candidate source, or the scans of functions/pop/scan.sql.
 --
 -- A claim never waits for another transaction. It skips a cursor that is locked, and it locks only
--- the cursors that it reaches. Assumes READ COMMITTED.
+-- the cursors that it reaches. The one exception is in functions/deliveries/claim.sql. Assumes
+-- READ COMMITTED.
 
 -- The lease a pop gives: what it asks for, else the queue's, else a minute (POP-2).
 CREATE OR REPLACE FUNCTION queen._lease_seconds(p_asked integer, p_queue integer) RETURNS integer
@@ -20,15 +21,19 @@ LANGUAGE sql STABLE PARALLEL SAFE AS $$
 $$;
 
 -- What a claim needs to know about a candidate. Always returns one row. `pending` is false while the
--- queue's window holds the partition back, and `due` is the newest timestamp that its delay lets
--- through. A registered group keeps the conflation setting that it was registered with.
+-- queue is paused or its window holds the partition back, and `due` is the newest timestamp that its
+-- delay lets through. A registered group keeps the conflation setting that it was registered with.
+--
+-- `individual` partitions are claimed by functions/deliveries/claim.sql. A conflating group gets one
+-- message at a time anyway, so it stays cumulative. `restricted` is for functions/pop/restricted.sql.
 CREATE OR REPLACE FUNCTION queen._claim_target(
     p_tenant uuid, p_queue text, p_partition text, p_group text, p_conflate boolean,
     p_skip_window boolean, p_now timestamptz)
 RETURNS TABLE (queue_id uuid, lease_time integer, delay_s integer, window_s integer,
                min_wait_ms integer, due timestamptz, registered boolean, conflates boolean, id uuid,
                last_offset bigint, log_start bigint, cursor_row tid, held_until timestamptz,
-               pending boolean)
+               pending boolean, individual boolean, unordered boolean, shared boolean,
+               restricted boolean)
 LANGUAGE sql STABLE AS $$
     SELECT q.id, q.lease_time, q.delayed_processing, q.window_buffer, q.min_pop_wait_time,
            queen._older(p_now, q.delayed_processing), q.conflation IS NOT NULL,
@@ -36,11 +41,16 @@ LANGUAGE sql STABLE AS $$
            p.id, p.last_offset, p.log_start, c.tid,
            CASE WHEN c.worker_id IS NOT NULL AND c.lease_expires_at >= p_now
                 THEN c.lease_expires_at END,
-           p.id IS NOT NULL AND (c.tid IS NULL OR c.committed < p.last_offset)
+           p.id IS NOT NULL AND (c.tid IS NULL OR c.committed < p.last_offset) AND NOT q.paused
                AND (p_skip_window OR p.newest_at IS NULL
-                    OR p.newest_at <= queen._older(p_now, q.window_buffer))
+                    OR p.newest_at <= queen._older(p_now, q.window_buffer)),
+           c.delivered_to IS NOT NULL OR q.ack_mode = 'individual'
+               AND NOT coalesce(q.conflation, queen._conflates(p_group, p_conflate)),
+           q.ordering = 'none', c.shared IS TRUE, q.restricted
     FROM (SELECT) one
     LEFT JOIN (SELECT q.id, q.lease_time, q.delayed_processing, q.window_buffer, q.min_pop_wait_time,
+                      q.paused, q.ack_mode, q.ordering,
+                      q.max_deliveries > 0 OR q.has_group_segments AS restricted,
                       (SELECT m.conflation FROM queen.consumer_groups_metadata m
                        WHERE m.queue_id = q.id AND m.consumer_group = p_group LIMIT 1)
                FROM queen.queues q WHERE q.tenant_id = p_tenant AND q.name = p_queue LIMIT 1) q ON true
@@ -126,11 +136,22 @@ BEGIN
     IF queen._create_cursor(p_qid, p_pid, p_group, v_sub.mode, v_sub.at) THEN
         RETURN QUERY
         SELECT k.ctid, k.committed FROM queen.log_consumers k
-        WHERE k.partition_id = p_pid AND k.consumer_group = p_group
+        WHERE k.partition_id = p_pid AND k.consumer_group = p_group AND k.delivered_to IS NULL
           AND (k.worker_id IS NOT NULL AND k.lease_expires_at >= p_now) IS NOT TRUE
         FOR UPDATE SKIP LOCKED;
     END IF;
 END $$;
+
+-- The segments that hold a claimed batch. The planner inlines this.
+CREATE OR REPLACE FUNCTION queen._claimed_segments(c queen.claim)
+RETURNS TABLE (bases bigint[], ends bigint[], times timestamptz[], blobs bytea[])
+LANGUAGE sql STABLE AS $$
+    SELECT array_agg(g.base_offset), array_agg(g.end_offset), array_agg(g.created_at), array_agg(g.blob)
+    FROM (SELECT * FROM queen.log_segments g
+          WHERE g.partition_id = c.partition_id AND g.base_offset BETWEEN c.base_offset AND c.batch_end
+            AND g.end_offset >= c.batch_start  -- it may just have been split
+          ORDER BY g.base_offset) g
+$$;
 
 -- Writes the decisions of log_claim_v1 and returns them with their segments. If two pops took the
 -- same cursor, the update applies to one of them, and the other gets no row for that candidate.
@@ -169,13 +190,7 @@ BEGIN
     FROM (SELECT l.c, l.attempt_count FROM leased l
           UNION ALL SELECT a.c, 1 FROM consumed a
           UNION ALL SELECT c, NULL FROM unnest(p_claims) c WHERE c.verdict <> 'took') t,
-         LATERAL (SELECT array_agg(g.base_offset), array_agg(g.end_offset),
-                         array_agg(g.created_at), array_agg(g.blob)
-                  FROM (SELECT * FROM queen.log_segments g
-                        WHERE g.partition_id = (t.c).partition_id
-                          AND g.base_offset BETWEEN (t.c).base_offset AND (t.c).batch_end
-                          AND g.end_offset >= (t.c).batch_start  -- it may just have been split
-                        ORDER BY g.base_offset) g) s;
+         queen._claimed_segments(t.c) s;
 END $$;
 
 -- Claims messages for a batch of pops. p_queues and p_partitions list the candidates of all pops,
@@ -191,11 +206,15 @@ END $$;
 --
 -- A pop without any row was not served and should be sent again: another pop of the batch took its
 -- partition, or the result was large enough already.
+--
+-- p_extended says that the broker also knows the verdicts of functions/deliveries/claim.sql. Without
+-- it, a partition that is delivered individually is `empty`, and maxDeliveries does not apply. A pop
+-- that has taken a cumulative batch ends at such a partition.
 CREATE OR REPLACE FUNCTION queen.log_claim_v1(
     p_queues text[], p_partitions text[], p_ends integer[], p_tenants uuid[], p_groups text[],
     p_workers text[], p_messages integer[], p_max_partitions integer[], p_bytes bigint[],
     p_lease_s integer[], p_auto_ack boolean[], p_sub_modes text[], p_sub_from text[],
-    p_conflate boolean[], p_skip_window boolean[])
+    p_conflate boolean[], p_skip_window boolean[], p_extended boolean DEFAULT false)
 RETURNS SETOF queen.claim_result
 LANGUAGE plpgsql
 SET plan_cache_mode = force_generic_plan SET jit = off SET enable_seqscan = off
@@ -207,18 +226,25 @@ DECLARE
     v_claims  queen.claim[];
     v_bytes   bigint;
     v_expired boolean;
+    v_individual queen.claim[];
+    v_restricted boolean;
 BEGIN
-    WITH RECURSIVE walk (pop, next, messages, partitions, bytes, claim) AS (
+    WITH RECURSIVE walk (pop, next, messages, partitions, bytes, claim, restricted) AS (
         SELECT i, coalesce(p_ends[i - 1], 0) + 1, greatest(p_messages[i], 1),
                CASE WHEN p_max_partitions[i] > 0 THEN p_max_partitions[i] ELSE 2147483647 END,
-               p_bytes[i], NULL::queen.claim
+               p_bytes[i], NULL::queen.claim, false
         FROM generate_subscripts(p_ends, 1) i
       UNION ALL
-        SELECT w.pop, w.next + 1, w.messages - coalesce(b.messages, 0),
+        SELECT w.pop, w.next + 1,
+               CASE WHEN t.individual AND t.pending AND p_extended THEN 0
+                    ELSE w.messages - coalesce(b.messages, 0) END,
                w.partitions - (b.messages IS NOT NULL)::integer, w.bytes - coalesce(b.bytes, 0),
                ROW(w.pop, w.next, p_queues[w.next], p_partitions[w.next], t.id,
                    CASE WHEN b.messages > 0 THEN 'took'
                         WHEN b.bytes > 0 THEN NULL  -- it does not fit, which ends the pop
+                        WHEN t.individual AND t.pending THEN CASE
+                            WHEN NOT p_extended THEN 'empty'
+                            WHEN w.bytes = p_bytes[w.pop] THEN 'individual' END
                         WHEN t.held_until IS NOT NULL OR t.pending AND k.tid IS NULL THEN 'leased'
                         ELSE 'empty' END,
                    CASE WHEN b.messages > 0
@@ -228,7 +254,8 @@ BEGIN
                    t.last_offset, h.start, b.batch_end, t.registered, t.conflates,
                    coalesce(t.conflates <> p_conflate[w.pop], false), t.delay_s, t.window_s,
                    t.min_wait_ms, k.tid, h.base_offset, b.messages,
-                   coalesce(b.bytes, 0))::queen.claim
+                   coalesce(b.bytes, 0))::queen.claim,
+               t.restricted
         FROM walk w
         -- Read the queue, the partition and the cursor, without locks.
         CROSS JOIN LATERAL queen._claim_target(
@@ -238,12 +265,13 @@ BEGIN
         LEFT JOIN LATERAL (
             SELECT * FROM (SELECT k.ctid AS tid, k.committed FROM queen.log_consumers k
                            WHERE t.pending AND t.held_until IS NULL AND k.ctid = t.cursor_row
+                             AND NOT t.individual AND k.delivered_to IS NULL
                              AND (k.worker_id IS NOT NULL AND k.lease_expires_at >= v_now) IS NOT TRUE
                            FOR UPDATE SKIP LOCKED) existing
             UNION ALL
             SELECT * FROM queen._lock_new_cursor(t.queue_id, t.id, p_groups[w.pop],
                                                  p_sub_modes[w.pop], p_sub_from[w.pop], v_now)
-            WHERE t.pending AND t.cursor_row IS NULL
+            WHERE t.pending AND t.cursor_row IS NULL AND NOT t.individual
             LIMIT 1) k ON true
         -- Find the start of the batch. A conflating group starts at the newest message that is due.
         LEFT JOIN LATERAL (
@@ -260,9 +288,11 @@ BEGIN
             t.id, h.base_offset, h.start, t.due, CASE WHEN t.conflates THEN 1 ELSE w.messages END,
             w.bytes, w.bytes = p_bytes[w.pop], NOT p_auto_ack[w.pop]) b
         WHERE w.next <= p_ends[w.pop] AND w.messages > 0 AND w.partitions > 0 AND w.bytes > 0)
-    SELECT array_agg(w.claim), sum((w.claim).bytes),
+    SELECT array_agg(w.claim) FILTER (WHERE (w.claim).verdict <> 'individual'),
+           array_agg(w.claim) FILTER (WHERE (w.claim).verdict = 'individual'),
+           bool_or(w.restricted), sum((w.claim).bytes),
            bool_or((w.claim).cursor_row IS NOT NULL AND (w.claim).base_offset IS NULL)
-    INTO v_claims, v_bytes, v_expired
+    INTO v_claims, v_individual, v_restricted, v_bytes, v_expired
     FROM walk w WHERE (w.claim).verdict IS NOT NULL;
 
     -- Where retention has deleted every pending message, move the cursor to the end.
@@ -279,5 +309,16 @@ BEGIN
                   FROM unnest(v_claims) c) s
             WHERE coalesce(s.before, 0) < c_result_bytes);
     END IF;
-    RETURN QUERY SELECT * FROM queen._apply_claims(v_claims, p_workers, p_auto_ack, v_now);
+    IF v_restricted AND v_claims IS NOT NULL THEN
+        RETURN QUERY SELECT * FROM queen._apply_restricted_claims(v_claims, p_tenants, p_workers,
+                                                                  p_auto_ack, p_extended, v_now);
+    ELSIF v_claims IS NOT NULL THEN
+        RETURN QUERY SELECT * FROM queen._apply_claims(v_claims, p_workers, p_auto_ack, v_now);
+    END IF;
+    IF v_individual IS NOT NULL THEN
+        RETURN QUERY SELECT * FROM queen._claim_individually(
+            v_individual, p_queues, p_partitions, p_ends, p_tenants, p_groups, p_workers, p_messages,
+            p_max_partitions, p_bytes, p_lease_s, p_auto_ack, p_sub_modes, p_sub_from, p_conflate,
+            p_skip_window, c_result_bytes - v_bytes);
+    END IF;
 END $$;

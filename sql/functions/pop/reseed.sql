@@ -123,7 +123,8 @@ BEGIN
     LEFT JOIN LATERAL (
         SELECT p.last_offset - greatest(p.first, s.base_offset) + 1 AS messages, s.created_at
         FROM (SELECT p.last_offset,
-                     greatest((SELECT c.committed FROM queen._cursor(i.id, p_group) c), p_after) + 1 AS first
+                     greatest((SELECT CASE WHEN c.shared THEN c.delivered_to ELSE c.committed END
+                               FROM queen._cursor(i.id, p_group) c), p_after) + 1 AS first
               FROM queen.log_partitions p WHERE p.id = i.id OFFSET 0) p,
              queen._next_segment(i.id, p.first) s
         WHERE p.first <= p.last_offset OFFSET 0) b ON true;

@@ -84,7 +84,7 @@ BEGIN
 END $$;
 
 -- The partitions of a queue from which a group can claim now: messages are pending, no lease covers
--- them, and neither the queue's delay nor its window holds them back. The planner inlines this.
+-- them, and neither a pause nor the queue's delay or window holds them back. The planner inlines this.
 CREATE OR REPLACE FUNCTION queen._claimable(
     p_qid uuid, p_delay integer, p_window integer, p_group text, p_now timestamptz)
 RETURNS TABLE (id uuid, name text, last_write_at timestamptz, committed bigint, attempts integer)
@@ -92,9 +92,10 @@ LANGUAGE sql STABLE AS $$
     SELECT p.id, p.name, p.last_write_at, c.committed, c.attempt_count
     FROM queen.log_partitions p
     LEFT JOIN queen.log_consumers c ON c.partition_id = p.id AND c.consumer_group = p_group
-    WHERE p.queue_id = p_qid
+    WHERE p.queue_id = p_qid AND NOT (SELECT q.paused FROM queen.queues q WHERE q.id = p_qid)
       AND (c.partition_id IS NULL OR p.last_offset > c.committed)
-      AND (c.worker_id IS NULL OR c.lease_expires_at IS NULL OR c.lease_expires_at < p_now)
+      AND (c.worker_id IS NULL OR c.lease_expires_at IS NULL OR c.lease_expires_at < p_now
+           OR c.shared AND c.delivered_to < p.last_offset)
       AND (p.newest_at > queen._older(p_now, p_window)) IS NOT TRUE
       AND (p.newest_at > queen._older(p_now, p_delay)
            AND (SELECT n.created_at > queen._older(p_now, p_delay)
@@ -110,7 +111,8 @@ $$;
 --                   that has a candidate
 CREATE OR REPLACE FUNCTION queen._claim_scanned(
     p_qids uuid[], p_tenant uuid, p_group text, p_worker text, p_messages integer,
-    p_max_partitions integer, p_bytes bigint, p_lease_s integer, p_auto_ack boolean, p_scan text)
+    p_max_partitions integer, p_bytes bigint, p_lease_s integer, p_auto_ack boolean, p_scan text,
+    p_extended boolean)
 RETURNS SETOF queen.claim_result
 LANGUAGE plpgsql SET jit = off AS $$
 DECLARE
@@ -153,8 +155,8 @@ BEGIN
         SELECT * FROM queen.log_claim_v1(
             v_queues, v_names, ARRAY[cardinality(v_names)], ARRAY[p_tenant], ARRAY[p_group],
             ARRAY[p_worker], ARRAY[p_messages], ARRAY[p_max_partitions], ARRAY[p_bytes],
-            ARRAY[p_lease_s], ARRAY[p_auto_ack], '{all}', '{""}', NULL, '{f}') r
-        WHERE (r.claim).verdict = 'took';
+            ARRAY[p_lease_s], ARRAY[p_auto_ack], '{all}', '{""}', NULL, '{f}', p_extended) r
+        WHERE (r.claim).verdict NOT IN ('empty', 'leased', 'hidden');
     END IF;
     IF (v_names IS NULL OR NOT FOUND) AND p_scan <> 'recent' THEN
         PERFORM queen._note_empty_scan(p_qids, p_group, v_now);
@@ -167,7 +169,7 @@ CREATE OR REPLACE FUNCTION queen.log_claim_queue_v1(
     p_queue text,
     p_tenant uuid, p_group text, p_worker text, p_messages integer, p_max_partitions integer,
     p_bytes bigint, p_lease_s integer, p_auto_ack boolean, p_sub_mode text, p_sub_from text,
-    p_conflate boolean, p_scan text DEFAULT 'full')
+    p_conflate boolean, p_scan text DEFAULT 'full', p_extended boolean DEFAULT false)
 RETURNS SETOF queen.claim_result
 LANGUAGE plpgsql SET work_mem = '256MB' AS $$
 DECLARE
@@ -187,7 +189,7 @@ BEGIN
     IF v_group.conflates IS NOT NULL THEN
         RETURN QUERY SELECT * FROM queen._claim_scanned(
             ARRAY[(v_group.queue).id], p_tenant, p_group, p_worker, p_messages, p_max_partitions,
-            p_bytes, p_lease_s, p_auto_ack, p_scan);
+            p_bytes, p_lease_s, p_auto_ack, p_scan, p_extended);
     END IF;
 END $$;
 
@@ -214,7 +216,7 @@ CREATE OR REPLACE FUNCTION queen.log_claim_labels_v1(
     p_namespace text, p_task text,
     p_tenant uuid, p_group text, p_worker text, p_messages integer, p_max_partitions integer,
     p_bytes bigint, p_lease_s integer, p_auto_ack boolean, p_sub_mode text, p_sub_from text,
-    p_conflate boolean, p_scan text DEFAULT 'full')
+    p_conflate boolean, p_scan text DEFAULT 'full', p_extended boolean DEFAULT false)
 RETURNS SETOF queen.claim_result
 LANGUAGE plpgsql SET work_mem = '256MB' SET enable_seqscan = off SET jit = off AS $$
 DECLARE
@@ -258,7 +260,7 @@ BEGIN
     RETURN NEXT v_header;
     RETURN QUERY SELECT * FROM queen._claim_scanned(
         v_qids, p_tenant, p_group, p_worker, p_messages, p_max_partitions, p_bytes, p_lease_s,
-        p_auto_ack, p_scan);
+        p_auto_ack, p_scan, p_extended);
 END $$;
 
 -- Whether partitions of these queues hold work for a group that no live lease covers. An expired
@@ -283,11 +285,11 @@ BEGIN
             FROM queen.log_partitions p
             LEFT JOIN queen.log_consumers c
               ON c.partition_id = p.id AND c.consumer_group = p_group
-            WHERE p.queue_id = u.qid
+            WHERE p.queue_id = u.qid AND NOT (SELECT q.paused FROM queen.queues q WHERE q.id = u.qid)
               AND p.last_write_at >= (SELECT queen._scan_floor(u.qid, p_group, v_now))
               AND (c.partition_id IS NULL OR p.last_offset > c.committed)
               AND (c.worker_id IS NULL OR c.lease_expires_at IS NULL
-                   OR c.lease_expires_at < v_now)
+                   OR c.lease_expires_at < v_now OR c.shared AND c.delivered_to < p.last_offset)
             LIMIT 1) l);
 END $$;
 
@@ -330,10 +332,11 @@ CREATE OR REPLACE FUNCTION queen.log_partition_has_pending_v1(
 RETURNS boolean
 LANGUAGE sql VOLATILE SET enable_sort = off SET enable_seqscan = off AS $$
     SELECT coalesce((
-        SELECT c.tid IS NULL
+        SELECT NOT q.paused AND (c.tid IS NULL
             OR (p.last_offset > greatest(c.committed, p.log_start - 1)
                 AND (c.worker_id IS NULL OR c.lease_expires_at IS NULL
-                     OR c.lease_expires_at < queen._clock()))
+                     OR c.lease_expires_at < queen._clock()
+                     OR (c.shared AND c.delivered_to < p.last_offset) IS TRUE)))
         FROM queen.queues q
         CROSS JOIN LATERAL queen._partition_by_name(q.id, p_partition) p
         LEFT JOIN LATERAL queen._cursor(p.id, p_group) c ON true

@@ -9,7 +9,7 @@
 CREATE OR REPLACE FUNCTION queen._queue_options()
 RETURNS TABLE (option text, kind text, fallback jsonb, low bigint, high bigint, clamped boolean,
                ord integer)
-LANGUAGE sql IMMUTABLE ROWS 21 AS $$
+LANGUAGE sql IMMUTABLE ROWS 27 AS $$
     VALUES
     ('namespace', 'text', '""'::jsonb, 0::bigint, 255::bigint, false, 1),
     ('task', 'text', '""', 0, 255, false, 2),
@@ -31,8 +31,19 @@ LANGUAGE sql IMMUTABLE ROWS 21 AS $$
     ('minPopWaitTime', 'integer', '0', 0, 60000, true, 18),
     ('dedupWindowSeconds', 'integer', '3600', 0, 2147483647, true, 19),
     ('retentionSinkHold', 'text', '""', 0, 64, false, 20),
-    ('retentionSinkHoldMaxSeconds', 'integer', '604800', 60, 31536000, false, 21)
+    ('retentionSinkHoldMaxSeconds', 'integer', '604800', 60, 31536000, false, 21),
+    ('ackMode', 'text', '"cumulative"', 0, 255, false, 22),
+    ('ordering', 'text', '"partition"', 0, 255, false, 23),
+    ('maxDeliveries', 'integer', '0', 0, 2147483647, false, 24),
+    ('redriveQueue', 'text', '""', 0, 255, false, 25),
+    ('retryBackoff', 'number', '1', 1, 100, false, 26),
+    ('retryDelayMax', 'integer', '0', 0, 2147483647, false, 27)
 $$;
+
+-- Released clients know the options up to this position. A call that does not name a later one keeps
+-- its value, in either mode.
+CREATE OR REPLACE FUNCTION queen._last_replaced_option() RETURNS integer
+LANGUAGE sql IMMUTABLE AS $$ SELECT 21 $$;
 
 -- The settings of a queue as options, labels included; every option has a value.
 CREATE OR REPLACE FUNCTION queen._options_of(p_queue queen.queues) RETURNS jsonb
@@ -53,7 +64,10 @@ LANGUAGE sql STABLE AS $$
         'minPopWaitTime', p_queue.min_pop_wait_time,
         'dedupWindowSeconds', p_queue.dedup_window_seconds,
         'retentionSinkHold', p_queue.retention_sink_hold,
-        'retentionSinkHoldMaxSeconds', p_queue.retention_sink_hold_max_seconds)
+        'retentionSinkHoldMaxSeconds', p_queue.retention_sink_hold_max_seconds,
+        'ackMode', p_queue.ack_mode, 'ordering', p_queue.ordering,
+        'maxDeliveries', p_queue.max_deliveries, 'redriveQueue', p_queue.redrive_queue,
+        'retryBackoff', p_queue.retry_backoff, 'retryDelayMax', p_queue.retry_delay_max)
 $$;
 
 -- The options whose reported default does not apply, because nobody has set them.
@@ -87,8 +101,11 @@ BEGIN
     ELSIF v_opt.kind = 'boolean' THEN
         RETURN CASE WHEN jsonb_typeof(p_value) <> 'boolean'
                     THEN format('%s must be a boolean', p_option) END;
-    ELSIF v_opt.kind = 'integer' THEN
-        IF jsonb_typeof(p_value) <> 'number' OR v_text::numeric <> trunc(v_text::numeric) THEN
+    ELSIF v_opt.kind IN ('integer', 'number') THEN
+        IF v_opt.kind = 'number' AND jsonb_typeof(p_value) <> 'number' THEN
+            RETURN format('%s must be a number', p_option);
+        ELSIF jsonb_typeof(p_value) <> 'number'
+              OR v_opt.kind = 'integer' AND v_text::numeric <> trunc(v_text::numeric) THEN
             RETURN format('%s must be an integer', p_option);
         ELSIF NOT v_opt.clamped AND v_text::numeric NOT BETWEEN v_opt.low AND v_opt.high THEN
             RETURN format('%s must be between %s and %s', p_option, v_opt.low, v_opt.high);
@@ -99,6 +116,10 @@ BEGIN
         RETURN format('%s must have at most %s bytes', p_option, v_opt.high);
     ELSIF p_option = 'retentionSinkHold' AND v_text !~ '^[A-Za-z0-9._-]*$' THEN
         RETURN format('%s may hold letters, digits, dot, underscore and hyphen only', p_option);
+    ELSIF p_option = 'ackMode' AND v_text NOT IN ('cumulative', 'individual') THEN
+        RETURN 'ackMode must be "cumulative" or "individual"';
+    ELSIF p_option = 'ordering' AND v_text NOT IN ('partition', 'none') THEN
+        RETURN 'ordering must be "partition" or "none"';
     END IF;
     RETURN NULL;
 END $$;
@@ -144,6 +165,15 @@ BEGIN
     WHERE f.fault IS NOT NULL;
     IF v_faults.error IS NOT NULL THEN
         RETURN jsonb_build_object('error', v_faults.error, 'invalid', v_faults.invalid);
+    ELSIF v_given ->> 'redriveQueue' = p_name THEN
+        RETURN jsonb_build_object('error', 'redriveQueue must be another queue',
+                                  'invalid', '["redriveQueue"]'::jsonb);
+    ELSIF v_given ->> 'ackMode' = 'cumulative' AND 'none' = (CASE
+              WHEN v_given ? 'ordering' THEN v_given ->> 'ordering'
+              ELSE (SELECT q.ordering FROM queen.queues q
+                    WHERE q.tenant_id = p_tenant AND q.name = p_name) END) THEN
+        RETURN jsonb_build_object('error', 'ackMode "cumulative" needs ordering "partition"',
+                                  'invalid', '["ackMode"]'::jsonb);
     END IF;
 
     PERFORM pg_advisory_xact_lock(queen._queue_lock(p_tenant, p_name));
@@ -160,7 +190,7 @@ BEGIN
         RAISE EXCEPTION 'QVANISHED: queue % was deleted', p_name USING ERRCODE = '40001';
     END IF;
 
-    v_is := CASE WHEN v_mode = 'merge' AND NOT v_new THEN queen._options_of(v_queue) ELSE '{}' END;
+    v_is := CASE WHEN v_new THEN '{}' ELSE queen._options_of(v_queue) END;
     SELECT jsonb_object_agg(o.option, CASE
                WHEN o.kind = 'integer'
                THEN to_jsonb(greatest(o.low, least(o.high, n.value::numeric)))
@@ -170,7 +200,9 @@ BEGIN
     CROSS JOIN LATERAL (
         SELECT CASE WHEN v_given ? o.option
                     THEN coalesce(nullif(v_given -> o.option, 'null'), o.fallback)
-                    ELSE coalesce(v_is -> o.option, o.fallback) END AS json) j
+                    WHEN v_mode = 'merge' OR o.ord > queen._last_replaced_option()
+                    THEN coalesce(v_is -> o.option, o.fallback)
+                    ELSE o.fallback END AS json) j
     CROSS JOIN LATERAL (SELECT j.json AS json, j.json #>> '{}' AS value) n;
 
     UPDATE queen.queues q SET
@@ -199,7 +231,13 @@ BEGIN
         min_pop_wait_time = (v_opt ->> 'minPopWaitTime')::numeric,
         dedup_window_seconds = (v_opt ->> 'dedupWindowSeconds')::numeric,
         retention_sink_hold = v_opt ->> 'retentionSinkHold',
-        retention_sink_hold_max_seconds = (v_opt ->> 'retentionSinkHoldMaxSeconds')::numeric
+        retention_sink_hold_max_seconds = (v_opt ->> 'retentionSinkHoldMaxSeconds')::numeric,
+        ack_mode = CASE v_opt ->> 'ordering' WHEN 'none' THEN 'individual' ELSE v_opt ->> 'ackMode' END,
+        ordering = v_opt ->> 'ordering',
+        max_deliveries = (v_opt ->> 'maxDeliveries')::numeric,
+        redrive_queue = v_opt ->> 'redriveQueue',
+        retry_backoff = (v_opt ->> 'retryBackoff')::numeric,
+        retry_delay_max = (v_opt ->> 'retryDelayMax')::numeric
     WHERE q.id = v_queue.id
     RETURNING * INTO v_queue;
     v_opt := queen._options_of(v_queue);

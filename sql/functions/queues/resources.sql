@@ -7,7 +7,8 @@
 -- The words (ST-1, ST-2), the same in every answer:
 --   total       stored messages, consumed or not
 --   backlog     stored messages above a cursor; for a queue as a whole, above the lowest cursor of
---               its named groups, of queue mode where no group is named, else all
+--               its named groups, of queue mode where no group is named, else all; without those
+--               that were acknowledged individually
 --   processing  the part of the backlog that live leases hold
 --   pending     the rest of it: backlog - processing
 --   ready       the part of pending that a pop would get now: nothing of a partition that is
@@ -83,19 +84,19 @@ RETURNS TABLE (queue_id uuid, pid uuid, name text, created_at timestamptz,
                last_write_at timestamptz, newest_at timestamptz, log_start bigint,
                last_offset bigint, segments bigint, bytes bigint, total bigint, done bigint,
                backlog bigint, processing bigint, held boolean, consumed bigint, dead bigint,
-               dead_kept bigint, dropped bigint)
+               dead_kept bigint, dropped bigint, delayed bigint, shared boolean)
 LANGUAGE sql STABLE ROWS 1000 AS $$
     SELECT p.queue_id, p.id, p.name, p.created_at, p.last_write_at, p.newest_at, p.log_start,
            p.last_offset, p.segment_count, p.stored_bytes, p.last_offset - p.log_start + 1, d.done,
-           greatest(p.last_offset - d.done, 0),
-           least(coalesce(k.leased, 0)::bigint, greatest(p.last_offset - d.done, 0)),
+           d.backlog, least(coalesce(k.leased, 0)::bigint + coalesce(h.leased, 0), d.backlog),
            coalesce(k.held, false), coalesce(k.consumed, 0)::bigint, x.dead, x.kept,
            CASE WHEN y.has_dropped THEN (
                SELECT count(*) FROM queen.log_dropped o
                WHERE o.queue_id = u.qid AND o.partition_id = p.id
-                 AND o."offset" BETWEEN p.log_start AND d.done
+                 AND o."offset" BETWEEN p.log_start AND greatest(d.done, k.delivered_to)
                  AND o."offset" NOT IN (SELECT l."offset" FROM queen.log_dlq l
-                                        WHERE l.partition_id = p.id)) ELSE 0 END
+                                        WHERE l.partition_id = p.id)) ELSE 0 END,
+           coalesce(h.delayed, 0), k.shared IS TRUE
     FROM unnest(p_qids) AS u (qid)
     CROSS JOIN LATERAL (
         SELECT bit_xor(hashtextextended(m.consumer_group, 0)) AS names
@@ -111,6 +112,11 @@ LANGUAGE sql STABLE ROWS 1000 AS $$
     CROSS JOIN LATERAL (
         SELECT min(c.committed) FILTER (WHERE c.consumer_group <> '__QUEUE_MODE__') AS named,
                min(c.committed) AS lowest,
+               -- The same as if the unfinished messages came last.
+               min(coalesce(c.delivered_to - c.unfinished, c.committed))
+                   FILTER (WHERE c.consumer_group <> '__QUEUE_MODE__') AS named_finished,
+               min(coalesce(c.delivered_to - c.unfinished, c.committed)) AS lowest_finished,
+               max(c.delivered_to) AS delivered_to, bool_or(c.shared) AS shared,
                bit_xor(hashtextextended(c.consumer_group, 0))
                    FILTER (WHERE c.consumer_group <> '__QUEUE_MODE__') AS names,
                sum(greatest(c.batch_end - greatest(c.committed, p.log_start - 1), 0))
@@ -131,11 +137,20 @@ LANGUAGE sql STABLE ROWS 1000 AS $$
                             AND c.consumer_group = m.consumer_group OFFSET 0)) r
     CROSS JOIN LATERAL (
         SELECT greatest(coalesce(least(k.named, r.seed), k.lowest, -1), p.log_start - 1)
-            AS done) d
+            AS done,
+               greatest(p.last_offset - greatest(coalesce(least(k.named_finished, r.seed),
+                                                          k.lowest_finished, -1), p.log_start - 1), 0)
+            AS backlog) d
+    LEFT JOIN LATERAL (
+        SELECT sum(n.leased)::bigint AS leased, sum(n.delayed)::bigint AS delayed
+        FROM queen.log_consumers c,
+             queen._hidden_counts(p.id, c.consumer_group, c.committed, p_now) n
+        WHERE k.delivered_to IS NOT NULL AND c.partition_id = p.id AND c.unfinished IS NOT NULL) h ON true
     CROSS JOIN LATERAL (
         SELECT count(*) AS dead,
                count(DISTINCT l."offset") FILTER (
-                   WHERE l."offset" BETWEEN p.log_start AND least(d.done, p.last_offset)) AS kept
+                   WHERE l."offset" BETWEEN p.log_start
+                                        AND least(greatest(d.done, k.delivered_to), p.last_offset)) AS kept
         FROM queen.log_dlq l
         WHERE y.has_any AND l.partition_id = p.id) x
 $$;
@@ -143,13 +158,16 @@ $$;
 -- The partitions of one queue as one group sees them.
 CREATE OR REPLACE FUNCTION queen._group_figures(p_qid uuid, p_group text, p_now timestamptz)
 RETURNS TABLE (pid uuid, name text, newest_at timestamptz, last_offset bigint, done bigint,
-               backlog bigint, processing bigint, held boolean)
+               backlog bigint, processing bigint, held boolean, delayed bigint, shared boolean)
 LANGUAGE sql STABLE ROWS 1000 AS $$
-    SELECT p.id, p.name, p.newest_at, p.last_offset, d.done, greatest(p.last_offset - d.done, 0),
-           CASE WHEN c.lease_expires_at >= p_now
+    SELECT p.id, p.name, p.newest_at, p.last_offset, d.done,
+           greatest(p.last_offset - coalesce(c.delivered_to - c.unfinished, d.done), 0),
+           CASE WHEN c.unfinished IS NOT NULL THEN h.leased
+                WHEN c.lease_expires_at >= p_now
                 THEN least(greatest(c.batch_end - d.done, 0), greatest(p.last_offset - d.done, 0))
                 ELSE 0 END,
-           coalesce(c.worker_id IS NOT NULL AND c.lease_expires_at >= p_now, false)
+           coalesce(c.worker_id IS NOT NULL AND c.lease_expires_at >= p_now, false),
+           coalesce(h.delayed, 0), c.shared IS TRUE
     FROM (SELECT min(m.subscription_timestamp) AS at
           FROM queen.consumer_groups_metadata m
           WHERE m.queue_id = p_qid AND m.consumer_group = p_group
@@ -159,6 +177,9 @@ LANGUAGE sql STABLE ROWS 1000 AS $$
     LEFT JOIN LATERAL (
         SELECT * FROM queen.log_consumers l
         WHERE l.partition_id = p.id AND l.consumer_group = p_group OFFSET 0) c ON true
+    LEFT JOIN LATERAL (
+        SELECT * FROM queen._hidden_counts(p.id, p_group, c.committed, p_now)
+        WHERE c.unfinished IS NOT NULL OFFSET 0) h ON true
     CROSS JOIN LATERAL (
         SELECT greatest(p.log_start - 1, CASE
             WHEN c.partition_id IS NOT NULL THEN c.committed
@@ -199,7 +220,7 @@ RETURNS jsonb
 LANGUAGE sql STABLE AS $$
     SELECT jsonb_build_object(
         'id', q.id, 'name', q.name, 'queue', q.name, 'namespace', coalesce(q.namespace, ''),
-        'task', coalesce(q.task, ''), 'storage', 'segments',
+        'task', coalesce(q.task, ''), 'storage', 'segments', 'paused', q.paused,
         'createdAt', queen._iso_ms(q.created_at), 'partitions', coalesce(p_partitions, 0),
         'retainedBytes', coalesce(p_bytes, 0),
         'messages', queen._message_stats(p_total, p_backlog, p_processing, p_dead, p_dead_kept,
@@ -308,7 +329,7 @@ BEGIN
     RETURN jsonb_build_object(
         'id', v_queue.id, 'name', v_queue.name, 'namespace', coalesce(v_queue.namespace, ''),
         'task', coalesce(v_queue.task, ''), 'createdAt', queen._iso_ms(v_queue.created_at),
-        'partitions', v_is.parts, 'partitionCount', v_is.partitions,
+        'paused', v_queue.paused, 'partitions', v_is.parts, 'partitionCount', v_is.partitions,
         'next', queen._page_end(v_is.rows, p_limit, v_is.last),
         'totals', queen._message_stats(v_is.total, v_is.backlog, v_is.processing, v_is.dead,
                                        v_is.dead_kept, v_is.dropped),
@@ -320,7 +341,7 @@ BEGIN
 END $$;
 
 -- How much waits in a queue for one group, or, with p_group null, in the queue as a whole: {queue,
--- group, pending, processing, ready, partitionsPending, partitionsReady, conflation,
+-- group, pending, processing, ready, delayed, partitionsPending, partitionsReady, conflation,
 -- effectivePending, effectiveReady, partitionCount, partitions: [{partition, pending, processing,
 -- ready}], next}; null when there is no such queue. A queue as a whole has nothing ready in a
 -- partition that any group holds. The effective figures are what will be delivered: of a group that
@@ -339,7 +360,7 @@ DECLARE
     v_alone boolean;  -- the group takes the newest message of each partition alone
 BEGIN
     SELECT q.id, v_now - make_interval(secs => q.delayed_processing) AS visible,
-           q.delayed_processing > 0 AS delays,
+           q.delayed_processing > 0 AS delays, q.paused,
            CASE WHEN q.window_buffer > 0
                 THEN v_now - make_interval(secs => q.window_buffer) END AS quiet
     INTO v_queue
@@ -352,20 +373,23 @@ BEGIN
                          WHERE m.queue_id = v_queue.id AND m.consumer_group = p_group LIMIT 1),
                         false);
     WITH figures AS MATERIALIZED (
-        SELECT f.name, f.backlog - f.processing AS pending, f.processing, CASE
-            WHEN f.held OR f.backlog = 0 OR f.newest_at > v_queue.quiet THEN 0
-            WHEN NOT v_queue.delays OR f.newest_at <= v_queue.visible THEN f.backlog
-            ELSE queen._offset_until(f.pid, v_queue.visible, f.done, f.last_offset) - f.done
-            END AS ready
+        SELECT f.name, f.backlog - f.processing AS pending, f.processing,
+               least(f.delayed + y.young, f.backlog - f.processing) AS delayed, CASE
+            WHEN f.held AND NOT f.shared OR v_queue.paused OR f.newest_at > v_queue.quiet THEN 0
+            ELSE greatest(f.backlog - f.processing - f.delayed - y.young, 0) END AS ready
         FROM (SELECT g.pid, g.name, g.newest_at, g.last_offset, g.done, g.backlog, g.processing,
-                     g.held
+                     g.held, g.delayed, g.shared
               FROM queen._group_figures(v_queue.id, p_group, v_now) g
               WHERE p_group IS NOT NULL
               UNION ALL
               SELECT w.pid, w.name, w.newest_at, w.last_offset, w.done, w.backlog, w.processing,
-                     w.held
+                     w.held, w.delayed, w.shared
               FROM queen._queue_figures(v_qids, v_now) w
-              WHERE p_group IS NULL) f),
+              WHERE p_group IS NULL) f,
+             LATERAL (SELECT CASE WHEN v_queue.delays AND f.backlog > 0 AND f.newest_at > v_queue.visible
+                                  THEN f.last_offset - queen._offset_until(f.pid, v_queue.visible, f.done,
+                                                                           f.last_offset)
+                                  ELSE 0 END AS young OFFSET 0) y),
     page AS (
         SELECT f.*, row_number() OVER (ORDER BY f.name) AS place
         FROM (SELECT * FROM figures WHERE p_after IS NULL OR figures.name > p_after
@@ -374,6 +398,7 @@ BEGIN
     INTO v_is
     FROM (SELECT count(*) AS partitions, coalesce(sum(f.pending), 0) AS pending,
                  coalesce(sum(f.processing), 0) AS processing, coalesce(sum(f.ready), 0) AS ready,
+                 coalesce(sum(f.delayed), 0) AS delayed,
                  count(*) FILTER (WHERE f.pending > 0) AS partitions_pending,
                  count(*) FILTER (WHERE f.ready > 0) AS partitions_ready
           FROM figures f) t
@@ -385,7 +410,7 @@ BEGIN
                 FROM page d) l;
     RETURN jsonb_build_object(
         'queue', p_queue, 'group', p_group, 'pending', v_is.pending,
-        'processing', v_is.processing, 'ready', v_is.ready,
+        'processing', v_is.processing, 'ready', v_is.ready, 'delayed', v_is.delayed,
         'partitionsPending', v_is.partitions_pending, 'partitionsReady', v_is.partitions_ready,
         'conflation', v_alone,
         'effectivePending', CASE WHEN v_alone THEN v_is.partitions_pending ELSE v_is.pending END,

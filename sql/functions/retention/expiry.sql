@@ -5,12 +5,13 @@
 -- therefore records in the cursor how far messages have expired, and the cursor jumps there when its
 -- batch is done.
 --
--- Nothing here waits for a lock. A retention step holds the partition FOR UPDATE.
+-- Only _expire_deliveries waits for a lock, and only briefly. A retention step holds the partition FOR UPDATE.
 
 -- The first offset older than p_cutoff that is, or may be about to be, under a lease; null if there is
 -- none. The other cursors that could claim such an offset are locked until the caller commits, so
 -- claims skip them. A cursor that is locked already may be in the middle of a claim and counts as
--- leased. Cursors that are past the cutoff are left alone.
+-- leased, and so does one that _expire_deliveries left with an old message. Cursors that are past the
+-- cutoff are left alone.
 CREATE OR REPLACE FUNCTION queen._first_leased_offset(
     p_pid uuid, p_log_start bigint, p_last_offset bigint, p_cutoff timestamptz)
 RETURNS bigint
@@ -23,6 +24,7 @@ BEGIN
                    SELECT FROM queen.log_consumers k
                    WHERE k.partition_id = p_pid AND k.consumer_group = c.consumer_group
                      AND (k.batch_end > k.committed AND k.lease_expires_at >= v_now) IS NOT TRUE
+                     AND k.unfinished IS NULL
                    FOR SHARE SKIP LOCKED))
         FROM queen.log_consumers c
         WHERE c.partition_id = p_pid AND c.committed < p_last_offset
@@ -30,6 +32,31 @@ BEGIN
                           WHERE s.partition_id = p_pid
                             AND s.base_offset <= greatest(c.committed + 1, p_log_start)
                           ORDER BY s.base_offset DESC LIMIT 1));
+END $$;
+
+-- Finishes the messages older than p_cutoff, except the leased ones, for the cursors that deliver
+-- individually. The segments of all other unfinished messages stay.
+CREATE OR REPLACE FUNCTION queen._expire_deliveries(
+    p_pid uuid, p_log_start bigint, p_last_offset bigint, p_cutoff timestamptz)
+RETURNS void
+LANGUAGE plpgsql AS $$
+DECLARE
+    v_group  text;
+    v_cursor queen.log_consumers;
+    v_last   bigint;
+BEGIN
+    FOR v_group IN SELECT c.consumer_group FROM queen.log_consumers c
+                   WHERE c.partition_id = p_pid AND c.unfinished IS NOT NULL
+                     AND p_cutoff > (SELECT s.created_at FROM queen._next_segment(p_pid, c.committed + 1) s)
+                   ORDER BY 1
+    LOOP
+        v_last := coalesce(v_last, queen._offset_until(p_pid, p_cutoff - interval '1 microsecond',
+                                                       p_log_start - 1, p_last_offset));
+        v_cursor := queen._try_lock_cursor(p_pid, v_group, true);
+        IF v_cursor.unfinished IS NOT NULL THEN
+            PERFORM queen._discard_deliveries(v_cursor, 0, v_last, true);
+        END IF;
+    END LOOP;
 END $$;
 
 -- Records in the leased cursors of a partition that the messages up to p_offset have expired.

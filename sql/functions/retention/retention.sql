@@ -223,6 +223,7 @@ BEGIN
         RETURN;
     END IF;
     IF p_all_cutoff IS NOT NULL THEN
+        PERFORM queen._expire_deliveries(p_pid, v_part.log_start, v_part.last_offset, p_all_cutoff);
         v_keep := queen._first_leased_offset(p_pid, v_part.log_start, v_part.last_offset,
                                              p_all_cutoff);
     END IF;

@@ -170,10 +170,11 @@ BEGIN
         CROSS JOIN LATERAL (
             SELECT * FROM queen.log_partitions l WHERE l.queue_id = u.qid OFFSET 0) p
         CROSS JOIN LATERAL (
-            SELECT l.consumer_group, greatest(l.committed, p.log_start - 1) AS done
+            SELECT l.consumer_group, greatest(l.committed, p.log_start - 1) AS done,
+                   coalesce(l.delivered_to - l.committed - l.unfinished, 0) AS finished
             FROM queen.log_consumers l WHERE l.partition_id = p.id OFFSET 0) c
         CROSS JOIN LATERAL (
-            SELECT greatest(p.last_offset - c.done, 0) AS backlog,
+            SELECT greatest(p.last_offset - c.done - c.finished, 0) AS backlog,
                    CASE WHEN p.last_offset > c.done THEN (
                        SELECT s.created_at FROM queen.log_segments s
                        WHERE s.partition_id = p.id AND s.base_offset <= c.done + 1

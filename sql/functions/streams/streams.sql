@@ -199,7 +199,9 @@ BEGIN
     IF p_worker IS NOT NULL THEN
         v_batch := queen._leased_hashes(p_pid, p_group, p_worker);
         IF v_batch.hashes IS NULL THEN
-            error := 'invalid or expired lease';
+            error := CASE WHEN EXISTS (SELECT FROM queen._deliveries_of(p_worker) d WHERE d.partition_id = p_pid)
+                          THEN 'the source queue of a stream must have ackMode cumulative'
+                          ELSE 'invalid or expired lease' END;
             RETURN;
         END IF;
         IF p_offset IS NOT NULL THEN

@@ -36,11 +36,12 @@ END $$;
 
 -- Returns the lease of each ack, and checks the required leases.
 --
--- An ack without a lease of its own takes that of its cursor, which must be one that the transaction
--- names. If the transaction names none, the ack has none. A required lease must be live, unless an ack
--- uses it for a message that was completed under it by the ack of a later one.
+-- An ack without a lease of its own takes that of its cursor or message, which must be one that the
+-- transaction names. If the transaction names none, the ack has none. A required lease must be live,
+-- unless an ack uses it for a message that was completed under it by the ack of a later one.
 CREATE OR REPLACE FUNCTION queen._ack_leases(
-    p_tenant uuid, p_pids uuid[], p_groups text[], p_workers text[], p_required text[])
+    p_tenant uuid, p_pids uuid[], p_groups text[], p_workers text[], p_required text[],
+    p_hashes bytea[], p_offsets bigint[])
 RETURNS text[]
 LANGUAGE plpgsql AS $$
 DECLARE
@@ -56,14 +57,21 @@ BEGIN
            jsonb_agg(jsonb_build_object('n', a.n - 1, 'error', 'invalid or expired lease') ORDER BY a.n)
                FILTER (WHERE w.worker IS NULL AND cardinality(v_named) > 0 AND c.found)
     INTO v_workers, v_valid, v_rejected
-    FROM unnest(p_pids, p_groups, p_workers) WITH ORDINALITY AS a (pid, grp, worker, n)
-    LEFT JOIN LATERAL (SELECT true AS found, k.implied_lease,
+    FROM unnest(p_pids, p_groups, p_workers, p_hashes, p_offsets)
+         WITH ORDINALITY AS a (pid, grp, worker, hash, pos, n)
+    LEFT JOIN LATERAL (SELECT true AS found, k.implied_lease, k.unfinished,
                               CASE WHEN k.lease_expires_at > v_now THEN k.worker_id END AS holder
                        FROM queen.log_consumers k
                        WHERE k.partition_id = a.pid AND k.consumer_group = a.grp
                        OFFSET 0) c ON true
     CROSS JOIN LATERAL (SELECT CASE
         WHEN a.worker <> '' THEN a.worker
+        WHEN c.unfinished IS NOT NULL AND a.pos >= 0 THEN (
+            SELECT d.lease FROM queen._deliveries(a.pid, a.grp, a.pos, a.pos) d WHERE d.lease = ANY (v_named))
+        WHEN c.unfinished IS NOT NULL THEN (
+            SELECT d.lease FROM (SELECT * FROM queen.log_deliveries d
+                                 WHERE d.lease = ANY (v_named) AND d.hash = a.hash OFFSET 0) d
+            WHERE d.partition_id = a.pid AND d.consumer_group = a.grp LIMIT 1)
         WHEN c.holder = ANY (v_named) THEN c.holder
         WHEN c.implied_lease = ANY (v_named) THEN c.implied_lease END AS worker) w;
     PERFORM queen._reject_acks(v_rejected);
@@ -97,7 +105,7 @@ END $$;
 CREATE OR REPLACE FUNCTION queen._apply_acks(
     p_tenant uuid, p_pids uuid[], p_groups text[], p_workers text[], p_hashes bytea[],
     p_offsets bigint[], p_statuses text[], p_errors text[], p_messages queen.failed_message[],
-    p_final boolean)
+    p_final boolean, p_delays integer[])
 RETURNS jsonb
 LANGUAGE plpgsql AS $$
 DECLARE
@@ -112,16 +120,17 @@ BEGIN
                      array_agg(a.hash ORDER BY a.n) AS hashes,
                      array_agg(a.pos ORDER BY a.n) AS offsets,
                      array_agg(a.status ORDER BY a.n) AS statuses,
-                     array_agg(a.error ORDER BY a.n) AS errors
-              FROM unnest(p_pids, p_groups, p_workers, p_hashes, p_offsets, p_statuses, p_errors)
-                   WITH ORDINALITY AS a (pid, grp, worker, hash, pos, status, error, n)
+                     array_agg(a.error ORDER BY a.n) AS errors,
+                     array_agg(a.delay ORDER BY a.n) AS delays
+              FROM unnest(p_pids, p_groups, p_workers, p_hashes, p_offsets, p_statuses, p_errors, p_delays)
+                   WITH ORDINALITY AS a (pid, grp, worker, hash, pos, status, error, delay, n)
               GROUP BY 1, 2, 3) s
         LEFT JOIN (SELECT m.partition_id, array_agg(m) AS messages FROM unnest(p_messages) m
                    GROUP BY 1) m ON m.partition_id = s.pid
         ORDER BY 1, 2, 3
     LOOP
         v_ack := queen._ack(p_tenant, v_set.pid, v_set.grp, v_set.worker, v_set.hashes, v_set.offsets,
-                            v_set.statuses, v_set.errors, v_set.messages, p_final, true);
+                            v_set.statuses, v_set.errors, v_set.messages, p_final, true, v_set.delays);
         IF v_ack.error IS NOT NULL OR NOT v_ack.outcomes <@ '{applied,filed,dropped,redelivered}' THEN
             PERFORM queen._reject_acks(jsonb_agg(jsonb_build_object('n', i.n, 'error', coalesce(
                         v_ack.error, CASE WHEN v_ack.repeated THEN 'invalid or expired lease'

@@ -104,7 +104,8 @@ BEGIN
         worker_id = NULL, lease_expires_at = NULL, lease_acquired_at = NULL, batch_end = NULL,
         lease_conflated = false, batch_retry_count = 0, retry_offset = NULL,
         attempt_offset = NULL, attempt_count = 0, prior_attempt_offset = NULL,
-        prior_attempt_count = 0, expired_to = NULL;
+        prior_attempt_count = 0, expired_to = NULL, narrowed_to = NULL,
+        delivered_to = NULL, unfinished = NULL, shared = NULL;
     IF p_metadata IS NULL THEN
         DELETE FROM queen.position_metadata m
         WHERE m.partition_id = p_pid AND m.consumer_group = p_group;

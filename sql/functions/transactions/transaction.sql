@@ -82,7 +82,8 @@ CREATE OR REPLACE FUNCTION queen.log_transaction_v1(
     p_timer_ids uuid[] DEFAULT '{}', p_timer_payloads bytea[] DEFAULT '{}',
     p_timer_zstd boolean[] DEFAULT '{}', p_timer_encrypted boolean[] DEFAULT '{}',
     p_timer_producer text DEFAULT NULL, p_suspects text[] DEFAULT NULL,
-    p_positions jsonb DEFAULT NULL, p_ack_offsets bigint[] DEFAULT NULL)
+    p_positions jsonb DEFAULT NULL, p_ack_offsets bigint[] DEFAULT NULL,
+    p_ack_delays integer[] DEFAULT NULL)
 RETURNS jsonb
 LANGUAGE plpgsql
 -- A plan made while the tables are small stays when they have grown. Joins are left alone: those
@@ -96,7 +97,7 @@ BEGIN
                 coalesce(cardinality(p_ack_pids), 0), coalesce(cardinality(p_ack_groups), 0),
                 coalesce(cardinality(p_ack_workers), 0), coalesce(cardinality(p_ack_hashes), 0),
                 coalesce(cardinality(p_ack_statuses), 0), coalesce(cardinality(p_ack_errors), 0),
-                cardinality(p_ack_offsets)),
+                cardinality(p_ack_offsets), cardinality(p_ack_delays)),
             queen._require_lengths(cardinality(p_letter_pids), cardinality(p_letter_offsets)),
             queen._require_statuses(p_ack_statuses),
             set_config('lock_timeout', queen._push_lock_timeout(), true);
@@ -132,14 +133,15 @@ BEGIN
     END IF;
     IF cardinality(p_ack_pids) > 0 OR cardinality(p_leases) > 0 THEN
         PERFORM queen._lock_ack_cursors(p_tenant, p_ack_pids, p_ack_groups);
-        p_ack_workers := queen._ack_leases(p_tenant, p_ack_pids, p_ack_groups, p_ack_workers, p_leases);
+        p_ack_workers := queen._ack_leases(p_tenant, p_ack_pids, p_ack_groups, p_ack_workers, p_leases,
+                                           p_ack_hashes, p_ack_offsets);
         v_result['acks'] := queen._apply_acks(
             p_tenant, p_ack_pids, p_ack_groups, p_ack_workers, queen._given(p_ack_hashes),
             queen._given(p_ack_offsets), p_ack_statuses, p_ack_errors,
             queen._failed_messages(p_letter_pids, p_letter_offsets, p_letter_ids, p_letter_txns,
                                    p_letter_traces, p_letter_producers, p_letter_payloads,
                                    p_letter_encrypted, p_letter_times),
-            p_last);
+            p_last, array_replace(p_ack_delays, -1, NULL));
     END IF;
 
     IF p_positions IS NOT NULL THEN

@@ -1,0 +1,315 @@
+-- Acknowledges messages that were delivered individually, and changes their leases.
+
+-- The delay before the next delivery of a message that has failed p_failures times before. A growing
+-- delay is up to a fifth shorter at random, so that messages that failed together come back apart.
+CREATE OR REPLACE FUNCTION queen._retry_delay(p_queue queen.queues, p_failures integer) RETURNS interval
+LANGUAGE sql VOLATILE AS $$
+    SELECT interval '1 ms' * least(
+        CASE WHEN p_queue.retry_backoff = 1 THEN coalesce(p_queue.retry_delay, 0)
+             ELSE coalesce(p_queue.retry_delay, 1000) * exp(least(p_failures * ln(p_queue.retry_backoff), 30))
+        END,
+        coalesce(nullif(p_queue.retry_delay_max, 0), 2147483647))
+        * CASE WHEN p_queue.retry_backoff = 1 THEN 1 ELSE 1 - random() / 5 END
+$$;
+
+-- The retry limit of a message at its p_attempts-th delivery. It has no retry left after its last
+-- delivery, unless the next claim is to move it to a redrive queue.
+CREATE OR REPLACE FUNCTION queen._retry_limit(p_queue queen.queues, p_attempts integer) RETURNS integer
+LANGUAGE sql IMMUTABLE AS $$
+    SELECT CASE WHEN p_queue.max_deliveries BETWEEN 1 AND p_attempts AND p_queue.redrive_queue = ''
+                THEN 0 ELSE p_queue.retry_limit END
+$$;
+
+-- Fills in the offsets of acks that give only an id. The id names a message of the ack's lease or, without
+-- a lease, the oldest unfinished message that has it. Otherwise the ack is late or was resent, and any
+-- recent message with that id explains why it does not apply.
+CREATE OR REPLACE FUNCTION queen._delivery_offsets(
+    p_cursor queen.log_consumers, p_workers text[], p_hashes bytea[], p_offsets bigint[])
+RETURNS bigint[]
+LANGUAGE plpgsql STABLE AS $$
+DECLARE
+    v_pid   uuid := p_cursor.partition_id;
+    v_group text := p_cursor.consumer_group;
+    v_found record;
+BEGIN
+    p_offsets := ARRAY(
+        SELECT coalesce(a.pos, (SELECT d."offset"
+                                FROM (SELECT * FROM queen.log_deliveries d
+                                      WHERE d.lease = a.worker AND d.hash = a.hash OFFSET 0) d
+                                WHERE d.partition_id = v_pid AND d.consumer_group = v_group LIMIT 1))
+        FROM unnest(p_workers, p_hashes, p_offsets) AS a (worker, hash, pos));
+    IF array_position(p_offsets, NULL) IS NULL THEN
+        RETURN p_offsets;
+    END IF;
+    IF '' = ANY (p_workers) THEN
+        FOR v_found IN
+            SELECT a.n, min(d."offset") AS pos
+            FROM (SELECT * FROM unnest(p_workers, p_hashes, p_offsets) WITH ORDINALITY AS a (worker, hash, pos, n)
+                  WHERE a.worker = '' AND a.pos IS NULL) a
+            FULL JOIN queen._deliveries(v_pid, v_group, p_cursor.committed + 1, p_cursor.delivered_to) d
+                ON d.hash = a.hash  -- a full join is never a nested loop
+            GROUP BY a.n
+        LOOP
+            CONTINUE WHEN v_found.n IS NULL;
+            p_offsets[v_found.n] := v_found.pos;
+        END LOOP;
+    END IF;
+    p_cursor.committed := coalesce(p_cursor.delivered_to, p_cursor.committed);
+    RETURN queen._locate_completed(p_cursor, p_hashes, p_offsets);
+END $$;
+
+-- Applies acks to one locked cursor, as if one after the other. They may come from different consumers:
+-- each has its own lease, or '' for none. An ack changes only its own message. A lease ends at its
+-- deadline or, on a shared cursor, when the message is delivered again.
+--
+-- Besides the statuses of _ack there is `extend`, which keeps the lease and moves its deadline. p_delays
+-- are milliseconds from now: that deadline, or the delay after a nack. The outcomes are those of _ack;
+-- `stale` means that the lease does not hold the message. With `wanted` set, nothing was changed.
+CREATE OR REPLACE FUNCTION queen._ack_deliveries(
+    p_cursor queen.log_consumers, p_queue queen.queues, p_workers text[], p_hashes bytea[],
+    p_offsets bigint[], p_statuses text[], p_delays integer[], p_errors text[],
+    p_messages queen.failed_message[], p_final boolean,
+    OUT outcomes text[], OUT wanted bigint[], OUT filed bigint[], OUT completed bigint,
+    OUT cursor queen.log_consumers)
+LANGUAGE plpgsql AS $$
+DECLARE
+    v_now       timestamptz := queen._clock();
+    v_reached   bigint := coalesce(p_cursor.delivered_to, p_cursor.committed);
+    v_available bigint[] := '{}';
+    v_removed   bigint[] := '{}';
+    v_kept      queen.log_deliveries[] := '{}';
+    v_dropped   bigint[] := '{}';
+    v_retries   integer[] := '{}';
+    v_row       queen.log_deliveries;  -- the message of the current ack, as earlier acks left it
+    v_changed   boolean := false;
+    v_pos       bigint;
+    v_ack       record;
+    v_status    text;
+    v_outcome   text;
+BEGIN
+    filed := '{}';
+    completed := 0;
+    cursor := p_cursor;
+    outcomes := array_fill('unresolved'::text, ARRAY[cardinality(p_statuses)]);
+    IF p_offsets IS NULL OR array_position(p_offsets, NULL) IS NOT NULL THEN
+        p_offsets := queen._delivery_offsets(p_cursor, p_workers, p_hashes, p_offsets);
+    END IF;
+    IF cardinality(p_messages) > 0 THEN
+        v_available := ARRAY(SELECT m."offset" FROM unnest(p_messages) m);
+    END IF;
+    FOR v_ack IN
+        SELECT a.*, (SELECT d FROM queen.log_deliveries d
+                     WHERE d.partition_id = p_cursor.partition_id
+                       AND d.consumer_group = p_cursor.consumer_group AND d."offset" = a.pos) AS stored
+        FROM unnest(p_offsets, p_workers, p_hashes, p_statuses, p_delays)
+             WITH ORDINALITY AS a (pos, worker, hash, status, delay, n)
+        WHERE a.pos >= 0
+        ORDER BY a.pos, a.n
+    LOOP
+        IF v_ack.pos IS DISTINCT FROM v_pos THEN
+            IF v_changed AND v_row.partition_id IS NOT NULL THEN
+                v_kept := array_append(v_kept, v_row);
+            END IF;
+            v_pos := v_ack.pos;
+            v_row := v_ack.stored;
+            v_changed := false;
+        END IF;
+        v_status := v_ack.status;
+        v_outcome := CASE
+            WHEN v_pos > v_reached THEN 'stale'
+            WHEN v_row IS NULL THEN 'noop'
+            WHEN v_ack.hash <> v_row.hash THEN 'mismatch'
+            WHEN v_ack.worker <> '' AND (v_ack.worker IS DISTINCT FROM v_row.lease
+                                         OR v_row.visible_at <= v_now AND NOT p_cursor.shared) THEN 'stale'
+            -- The message was not delivered since its last nack, so this one uses no retry.
+            WHEN v_row.lease IS NULL AND v_status IN ('failed', 'retry') THEN 'undelivered'
+            WHEN v_status = 'failed' AND v_row.failures < queen._retry_limit(p_queue, v_row.attempts)
+                 OR v_status IN ('completed', 'retry', 'extend') THEN 'applied'
+            WHEN v_status = 'failed' AND NOT (p_queue.dead_letter_queue OR p_queue.dlq_after_max_retries)
+                THEN 'dropped'
+            WHEN p_final AND v_pos <> ALL (v_available) THEN 'rejected'
+            ELSE 'filed' END;
+        outcomes[v_ack.n] := v_outcome;
+        CONTINUE WHEN v_outcome NOT IN ('applied', 'dropped', 'rejected', 'filed');
+
+        IF NOT v_changed THEN
+            v_removed := array_append(v_removed, v_pos);
+            v_changed := true;
+        END IF;
+        IF v_outcome = 'filed' THEN
+            filed := array_append(filed, v_pos);
+            v_retries := array_append(v_retries, v_row.failures);
+            v_row := NULL;
+        ELSIF v_outcome = 'dropped' THEN
+            v_dropped := array_append(v_dropped, v_pos);
+            v_row := NULL;
+        ELSIF v_status = 'completed' THEN
+            completed := completed + 1;
+            v_row := NULL;
+        ELSE
+            v_row.visible_at := v_now + coalesce(
+                v_ack.delay * interval '1 ms',
+                CASE WHEN v_status = 'failed' THEN queen._retry_delay(p_queue, v_row.failures) END, '0');
+            v_row.failures := v_row.failures + (v_status = 'failed' AND v_outcome = 'applied')::integer;
+            v_row.lease := CASE WHEN v_status = 'extend' THEN v_row.lease END;
+        END IF;
+    END LOOP;
+    IF NOT filed <@ v_available THEN
+        wanted := filed;
+        RETURN;
+    ELSIF v_removed = '{}' THEN
+        RETURN;
+    ELSIF v_changed AND v_row.partition_id IS NOT NULL THEN
+        v_kept := array_append(v_kept, v_row);
+    END IF;
+
+    p_cursor.total_consumed := p_cursor.total_consumed + cardinality(v_removed) - cardinality(v_kept);
+    cursor := queen._write_deliveries(p_cursor, v_removed, v_kept, v_now);
+    IF filed <> '{}' THEN
+        PERFORM queen._file_dead_letters(p_queue.id, p_cursor.consumer_group, filed, v_retries, p_messages,
+                                         p_offsets, p_statuses, p_errors, filed[1]);
+    END IF;
+    IF v_dropped <> '{}' THEN
+        INSERT INTO queen.log_dropped SELECT p_queue.id, p_cursor.partition_id, unnest(v_dropped)
+        ON CONFLICT DO NOTHING;
+    END IF;
+END $$;
+
+-- Whether an ack goes to _ack_deliveries. A cumulative lease from before a change of mode, or of a
+-- conflating group, is acknowledged as it was delivered.
+CREATE OR REPLACE FUNCTION queen._acks_individually(p_cursor queen.log_consumers, p_queue queen.queues)
+RETURNS boolean
+LANGUAGE sql IMMUTABLE AS $$
+    SELECT p_cursor.unfinished IS NOT NULL OR p_queue.ack_mode = 'individual' AND p_cursor.batch_end IS NULL
+$$;
+
+-- _ack for a cursor that acknowledges individually. It has the same arguments and results.
+CREATE OR REPLACE FUNCTION queen._ack_individually(
+    p_cursor queen.log_consumers, p_queue queen.queues, p_worker text, p_hashes bytea[],
+    p_offsets bigint[], p_statuses text[], p_delays integer[], p_errors text[],
+    p_messages queen.failed_message[], p_final boolean, p_once boolean,
+    OUT error text, OUT outcomes text[], OUT wanted bigint[], OUT repeated boolean, OUT filed bigint[],
+    OUT acked bigint, OUT completed bigint, OUT released boolean, OUT covered boolean, OUT freed boolean)
+LANGUAGE plpgsql AS $$
+DECLARE
+    v_ack     record := queen._ack_deliveries(
+        p_cursor, p_queue, array_fill(p_worker, ARRAY[cardinality(p_statuses)]), p_hashes, p_offsets,
+        p_statuses, p_delays, p_errors, p_messages, p_final);
+    v_after   queen.log_consumers := v_ack.cursor;
+    v_now     timestamptz := queen._clock();
+    v_applied boolean := v_ack.outcomes && '{applied,filed,dropped,rejected}';
+    v_holds   boolean := EXISTS (SELECT FROM queen._deliveries_of(p_worker) d
+                                 WHERE d.partition_id = p_cursor.partition_id
+                                   AND d.consumer_group = p_cursor.consumer_group
+                                   AND (d.visible_at > v_now OR p_cursor.shared));
+BEGIN
+    outcomes := CASE WHEN p_once THEN v_ack.outcomes
+                     ELSE array_replace(v_ack.outcomes, 'undelivered', 'applied') END;
+    wanted := v_ack.wanted;
+    repeated := p_worker <> '' AND NOT v_applied AND NOT v_holds;
+    IF repeated AND NOT (outcomes <> '{}' AND 'noop' = ALL (outcomes) AND 'completed' = ALL (p_statuses)) THEN
+        error := 'invalid or expired lease';
+    ELSIF wanted IS NULL THEN
+        filed := v_ack.filed;
+        completed := v_ack.completed;
+        acked := v_after.total_consumed - p_cursor.total_consumed;
+        released := v_applied AND p_worker <> '' AND NOT v_holds;
+        covered := v_applied AND v_after.unfinished IS NULL;
+        freed := v_applied AND (v_after.lease_expires_at >= p_cursor.lease_expires_at) IS NOT TRUE;
+    END IF;
+END $$;
+
+-- Completes, retries or extends individually delivered messages, for many consumers at once. The arrays
+-- have one element for each ack; see _given for missing offsets and ids, and -1 is no delay.
+--
+-- Returns a row for each ack, numbered from 1, unless its cursor is missing, stays locked or acknowledges
+-- cumulatively. The broker then calls log_ack_by_hash_v1, which waits. `idle` says that the
+-- cursor has no unfinished message left. `visible_ms` is set if the call brought the cursor's next
+-- redelivery forward, and is the time until then.
+CREATE OR REPLACE FUNCTION queen.log_ack_deliveries_v1(
+    p_tenants uuid[], p_pids uuid[], p_groups text[], p_workers text[], p_hashes bytea[],
+    p_offsets bigint[], p_statuses text[], p_delays integer[])
+RETURNS TABLE (n integer, outcome text, queue text, partition text, shared boolean, idle boolean,
+               visible_ms bigint, lease_released boolean)
+LANGUAGE plpgsql
+SET plan_cache_mode = force_generic_plan SET jit = off SET enable_seqscan = off
+SET enable_bitmapscan = off SET enable_hashjoin = off SET enable_mergejoin = off
+SET enable_memoize = off AS $$
+DECLARE
+    v_set    record;
+    v_cursor queen.log_consumers;
+    v_after  queen.log_consumers;
+    v_ack    record;
+BEGIN
+    IF NOT p_statuses <@ '{completed,retry,extend}' THEN
+        RAISE EXCEPTION 'unknown status; allowed: completed, retry, extend' USING ERRCODE = '22023';
+    END IF;
+    FOR v_set IN
+        SELECT s.*, p.queue, p.partition,
+               (SELECT q FROM queen.queues q WHERE q.tenant_id = s.tenant AND q.name = p.queue) AS settings
+        FROM (SELECT a.pid, a.grp, a.tenant, array_agg(a.n::integer) AS items,
+                     array_agg(a.worker) AS workers, array_agg(a.hash) AS hashes,
+                     array_agg(a.pos) AS offsets, array_agg(a.status) AS statuses,
+                     array_agg(nullif(a.delay, -1)) AS delays
+              FROM unnest(p_tenants, p_pids, p_groups, p_workers, queen._given(p_hashes),
+                          queen._given(p_offsets), p_statuses, p_delays)
+                   WITH ORDINALITY AS a (tenant, pid, grp, worker, hash, pos, status, delay, n)
+              GROUP BY 1, 2, 3) s,
+             queen._partition_names(s.pid) p
+        WHERE p.tenant_id = s.tenant
+        ORDER BY s.pid, s.grp
+    LOOP
+        v_cursor := queen._try_lock_cursor(v_set.pid, v_set.grp, true);
+        CONTINUE WHEN v_cursor.partition_id IS NULL OR NOT queen._acks_individually(v_cursor, v_set.settings);
+        v_ack := queen._ack_deliveries(v_cursor, v_set.settings, v_set.workers, v_set.hashes, v_set.offsets,
+                                       v_set.statuses, v_set.delays, NULL, NULL, true);
+        v_after := v_ack.cursor;
+        RETURN QUERY
+        SELECT unnest(a.items), unnest(a.outcomes), v_set.queue, v_set.partition,
+               v_cursor.shared IS TRUE AND (v_set.settings).ordering = 'none',
+               v_after.unfinished IS NULL,
+               CASE WHEN v_after.lease_expires_at < v_cursor.lease_expires_at THEN greatest(
+                   ceil(extract(epoch FROM v_after.lease_expires_at - queen._clock()) * 1000), 0)::bigint END,
+               a.released
+        FROM (SELECT array_agg(a.n) AS items, array_agg(a.outcome) AS outcomes,
+                     bool_or(a.outcome = 'applied') AND a.worker <> '' AND (
+                         SELECT true FROM queen._deliveries_of(a.worker) d
+                         WHERE d.partition_id = v_set.pid LIMIT 1) IS NULL AS released
+              FROM unnest(v_set.items, v_ack.outcomes, v_set.workers) AS a (n, outcome, worker)
+              GROUP BY a.worker) a;
+    END LOOP;
+END $$;
+
+-- Sets the deadline of the messages that a lease holds on a cursor, unless it is later already. With
+-- null it ends the lease as if they had not been delivered. Returns their earliest deadline, or null if
+-- the lease holds none.
+CREATE OR REPLACE FUNCTION queen._reset_lease(p_pid uuid, p_group text, p_worker text, p_until timestamptz)
+RETURNS timestamptz
+LANGUAGE plpgsql AS $$
+DECLARE
+    v_cursor   queen.log_consumers := queen._locked_cursor(p_pid, p_group);
+    v_now      timestamptz := queen._clock();
+    v_row      queen.log_deliveries;
+    v_rows     queen.log_deliveries[] := '{}';
+    v_offsets  bigint[] := '{}';
+    v_earliest timestamptz;
+BEGIN
+    FOR v_row IN SELECT * FROM queen._deliveries_of(p_worker) d
+                 WHERE d.partition_id = p_pid AND d.consumer_group = p_group AND d.visible_at > v_now
+    LOOP
+        IF p_until IS NULL THEN
+            v_row.lease := NULL;
+            v_row.attempts := greatest(v_row.attempts - 1, 0);
+            v_row.visible_at := v_now;
+        ELSE
+            v_row.visible_at := greatest(v_row.visible_at, p_until);
+        END IF;
+        v_rows := array_append(v_rows, v_row);
+        v_offsets := array_append(v_offsets, v_row."offset");
+        v_earliest := least(v_earliest, v_row.visible_at);
+    END LOOP;
+    IF v_offsets <> '{}' THEN
+        PERFORM queen._write_deliveries(v_cursor, v_offsets, v_rows, v_now);
+    END IF;
+    RETURN v_earliest;
+END $$;

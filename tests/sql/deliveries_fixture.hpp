@@ -1,0 +1,123 @@
+// Helpers for the tests of per-message delivery, on queue "q" and group "g".
+#pragma once
+#include "sql/sql_fixture.hpp"
+
+#include <string>
+#include <vector>
+
+namespace queen::test {
+
+class DeliveryTest : public SqlTest {
+protected:
+    using Strings = std::vector<std::string>;
+
+    /// One pop for each worker, in one statement. Every pop names the same partitions.
+    struct Pops {
+        Strings workers = {"w"};
+        int messages = 100;
+        int lease = 60;
+        Strings partitions = {"p"};
+        std::string group = "g";
+        bool auto_ack = false;
+        int bytes = 1 << 20;
+        bool extended = true;
+    };
+
+    static constexpr const char* kClaim = R"(queen.log_claim_v1(
+        array_fill('q'::text, array[cardinality($1::text[]) * cardinality($2::text[])]),
+        array(select p from unnest($1::text[]) w, unnest($2::text[]) with ordinality u (p, n)
+              order by w, n),
+        array(select i * cardinality($2::text[]) from generate_subscripts($1::text[], 1) i),
+        array(select $3::uuid from unnest($1)), array(select $4::text from unnest($1)), $1,
+        array(select $5::int from unnest($1)), array(select 0 from unnest($1)),
+        array(select $6::bigint from unnest($1)), array(select $7::int from unnest($1)),
+        array(select $8::boolean from unnest($1)), array(select 'all'::text from unnest($1)),
+        array(select ''::text from unnest($1)), null, array(select false from unnest($1)), $9))";
+
+    static std::vector<SqlArg> arguments(const Pops& pops) {
+        return {pops.workers, pops.partitions, kTenant,       pops.group,   pops.messages,
+                pops.bytes,   pops.lease,      pops.auto_ack, pops.extended};
+    }
+
+    /// The rows of the claim: "worker:first-last#attempt", with "!" if exhausted, or
+    /// "worker:verdict(ms)".
+    static std::string claim_query() {
+        return std::string(R"(select ($1::text[])[(claim).pop] || ':' || case
+            when blobs is not null then (claim).batch_start || '-' || (claim).batch_end || '#'
+                || attempt || case (claim).verdict when 'exhausted' then '!' else '' end
+            when (claim).verdict = 'empty' then 'empty'
+            else (claim).verdict || '(' || (claim).lease_ms || ')' end from )") +
+               kClaim + " order by (claim).candidate, (claim).batch_start";
+    }
+    std::string take(const Pops& pops) {
+        return sql.query(claim_query(), arguments(pops)).column(0);
+    }
+
+    /// Pushes messages "m<offset>" as one segment.
+    void fill(int first, int count, const std::string& partition = "p") {
+        Strings ids;
+        for (int i = first; i < first + count; ++i) {
+            ids.push_back("m" + std::to_string(i));
+        }
+        push("q", partition, ids);
+    }
+
+    struct Ack {
+        std::int64_t offset;
+        std::string status = "completed";
+        std::string worker = "w";
+        std::int64_t delay = -1;
+        bool by_id = false;
+        std::string partition = "p";
+    };
+
+    /// The outcome or the error. It brings the message, in case it becomes a dead letter.
+    std::string settle(const Ack& what) {
+        const std::string id = "m" + std::to_string(what.offset);
+        return sql.one(
+            R"(select coalesce(r ->> 'error', r #>> '{outcomes,0}') from queen.log_ack_by_hash_v1(
+                 $1, 'g', $2, array[$3::bytea], array[$4], $5, '{oops}', array[$6::bigint],
+                 array[gen_random_uuid()], array[$7], array[gen_random_uuid()], '{""}', '{x}', '{f}',
+                 array[now()], true, array[$8::bigint], array[$9::int]) r)",
+            {pid(what.partition), what.worker, hash(id), what.status, kTenant, what.offset, id,
+             what.by_id ? std::int64_t{-1} : what.offset, what.delay});
+    }
+
+    /// The same through the batched statement.
+    std::string change(const Ack& what) {
+        return sql.one(R"(select outcome from queen.log_ack_deliveries_v1(array[$1::uuid],
+                 array[$2::uuid], '{g}', array[$3], array[$4::bytea], array[$5::bigint], array[$6],
+                 array[$7::int]))",
+                       {kTenant, pid(what.partition), what.worker,
+                        hash("m" + std::to_string(what.offset)),
+                        what.by_id ? std::int64_t{-1} : what.offset, what.status, what.delay});
+    }
+
+    /// "pending/processing/ready/delayed"
+    std::string depth(const SqlArg& group = "g") {
+        return sql.one("select concat_ws('/', d -> 'pending', d -> 'processing', d -> 'ready', "
+                       "d -> 'delayed') from queen.log_queue_depth_v1('q', $1) d",
+                       {group});
+    }
+    std::string unfinished() {
+        return sql.query("select \"offset\" from queen.log_deliveries order by 1").column(0);
+    }
+    bool pending() { return sql.yes("select queen.log_partition_has_pending_v1('q', 'p', 'g')"); }
+
+    /// Runs a purge to its end, and returns the number of messages.
+    std::int64_t purge(int rows_per_step = 2000) {
+        std::int64_t messages = 0;
+        SqlArg until = nullptr;
+        SqlArg next = nullptr;
+        do {
+            const auto step = sql.query("select * from queen.purge_queue_step_v1($1, 'q', $2, $3, $4)",
+                                        {kTenant, until, next, rows_per_step});
+            messages += step.integer(0, 0);
+            until = step.get(0, 1);
+            next = step.null(0, 2) ? SqlArg(nullptr) : SqlArg(step.get(0, 2));
+        } while (next.text());
+        return messages;
+    }
+};
+
+} // namespace queen::test

@@ -1,0 +1,324 @@
+// Per-message delivery: ackMode individual and ordering none.
+#include "sql/deliveries_fixture.hpp"
+
+namespace queen::test {
+namespace {
+
+constexpr const char* kLost = "invalid or expired lease";
+
+class Individual : public DeliveryTest {
+protected:
+    Individual() { configure("q", R"({"ackMode": "individual"})"); }
+};
+
+class Unordered : public DeliveryTest {
+protected:
+    Unordered() { configure("q", R"({"ordering": "none"})"); }
+
+    std::int64_t expire(double before) {
+        return sql.integer("select messages from queen.log_retention_step_v1($1, timestamptz "
+                           "'2030-01-01 00:00:00+00' + $2::interval, null, 100)",
+                           {pid(), std::to_string(before) + " s"});
+    }
+    std::string transaction(const std::string& own_lease, const Strings& required) {
+        return sql.one(R"(select queen.log_transaction_v1($1, '{}', '{}', '{}', '{}', '{}', '{}',
+            '{}', '{}', '{}', '{}', p_leases => $2,
+            p_ack_pids => array[$3::uuid], p_ack_groups => '{g}', p_ack_workers => array[$4],
+            p_ack_hashes => array[$5::bytea], p_ack_statuses => '{completed}', p_ack_errors => '{""}')
+            #>> '{acks,0,completed}')",
+                       {kTenant, required, pid(), own_lease, hash("m1")});
+    }
+};
+
+TEST_F(Individual, AnAckCompletesOnlyItsMessage) {
+    fill(0, 4);
+    EXPECT_EQ(take({.messages = 3}), "w:0-2#1");
+    EXPECT_EQ(settle({.offset = 2}), "applied");
+    EXPECT_EQ(settle({.offset = 0, .status = "failed", .by_id = true}), "applied");
+    EXPECT_EQ(take({.workers = {"x"}}), "x:0-0#2");
+    EXPECT_EQ(settle({.offset = 0, .worker = "x"}), "applied");
+    EXPECT_EQ(take({.workers = {"y"}}), "y:leased(60000)");
+    EXPECT_FALSE(pending());
+    EXPECT_EQ(settle({.offset = 1}), "applied");
+    EXPECT_EQ(cursor("committed"), "2");
+    EXPECT_EQ(take({.workers = {"y", "z"}}), "y:3-3#1 z:leased(60000)");
+}
+
+TEST_F(Individual, DeliveryStopsAtTheFirstHiddenMessage) {
+    fill(0, 4);
+    take({.messages = 3, .lease = 10});
+    EXPECT_EQ(change({.offset = 1, .status = "extend", .delay = 30'000}), "applied");
+    clock(11);
+    EXPECT_EQ(settle({.offset = 2}), "stale") << "its lease has ended";
+    EXPECT_EQ(take({.workers = {"x"}}), "x:0-0#2");
+    EXPECT_EQ(settle({.offset = 0, .worker = "x"}), "applied");
+    EXPECT_EQ(take({.workers = {"x"}}), "x:leased(19000)");
+    clock(31);
+    EXPECT_EQ(take({.workers = {"y"}}), "y:1-2#2 y:3-3#1");
+}
+
+TEST_F(Individual, APopFillsItsBatchFromSeveralPartitions) {
+    fill(0, 2, "a");
+    fill(0, 5, "c");
+    fill(0, 5, "d");
+    EXPECT_EQ(take({.messages = 4, .partitions = {"a", "b", "c", "d"}}), "w:0-1#1 w:empty w:0-1#1");
+}
+
+TEST_F(Individual, AnAckWithoutALeaseDoesNotSkipUndeliveredMessages) {
+    fill(0, 3);
+    take({.messages = 1});
+    EXPECT_EQ(settle({.offset = 0, .worker = "", .by_id = true}), "applied");
+    EXPECT_EQ(settle({.offset = 2, .worker = ""}), "stale");
+    EXPECT_EQ(take({}), "w:1-2#1");
+}
+
+TEST_F(Unordered, PopsOfOneStatementShareAPartition) {
+    fill(0, 3);
+    fill(3, 2);
+    EXPECT_EQ(take({.workers = {"a", "b", "c", "d"}, .messages = 2}),
+              "a:0-1#1 b:2-3#1 c:4-4#1 d:hidden(60000)");
+    EXPECT_FALSE(pending());
+    fill(5, 1);
+    EXPECT_TRUE(pending());
+    EXPECT_EQ(depth(), "1/5/1/0");
+    EXPECT_EQ(settle({.offset = 3, .worker = "a"}), "stale");
+    EXPECT_EQ(settle({.offset = 3, .worker = "b"}), "applied");
+    EXPECT_EQ(settle({.offset = 2, .status = "retry", .worker = "b", .delay = 500}), "applied");
+    EXPECT_EQ(depth(), "2/3/1/1");
+    EXPECT_EQ(depth(nullptr), "2/3/1/1");
+    EXPECT_EQ(sql.one("select queen.get_consumer_groups_v4() #>> '{0,totalLag}'"), "5");
+}
+
+TEST_F(Unordered, ALeaseLastsUntilTheMessageIsDeliveredAgain) {
+    fill(0, 2);
+    take({.lease = 1});
+    clock(2);
+    EXPECT_EQ(settle({.offset = 0}), "applied");
+    EXPECT_EQ(take({.workers = {"x"}}), "x:1-1#2");
+    EXPECT_EQ(settle({.offset = 1, .by_id = true}), kLost);
+    EXPECT_EQ(settle({.offset = 0, .by_id = true}), "noop");
+    EXPECT_EQ(sql.one("select concat_ws('/', attempts, expiries, leased, extract(second from "
+                      "first_at)::int) from queen.log_deliveries_v1($1, $2, 'g', '{0,1}')",
+                      {kTenant, pid()}),
+              "2/1/t/0");
+}
+
+TEST_F(Unordered, ALeaseHoldsNoIdTwice) {
+    configure("q", R"({"dedupWindowSeconds": 0})");
+    push("q", "p", {"m0", "m1"});
+    push("q", "p", {"m0"});
+    EXPECT_EQ(take({.workers = {"a", "b"}}), "a:0-1#1 b:2-2#1");
+    EXPECT_EQ(settle({.offset = 0, .worker = "b", .by_id = true}), "applied");
+    EXPECT_EQ(settle({.offset = 0, .worker = "b", .by_id = true}), kLost);
+    EXPECT_EQ(unfinished(), "0 1");
+    EXPECT_EQ(settle({.offset = 1, .worker = "a"}), "applied");
+}
+
+TEST_F(Unordered, AutoAckLeavesNothingUnfinished) {
+    fill(0, 3);
+    take({.messages = 1, .lease = 1});
+    clock(2);
+    EXPECT_EQ(take({.auto_ack = true}), "w:0-0#2 w:1-2#1");
+    EXPECT_EQ(unfinished(), "");
+    EXPECT_EQ(cursor("committed || '/' || total_consumed"), "2/3");
+}
+
+TEST_F(Unordered, APopStaysWithinItsBytes) {
+    for (int i = 0; i < 4; ++i) {
+        fill(i, 1); // each blob has two bytes
+    }
+    EXPECT_EQ(take({.workers = {"a", "b"}, .bytes = 5}), "a:0-1#1 b:2-3#1");
+}
+
+TEST_F(Unordered, TheQueuesDelayHoldsNewMessagesBack) {
+    configure("q", R"({"delayedProcessing": 10})");
+    fill(0, 1);
+    EXPECT_EQ(take({}), "w:empty");
+    clock(11);
+    fill(1, 1);
+    EXPECT_EQ(take({}), "w:0-0#1");
+    EXPECT_EQ(take({}), "w:hidden(1000)");
+    EXPECT_EQ(depth(), "1/1/0/1");
+}
+
+TEST_F(Unordered, AWholeLeaseIsRenewedOrReleased) {
+    fill(0, 2);
+    take({.lease = 10});
+    EXPECT_EQ(sql.one("select queen.log_renew_lease_v1('w', 100) ->> 'renewed'"), "1");
+    clock(50);
+    EXPECT_EQ(take({.workers = {"x"}}), "x:hidden(50000)");
+    EXPECT_TRUE(sql.yes("select queen.log_release_undelivered_v1($1, 'g', 'w')", {pid()}));
+    EXPECT_EQ(take({.workers = {"x"}}), "x:0-1#1");
+}
+
+TEST_F(Unordered, ATransactionAcknowledgesAMessageOnce) {
+    fill(0, 3);
+    take({.workers = {"a", "b", "c"}, .messages = 1});
+    EXPECT_THROW(transaction("", {"a"}), SqlError);
+    EXPECT_EQ(transaction("", {"a", "b"}), "1");
+    EXPECT_THROW(transaction("b", {}), SqlError);
+    EXPECT_EQ(unfinished(), "0 2");
+}
+
+TEST_F(Unordered, AnotherTenantChangesNothing) {
+    fill(0, 1);
+    take({});
+    EXPECT_EQ(sql.integer("select count(*) from queen.log_ack_deliveries_v1(array[gen_random_uuid()], "
+                          "array[$1::uuid], '{g}', '{w}', null, '{0}', '{completed}', '{-1}')",
+                          {pid()}),
+              0);
+    EXPECT_EQ(unfinished(), "0");
+}
+
+TEST_F(Unordered, ABrokerOfAnEarlierReleaseGetsNothing) {
+    fill(0, 2);
+    EXPECT_EQ(take({.extended = false}), "w:empty");
+    EXPECT_EQ(wildcard({}), "");
+    EXPECT_EQ(sql.one("select (claim).batch_end from queen.log_claim_queue_v1('q', $1, 'g', 'w', 9, "
+                      "1, 999, 0, false, 'all', '', null, 'full', true) where blobs is not null",
+                      {kTenant}),
+              "1");
+}
+
+TEST_F(Unordered, APopWaitsForAnotherPopOfThePartition) {
+    fill(0, 3);
+    take({.messages = 1});
+    // Without the timeout, the outcome does not depend on how fast the test commits.
+    sql.script("alter function queen._try_lock_cursor reset lock_timeout");
+    auto first = connect();
+    auto second = connect();
+    first.script("begin");
+    first.query(claim_query(), arguments({.workers = {"a"}, .messages = 1}));
+    second.send(claim_query(), arguments({.workers = {"b"}}));
+    await_lock(second);
+    first.script("commit");
+    EXPECT_EQ(second.finish().column(0), "b:2-2#1");
+    sql.script("alter function queen._try_lock_cursor set lock_timeout = '100ms'");
+
+    fill(3, 1);
+    first.script("begin; select from queen.log_consumers for update");
+    EXPECT_EQ(take({}), "w:hidden(20)");
+}
+
+TEST_F(Unordered, AnOldSnapshotDoesNotMakeLaterPopsDearer) {
+    fill(0, 3000);
+    auto holder = connect();
+    holder.script("begin isolation level repeatable read; select count(*) from queen.queues");
+    take({.workers = {"stuck"}, .messages = 1, .lease = 3600});
+    // Index entries are not counted when they are dead, but the buffers that hold their rows are.
+    const auto buffers = [&](int offset) {
+        sql.script("begin");
+        const char* read = "select sum(pg_stat_get_xact_blocks_fetched(oid)) from pg_class "
+                           "where relname like 'log_deliveries%'";
+        const auto before = sql.integer(read);
+        const auto lease = std::to_string(offset);
+        take({.workers = {lease}, .messages = 1, .lease = 1});
+        EXPECT_EQ(change({.offset = offset, .worker = lease}), "applied");
+        const auto used = sql.integer(read) - before;
+        sql.script("commit");
+        return used;
+    };
+    buffers(1);
+    for (int round = 1; round <= 5; ++round) {
+        take({.messages = 500, .lease = 1});
+        sql.query(R"(select count(*) from (select array_agg($1::uuid) t, array_agg(partition_id) p,
+            array_agg(consumer_group) g, array_agg(lease) l, array_agg(hash) h, array_agg("offset") o,
+            array_agg('completed'::text) s from queen.log_deliveries where lease = 'w') a,
+            queen.log_ack_deliveries_v1(t, p, g, l, h, o, s, null))",
+                  {kTenant});
+        clock(2.0 * round);
+    }
+    buffers(2502);
+    EXPECT_LT(buffers(2503), 150) << "2,500 finished rows are still stored";
+}
+
+TEST_F(Unordered, RetentionSparesLeasedMessagesAndExpiresTheRest) {
+    for (int i = 0; i < 4; ++i) {
+        fill(i, 1);
+    }
+    take({.messages = 2});
+    settle({.offset = 0, .status = "retry", .delay = 900'000});
+    clock(10);
+    fill(4, 1);
+    EXPECT_EQ(expire(5), 1);
+    EXPECT_EQ(unfinished(), "1");
+    EXPECT_EQ(take({.workers = {"x"}}), "x:4-4#1");
+    EXPECT_EQ(settle({.offset = 1}), "applied");
+    EXPECT_EQ(expire(5), 3);
+}
+
+TEST_F(Unordered, CompletedRetentionStopsAtTheOldestUnfinishedMessage) {
+    for (int i = 0; i < 3; ++i) {
+        fill(i, 1);
+    }
+    take({});
+    settle({.offset = 0});
+    settle({.offset = 2});
+    EXPECT_EQ(sql.integer("select messages from queen.log_retention_step_v1($1, null, 'infinity', 9)",
+                          {pid()}),
+              1);
+}
+
+TEST_F(Unordered, ASeekOrADeletionForgetsTheDeliveries) {
+    fill(0, 2);
+    take({});
+    sql.query("select queen.log_seek_consumer_group_v1('g', 'q', false, 'epoch')");
+    EXPECT_EQ(settle({.offset = 0}), kLost);
+    EXPECT_EQ(take({}), "w:0-1#1");
+    sql.query("select queen._set_position($1, 'g', 1, null)", {pid()});
+    EXPECT_EQ(take({}), "w:1-1#1");
+    sql.query("select queen.log_delete_consumer_group_v1('g')");
+    EXPECT_EQ(unfinished(), "");
+    EXPECT_EQ(take({}), "w:0-1#1");
+    sql.query("select queen.delete_queue_v1($1, 'q')", {kTenant});
+    EXPECT_EQ(unfinished(), "");
+}
+
+TEST_F(Unordered, SkippingASegmentLeavesTheOtherMessages) {
+    fill(0, 1);
+    fill(1, 3);
+    fill(4, 1);
+    take({.messages = 2});
+    EXPECT_EQ(sql.integer("select queen.skip_segment_v1($1, 1)", {pid()}), 1);
+    EXPECT_EQ(take({}), "w:4-4#1");
+    EXPECT_EQ(unfinished(), "0 4");
+}
+
+TEST_F(DeliveryTest, AChangeOfModeWaitsForWhatWasDelivered) {
+    fill(0, 6);
+    EXPECT_EQ(take({.messages = 2}), "w:0-1#1");
+    configure("q", R"({"ordering": "none"})");
+    EXPECT_EQ(take({.workers = {"x"}}), "x:leased(60000)");
+    EXPECT_EQ(settle({.offset = 1}), "applied");
+    EXPECT_EQ(take({.workers = {"a", "b"}, .messages = 1}), "a:2-2#1 b:3-3#1");
+    configure("q", R"({"ordering": "partition", "ackMode": "cumulative"})");
+    EXPECT_EQ(settle({.offset = 3, .worker = "b"}), "applied");
+    EXPECT_EQ(take({}), "w:hidden(60000)");
+    clock(61);
+    EXPECT_EQ(take({}), "w:2-2#2");
+    EXPECT_EQ(settle({.offset = 2}), "applied");
+    EXPECT_EQ(take({}), "w:4-5#1");
+    EXPECT_EQ(cursor("batch_end"), "5");
+}
+
+TEST_F(DeliveryTest, TheDeliveryOptionsSurviveAReplacingConfigure) {
+    const auto options = [&](const std::string& given) {
+        return sql.one("select coalesce(r ->> 'error', concat_ws('/', o ->> 'ackMode', o ->> "
+                       "'ordering', o -> 'maxDeliveries', o -> 'retryBackoff')) from "
+                       "queen.configure_queue_v1('q', $1) r, jsonb_extract_path(r, 'options') o",
+                       {given});
+    };
+    EXPECT_EQ(options("{}"), "cumulative/partition/0/1");
+    EXPECT_EQ(options(R"({"ordering": "none", "maxDeliveries": 4, "retryBackoff": 1.5})"),
+              "individual/none/4/1.5");
+    EXPECT_EQ(options(R"({"leaseTime": 5})"), "individual/none/4/1.5");
+    EXPECT_EQ(options(R"({"ackMode": "cumulative"})"),
+              R"(ackMode "cumulative" needs ordering "partition")");
+    EXPECT_EQ(options(R"({"ordering": "fifo"})"), R"(ordering must be "partition" or "none")");
+    EXPECT_EQ(options(R"({"retryBackoff": 0.5})"), "retryBackoff must be between 1 and 100");
+    EXPECT_EQ(options(R"({"redriveQueue": "q"})"), "redriveQueue must be another queue");
+    EXPECT_EQ(options(R"({"ordering": null, "maxDeliveries": null})"), "individual/partition/0/1.5");
+}
+
+} // namespace
+} // namespace queen::test
