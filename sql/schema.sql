@@ -203,6 +203,7 @@ CREATE TABLE log_consumers (
         fillfactor=50,
         vacuum_truncate=false);
 CREATE TRIGGER delete_deliveries AFTER DELETE ON queen.log_consumers FOR EACH ROW WHEN ((old.unfinished IS NOT NULL)) EXECUTE FUNCTION _delete_deliveries();
+CREATE TRIGGER reset_deliveries AFTER UPDATE OF unfinished ON queen.log_consumers FOR EACH ROW WHEN (((old.unfinished IS NOT NULL) AND (new.unfinished IS NULL) AND (new.total_consumed = old.total_consumed))) EXECUTE FUNCTION _delete_deliveries();
 CREATE TRIGGER skip_expired AFTER UPDATE OF committed ON queen.log_consumers FOR EACH ROW WHEN ((new.expired_to IS NOT NULL)) EXECUTE FUNCTION _skip_expired();
 
 CREATE TABLE log_dedup_index (

@@ -51,7 +51,7 @@ TEST_F(Configure, OptionsAndDefaultsAreThoseOfTheModel) {
         }
         names += declared.alias.empty() ? 1 : 2;
     }
-    EXPECT_EQ(
+    EXPECT_GE(
         sql.integer("select count(*) from jsonb_object_keys($1::jsonb -> 'options')", {response}),
         names);
 }

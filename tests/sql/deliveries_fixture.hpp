@@ -110,8 +110,9 @@ protected:
         SqlArg until = nullptr;
         SqlArg next = nullptr;
         do {
-            const auto step = sql.query("select * from queen.purge_queue_step_v1($1, 'q', $2, $3, $4)",
-                                        {kTenant, until, next, rows_per_step});
+            const auto step =
+                sql.query("select * from queen.purge_queue_step_v1($1, 'q', $2, $3, $4)",
+                          {kTenant, until, next, rows_per_step});
             messages += step.integer(0, 0);
             until = step.get(0, 1);
             next = step.null(0, 2) ? SqlArg(nullptr) : SqlArg(step.get(0, 2));

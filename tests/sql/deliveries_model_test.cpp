@@ -162,7 +162,8 @@ protected:
             return !message.finished && !message.lease.empty() && message.visible_at > now_;
         });
         EXPECT_EQ(cursor("committed"), std::to_string(open - messages_.begin() - 1));
-        EXPECT_EQ(cursor("coalesce(unfinished, 0) = (select count(*) from queen.log_deliveries)"), "t");
+        EXPECT_EQ(cursor("coalesce(unfinished, 0) = (select count(*) from queen.log_deliveries)"),
+                  "t");
         EXPECT_TRUE(depth().starts_with(std::to_string(backlog - leased) + "/" +
                                         std::to_string(leased) + "/"))
             << depth();

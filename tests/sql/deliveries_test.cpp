@@ -163,10 +163,11 @@ TEST_F(Unordered, ATransactionAcknowledgesAMessageOnce) {
 TEST_F(Unordered, AnotherTenantChangesNothing) {
     fill(0, 1);
     take({});
-    EXPECT_EQ(sql.integer("select count(*) from queen.log_ack_deliveries_v1(array[gen_random_uuid()], "
-                          "array[$1::uuid], '{g}', '{w}', null, '{0}', '{completed}', '{-1}')",
-                          {pid()}),
-              0);
+    EXPECT_EQ(
+        sql.integer("select count(*) from queen.log_ack_deliveries_v1(array[gen_random_uuid()], "
+                    "array[$1::uuid], '{g}', '{w}', null, '{0}', '{completed}', '{-1}')",
+                    {pid()}),
+        0);
     EXPECT_EQ(unfinished(), "0");
 }
 
@@ -174,10 +175,11 @@ TEST_F(Unordered, ABrokerOfAnEarlierReleaseGetsNothing) {
     fill(0, 2);
     EXPECT_EQ(take({.extended = false}), "w:empty");
     EXPECT_EQ(wildcard({}), "");
-    EXPECT_EQ(sql.one("select (claim).batch_end from queen.log_claim_queue_v1('q', $1, 'g', 'w', 9, "
-                      "1, 999, 0, false, 'all', '', null, 'full', true) where blobs is not null",
-                      {kTenant}),
-              "1");
+    EXPECT_EQ(
+        sql.one("select (claim).batch_end from queen.log_claim_queue_v1('q', $1, 'g', 'w', 9, "
+                "1, 999, 0, false, 'all', '', null, 'full', true) where blobs is not null",
+                {kTenant}),
+        "1");
 }
 
 TEST_F(Unordered, APopWaitsForAnotherPopOfThePartition) {
@@ -254,9 +256,10 @@ TEST_F(Unordered, CompletedRetentionStopsAtTheOldestUnfinishedMessage) {
     take({});
     settle({.offset = 0});
     settle({.offset = 2});
-    EXPECT_EQ(sql.integer("select messages from queen.log_retention_step_v1($1, null, 'infinity', 9)",
-                          {pid()}),
-              1);
+    EXPECT_EQ(
+        sql.integer("select messages from queen.log_retention_step_v1($1, null, 'infinity', 9)",
+                    {pid()}),
+        1);
 }
 
 TEST_F(Unordered, ASeekOrADeletionForgetsTheDeliveries) {
@@ -317,7 +320,8 @@ TEST_F(DeliveryTest, TheDeliveryOptionsSurviveAReplacingConfigure) {
     EXPECT_EQ(options(R"({"ordering": "fifo"})"), R"(ordering must be "partition" or "none")");
     EXPECT_EQ(options(R"({"retryBackoff": 0.5})"), "retryBackoff must be between 1 and 100");
     EXPECT_EQ(options(R"({"redriveQueue": "q"})"), "redriveQueue must be another queue");
-    EXPECT_EQ(options(R"({"ordering": null, "maxDeliveries": null})"), "individual/partition/0/1.5");
+    EXPECT_EQ(options(R"({"ordering": null, "maxDeliveries": null})"),
+              "individual/partition/0/1.5");
 }
 
 } // namespace

@@ -89,11 +89,12 @@ TEST_F(Queues, DetailNamesPartitionsWithTheirTimesAndOptions) {
     push("q", "p", {"a"});
     clock(1.5);
     push("q", "p", {"b"});
-    EXPECT_EQ(sql.one("select string_agg(k, ' ' order by k) from jsonb_object_keys("
-                      "queen.queue_detail_v1($1, 'q')) k",
-                      {kTenant}),
-              "createdAt id name namespace next options partitionCount partitions retainedBytes "
-              "segments task totals unsetOptions");
+    EXPECT_EQ(
+        sql.one("select string_agg(k, ' ' order by k) from jsonb_object_keys("
+                "queen.queue_detail_v1($1, 'q')) k",
+                {kTenant}),
+        "createdAt id name namespace next options partitionCount partitions paused retainedBytes "
+        "segments task totals unsetOptions");
     EXPECT_EQ(detail("{partitions,0,oldestMessage}") + " " + detail("{partitions,0,newestMessage}"),
               "2030-01-01T00:00:00.000Z 2030-01-01T00:00:01.500Z");
     EXPECT_EQ(detail("{partitions,0,stats}"),

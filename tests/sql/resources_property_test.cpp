@@ -45,7 +45,8 @@ figures as (
            case when l.held then 0
                 when p.window_buffer > 0 and (select max(m.at) from msgs m where m.pid = p.id) >
                      queen._clock() - make_interval(secs => p.window_buffer) then 0
-                else b.visible end as ready
+                else b.visible end as ready,
+           least(b.backlog - b.visible, b.backlog - least(l.leased, b.backlog)) as delayed
     from parts p
     cross join lateral (
         select count(*) as backlog, count(*) filter (where o.at <= queen._clock() -
@@ -60,6 +61,7 @@ figures as (
 select jsonb_build_object(
     'queue', $2::text, 'group', $3::text, 'pending', coalesce(sum(backlog - processing), 0),
     'processing', coalesce(sum(processing), 0), 'ready', coalesce(sum(ready), 0),
+    'delayed', coalesce(sum(delayed), 0),
     'partitionsPending', count(*) filter (where backlog > processing),
     'partitionsReady', count(*) filter (where ready > 0), 'conflation', false,
     'effectivePending', coalesce(sum(backlog - processing), 0),

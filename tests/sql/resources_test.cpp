@@ -47,7 +47,7 @@ TEST_F(Resources, DepthHasTheContractsFieldsAndNothingForAnUnknownQueue) {
     pop({.group = "g", .budget = 1});
     EXPECT_EQ(
         depth("g"),
-        R"({"next": null, "group": "g", "queue": "q", "ready": 1, "pending": 2, )"
+        R"({"next": null, "group": "g", "queue": "q", "ready": 1, "delayed": 0, "pending": 2, )"
         R"("conflation": false, "partitions": [{"ready": 0, "pending": 1, "partition": "p", )"
         R"("processing": 1}, {"ready": 1, "pending": 1, "partition": "r", "processing": 0}], )"
         R"("processing": 1, "effectiveReady": 1, "partitionCount": 2, "partitionsReady": 1, )"
@@ -290,7 +290,7 @@ TEST_F(Resources, RowsOfTheListCarryOptionsAndAllCounts) {
     EXPECT_EQ(sql.one("select string_agg(k, ' ' order by k) from jsonb_array_elements("
                       "queen.list_queues_v1($1) -> 'queues') q, jsonb_object_keys(q) k",
                       {kTenant}),
-              "createdAt id messages name namespace options partitions queue retainedBytes "
+              "createdAt id messages name namespace options partitions paused queue retainedBytes "
               "segments storage task");
     EXPECT_EQ(sql.one("select q -> 'messages' from jsonb_array_elements(queen.list_queues_v1($1) "
                       "-> 'queues') q",
@@ -300,7 +300,7 @@ TEST_F(Resources, RowsOfTheListCarryOptionsAndAllCounts) {
     EXPECT_EQ(sql.one("select count(*) from jsonb_array_elements(queen.list_queues_v1($1) -> "
                       "'queues') q, jsonb_object_keys(q -> 'options') k",
                       {kTenant}),
-              "19");
+              "25");
 }
 
 /// What statements of a transaction touched, by the server's own count.

@@ -25,21 +25,21 @@ CREATE OR REPLACE FUNCTION queen._message_groups(
     p_qid uuid, p_pid uuid, p_log_start bigint, p_last_offset bigint, p_newest timestamptz,
     p_now timestamptz)
 RETURNS TABLE (name text, committed bigint, leased_to bigint, expires_at timestamptz,
-               delivered_to bigint)
+               delivered_to bigint, cursor queen.log_consumers)
 LANGUAGE sql STABLE ROWS 4 AS $$
     SELECT c.consumer_group, c.committed,
            CASE WHEN c.lease_expires_at >= p_now AND c.batch_end > c.committed
                 THEN c.batch_end END,
            CASE WHEN c.lease_expires_at >= p_now AND c.batch_end > c.committed
                 THEN c.lease_expires_at END,
-           c.delivered_to
+           c.delivered_to, c
     FROM queen.log_consumers c
     WHERE c.partition_id = p_pid
     UNION ALL
     SELECT m.consumer_group,
            queen._offset_before(p_pid, m.subscription_timestamp, p_log_start, p_last_offset,
                                 p_newest),
-           NULL, NULL, NULL
+           NULL, NULL, NULL, NULL
     FROM queen.consumer_groups_metadata m
     WHERE m.queue_id = p_qid AND m.consumer_group <> '__QUEUE_MODE__'
       AND NOT EXISTS (SELECT 1 FROM queen.log_consumers c
@@ -141,9 +141,8 @@ LANGUAGE sql STABLE AS $$
                                   SELECT jsonb_build_array(
                                       u."offset", u.attempts, u.failures, u.expiries, u.leased,
                                       (extract(epoch FROM u.visible_at) * 1000000)::bigint)
-                                  FROM queen.log_consumers c, queen._unfinished(c, p_low, p_high, p_now) u
-                                  WHERE c.partition_id = p.id AND c.consumer_group = g.name
-                                    AND p_low IS NOT NULL))
+                                  FROM queen._unfinished(g.cursor, p_low, p_high, p_now) u
+                                  WHERE p_low IS NOT NULL))
                               ORDER BY g.name), '[]')
                    FROM queen._message_groups(q.id, p.id, p.log_start, p.last_offset, p.newest_at,
                                               p_now) g))
