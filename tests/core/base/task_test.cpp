@@ -97,7 +97,8 @@ TEST_F(Tasks, WhenAllKeepsTheOrderAndWaitsForEveryTask) {
     workers.run_one(1);
     EXPECT_FALSE(all.done());
     workers.run_one();
-    EXPECT_EQ(all.result(), (std::vector<Result<int>>{1, 2}));
+    EXPECT_EQ(all.result().at(0), 1);
+    EXPECT_EQ(all.result().at(1), 2);
     EXPECT_TRUE(Started(when_all(std::vector<Task<int>>())).result().empty());
 }
 
