@@ -96,9 +96,13 @@ void append_utf8(std::string& out, unsigned code_point) {
 std::string unescape(std::string_view text) {
     constexpr std::string_view kLetters = "\"\\/bfnrt";
     constexpr std::string_view kMeanings = "\"\\/\b\f\n\r\t";
+    auto at = text.find('\\');
+    if (at == std::string_view::npos) {
+        return std::string(text);
+    }
     std::string out;
     out.reserve(text.size());
-    for (auto at = text.find('\\'); at != std::string_view::npos; at = text.find('\\')) {
+    for (; at != std::string_view::npos; at = text.find('\\')) {
         out.append(text.substr(0, at));
         const char letter = text[at + 1];
         text.remove_prefix(at + 2);
