@@ -1,11 +1,72 @@
 #include "support/postgres.hpp"
 
+#include "app/embedded/cluster_directory.hpp"
+
 #include <libpq-fe.h>
 #include <unistd.h>
 
+#include <filesystem>
 #include <stdexcept>
 
 namespace queen::test {
+namespace {
+
+namespace fs = std::filesystem;
+
+template <class T>
+T checked(Result<T> result) {
+    if (!result) {
+        throw std::runtime_error(result.error().message);
+    }
+    if constexpr (!std::is_void_v<T>) {
+        return std::move(*result);
+    }
+}
+
+void make_directory(const std::string& path, const app::Account& account) {
+    fs::create_directory(path);
+    if (account.change && chown(path.c_str(), account.uid, account.gid) != 0) {
+        throw std::system_error(errno, std::generic_category(),
+                                "cannot change the owner of " + path);
+    }
+}
+
+/// Keeps the owner, which std::filesystem::copy does not.
+void copy_directory(const std::string& from, const std::string& to) {
+    const auto copied = checked(app::run({.arguments = {"/bin/cp", "-a", from, to}}));
+    if (!copied.succeeded()) {
+        throw std::runtime_error(copied.output);
+    }
+}
+
+/// Puts a new cluster in a new data directory. The build directory keeps the result of one initdb,
+/// because a copy costs a tenth of the CPU time.
+void make_cluster(const std::string& data) {
+    const auto account = checked(app::database_account());
+    const auto server =
+        checked(app::find_server(app::EmbeddedPostgres::Options{}.server_root, std::nullopt));
+    const std::string cached = QUEEN_BIN_DIR "/../test-cluster-" + std::to_string(server.major) +
+                               "-" + std::to_string(account.uid);
+    const std::string cluster = data + "/postgres";
+    make_directory(data, account);
+    if (fs::exists(cached)) {
+        copy_directory(cached, cluster);
+        return;
+    }
+    make_directory(cluster, account);
+    checked(app::run_initdb(server.bin, cluster, account, false));
+    if (access(QUEEN_BIN_DIR "/..", W_OK) != 0) {
+        return;
+    }
+    const std::string partial = cached + "." + std::to_string(getpid());
+    fs::remove_all(partial);
+    copy_directory(cluster, partial);
+    std::error_code ignored; // another program may have been faster
+    fs::rename(partial, cached, ignored);
+    fs::remove_all(partial);
+}
+
+} // namespace
 
 TestPostgres& TestPostgres::shared() {
     static TestPostgres server;
@@ -14,6 +75,7 @@ TestPostgres& TestPostgres::shared() {
 
 TestPostgres::TestPostgres(std::map<std::string, std::string> settings) : owner_(getpid()) {
     settings.insert({{"shared_buffers", "64MB"}, {"max_wal_size", "512MB"}});
+    make_cluster(folder_.path() + "/data");
     auto server = app::EmbeddedPostgres::start({.data_directory = folder_.path() + "/data",
                                                 .max_connections = 100,
                                                 .durable = false,
