@@ -7,7 +7,7 @@ target_link_libraries(queen_sql_test_support
   PRIVATE queen::base queen::model PostgreSQL::PostgreSQL queen_warnings)
 
 # One entry: all tests share one cluster, and the races want the machine to themselves.
-set(mutation_checks "*.EveryBrokenVariantIsFalsified")
+set(mutation_checks "*.EveryBrokenVariantIsFalsified:*/Broken*.IsCaught/*")
 queen_test(sql_test WHOLE LABELS sql TIMEOUT 1500 ENVIRONMENT "GTEST_FILTER=-${mutation_checks}"
   SOURCES
     ack_letters_test.cpp
@@ -15,6 +15,7 @@ queen_test(sql_test WHOLE LABELS sql TIMEOUT 1500 ENVIRONMENT "GTEST_FILTER=-${m
     batch_test.cpp
     bundle_test.cpp
     cleanup_test.cpp
+    compat_test.cpp
     configure_test.cpp
     dedup_index_test.cpp
     deliveries_model_test.cpp

@@ -349,8 +349,7 @@ TEST_F(RetryDelay, IsNobodysLease) {
     clock(1);
     EXPECT_EQ(member(sql.one("select queen.log_renew_lease_v1('', 60)"), "renewed"), "0");
     EXPECT_FALSE(sql.yes("select queen.log_release_undelivered_v1($1, 'g', '')", {pid()}));
-    EXPECT_EQ(member(sql.one("select queen.log_ack_at_v1($1, 'g', '', 1)", {pid()}), "error"),
-              "no leased batch");
+    EXPECT_EQ(sql.query("select tests.ack_batch($1, 'g', '', 1)", {pid()}).size(), 0u);
     EXPECT_EQ(member(settle({{"m0", "failed"}}), "error"), "invalid or expired lease");
     const auto depth = sql.one("select queen.log_queue_depth_v1('q', 'g')");
     EXPECT_EQ(member(depth, "pending") + member(depth, "processing") + member(depth, "ready"),

@@ -162,9 +162,10 @@ private:
         if (taken > 0 && !take.auto_ack) {
             holder_ = by;
         }
-        RC_ASSERT(session().integer("select coalesce(sum(r_take), 0) from queen.log_pop_v1('q', "
-                                    "'p', 'g', $1, $2, $3, $4)",
-                                    {take.budget, take.lease, by, take.auto_ack}) == taken);
+        RC_ASSERT(
+            session().integer("select coalesce(sum((claim).messages), 0) from tests.claim('q', "
+                              "'g', '{p}', $1, $2, $3, $4) where (claim).verdict = 'took'",
+                              {take.budget, take.lease, by, take.auto_ack}) == taken);
     }
 
     void act(const Vector& vector) {
@@ -263,13 +264,13 @@ private:
         const auto first = model_.committed + ack.first;
         const auto by = worker(ack.who);
         const auto want = model_.positional(upto, first, ack.ok, by);
-        RC_ASSERT(session().one("select case when (a ->> 'ok')::bool then concat_ws(' ', a ->> "
-                                "'acked', case when (a ->> 'leaseReleased')::bool then 'released' "
-                                "else 'kept' end, case when (a ->> 'covered')::bool then 'all' "
-                                "end) else a ->> 'error' end from queen.log_ack_at_v1($1, 'g', "
-                                "$2, $3, $4, 0, null, $5) a",
-                                {partition_, by ? SqlArg(*by) : SqlArg(nullptr), upto, ack.ok,
-                                 first}) == want);
+        RC_ASSERT(session().one(
+                      "select case when (a ->> 'ok')::bool then concat_ws(' ', a ->> 'acked', case "
+                      "when (a ->> 'leaseReleased')::bool then 'released' else 'kept' end, case "
+                      "when (a ->> 'covered')::bool then 'all' end) else a ->> 'error' end from "
+                      "queen.log_ack_at_v1($1, 'g', $2, $3, $4, 0, null, $5) a",
+                      {partition_, by ? SqlArg(*by) : SqlArg(nullptr), upto, ack.ok, first}) ==
+                  want);
     }
 
     void act(const Wait& wait) { clock(model_.now + wait.seconds); }

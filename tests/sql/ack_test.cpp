@@ -3,114 +3,6 @@
 namespace queen::test {
 namespace {
 
-class AckAt : public SqlTest {
-protected:
-    /// "ok acked released covered" or the error.
-    std::string at(std::int64_t upto, const std::string& worker = "w", bool ok = true) {
-        return sql.one("select case when (a ->> 'ok')::bool then concat_ws(' ', a ->> 'acked', "
-                       "a ->> 'leaseReleased', a ->> 'covered') else a ->> 'error' end from "
-                       "queen.log_ack_at_v1($1, 'g', $2, $3, $4) a",
-                       {pid(), worker, upto, ok});
-    }
-};
-
-TEST_F(AckAt, ReachingTheEndOfTheBatchReleasesTheLease) {
-    push("q", "p", {"a", "b", "c"});
-    pop({.budget = 2});
-    EXPECT_EQ(at(1), "2 true true");
-    EXPECT_EQ(cursor("concat_ws(',', committed, worker_id, batch_end, attempt_count, "
-                     "batch_retry_count, total_consumed)"),
-              "1,0,0,2");
-}
-
-TEST_F(AckAt, LessMovesTheCursorAndKeepsTheLease) {
-    push("q", "p", {"a", "b", "c"});
-    pop({});
-    EXPECT_EQ(at(0), "1 false false");
-    EXPECT_EQ(cursor("concat_ws(',', committed, worker_id, batch_end)"), "0,w,2");
-    EXPECT_EQ(pop({.worker = "w2"}), "");
-    EXPECT_EQ(at(0), "0 false false");
-    EXPECT_EQ(at(2), "2 true true");
-}
-
-TEST_F(AckAt, ANegativeAckGivesTheWholeBatchBack) {
-    push("q", "p", {"a", "b"});
-    pop({});
-    EXPECT_EQ(at(1, "w", false), "0 true false");
-    EXPECT_EQ(pop({}), "0+0*2");
-    EXPECT_EQ(cursor("batch_retry_count || ',' || attempt_count"), "0,2");
-}
-
-TEST_F(AckAt, RefusalsAreTold) {
-    push("q", "p", {"a", "b"});
-    EXPECT_EQ(at(0), "consumer not found");
-    pop({.budget = 1, .lease = 10});
-    EXPECT_EQ(at(0, "other"), "invalid or expired lease");
-    EXPECT_EQ(at(1), "position beyond leased batch");
-    clock(10);
-    EXPECT_EQ(at(0), "invalid or expired lease");
-    EXPECT_EQ(at(0, ""), "1 true true"); // without a worker nothing is checked
-    EXPECT_EQ(at(0, ""), "no leased batch");
-    EXPECT_EQ(member(sql.one("select queen.log_ack_v1('q', 'nix', 'g', 'w', 0)"), "error"),
-              "partition not found");
-    EXPECT_EQ(member(sql.one("select queen.log_ack_v1('q', 'p', 'g', 'w', 0)"), "error"),
-              "invalid or expired lease");
-}
-
-TEST_F(AckAt, ManyAtOnceAreAnsweredInInputOrder) {
-    push("q", "p", {"a", "b"});
-    push("q", "r", {"c"});
-    pop({});
-    pop({.partition = "r"});
-    const std::string answer =
-        sql.one("select queen.log_ack_multi_v1(array[$1, $2, $1, $3]::uuid[], "
-                "array['g', 'g', 'g', 'g'], array[0, 0, 1, 0], array['w', 'w', 'w', 'w'], "
-                "array[1, 1, 1, 1])",
-                {pid("r"), pid("p"), "00000000-0000-0000-0000-000000000000"});
-    EXPECT_EQ(sql.query("select coalesce(r ->> 'error', r ->> 'acked') from jsonb_array_elements("
-                        "$1::jsonb -> 'results') with ordinality t (r, n) order by n",
-                        {answer})
-                  .column(0),
-              "1 1 invalid or expired lease consumer not found");
-    EXPECT_EQ(member(answer, "ok"), "true");
-    EXPECT_EQ(sql.query("select concat_ws(',', r ->> 'queue', r ->> 'partition', r ->> 'covered') "
-                        "from jsonb_array_elements($1::jsonb -> 'results') with ordinality t (r, "
-                        "n) order by n limit 2",
-                        {answer})
-                  .column(0),
-              "q,r,true q,p,false");
-    EXPECT_EQ(sql.one("select queen.log_ack_multi_v1('{}', '{}', '{}', '{}', '{}')"),
-              R"({"ok": true, "results": []})");
-    EXPECT_THROW(sql.query("select queen.log_ack_multi_v1(array[$1]::uuid[], '{}', '{}', '{}', "
-                           "'{}')",
-                           {pid()}),
-                 SqlError);
-}
-
-// AR-3: what memory knows of a batch is held against what is so.
-TEST_F(AckAt, ManyAtOnceAreRefusedToAnotherTenantAndForABatchThatWasBegun) {
-    push("q", "p", {"a", "b", "c"});
-    push("q", "r", {"a", "b"});
-    pop({.budget = 1, .auto_ack = true});
-    pop({});
-    pop({.partition = "r"});
-    const auto multi = [&](const std::string& tenant, const std::vector<std::int64_t>& firsts) {
-        return sql
-            .query("select coalesce(r ->> 'error', r ->> 'acked') from jsonb_array_elements("
-                   "queen.log_ack_multi_v1(array[$1, $2]::uuid[], array['g', 'g'], array[2, 1], "
-                   "array['w', 'w'], array[0, 0], $3, $4) -> 'results') with ordinality t (r, n) "
-                   "order by n",
-                   {pid(), pid("r"), tenant, firsts})
-            .column(0);
-    };
-    EXPECT_EQ(multi("00000000-0000-0000-0000-000000000002", {1, 0}),
-              "partition not owned by tenant partition not owned by tenant");
-    ack({{"b", "completed"}});
-    EXPECT_EQ(multi(std::string(kTenant), {1, 0}), "batch was begun 2");
-    EXPECT_EQ(cursor("concat_ws(',', committed, worker_id, total_consumed)"), "1,w,2");
-    EXPECT_EQ(multi(std::string(kTenant), {2, 0}), "1 invalid or expired lease");
-}
-
 class AckByHash : public SqlTest {
 protected:
     void lease(int budget = 100) { ASSERT_NE(pop({.budget = budget}), ""); }
@@ -387,7 +279,7 @@ TEST_F(AckByHash, BothAckPathsResetTheCountersOfACompletedBatch) {
         if (by_hash) {
             ack({{id, "completed"}});
         } else {
-            sql.query("select queen.log_ack_v1('q', 'p', 'g', 'w', 1)");
+            sql.query("select tests.ack_batch($1, 'g', 'w', 1)", {pid()});
         }
         EXPECT_EQ(cursor("concat_ws(',', batch_retry_count, retry_offset, attempt_count, "
                          "attempt_offset)"),

@@ -189,7 +189,7 @@ TEST_F(Batch, ExtendingALeaseDoesNotReadOtherCursorsAndEndedLeasesArePurged) {
     EXPECT_FALSE(sql.yes("select queen.log_purge_leases_step_v1(0, 100)"));
     EXPECT_EQ(member(sql.one(extend), "renewed"), "1");
     ack({{"a", "completed"}});
-    sql.script("select queen.log_history_purge_step_v1(now(), 1)");
+    sql.script("select queen.log_purge_leases_step_v1(0, 100)");
     EXPECT_EQ(sql.integer("select count(*) from queen.log_leases"), 0);
 }
 

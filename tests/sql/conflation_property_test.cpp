@@ -113,7 +113,7 @@ protected:
                            std::to_string(model.delay) + R"(, "windowBuffer": )" +
                            std::to_string(model.window) + R"(, "retryLimit": )" +
                            std::to_string(model.retry_limit) + "}");
-        sql.query("select queen.log_pop_wildcard_bin_v1('q', 'g', 9, 10, 'w', p_conflate => true)");
+        sql.query("select tests.claim_queue('q', 'g', 9, 10, 'w', p_conflate => true)");
         std::string told;
         const auto differs = [&](const std::string& what, const std::string& want,
                                  const std::string& got) {
@@ -145,12 +145,10 @@ protected:
             case 4: {
                 const std::string worker = "w" + std::to_string(step);
                 const std::string want = model.pop(now, worker);
-                const SqlRows rows = sql.query(
-                    "select ((s ->> 'seq')::int + (s ->> 'startOff')::int) || '#' || (p ->> "
-                    "'deliveryAttempt') from queen.log_pop_list_v1('q', 'g', '{p}', 9, 10, $1) b, "
-                    "jsonb_array_elements(b.meta -> 'partitions') p, jsonb_array_elements(p -> "
-                    "'segments') s",
-                    {worker});
+                const SqlRows rows =
+                    sql.query("select (claim).batch_start || '#' || attempt from tests.claim('q', "
+                              "'g', '{p}', 9, 10, $1) where (claim).verdict = 'took'",
+                              {worker});
                 found = differs(when + "pop", want, rows.column(0));
                 break;
             }
@@ -158,8 +156,7 @@ protected:
                 if (model.held(now) && model.lease->until > now) {
                     const auto skipped = model.lease->offset - model.committed - 1;
                     const std::string got =
-                        sql.one("select r ->> 'ok' || ' ' || coalesce(r ->> 'conflated', '0') from "
-                                "queen.log_ack_at_v1($1, 'g', $2, $3) r",
+                        sql.one("select 'true ' || conflated from tests.ack_batch($1, 'g', $2, $3)",
                                 {pid(), model.lease->worker, model.lease->offset});
                     model.complete();
                     found =

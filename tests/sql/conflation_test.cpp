@@ -6,41 +6,38 @@ namespace {
 
 class Conflation : public SqlTest {
 protected:
-    /// A wildcard pop. conflate: "true", "false" or "" for none. @return meta without partitions,
-    /// then "partition:offset#attempt" for each
+    /// Runs a claim. @return the group's settings as JSON, and the batches as formatted by `batch`
+    std::string claim(const std::string& call, const std::string& batch,
+                      const std::vector<SqlArg>& args) {
+        return sql.one(
+            "select jsonb_strip_nulls(jsonb_build_object('conflation', "
+            "nullif(bool_or((claim).conflates), false), 'conflationConflict', "
+            "nullif(bool_or((claim).conflict), false)))::text || ' ' || coalesce(string_agg(" +
+                batch +
+                ", ' ' order by (claim).partition) filter (where (claim).verdict = 'took'), '') "
+                "from " +
+                call,
+            args);
+    }
+    /// A wildcard pop. conflate: "true", "false" or "" for none. @return the settings, then
+    /// "partition:offset*messages#attempt" for each batch
     std::string pop(const std::string& conflate, const std::string& group = "g",
                     const std::string& worker = "w", bool auto_ack = false) {
-        const SqlRows rows = sql.query(
-            "select b.meta - 'partitions' - 'delay' - 'window' - 'minWait' - 'seeded', "
-            "coalesce(string_agg(t.told, ' ' order by t.told), '') from "
-            "queen.log_pop_wildcard_bin_v1('q', $1, 100, 60, $2, $3, 100, 'all', '', "
-            "p_conflate => nullif($4, '')::boolean) b left join lateral (select (p ->> "
-            "'partition') || ':' || ((s ->> 'seq')::int + (s ->> 'startOff')::int) || '*' || (s "
-            "->> "
-            "'take') || '#' || (p ->> 'deliveryAttempt') as told from jsonb_array_elements(b.meta "
-            "-> "
-            "'partitions') p, jsonb_array_elements(p -> 'segments') s) t on true group by b.meta",
-            {group, worker, auto_ack, conflate});
-        return rows.get(0, 0) + " " + rows.get(0, 1);
+        return claim("tests.claim_queue('q', $1, 100, 60, $2, $3, 100, p_conflate => nullif($4, "
+                     "'')::boolean)",
+                     "format('%s:%s*%s#%s', (claim).partition, (claim).batch_start, "
+                     "(claim).messages, attempt)",
+                     {group, worker, auto_ack, conflate});
     }
     std::string discover(const std::string& conflate, const std::string& group = "g") {
-        return sql.one(
-            "select (meta - 'partitions' - 'delay' - 'window')::text || ' ' || "
-            "coalesce(jsonb_path_query_array(meta, "
-            "'$.partitions[*].segments[*].take')::text, '') from "
-            "queen.log_pop_discover_bin_v1('n', '', $1, 100, 60, 'w', false, 100, 'all', "
-            "'', p_conflate => nullif($2, '')::boolean)",
-            {group, conflate});
+        return claim("tests.claim_labels('n', '', $1, 100, 60, 'w', false, 100, p_conflate => "
+                     "nullif($2, '')::boolean)",
+                     "(claim).messages::text", {group, conflate});
     }
     std::string stored(const std::string& group = "g") {
         return sql.one("select string_agg(m.conflation::text, ' ' order by m.queue_id nulls first) "
                        "from queen.consumer_groups_metadata m where m.consumer_group = $1",
                        {group});
-    }
-    std::string positions(const std::string& upto, const std::string& count) {
-        return sql.one("select queen.log_ack_multi_v1(array[$1::uuid], '{g}', array[$2::bigint], "
-                       "'{w}', array[$3::bigint]) #>> '{results,0}'",
-                       {pid(), upto, count});
     }
 };
 
@@ -76,10 +73,7 @@ TEST_F(Conflation, ACallWithoutTheArgumentBehavesAsStored) {
     push("q", "p", {"1", "2"});
     EXPECT_EQ(pop("true"), R"({"conflation": true} p:1*1#1)");
     clock(100);
-    EXPECT_EQ(sql.one("select meta #> '{partitions,0,segments,0}' -> 'startOff' from "
-                      "queen.log_pop_list_v1('q', 'g', '{p}', 9, 60, 'v', false, 1, 'all', '', "
-                      "false, $1)",
-                      {kTenant}),
+    EXPECT_EQ(sql.one("select (claim).batch_start from tests.claim('q', 'g', '{p}', 9, 60, 'v')"),
               "1");
 }
 
@@ -92,31 +86,27 @@ TEST_F(Conflation, QueueModeNeverConflates) {
 TEST_F(Conflation, APinnedPopOfAnUnregisteredGroupGetsWhatItAsksForAndStoresNothing) {
     push("q", "p", {"1", "2", "3"});
     const auto pinned = [&](const std::string& conflate) {
-        return sql.one(
-            "select (meta - 'partitions' - 'delay' - 'window' - 'minWait')::text || ' ' || "
-            "jsonb_path_query_array(meta, '$.partitions[*].segments[*].take') from "
-            "queen.log_pop_specific_bin_v1('q', 'p', 'g', 9, 60, 'w', false, 'all', '', "
-            "p_conflate => nullif($1, '')::boolean)",
-            {conflate});
+        return claim(
+            "tests.claim('q', 'g', '{p}', 9, 60, 'w', p_conflate => nullif($1, '')::boolean)",
+            "(claim).messages::text", {conflate});
     };
-    EXPECT_EQ(pinned("true"), R"({"seeded": false, "conflation": true} [1])");
+    EXPECT_EQ(pinned("true"), R"({"conflation": true} 1)");
     EXPECT_EQ(cursor("batch_end"), "2");
     clock(100);
-    EXPECT_EQ(pinned(""), R"({"seeded": false} [3])");
+    EXPECT_EQ(pinned(""), R"({} 3)");
     EXPECT_EQ(cursor("lease_conflated"), "f") << "the flag is of the lease";
 }
 
 TEST_F(Conflation, ADiscoveryStoresItWithItsLabelsAndWithEachQueue) {
     configure("q", R"({"namespace": "n"})");
     push("q", "p", {"1", "2"});
-    EXPECT_EQ(discover("true"), R"({"seeded": true, "conflation": true} [1])");
+    EXPECT_EQ(discover("true"), R"({"conflation": true} 1)");
     EXPECT_EQ(stored(), "true true");
     configure("later", R"({"namespace": "n"})");
     push("later", "p", {"1", "2", "3"});
-    EXPECT_EQ(discover(""), R"({"seeded": true, "conflation": true} [1])");
+    EXPECT_EQ(discover(""), R"({"conflation": true} 1)");
     EXPECT_EQ(stored(), "true true true");
-    EXPECT_EQ(discover("false"),
-              R"({"seeded": true, "conflation": true, "conflationConflict": true} [])");
+    EXPECT_EQ(discover("false"), R"({"conflation": true, "conflationConflict": true} )");
 }
 
 TEST_F(Conflation, AQueueWhereTheGroupIsAlreadyKeepsWhatItHas) {
@@ -124,8 +114,7 @@ TEST_F(Conflation, AQueueWhereTheGroupIsAlreadyKeepsWhatItHas) {
     push("q", "p", {"1", "2"});
     EXPECT_EQ(pop("false"), "{} p:0*2#1");
     clock(100);
-    EXPECT_EQ(discover("true"),
-              R"({"seeded": true, "conflation": true, "conflationConflict": true} [2])");
+    EXPECT_EQ(discover("true"), R"({"conflation": true, "conflationConflict": true} 2)");
 }
 
 // CF-2, both ack paths.
@@ -148,13 +137,11 @@ TEST_F(Conflation, OneAckByIdCompletesTheSpanAndTellsWhatItSkipped) {
 
 TEST_F(Conflation, OneAckByPositionCompletesTheSpanAndTellsWhatItSkipped) {
     push("q", "p", {"1", "2", "3", "4"});
-    for (const auto& [count, consumed] : {std::pair{"0", "1"}, {"1", "2"}}) {
+    for (const char* consumed : {"1", "2"}) {
         pop("true");
         const std::string end = cursor("batch_end");
-        const std::string answer = positions(end, count);
-        EXPECT_EQ(member(answer, "ok"), "true");
-        EXPECT_EQ(member(answer, "conflated"), "3");
-        EXPECT_EQ(member(answer, "covered"), "true");
+        EXPECT_EQ(sql.one("select conflated from tests.ack_batch($1, 'g', 'w', $2)", {pid(), end}),
+                  "3");
         EXPECT_EQ(cursor("committed || ' ' || total_consumed"), end + " " + consumed);
         push("q", "p", {"x" + end, "y" + end, "z" + end, "u" + end});
     }

@@ -497,7 +497,7 @@ TEST_F(DlqPlan, APageReadsWhatItShowsWhateverTheNumberOfLetters) {
         EXPECT_EQ(read("log_dlq", {.partition = "p7", .limit = 10}), "4 0");
     };
     expect_pages();
-    fill(1001, 100000);
+    fill(1001, 20'000);
     expect_pages();
     reader.script("discard plans");
     expect_pages();

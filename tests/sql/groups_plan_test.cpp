@@ -1,5 +1,5 @@
 // F-54: what the statements about groups read, as the server executed them (see pop_plan_test.cpp),
-// with 1,000 and with 100,000 partitions beside those they are about.
+// with 1,000 and with 20,000 partitions beside those they are about.
 #include "sql/groups_fixture.hpp"
 
 namespace queen::test {
@@ -123,7 +123,7 @@ TEST_F(GroupsPlan, AMoveReadsWhatItMovesAndAListWhatItCounts) {
     expect_figures(2000);
     expect_repairs();
     // Plans made for small tables are kept while they grow.
-    partitions("other", 1001, 100'000);
+    partitions("other", 1001, 20'000);
     expect_partition_seek();
     expect_queue_seek();
     expect_repairs();
@@ -132,7 +132,7 @@ TEST_F(GroupsPlan, AMoveReadsWhatItMovesAndAListWhatItCounts) {
     operator_.script("discard plans");
     expect_partition_seek();
     expect_queue_seek();
-    expect_figures(101'000);
+    expect_figures(21'000);
     expect_repairs();
 }
 

@@ -277,8 +277,8 @@ protected:
                 const auto& lease =
                     leases[static_cast<std::size_t>(pick(0, static_cast<int>(leases.size()) - 1))];
                 const std::string done =
-                    sql.one("select queen.log_ack_v1('q', $1, $2, $3, $4) ->> 'ok'",
-                            {lease.partition, lease.group, lease.worker, lease.end});
+                    sql.one("select (count(*) = 1)::text from tests.ack_batch($1, $2, $3, $4)",
+                            {pid(lease.partition), lease.group, lease.worker, lease.end});
                 log += what + "ack of " + lease.worker + "\n";
                 if (done != (model.ack(lease) ? "true" : "false")) {
                     return log + "the ack said " + done;

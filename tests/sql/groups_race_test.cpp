@@ -211,12 +211,12 @@ TEST_F(GroupsRace, MovesAmongPopsAcksAndDeletesEnd) {
         "select queen.log_delete_consumer_group_v1('g', false, p_queue => 'q')",
         "select queen.update_consumer_group_subscription_v1('g', 'epoch')",
         "select queen.log_seek_partition_v1('g', 'q', 'p7', true)",
-        "select meta from queen.log_pop_wildcard_bin_v1('q', 'g', 100, 1, 'w', false, 50)",
-        "select meta from queen.log_pop_wildcard_bin_v1('q', 'g', 100, 1, 'w', true, 50)",
-        "select meta from queen.log_pop_list_v1('q', 'g', '{p9,p3,p7}', 9, 1, 'w')",
-        "select queen.log_ack_multi_v1(array_agg(c.partition_id order by random()), "
-        "array_agg(c.consumer_group), array_agg(c.batch_end), array_agg(c.worker_id), "
-        "array_agg(1::bigint)) from queen.log_consumers c where c.worker_id is not null"};
+        "select count(*) from tests.claim_queue('q', 'g', 100, 1, 'w', false, 50)",
+        "select count(*) from tests.claim_queue('q', 'g', 100, 1, 'w', true, 50)",
+        "select count(*) from tests.claim('q', 'g', '{p9,p3,p7}', 9, 1, 'w')",
+        "select queen.log_ack_batches_v1(array_agg(tests.tenant()), array_agg(c.partition_id), "
+        "array_agg(c.consumer_group), array_agg(c.worker_id), array_agg(c.committed + 1), "
+        "array_agg(c.batch_end)) from queen.log_consumers c where c.worker_id is not null"};
     for (int round = 0; round < 60; ++round) {
         for (int i = 0; i < kSessions; ++i) {
             sessions[static_cast<std::size_t>(i)].send(

@@ -131,9 +131,7 @@ TEST_F(Seek, ResetsRetriesAndAttempts) {
     EXPECT_EQ(cursor("concat_ws(' ', batch_retry_count, coalesce(retry_offset, -9), "
                      "attempt_count, coalesce(attempt_offset, -9), prior_attempt_count)"),
               "0 -9 0 -9 0");
-    EXPECT_EQ(sql.one("select meta #>> '{partitions,0,deliveryAttempt}' from "
-                      "queen.log_pop_list_v1('q', 'g', '{p}', 10, 60, 'w')"),
-              "1");
+    EXPECT_EQ(sql.one("select attempt from tests.claim('q', 'g', '{p}', 10, 60, 'w')"), "1");
 }
 
 // A forgotten watermark hides partitions nobody has written to for long from the candidate scan.

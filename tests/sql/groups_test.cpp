@@ -126,8 +126,8 @@ TEST_F(Groups, LagIsWhatIsStoredAboveTheCursor) {
 }
 
 TEST_F(Groups, ARegisteredGroupWithoutCursorsCountsFromItsSeed) {
-    sql.query("select queen.log_pop_wildcard_bin_v1('q', 'new', 1, 0, 'w', false, 1, 'new')");
-    sql.query("select queen.log_pop_wildcard_bin_v1('q', 'all', 1, 0, 'w')");
+    sql.query("select tests.claim_queue('q', 'new', 1, 0, 'w', false, 1, 'new')");
+    sql.query("select tests.claim_queue('q', 'all', 1, 0, 'w')");
     EXPECT_EQ(list(), "all@q 0/0/0/0 Dead all; new@q 0/0/0/0 Dead new;");
     clock(10);
     push("q", "p", {"a"});
@@ -145,13 +145,13 @@ TEST_F(Groups, ARegisteredGroupWithoutCursorsCountsFromItsSeed) {
 }
 
 TEST_F(Groups, ASubscriptionToLabelsOnlyIsListedUntilAQueueHasThem) {
-    sql.query("select queen.log_pop_discover_bin_v1('n', '', 'd', 1, 0, 'w', false, 1, 'new')");
+    sql.query("select tests.claim_labels('n', '', 'd', 1, 0, 'w', false, 1, 'new')");
     EXPECT_EQ(list(), "d@ 0/0/0/0 Dead new;");
     EXPECT_EQ(detail("d"), "{}");
     configure("q", R"({"namespace": "n"})");
     push("q", "p", {"a"});
     EXPECT_EQ(list(), "d@ 0/0/0/0 Dead new;");
-    sql.query("select queen.log_pop_discover_bin_v1('n', '', 'd', 1, 0, 'w')");
+    sql.query("select tests.claim_labels('n', '', 'd', 1, 0, 'w')");
     EXPECT_EQ(list(), "d@q 1/1/1/0 Dead new;");
 }
 
@@ -249,9 +249,9 @@ TEST_F(Groups, RemovingOneMakesItsNextPopFirstContact) {
                           "'g'"),
               0);
     EXPECT_EQ(repairs(), "q/g/* group deleted");
-    EXPECT_EQ(sql.one("select meta ->> 'seeded' from queen.log_pop_list_v1('q', 'g', '{}', 1, 60, "
-                      "'w')"),
-              "false");
+    EXPECT_EQ(
+        sql.one("select count(*) from queen.consumer_groups_metadata where consumer_group = 'g'"),
+        "0");
     clock(1);
     EXPECT_EQ(wildcard({.mode = "new"}), "") << "where the new first contact says";
     push("q", "p", {"2"});
@@ -282,7 +282,7 @@ TEST_F(Groups, RemovingOneFromAQueueLeavesItInOthers) {
     push("s", "p", {"1"});
     wildcard({});
     wildcard({.queue = "s"});
-    sql.query("select queen.log_pop_discover_bin_v1('n', '', 'g', 1, 0, 'w')");
+    sql.query("select tests.claim_labels('n', '', 'g', 1, 0, 'w')");
     EXPECT_EQ(remove("g", true, "q"), "1 true [\"q\"]");
     EXPECT_EQ(cursors("g", "s"), "p=-1");
     EXPECT_EQ(list(), "g@s 1/1/1/0 Dead all;");
@@ -318,15 +318,14 @@ TEST_F(Groups, ASubscriptionMovesFutureFirstContactsOnly) {
 
 TEST_F(Groups, ASubscriptionToLabelsMovesToo) {
     clock(10);
-    sql.query("select queen.log_pop_discover_bin_v1('n', '', 'g', 1, 0, 'w', false, 1, 'new')");
+    sql.query("select tests.claim_labels('n', '', 'g', 1, 0, 'w', false, 1, 'new')");
     configure("q", R"({"namespace": "n"})");
     clock(20);
     push("q", "p", {"1"});
     clock(30);
     push("q", "p", {"2"});
     EXPECT_EQ(subscribe(25), "1");
-    EXPECT_EQ(sql.one("select meta #>> '{partitions,0,segments,0,seq}' from "
-                      "queen.log_pop_discover_bin_v1('n', '', 'g', 10, 0, 'w')"),
+    EXPECT_EQ(sql.one("select min(bases[1]) from tests.claim_labels('n', '', 'g', 10, 0, 'w')"),
               "1");
 }
 

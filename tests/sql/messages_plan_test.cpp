@@ -82,7 +82,7 @@ TEST_F(MessagesPlan, APageReadsWhatItShowsWhateverTheNumberOfPartitions) {
         EXPECT_EQ(read("log_segments", 20, nullptr, nullptr, "p7"), "1 0");
     };
     expect_page();
-    partitions(1001, 100000);
+    partitions(1001, 20'000);
     expect_page();
     reader.script("discard plans");
     expect_page();

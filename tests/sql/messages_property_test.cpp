@@ -217,7 +217,7 @@ protected:
                           .mode = any({"all", "new"})});
                 break;
             case 6:
-                sql.query("select queen.log_ack_v1($1, $2, $3, 'w', $4)",
+                sql.query("select tests.ack_offset($1, $2, $3, 'w', $4)",
                           {queue, part, group, pick(0, 12)});
                 break;
             case 7: // retention takes the oldest segment

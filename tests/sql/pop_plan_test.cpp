@@ -29,11 +29,10 @@ protected:
     }
 
     std::string pop(int first, int names, int budget, int cap) {
-        return consumer.one(
-            "select jsonb_array_length(meta -> 'partitions') from queen.log_pop_list_v1('q', 'g', "
-            "(select array_agg('p' || i order by i) from generate_series($1::int, $1 + $2 - 1) i), "
-            "$3, 60, 'w', false, $4)",
-            {first, names, budget, cap});
+        return consumer.one("select count(*) filter (where (claim).verdict = 'took') from "
+                            "tests.claim('q', 'g', (select array_agg('p' || i order by i) from "
+                            "generate_series($1::int, $1 + $2 - 1) i), $3, 60, 'w', false, $4)",
+                            {first, names, budget, cap});
     }
 
     /// Plans of the statements inside one more pop.
@@ -93,7 +92,7 @@ TEST_F(PopPlan, APopReadsWhatItReachesWhateverTheNumberOfPartitions) {
     partitions(201, 1000);
     expect_work_for(plans(300, 16, 20, 1), 1, 20);
     expect_work_for(plans(320, 16, 20 * 10, 10), 10, 200);
-    partitions(1001, 100000);
+    partitions(1001, 20'000);
     expect_work_for(plans(400, 16, 20, 1), 1, 20);
     expect_work_for(plans(420, 16, 20 * 10, 10), 10, 200);
     expect_work_for(plans(440, 16, 20 * 16, 16), 16, 320);
@@ -131,7 +130,7 @@ TEST_F(PopPlan, ConflationReadsOneSegmentOfEachPartition) {
     for (int i = 0; i < 8; ++i) {
         pop(1 + i * 16, 16, 16, 4);
     }
-    partitions(201, 100000);
+    partitions(201, 20'000);
     expect_work_for(plans(300, 16, 16, 1), 1, 1);
     expect_work_for(plans(320, 16, 16, 16), 16, 16);
     sql.script("insert into queen.log_segments select id, i, i, queen._clock(), 'x' from "

@@ -58,13 +58,13 @@ TEST_F(PopRace, NobodyWaitsForTheSeeder) {
     EXPECT_NE(wildcard({.budget = 1, .partitions = 1}, &seeder), "");
     SqlSession consumer = impatient();
     EXPECT_EQ(wildcard({}, &consumer), "");
-    EXPECT_EQ(consumer.one("select meta -> 'seeded' from queen.log_pop_wildcard_bin_v1('q', 'g', "
-                           "1, 0, 'w')"),
+    EXPECT_EQ(consumer.one("select bool_and((claim).registered)::text from tests.claim_queue('q', "
+                           "'g', 1, 0, 'w')"),
               "false");
     EXPECT_EQ(list({"a", "b"}, {}, &consumer), "a=leased(250) b=leased(250)");
     EXPECT_EQ(pop({.partition = "a"}, &consumer), "");
-    EXPECT_EQ(consumer.one("select meta -> 'seeded' from queen.log_pop_discover_bin_v1('q', '', "
-                           "'g', 1, 0, 'w')"),
+    EXPECT_EQ(consumer.one("select bool_and((claim).registered)::text from tests.claim_labels('q', "
+                           "'', 'g', 1, 0, 'w')"),
               "false");
     EXPECT_NE(wildcard({.group = "other"}, &consumer), "");
     seeder.script("commit");
@@ -162,9 +162,8 @@ TEST_F(PopRace, AHundredOpenListPopsHoldDisjointPartitionsAndNoOtherLocks) {
         consumers.push_back(impatient());
         consumers.back().script("begin");
         const SqlRows got =
-            consumers.back().query("select p ->> 'partition' from queen.log_pop_list_v1('q', 'g', "
-                                   "$1, 100, 60, 'w', false, "
-                                   "4) b, jsonb_array_elements(b.meta -> 'partitions') p",
+            consumers.back().query("select (claim).partition from tests.claim('q', 'g', $1, 100, "
+                                   "60, 'w', false, 4) where (claim).verdict = 'took'",
                                    {names});
         full += got.size() == 4;
         for (std::size_t row = 0; row < got.size(); ++row) {
@@ -214,9 +213,8 @@ TEST_F(PopRace, AHundredFirstPopsNeverWaitForEachOther) {
         consumers.push_back(connect());
     }
     SqlSession sampler = connect();
-    const std::string one_pop =
-        "select p ->> 'partition' from queen.log_pop_wildcard_bin_v1('q', 'g', 20, 0, 'w', true, "
-        "5) b, jsonb_array_elements(b.meta -> 'partitions') p";
+    const std::string one_pop = "select (claim).partition from tests.claim_queue('q', 'g', 20, 0, "
+                                "'w', true, 5) where (claim).verdict = 'took'";
     for (SqlSession& consumer : consumers) {
         consumer.send(one_pop);
     }
@@ -284,10 +282,10 @@ TEST_F(PopRace, AStormOfMixedOrdersHasNoDeadlock) {
     };
     const auto send_pop = [&](SqlSession& session, int i) {
         // Leased and acked at once, in one transaction, in the list's order.
-        session.send("select queen.log_ack_multi_v1(array_agg((p ->> 'partitionId')::uuid), "
-                     "array_agg($1), array_agg((p ->> 'batchEnd')::bigint), array_agg($2), "
-                     "array_agg(1::bigint)) from queen.log_pop_list_v1('q', $1, $3, 50, 0, $2) b, "
-                     "jsonb_array_elements(b.meta -> 'partitions') p",
+        session.send("select queen.log_ack_batches_v1(array_agg(tests.tenant()), "
+                     "array_agg((claim).partition_id), array_agg($1), array_agg($2), "
+                     "array_agg((claim).batch_start), array_agg((claim).batch_end)) from "
+                     "tests.claim('q', $1, $3, 50, 0, $2) where (claim).verdict = 'took'",
                      {"g" + std::to_string(i % 2), "w" + std::to_string(i), shuffled()});
     };
     std::vector<SqlSession> sessions;
@@ -347,8 +345,8 @@ TEST_F(PopRace, ABatchAlwaysCarriesThePartitionsId) {
         std::string got;
         do {
             got = consumer.one(
-                "select (blobs <> '{}') || ' ' || coalesce(meta #>> '{partitions,0,partitionId}', "
-                "'') from queen.log_pop_specific_bin_v1('q', $1, 'g', 1, 60, 'w')",
+                "select (count(*) > 0) || ' ' || coalesce(min((claim).partition_id::text), '') "
+                "from tests.claim('q', 'g', array[$1], 1, 60, 'w') where (claim).verdict = 'took'",
                 {partition});
             raced += got == "false ";
         } while (!got.starts_with("true"));
@@ -384,7 +382,7 @@ TEST_F(PopRace, TwoAutoAckReadersShareWithoutOverlap) {
     }
     SqlSession readers[2] = {connect(), connect()};
     const std::string one_pop =
-        "select r_base from queen.log_pop_v1('q', 'p', 'g', 3, 0, 'w', true)";
+        "select unnest(bases) from tests.claim('q', 'g', '{p}', 3, 0, 'w', true)";
     std::multiset<int> seen;
     readers[0].send(one_pop);
     readers[1].send(one_pop);

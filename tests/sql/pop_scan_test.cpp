@@ -70,7 +70,7 @@ TEST_F(Wildcard, ASecondWorkerGetsOnlyPartitionsTheFirstDoesNotHold) {
     EXPECT_EQ(first.substr(0, 1) + second.substr(0, 1), first[0] == 'a' ? "ab" : "ba");
     EXPECT_EQ(second.substr(1), ":0+0*3");
     EXPECT_EQ(wildcard({.worker = "w3"}), "");
-    sql.query("select queen.log_ack_v1('q', $1, 'g', 'w1', 0)", {first.substr(0, 1)});
+    sql.query("select tests.ack_offset('q', $1, 'g', 'w1', 0)", {first.substr(0, 1)});
     EXPECT_EQ(wildcard({.worker = "w3"}), first.substr(0, 1) + ":0+1*2");
 }
 
@@ -92,11 +92,14 @@ TEST_F(Wildcard, CandidatesComeInRandomOrder) {
 TEST_F(Wildcard, EarlierReleasesGetMetaAndBlobs) {
     push("q", "a", {"x"});
     EXPECT_EQ(
-        sql.one("select (meta #>> '{partitions,0,leaseLeftMs}') || ' ' || encode(blobs[1], "
-                "'escape') from queen.log_pop_wildcard_bin_v1('q', 'g', 9, 5, 'w', false, 9)"),
+        sql.one("select (claim).lease_ms || ' ' || encode(blobs[1], 'escape') from "
+                "tests.claim_queue('q', 'g', 9, 5, 'w', false, 9) where (claim).verdict = 'took'"),
         "5000 x");
-    EXPECT_EQ(sql.one("select meta from queen.log_pop_wildcard_bin_v1('q', 'g', 9, 5, 'w')"),
-              R"({"delay": 0, "seeded": true, "window": 0, "minWait": 0, "partitions": []})");
+    EXPECT_EQ(
+        sql.one(
+            "select concat_ws(' ', (claim).registered, (claim).delay_s, (claim).window_s, "
+            "(claim).min_wait_ms, (claim).verdict) from tests.claim_queue('q', 'g', 9, 5, 'w')"),
+        "t 0 0 0");
 }
 
 // SC-2
@@ -246,7 +249,7 @@ TEST_F(Wildcard, TheDiscoveryProbeLooksAtEveryMatchingQueue) {
         return sql.yes("select queen.log_discover_has_pending_v1('a', '', 'g')");
     };
     const auto drain = [&] {
-        sql.query("select queen.log_pop_discover_bin_v1('a', '', 'g', 100, 0, 'w', true, 100)");
+        sql.query("select tests.claim_labels('a', '', 'g', 100, 0, 'w', true, 100)");
     };
     EXPECT_TRUE(discover()); // labels not registered
     drain();
@@ -257,7 +260,7 @@ TEST_F(Wildcard, TheDiscoveryProbeLooksAtEveryMatchingQueue) {
     EXPECT_FALSE(discover());
     push("a.1", "p", {"y"});
     EXPECT_TRUE(discover());
-    sql.query("select queen.log_pop_discover_bin_v1('a', '', 'g', 100, 10, 'w', false, 100)");
+    sql.query("select tests.claim_labels('a', '', 'g', 100, 10, 'w', false, 100)");
     EXPECT_FALSE(discover());
     clock(11);
     EXPECT_TRUE(discover());

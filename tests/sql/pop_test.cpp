@@ -35,8 +35,8 @@ TEST_F(Claim, StartsInTheMiddleOfASegment) {
     push("q", "p", {"a", "b", "c"});
     EXPECT_EQ(pop({.budget = 1, .auto_ack = true}), "0+0*1");
     EXPECT_EQ(pop({.budget = 1, .auto_ack = true}), "0+1*1");
-    const SqlRows rows = sql.query("select r_msg_count, r_blob, r_created_at from "
-                                   "queen.log_pop_v1('q', 'p', 'g', 5, 0, 'w')");
+    const SqlRows rows = sql.query(
+        "select ends[1] - bases[1] + 1, blobs[1] from tests.claim('q', 'g', '{p}', 5, 0, 'w')");
     EXPECT_EQ(rows.get(0, 0), "3");
     EXPECT_EQ(rows.get(0, 1), "\\x61");
 }
@@ -117,10 +117,10 @@ TEST_F(Claim, AttemptsCountDeliveriesFromOneOffset) {
     clock(2);
     pop({.lease = 1});
     EXPECT_EQ(attempt(), "2@0");
-    sql.query("select queen.log_ack_at_v1($1, 'g', 'w', -1, false)", {pid()});
+    sql.query("select tests.ack_offset('q', 'p', 'g', 'w', 0, 'retry')");
     pop({.budget = 1, .lease = 1});
     EXPECT_EQ(attempt(), "3@0");
-    sql.query("select queen.log_ack_at_v1($1, 'g', 'w', 0)", {pid()});
+    sql.query("select tests.ack_offset('q', 'p', 'g', 'w', 0)");
     pop({.lease = 1});
     EXPECT_EQ(attempt(), "1@1");
 }
@@ -208,29 +208,6 @@ TEST_F(Claim, APinnedPopOfAnUnknownPartitionIsEmptyAndCreatesNothing) {
     EXPECT_EQ(sql.integer("select count(*) from queen.log_consumers"), 0);
 }
 
-TEST_F(Claim, TheBinaryTwinCarriesMetaAndBlobsInOrder) {
-    push("q", "p", {"a", "b"});
-    push("q", "p", {"c"});
-    configure("q", R"({"mode": "merge", "windowBuffer": 3, "delayedProcessing": 2,)"
-                   R"( "minPopWaitTime": 7})");
-    clock(3);
-    const SqlRows rows = sql.query("select meta - 'partitions', (meta -> 'partitions' -> "
-                                   "0) - 'segments' - 'partitionId', blobs from "
-                                   "queen.log_pop_specific_bin_v1('q', 'p', 'g', 9, 30, 'w')");
-    EXPECT_EQ(rows.get(0, 0), R"({"delay": 2, "seeded": false, "window": 3, "minWait": 7})");
-    EXPECT_EQ(rows.get(0, 1),
-              R"({"lastOff": 2, "batchEnd": 2, "partition": "p", "leaseLeftMs": 30000, )"
-              R"("deliveryAttempt": 1})");
-    EXPECT_EQ(rows.get(0, 2), R"({"\\x61","\\x63"})");
-}
-
-TEST_F(Claim, AutoAckHasNoLeaseInItsMeta) {
-    push("q", "p", {"a"});
-    EXPECT_EQ(sql.one("select (meta -> 'partitions' -> 0) ? 'leaseLeftMs' from "
-                      "queen.log_pop_specific_bin_v1('q', 'p', 'g', 9, 30, 'w', true)"),
-              "f");
-}
-
 class List : public SqlTest {};
 
 TEST_F(List, GivesAVerdictForEachNameItReached) {
@@ -254,26 +231,6 @@ TEST_F(List, StopsWhenTheBudgetIsSpent) {
     EXPECT_EQ(cursor("batch_end", "a"), "0");
 }
 
-TEST_F(List, MetaBlobsAndVerdictsAgree) {
-    push("q", "a", {"1", "2"});
-    push("q", "b", {"3"});
-    push("q", "b", {"4"});
-    const SqlRows rows = sql.query(
-        "select (select string_agg(p ->> 'partition' || (p ->> 'batchEnd') || (p ->> 'lastOff'), "
-        "' ') from jsonb_array_elements(meta -> 'partitions') p), blobs, meta -> 'seeded', "
-        "(select string_agg((s ->> 'p') || (s ->> 'lastOff') || ((s ->> 'id') is not null), ' ') "
-        "from jsonb_array_elements(states) s) from "
-        "queen.log_pop_list_v1('q', 'g', '{b,a}', 3, 0, 'w')");
-    EXPECT_EQ(rows.get(0, 0), "b11 a01");
-    EXPECT_EQ(rows.get(0, 1), R"({"\\x33","\\x34","\\x31"})");
-    EXPECT_EQ(rows.get(0, 2), "false"); // nobody registered the group
-    EXPECT_EQ(rows.get(0, 3), "b1true a1true");
-    wildcard({});
-    EXPECT_EQ(sql.one("select meta -> 'seeded' from queen.log_pop_list_v1('q', 'g', '{a}', 1, 0, "
-                      "'w')"),
-              "true");
-}
-
 TEST_F(List, AnUnknownQueueAnswersEmpty) {
     EXPECT_EQ(list({"a", "b"}), "a=empty b=empty");
     EXPECT_EQ(list({}), "");
@@ -293,10 +250,9 @@ TEST_F(List, ALargeBlobArrivesWhole) {
     sql.query("select queen.log_push_one_v1('q', 'p', 1, $1, -1, "
               "convert_to(repeat(md5('x'), 100000), 'UTF8'))",
               {hash("a")});
-    EXPECT_EQ(
-        sql.one("select octet_length(blobs[1]) || ',' || (blobs[1] = (select blob from "
-                "queen.log_segments)) from queen.log_pop_list_v1('q', 'g', '{p}', 1, 0, 'w')"),
-        "3200000,true");
+    EXPECT_EQ(sql.one("select octet_length(blobs[1]) || ',' || (blobs[1] = (select blob from "
+                      "queen.log_segments)) from tests.claim('q', 'g', '{p}', 1, 0, 'w')"),
+              "3200000,true");
 }
 
 } // namespace

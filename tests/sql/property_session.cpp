@@ -1,5 +1,6 @@
 #include "sql/property_session.hpp"
 
+#include "sql/short_calls.hpp"
 #include "support/postgres.hpp"
 #include "support/sql_files.hpp"
 
@@ -29,6 +30,7 @@ SqlSession property_session(const Breaks& breaks, const std::string& origin,
                             const std::string& unit) {
     SqlSession session(TestPostgres::shared().conninfo(TestPostgres::shared().create_database()));
     install_schema(session);
+    session.script(kShortCalls);
     if (const char* broken = std::getenv("QUEEN_BREAK"); broken != nullptr) {
         break_functions(session, breaks.at(broken));
     }

@@ -35,14 +35,6 @@ protected:
         clock(seconds);
         ASSERT_EQ(push("q", "p", ids).substr(0, 6), "queued");
     }
-    /// The pages of window_hashes as "base-end" each.
-    std::string page(std::int64_t edge, bool downwards, int bytes) {
-        return sql
-            .query("select base_offset || '-' || end_offset from "
-                   "queen.log_window_hashes_v1($1, $2, $3, $4)",
-                   {pid(), edge, downwards, bytes})
-            .column(0);
-    }
 };
 
 TEST_F(PushVouch, WhatCoversTheWindowSparesTheProbe) {
@@ -190,29 +182,6 @@ TEST_F(PushVouch, EachSegmentOfACallHasItsOwn) {
     } catch (const SqlError& error) {
         EXPECT_EQ(error.state(), "22023");
     }
-}
-
-TEST_F(PushVouch, PagesReachFromTheTopToTheStartOfTheWindow) {
-    configure("q", R"({"dedupWindowSeconds": 10})");
-    push_at(0, {"a"});
-    push_at(5, {"b", "c"});
-    push_at(6, {"d"});
-    push_at(7, {"e", "f"});
-    clock(15);
-    EXPECT_EQ(page(5, true, 1000), "4-5 3-3 1-2") << "5 s is the edge, 0 s is outside";
-    EXPECT_EQ(page(4, true, 1000), "4-5 3-3 1-2") << "begins with the row that holds the offset";
-    EXPECT_EQ(page(4, true, 17), "4-5 3-3 1-2") << "ends with the row that fills it";
-    EXPECT_EQ(page(4, true, 16), "4-5 3-3") << "the first row does not count";
-    EXPECT_EQ(page(1, true, 1000), "1-2");
-    EXPECT_EQ(page(0, true, 1000), "");
-    EXPECT_EQ(page(0, false, 1000), "0-0 1-2 3-3 4-5");
-    EXPECT_EQ(page(2, false, 16), "1-2 3-3");
-    EXPECT_EQ(page(5, false, 16), "4-5");
-    EXPECT_EQ(sql.one("select hashes from queen.log_window_hashes_v1($1, 2, true, 1)", {pid()}),
-              "\\x" + hash_hex("b") + hash_hex("c"));
-    EXPECT_EQ(
-        sql.query("select * from queen.log_window_hashes_v1(gen_random_uuid(), 9, true, 9)").size(),
-        0u);
 }
 
 } // namespace

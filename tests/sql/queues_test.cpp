@@ -40,7 +40,7 @@ TEST_F(Queues, FiguresFollowTheCursorsAndLeases) {
     EXPECT_EQ(detail("{partitions,0,stats,processing}"), "3");
     EXPECT_EQ(detail("{partitions,1,stats,processing}"), "0");
     EXPECT_EQ(detail("{totals,pending}"), "2");
-    sql.query("select queen.log_ack_v1('q', 'p', 'g', 'w', 1)");
+    sql.query("select tests.ack_offset('q', 'p', 'g', 'w', 1)");
     EXPECT_EQ(counts(), "5 2 1");
     EXPECT_EQ(detail("{totals,completed}"), "2");
     clock(11);

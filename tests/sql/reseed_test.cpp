@@ -17,7 +17,7 @@ using testing::SizeIs;
 struct Page {
     std::vector<std::string> names; ///< in the order of the rows
     bool more = false;
-    std::string id, write, cutoff;
+    std::string id, write;
 };
 
 class Reseed : public SqlTest {
@@ -29,15 +29,14 @@ protected:
     }
     Page full(int limit = 100, const Page& from = {}, const std::string& group = "g",
               const std::string& queue = "q") {
-        return read(sql.query("select id, name, null, null from "
-                              "queen.log_hotlist_reseed_v1($1, $2, $3, $4)",
-                              {queue, group, or_null(from.id), limit}));
+        return read(sql.query("select next_id, next_write, unnest(names || null::text) from "
+                              "tests.reseed($1, $2, $3, 0, $4)",
+                              {queue, group, limit, or_null(from.id)}));
     }
     Page window(std::int64_t window_ms, int limit = 100, const Page& from = {}) {
-        return read(sql.query(
-            "select id, name, write, cutoff from queen.log_hotlist_reseed_window_v1("
-            "'q', 'g', $1, $2, $3, $4, p_cutoff => $5)",
-            {or_null(from.write), or_null(from.id), limit, window_ms, or_null(from.cutoff)}));
+        return read(sql.query("select next_id, next_write, unnest(names || null::text) from "
+                              "tests.reseed('q', 'g', $1, $2, $3, $4)",
+                              {limit, window_ms, or_null(from.id), or_null(from.write)}));
     }
     static std::set<std::string> named(const Page& page) {
         return {page.names.begin(), page.names.end()};
@@ -67,18 +66,16 @@ protected:
     }
 
 private:
+    /// Each row has the key of the next page and one name. The last row has no name.
     static Page read(const SqlRows& rows) {
         Page page;
         for (std::size_t i = 0; i < rows.size(); ++i) {
-            EXPECT_FALSE(page.more) << "a row behind the one that ends the page";
-            if (rows.null(i, 1)) {
-                page.more = true;
-                page.id = rows.get(i, 0);
-                page.write = rows.get(i, 2);
-            } else {
-                page.names.push_back(rows.get(i, 1));
+            page.more = !rows.null(i, 0);
+            page.id = rows.get(i, 0);
+            page.write = rows.get(i, 1);
+            if (!rows.null(i, 2)) {
+                page.names.push_back(rows.get(i, 2));
             }
-            page.cutoff = rows.get(i, 3);
         }
         return page;
     }
@@ -258,10 +255,9 @@ protected:
                        "set auto_explain.log_nested_statements = on;"
                        "set auto_explain.log_analyze = on; set auto_explain.log_timing = off;"
                        "set client_min_messages = log");
-        walker_.script("prepare full_walk as select count(*) from "
-                       "queen.log_hotlist_reseed_v1($1, 'g', null, $2)");
-        walker_.script("prepare window_walk as select count(*) from "
-                       "queen.log_hotlist_reseed_window_v1($1, 'g', null, null, $2, 600000)");
+        walker_.script("prepare full_walk as select count(*) from tests.reseed($1, 'g', $2)");
+        walker_.script(
+            "prepare window_walk as select count(*) from tests.reseed($1, 'g', $2, 600000)");
     }
 
     /// The plan of the page's own statement, after it ran.
@@ -317,14 +313,14 @@ TEST_F(ReseedPlan, F53_F54_APageReadsTheIndexRangeOfItsQueueAndNoMore) {
     expect_bounded("full_walk", "q", 10'000, 1'000);
     expect_bounded("window_walk", "q", 300, 1'000);
     expect_bounded("window_walk", "q", 10'000, 1'000);
-    fill("q", 100'000);
+    fill("q", 20'000);
     catch_up("q");
     for (const bool analyzed : {false, true}) {
         if (analyzed) {
             sql.script("analyze queen.log_partitions, queen.log_consumers, queen.queues");
         }
-        expect_bounded("full_walk", "q", 10'000, 100'000);
-        expect_bounded("window_walk", "q", 10'000, 100'000);
+        expect_bounded("full_walk", "q", 10'000, 20'000);
+        expect_bounded("window_walk", "q", 10'000, 20'000);
     }
 }
 

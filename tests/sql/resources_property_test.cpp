@@ -157,7 +157,7 @@ protected:
                      .auto_ack = pick(0, 2) == 0});
                 break;
             case 6:
-                sql.query("select queen.log_ack_v1($1, $2, $3, 'w', $4)",
+                sql.query("select tests.ack_offset($1, $2, $3, 'w', $4)",
                           {queue, part, group, pick(0, 12)});
                 break;
             case 7: // retention takes the oldest segment

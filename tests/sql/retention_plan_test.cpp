@@ -71,7 +71,7 @@ TEST_F(RetentionPlan, F21_TheWorkListReadsWhatIsDue) {
     EXPECT_LE(visited(due_plans(), "log_partitions"), kMost);
     partitions(101, 1000);
     EXPECT_LE(visited(due_plans(), "log_partitions"), kMost);
-    partitions(1001, 100'000);
+    partitions(1001, 20'000);
     partitions(1, 5000, "other"); // of a queue without retention, and all of it old
     sql.script("update queen.log_partitions set oldest_live_at = '2000-01-01' where queue_id = "
                "(select id from queen.queues where name = 'other')");

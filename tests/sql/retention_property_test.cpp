@@ -71,13 +71,12 @@ public:
             push(1 + step.a % 3);
             break;
         case Step::pop:
-            session().query("select queen.log_pop_specific_bin_v1('q', 'p', $1, $2, 60, 'w', true)",
+            session().query("select tests.claim('q', $1, '{p}', $2, 60, 'w', true)",
                             {group(step.a), 1 + step.b % 3});
             break;
         case Step::enlist: // a wildcard pop; with new, the group begins now
-            session().query(
-                "select queen.log_pop_wildcard_bin_v1('q', $1, 1, 60, 'w', true, 1, $2)",
-                {group(step.a), step.b % 2 == 0 ? "all" : "new"});
+            session().query("select tests.claim_queue('q', $1, 1, 60, 'w', true, 1, $2)",
+                            {group(step.a), step.b % 2 == 0 ? "all" : "new"});
             break;
         case Step::forget: // as a seeder leaves it that met a locked partition
             session().query("delete from queen.log_consumers where consumer_group = $1",

@@ -96,16 +96,16 @@ TEST_F(Retention, AGroupThatBeginsLaterCountsWhereItBegins) {
 }
 
 TEST_F(Retention, ADiscoveryThatHasNotMetTheQueueIsAKnownGroup) {
-    EXPECT_EQ(sql.one("select (queen.log_pop_discover_bin_v1('shop', '', 'finder', 1, 60, 'w')) "
-                      ".meta ->> 'partitions'"),
-              "[]");
+    EXPECT_EQ(
+        sql.one("select count(blobs) from tests.claim_labels('shop', '', 'finder', 1, 60, 'w')"),
+        "0");
     configure("q", R"({"namespace": "shop", "retentionEnabled": true,
                        "completedRetentionSeconds": 5})");
     push_at(0, {"a"});
     pop({.auto_ack = true});
     clock(100);
     EXPECT_EQ(step(), "0 of 0 messages, from 0, done");
-    sql.query("select queen.log_pop_discover_bin_v1('shop', '', 'finder', 9, 60, 'w', true)");
+    sql.query("select tests.claim_labels('shop', '', 'finder', 9, 60, 'w', true)");
     EXPECT_EQ(step(), "1 of 1 messages, from 1, done, 1 consumed");
 }
 

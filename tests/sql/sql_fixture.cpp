@@ -2,6 +2,7 @@
 
 #include "base/text.hpp"
 #include "model/hash.hpp"
+#include "sql/short_calls.hpp"
 #include "support/postgres.hpp"
 #include "support/sql_files.hpp"
 
@@ -17,10 +18,18 @@ TestPostgres& server() {
     return postgres;
 }
 
+/// Copies a template, because that costs much less than installing the schema.
 std::string new_database() {
-    const std::string name = server().create_database();
-    SqlSession session(server().conninfo(name));
-    install_schema(session);
+    static const std::string kTemplate = [] {
+        const std::string name = server().create_database();
+        SqlSession session(server().conninfo(name));
+        install_schema(session);
+        session.script(kShortCalls);
+        return name;
+    }();
+    static int copies = 0;
+    const std::string name = "copy" + std::to_string(++copies);
+    server().execute("postgres", "CREATE DATABASE " + name + " TEMPLATE " + kTemplate);
     return name;
 }
 

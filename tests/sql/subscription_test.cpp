@@ -127,10 +127,9 @@ protected:
     std::string discover(const std::string& ns, const std::string& task,
                          const std::string& mode = "all", const std::string& group = "g") {
         return sql
-            .query("select (p ->> 'queue') || '/' || (p ->> 'partition') || ':' || "
-                   "(p -> 'segments' -> 0 ->> 'seq') from "
-                   "queen.log_pop_discover_bin_v1($1, $2, $3, 100, 0, 'w', false, 100, $4) b, "
-                   "jsonb_array_elements(b.meta -> 'partitions') p order by 1",
+            .query("select (claim).queue || '/' || (claim).partition || ':' || bases[1] from "
+                   "tests.claim_labels($1, $2, $3, 100, 0, 'w', false, 100, $4) where "
+                   "(claim).verdict = 'took' order by 1",
                    {ns, task, group, mode})
             .column(0);
     }
@@ -183,8 +182,9 @@ TEST_F(Discovery, UsesEachQueuesOwnLeaseTimeAndGates) {
 TEST_F(Discovery, NamesTheQueueAndCarriesBlobs) {
     push("a.1", "p", {"x"});
     EXPECT_EQ(
-        sql.one("select (meta #>> '{partitions,0,queue}') || ' ' || encode(blobs[1], 'escape') "
-                "from queen.log_pop_discover_bin_v1('a', '', 'g', 9, 0, 'w', false, 9)"),
+        sql.one(
+            "select (claim).queue || ' ' || encode(blobs[1], 'escape') from "
+            "tests.claim_labels('a', '', 'g', 9, 0, 'w', false, 9) where (claim).verdict = 'took'"),
         "a.1 x");
 }
 

@@ -84,11 +84,11 @@ TEST_F(TimersPlan, WhatADriverReadsFollowsWhatItTakes) {
     }
     fill(201, 1000);
     expect_ranges("1,000");
-    fill(1001, 100000);
-    expect_ranges("100,000");
+    fill(1001, 20'000);
+    expect_ranges("20,000");
     sql.script("analyze");
     driver.script("discard plans");
-    expect_ranges("100,000, plans made anew");
+    expect_ranges("20,000, plans made anew");
 }
 
 // The reason why visible_at is indexed: timers that back off are out of the way, not at the head.

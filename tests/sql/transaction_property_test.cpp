@@ -299,8 +299,7 @@ private:
     void pop() {
         const int lane = pick(kLanes);
         const std::string group = kGroups[pick(2)];
-        session().query("select count(*) from queen.log_pop_v1($1, $2, $3, $4, $5, $6, false, "
-                        "'all', '', false)",
+        session().query("select count(*) from tests.claim($1, $3, array[$2], $4, $5, $6)",
                         {kQueues[lane], kPartitions[lane], group, 1 + pick(4), kLease, worker()});
         const auto rows = session().query(
             "select c.committed, coalesce(c.batch_end, -1), coalesce(c.worker_id, ''), "

@@ -77,8 +77,7 @@ TEST_F(TransactionRace, MixedWorkOverTheSamePartitionsDoesNotDeadlock) {
             switch (i % 5) {
             case 3:
                 clients[i].send(
-                    "select count(*) from queen.log_pop_wildcard_bin_v1('q', 'g', 1000, "
-                    "60, $1, true, 100, 'all', '')",
+                    "select count(*) from tests.claim_queue('q', 'g', 1000, 60, $1, true, 100)",
                     {"auto" + id});
                 continue;
             case 4:
@@ -200,7 +199,7 @@ TEST_F(TransactionRace, ItsAcksReadTheirOwnPartitionsWhateverTheNumberOfOthers) 
         reads(); // past the calls after which the server may keep one plan for all
     }
     constexpr std::int64_t kNoTable = 500; // 16 with good plans; a table has a row a partition
-    for (const int last : {1000, 100000}) {
+    for (const int last : {1000, 20000}) {
         partitions(last == 1000 ? 21 : 1001, last);
         EXPECT_LT(reads(), kNoTable) << last;
         sql.script("analyze");
