@@ -1,6 +1,7 @@
 #include "app/broker_app.hpp"
 
 #include "app/broker_parts.hpp"
+#include "base/await.hpp"
 
 #include <Poco/Logger.h>
 
@@ -82,7 +83,7 @@ void BrokerApp::stop(std::chrono::milliseconds grace) {
         parts.timer_driver->stop();
     }
     if (parts.timer_firing) { // other brokers fire what this one has in hand
-        stop_and_wait(grace, [&](auto over) { parts.timer_firing->stop(std::move(over)); });
+        queen::start(parts.timer_firing->stop()).wait_for(std::min(grace, kLastCalls));
     }
     if (parts.meshes) { // peers are told of what was answered, as far as they read
         for (const auto& entry : parts.meshes->all()) {

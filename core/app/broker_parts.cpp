@@ -6,7 +6,6 @@
 #include "auth/authenticator.hpp"
 #include "auth/tls_context.hpp"
 #include "broker/maintenance/batched_task.hpp"
-#include "broker/maintenance/kv_sweep.hpp"
 #include "broker/maintenance/lease_purge.hpp"
 #include "broker/push/append.hpp"
 #include "model/uuid7.hpp"
@@ -150,9 +149,6 @@ Result<void> BrokerApp::Parts::open_database(const std::stop_token& stop) {
     group_store = std::make_unique<store::PgGroupStore>(*asker);
     transaction_store = std::make_unique<store::PgTransactionStore>(*asker);
     stream_store = std::make_unique<store::PgStreamStore>(*asker);
-    timer_store = std::make_unique<store::PgTimerStore>(*asker);
-    kv_store =
-        std::make_unique<store::PgKvStore>(*asker, clock, settings.database.statement_timeout);
     form_store = std::make_unique<store::PgFormStore>(*asker);
     letter_store = std::make_unique<store::PgLetterStore>(*asker);
     search_store = std::make_unique<store::PgSearchStore>(*asker);
@@ -215,13 +211,17 @@ void BrokerApp::Parts::open_timers() {
         return;
     }
     timer_firing = std::make_shared<broker::TimerFiring>(
-        *timer_store, *announcer, clock,
-        broker::TimerFiring::Options{
+        broker::TimerFiring::Services{
+            .database = *database,
+            .announcer = *announcer,
+            .activity = *activity,
+            .metrics = firing_metrics,
+            .ticker = *ticker,
+            .workers = *executor,
+            .clock = clock,
             .zstd_level = static_cast<int>(settings.zstd_level),
-            .wait = settings.database.statement_timeout,
-            .enabled = [this] { return switches->timers_fire() && !disk->status().full; },
-            .activity = activity});
-    timer_firing->serve(timer_driver);
+            .enabled = [this] { return switches->timers_fire() && !disk->status().full; }},
+        timer_driver);
     plugins->serve_timers(timer_firing);
     timer_driver->scheduled(clock.now());
 }
@@ -283,10 +283,14 @@ Result<void> BrokerApp::Parts::plan_maintenance(const std::stop_token&) {
             }});
     scheduler->add({"retention", options.retention_interval,
                     [this](broker::TaskTurnPtr turn) { retention->run(std::move(turn)); }});
-    scheduler->add(broker::kv_sweep_task(*kv_store));
     const broker::BatchStep purge_index = [this](Done<bool> done) {
         spawn(broker::purge_dedup_index(*database), std::move(done));
     };
+    const broker::BatchStep sweep_keys = [this](Done<bool> done) {
+        spawn(broker::sweep_keys(*database), std::move(done));
+    };
+    scheduler->add(
+        {"kv_sweep", std::chrono::minutes{1}, std::bind_front(broker::run_batches, sweep_keys)});
     scheduler->add({"dedup_index_purge", std::chrono::minutes{1},
                     std::bind_front(broker::run_batches, purge_index)});
     scheduler->add(broker::lease_purge_task(*retention_store, clock, wait));

@@ -21,6 +21,7 @@
 #include "broker/cluster/repairs.hpp"
 #include "broker/cluster/switches.hpp"
 #include "broker/fetch/fetcher.hpp"
+#include "broker/kv/kv.hpp"
 #include "broker/maintenance/retention.hpp"
 #include "broker/maintenance/scheduler.hpp"
 #include "broker/pop/parking.hpp"
@@ -41,7 +42,6 @@
 #include "pluginhost/plugin_host.hpp"
 #include "ports/tenant_store.hpp"
 #include "spool/spool.hpp"
-#include "store/kv/pg_kv_store.hpp"
 #include "store/pg/pg_form_store.hpp"
 #include "store/pg/pg_group_store.hpp"
 #include "store/pg/pg_letter_store.hpp"
@@ -52,7 +52,6 @@
 #include "store/pg/pg_stream_store.hpp"
 #include "store/pg/pg_system_store.hpp"
 #include "store/pg/pg_task_store.hpp"
-#include "store/pg/pg_timer_store.hpp"
 #include "store/pg/pg_transaction_store.hpp"
 #include "store/pool/database_address.hpp"
 #include "store/pool/executor.hpp"
@@ -120,8 +119,6 @@ struct BrokerApp::Parts {
     std::unique_ptr<store::PgGroupStore> group_store;
     std::unique_ptr<store::PgTransactionStore> transaction_store;
     std::unique_ptr<store::PgStreamStore> stream_store;
-    std::unique_ptr<store::PgTimerStore> timer_store;
-    std::unique_ptr<store::PgKvStore> kv_store;
     std::unique_ptr<store::PgFormStore> form_store;
     std::unique_ptr<store::PgLetterStore> letter_store;
     std::unique_ptr<store::PgSearchStore> search_store;
@@ -150,7 +147,9 @@ struct BrokerApp::Parts {
     std::unique_ptr<broker::Streams> streams;
     std::shared_ptr<plugin::TimerDriver> timer_driver; ///< null: timers wait
     std::shared_ptr<broker::TimerFiring> timer_firing; ///< likewise
+    broker::FiringMetrics firing_metrics;
     std::unique_ptr<broker::Timers> timers;
+    std::unique_ptr<broker::KeyValues> kv;
     std::unique_ptr<broker::Admin> admin;
     std::unique_ptr<broker::Readiness> readiness;
     std::unique_ptr<broker::Switches> switches;

@@ -404,27 +404,25 @@ double quantile(const LatencyHistogram::Snapshot& snapshot, double part) {
 
 } // namespace
 
-void collect_timers(Page& page, const broker::TimerFiring::Stats& stats,
-                    plugin::TimerDriver& driver) {
-    constexpr std::array<std::string_view, 3> kResults{"fired", "duplicate", "stale"};
-    constexpr std::array<std::string_view, 3> kClasses{"transient", "permanent", "config"};
-    page.add(m::kTimersDue, number(stats.due));
-    page.add(m::kTimersDueCapped, stats.due_capped ? 1 : 0);
-    page.add(m::kTimersOldestLate, std::chrono::duration<double>(stats.oldest_late).count());
-    for (std::size_t i = 0; i < kResults.size(); ++i) {
-        page.add(m::kTimersFired, {kResults[i]}, number(stats.results[i]));
-    }
-    for (std::size_t i = 0; i < kClasses.size(); ++i) {
-        page.add(m::kTimersFireFailures, {kClasses[i]}, number(stats.failures[i]));
-    }
-    page.add(m::kTimersDeadLetters, number(stats.dead_letters));
-    page.add(m::kTimersPoisoned, number(stats.poisoned));
-    for (const auto& [tenant, lag] : stats.lag) {
+void collect_timers(Page& page, const broker::FiringMetrics& firing, plugin::TimerDriver& driver) {
+    page.add(m::kTimersDue, number(firing.due));
+    page.add(m::kTimersDueCapped, firing.due_capped ? 1 : 0);
+    page.add(m::kTimersOldestLate,
+             std::chrono::duration<double>(firing.oldest_late.load()).count());
+    page.add(m::kTimersFired, {"fired"}, number(firing.fired.value()));
+    page.add(m::kTimersFired, {"duplicate"}, 0); // timers are not deduplicated
+    page.add(m::kTimersFired, {"stale"}, number(firing.stale.value()));
+    page.add(m::kTimersFireFailures, {"transient"}, number(firing.transient_failures.value()));
+    page.add(m::kTimersFireFailures, {"permanent"}, number(firing.permanent_failures.value()));
+    page.add(m::kTimersFireFailures, {"config"}, number(firing.config_failures.value()));
+    page.add(m::kTimersDeadLetters, number(firing.dead_letters.value()));
+    page.add(m::kTimersPoisoned, number(firing.poisoned.value()));
+    for (const auto& [tenant, lag] : firing.lag()) {
         page.add(m::kTimersFireLag, {tenant, "0.5"}, quantile(lag, 0.5));
         page.add(m::kTimersFireLag, {tenant, "0.95"}, quantile(lag, 0.95));
         page.add(m::kTimersFireLag, {tenant, "0.99"}, quantile(lag, 0.99));
     }
-    page.add(m::kTimersLagDropped, number(stats.tenants_dropped));
+    page.add(m::kTimersLagDropped, number(firing.without_lag.value()));
     m::PluginFigures figures(page, m::kSweeperFigures, "timers");
     driver.stats(figures);
     page.add(m::kSweeperFiguresDropped, number(figures.dropped()));

@@ -13,7 +13,7 @@
 #include "broker/maintenance/scheduler.hpp"
 #include "broker/pop/parking.hpp"
 #include "broker/push/dedup_cache.hpp"
-#include "broker/timers/timer_firing.hpp"
+#include "broker/timers/firing_metrics.hpp"
 #include "http/server/front.hpp"
 #include "metrics/activity.hpp"
 #include "metrics/page.hpp"
@@ -60,7 +60,7 @@ void collect_plugins(metrics::Page& page, const std::vector<pluginhost::PluginSt
 void collect_tasks(metrics::Page& page, const std::vector<broker::Scheduler::TaskStats>& tasks);
 void collect_retention(metrics::Page& page, const broker::Retention::Stats& retention);
 /// Asks the driver for its own figures, as above.
-void collect_timers(metrics::Page& page, const broker::TimerFiring::Stats& stats,
+void collect_timers(metrics::Page& page, const broker::FiringMetrics& firing,
                     plugin::TimerDriver& driver);
 void collect_executor(metrics::Page& page, const store::Executor::Statistics& executor);
 void collect_statements(metrics::Page& page, const store::StatementCounters& statements);

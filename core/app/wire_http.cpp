@@ -15,7 +15,7 @@ void BrokerApp::Parts::make_metrics() {
     const auto batches = [this] {
         auto all = store->batches();
         all.push_back({"push_multi", store::Lane::push, push->permits()});
-        all.push_back({"kv_put_multi", store::Lane::push, kv_store->permits()});
+        all.push_back({"kv_put_multi", store::Lane::push, kv->put_permits()});
         return all;
     };
     const auto permits = [batches](metrics::Page& page) {
@@ -48,7 +48,7 @@ void BrokerApp::Parts::make_metrics() {
                              .timers =
                                  [this](metrics::Page& page) {
                                      if (timer_firing) {
-                                         collect_timers(page, timer_firing->stats(), *timer_driver);
+                                         collect_timers(page, firing_metrics, *timer_driver);
                                      }
                                  },
                              .permits = permits,
@@ -80,6 +80,7 @@ void BrokerApp::Parts::make_routes() {
         .streams = *streams,
 
         .timers = *timers,
+        .kv = *kv,
 
         .admin = *admin,
         .groups = *groups,
@@ -123,7 +124,6 @@ void BrokerApp::Parts::make_routes() {
                            .headers = {}});
                 });
             },
-        .kv = kv_store.get(),
         .cipher = cipher.get(),
         .verifier = verifier.get(),
         .responses = &responses,

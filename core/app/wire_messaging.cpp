@@ -90,17 +90,15 @@ void BrokerApp::Parts::make_transactions_and_timers() {
             .wait = wait,
             .activity = activity,
             .encryption = encryption,
-            .scheduled = wake_driver,
+            .scheduled = [this](auto verdicts) { timers->notify_driver(verdicts); },
             .moved = [this](const Repair& repair) { moved_cursors->made(repair); }},
         dedup.get(), ack_registry.get());
     streams = std::make_unique<broker::Streams>(*stream_store, *transactions, clock, wait);
     timers = std::make_unique<broker::Timers>(
-        *timer_store, *form_store, clock,
-        broker::Timers::Options{.wait = wait,
-                                .activity = activity,
-                                .encryption = encryption,
-                                .taken = [this] { return switches->timers_schedule(); },
-                                .scheduled = wake_driver});
+        *database, *encryption, *activity, clock,
+        broker::Timers::Hooks{.enabled = [this] { return switches->timers_schedule(); },
+                              .scheduled = wake_driver});
+    kv = std::make_unique<broker::KeyValues>(*database, *executor, clock, wait);
 }
 
 } // namespace queen::app

@@ -25,6 +25,8 @@ queen_library(broker
     cluster/switches.cpp
     fetch/fetch_response.cpp
     fetch/fetcher.cpp
+    kv/kv.cpp
+    kv/kv_arguments.cpp
     pop/discovery_poll.cpp
     pop/fill_wait.cpp
     pop/parking.cpp
@@ -56,9 +58,8 @@ queen_library(broker
     stats/statistics.cpp
     streams/streams.cpp
     tenants/delete_tenant.cpp
+    timers/timer_arguments.cpp
     timers/timer_firing.cpp
-    timers/timer_hand_back.cpp
-    timers/timer_outcome.cpp
     timers/timer_packing.cpp
     timers/timers.cpp
     traces/traces.cpp

@@ -16,6 +16,7 @@ class DeadLetters;
 class Encryption;
 class Fetcher;
 class Groups;
+class KeyValues;
 class MessageBrowser;
 class Pop;
 class Readiness;
@@ -44,6 +45,7 @@ struct Engine {
     Streams& streams;
 
     Timers& timers;
+    KeyValues& kv;
 
     Admin& admin;
     Groups& groups;

@@ -1,15 +1,20 @@
 // ports/transaction_store.hpp - messages stored, messages settled and timers set, all of it or
 // nothing.
 #pragma once
+#include "broker/kv/kv_op.hpp"
+#include "broker/timers/timer_op.hpp"
 #include "ports/group_store.hpp"
-#include "ports/kv_store.hpp"
 #include "ports/store.hpp"
-#include "ports/timer_store.hpp"
 
 #include <string>
 #include <vector>
 
 namespace queen {
+
+using broker::KvOp;
+using broker::KvOutcome;
+using broker::TimerOp;
+using broker::TimerVerdict;
 
 struct TransactionAck {
     Uuid partition_id;

@@ -27,8 +27,7 @@ queen_library(store
     results.cpp
     analytics/pg_analytics_store.cpp
     fetch/pg_fetch_store.cpp
-    kv/kv_codec.cpp
-    kv/pg_kv_store.cpp
+    replication.cpp
     pg/answers.cpp
     pg/backlogs.cpp
     pg/reseed_pages.cpp
@@ -44,10 +43,8 @@ queen_library(store
     pg/pg_stream_store.cpp
     pg/pg_system_store.cpp
     pg/pg_task_store.cpp
-    pg/pg_timer_store.cpp
     pg/pg_transaction_store.cpp
     pg/push_arrays.cpp
-    pg/timer_arrays.cpp
     pool/cancel_request.cpp
     pool/conninfo.cpp
     pool/database_address.cpp

@@ -52,6 +52,7 @@ struct Declaration {
 struct Invocation {
     const Declaration* query;
     Parameters parameters;
+    Lane lane;
     std::string owner;
     std::optional<SteadyTime> deadline;
 };
@@ -67,6 +68,11 @@ struct Bound : Invocation {
     /// Within a priority class, owners take turns. The owner is usually a tenant.
     Bound&& owned_by(std::string_view name) && {
         owner = name;
+        return std::move(*this);
+    }
+    /// For a statement whose priority class depends on its arguments.
+    Bound&& in(Lane priority) && {
+        lane = priority;
         return std::move(*this);
     }
     /// For a statement whose growth depends on its arguments.
@@ -91,7 +97,7 @@ public:
         : Declaration(name, sql, query_options, types_of_arguments(), column_types<R>()) {}
 
     Bound<R> operator()(const Args&... args) const {
-        Bound<R> bound{{this, {}, {}, {}}};
+        Bound<R> bound{{this, {}, options.lane, {}, {}}};
         bound.parameters.adds(options.growth);
         (add_argument(bound.parameters, args), ...);
         return bound;

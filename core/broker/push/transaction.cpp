@@ -288,7 +288,7 @@ struct Transactions::Job : std::enable_shared_from_this<Transactions::Job> {
         }
         result.kv = outcome.kv;
         result.timers = outcome.timers;
-        ring(result.timers, owner.clock_, owner.options_.scheduled);
+        owner.options_.scheduled(result.timers);
         count(outcome);
         finish();
     }

@@ -1,465 +1,455 @@
 #include "broker/timers/timer_firing.hpp"
 
-#include "broker/timers/timer_outcome.hpp"
+#include "base/await.hpp"
+#include "broker/push/lost_race.hpp"
+#include "store/database.hpp"
 
 #include <algorithm>
-#include <set>
-#include <utility>
 
 namespace queen::broker {
 namespace {
 
+using namespace store;
 using plugin::TimerAnswer;
 using plugin::TimerBatch;
 using plugin::TimerCall;
 using plugin::TimerOutcome;
 using plugin::TimerResult;
+using plugin::TimerShards;
+using std::chrono::microseconds;
+using std::chrono::milliseconds;
 
-TimerResult result_of(TimerFired::Kind kind) {
-    switch (kind) {
-    case TimerFired::Kind::fired:
-        return TimerResult::fired;
-    case TimerFired::Kind::duplicate:
-        return TimerResult::duplicate;
-    case TimerFired::Kind::stale:
-        return TimerResult::stale;
-    }
-    return TimerResult::stale;
+/// The backoff of timers that are released after a failed fire, so that their driver cannot spin.
+constexpr milliseconds kBackoffAfterFailure{1'000};
+// Guesses: the pause between attempts to requeue, and how many timers may wait for one.
+constexpr milliseconds kRequeuePause{500};
+constexpr std::size_t kMaxRetrying = 10'000;
+
+struct DueRow {
+    std::optional<microseconds> next_in; ///< nullopt if there are no timers
+    std::uint64_t due;
+    bool capped;
+    microseconds late;
+};
+struct SegmentArguments {
+    Tenant tenant;
+    Text queue, partition;
+    std::int32_t count;
+    Bytea hashes, blob;
+};
+struct MemberArguments {
+    std::int32_t segment; ///< from 1
+    Text key;
+    Uuid token;
+};
+struct FiredRow {
+    bool fired; ///< otherwise the segment is stale
+    Uuid partition_id;
+};
+struct FailedRow {
+    std::uint64_t failed;
+    // The timers without further attempts.
+    std::vector<Uuid> tenants;
+    std::vector<std::string> queues, keys;
+    std::int64_t locked; ///< timers that are still claimed, because another statement locked them
+};
+
+constexpr QueryOptions kWrite{.lane = Lane::push};
+const Query<DueRow(std::int64_t shards, std::int32_t cap)> kDue{
+    "timers_due",
+    "select * from queen.log_timers_due_v1($1, $2)",
+    {.lane = Lane::push, .repeat = Repeat::once}};
+const Query<std::vector<ClaimedTimer>(std::int64_t shards, milliseconds lease, std::int32_t rows,
+                                      std::int32_t rows_per_tenant, std::int64_t bytes)>
+    kClaim{"timers_claim", "select * from queen.log_timers_claim_v1($1, $2, $3, $4, $5)", kWrite};
+const Query<std::vector<FiredRow>(std::vector<SegmentArguments>, std::vector<MemberArguments>)>
+    kFire{"timers_fire",
+          "select status = 'fired', pid from queen.log_timers_fire_v1($1, $2, $3, $4, $5, $6, $7, "
+          "$8, $9)",
+          {.lane = Lane::push, .growth = Growth::data}};
+const Query<FailedRow(std::vector<TimerClaim>, TimerFiring::Failure)> kFail{
+    "timers_fail", "select * from queen.log_timers_fail_v1($1, $2, $3, $4, $5, $6, $7, $8)",
+    kWrite};
+const Query<std::uint64_t(std::vector<TimerKey>, std::int32_t max_attempts)> kDeadLetter{
+    "timers_dead_letter", "select queen.log_timers_dlq_v1($1, $2, $3, $4)", kWrite};
+
+std::int32_t to_integer(std::size_t value) {
+    return static_cast<std::int32_t>(std::min<std::size_t>(value, INT32_MAX));
 }
 
-/// As the store takes it.
-std::int32_t limit(std::uint32_t value) {
-    return static_cast<std::int32_t>(std::min<std::uint32_t>(value, INT32_MAX));
+void append_claims(std::vector<TimerClaim>& claims, const PackedTimers& segment) {
+    claims.insert(claims.end(), segment.claims.begin(), segment.claims.end());
+}
+
+bool worth_retrying(const Result<FailedRow>& result) {
+    if (result) {
+        return result->locked > 0;
+    }
+    const TimerOutcome outcome = timer_outcome(result.error());
+    return outcome == TimerOutcome::transient || outcome == TimerOutcome::contended;
 }
 
 } // namespace
 
-TimerFiring::TimerFiring(TimerStore& store, Announcer& announcer, const Clock& clock,
-                         Options options)
-    : store_(store), announcer_(announcer), clock_(clock), options_(std::move(options)),
-      activity_(metrics::Activity::or_own(options_.activity, clock)),
-      hand_back_(std::make_shared<TimerHandBack>(store, clock, options_.wait)) {}
-
-// ---- the verbs ----
-
-bool TimerFiring::due(TimerCall call, plugin::TimerShards shards, std::uint32_t cap) {
-    if (stopped_) {
-        return false;
+TimerOutcome timer_outcome(const Error& error) noexcept {
+    if (lost_a_race(error) || error.sqlstate == "55P03") { // lock_not_available
+        return TimerOutcome::contended;
     }
-    hand_back_->try_again();
-    store_.due(deadline(), shards, limit(cap),
-               [self = shared_from_this(), call](const Result<TimersDue>& due) {
-                   self->answering(call, due, [&] { self->looked(call, *due); });
-               });
-    return true;
+    constexpr Errc kTemporary[] = {Errc::unavailable, Errc::timeout, Errc::transient,
+                                   Errc::overloaded, Errc::shutting_down};
+    // 42883: a broker of another version has replaced the functions.
+    if (std::ranges::count(kTemporary, error.code) > 0 || error.sqlstate == "42883") {
+        return TimerOutcome::transient;
+    }
+    if (error.sqlstate.starts_with("42")) {
+        return TimerOutcome::config;
+    }
+    // Without a SQLSTATE the connection failed, unless an argument could not be sent.
+    return error.sqlstate.empty() && error.code != Errc::invalid_argument ? TimerOutcome::transient
+                                                                          : TimerOutcome::permanent;
 }
 
-void TimerFiring::looked(TimerCall call, const TimersDue& due) {
-    TimerAnswer found;
-    found.next_in = due.next_in ? Nanoseconds(*due.next_in) : Nanoseconds::max();
-    found.due = static_cast<std::uint64_t>(std::max<std::int64_t>(due.due, 0));
-    found.late = due.late;
-    found.capped = due.capped;
-    due_ = found.due;
-    due_capped_ = found.capped;
-    oldest_late_ = found.late.count();
-    answer(call, found);
+bool TimerFiring::due(TimerCall call, TimerShards shards, std::uint32_t cap) {
+    const bool accepted = begin_task();
+    if (accepted) {
+        spawn(serve(call, run_due(call, shards, cap)));
+    }
+    return accepted;
 }
 
-bool TimerFiring::claim(TimerCall call, plugin::TimerShards shards, Nanoseconds lease,
-                        std::uint32_t rows, std::uint32_t rows_per_tenant) {
-    if (stopped_) {
-        return false;
-    }
-    if (paused()) {
-        TimerAnswer off;
-        off.outcome = TimerOutcome::paused;
-        answer(call, off);
-        return true;
-    }
-    const std::uint32_t asked = std::min(rows, fitting_.load());
-    const SteadyTime until = clock_.now() + lease;
-    store_.claim(deadline(),
-                 {.shards = shards,
-                  .lease = std::chrono::ceil<std::chrono::milliseconds>(lease),
-                  .rows = limit(asked),
-                  .rows_per_tenant = limit(rows_per_tenant),
-                  .bytes = kBatchBytes},
-                 [self = shared_from_this(), call, asked, until,
-                  hold = hand_back_->hold()](Result<std::vector<ClaimedTimer>> claim) {
-                     self->answering(call, claim,
-                                     [&] { self->claimed(call, std::move(*claim), asked, until); });
-                 });
-    return true;
+TimerFiring::Operation TimerFiring::run_due(TimerCall call, TimerShards shards, std::uint32_t cap) {
+    QUEEN_TRY(const DueRow row,
+              services_.database.run(kDue(static_cast<std::int64_t>(shards), to_integer(cap))));
+    TimerAnswer answer;
+    answer.next_in = row.next_in ? Nanoseconds(*row.next_in) : Nanoseconds::max();
+    services_.metrics.due = answer.due = row.due;
+    services_.metrics.due_capped = answer.capped = row.capped;
+    services_.metrics.oldest_late = answer.late = row.late;
+    driver_->answered(call, answer);
+    co_return {};
 }
 
-void TimerFiring::claimed(TimerCall call, std::vector<ClaimedTimer> rows, std::uint32_t asked,
-                          SteadyTime until) {
-    const auto batch = std::make_shared<Batch>();
-    batch->claimed_at = clock_.now();
-    batch->until = until;
+bool TimerFiring::claim(TimerCall call, TimerShards shards, Nanoseconds lease, std::uint32_t rows,
+                        std::uint32_t rows_per_tenant) {
+    const bool accepted = begin_task();
+    if (accepted) {
+        spawn(serve(call, run_claim(call, shards, lease, rows, rows_per_tenant)));
+    }
+    return accepted;
+}
+
+TimerFiring::Operation TimerFiring::run_claim(TimerCall call, TimerShards shards, Nanoseconds lease,
+                                              std::uint32_t max_rows,
+                                              std::uint32_t rows_per_tenant) {
+    if (!services_.enabled()) {
+        answer_failure(call, TimerOutcome::paused);
+        co_return {};
+    }
+    const std::uint32_t limit = std::min(max_rows, row_limit_.load());
+    const SteadyTime lease_end = services_.clock.now() + lease;
+    QUEEN_TRY(auto rows,
+              services_.database.run(
+                  kClaim(static_cast<std::int64_t>(shards), std::chrono::ceil<milliseconds>(lease),
+                         to_integer(limit), to_integer(rows_per_tenant), kBatchBytes)));
+    const SteadyTime claimed_at = services_.clock.now();
+
     PackedClaim packed;
     try {
-        packed = pack_claim(rows, kBatchBytes, options_.zstd_level);
+        packed = pack_claim(rows, kBatchBytes, services_.zstd_level);
     } catch (const std::exception&) {
-        hand_back_->give(keys_of(rows), kAfterFailure, until);
+        std::vector<TimerClaim> claims;
+        for (ClaimedTimer& row : rows) {
+            claims.push_back({std::move(row.timer), row.token});
+        }
+        spawn(requeue(std::move(claims), kBackoffAfterFailure, lease_end));
         throw;
     }
+    // The next claims ask for as many rows as fitted, and for twice as many whenever all fit.
     if (!packed.surplus.empty()) {
-        fitting_ = std::max<std::uint32_t>(packed.rows, 1);
-        hand_back_->give(std::move(packed.surplus), {}, until);
-    } else if (rows.size() >= asked && fitting_ != UINT32_MAX) {
-        fitting_ = asked > UINT32_MAX / 2 ? UINT32_MAX : asked * 2;
+        row_limit_ = static_cast<std::uint32_t>(rows.size() - packed.surplus.size());
+        spawn(requeue(std::move(packed.surplus), {}, lease_end));
+    } else if (rows.size() >= limit && row_limit_ != UINT32_MAX) {
+        row_limit_ = limit > UINT32_MAX / 2 ? UINT32_MAX : limit * 2;
     }
-    batch->segments = std::move(packed.segments);
+
+    const auto batch =
+        std::make_shared<Batch>(Batch{claimed_at, lease_end, std::move(packed.segments)});
     batch->states.resize(batch->segments.size());
-    TimerAnswer found;
     std::vector<plugin::TimerSegment> segments;
-    for (const PackedTimers& timers : batch->segments) {
-        segments.push_back({timers.segment.tenant,
-                            static_cast<std::uint32_t>(timers.segment.rows.size()), timers.attempts,
-                            timers.segment.blob.size(), timers.latest()});
+    for (const PackedTimers& segment : batch->segments) {
+        segments.push_back({segment.tenant, static_cast<std::uint32_t>(segment.claims.size()),
+                            segment.attempts, segment.blob.size(), std::ranges::max(segment.late)});
     }
-    bool wanted = false;
-    if (!segments.empty()) {
-        const std::lock_guard lock(mutex_);
-        wanted = !stopped_;
-        if (wanted) {
-            found.batch = ++last_batch_;
-            batches_.emplace(found.batch, batch);
-        }
+    TimerAnswer answer;
+    if (const std::lock_guard lock(mutex_); !stopped_ && !segments.empty()) {
+        answer.batch = ++last_batch_;
+        answer.segments = segments;
+        batches_.emplace(answer.batch, batch);
     }
-    if (wanted) {
-        found.segments = segments;
-    } else {
-        give_left(*batch);
+    if (answer.batch == 0) {
+        requeue_unfinished(*batch);
     }
-    answer(call, found);
+    driver_->answered(call, answer);
+    co_return {};
 }
 
-bool TimerFiring::fire(TimerCall call, TimerBatch number, std::span<const std::uint32_t> segments) {
-    const auto batch = find(number);
-    const std::set<std::uint32_t> different(segments.begin(), segments.end());
-    if (stopped_ || !batch || different.size() != segments.size() || segments.empty() ||
-        *different.rbegin() >= batch->segments.size()) {
-        return false;
+bool TimerFiring::fire(TimerCall call, TimerBatch id, std::span<const std::uint32_t> segments) {
+    Indexes indexes(segments.begin(), segments.end());
+    const BatchPtr batch = begin_task(id);
+    if (batch) {
+        spawn(serve(call, run_fire(call, *batch, std::move(indexes)), batch));
     }
-    TimerAnswer refusal;
-    if (paused()) {
-        refusal.outcome = TimerOutcome::paused;
-        answer(call, refusal);
-        return true;
-    }
-    TimerFire fire;
-    for (const auto place : segments) {
-        const PackedTimers& timers = batch->segments[place];
-        if (!timers.unfit.empty()) {
-            failures_[1].add();
-            refusal.outcome = TimerOutcome::permanent;
-            refusal.error = timers.unfit;
-            answer(call, refusal);
-            return true;
-        }
-        fire.segments.push_back(timers.segment); // kept for the case that it fails
-    }
-    if (!enter(number)) {
-        return false;
-    }
-    store_.fire(deadline(), std::move(fire),
-                [self = shared_from_this(), call, batch, hold = hand_back_->hold(),
-                 places = Places(segments.begin(), segments.end())](
-                    const Result<std::vector<TimerFired>>& outcomes) {
-                    if (!outcomes) {
-                        self->note(*batch, places, State::failed);
-                    }
-                    self->answering(call, outcomes,
-                                    [&] { self->fired(call, *batch, places, *outcomes); });
-                    self->leave(*batch);
-                });
-    return true;
+    return batch != nullptr;
 }
 
-/// Announced before the driver hears of it, as a push is before its answer (SW-10, POST-3).
-void TimerFiring::fired(TimerCall call, Batch& batch, const Places& places,
-                        const std::vector<TimerFired>& outcomes) {
+TimerFiring::Operation TimerFiring::run_fire(TimerCall call, Batch& batch, Indexes indexes) {
+    if (!services_.enabled()) {
+        answer_failure(call, TimerOutcome::paused);
+        co_return {};
+    }
+    std::vector<SegmentArguments> segments;
+    std::vector<MemberArguments> members;
+    for (const std::uint32_t index : indexes) {
+        const PackedTimers& segment = batch.segments.at(index);
+        if (!segment.error.empty()) {
+            co_return queen::fail(Errc::invalid_argument, segment.error);
+        }
+        segments.push_back({segment.tenant, segment.queue, segment.partition,
+                            to_integer(segment.claims.size()), segment.hashes, segment.blob});
+        for (const TimerClaim& claim : segment.claims) {
+            members.push_back({to_integer(segments.size()), claim.timer.key, claim.token});
+        }
+    }
+    QUEEN_AWAIT(const auto rows, services_.database.run(kFire(segments, members)));
+    if (!rows) {
+        set_state(batch, indexes, State::fire_failed);
+        co_return queen::fail(rows.error());
+    }
+
     std::vector<TimerResult> results;
     std::map<std::pair<std::string_view, std::string_view>, std::vector<Arrival>> arrivals;
-    const std::size_t answered_for = std::min(places.size(), outcomes.size());
-    {
-        const std::lock_guard lock(mutex_);
-        for (std::size_t i = 0; i < answered_for; ++i) {
-            if (outcomes[i].kind != TimerFired::Kind::stale) {
-                batch.states[places[i]] = State::settled;
-            }
+    for (std::size_t i = 0; i < indexes.size(); ++i) {
+        const PackedTimers& segment = batch.segments[indexes[i]];
+        const FiredRow& row = rows->at(i);
+        results.push_back(row.fired ? TimerResult::fired : TimerResult::stale);
+        (row.fired ? services_.metrics.fired : services_.metrics.stale).add(segment.claims.size());
+        if (row.fired) {
+            set_state(batch, std::span(indexes).subspan(i, 1), State::finished);
+            arrivals[{segment.tenant, segment.queue}].push_back(
+                {segment.partition, row.partition_id, segment.claims.size()});
+            services_.metrics.record_lag(segment.tenant, segment.late,
+                                         services_.clock.now() - batch.claimed_at);
         }
     }
-    for (std::size_t i = 0; i < answered_for; ++i) {
-        const PackedTimers& timers = batch.segments[places[i]];
-        const auto& packed = timers.segment;
-        const TimerResult result = result_of(outcomes[i].kind);
-        results.push_back(result);
-        results_[static_cast<std::size_t>(result) - 1].add(packed.rows.size());
-        if (result == TimerResult::fired) {
-            arrivals[{packed.tenant, packed.queue}].push_back(
-                {packed.partition, outcomes[i].partition_id,
-                 static_cast<std::uint64_t>(packed.count)});
-            count_lag(batch, timers);
-        }
-    }
+    // As with a push, the messages are announced before the caller learns of them.
     for (const auto& [queue, list] : arrivals) {
-        announcer_.arrived(queue.first, queue.second, plugin::Origin::timer, list);
+        services_.announcer.arrived(queue.first, queue.second, plugin::Origin::timer, list);
         std::uint64_t messages = 0;
-        for (const auto& arrival : list) {
+        for (const Arrival& arrival : list) {
             messages += arrival.frames;
         }
-        activity_->push.messages.add(messages);
-        activity_->count(queue.first, queue.second, {.push_messages = messages});
+        services_.activity.push.messages.add(messages);
+        services_.activity.count(queue.first, queue.second, {.push_messages = messages});
     }
-    TimerAnswer answered;
-    answered.results = results;
-    answer(call, answered);
+    TimerAnswer answer;
+    answer.results = results;
+    driver_->answered(call, answer);
+    co_return {};
 }
 
-bool TimerFiring::fail(TimerCall call, TimerBatch number, std::span<const std::uint32_t> segments,
+bool TimerFiring::fail(TimerCall call, TimerBatch id, std::span<const std::uint32_t> segments,
                        Nanoseconds backoff, std::string_view error, bool counted,
                        std::int32_t most) {
-    const auto batch = find(number);
-    if (stopped_ || !batch) {
-        return false;
+    Indexes indexes(segments.begin(), segments.end());
+    Failure failure{std::chrono::ceil<milliseconds>(backoff), std::string(error), counted, most};
+    const BatchPtr batch = begin_task(id);
+    if (batch) {
+        spawn(serve(call, run_fail(call, *batch, std::move(indexes), std::move(failure)), batch));
     }
-    TimerFail fail{.rows = {},
-                   .backoff = std::chrono::ceil<std::chrono::milliseconds>(backoff),
-                   .error = std::string(error),
-                   .counted = counted,
-                   .attempts = most};
-    for (const auto place : segments) {
-        if (place >= batch->segments.size()) {
-            return false;
-        }
-        const auto& rows = batch->segments[place].segment.rows;
-        fail.rows.insert(fail.rows.end(), rows.begin(), rows.end());
-    }
-    if (!enter(number)) {
-        return false;
-    }
-    store_.fail(deadline(), std::move(fail),
-                [self = shared_from_this(), call, batch, counted, hold = hand_back_->hold(),
-                 places = Places(segments.begin(), segments.end())](Result<TimerFailed> failed) {
-                    self->answering(call, failed, [&] {
-                        self->failed(call, *batch, places, counted, std::move(*failed));
-                    });
-                    self->leave(*batch);
-                });
-    return true;
+    return batch != nullptr;
 }
 
-void TimerFiring::failed(TimerCall call, Batch& batch, const Places& places, bool counted,
-                         TimerFailed failed) {
-    TimerAnswer answered;
-    answered.rows = static_cast<std::uint64_t>(failed.failed);
-    answered.exhausted = failed.exhausted.size();
-    poisoned_.add(counted ? answered.rows : 0);
-    if (failed.locked == 0) {
-        note(batch, places, State::settled);
+TimerFiring::Operation TimerFiring::run_fail(TimerCall call, Batch& batch, Indexes indexes,
+                                             Failure failure) {
+    std::vector<TimerClaim> claims;
+    for (const std::uint32_t index : indexes) {
+        append_claims(claims, batch.segments.at(index));
     }
+    QUEEN_TRY(const FailedRow row, services_.database.run(kFail(claims, failure)));
+    services_.metrics.poisoned.add(failure.counted ? row.failed : 0);
+    if (row.locked == 0) {
+        set_state(batch, indexes, State::finished);
+    }
+    for (std::size_t i = 0; i < row.keys.size(); ++i) {
+        const std::lock_guard lock(mutex_);
+        batch.exhausted.push_back({row.tenants.at(i), row.queues.at(i), row.keys[i]});
+    }
+    TimerAnswer answer;
+    answer.rows = row.failed;
+    answer.exhausted = row.keys.size();
+    driver_->answered(call, answer);
+    co_return {};
+}
+
+bool TimerFiring::dead_letter(TimerCall call, TimerBatch id, std::int32_t most) {
+    const BatchPtr batch = begin_task(id);
+    if (batch) {
+        spawn(serve(call, run_dead_letter(call, *batch, most), batch));
+    }
+    return batch != nullptr;
+}
+
+TimerFiring::Operation TimerFiring::run_dead_letter(TimerCall call, Batch& batch,
+                                                    std::int32_t max_attempts) {
+    std::vector<TimerKey> timers;
     {
         const std::lock_guard lock(mutex_);
-        std::move(failed.exhausted.begin(), failed.exhausted.end(),
-                  std::back_inserter(batch.exhausted));
+        timers.swap(batch.exhausted);
     }
-    answer(call, answered);
+    TimerAnswer answer;
+    QUEEN_TRY(answer.rows, services_.database.run(kDeadLetter(timers, max_attempts)));
+    services_.metrics.dead_letters.add(answer.rows);
+    driver_->answered(call, answer);
+    co_return {};
 }
 
-bool TimerFiring::dead_letter(TimerCall call, TimerBatch number, std::int32_t most) {
-    const auto batch = find(number);
-    if (stopped_ || !batch) {
-        return false;
-    }
-    std::vector<TimerClaimKey> rows;
-    {
-        const std::lock_guard lock(mutex_);
-        rows = std::exchange(batch->exhausted, {});
-    }
-    store_.dead_letter(deadline(), std::move(rows), most,
-                       [self = shared_from_this(), call](const Result<std::int64_t>& filed) {
-                           self->answering(call, filed, [&] {
-                               TimerAnswer answered;
-                               answered.rows = static_cast<std::uint64_t>(*filed);
-                               self->dead_letters_.add(answered.rows);
-                               self->answer(call, answered);
-                           });
-                       });
-    return true;
-}
-
-void TimerFiring::release(TimerBatch number) {
-    BatchPtr batch; // destroyed without the lock
-    bool idle = false;
-    {
-        const std::lock_guard lock(mutex_);
-        const auto found = batches_.find(number);
-        if (found == batches_.end()) {
-            return;
-        }
-        batch = std::move(found->second);
-        batches_.erase(found);
-        batch->released = true;
-        idle = batch->calls == 0;
-    }
-    if (idle) {
-        give_left(*batch);
+void TimerFiring::release(TimerBatch id) {
+    std::unique_lock lock(mutex_);
+    if (const auto entry = batches_.extract(id)) {
+        ++tasks_;
+        lock.unlock();
+        end_task(entry.mapped().get());
     }
 }
 
-void TimerFiring::stop(std::function<void()> handed_back) {
-    const auto hold = hand_back_->hold();
-    std::vector<TimerBatch> in_hand;
+Task<> TimerFiring::stop() {
+    std::vector<TimerBatch> held;
     {
         const std::lock_guard lock(mutex_);
         stopped_ = true;
-        for (const auto& [number, batch] : batches_) {
-            in_hand.push_back(number);
+        for (const auto& entry : batches_) {
+            held.push_back(entry.first);
         }
     }
-    for (const auto number : in_hand) {
-        release(number);
+    stop_.request_stop();
+    for (const TimerBatch id : held) {
+        release(id);
     }
-    hand_back_->finish(std::move(handed_back));
+    QUEEN_RUN(suspend([this](Resume<void> resume) {
+        drained_.emplace(std::move(resume));
+        end_task();
+    }));
 }
 
-// ---- the rest ----
-
-TimerFiring::BatchPtr TimerFiring::find(TimerBatch batch) const {
+bool TimerFiring::begin_task() {
     const std::lock_guard lock(mutex_);
-    const auto found = batches_.find(batch);
-    return found == batches_.end() ? nullptr : found->second;
+    tasks_ += stopped_ ? 0 : 1;
+    return !stopped_;
 }
 
-/// Begins a call with a batch. @return false when the batch is not there any more
-bool TimerFiring::enter(TimerBatch batch) {
+/// @return null if the call is rejected
+TimerFiring::BatchPtr TimerFiring::begin_task(TimerBatch id) {
     const std::lock_guard lock(mutex_);
-    const auto found = batches_.find(batch);
-    if (found == batches_.end()) {
-        return false;
+    const auto found = batches_.find(id);
+    if (stopped_ || found == batches_.end()) {
+        return nullptr;
     }
-    ++found->second->calls;
-    return true;
+    ++tasks_;
+    ++found->second->users;
+    return found->second;
 }
 
-/// Ends it. Only now is it known what of a batch that was released meanwhile is left.
-void TimerFiring::leave(Batch& batch) {
-    bool over = false;
-    {
-        const std::lock_guard lock(mutex_);
-        over = --batch.calls == 0 && batch.released;
+/// Ends a task and its use of a batch. This object may be destroyed before the call returns.
+void TimerFiring::end_task(Batch* batch) {
+    std::unique_lock lock(mutex_);
+    if (batch != nullptr && --batch->users == 0) {
+        lock.unlock();
+        requeue_unfinished(*batch);
+        lock.lock();
     }
-    if (over) {
-        give_left(batch);
+    const auto drained = --tasks_ == 0 ? std::move(drained_) : std::nullopt;
+    lock.unlock();
+    if (drained) {
+        (*drained)();
     }
 }
 
-void TimerFiring::note(Batch& batch, const Places& places, State state) {
+Task<> TimerFiring::serve(TimerCall call, Operation operation, BatchPtr batch) {
+    Result<void> result;
+    try {
+        result = co_await operation;
+    } catch (const std::exception& exception) { // the driver still waits for an answer
+        result = queen::fail(Errc::transient, exception.what());
+    }
+    if (!result) {
+        const Error& error = result.error();
+        answer_failure(call, timer_outcome(error),
+                       error.sqlstate.empty() ? error.message
+                                              : error.message + " (" + error.sqlstate + ")");
+    }
+    end_task(batch.get());
+}
+
+void TimerFiring::answer_failure(TimerCall call, TimerOutcome outcome, std::string_view error) {
+    if (outcome == TimerOutcome::permanent) {
+        services_.metrics.permanent_failures.add();
+    } else if (outcome == TimerOutcome::config) {
+        services_.metrics.config_failures.add();
+    } else if (outcome != TimerOutcome::paused) {
+        services_.metrics.transient_failures.add();
+    }
+    TimerAnswer answer;
+    answer.outcome = outcome;
+    answer.error = error;
+    driver_->answered(call, answer);
+}
+
+void TimerFiring::set_state(Batch& batch, std::span<const std::uint32_t> indexes, State state) {
     const std::lock_guard lock(mutex_);
-    for (const auto place : places) {
-        batch.states[place] = state;
+    for (const std::uint32_t index : indexes) {
+        batch.states[index] = state;
     }
 }
 
-/// What failed waits a while, so that a driver which releases it again and again does not spin.
-void TimerFiring::give_left(const Batch& batch) {
-    TimerHandBack::Rows untouched, failed;
-    {
-        const std::lock_guard lock(mutex_);
+/// The batch has no other user.
+void TimerFiring::requeue_unfinished(const Batch& batch) {
+    for (const State state : {State::claimed, State::fire_failed}) {
+        std::vector<TimerClaim> claims;
         for (std::size_t i = 0; i < batch.segments.size(); ++i) {
-            if (batch.states[i] != State::settled) {
-                auto& left = batch.states[i] == State::failed ? failed : untouched;
-                const auto& rows = batch.segments[i].segment.rows;
-                left.insert(left.end(), rows.begin(), rows.end());
+            if (batch.states[i] == state) {
+                append_claims(claims, batch.segments[i]);
             }
         }
-    }
-    hand_back_->give(std::move(untouched), {}, batch.until);
-    hand_back_->give(std::move(failed), kAfterFailure, batch.until);
-}
-
-/// Works on what the store said. What fails here, for want of memory, is a failure of the call: the
-/// driver waits for an answer.
-template <class Value, class Work>
-void TimerFiring::answering(TimerCall call, const Result<Value>& said, Work work) {
-    if (!said) {
-        refuse(call, said.error());
-        return;
-    }
-    try {
-        work();
-    } catch (const std::exception& e) {
-        refuse(call, Error{Errc::transient, e.what(), {}});
-    }
-}
-
-void TimerFiring::answer(TimerCall call, const TimerAnswer& answer) const {
-    if (driver_) {
-        driver_->answered(call, answer);
-    }
-}
-
-void TimerFiring::refuse(TimerCall call, const Error& error) {
-    TimerAnswer refusal;
-    refusal.outcome = timer_outcome(error);
-    const std::string text =
-        error.sqlstate.empty() ? error.message : error.message + " (" + error.sqlstate + ")";
-    refusal.error = text;
-    switch (refusal.outcome) {
-    case TimerOutcome::transient:
-    case TimerOutcome::contended:
-        failures_[0].add();
-        break;
-    case TimerOutcome::permanent:
-        failures_[1].add();
-        break;
-    case TimerOutcome::config:
-        failures_[2].add();
-        break;
-    case TimerOutcome::ok:
-    case TimerOutcome::paused:
-        break;
-    }
-    answer(call, refusal);
-}
-
-void TimerFiring::count_lag(const Batch& batch, const PackedTimers& timers) {
-    const Nanoseconds since = clock_.now() - batch.claimed_at;
-    const std::lock_guard lock(lag_mutex_);
-    auto found = lag_.find(timers.segment.tenant);
-    if (found == lag_.end()) {
-        if (lag_.size() >= kMostTenants) {
-            tenants_dropped_.add(timers.late.size());
-            return;
+        if (!claims.empty()) {
+            spawn(requeue(std::move(claims),
+                          state == State::claimed ? milliseconds{0} : kBackoffAfterFailure,
+                          batch.lease_end));
         }
-        found = lag_.try_emplace(timers.segment.tenant).first;
-    }
-    for (const Nanoseconds late : timers.late) {
-        found->second.observe(std::max(late, Nanoseconds{0}) + since);
     }
 }
 
-TimerFiring::Stats TimerFiring::stats() const {
-    Stats stats;
-    for (std::size_t i = 0; i < stats.results.size(); ++i) {
-        stats.results[i] = results_[i].value();
-        stats.failures[i] = failures_[i].value();
+/// Retries while a timer is locked or the database is unavailable, until the lease ends by itself.
+/// Only a task in progress may start it.
+Task<> TimerFiring::requeue(std::vector<TimerClaim> claims, milliseconds backoff,
+                            SteadyTime lease_end) {
+    {
+        const std::lock_guard lock(mutex_);
+        ++tasks_;
     }
-    stats.dead_letters = dead_letters_.value();
-    stats.poisoned = poisoned_.value();
-    stats.due = due_;
-    stats.due_capped = due_capped_;
-    stats.oldest_late = Nanoseconds(oldest_late_.load());
-    stats.tenants_dropped = tenants_dropped_.value();
-    const std::lock_guard lock(lag_mutex_);
-    for (const auto& [tenant, histogram] : lag_) {
-        stats.lag.emplace(tenant, histogram.snapshot());
+    const Failure failure{backoff, "requeued", false, INT32_MAX};
+    for (bool again = true; again;) {
+        QUEEN_AWAIT(const auto result, services_.database.run(kFail(claims, failure)));
+        const SteadyTime next = services_.clock.now() + kRequeuePause;
+        if (!worth_retrying(result) || next >= lease_end || stop_.stop_requested()) {
+            break;
+        }
+        again = (retrying_ += claims.size()) <= kMaxRetrying;
+        if (again) { // a stop ends the pause, for one last attempt
+            QUEEN_RUN(sleep_until(services_.ticker, services_.workers, next, stop_.get_token()));
+        }
+        retrying_ -= claims.size();
     }
-    return stats;
+    end_task();
 }
 
 } // namespace queen::broker

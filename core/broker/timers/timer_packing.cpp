@@ -1,5 +1,6 @@
 #include "broker/timers/timer_packing.hpp"
 
+#include "base/text.hpp"
 #include "model/frame.hpp"
 #include "model/hash.hpp"
 #include "model/segment.hpp"
@@ -7,98 +8,73 @@
 #include <algorithm>
 #include <map>
 #include <tuple>
-#include <utility>
 
 namespace queen::broker {
 namespace {
 
-TimerClaimKey key_of(const ClaimedTimer& row) {
-    return {row.tenant, row.queue, row.key, row.token};
-}
+/// The limit of a decompressed payload.
+constexpr std::size_t kMaxPayloadBytes = std::size_t{64} << 20;
 
-/// Appends the row's message to the frames of its segment, as it was staged (ENC-4).
-Result<void> append_row(std::string& frames, const ClaimedTimer& row, std::string& unpacked) {
-    std::string_view payload = row.payload;
+Result<std::string> frame_of(ClaimedTimer& row) {
+    std::string payload = std::move(row.payload);
     if (row.payload_zstd) {
-        auto bytes = decompress_segment(row.payload, kMostTimerPayload);
-        if (!bytes) {
+        auto json = decompress_segment(payload, kMaxPayloadBytes);
+        if (!json) {
             return fail(Errc::corrupt,
-                        "its compressed payload cannot be read: " + bytes.error().message);
+                        "its compressed payload cannot be read: " + json.error().message);
         }
-        unpacked = std::move(*bytes);
-        payload = unpacked;
+        payload = std::move(*json);
     }
-    return append_frame(frames, {.message_id = row.message_id,
-                                 .trace_id = {},
-                                 .transaction_id = row.transaction_id,
-                                 .producer_sub = row.producer_sub,
-                                 .payload = payload,
-                                 .encrypted = row.encrypted});
+    const std::string producer = row.producer_sub.value_or("");
+    std::string frame;
+    return append_frame(frame, {.message_id = row.message_id,
+                                .trace_id = {},
+                                .transaction_id = row.transaction_id,
+                                .producer_sub = producer,
+                                .payload = payload,
+                                .encrypted = row.encrypted})
+        .map([&] { return std::move(frame); });
 }
 
 } // namespace
 
-Nanoseconds PackedTimers::latest() const {
-    return *std::max_element(late.begin(), late.end());
-}
-
-std::vector<TimerClaimKey> keys_of(const std::vector<ClaimedTimer>& rows) {
-    std::vector<TimerClaimKey> keys;
-    for (const auto& row : rows) {
-        keys.push_back(key_of(row));
-    }
-    return keys;
-}
-
-PackedClaim pack_claim(std::vector<ClaimedTimer>& rows, std::size_t most_bytes, int zstd_level) {
-    PackedClaim claim;
-    std::map<std::tuple<std::string, std::string, std::string>, std::size_t> places;
-    std::vector<std::string> frames; ///< by segment
+PackedClaim pack_claim(std::span<ClaimedTimer> timers, std::size_t max_bytes, int zstd_level) {
+    PackedClaim packed;
+    std::map<std::tuple<Uuid, std::string_view, std::string_view>, std::size_t> destinations;
     std::size_t bytes = 0;
-    const auto begin_segment = [&](const ClaimedTimer& row) {
-        auto& begun = claim.segments.emplace_back().segment;
-        begun.tenant = row.tenant;
-        begun.queue = row.queue;
-        begun.partition = row.partition;
-        frames.emplace_back();
-        return claim.segments.size() - 1;
-    };
-    std::string unpacked;
-    for (ClaimedTimer& row : rows) {
-        if (bytes >= most_bytes) {
-            claim.surplus.push_back(key_of(row));
+    for (ClaimedTimer& row : timers) {
+        const auto& [tenant, queue, key] = row.timer;
+        if (bytes >= max_bytes) {
+            packed.surplus.push_back({row.timer, row.token});
             continue;
         }
-        ++claim.rows;
-        std::string frame;
-        const auto made = append_row(frame, row, unpacked);
-        std::size_t place = 0;
-        if (made) {
-            const auto [known, fresh] =
-                places.try_emplace({row.tenant, row.queue, row.partition}, 0);
-            place = known->second = fresh ? begin_segment(row) : known->second;
-            frames[place] += frame;
-            bytes += frame.size();
+        const auto frame = frame_of(row);
+        std::size_t index = packed.segments.size();
+        if (frame) {
+            index = destinations.try_emplace({tenant, queue, row.partition}, index).first->second;
+        }
+        if (index == packed.segments.size()) {
+            packed.segments.push_back({to_string(tenant), queue, row.partition});
+        }
+        PackedTimers& segment = packed.segments[index];
+        if (frame) {
+            segment.blob += *frame;
+            bytes += frame->size();
         } else {
-            place = begin_segment(row);
-            claim.segments[place].unfit =
-                "timer '" + row.key + "' of queue '" + row.queue + "': " + made.error().message;
+            segment.error =
+                "timer '" + key + "' of queue '" + queue + "': " + frame.error().message;
         }
-        PackedTimers& timers = claim.segments[place];
-        ++timers.segment.count;
-        timers.segment.hashes.append(hash_transaction_id(row.transaction_id).view());
-        timers.segment.rows.push_back(key_of(row));
-        timers.attempts = std::max(timers.attempts, row.attempts);
-        timers.late.push_back(row.late);
-        row.payload = {}; // it is in the frames
+        segment.claims.push_back({row.timer, row.token});
+        segment.late.emplace_back(row.late);
+        segment.attempts = std::max(segment.attempts, row.attempts);
+        segment.hashes += hash_transaction_id(row.transaction_id).view();
     }
-    for (std::size_t i = 0; i < frames.size(); ++i) {
-        if (claim.segments[i].unfit.empty()) {
-            claim.segments[i].segment.blob = pack_segments(frames[i], zstd_level);
-            frames[i] = {};
+    for (PackedTimers& segment : packed.segments) {
+        if (segment.error.empty()) {
+            segment.blob = pack_segments(segment.blob, zstd_level);
         }
     }
-    return claim;
+    return packed;
 }
 
 } // namespace queen::broker

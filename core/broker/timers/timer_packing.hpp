@@ -1,38 +1,57 @@
-// broker/timers/timer_packing.hpp - claimed timers as the segments that they become: of each
-// destination one, its messages in the order of the claim.
+// Packs claimed timers into one segment for each destination, in the order of the claim.
 #pragma once
-#include "ports/timer_store.hpp"
+#include "base/clock.hpp"
+#include "model/uuid7.hpp"
 
-#include <cstddef>
-#include <cstdint>
+#include <optional>
+#include <span>
 #include <string>
 #include <vector>
 
 namespace queen::broker {
 
-struct PackedTimers {
-    TimerFire::Segment segment;
-    std::int32_t attempts = 0;     ///< the most of its rows
-    std::vector<Nanoseconds> late; ///< by row, when claimed
-    std::string unfit;             ///< why there are no bytes
-    Nanoseconds latest() const;
+struct TimerKey {
+    Uuid tenant;
+    std::string queue, key;
 };
 
-/// What a claim brought.
+/// Proves that a broker holds a timer.
+struct TimerClaim {
+    TimerKey timer;
+    Uuid token;
+};
+
+/// A row of log_timers_claim_v1.
+struct ClaimedTimer {
+    TimerKey timer;
+    std::string partition;
+    Uuid token;
+    std::string transaction_id;
+    Uuid message_id;
+    std::string payload; ///< as stored
+    bool payload_zstd = false, encrypted = false;
+    std::optional<std::string> producer_sub;
+    std::int32_t attempts = 0;
+    std::chrono::microseconds late{0};
+};
+
+struct PackedTimers {
+    std::string tenant, queue, partition;
+    std::vector<TimerClaim> claims{};
+    std::vector<Nanoseconds> late{}; ///< how overdue each timer was when it was claimed
+    std::int32_t attempts = 0;       ///< the maximum of its timers
+    std::string hashes{};            ///< of the transaction ids, 16 bytes each
+    std::string blob{};
+    std::string error{}; ///< if set, this is one timer that cannot be packed, and there is no blob
+};
+
 struct PackedClaim {
     std::vector<PackedTimers> segments;
-    std::vector<TimerClaimKey> surplus; ///< of rows that are not in them
-    std::uint32_t rows = 0;             ///< that are
+    std::vector<TimerClaim> surplus; ///< the timers that did not fit
 };
 
-/// A payload that says it is compressed may come to so much; beyond it no frame is made of it.
-inline constexpr std::size_t kMostTimerPayload = std::size_t{64} << 20;
-
-/// Packs rows until their frames come to `most_bytes`; one may go over. A row of which no frame can
-/// be made is a segment of its own, without bytes.
-/// @param rows lose their payloads as they are packed
-PackedClaim pack_claim(std::vector<ClaimedTimer>& rows, std::size_t most_bytes, int zstd_level);
-
-std::vector<TimerClaimKey> keys_of(const std::vector<ClaimedTimer>& rows);
+/// Packs timers until their frames reach `max_bytes`; the last one may exceed it. Frees each
+/// payload once it is packed.
+PackedClaim pack_claim(std::span<ClaimedTimer> timers, std::size_t max_bytes, int zstd_level);
 
 } // namespace queen::broker

@@ -1,115 +1,77 @@
 #include "broker/timers/timers.hpp"
 
+#include "broker/push/encryption.hpp"
 #include "broker/push/lost_race.hpp"
+#include "broker/timers/timer_arguments.hpp"
 #include "model/segment.hpp"
+#include "store/database.hpp"
 
 #include <algorithm>
-#include <map>
-#include <utility>
 
 namespace queen::broker {
 namespace {
 
-/// A statement that only lost a race is sent again this often.
-constexpr int kTries = 3;
+using namespace store;
 
-bool sets(const TimerOp& op) noexcept {
-    return op.kind != TimerOp::Kind::cancel;
-}
+/// The most attempts of a statement that keeps losing races.
+constexpr int kAttempts = 3;
 
-/// Queues of new timers, each once, with the places of their ops.
-std::map<std::string, std::vector<std::size_t>> queues_of(const std::vector<TimerOp>& ops) {
-    std::map<std::string, std::vector<std::size_t>> queues;
-    for (std::size_t i = 0; i < ops.size(); ++i) {
-        if (sets(ops[i])) {
-            queues[ops[i].queue].push_back(i);
-        }
-    }
-    return queues;
-}
-
-} // namespace
-
-std::string timer_text(std::size_t index) {
-    return "timer " + std::to_string(index) + ": ";
-}
-
-void ring(std::span<const TimerVerdict> verdicts, const Clock& clock,
-          const TimersScheduled& scheduled) {
+struct VerdictRow {
+    std::string status;
+    std::optional<std::string> transaction_id;
+    Uuid message_id;
+    std::optional<WallTime> deliver_at;
     std::optional<std::chrono::microseconds> left;
-    for (const auto& verdict : verdicts) {
-        if (verdict.set()) {
-            left = std::min(left.value_or(verdict.left), verdict.left);
+};
+
+const Query<std::vector<VerdictRow>(Tenant, std::vector<TimerArguments>, Text producer)> kApply{
+    "timers_apply",
+    "select * from queen.log_timers_apply_v1($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, "
+    "$12)" QUEEN_REPLICATED,
+    {.lane = Lane::push}};
+const Query<std::optional<WaitingTimer>(Tenant, Text queue, Text key)> kPeek{
+    "timers_peek", "select * from queen.log_timers_peek_v1($1, $2, $3)", kRead};
+const Query<std::vector<WaitingTimer>(Tenant, Text queue, Text after, std::int32_t limit)> kList{
+    "timers_list", "select * from queen.log_timers_list_v1($1, $2, $3, $4)", kRead};
+const Query<std::int64_t(Tenant, Text queue, Text prefix)> kCount{
+    "timers_count", "select queen.log_timers_count_v1($1, $2, $3)", kRead};
+
+Result<std::vector<TimerVerdict>> read_verdicts(std::vector<VerdictRow>& rows, std::size_t count) {
+    if (rows.size() != count) {
+        return fail(Errc::internal, "the database returned the wrong number of timer results");
+    }
+    std::vector<TimerVerdict> verdicts;
+    verdicts.reserve(count);
+    for (VerdictRow& row : rows) {
+        const auto kind = read_timer_status(row.status);
+        if (!kind) {
+            return fail(kind.error());
         }
+        verdicts.push_back({*kind, std::move(row.transaction_id).value_or(""), row.message_id,
+                            row.deliver_at.value_or(WallTime{}),
+                            row.left.value_or(std::chrono::microseconds{})});
     }
-    if (left && scheduled) {
-        scheduled(clock.now() + *left);
-    }
+    return verdicts;
 }
 
-Timers::Timers(TimerStore& store, FormStore& forms, const Clock& clock, Options options)
-    : store_(store), forms_(forms), clock_(clock), options_(std::move(options)),
-      activity_(metrics::Activity::or_own(options_.activity, clock)),
-      encryption_(Encryption::or_none(options_.encryption)) {}
-
-bool Timers::takes(std::span<const TimerOp> ops) const {
-    return !options_.taken || std::none_of(ops.begin(), ops.end(), sets) || options_.taken();
-}
-
-void Timers::stage(const std::string& tenant, std::vector<TimerOp> ops,
-                   Done<std::vector<TimerOp>> done) {
-    auto queues = queues_of(ops);
-    if (queues.empty()) {
-        done(std::move(ops));
-        return;
+Result<void> set_encryption_mode(TimerOp& op, bool encrypt, const Cipher* cipher) {
+    if (!encrypt && op.encrypted) {
+        return fail(Errc::conflict,
+                    "encrypted is true, but queue '" + op.queue + "' is not encrypted");
     }
-    std::vector<std::string> names;
-    names.reserve(queues.size());
-    for (const auto& [name, places] : queues) {
-        names.push_back(name);
-    }
-    forms_.encrypted(clock_.now() + options_.wait, tenant, std::move(names),
-                     [this, tenant, ops = std::move(ops), queues = std::move(queues),
-                      done = std::move(done)](const Result<std::vector<bool>>& forms) mutable {
-                         if (!forms) {
-                             done(fail(forms.error()));
-                             return;
-                         }
-                         std::size_t n = 0;
-                         for (const auto& [queue, places] : queues) {
-                             const bool wanted = forms->at(n++);
-                             encryption_->learn(tenant, queue, wanted);
-                             for (const auto i : places) {
-                                 if (auto packed = pack(ops[i], i, wanted); !packed) {
-                                     done(fail(std::move(packed.error())));
-                                     return;
-                                 }
-                             }
-                         }
-                         done(std::move(ops));
-                     });
-}
-
-Result<void> Timers::pack(TimerOp& op, std::size_t index, bool wanted) {
-    op.message_id = ids_.next();
-    if (!wanted) {
-        if (op.encrypted) {
-            return fail(Errc::conflict, timer_text(index) + "encrypted is true, but queue '" +
-                                            op.queue + "' is not encrypted");
-        }
+    if (!encrypt) {
         return {};
     }
-    const Cipher* cipher = encryption_->cipher();
     if (cipher == nullptr) {
-        return fail(Errc::conflict, timer_text(index) + "queue '" + op.queue +
-                                        "' is encrypted and this broker has no encryption key");
+        return fail(Errc::conflict,
+                    "queue '" + op.queue + "' is encrypted and this broker has no encryption key");
     }
-    if (op.payload_zstd) { // an envelope is that of the JSON: whoever opens it delivers it
-        auto unpacked = decompress_segment(op.payload);
-        if (!unpacked) {
-            return fail(Errc::invalid_argument, timer_text(index) + unpacked.error().message);
+    if (op.payload_zstd) { // a pop delivers the contents of the envelope as they are
+        auto json = decompress_segment(op.payload);
+        if (!json) {
+            return fail(Errc::invalid_argument, json.error().message);
         }
-        op.payload = std::move(*unpacked);
+        op.payload = std::move(*json);
         op.payload_zstd = false;
     }
     op.payload = cipher->seal(op.payload);
@@ -117,55 +79,99 @@ Result<void> Timers::pack(TimerOp& op, std::size_t index, bool wanted) {
     return {};
 }
 
-void Timers::apply(TimerCallOps call, Done<Verdicts> done) {
-    const auto tenant = call.tenant;
-    auto ops = std::move(call.ops);
-    stage(tenant, std::move(ops),
-          [this, call = std::move(call),
-           done = std::move(done)](Result<std::vector<TimerOp>> staged) mutable {
-              if (!staged) {
-                  done(fail(std::move(staged.error())));
-                  return;
-              }
-              call.ops = std::move(*staged);
-              send(std::make_shared<const TimerCallOps>(std::move(call)), 1, std::move(done));
-          });
+/// The queues of the new timers, sorted and distinct.
+std::vector<std::string> queues_of(std::span<const TimerOp> ops) {
+    std::vector<std::string> queues;
+    for (const TimerOp& op : ops) {
+        if (op.sets()) {
+            queues.push_back(op.queue);
+        }
+    }
+    std::ranges::sort(queues);
+    queues.erase(std::unique(queues.begin(), queues.end()), queues.end());
+    return queues;
 }
 
-void Timers::send(std::shared_ptr<const TimerCallOps> call, int tries, Done<Verdicts> done) {
-    store_.apply(clock_.now() + options_.wait, *call,
-                 [this, call, tries, done = std::move(done)](Result<Verdicts> verdicts) mutable {
-                     if (!verdicts && lost_a_race(verdicts.error()) && tries < kTries) {
-                         send(std::move(call), tries + 1, std::move(done));
-                         return;
-                     }
-                     if (verdicts && verdicts->size() != call->ops.size()) {
-                         verdicts = fail(Errc::internal,
-                                         "the database returned the wrong number of timer results");
-                     }
-                     if (verdicts) {
-                         ring(*verdicts, clock_, options_.scheduled);
-                     }
-                     done(std::move(verdicts));
-                 });
+} // namespace
+
+bool Timers::accepts(std::span<const TimerOp> ops) const {
+    return std::ranges::none_of(ops, &TimerOp::sets) || hooks_.enabled();
 }
 
-void Timers::peek(std::string tenant, std::string queue, std::string key,
-                  Done<std::optional<WaitingTimer>> done) {
-    store_.peek(clock_.now() + options_.wait, std::move(tenant), std::move(queue), std::move(key),
-                std::move(done));
+Task<Result<std::vector<TimerVerdict>>>
+Timers::apply(std::string_view tenant, std::string_view producer, std::span<TimerOp> ops) {
+    QUEEN_CHECK(stage(tenant, ops));
+    const auto arguments = timer_arguments(ops);
+    for (int attempt = 1;; ++attempt) {
+        QUEEN_AWAIT(
+            auto rows,
+            database_.run(
+                kApply(tenant, arguments, producer).owned_by(tenant).adding(growth_of(ops))));
+        if (rows) {
+            QUEEN_TRY(auto verdicts, read_verdicts(*rows, ops.size()));
+            notify_driver(verdicts);
+            co_return verdicts;
+        }
+        if (!lost_a_race(rows.error()) || attempt == kAttempts) {
+            co_return fail(std::move(rows.error()));
+        }
+    }
 }
 
-void Timers::list(std::string tenant, std::string queue, std::string after, std::int32_t limit,
-                  Done<TimerPage> done) {
-    store_.list(clock_.now() + options_.wait, std::move(tenant), std::move(queue), std::move(after),
-                limit, std::move(done));
+Task<Result<void>> Timers::stage(std::string_view tenant, std::span<TimerOp> ops) {
+    const auto queues = queues_of(ops);
+    if (queues.empty()) {
+        co_return {};
+    }
+    QUEEN_TRY(const std::vector<bool> encrypted, encryption_.look_up(database_, tenant, queues));
+    for (std::size_t i = 0; i < ops.size(); ++i) {
+        TimerOp& op = ops[i];
+        if (!op.sets()) {
+            continue;
+        }
+        op.message_id = ids_.next();
+        const auto queue = static_cast<std::size_t>(
+            std::lower_bound(queues.begin(), queues.end(), op.queue) - queues.begin());
+        if (auto set = set_encryption_mode(op, encrypted.at(queue), encryption_.cipher()); !set) {
+            co_return fail(set.error().code,
+                           "timer " + std::to_string(i) + ": " + set.error().message);
+        }
+    }
+    co_return {};
 }
 
-void Timers::count(std::string tenant, std::string queue, std::string prefix,
-                   Done<std::int64_t> done) {
-    store_.count(clock_.now() + options_.wait, std::move(tenant), std::move(queue),
-                 std::move(prefix), std::move(done));
+void Timers::notify_driver(std::span<const TimerVerdict> verdicts) const {
+    std::optional<std::chrono::microseconds> left;
+    for (const TimerVerdict& verdict : verdicts) {
+        if (verdict.set()) {
+            left = std::min(left.value_or(verdict.left), verdict.left);
+        }
+    }
+    if (left) {
+        hooks_.scheduled(clock_.now() + *left);
+    }
+}
+
+Task<Result<std::optional<WaitingTimer>>>
+Timers::peek(std::string_view tenant, std::string_view queue, std::string_view key) {
+    return database_.run(kPeek(tenant, queue, key));
+}
+
+Task<Result<TimerPage>> Timers::list(std::string_view tenant, std::string_view queue,
+                                     std::string_view after, std::int32_t limit) {
+    limit = std::clamp(limit, 1, kMaxPage);
+    TimerPage page;
+    QUEEN_TRY(page.rows, database_.run(kList(tenant, queue, after, limit)));
+    page.truncated = std::ssize(page.rows) > limit; // the function returns one extra row
+    if (page.truncated) {
+        page.rows.pop_back();
+    }
+    co_return page;
+}
+
+Task<Result<std::int64_t>> Timers::count(std::string_view tenant, std::string_view queue,
+                                         std::string_view prefix) {
+    return database_.run(kCount(tenant, queue, prefix));
 }
 
 } // namespace queen::broker

@@ -1,83 +1,90 @@
 #pragma once
-#include "base/clock.hpp"
-#include "broker/push/encryption.hpp"
+#include "base/task.hpp"
+#include "broker/engine.hpp"
+#include "broker/timers/timer_op.hpp"
 #include "metrics/activity.hpp"
-#include "model/uuid7.hpp"
-#include "ports/form_store.hpp"
-#include "ports/timer_store.hpp"
 
 #include <functional>
-#include <memory>
 #include <optional>
 #include <span>
-#include <string>
 #include <vector>
 
 namespace queen::broker {
 
-/// Hears of timers that were set, after the commit and before the answer: when the first is due.
-using TimersScheduled = std::function<void(SteadyTime earliest)>;
+class Encryption;
 
-/// Sets, cancels and shows messages that wait for their time. Who fires them is another's business:
-/// it is told when one was set, after the commit.
-///
-/// The payload is stored as its queue wants it now: one that is encrypted later does not cover what
-/// waits already (ENC-4). The queue's setting is read for each call, for nothing that the broker
-/// remembers may put clear text into an encrypted queue. Nothing is refused on the way to a cancel.
-/// Locks: none of its own.
-/// @thread worker; each `done` runs once, on a worker
-/// @source TM-2, TM-6, ENC-4, SW-4, SWI-3
-class Timers {
-public:
-    struct Options {
-        std::chrono::milliseconds wait{30'000};        ///< for a session
-        std::shared_ptr<metrics::Activity> activity{}; ///< what is counted into; null: its own
-        std::shared_ptr<Encryption> encryption{};      ///< null: there is no key
-        std::function<bool()> taken{};                 ///< whether timers are; null: always
-        TimersScheduled scheduled{};                   ///< told of what was set
-    };
-    Timers(TimerStore& store, FormStore& forms, const Clock& clock, Options options);
-
-    /// Whether these may be done now: none but cancels while timers are not taken.
-    bool takes(std::span<const TimerOp> ops) const;
-    void count_refused(metrics::TimerRefused why) { activity_->timers[why].add(); }
-
-    /// Ops as they came, their `encrypted` being what the client expects, made ready for the store:
-    /// each new timer has its message's id, and its payload is in its queue's form.
-    /// @errors conflict without an SQLSTATE: the queue is encrypted and there is no key, or it is
-    /// not and the client expects it; those of the store
-    void stage(const std::string& tenant, std::vector<TimerOp> ops,
-               Done<std::vector<TimerOp>> done);
-    /// Stages and does; verdicts by op.
-    void apply(TimerCallOps call, Done<std::vector<TimerVerdict>> done);
-
-    void peek(std::string tenant, std::string queue, std::string key,
-              Done<std::optional<WaitingTimer>> done);
-    void list(std::string tenant, std::string queue, std::string after, std::int32_t limit,
-              Done<TimerPage> done);
-    void count(std::string tenant, std::string queue, std::string prefix, Done<std::int64_t> done);
-
-private:
-    using Verdicts = std::vector<TimerVerdict>;
-
-    Result<void> pack(TimerOp& op, std::size_t index, bool wanted);
-    void send(std::shared_ptr<const TimerCallOps> call, int tries, Done<Verdicts> done);
-
-    TimerStore& store_;
-    FormStore& forms_;
-    const Clock& clock_;
-    const Options options_;
-    Uuid7 ids_;
-    const std::shared_ptr<metrics::Activity> activity_;
-    const std::shared_ptr<Encryption> encryption_; ///< never null
+/// A timer that has not fired yet. The fields are the columns of log_timers_peek_v1.
+struct WaitingTimer {
+    std::string key, partition;
+    WallTime deliver_at{};
+    std::string transaction_id;
+    Uuid message_id;
+    std::string payload; ///< as stored; empty in lists
+    bool payload_zstd = false, encrypted = false;
+    std::optional<std::string> producer_sub;
+    std::int32_t attempts = 0;
+    std::optional<std::string> last_error;
+    bool claimed = false; ///< a broker is firing it now
+    WallTime created_at{}, updated_at{};
 };
 
-/// Tells when the first of the timers that were set is due (SW-4).
-/// @param scheduled null: nobody hears of it
-void ring(std::span<const TimerVerdict> verdicts, const Clock& clock,
-          const TimersScheduled& scheduled);
+struct TimerPage {
+    std::vector<WaitingTimer> rows; ///< in byte order of their keys
+    bool truncated = false;         ///< more follow the last row
+};
 
-/// "timer 3: ", as texts about one of several name it.
-std::string timer_text(std::size_t index);
+/// Sets, cancels and reads timers, which are messages that wait outside the log until they are due.
+/// TimerFiring fires them.
+///
+/// A payload is stored in the encryption mode that its queue has now, and keeps it. The mode is
+/// read for every call, because a stale cache could put clear text into an encrypted queue.
+/// @thread any
+class Timers {
+public:
+    static constexpr std::int32_t kMaxPage = 1'000; ///< as in log_timers_list_v1
+
+    struct Hooks {
+        std::function<bool()> enabled;                      ///< whether timers may be set
+        std::function<void(SteadyTime earliest)> scheduled; ///< notifies the timer driver
+    };
+
+    Timers(store::Database& database, Encryption& encryption, metrics::Activity& activity,
+           const Clock& clock, Hooks hooks)
+        : database_(database), encryption_(encryption), activity_(activity), clock_(clock),
+          hooks_(std::move(hooks)) {}
+
+    /// Cancellations are always accepted; other operations only while scheduling is enabled.
+    bool accepts(std::span<const TimerOp> ops) const;
+    void count_rejected(metrics::TimerRefused why) { activity_.timers[why].add(); }
+
+    /// Stages the operations and applies all or none. Each queue and key may occur once.
+    /// @param producer the subject of the caller's token, or ""
+    Task<Result<std::vector<TimerVerdict>>>
+    apply(std::string_view tenant, std::string_view producer, std::span<TimerOp> ops);
+
+    /// Gives each new timer its message id, and encrypts its payload if its queue is encrypted.
+    /// @errors conflict, without a SQLSTATE: the queue is encrypted and there is no key, or the
+    /// client expects encryption and the queue has none
+    Task<Result<void>> stage(std::string_view tenant, std::span<TimerOp> ops);
+    /// Tells the timer driver when the earliest new timer is due. Call it after the commit.
+    void notify_driver(std::span<const TimerVerdict> verdicts) const;
+
+    Task<Result<std::optional<WaitingTimer>>> peek(std::string_view tenant, std::string_view queue,
+                                                   std::string_view key);
+    /// @param limit clamped to between 1 and kMaxPage
+    Task<Result<TimerPage>> list(std::string_view tenant, std::string_view queue,
+                                 std::string_view after, std::int32_t limit);
+    /// Counts the timers whose keys begin with `prefix`.
+    Task<Result<std::int64_t>> count(std::string_view tenant, std::string_view queue,
+                                     std::string_view prefix);
+
+private:
+    store::Database& database_;
+    Encryption& encryption_;
+    metrics::Activity& activity_;
+    const Clock& clock_;
+    const Hooks hooks_;
+    Uuid7 ids_;
+};
 
 } // namespace queen::broker

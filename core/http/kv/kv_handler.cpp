@@ -1,17 +1,19 @@
-#include "http/kv/kv_handler.hpp"
-
-#include "base/assert.hpp"
-#include "base/text.hpp"
 #include "broker/cluster/switches.hpp"
+#include "broker/kv/kv.hpp"
 #include "http/kv/kv_reader.hpp"
 #include "http/kv/kv_writer.hpp"
 #include "http/kv/lock_reader.hpp"
+#include "http/routing/call.hpp"
 #include "http/routing/error_map.hpp"
 
 #include <algorithm>
 
 namespace queen::http::kv {
 namespace {
+
+using broker::KvConflict;
+using broker::KvOp;
+using broker::KvOutcome;
 
 Reply failure(int status, std::string_view error, std::string_view reason,
               std::string_view detail) {
@@ -37,28 +39,17 @@ Reply store_failure(const Error& error) {
                    error.message);
 }
 
-/// Sends an error response if the store is switched off.
-KvStore* store_if_enabled(Call& call) {
-    const Services& services = call.services();
-    if (services.kv == nullptr || !services.engine.switches.kv()) {
-        call.reply(failure(503, "kv_disabled", "kv_disabled", "the key-value store is disabled"));
-        return nullptr;
+Reply disabled() {
+    return failure(503, "kv_disabled", "kv_disabled", "the key-value store is disabled");
+}
+
+/// Responds with the JSON of an operation, which starts only if the store is enabled.
+Response pass_on(Call& call, Task<Result<std::string>> operation) {
+    if (!call.engine().switches.kv()) {
+        co_return disabled();
     }
-    return services.kv;
-}
-
-Uuid tenant_of(const Call& call) {
-    const auto tenant = parse_uuid(call.tenant());
-    QUEEN_ASSERT(tenant, "admission validates the tenant");
-    return *tenant;
-}
-
-Done<std::string> send_body(const std::shared_ptr<Call>& call) {
-    return [call](Result<std::string> body) {
-        call->guard([&] {
-            call->reply(body ? json_reply(std::move(*body)) : store_failure(body.error()));
-        });
-    };
+    auto body = co_await operation;
+    co_return body ? json_reply(std::move(*body)) : store_failure(body.error());
 }
 
 void write_element(json::Writer& writer, const KvOutcome& outcome, std::size_t index) {
@@ -104,99 +95,90 @@ Reply conflict_reply(const KvConflict& conflict) {
 
 using Render = Reply (*)(const KvOutcome&);
 
-void run(const std::shared_ptr<Call>& call, Validated<std::vector<KvOp>> ops, Render render) {
-    const auto respond = [call, render](const Result<KvOutcome>& outcome) {
-        call->guard([&] {
-            if (!outcome) {
-                call->reply(store_failure(outcome.error()));
-            } else if (const auto& conflict = outcome->conflict) {
-                call->reply(conflict_reply(*conflict));
-            } else {
-                call->reply(render(*outcome));
-            }
-        });
-    };
+Response run(Call& call, Validated<std::vector<KvOp>> ops, Render render) {
     if (!ops) {
-        call->reply(rejected(ops.error()));
-        return;
+        co_return rejected(ops.error());
     }
     const auto reads = std::ranges::count_if(*ops, &KvOp::is_read);
-    call->set_repeatable(reads == std::ssize(*ops));
-    if (reads > 0 && reads < std::ssize(*ops) && !call->admit_large_response()) {
-        return;
+    call.set_repeatable(reads == std::ssize(*ops));
+    if (reads > 0 && reads < std::ssize(*ops) && !call.admit_large_response()) {
+        co_return Reply(); // the call has responded
     }
-    if (KvStore* store = store_if_enabled(*call)) {
-        store->apply(tenant_of(*call), std::move(*ops), respond);
+    if (!call.engine().switches.kv()) {
+        co_return disabled();
     }
+    QUEEN_AWAIT(const auto outcome, call.engine().kv.apply(call.tenant(), *ops));
+    if (!outcome) {
+        co_return store_failure(outcome.error());
+    }
+    const auto& conflict = outcome->conflict;
+    co_return conflict ? conflict_reply(*conflict) : render(*outcome);
 }
 
-void run_single(const std::shared_ptr<Call>& call, KvOp::Kind kind, Render render) {
-    const Request& request = call->request();
-    if (!request.query.empty()) {
-        call->reply(rejected({"no_query_string", "this route does not accept a query string"}));
-        return;
+Validated<std::vector<KvOp>> read_single(Call& call, KvOp::Kind kind) {
+    if (!call.request().query.empty()) {
+        return tl::unexpected(
+            Rejection{"no_query_string", "this route does not accept a query string"});
     }
-    const auto op =
-        read_single_op(kind, call->parameter("ns"), call->parameter("key"), request.body);
-    run(call, op.map([](const KvOp& only) { return std::vector{only}; }), render);
+    return read_single_op(kind, call.parameter("ns"), call.parameter("key"), call.request().body)
+        .map([](const KvOp& op) { return std::vector{op}; });
 }
+
+Response batch(Call& call) {
+    return run(call, read_ops(call.request().body, kCallLimits), batch_reply);
+}
+
+Response get_key(Call& call) {
+    return run(call, read_single(call, KvOp::Kind::get), get_reply);
+}
+
+Response put_key(Call& call) {
+    return run(call, read_single(call, KvOp::Kind::put), single_reply);
+}
+
+Response delete_key(Call& call) {
+    return run(call, read_single(call, KvOp::Kind::remove), single_reply);
+}
+
+Response list_namespaces(Call& call) {
+    return pass_on(call, call.engine().kv.namespaces(call.tenant()));
+}
+
+Response list_keys(Call& call) {
+    const auto request = read_list(call.request().body);
+    if (!request) {
+        co_return rejected(request.error());
+    }
+    call.set_repeatable(true);
+    QUEEN_RETURN(pass_on(
+        call, call.engine().kv.list(call.tenant(), request->page, request->include_expired)));
+}
+
+Response locks(Call& call) {
+    const auto ops = read_lock_ops(call.request().body);
+    if (!ops) {
+        co_return rejected(ops.error(), "locks_");
+    }
+    QUEEN_RETURN(pass_on(call, call.engine().kv.locks(call.tenant(), *ops)));
+}
+
+constexpr Route kRoutes[] = {
+    {"POST", "/api/v1/kv", Level::read_write, batch},
+    {"GET", "/api/v1/kv/:ns/*key", Level::read_only, get_key},
+    {"PUT", "/api/v1/kv/:ns/*key", Level::read_write, put_key},
+    {"DELETE", "/api/v1/kv/:ns/*key", Level::read_write, delete_key},
+    {"GET", "/api/v1/resources/kv/namespaces", Level::read_only, list_namespaces},
+    {"POST", "/api/v1/resources/kv/list", Level::read_only, list_keys},
+    {"POST", "/api/v1/locks", Level::read_write, locks},
+};
 
 } // namespace
-
-void batch(const std::shared_ptr<Call>& call) {
-    run(call, read_ops(call->request().body, kCallLimits), batch_reply);
-}
-
-void get_key(const std::shared_ptr<Call>& call) {
-    run_single(call, KvOp::Kind::get, get_reply);
-}
-
-void put_key(const std::shared_ptr<Call>& call) {
-    run_single(call, KvOp::Kind::put, single_reply);
-}
-
-void delete_key(const std::shared_ptr<Call>& call) {
-    run_single(call, KvOp::Kind::remove, single_reply);
-}
-
-void list_namespaces(const std::shared_ptr<Call>& call) {
-    if (KvStore* store = store_if_enabled(*call)) {
-        store->namespaces(tenant_of(*call), send_body(call));
-    }
-}
-
-void list_keys(const std::shared_ptr<Call>& call) {
-    if (const auto request = read_list(call->request().body); !request) {
-        call->reply(rejected(request.error()));
-    } else if (KvStore* store = store_if_enabled(*call)) {
-        call->set_repeatable(true);
-        store->list(tenant_of(*call), request->page, request->include_expired, send_body(call));
-    }
-}
-
-void locks(const std::shared_ptr<Call>& call) {
-    if (const auto ops = read_lock_ops(call->request().body); !ops) {
-        call->reply(rejected(ops.error(), "locks_"));
-    } else if (KvStore* store = store_if_enabled(*call)) {
-        store->locks(tenant_of(*call), *ops, send_body(call));
-    }
-}
-
 } // namespace queen::http::kv
 
 namespace queen::http {
 
 std::span<const Route> kv_routes() {
-    static constexpr Route kRoutes[] = {
-        {"POST", "/api/v1/kv", Level::read_write, kv::batch},
-        {"GET", "/api/v1/kv/:ns/*key", Level::read_only, kv::get_key},
-        {"PUT", "/api/v1/kv/:ns/*key", Level::read_write, kv::put_key},
-        {"DELETE", "/api/v1/kv/:ns/*key", Level::read_write, kv::delete_key},
-        {"GET", "/api/v1/resources/kv/namespaces", Level::read_only, kv::list_namespaces},
-        {"POST", "/api/v1/resources/kv/list", Level::read_only, kv::list_keys},
-        {"POST", "/api/v1/locks", Level::read_write, kv::locks},
-    };
-    return kRoutes;
+    return kv::kRoutes;
 }
 
 } // namespace queen::http

@@ -8,6 +8,8 @@
 namespace queen::http::kv {
 namespace {
 
+using broker::KvOp;
+
 using Kind = KvOp::Kind;
 
 constexpr std::size_t kMaxNamespaceBytes = 64, kMaxKeyBytes = 512, kMaxValueBytes = 65'536;

@@ -1,6 +1,6 @@
 #pragma once
+#include "broker/kv/kv_op.hpp"
 #include "http/kv/fields.hpp"
-#include "ports/kv_store.hpp"
 
 namespace queen::http::kv {
 
@@ -13,14 +13,14 @@ inline constexpr Limits kCallLimits{256, kMaxKeysPerCall, true};
 /// Lower, because a transaction holds partition locks while it runs the operations.
 inline constexpr Limits kTransactionLimits{64, 256, false};
 
-Validated<std::vector<KvOp>> read_ops(std::string_view body, const Limits& limits);
+Validated<std::vector<broker::KvOp>> read_ops(std::string_view body, const Limits& limits);
 
 /// Reads a request whose path names the key. The body may be empty.
-Validated<KvOp> read_single_op(KvOp::Kind kind, std::string_view ns, std::string_view key,
-                               std::string_view body);
+Validated<broker::KvOp> read_single_op(broker::KvOp::Kind kind, std::string_view ns,
+                                       std::string_view key, std::string_view body);
 
 struct ListRequest {
-    KvOp page;
+    broker::KvOp page;
     bool include_expired = false;
 };
 Validated<ListRequest> read_list(std::string_view body);

@@ -1,7 +1,7 @@
 // The parts of a response that the key-value routes and transactions share.
 #pragma once
 #include "base/json.hpp"
-#include "ports/kv_store.hpp"
+#include "broker/kv/kv_op.hpp"
 
 namespace queen::http::kv {
 
@@ -12,7 +12,7 @@ inline void write_result(json::Writer& writer, std::string_view result) {
 
 /// Adds the members that describe a conflict to the open object.
 /// @param first_index the index of the request's first key-value operation
-inline void write_conflict(json::Writer& writer, const KvConflict& conflict,
+inline void write_conflict(json::Writer& writer, const broker::KvConflict& conflict,
                            std::size_t first_index) {
     writer.key("ok").boolean(false).key("reason").string("kv_precondition");
     writer.key("failedIndex").integer(static_cast<std::int64_t>(first_index + conflict.index));

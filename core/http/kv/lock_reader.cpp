@@ -6,6 +6,8 @@
 namespace queen::http::kv {
 namespace {
 
+using broker::LockOp;
+
 using Kind = LockOp::Kind;
 
 constexpr std::size_t kMaxOps = 64, kMaxLabelBytes = 256, kKeysPerGet = 1'000;

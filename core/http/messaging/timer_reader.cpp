@@ -17,6 +17,7 @@
 namespace queen::http {
 namespace {
 
+using broker::TimerOp;
 using metrics::TimerRefused;
 
 /// The fields that only the broker sets, besides every name that begins with '_'.

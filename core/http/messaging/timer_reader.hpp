@@ -1,10 +1,10 @@
 // http/messaging/timer_reader.hpp - timers as requests name them: in a body of their own, riding on
 // a transaction, or by queue and key in a path.
 #pragma once
+#include "broker/timers/timer_op.hpp"
 #include "http/parsing/body_value.hpp"
 #include "http/server/message.hpp"
 #include "metrics/activity.hpp"
-#include "ports/timer_store.hpp"
 #include "settings/settings.hpp"
 
 #include <tl/expected.hpp>
@@ -33,11 +33,11 @@ TimerRefusal timer_refusal(const Error& error);
 TimerRefusal timer_name_refusal(const Error& error, const std::string& where = {});
 
 /// An array of timer operations, from either route.
-tl::expected<std::vector<TimerOp>, TimerRefusal>
+tl::expected<std::vector<broker::TimerOp>, TimerRefusal>
 read_timer_ops(std::string_view tenant, BodyValue array, const settings::TimerSettings& limits);
 
 /// The body of POST /api/v1/timers: an array of ops, or an object with one as `operations`.
-tl::expected<std::vector<TimerOp>, TimerRefusal>
+tl::expected<std::vector<broker::TimerOp>, TimerRefusal>
 read_timers(std::string_view tenant, std::string_view body, const settings::TimerSettings& limits);
 
 /// The key of a timer.

@@ -1,302 +1,227 @@
-// http/messaging/timers_handler.cpp - messages that wait for their time: set, cancelled, shown.
-#include "base/json.hpp"
-#include "broker/timers/timers.hpp"
 #include "http/messaging/timer_reader.hpp"
 #include "http/messaging/timer_writer.hpp"
 #include "http/routing/call.hpp"
 #include "http/routing/error_map.hpp"
 
 #include <algorithm>
-#include <optional>
-#include <string>
-#include <utility>
 
 namespace queen::http {
 namespace {
 
-constexpr std::size_t kMaxPrefixBytes = 128; // of a count
-constexpr std::int32_t kListed = 100, kMostListed = 1'000;
+using broker::TimerOp;
 
-void refuse(const std::shared_ptr<Call>& call, const TimerRefusal& refusal) {
-    call->reply(timer_refusal_reply(refusal));
+constexpr std::size_t kMaxPrefixBytes = 128;
+constexpr std::int32_t kDefaultLimit = 100;
+
+Reply bad_request(std::string reason, std::string detail) {
+    return timer_refusal_reply({.reason = std::move(reason), .detail = std::move(detail)});
 }
 
-/// The same of a request that was to set timers, which is counted.
-void refuse_change(const std::shared_ptr<Call>& call, const TimerRefusal& refusal) {
-    call->engine().timers.count_refused(refusal.why);
-    refuse(call, refusal);
+Reply failure(const Error& error) {
+    return timer_refusal_reply(timer_refusal(error));
 }
 
-/// Timers are not taken (SWI-3). A batch is refused whole; the header tells a client that cancels
-/// with it that those would have gone through.
-void refuse_switched_off(const std::shared_ptr<Call>& call, const std::vector<TimerOp>& ops) {
-    const TimerRefusal refusal{.status = 503,
-                               .error = "timers_unavailable",
-                               .reason = "timers_schedule_disabled",
-                               .detail =
-                                   "timer scheduling is disabled; timers can still be cancelled",
-                               .why = metrics::TimerRefused::disabled,
-                               .retry = true};
-    call->engine().timers.count_refused(refusal.why);
-    auto reply = timer_refusal_reply(refusal);
-    if (std::any_of(ops.begin(), ops.end(),
-                    [](const TimerOp& op) { return op.kind == TimerOp::Kind::cancel; })) {
+Reply count_and_reject(Call& call, const TimerRefusal& refusal) {
+    call.engine().timers.count_rejected(refusal.why);
+    return timer_refusal_reply(refusal);
+}
+
+/// The whole batch is rejected. The header says that its cancellations alone would succeed.
+Reply reject_as_disabled(Call& call, std::span<const TimerOp> ops) {
+    Reply reply = count_and_reject(
+        call, {.status = 503,
+               .error = "timers_unavailable",
+               .reason = "timers_schedule_disabled",
+               .detail = "timer scheduling is disabled; timers can still be cancelled",
+               .why = metrics::TimerRefused::disabled,
+               .retry = true});
+    if (!std::ranges::all_of(ops, &TimerOp::sets)) {
         reply.headers.emplace_back("x-queen-timers-hint",
                                    "send cancellations in a separate request, or use DELETE");
     }
-    call->reply(std::move(reply));
+    return reply;
 }
 
-std::string results_of(const std::vector<TimerName>& names,
-                       const std::vector<TimerVerdict>& verdicts) {
-    constexpr std::size_t kBytesPerResult = 256; // a guess that spares most of the regrowth
-    std::string body;
-    body.reserve(names.size() * kBytesPerResult + 16);
-    json::Writer writer(body);
+std::optional<Reply> reject_key(std::string_view key) {
+    if (key.empty()) {
+        return bad_request("timers_key_required", "timerKey is missing from the path");
+    }
+    if (const auto valid = check_timer_key(key); !valid) {
+        return timer_refusal_reply(timer_name_refusal(valid.error()));
+    }
+    return std::nullopt;
+}
+
+Response change_timers(Call& call) {
+    auto ops = read_timers(call.tenant(), call.request().body, call.services().settings.timers);
+    if (!ops) {
+        co_return count_and_reject(call, ops.error());
+    }
+    if (ops->empty()) {
+        co_return json_reply(R"({"results":[]})");
+    }
+    broker::Timers& timers = call.engine().timers;
+    if (!timers.accepts(*ops)) {
+        co_return reject_as_disabled(call, *ops);
+    }
+    QUEEN_AWAIT(const auto verdicts, timers.apply(call.tenant(), call.subject(), *ops));
+    if (!verdicts) {
+        co_return count_and_reject(call, timer_refusal(verdicts.error()));
+    }
+    constexpr std::size_t kBytesPerResult = 256; // a guess
+    Reply reply;
+    reply.body.reserve(ops->size() * kBytesPerResult);
+    json::Writer writer(reply.body);
     writer.begin_object().key("results").begin_array();
-    for (std::size_t i = 0; i < names.size(); ++i) {
-        writer.begin_object();
-        write_timer_result(writer, names[i], verdicts.at(i));
+    for (std::size_t i = 0; i < ops->size(); ++i) {
+        write_timer_result(writer.begin_object(), (*ops)[i], (*verdicts)[i]);
         writer.end_object();
     }
     writer.end_array().end_object();
-    return body;
+    co_return reply;
 }
 
-/// The key of the path; answers the call when it is none.
-std::optional<std::string> key_of(const std::shared_ptr<Call>& call) {
-    std::string key(call->parameter("timerKey"));
-    if (key.empty()) {
-        refuse(call,
-               {.reason = "timers_key_required", .detail = "timerKey is missing from the path"});
-        return std::nullopt;
-    }
-    if (auto ok = check_timer_key(key); !ok) {
-        refuse(call, timer_name_refusal(ok.error()));
-        return std::nullopt;
-    }
-    return key;
+Result<std::string> read_txn(const Query& query) {
+    return query.text("txn").and_then([](std::optional<std::string_view> given) {
+        const std::string txn(given.value_or(""));
+        return txn.empty() ? txn
+                           : check_transaction_id("txn", txn).map([&] { return std::string(txn); });
+    });
 }
 
-/// A question that is not one.
-TimerRefusal bad_query(std::string reason, std::string detail) {
-    return {.reason = std::move(reason), .detail = std::move(detail)};
+Response cancel_timer(Call& call) {
+    TimerOp op;
+    op.kind = TimerOp::Kind::cancel;
+    op.queue = call.parameter("queue");
+    op.key = call.parameter("timerKey");
+    if (auto rejection = reject_key(op.key)) {
+        co_return std::move(*rejection);
+    }
+    const auto txn = read_txn(call.query());
+    if (!txn) {
+        co_return bad_request("timers_bad_txn", txn.error().message);
+    }
+    op.transaction_id = *txn;
+    QUEEN_AWAIT(const auto verdicts,
+                call.engine().timers.apply(call.tenant(), call.subject(), std::span(&op, 1)));
+    if (!verdicts) {
+        co_return failure(verdicts.error());
+    }
+    Reply reply;
+    json::Writer writer(reply.body);
+    write_timer_result(writer.begin_object(), op, verdicts->front());
+    writer.end_object();
+    co_return reply;
 }
 
-/// The prefix of a count.
-tl::expected<std::string, TimerRefusal> read_prefix(const Query& query) {
-    for (const char* name : {"after", "limit"}) {
-        const auto given = query.text(name);
-        if (!given || *given) {
-            return tl::unexpected(bad_query("timers_count_page_parameters",
-                                            "after and limit cannot be used with mode=count"));
-        }
+Response peek_timer(Call& call) {
+    const auto queue = call.parameter("queue");
+    const auto key = call.parameter("timerKey");
+    if (auto rejection = reject_key(key)) {
+        co_return std::move(*rejection);
     }
-    const auto prefix = query.text("prefix");
-    if (!prefix) {
-        return tl::unexpected(bad_query("timers_count_prefix_invalid", prefix.error().message));
+    QUEEN_AWAIT(const auto timer, call.engine().timers.peek(call.tenant(), queue, key));
+    if (!timer) {
+        co_return failure(timer.error());
     }
-    if (!*prefix || (*prefix)->empty()) {
-        return tl::unexpected(
-            bad_query("timers_count_prefix_required", "prefix must have 1 to 128 bytes"));
-    }
-    if ((*prefix)->find('\0') != std::string_view::npos) {
-        return tl::unexpected(
-            bad_query("timers_count_prefix_invalid", "prefix must not contain a NUL byte"));
-    }
-    if ((*prefix)->size() > kMaxPrefixBytes) {
-        return tl::unexpected(
-            bad_query("timers_count_prefix_too_long", "prefix must have 1 to 128 bytes"));
-    }
-    return std::string(**prefix);
-}
-
-void count_timers(const std::shared_ptr<Call>& call) {
-    auto prefix = read_prefix(call->query());
-    if (!prefix) {
-        refuse(call, prefix.error());
-        return;
-    }
-    call->engine().timers.count(
-        std::string(call->tenant()), std::string(call->parameter("queue")), std::move(*prefix),
-        [call](const Result<std::int64_t>& count) {
-            call->guard([&] {
-                if (!count) {
-                    refuse(call, timer_refusal(count.error()));
-                    return;
-                }
-                Reply reply;
-                json::Writer(reply.body).begin_object().key("count").integer(*count).end_object();
-                call->reply(std::move(reply));
-            });
-        });
-}
-
-std::string page_of(const std::string& queue, const TimerPage& page) {
-    std::string body;
-    json::Writer writer(body);
-    writer.begin_object().key("rows").begin_array();
-    for (const auto& timer : page.rows) {
-        writer.begin_object();
-        write_waiting_timer(writer, queue, timer, false);
-        writer.end_object();
-    }
-    writer.end_array().key("truncated").boolean(page.truncated).key("nextAfter");
-    if (page.truncated && !page.rows.empty()) {
-        writer.string(page.rows.back().key);
+    Reply reply;
+    json::Writer writer(reply.body);
+    writer.begin_object().key("found").boolean(timer->has_value());
+    if (const auto& found = *timer) {
+        write_waiting_timer(writer, queue, *found, true);
     } else {
-        writer.null();
+        writer.key("queue").string(queue).key("timerKey").string(key);
     }
     writer.end_object();
-    return body;
+    co_return reply;
 }
+
+tl::expected<std::string_view, Reply> read_prefix(const Query& query) {
+    const auto invalid = [](std::string reason, std::string detail) {
+        return tl::unexpected(bad_request(std::move(reason), std::move(detail)));
+    };
+    for (const char* name : {"after", "limit"}) {
+        if (const auto given = query.text(name); !given || *given) {
+            return invalid("timers_count_page_parameters",
+                           "after and limit cannot be used with mode=count");
+        }
+    }
+    const auto given = query.text("prefix");
+    if (!given) {
+        return invalid("timers_count_prefix_invalid", given.error().message);
+    }
+    const std::string_view prefix = given->value_or("");
+    if (prefix.empty()) {
+        return invalid("timers_count_prefix_required", "prefix must have 1 to 128 bytes");
+    }
+    if (prefix.find('\0') != std::string_view::npos) {
+        return invalid("timers_count_prefix_invalid", "prefix must not contain a NUL byte");
+    }
+    if (prefix.size() > kMaxPrefixBytes) {
+        return invalid("timers_count_prefix_too_long", "prefix must have 1 to 128 bytes");
+    }
+    return prefix;
+}
+
+Response count_timers(Call& call) {
+    auto prefix = read_prefix(call.query());
+    if (!prefix) {
+        co_return std::move(prefix.error());
+    }
+    QUEEN_AWAIT(const auto count,
+                call.engine().timers.count(call.tenant(), call.parameter("queue"), *prefix));
+    co_return count ? json_reply(R"({"count":)" + std::to_string(*count) + "}")
+                    : failure(count.error());
+}
+
+Reply page_reply(std::string_view queue, const broker::TimerPage& page) {
+    Reply reply;
+    json::Writer writer(reply.body);
+    writer.begin_object().key("rows").begin_array();
+    for (const auto& timer : page.rows) {
+        write_waiting_timer(writer.begin_object(), queue, timer, false);
+        writer.end_object();
+    }
+    writer.end_array().key("truncated").boolean(page.truncated);
+    writer.key("nextAfter").raw(page.truncated ? json::quoted(page.rows.back().key) : "null");
+    writer.end_object();
+    return reply;
+}
+
+Response list_timers(Call& call) {
+    const Query& query = call.query();
+    const auto mode = query.text("mode").map([](auto given) { return given.value_or(""); });
+    if (mode && *mode == "count") {
+        QUEEN_RETURN(count_timers(call));
+    }
+    if (!mode || !(mode->empty() || *mode == "list")) {
+        co_return bad_request("timers_read_mode_unknown", "mode must be list or count");
+    }
+    const auto after = query.text("after").map([](auto given) { return given.value_or(""); });
+    const auto limit = query.integer("limit", "a whole number (clamped to between 1 and 1000)");
+    if (!after || !limit) {
+        co_return bad_request("timers_list_page_parameters",
+                              (after ? limit.error() : after.error()).message);
+    }
+    if (after->find('\0') != std::string_view::npos) {
+        co_return bad_request("timers_list_page_parameters", "after must not contain a NUL byte");
+    }
+    const auto queue = call.parameter("queue");
+    QUEEN_AWAIT(const auto page, call.engine().timers.list(call.tenant(), queue, *after,
+                                                           limit->value_or(kDefaultLimit)));
+    co_return page ? page_reply(queue, *page) : failure(page.error());
+}
+
+constexpr Route kRoutes[] = {
+    {"POST", "/api/v1/timers", Level::write_only, change_timers},
+    {"GET", "/api/v1/timers/:queue", Level::read_only, list_timers},
+    {"GET", "/api/v1/timers/:queue/*timerKey", Level::read_only, peek_timer},
+    {"DELETE", "/api/v1/timers/:queue/*timerKey", Level::read_write, cancel_timer},
+};
 
 } // namespace
 
-void change_timers(const std::shared_ptr<Call>& call) {
-    auto ops = read_timers(call->tenant(), call->request().body, call->services().settings.timers);
-    if (!ops) {
-        refuse_change(call, ops.error());
-        return;
-    }
-    if (ops->empty()) {
-        call->reply(json_reply(R"({"results":[]})"));
-        return;
-    }
-    auto& timers = call->engine().timers;
-    if (!timers.takes(*ops)) {
-        refuse_switched_off(call, *ops);
-        return;
-    }
-    auto names = names_of(*ops);
-    timers.apply(
-        {.tenant = std::string(call->tenant()),
-         .producer_sub = call->subject(),
-         .ops = std::move(*ops)},
-        [call, names = std::move(names)](const Result<std::vector<TimerVerdict>>& verdicts) {
-            call->guard([&] {
-                if (verdicts) {
-                    call->reply(json_reply(results_of(names, *verdicts)));
-                } else {
-                    refuse_change(call, timer_refusal(verdicts.error()));
-                }
-            });
-        });
-}
-
-void cancel_timer(const std::shared_ptr<Call>& call) {
-    auto key = key_of(call);
-    if (!key) {
-        return;
-    }
-    TimerOp op;
-    op.kind = TimerOp::Kind::cancel;
-    op.queue = call->parameter("queue");
-    op.key = std::move(*key);
-    const auto txn = call->query().text("txn");
-    auto fit = txn ? Result<void>{} : fail(txn.error());
-    if (txn && *txn && !(*txn)->empty()) {
-        op.transaction_id = **txn;
-        fit = check_transaction_id("txn", op.transaction_id);
-    }
-    if (!fit) {
-        refuse(call, bad_query("timers_bad_txn", fit.error().message));
-        return;
-    }
-    std::vector<TimerOp> ops{std::move(op)};
-    auto names = names_of(ops);
-    call->engine().timers.apply(
-        {.tenant = std::string(call->tenant()),
-         .producer_sub = call->subject(),
-         .ops = std::move(ops)},
-        [call, names = std::move(names)](const Result<std::vector<TimerVerdict>>& verdicts) {
-            call->guard([&] {
-                if (!verdicts) {
-                    refuse(call, timer_refusal(verdicts.error()));
-                    return;
-                }
-                Reply reply;
-                json::Writer writer(reply.body);
-                writer.begin_object();
-                write_timer_result(writer, names.at(0), verdicts->at(0));
-                writer.end_object();
-                call->reply(std::move(reply));
-            });
-        });
-}
-
-void peek_timer(const std::shared_ptr<Call>& call) {
-    auto key = key_of(call);
-    if (!key) {
-        return;
-    }
-    call->engine().timers.peek(
-        std::string(call->tenant()), std::string(call->parameter("queue")), *key,
-        [call, key = *key](const Result<std::optional<WaitingTimer>>& timer) {
-            call->guard([&] {
-                if (!timer) {
-                    refuse(call, timer_refusal(timer.error()));
-                    return;
-                }
-                const std::string queue(call->parameter("queue"));
-                Reply reply;
-                json::Writer writer(reply.body);
-                writer.begin_object().key("found").boolean(timer->has_value());
-                if (*timer) {
-                    write_waiting_timer(writer, queue, **timer, true);
-                } else {
-                    writer.key("queue").string(queue).key("timerKey").string(key);
-                }
-                writer.end_object();
-                call->reply(std::move(reply));
-            });
-        });
-}
-
-void list_timers(const std::shared_ptr<Call>& call) {
-    const Query& query = call->query();
-    const auto mode = query.text("mode");
-    if (!mode || (*mode && !(*mode)->empty() && **mode != "list" && **mode != "count")) {
-        refuse(call, bad_query("timers_read_mode_unknown", "mode must be list or count"));
-        return;
-    }
-    if (*mode && **mode == "count") {
-        count_timers(call);
-        return;
-    }
-    const auto after = query.text("after");
-    const auto limit = query.integer("limit", "a whole number (clamped to between 1 and 1000)");
-    if (!after || !limit) {
-        const auto& error = after ? limit.error() : after.error();
-        refuse(call, bad_query("timers_list_page_parameters", error.message));
-        return;
-    }
-    std::string behind(after->value_or(std::string_view()));
-    if (behind.find('\0') != std::string::npos) {
-        refuse(call, bad_query("timers_list_page_parameters", "after must not contain a NUL byte"));
-        return;
-    }
-    call->engine().timers.list(
-        std::string(call->tenant()), std::string(call->parameter("queue")), std::move(behind),
-        std::clamp(limit->value_or(kListed), 1, kMostListed),
-        [call](const Result<TimerPage>& page) {
-            call->guard([&] {
-                if (page) {
-                    call->reply(json_reply(page_of(std::string(call->parameter("queue")), *page)));
-                } else {
-                    refuse(call, timer_refusal(page.error()));
-                }
-            });
-        });
-}
-
 std::span<const Route> timers_routes() {
-    static constexpr Route kRoutes[] = {
-        {"POST", "/api/v1/timers", Level::write_only, change_timers},
-        {"GET", "/api/v1/timers/:queue", Level::read_only, list_timers},
-        {"GET", "/api/v1/timers/:queue/*timerKey", Level::read_only, peek_timer},
-        {"DELETE", "/api/v1/timers/:queue/*timerKey", Level::read_write, cancel_timer},
-    };
     return kRoutes;
 }
 

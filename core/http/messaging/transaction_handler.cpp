@@ -59,7 +59,7 @@ Reply with_retry_status(Reply reply, const Error& error) {
 struct Names {
     Order order;
     std::vector<std::string> queues, ack_ids;
-    std::vector<TimerName> timers;
+    std::vector<TimerOp> timers;
     std::size_t positions = 0;
 };
 
@@ -223,23 +223,14 @@ void run(const std::shared_ptr<Call>& call, broker::TransactionRequest request, 
 }
 
 /// Makes the timers ready, then runs the whole.
-void stage(const std::shared_ptr<Call>& call, broker::TransactionRequest request, Names names) {
-    auto timers = std::move(request.timers);
-    const auto tenant = request.tenant;
-    call->engine().timers.stage(
-        tenant, std::move(timers),
-        [call, request = std::move(request),
-         names = std::move(names)](Result<std::vector<TimerOp>> staged) mutable {
-            call->guard([&] {
-                if (!staged) {
-                    call->engine().timers.count_refused(timer_refusal(staged.error()).why);
-                    call->reply(unstaged(staged.error()));
-                    return;
-                }
-                request.timers = std::move(*staged);
-                run(call, std::move(request), std::move(names));
-            });
-        });
+Task<> stage(std::shared_ptr<Call> call, broker::TransactionRequest request, Names names) {
+    QUEEN_AWAIT(const auto staged, call->engine().timers.stage(request.tenant, request.timers));
+    if (staged) {
+        run(call, std::move(request), std::move(names));
+    } else {
+        call->engine().timers.count_rejected(timer_refusal(staged.error()).why);
+        call->reply(unstaged(staged.error()));
+    }
 }
 
 } // namespace
@@ -252,7 +243,7 @@ void transaction(const std::shared_ptr<Call>& call) {
     if (!read) {
         const auto& refusal = read.error();
         if (refusal.timers) {
-            timers.count_refused(refusal.timers->why);
+            timers.count_rejected(refusal.timers->why);
         }
         call->reply(refusal.timers ? refused(*refusal.timers) : refused(refusal.error));
         return;
@@ -264,8 +255,8 @@ void transaction(const std::shared_ptr<Call>& call) {
         return;
     }
     request.kv = std::move(*kv_ops);
-    if (!timers.takes(request.timers)) { // SWI-3
-        timers.count_refused(metrics::TimerRefused::disabled);
+    if (!timers.accepts(request.timers)) { // SWI-3
+        timers.count_rejected(metrics::TimerRefused::disabled);
         call->reply(refused(403, "timers_schedule_disabled",
                             "timers: scheduling is disabled; timers can still be cancelled"));
         return;
@@ -278,13 +269,13 @@ void transaction(const std::shared_ptr<Call>& call) {
     for (const auto& ack : request.acks) {
         names.ack_ids.push_back(ack.item.transaction_id);
     }
-    names.timers = names_of(request.timers);
+    names.timers = request.timers;
     names.positions = request.positions.size();
     request.producer_sub = call->subject();
     if (request.timers.empty()) {
         run(call, std::move(request), std::move(names));
     } else {
-        stage(call, std::move(request), std::move(names));
+        spawn(stage(call, std::move(request), std::move(names)));
     }
 }
 

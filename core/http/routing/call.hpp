@@ -29,7 +29,6 @@ class ResponseBudget;
 class SearchStore;
 class TenantStore;
 class Cipher;
-class KvStore;
 } // namespace queen
 
 namespace queen::http {
@@ -60,7 +59,6 @@ struct Services {
     std::function<void(json::Writer&)> metrics;
     /// Body and type of GET /metrics/prometheus; the answer comes on a worker.
     std::function<void(std::function<void(Reply)>)> prometheus;
-    KvStore* kv = nullptr;
     /// Opens encrypted payloads; null: the broker has no key.
     const Cipher* cipher = nullptr;
     /// Checks tokens; null: authentication is off.

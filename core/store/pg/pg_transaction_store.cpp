@@ -2,11 +2,9 @@
 
 #include "base/json.hpp"
 #include "base/text.hpp"
-#include "store/kv/kv_codec.hpp"
 #include "store/pg/answers.hpp"
 #include "store/pg/growth.hpp"
 #include "store/pg/push_arrays.hpp"
-#include "store/pg/timer_arrays.hpp"
 #include "store/pool/statements.hpp"
 
 #include <memory>
@@ -30,7 +28,7 @@ void add_kv(Parameters& parameters, const std::vector<KvOp>& ops) {
     if (ops.empty()) {
         parameters.null(oid::kJsonb); // the server then skips the strict function
     } else {
-        parameters.jsonb(encode_ops(ops));
+        parameters.jsonb(broker::encode_ops(ops));
     }
 }
 
@@ -96,7 +94,7 @@ Result<Rows> run_transaction(Session& session, const TransactionCall& call) {
         reasons.push_back(ack.reason);
         offsets.push_back(ack.offset.value_or(Offset{-1}).value());
     }
-    const TimerArrays timers(call.timers);
+    const auto timers = broker::timer_arguments(call.timers);
     const std::vector<std::string_view> leases(call.required_leases.begin(),
                                                call.required_leases.end());
     Parameters parameters;
@@ -107,7 +105,7 @@ Result<Rows> run_transaction(Session& session, const TransactionCall& call) {
     parameters.bytea_array(hashes).text_array(statuses).text_array(reasons).text_array(leases);
     if (call.letters.empty() && !call.no_further_letters) {
         arrays->add_forms(parameters);
-        timers.add_to(parameters);
+        add_argument(parameters, timers);
         parameters.text(call.producer_sub);
         arrays->add_suspects(parameters);
         add_kv(parameters, call.kv);
@@ -126,7 +124,7 @@ Result<Rows> run_transaction(Session& session, const TransactionCall& call) {
     letters.add_to(parameters);
     parameters.boolean(call.no_further_letters);
     arrays->add_forms(parameters);
-    timers.add_to(parameters);
+    add_argument(parameters, timers);
     parameters.text(call.producer_sub);
     arrays->add_suspects(parameters);
     add_kv(parameters, call.kv);
@@ -217,7 +215,7 @@ TransactionOutcome::Rejection rejection_of(Value element, bool& fits) {
 } // namespace
 
 Result<TransactionOutcome> read_refusal(Error error) {
-    if (auto kv = read_kv_conflict(error)) {
+    if (auto kv = broker::read_kv_conflict(error)) {
         TransactionOutcome outcome;
         outcome.kind = TransactionOutcome::Kind::kv_conflict;
         outcome.kv = std::move(*kv);
@@ -274,33 +272,7 @@ Result<TransactionOutcome> read_refusal(Error error) {
 Result<std::vector<TimerVerdict>> read_timers(std::string_view json, std::size_t ops) {
     const auto parsed = json::Document::parse(json);
     const Value root = parsed ? parsed->root() : Value();
-    const Value list = root["timers"];
-    const auto now = root["now"].integer();
-    bool fits = ops == 0 || (list.is(json::Kind::array) && list.size() == ops && now);
-    std::vector<TimerVerdict> verdicts;
-    for (std::size_t i = 0; fits && i < ops; ++i) {
-        const Value element = list.at(i);
-        const auto kind = timer_verdict(element["status"].string());
-        if (!kind) {
-            return fail(kind.error());
-        }
-        TimerVerdict verdict;
-        verdict.kind = *kind;
-        verdict.transaction_id = element["txn"].string();
-        if (verdict.set()) {
-            const auto id = parse_uuid(element["id"].string());
-            const auto at = element["at"].integer();
-            fits = id && at;
-            verdict.message_id = id.value_or(Uuid{});
-            verdict.deliver_at = WallTime{std::chrono::microseconds(at.value_or(0))};
-            verdict.left = std::chrono::microseconds(at.value_or(0) - now.value_or(0));
-        }
-        verdicts.push_back(std::move(verdict));
-    }
-    if (!fits) {
-        return fail(Errc::internal, "log_transaction_v1: its timers cannot be read");
-    }
-    return verdicts;
+    return broker::read_timer_verdicts(root, ops);
 }
 
 Result<std::vector<Settled>> read_settled(std::string_view json) {
@@ -353,7 +325,7 @@ void PgTransactionStore::transact(SteadyTime deadline, TransactionCall call,
             // second statement has to wait for the standby.
             if (!rows && (rows.error().sqlstate == kDuplicateState ||
                           rows.error().sqlstate == kRejectedState ||
-                          rows.error().sqlstate == kKvConflictState)) {
+                          rows.error().sqlstate == broker::kKvConflictState)) {
                 if (auto replicated = session.run(statements::kAwaitReplication, {}); !replicated) {
                     return replicated;
                 }

@@ -18,7 +18,7 @@ private:
         return suspend<Result<Rows>>([this, &call](Resume<Result<Rows>> resume) {
             const QueryOptions& options = call.query->options;
             executor_.submit<Rows>(
-                {options.lane, call.owner}, call.deadline ? *call.deadline : clock_.now() + wait_,
+                {call.lane, call.owner}, call.deadline ? *call.deadline : clock_.now() + wait_,
                 [this, &call](Session& session) {
                     return counters_.run(session, call.query->statement, call.parameters);
                 },

@@ -89,15 +89,6 @@ extern const Statement kMessageSegments;
 extern const Statement kMessages;
 
 // Timers.
-extern const Statement kTimersApply;
-extern const Statement kTimersClaim;
-extern const Statement kTimersCount;
-extern const Statement kTimersDeadLetter;
-extern const Statement kTimersDue;
-extern const Statement kTimersFail;
-extern const Statement kTimersFire;
-extern const Statement kTimersList;
-extern const Statement kTimersPeek;
 
 } // namespace statements
 } // namespace queen::store

@@ -22,7 +22,6 @@ queen_test(store_sql_test
     pg/pg_group_store_test.cpp
     pg/pg_store_test.cpp
     pg/pg_system_store_test.cpp
-    pg/pg_timer_store_test.cpp
     pool/codec_test.cpp
     pool/pg_executor_test.cpp
     pool/pg_session_test.cpp

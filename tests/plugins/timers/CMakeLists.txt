@@ -37,8 +37,3 @@ broken_sweeps(waits_for_ever "(broken_ || now - heard_ >= kLostAfter)" "broken_"
 broken_sweeps(stays_broken "(broken_ || now - heard_ >= kLostAfter)" "now - heard_ >= 1000 * kLostAfter"
   SweeperTest.AnExceptionAtAnyCallEndsItsCycleAndTheNextBeginsAnew)
 broken_sweeps(never_begins_when_slow "if (lane.got_on && half" "if (half" SweeperTest.ASlowStoreIsUsedAllTheSame)
-
-# Over the real store.
-queen_test(timers_sql_test WHOLE LABELS sql
-  SOURCES fire_sql_test.cpp
-  DEPENDS timers_class queen::broker queen::store queen_test_support)

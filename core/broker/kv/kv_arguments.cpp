@@ -1,9 +1,11 @@
-#include "store/kv/kv_codec.hpp"
+#include "broker/kv/kv_arguments.hpp"
 
 #include "base/json.hpp"
 #include "base/text.hpp"
 
-namespace queen::store {
+#include <algorithm>
+
+namespace queen::broker {
 namespace {
 
 void write_unless_empty(json::Writer& writer, std::string_view name, std::string_view value) {
@@ -48,7 +50,7 @@ void write(json::Writer& writer, const LockOp& op) {
 }
 
 template <class Op>
-std::string encode_array(const std::vector<Op>& ops) {
+std::string encode_array(std::span<const Op> ops) {
     std::string out;
     json::Writer writer(out);
     writer.begin_array();
@@ -68,12 +70,19 @@ std::string encode_op(const KvOp& op) {
     return out;
 }
 
-std::string encode_ops(const std::vector<KvOp>& ops) {
+std::string encode_ops(std::span<const KvOp> ops) {
     return encode_array(ops);
 }
 
-std::string encode_ops(const std::vector<LockOp>& ops) {
+std::string encode_ops(std::span<const LockOp> ops) {
     return encode_array(ops);
+}
+
+store::Growth growth_of(std::span<const KvOp> ops) {
+    const auto stores = [](const KvOp& op) {
+        return !op.is_read() && op.kind != KvOp::Kind::remove && op.kind != KvOp::Kind::check;
+    };
+    return std::ranges::any_of(ops, stores) ? store::Growth::data : store::Growth::none;
 }
 
 Result<KvOutcome> read_kv_conflict(const Error& error) {
@@ -95,4 +104,4 @@ Result<KvOutcome> read_kv_conflict(const Error& error) {
                                             std::move(*value)}};
 }
 
-} // namespace queen::store
+} // namespace queen::broker

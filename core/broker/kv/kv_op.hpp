@@ -1,14 +1,14 @@
-// The key-value store and the named locks that are built on it.
+// Operations on keys, and on the named locks that are built on them.
 #pragma once
-#include "ports/store.hpp"
-
 #include <array>
+#include <chrono>
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
-namespace queen {
+namespace queen::broker {
 
 /// A validated operation. Strings that its kind does not use are empty.
 struct KvOp {
@@ -58,22 +58,4 @@ struct LockOp {
     std::int64_t limit = 1, slot = 0, token = 0;
 };
 
-/// Each call is one transaction. A string result is the JSON body of the API's response.
-/// @thread any; `done` runs once, on a worker
-class KvStore {
-public:
-    virtual ~KvStore() = default;
-
-    /// No key may be written or checked twice.
-    virtual void apply(Uuid tenant, std::vector<KvOp> ops, Done<KvOutcome> done) = 0;
-    virtual void locks(Uuid tenant, const std::vector<LockOp>& ops, Done<std::string> done) = 0;
-    /// @param page a get_prefix operation, whose prefix may be empty
-    virtual void list(Uuid tenant, const KvOp& page, bool expired, Done<std::string> done) = 0;
-    virtual void namespaces(Uuid tenant, Done<std::string> done) = 0;
-    /// Deletes up to `limit` expired keys and reports their number.
-    virtual void sweep(std::int32_t limit, Done<std::int64_t> done) = 0;
-    /// Recounts the keys and bytes of every tenant.
-    virtual void refresh_statistics(Done<void> done) = 0;
-};
-
-} // namespace queen
+} // namespace queen::broker

@@ -1,0 +1,51 @@
+#pragma once
+#include "base/clock.hpp"
+#include "model/uuid7.hpp"
+
+#include <array>
+#include <chrono>
+#include <string>
+#include <string_view>
+
+namespace queen::broker {
+
+/// Sets or cancels the timer of a queue and key. Setting replaces a timer that exists.
+struct TimerOp {
+    enum class Kind { schedule, reschedule, cancel };
+    /// The name of each kind, in the API and in SQL.
+    static constexpr std::array<std::string_view, 3> kNames{"schedule", "reschedule", "cancel"};
+
+    bool sets() const noexcept { return kind != Kind::cancel; }
+
+    Kind kind = Kind::schedule;
+    std::string queue, key;
+    std::string transaction_id; ///< of the future message; a cancel only echoes it
+
+    // A cancel does not use the rest.
+    std::string partition;
+    std::chrono::microseconds delay{0}; ///< from now; negative means already due
+    std::string payload;
+    bool payload_zstd = false;
+    bool encrypted = false; ///< what the client expects; after staging, what the payload is
+    Uuid message_id;        ///< assigned by staging
+};
+
+/// The result of a TimerOp.
+struct TimerVerdict {
+    /// `absent`: there is no such timer, perhaps because it has fired. `too_late`: it is firing.
+    enum class Kind { scheduled, rescheduled, cancelled, absent, too_late };
+    static constexpr std::array<std::string_view, 5> kNames{"scheduled", "rescheduled", "cancelled",
+                                                            "absent", "too_late"};
+
+    bool set() const noexcept { return kind == Kind::scheduled || kind == Kind::rescheduled; }
+
+    Kind kind = Kind::absent;
+    std::string transaction_id; ///< the timer's; if it is absent, the caller's
+
+    // Only for a timer that was set.
+    Uuid message_id;
+    WallTime deliver_at{};
+    std::chrono::microseconds left{0}; ///< until deliver_at, by the database's clock
+};
+
+} // namespace queen::broker
