@@ -90,9 +90,7 @@ void BrokerApp::stop(std::chrono::milliseconds grace) {
             entry.link->stop();
         }
     }
-    if (parts.scheduler) {
-        parts.scheduler->stop(grace); // turns are given back while there are workers
-    }
+    parts.scheduler_job.stop(grace); // releases the leases of running tasks
     if (parts.plugin_services) {
         parts.plugin_services->stop(); // walks are told that they end while there are workers
     }

@@ -5,7 +5,6 @@
 #include "app/part_options.hpp"
 #include "auth/authenticator.hpp"
 #include "auth/tls_context.hpp"
-#include "broker/maintenance/batched_task.hpp"
 #include "broker/maintenance/lease_purge.hpp"
 #include "broker/push/append.hpp"
 #include "model/uuid7.hpp"
@@ -144,8 +143,6 @@ Result<void> BrokerApp::Parts::open_database(const std::stop_token& stop) {
         store::SegmentSplitter{std::bind_front(&broker::Segments::report, segments.get())});
     store = std::make_unique<store::PgStore>(*asker, max_batches(sessions), clock, splitter);
     system_store = std::make_unique<store::PgSystemStore>(*asker);
-    task_store = std::make_unique<store::PgTaskStore>(*asker);
-    retention_store = std::make_unique<store::PgRetentionStore>(*asker);
     group_store = std::make_unique<store::PgGroupStore>(*asker);
     transaction_store = std::make_unique<store::PgTransactionStore>(*asker);
     stream_store = std::make_unique<store::PgStreamStore>(*asker);
@@ -264,47 +261,40 @@ void BrokerApp::Parts::read_switches() {
 Result<void> BrokerApp::Parts::plan_maintenance(const std::stop_token&) {
     using std::chrono::days;
     const auto& options = settings.maintenance;
-    const auto wait = settings.database.statement_timeout;
     retention = std::make_unique<broker::Retention>(
-        *retention_store, clock,
+        *database, clock,
         broker::Retention::Options{.batch = static_cast<std::int32_t>(options.retention_batch),
                                    .parallel =
                                        static_cast<std::size_t>(options.retention_parallelism),
                                    .due_cap = static_cast<std::size_t>(options.retention_due_cap),
                                    .cleanup = options.partition_cleanup,
                                    .idle = days(options.partition_cleanup_days),
-                                   .history = days(options.history_days),
-                                   .wait = wait});
+                                   .history = days(options.history_days)});
     scheduler = std::make_unique<broker::Scheduler>(
-        *task_store, *ticker, *executor, clock,
+        *database, *ticker, *executor, clock,
         broker::Scheduler::Options{
-            .holder = settings.server_id, .wait = wait, .warn = [](const std::string& line) {
-                Poco::Logger::get("queend").warning(line);
-            }});
-    scheduler->add({"retention", options.retention_interval,
-                    [this](broker::TaskTurnPtr turn) { retention->run(std::move(turn)); }});
-    const broker::BatchStep purge_index = [this](Done<bool> done) {
-        spawn(broker::purge_dedup_index(*database), std::move(done));
-    };
-    const broker::BatchStep sweep_keys = [this](Done<bool> done) {
-        spawn(broker::sweep_keys(*database), std::move(done));
-    };
-    scheduler->add(
-        {"kv_sweep", std::chrono::minutes{1}, std::bind_front(broker::run_batches, sweep_keys)});
-    scheduler->add({"dedup_index_purge", std::chrono::minutes{1},
-                    std::bind_front(broker::run_batches, purge_index)});
-    scheduler->add(broker::lease_purge_task(*retention_store, clock, wait));
-    scheduler->add({"stats_refresh", settings.system.statistics_interval,
-                    [this](const broker::TaskTurnPtr& turn) {
-                        statistics->refresh_when_due(
-                            [turn] { return turn->over(); },
-                            [turn](const Result<broker::Refreshed>& refreshed) {
-                                turn->finish(refreshed ? Result<void>{} : fail(refreshed.error()));
-                            });
-                    }});
-    scheduler->add({"retention_watermark",
-                    options.safety_walk.count() > 0 ? options.safety_walk : kNeverAgain,
-                    [this](broker::TaskTurnPtr turn) { retention->walk(std::move(turn)); }});
+            .holder = settings.server_id,
+            .warn = [](const std::string& line) { Poco::Logger::get("queend").warning(line); }});
+    scheduler->add("retention", options.retention_interval,
+                   [this](const auto& lease) { return retention->run(lease); });
+    scheduler->add_batched("kv_sweep", std::chrono::minutes{1},
+                           [this] { return broker::sweep_keys(*database); });
+    scheduler->add_batched("dedup_index_purge", std::chrono::minutes{1},
+                           [this] { return broker::purge_dedup_index(*database); });
+    scheduler->add_batched("lease_purge", std::chrono::seconds{30},
+                           broker::lease_purge_step(*database));
+    scheduler->add("stats_refresh", settings.system.statistics_interval, [this](const auto& lease) {
+        return suspend<Result<void>>([this, &lease](Resume<Result<void>> resume) {
+            statistics->refresh_when_due([&lease] { return !lease.check(); },
+                                         [resume](const Result<broker::Refreshed>& refreshed) {
+                                             resume(refreshed ? Result<void>{}
+                                                              : fail(refreshed.error()));
+                                         });
+        });
+    });
+    scheduler->add("retention_watermark",
+                   options.safety_walk.count() > 0 ? options.safety_walk : kNeverAgain,
+                   [this](const auto& lease) { return retention->repair_watermarks(lease); });
     return {};
 }
 
@@ -344,7 +334,7 @@ Result<void> BrokerApp::Parts::open_network(const std::stop_token&) {
     if (auto started = start_meshes(); !started) {
         return started;
     }
-    scheduler->start();
+    scheduler_job.start(scheduler->run(scheduler_job.token()));
     return {};
 }
 

@@ -1,4 +1,5 @@
 #pragma once
+#include "app/background_job.hpp"
 #include "app/broker_app.hpp"
 #include "app/broker_metrics.hpp"
 #include "app/embedded/disk_keeper.hpp"
@@ -46,12 +47,10 @@
 #include "store/pg/pg_group_store.hpp"
 #include "store/pg/pg_letter_store.hpp"
 #include "store/pg/pg_message_store.hpp"
-#include "store/pg/pg_retention_store.hpp"
 #include "store/pg/pg_search_store.hpp"
 #include "store/pg/pg_store.hpp"
 #include "store/pg/pg_stream_store.hpp"
 #include "store/pg/pg_system_store.hpp"
-#include "store/pg/pg_task_store.hpp"
 #include "store/pg/pg_transaction_store.hpp"
 #include "store/pool/database_address.hpp"
 #include "store/pool/executor.hpp"
@@ -114,8 +113,6 @@ struct BrokerApp::Parts {
     std::shared_ptr<store::SegmentSplitter> splitter;
     std::unique_ptr<store::PgStore> store;
     std::unique_ptr<store::PgSystemStore> system_store;
-    std::unique_ptr<store::PgTaskStore> task_store;
-    std::unique_ptr<store::PgRetentionStore> retention_store;
     std::unique_ptr<store::PgGroupStore> group_store;
     std::unique_ptr<store::PgTransactionStore> transaction_store;
     std::unique_ptr<store::PgStreamStore> stream_store;
@@ -157,7 +154,8 @@ struct BrokerApp::Parts {
     std::unique_ptr<broker::ClusterCounts> cluster_counts;
     std::unique_ptr<broker::ClusterFigureReads> cluster_figures;
     std::unique_ptr<broker::Retention> retention;
-    std::unique_ptr<broker::Scheduler> scheduler; ///< after whoever has a task in it
+    std::unique_ptr<broker::Scheduler> scheduler;
+    BackgroundJob scheduler_job;
     std::unique_ptr<broker::MovedCursors> moved_cursors;
     std::unique_ptr<broker::Groups> groups;
     std::shared_ptr<broker::RepairReader> repairs;

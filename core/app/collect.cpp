@@ -365,8 +365,8 @@ void collect_tasks(Page& page, const std::vector<broker::Scheduler::TaskStats>& 
 }
 
 void collect_retention(Page& page, const broker::Retention::Stats& retention) {
-    constexpr std::array<std::string_view, broker::Retention::kTypes> kTypes{
-        "retention", "completed_retention", "max_wait_time_eviction"};
+    constexpr std::array<std::string_view, 3> kTypes{"retention", "completed_retention",
+                                                     "max_wait_time_eviction"};
     for (std::size_t i = 0; i < kTypes.size(); ++i) {
         const auto& removed = retention.removed[i];
         page.add(m::kRemovedSegments, {kTypes[i]}, static_cast<double>(removed.segments));

@@ -1,34 +1,24 @@
 // Constructs the parts behind the analytics and trace routes.
 #include "app/broker_parts.hpp"
-#include "broker/maintenance/batched_task.hpp"
 #include "broker/traces/traces.hpp"
 #include "model/uuid7.hpp"
 #include "store/analytics/pg_analytics_store.hpp"
 
 namespace queen::app {
-namespace {
-
-template <class PrunedStore, class Limits>
-broker::MaintenanceTask prune_task(std::string name, PrunedStore& store, const Limits& limits) {
-    const broker::BatchStep step = [&store, limits](Done<bool> done) {
-        store.prune(limits.retention, limits.max_rows, std::move(done));
-    };
-    return {std::move(name), std::chrono::minutes{1}, std::bind_front(broker::run_batches, step)};
-}
-
-} // namespace
 
 void BrokerApp::Parts::make_analytics() {
     const store::StatementRunner runner(*asker, store::Lane::admin, clock,
                                         settings.database.statement_timeout);
     analytics_store = store::make_analytics_store(runner);
-    const broker::BatchStep prune_traces = [this](Done<bool> done) {
-        spawn(broker::prune_traces(*database, settings.traces.retention, settings.traces.max_rows),
-              std::move(done));
-    };
-    scheduler->add({"traces_prune", std::chrono::minutes{1},
-                    std::bind_front(broker::run_batches, prune_traces)});
-    scheduler->add(prune_task("analytics_prune", *analytics_store, settings.analytics));
+    scheduler->add_batched("traces_prune", std::chrono::minutes{1}, [this] {
+        return broker::prune_traces(*database, settings.traces.retention, settings.traces.max_rows);
+    });
+    scheduler->add_batched("analytics_prune", std::chrono::minutes{1}, [this] {
+        return suspend<Result<bool>>([this](auto resume) {
+            analytics_store->prune(settings.analytics.retention, settings.analytics.max_rows,
+                                   resume);
+        });
+    });
     if (!settings.analytics.enabled) {
         return;
     }

@@ -27,6 +27,9 @@ queen_library(broker
     fetch/fetcher.cpp
     kv/kv.cpp
     kv/kv_arguments.cpp
+    maintenance/lease_purge.cpp
+    maintenance/retention.cpp
+    maintenance/scheduler.cpp
     pop/discovery_poll.cpp
     pop/fill_wait.cpp
     pop/parking.cpp
@@ -65,4 +68,3 @@ queen_library(broker
     traces/traces.cpp
   DEPENDS queen::store queen::ports queen::model queen::metrics queen::plugin_api
   PRIVATE_DEPENDS queen::settings)
-add_subdirectory(maintenance)

@@ -36,13 +36,11 @@ queen_library(store
     pg/pg_group_store.cpp
     pg/pg_letter_store.cpp
     pg/pg_message_store.cpp
-    pg/pg_retention_store.cpp
     pg/pg_search_store.cpp
     pg/pg_store.cpp
     pg/pg_store_admin.cpp
     pg/pg_stream_store.cpp
     pg/pg_system_store.cpp
-    pg/pg_task_store.cpp
     pg/pg_transaction_store.cpp
     pg/push_arrays.cpp
     pool/cancel_request.cpp

@@ -1,29 +1,28 @@
 #include "broker/maintenance/lease_purge.hpp"
 
-#include "broker/maintenance/batched_task.hpp"
+#include "store/database.hpp"
 
 namespace queen::broker {
 namespace {
 
-constexpr std::chrono::seconds kPeriod{30};
 constexpr std::int32_t kPagesPerStep = 128; ///< about 10,000 leases
+
+/// Returns whether the table has more pages.
+const store::Query<bool(std::int64_t first_page, std::int32_t pages)> kPurge{
+    "lease_purge_step", "select queen.log_purge_leases_step_v1($1, $2)"};
+
+Task<Result<bool>> purge_pages(store::Database& database, std::int64_t& page) {
+    QUEEN_TRY(const bool more, database.run(kPurge(page, kPagesPerStep)));
+    page = more ? page + kPagesPerStep : 0;
+    co_return more;
+}
 
 } // namespace
 
-MaintenanceTask lease_purge_task(RetentionStore& store, const Clock& clock,
-                                 std::chrono::milliseconds wait) {
-    // The position outlives a run, so an interrupted one does not start over.
-    const auto page = std::make_shared<std::int64_t>(0);
-    const BatchStep step = [&store, &clock, wait, page](Done<bool> done) {
-        store.lease_purge_step(clock.now() + wait, *page, kPagesPerStep,
-                               [page, done = std::move(done)](const Result<bool>& more) {
-                                   if (more) {
-                                       *page = *more ? *page + kPagesPerStep : 0;
-                                   }
-                                   done(more);
-                               });
+BatchStep lease_purge_step(store::Database& database) {
+    return [&database, page = std::make_shared<std::int64_t>(0)] {
+        return purge_pages(database, *page);
     };
-    return {"lease_purge", kPeriod, std::bind_front(run_batches, step)};
 }
 
 } // namespace queen::broker

@@ -1,391 +1,288 @@
 #include "broker/maintenance/retention.hpp"
 
-#include <algorithm>
-#include <deque>
-#include <utility>
+#include "base/await.hpp"
+#include "store/database.hpp"
 
 namespace queen::broker {
+
+/// A partition in a work list. The cutoffs come from the database's clock, and are NULL for rules
+/// that are off.
+struct Retention::Due {
+    Uuid queue;
+    WallTime oldest_at;
+    Uuid partition;
+    std::optional<WallTime> cutoff;
+    std::optional<WallTime> completed_cutoff; ///< for messages that every group has consumed
+};
+
+/// The state that the concurrent steps of a page share. It requires `mutex_`.
+struct Retention::Page {
+    struct Item {
+        Due due;
+        bool deleted = false; ///< an earlier step on this partition deleted something
+    };
+
+    WorkList list;
+    std::deque<Item> waiting{};
+    bool deleted = false;
+    Result<void> status{};
+};
+
+struct Retention::Progress {
+    bool deleted;
+    bool done; ///< the partition has nothing more to delete
+};
+
 namespace {
 
-constexpr std::int32_t kPage = 1000;        ///< entries of a work list at a time
-constexpr std::size_t kMostDue = 1'000'000; ///< of a list in a turn, whatever is asked for
+using namespace store;
+using Removed = Retention::Removed;
+using Cutoff = std::optional<WallTime>;
+using Limit = std::int32_t;
 
-constexpr std::size_t index_of(DueWork work) {
-    return static_cast<std::size_t>(work);
+constexpr std::size_t kPageSize = 1000;
+constexpr std::size_t kMaxDueCap = 1'000'000;
+constexpr std::chrono::minutes kCleanupInterval{1};
+constexpr std::array<Text, 3> kListNames{"retention", "max_wait", "txns"}; ///< by WorkList
+
+struct MessagesStep {
+    Removed all;
+    bool done;
+    Removed consumed; ///< the part of `all` that was deleted because it was consumed
+};
+struct EvictionStep {
+    Removed all;
+    bool done;
+};
+struct RowsStep {
+    std::int64_t deleted;
+    bool done;
+};
+struct CleanupPosition {
+    std::optional<WallTime> written_at;
+    std::optional<Uuid> partition;
+};
+struct CleanupStep {
+    std::int64_t deleted;
+    bool done;
+    CleanupPosition last;
+};
+struct WatermarkStep {
+    std::int64_t scanned, repaired;
+    std::optional<Uuid> last;
+    bool done;
+};
+
+const Query<std::vector<Retention::Due>(Text list, Retention::Position after, Limit)> kDue{
+    "retention_due", "select * from queen.log_due_v1($1, $2, $3, $4, $5)", kRead};
+const Query<MessagesStep(Uuid partition, Cutoff, Cutoff completed, Limit)> kDeleteMessages{
+    "retention_step", "select deleted, messages, bytes, done, consumed_deleted, consumed_messages, "
+                      "consumed_bytes from queen.log_retention_step_v1($1, $2, $3, $4)"};
+const Query<EvictionStep(Uuid partition, Cutoff, Limit)> kEvict{
+    "retention_max_wait_step",
+    "select deleted, messages, bytes, done from queen.log_evict_max_wait_step_v1($1, $2, $3)"};
+const Query<RowsStep(Uuid partition, Cutoff, Limit)> kDeleteHashes{
+    "retention_purge_step", "select deleted, done from queen.log_txns_purge_step_v1($1, $2, $3)"};
+const Query<CleanupStep(std::int64_t idle_seconds, Limit, CleanupPosition after)> kDeletePartitions{
+    "retention_cleanup_step", "select * from queen.log_partition_cleanup_step_v1("
+                              "queen._clock() - $1 * interval '1 s', $2, $3, $4)"};
+const Query<RowsStep(std::int64_t age_seconds, Limit)> kDeleteHistory{
+    "retention_history_step",
+    "select * from queen.log_history_purge_step_v2(queen._clock() - $1 * interval '1 s', $2)"};
+const Query<WatermarkStep(std::optional<Uuid> after, Limit)> kRepairWatermarks{
+    "retention_walk_step", "select * from queen.log_watermark_walk_step_v1($1, $2)"};
+
+template <class Enum>
+constexpr std::size_t index_of(Enum value) {
+    return static_cast<std::size_t>(value);
 }
 
-Error cut_short() {
-    return {Errc::shutting_down, "the task run was interrupted", {}};
+/// Adds `all`, less the part in `except`.
+void add(Removed& total, const Removed& all, const Removed& except = {}) {
+    total.segments += all.segments - except.segments;
+    total.messages += all.messages - except.messages;
+    total.bytes += all.bytes - except.bytes;
+}
+
+std::size_t due_cap(const Retention::Options& options) {
+    const std::size_t automatic = 5 * static_cast<std::size_t>(options.batch) * options.parallel;
+    return std::clamp<std::size_t>(options.due_cap > 0 ? options.due_cap : automatic, 1,
+                                   kMaxDueCap);
 }
 
 } // namespace
 
-/// One turn. Continuations of its steps meet here, on any workers.
-struct Retention::Run : std::enable_shared_from_this<Retention::Run> {
-    /// The lists in the order in which they are worked off.
-    static constexpr std::array kOrder{DueWork::retention, DueWork::txns, DueWork::max_wait};
-
-    struct Item {
-        DuePartition due;
-        bool lost_anything = false;
-    };
-
-    Run(Retention& owner_in, TaskTurnPtr turn_in) : owner(owner_in), turn(std::move(turn_in)) {}
-
-    SteadyTime deadline() const { return owner.clock_.now() + owner.options_.wait; }
-
-    void begin_list() {
-        if (list == kOrder.size()) {
-            clean();
-            return;
-        }
-        const DueWork work = kOrder[list];
-        seen = 0;
-        removed = false;
-        {
-            const std::lock_guard lock(owner.mutex_);
-            after = owner.ended_[index_of(work)];
-        }
-        ask_page();
-    }
-
-    void ask_page() {
-        if (turn->over()) {
-            turn->finish(fail(cut_short()));
-            return;
-        }
-        const std::size_t room = owner.due_cap() - seen;
-        asked = static_cast<std::int32_t>(std::min<std::size_t>(kPage, room));
-        owner.store_.due(deadline(), kOrder[list], after, asked,
-                         [self = shared_from_this()](Result<std::vector<DuePartition>> page) {
-                             self->got_page(std::move(page));
-                         });
-    }
-
-    void got_page(Result<std::vector<DuePartition>> page) {
-        if (!page) {
-            turn->finish(fail(std::move(page.error())));
-            return;
-        }
-        seen += page->size();
-        last_page = page->size() < static_cast<std::size_t>(asked);
-        page_end = page->empty() ? after : std::optional(page->back().key);
-        {
-            const std::lock_guard lock(mutex);
-            for (DuePartition& due : *page) {
-                if (kOrder[list] != DueWork::retention || !owner.left_alone(due)) {
-                    items.push_back({due, false});
-                }
-            }
-            flying = 1; // this call, until it has sent what it may
-        }
-        landed();
-    }
-
-    /// A step is over: sends the next ones, or ends the page.
-    void landed() {
-        std::vector<Item> sending;
-        bool page_over = false;
-        {
-            const std::lock_guard lock(mutex);
-            --flying;
-            const bool stops = error.has_value() || turn->over();
-            while (!stops && !items.empty() && flying < owner.options_.parallel) {
-                sending.push_back(items.front());
-                items.pop_front();
-                ++flying;
-            }
-            page_over = flying == 0;
-        }
-        for (Item& item : sending) {
-            send(item);
-        }
-        if (page_over) {
-            end_page();
-        }
-    }
-
-    void send(Item item) {
-        const SteadyTime began = owner.clock_.now();
-        const Uuid id = item.due.key.partition_id;
-        const std::int32_t rows = owner.options_.batch;
-        const auto got = [self = shared_from_this(), item, began](auto result) {
-            self->got_step(item, began, std::move(result));
-        };
-        switch (kOrder[list]) {
-        case DueWork::retention:
-            owner.store_.retention_step(deadline(), id, item.due.cutoff, item.due.completed_cutoff,
-                                        rows, got);
-            break;
-        case DueWork::max_wait:
-            owner.store_.max_wait_step(deadline(), id, item.due.cutoff.value_or(WallTime::min()),
-                                       rows, got);
-            break;
-        case DueWork::txns:
-            owner.store_.purge_step(deadline(), id, item.due.cutoff.value_or(WallTime::min()), rows,
-                                    got);
-            break;
-        }
-    }
-
-    template <class Step>
-    void got_step(Item item, SteadyTime began, Result<Step> step) {
-        owner.step_duration_.observe(owner.clock_.now() - began);
-        if (!step) {
-            owner.failed_steps_.add();
-            if (step.error().code != Errc::transient) { // a locked row is due again next time
-                const std::lock_guard lock(mutex);
-                error = error ? error : std::optional(std::move(step.error()));
-            }
-        } else {
-            owner.steps_.add();
-            const bool lost = count(*step);
-            item.lost_anything = item.lost_anything || lost;
-            if (lost) {
-                removed = true;
-            }
-            if (!step->done && lost) {
-                const std::lock_guard lock(mutex);
-                items.push_back(item);
-            } else if (kOrder[list] == DueWork::retention) {
-                owner.lost(item.due, item.lost_anything);
-            }
-        }
-        landed();
-    }
-
-    bool count(const RetentionStep& step) {
-        const auto add = [this](Type type, const Removed& removed) {
-            auto& counted = owner.removed_[static_cast<std::size_t>(type)];
-            counted.segments.add(static_cast<std::uint64_t>(removed.segments));
-            counted.messages.add(static_cast<std::uint64_t>(removed.messages));
-            counted.bytes.add(static_cast<std::uint64_t>(removed.bytes));
-        };
-        add(kOrder[list] == DueWork::max_wait ? Type::max_wait : Type::retention, step.aged);
-        add(Type::completed, step.consumed);
-        return step.aged.segments + step.consumed.segments > 0;
-    }
-    bool count(const RowsStep& step) {
-        owner.hash_rows_.add(static_cast<std::uint64_t>(step.rows));
-        return step.rows > 0;
-    }
-
-    void end_page() {
-        if (error) {
-            turn->finish(fail(std::move(*error)));
-            return;
-        }
-        if (!items.empty()) { // stopped: the next turn begins where this page did
-            turn->finish(fail(cut_short()));
-            return;
-        }
-        const bool list_over = last_page || seen >= owner.due_cap();
-        if (!list_over) {
-            after = page_end;
-            ask_page();
-            return;
-        }
-        {
-            const std::lock_guard lock(owner.mutex_);
-            owner.due_[index_of(kOrder[list])] = seen;
-            owner.ended_[index_of(kOrder[list])] = last_page ? std::nullopt : page_end;
-        }
-        behind = behind || (!last_page && removed);
-        ++list;
-        begin_list();
-    }
-
-    /// A run that removed data and stopped at the cap is due again at once. Otherwise the cap and
-    /// the interval would limit how many partitions a second retention can keep up with.
-    void finish() const { turn->finish(behind ? fail(cut_short()) : Result<void>()); }
-
-    /// Partitions that nobody uses, page by page.
-    void clean() {
-        {
-            std::unique_lock lock(owner.mutex_);
-            const SteadyTime now = owner.clock_.now();
-            if (owner.cleaned_ && now - *owner.cleaned_ < kCleanupEvery) {
-                lock.unlock();
-                finish();
-                return;
-            }
-            owner.cleaned_ = now;
-        }
-        if (owner.options_.cleanup) {
-            clean_page(std::nullopt);
-        } else {
-            purge_history();
-        }
-    }
-
-    void clean_page(std::optional<CleanupKey> from) {
-        if (turn->over()) {
-            turn->finish(fail(cut_short()));
-            return;
-        }
-        owner.store_.cleanup_step(deadline(), owner.options_.idle, owner.options_.batch, from,
-                                  [self = shared_from_this()](Result<CleanupStep> step) {
-                                      if (!step) {
-                                          self->owner.failed_steps_.add();
-                                          self->turn->finish(fail(std::move(step.error())));
-                                          return;
-                                      }
-                                      self->owner.steps_.add();
-                                      self->owner.partitions_.add(
-                                          static_cast<std::uint64_t>(step->partitions));
-                                      if (step->next) {
-                                          self->clean_page(step->next);
-                                      } else {
-                                          self->purge_history();
-                                      }
-                                  });
-    }
-
-    void purge_history() {
-        if (turn->over()) {
-            turn->finish(fail(cut_short()));
-            return;
-        }
-        owner.store_.history_step(deadline(), owner.options_.history, owner.options_.batch,
-                                  [self = shared_from_this()](Result<RowsStep> step) {
-                                      if (!step) {
-                                          self->owner.failed_steps_.add();
-                                          self->turn->finish(fail(std::move(step.error())));
-                                          return;
-                                      }
-                                      self->owner.steps_.add();
-                                      self->owner.records_.add(
-                                          static_cast<std::uint64_t>(step->rows));
-                                      if (step->done) {
-                                          self->finish();
-                                      } else {
-                                          self->purge_history();
-                                      }
-                                  });
-    }
-
-    Retention& owner;
-    const TaskTurnPtr turn;
-    std::size_t list = 0;             ///< of kOrder
-    std::atomic<bool> removed{false}; ///< a step of this list removed something
+Task<Result<void>> Retention::run(const TaskLease& lease) {
+    static constexpr std::array kOrder{WorkList::retention, WorkList::hashes, WorkList::max_wait};
+    backoff_.begin_run();
     bool behind = false;
+    for (const WorkList list : kOrder) {
+        QUEEN_TRY(const bool more, work_through(list, lease));
+        behind = behind || more;
+    }
+    if (const SteadyTime now = clock_.now(); now >= next_cleanup_) {
+        next_cleanup_ = now + kCleanupInterval;
+        QUEEN_CHECK(delete_unused_partitions(lease));
+        QUEEN_CHECK(delete_history(lease));
+    }
+    if (behind) { // run again at once, or the cap and the interval would limit the deletion rate
+        co_return fail(Errc::shutting_down, "more partitions are due");
+    }
+    co_return {};
+}
 
-    // Of the page; written while no step is on its way.
-    std::optional<DueKey> after, page_end;
-    std::int32_t asked = 0;
-    std::size_t seen = 0; ///< entries of the list in this turn
-    bool last_page = false;
+/// @return whether it deleted something and stopped at the cap
+Task<Result<bool>> Retention::work_through(WorkList list, const TaskLease& lease) {
+    const std::size_t cap = due_cap(options_);
+    Position after = resume_after_[index_of(list)];
+    std::size_t read = 0;
+    bool deleted = false;
+    bool more = true;
+    while (more && read < cap) {
+        QUEEN_CHECK(lease.check());
+        const std::size_t limit = std::min(kPageSize, cap - read);
+        QUEEN_TRY(const auto entries, database_.run(kDue(kListNames[index_of(list)], after,
+                                                         static_cast<Limit>(limit))));
+        QUEEN_TRY(const bool page_deleted, process_page(list, entries, lease));
+        deleted = deleted || page_deleted;
+        read += entries.size();
+        more = entries.size() == limit;
+        if (more) {
+            after = {entries.back().queue, entries.back().oldest_at, entries.back().partition};
+        }
+    }
+    resume_after_[index_of(list)] = more ? after : Position{};
+    const std::lock_guard lock(mutex_);
+    stats_.due[index_of(list)] = read;
+    co_return more&& deleted;
+}
 
-    std::mutex mutex;
-    std::deque<Item> items;     ///< not worked on
-    std::size_t flying = 0;     ///< steps on their way
-    std::optional<Error> error; ///< the first that is none of a row's
-};
-
-Retention::Retention(RetentionStore& store, const Clock& clock, Options options)
-    : store_(store), clock_(clock), options_(options) {}
-
-Retention::~Retention() = default;
-
-void Retention::run(TaskTurnPtr turn) {
-    {
+/// @return whether it deleted something
+Task<Result<bool>> Retention::process_page(WorkList list, const std::vector<Due>& entries,
+                                           const TaskLease& lease) {
+    Page page{list};
+    for (const Due& due : entries) {
+        // Only a lease can keep an expired message, so such a partition is never skipped.
+        const bool expired = due.cutoff && due.oldest_at < *due.cutoff;
         const std::lock_guard lock(mutex_);
-        ++turn_;
-        if (backoffs_.size() >= kMostBackoffs) { // those that are not due any more
-            std::erase_if(backoffs_, [this](const auto& entry) {
-                return entry.second.until + kLongestBackoff < turn_;
-            });
+        if (list == WorkList::retention && !expired &&
+            backoff_.skips(due.partition, due.oldest_at)) {
+            ++stats_.backed_off;
+        } else {
+            page.waiting.push_back({due});
         }
     }
-    std::make_shared<Run>(*this, std::move(turn))->begin_list();
+    std::vector<Task<>> loops;
+    while (loops.size() < std::min(options_.parallel, page.waiting.size())) {
+        loops.push_back(process_entries(page, lease));
+    }
+    QUEEN_RUN(when_all(std::move(loops)));
+    QUEEN_CHECK(page.status);
+    if (!page.waiting.empty()) {
+        QUEEN_CHECK(lease.check());
+    }
+    co_return page.deleted;
 }
 
-std::size_t Retention::due_cap() const {
-    const std::size_t wanted =
-        options_.due_cap > 0 ? options_.due_cap
-                             : 5 * static_cast<std::size_t>(options_.batch) * options_.parallel;
-    return std::clamp<std::size_t>(wanted, 1, kMostDue);
-}
-
-bool Retention::left_alone(const DuePartition& entry) {
-    if (entry.cutoff && entry.key.oldest_at < *entry.cutoff) {
-        return false; // expired, so only a lease can keep it
-    }
-    const std::lock_guard lock(mutex_);
-    const auto found = backoffs_.find(entry.key.partition_id);
-    if (found == backoffs_.end()) {
-        return false;
-    }
-    if (found->second.oldest_at != entry.key.oldest_at) {
-        backoffs_.erase(found); // something went meanwhile
-        return false;
-    }
-    const bool alone = turn_ < found->second.until;
-    backed_off_.add(alone ? 1 : 0);
-    return alone;
-}
-
-void Retention::lost(const DuePartition& entry, bool anything) {
-    const std::lock_guard lock(mutex_);
-    const auto found = backoffs_.find(entry.key.partition_id);
-    if (anything) {
-        if (found != backoffs_.end()) {
-            backoffs_.erase(found);
+Task<> Retention::process_entries(Page& page, const TaskLease& lease) {
+    for (;;) {
+        Page::Item item;
+        {
+            const std::lock_guard lock(mutex_);
+            if (page.waiting.empty() || !page.status || !lease.check()) {
+                co_return;
+            }
+            item = page.waiting.front();
+            page.waiting.pop_front();
         }
-        return;
+        const SteadyTime started = clock_.now();
+        QUEEN_AWAIT(const auto progress, step(page.list, item.due));
+        step_duration_.observe(clock_.now() - started);
+
+        const std::lock_guard lock(mutex_);
+        ++(progress ? stats_.steps : stats_.failed_steps);
+        if (!progress) {
+            // A locked partition is left to the next run. Any other error ends this run.
+            if (page.status && progress.error().code != Errc::transient) {
+                page.status = fail(progress.error());
+            }
+            continue;
+        }
+        item.deleted = item.deleted || progress->deleted;
+        page.deleted = page.deleted || progress->deleted;
+        if (progress->deleted && !progress->done) {
+            page.waiting.push_back(item);
+        } else if (page.list == WorkList::retention) {
+            backoff_.record(item.due.partition, item.due.oldest_at, item.deleted);
+        }
     }
-    if (found == backoffs_.end() && backoffs_.size() >= kMostBackoffs) {
-        return;
-    }
-    Backoff& backoff = found != backoffs_.end() ? found->second : backoffs_[entry.key.partition_id];
-    backoff.oldest_at = entry.key.oldest_at;
-    backoff.turns =
-        backoff.turns == 0 ? kFirstBackoff : std::min(backoff.turns * 2, kLongestBackoff);
-    backoff.until = turn_ + backoff.turns;
 }
 
-void Retention::walk(TaskTurnPtr turn) {
-    walk_on(turn, std::nullopt);
+Task<Result<Retention::Progress>> Retention::step(WorkList list, const Due& due) {
+    const Limit rows = options_.batch;
+    if (list == WorkList::hashes) {
+        QUEEN_TRY(const auto row, database_.run(kDeleteHashes(due.partition, due.cutoff, rows)));
+        const std::lock_guard lock(mutex_);
+        stats_.hash_rows += row.deleted;
+        co_return Progress{row.deleted > 0, row.done};
+    }
+    if (list == WorkList::max_wait) {
+        QUEEN_TRY(const auto row, database_.run(kEvict(due.partition, due.cutoff, rows)));
+        const std::lock_guard lock(mutex_);
+        add(stats_.removed[index_of(Reason::max_wait)], row.all);
+        co_return Progress{row.all.segments > 0, row.done};
+    }
+    QUEEN_TRY(const auto row, database_.run(kDeleteMessages(due.partition, due.cutoff,
+                                                            due.completed_cutoff, rows)));
+    const std::lock_guard lock(mutex_);
+    add(stats_.removed[index_of(Reason::retention)], row.all, row.consumed);
+    add(stats_.removed[index_of(Reason::completed)], row.consumed);
+    co_return Progress{row.all.segments > 0, row.done};
 }
 
-void Retention::walk_on(const TaskTurnPtr& turn, std::optional<Uuid> after) {
-    if (turn->over()) {
-        turn->finish(fail(cut_short()));
-        return;
+/// Counts a step, and adds the rows that it deleted to `total`.
+template <class Row>
+Task<Result<Row>> Retention::counted(Task<Result<Row>> statement, std::int64_t Stats::*total) {
+    auto row = co_await statement;
+    const std::lock_guard lock(mutex_);
+    ++(row ? stats_.steps : stats_.failed_steps);
+    stats_.*total += row ? row->deleted : 0;
+    co_return row;
+}
+
+Task<Result<void>> Retention::delete_unused_partitions(const TaskLease& lease) {
+    for (CleanupStep row{0, !options_.cleanup, {}}; !row.done;) {
+        QUEEN_CHECK(lease.check());
+        auto next = kDeletePartitions(options_.idle.count(), options_.batch, row.last);
+        QUEEN_TRY(row, counted(database_.run(std::move(next)), &Stats::partitions));
     }
-    store_.walk_step(clock_.now() + options_.wait, after, options_.batch,
-                     [this, turn](Result<WalkStep> step) {
-                         if (!step) {
-                             turn->finish(fail(std::move(step.error())));
-                             return;
-                         }
-                         repaired_.add(static_cast<std::uint64_t>(step->repaired));
-                         if (step->next) {
-                             walk_on(turn, step->next);
-                         } else {
-                             turn->finish({});
-                         }
-                     });
+    co_return {};
+}
+
+Task<Result<void>> Retention::delete_history(const TaskLease& lease) {
+    for (RowsStep row{}; !row.done;) {
+        QUEEN_CHECK(lease.check());
+        auto next = kDeleteHistory(options_.history.count(), options_.batch);
+        QUEEN_TRY(row, counted(database_.run(std::move(next)), &Stats::records));
+    }
+    co_return {};
+}
+
+Task<Result<void>> Retention::repair_watermarks(const TaskLease& lease) {
+    for (WatermarkStep row{}; !row.done;) {
+        QUEEN_CHECK(lease.check());
+        QUEEN_TRY(row, database_.run(kRepairWatermarks(row.last, options_.batch)));
+        const std::lock_guard lock(mutex_);
+        stats_.repaired += static_cast<std::uint64_t>(row.repaired);
+    }
+    co_return {};
 }
 
 Retention::Stats Retention::stats() const {
-    Stats out;
-    for (std::size_t i = 0; i < kTypes; ++i) {
-        out.removed[i] = {static_cast<std::int64_t>(removed_[i].segments.value()),
-                          static_cast<std::int64_t>(removed_[i].messages.value()),
-                          static_cast<std::int64_t>(removed_[i].bytes.value())};
-    }
-    out.hash_rows = static_cast<std::int64_t>(hash_rows_.value());
-    out.partitions = static_cast<std::int64_t>(partitions_.value());
-    out.records = static_cast<std::int64_t>(records_.value());
-    out.steps = steps_.value();
-    out.failed_steps = failed_steps_.value();
-    out.backed_off = backed_off_.value();
-    out.repaired = repaired_.value();
-    out.step_duration = step_duration_.snapshot();
     const std::lock_guard lock(mutex_);
-    out.due = due_;
-    return out;
+    Stats stats = stats_;
+    stats.step_duration = step_duration_.snapshot();
+    return stats;
 }
 
 } // namespace queen::broker

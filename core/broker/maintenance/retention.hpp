@@ -1,113 +1,97 @@
-// broker/maintenance/retention.hpp - the task that removes what is not wanted any more.
+// Deletes expired data. A run has five phases:
 //
-// A turn goes through its phases one after the other, page by page of the work lists:
+//   old or consumed messages -> dedup hashes -> messages past the maximum wait
+//     -> unused partitions -> old history records (the last two at most once a minute)
 //
-//   retention -> hashes -> waited too long -> partitions nobody uses -> old records
-//                                             \__ each 60 s at most __/
+// The first three read a work list of due partitions, page by page. Each step is one short
+// transaction on one partition. A partition with more to delete goes to the end of the page, so a
+// large backlog does not hold up the others.
 //
-// Partitions of a page are worked on by `parallel` steps at a time, each one transaction over one
-// partition; a partition that has more left goes to the end of the page, so that one with a large
-// backlog keeps nobody waiting. A step that fails leaves its partition to a later turn.
-//
-// A partition may be due and yet lose nothing: its old messages wait for a group that does not come
-// (RT-10). Such a partition is left alone for 8 turns, twice as many each time it happens again, up
-// to 512; one that the plain age limit would take is never left alone. A turn looks at
-// `Options::due_cap` entries of a list and the next one goes on where it ended, so that whoever
-// waits in vain in front keeps nobody behind from his turn.
+// A run reads at most `due_cap` entries of a list, and the next run continues after them. Entries
+// that stay due therefore cannot starve those behind them.
 #pragma once
-#include "base/counter.hpp"
-#include "base/histogram.hpp"
+#include "broker/maintenance/retention_backoff.hpp"
 #include "broker/maintenance/scheduler.hpp"
-#include "ports/retention_store.hpp"
 
 #include <array>
-#include <atomic>
-#include <chrono>
-#include <cstdint>
-#include <memory>
-#include <mutex>
-#include <optional>
-#include <unordered_map>
 
 namespace queen::broker {
 
-/// Invariant: at most `parallel` steps of a turn are on their way.
-/// Locks: `mutex_` and that of a turn are leaves; the store is called with nothing held.
-/// @source RT-2, RT-10, RT-11, RT-12
+/// Invariant: at most `parallel` steps of a run are in progress.
+/// Locks: `mutex_` is a leaf.
 class Retention {
 public:
     struct Options {
-        std::int32_t batch = 1000;    ///< segments or rows a step may remove
-        std::size_t parallel = 1;     ///< steps at a time
-        std::size_t due_cap = 0;      ///< entries of a work list a turn; 0: 5 × batch × parallel
-        bool cleanup = true;          ///< of partitions that nobody uses
-        std::chrono::seconds idle;    ///< since when they are not used
-        std::chrono::seconds history; ///< age of records that go
-        std::chrono::milliseconds wait{30'000}; ///< of a statement for a session
+        std::int32_t batch = 1000;    ///< the segments or rows that one step may delete
+        std::size_t parallel = 1;     ///< concurrent steps
+        std::size_t due_cap = 0;      ///< 0 means 5 × batch × parallel
+        bool cleanup = true;          ///< whether unused partitions are deleted
+        std::chrono::seconds idle;    ///< after which a partition is unused
+        std::chrono::seconds history; ///< how long history records are kept
     };
-    /// By the types of the records that steps leave.
-    enum class Type { retention, completed, max_wait };
-    static constexpr std::size_t kTypes = 3;
+    /// Why messages were deleted.
+    enum class Reason { retention, completed, max_wait };
+    enum class WorkList { retention, max_wait, hashes };
 
+    struct Removed {
+        std::int64_t segments = 0, messages = 0;
+        std::int64_t bytes = 0; ///< as stored
+    };
     struct Stats {
-        std::array<Removed, kTypes> removed; ///< by Type
+        std::array<Removed, 3> removed; ///< by Reason
         std::int64_t hash_rows = 0, partitions = 0, records = 0;
-        std::uint64_t steps = 0;          ///< that the store answered
-        std::uint64_t failed_steps = 0;   ///< a row was locked for too long, or the store failed
-        std::uint64_t backed_off = 0;     ///< entries left alone since they lost nothing lately
-        std::uint64_t repaired = 0;       ///< times of oldest messages set right by the walk
-        std::array<std::size_t, 3> due{}; ///< by DueWork: entries seen in the last turn, capped
+        std::uint64_t steps = 0;          ///< that succeeded
+        std::uint64_t failed_steps = 0;   ///< including those that found a row locked
+        std::uint64_t backed_off = 0;     ///< entries that RetentionBackoff skipped
+        std::uint64_t repaired = 0;       ///< watermarks that repair_watermarks() corrected
+        std::array<std::size_t, 3> due{}; ///< by WorkList: the entries that the last run read
         LatencyHistogram::Snapshot step_duration{};
     };
 
-    Retention(RetentionStore& store, const Clock& clock, Options options);
-    ~Retention();
-    Retention(const Retention&) = delete;
-    Retention& operator=(const Retention&) = delete;
+    Retention(store::Database& database, const Clock& clock, Options options)
+        : database_(database), clock_(clock), options_(options) {}
 
-    /// One turn of the task `retention`. It must be over before this object ends.
-    void run(TaskTurnPtr turn);
-    /// One turn of the task `retention_watermark`: sets right for all partitions what the work
-    /// lists go by; the first one after an upgrade fills it in. @source RT-11
-    void walk(TaskTurnPtr turn);
+    /// Calls must not overlap.
+    Task<Result<void>> run(const TaskLease& lease);
+    /// Recomputes for all partitions the timestamps that the work lists are based on. The first
+    /// scan after an upgrade fills them in.
+    Task<Result<void>> repair_watermarks(const TaskLease& lease);
 
     /// @thread any
     Stats stats() const;
 
-private:
-    struct Run;
-    struct Backoff {
-        WallTime oldest_at{};    ///< of the entry that lost nothing
-        std::uint64_t until = 0; ///< the turn that looks again
-        std::uint64_t turns = 0; ///< left alone for
+    /// The sort key of a work list; all NULL for its start.
+    struct Position {
+        std::optional<Uuid> queue;
+        std::optional<WallTime> oldest_at;
+        std::optional<Uuid> partition;
     };
-    /// Of partitions left alone; beyond that they are looked at in each turn. A guess.
-    static constexpr std::size_t kMostBackoffs = 100'000;
-    static constexpr std::uint64_t kFirstBackoff = 8, kLongestBackoff = 512; ///< turns
-    static constexpr std::chrono::milliseconds kCleanupEvery{60'000};
+    struct Due;
 
-    std::size_t due_cap() const;
-    bool left_alone(const DuePartition& entry);
-    void lost(const DuePartition& entry, bool anything);
-    void walk_on(const TaskTurnPtr& turn, std::optional<Uuid> after);
+private:
+    struct Page;
+    struct Progress;
 
-    RetentionStore& store_;
+    Task<Result<bool>> work_through(WorkList list, const TaskLease& lease);
+    Task<Result<bool>> process_page(WorkList list, const std::vector<Due>& entries,
+                                    const TaskLease& lease);
+    Task<> process_entries(Page& page, const TaskLease& lease);
+    Task<Result<Progress>> step(WorkList list, const Due& due);
+    Task<Result<void>> delete_unused_partitions(const TaskLease& lease);
+    Task<Result<void>> delete_history(const TaskLease& lease);
+    template <class Row>
+    Task<Result<Row>> counted(Task<Result<Row>> statement, std::int64_t Stats::*total);
+
+    store::Database& database_;
     const Clock& clock_;
     const Options options_;
+    std::array<Position, 3> resume_after_; ///< by WorkList
+    SteadyTime next_cleanup_ = SteadyTime::min();
+    LatencyHistogram step_duration_;
 
     mutable std::mutex mutex_;
-    std::uint64_t turn_ = 0;
-    std::optional<SteadyTime> cleaned_;          ///< when the last cleanup began
-    std::array<std::optional<DueKey>, 3> ended_; ///< by DueWork: where the last turn's cap fell
-    std::array<std::size_t, 3> due_{};
-    std::unordered_map<Uuid, Backoff> backoffs_;
-
-    struct Counted {
-        Counter segments, messages, bytes;
-    };
-    std::array<Counted, kTypes> removed_;
-    Counter hash_rows_, partitions_, records_, steps_, failed_steps_, backed_off_, repaired_;
-    LatencyHistogram step_duration_;
+    RetentionBackoff backoff_;
+    Stats stats_;
 };
 
 } // namespace queen::broker

@@ -1,245 +1,147 @@
 #include "broker/maintenance/scheduler.hpp"
 
 #include "base/assert.hpp"
+#include "base/await.hpp"
+#include "store/database.hpp"
 
 #include <algorithm>
-#include <atomic>
-#include <condition_variable>
-#include <deque>
-#include <mutex>
-#include <utility>
 
 namespace queen::broker {
 namespace {
 
+using namespace std::chrono_literals;
+using namespace store;
 using std::chrono::milliseconds;
 
-/// A statement that a task begins just before its lease ends should be over by the end. A guess.
-constexpr milliseconds kMargin{5'000};
+/// A task is asked to end this long before its lease expires, so that its last statement can finish
+/// (guess).
+constexpr milliseconds kMargin = 5s;
+
+struct Claim {
+    std::int64_t fence; ///< increases with each claim, so a late release changes nothing
+    milliseconds late;
+};
+
+const Query<void(Text task, milliseconds period)> kRegister{
+    "task_register", "select queen.task_register_v1($1, $2)"};
+const Query<std::optional<Claim>(Text task, Text holder, milliseconds lease)> kClaim{
+    "task_claim", "select * from queen.task_claim_v1($1, $2, $3)"};
+const Query<void(Text task, std::int64_t fence, bool complete)> kRelease{
+    "task_release", "select queen.task_release_v1($1, $2, $3)"};
+
+/// Turns an exception into an error, so that the lease is still released.
+Task<Result<void>> run_guarded(const TaskFunction& function, const TaskLease& lease) {
+    try {
+        QUEEN_CHECK(lease.check());
+        QUEEN_RETURN(function(lease));
+    } catch (const std::exception& exception) {
+        co_return fail(Errc::internal, exception.what());
+    }
+}
 
 } // namespace
 
-milliseconds Scheduler::poll_of(milliseconds period) {
-    return std::clamp(period / 10, milliseconds{1'000}, milliseconds{60'000});
+Result<void> TaskLease::check() const {
+    if (stop_.stop_requested() || clock_.now() >= end_) {
+        return fail(Errc::shutting_down, "the task was interrupted");
+    }
+    return {};
 }
 
-milliseconds Scheduler::lease_of(milliseconds period) {
-    return std::clamp(period * 2, milliseconds{60'000}, milliseconds{1'800'000});
+Task<Result<void>> run_batches(BatchStep step, const TaskLease& lease) {
+    for (;;) {
+        QUEEN_TRY(const bool more, step());
+        if (!more) {
+            co_return {};
+        }
+        QUEEN_CHECK(lease.check());
+    }
 }
 
-/// Everything there is, so that an answer or a timer that comes after the scheduler finds it.
-class Scheduler::Shared : public std::enable_shared_from_this<Scheduler::Shared> {
-public:
-    Shared(TaskStore& store, Ticker& ticker, Workers& workers, const Clock& clock, Options options)
-        : store_(store), ticker_(ticker), workers_(workers), clock_(clock),
-          options_(std::move(options)) {}
+milliseconds Scheduler::poll_interval(milliseconds period) {
+    return std::clamp<milliseconds>(period / 10, 1s, 1min);
+}
 
-    struct Task {
-        explicit Task(MaintenanceTask what) : task(std::move(what)) {}
-        const MaintenanceTask task;
-        // Requires mutex_.
-        bool registered = false; ///< since this broker started
-        bool failing = false;    ///< the last run failed
-        Ticker::Id timer = 0;
-        TaskStats stats;
-        LatencyHistogram duration; ///< its own atomics
-    };
+milliseconds Scheduler::lease_time(milliseconds period) {
+    return std::clamp<milliseconds>(period * 2, 1min, 30min);
+}
 
-    class Turn final : public TaskTurn {
-    public:
-        Turn(std::shared_ptr<Shared> shared, Task& task, std::int64_t fence, SteadyTime claimed)
-            : shared_(std::move(shared)), task_(task), fence_(fence), began_(shared_->clock_.now()),
-              end_(claimed + lease_of(task.task.period) - kMargin) {}
-        ~Turn() override { finish(fail(Errc::internal, "the task ended without a result")); }
-        Turn(const Turn&) = delete;
-        Turn& operator=(const Turn&) = delete;
+void Scheduler::add(std::string name, milliseconds period, TaskFunction function) {
+    QUEEN_ASSERT(function && period > 0ms, "a task needs a function and a period");
+    Entry& task = tasks_.emplace_back();
+    task.name = std::move(name);
+    task.period = period;
+    task.function = std::move(function);
+}
 
-        bool over() const noexcept override {
-            return shared_->stopping_.load() || shared_->clock_.now() >= end_;
-        }
-        void finish(Result<void> outcome) override {
-            if (!finished_.exchange(true)) {
-                shared_->ended(task_, fence_, shared_->clock_.now() - began_, std::move(outcome));
-            }
-        }
+void Scheduler::add_batched(std::string name, milliseconds period, BatchStep step) {
+    add(std::move(name), period, std::bind_front(run_batches, std::move(step)));
+}
 
-    private:
-        const std::shared_ptr<Shared> shared_;
-        Task& task_;
-        const std::int64_t fence_;
-        const SteadyTime began_, end_;
-        std::atomic<bool> finished_{false};
-    };
-
-    void add(MaintenanceTask what) {
-        QUEEN_ASSERT(what.run && what.period > milliseconds{0}, "a task has a run and a period");
-        Task& task = tasks_.emplace_back(std::move(what));
-        task.stats.name = task.task.name;
+Task<> Scheduler::run(std::stop_token stop) {
+    std::vector<Task<>> loops;
+    for (Entry& task : tasks_) {
+        loops.push_back(poll(task, stop));
     }
+    QUEEN_RUN(when_all(std::move(loops)));
+}
 
-    void start() {
-        for (Task& task : tasks_) {
-            look(task);
-        }
+Task<> Scheduler::poll(Entry& task, std::stop_token stop) {
+    while (!stop.stop_requested()) {
+        QUEEN_RUN(run_if_due(task, stop)); // the next poll retries a failed statement
+        QUEEN_RUN(sleep_until(ticker_, workers_, clock_.now() + poll_interval(task.period), stop));
     }
+}
 
-    void stop(milliseconds grace) {
-        std::unique_lock lock(mutex_);
-        if (!stopping_.exchange(true)) { // after the first stop the ticker may be gone
-            for (const Task& task : tasks_) {
-                ticker_.cancel(task.timer);
-            }
-        }
-        idle_.wait_for(lock, grace, [this] { return turns_ == 0; });
+Task<Result<void>> Scheduler::run_if_due(Entry& task, std::stop_token stop) {
+    if (!task.registered) {
+        QUEEN_CHECK(database_.run(kRegister(task.name, task.period)));
+        task.registered = true;
     }
-
-    std::vector<TaskStats> stats() const {
+    // The lease is timed from before the claim, so it ends here sooner than in the database.
+    const milliseconds length = lease_time(task.period);
+    const TaskLease lease(clock_, clock_.now() + length - kMargin, stop);
+    QUEEN_TRY(const auto claim, database_.run(kClaim(task.name, options_.holder, length)));
+    if (!claim) {
+        co_return {};
+    }
+    {
         const std::lock_guard lock(mutex_);
-        std::vector<TaskStats> out;
-        for (const Task& task : tasks_) {
-            out.push_back(task.stats);
-            out.back().duration = task.duration.snapshot();
-        }
-        return out;
+        task.stats.held = true;
+        task.stats.late = claim->late;
     }
-
-private:
-    SteadyTime deadline() const { return clock_.now() + options_.wait; }
-
-    void look_later(Task& task) {
+    const SteadyTime started = clock_.now();
+    QUEEN_AWAIT(const auto result, run_guarded(task.function, lease));
+    const bool interrupted = !result && result.error().code == Errc::shutting_down;
+    {
         const std::lock_guard lock(mutex_);
-        if (!stopping_.load()) {
-            task.timer = ticker_.at(clock_.now() + poll_of(task.task.period),
-                                    [self = shared_from_this(), &task] { self->look(task); });
-        }
+        task.stats.held = false;
+        task.duration.observe(clock_.now() - started);
+        ++(result || interrupted ? task.stats.runs : task.stats.failures);
     }
-
-    void look(Task& task) {
-        bool known = false;
-        {
-            const std::lock_guard lock(mutex_);
-            if (stopping_.load()) {
-                return;
-            }
-            known = task.registered;
-            ++turns_; // a claim under way may become a turn
-        }
-        if (known) {
-            claim(task);
-            return;
-        }
-        store_.register_task(deadline(), task.task.name, task.task.period,
-                             [self = shared_from_this(), &task](const Result<void>& done) {
-                                 if (!done) {
-                                     self->looked(task);
-                                     return;
-                                 }
-                                 {
-                                     const std::lock_guard lock(self->mutex_);
-                                     task.registered = true;
-                                 }
-                                 self->claim(task);
-                             });
+    if (!interrupted && !stop.stop_requested()) {
+        log_change(task, result);
     }
-
-    void claim(Task& task) {
-        const SteadyTime asked = clock_.now();
-        store_.claim_task(
-            deadline(), task.task.name, options_.holder, lease_of(task.task.period),
-            [self = shared_from_this(), &task, asked](Result<std::optional<TaskClaim>> claimed) {
-                if (!claimed || !*claimed) {
-                    self->looked(task);
-                    return;
-                }
-                self->run(task, **claimed, asked);
-            });
-    }
-
-    void run(Task& task, const TaskClaim& claimed, SteadyTime asked) {
-        {
-            const std::lock_guard lock(mutex_);
-            task.stats.held = true;
-            task.stats.late = claimed.late;
-        }
-        auto turn = std::make_shared<Turn>(shared_from_this(), task, claimed.fence, asked);
-        workers_.post([&task, turn = std::move(turn)]() mutable {
-            if (turn->over()) { // stopped meanwhile
-                turn->finish(fail(Errc::shutting_down, "the broker is shutting down"));
-                return;
-            }
-            task.task.run(std::move(turn));
-        });
-    }
-
-    void ended(Task& task, std::int64_t fence, Nanoseconds took, Result<void> outcome) {
-        std::string line;
-        bool cut_short = false;
-        {
-            const std::lock_guard lock(mutex_);
-            task.stats.held = false;
-            task.duration.observe(took);
-            cut_short = !outcome && outcome.error().code == Errc::shutting_down;
-            ++(outcome || cut_short ? task.stats.runs : task.stats.failures);
-            if (cut_short) {
-                // Neither well nor ill.
-            } else if (!outcome && !task.failing) {
-                line = "maintenance task=" + task.task.name + " failed: " + outcome.error().message;
-            } else if (outcome && task.failing) {
-                line = "maintenance task=" + task.task.name + " recovered";
-            }
-            task.failing = cut_short ? task.failing : !outcome;
-        }
-        if (!line.empty() && options_.warn && !stopping_.load()) {
-            options_.warn(line);
-        }
-        // Also what failed is given back: the next try is due a period later, here or elsewhere.
-        store_.release_task(
-            deadline(), task.task.name, fence, !cut_short,
-            [self = shared_from_this(), &task](const Result<bool>&) { self->looked(task); });
-    }
-
-    /// A look is over, with or without a turn.
-    void looked(Task& task) {
-        look_later(task);
-        const std::lock_guard lock(mutex_);
-        --turns_;
-        idle_.notify_all();
-    }
-
-    TaskStore& store_;
-    Ticker& ticker_;
-    Workers& workers_;
-    const Clock& clock_;
-    const Options options_;
-    std::deque<Task> tasks_; ///< fixed from start() on: others keep references
-    mutable std::mutex mutex_;
-    std::condition_variable idle_;
-    std::atomic<bool> stopping_{false};
-    std::size_t turns_ = 0; ///< looks and turns under way
-};
-
-Scheduler::Scheduler(TaskStore& store, Ticker& ticker, Workers& workers, const Clock& clock,
-                     Options options)
-    : shared_(std::make_shared<Shared>(store, ticker, workers, clock, std::move(options))) {}
-
-Scheduler::~Scheduler() {
-    stop(milliseconds{0});
+    QUEEN_RETURN(database_.run(kRelease(task.name, claim->fence, !interrupted)));
 }
 
-void Scheduler::add(MaintenanceTask task) {
-    shared_->add(std::move(task));
-}
-
-void Scheduler::start() {
-    shared_->start();
-}
-
-void Scheduler::stop(milliseconds grace) {
-    shared_->stop(grace);
+void Scheduler::log_change(Entry& task, const Result<void>& result) const {
+    const bool failing = !result;
+    if (std::exchange(task.failing, failing) != failing && options_.warn) {
+        options_.warn("maintenance task=" + task.name +
+                      (failing ? " failed: " + result.error().message : " recovered"));
+    }
 }
 
 std::vector<Scheduler::TaskStats> Scheduler::stats() const {
-    return shared_->stats();
+    const std::lock_guard lock(mutex_);
+    std::vector<TaskStats> all;
+    for (const Entry& task : tasks_) {
+        TaskStats& stats = all.emplace_back(task.stats);
+        stats.name = task.name;
+        stats.duration = task.duration.snapshot();
+    }
+    return all;
 }
 
 } // namespace queen::broker

@@ -1,107 +1,113 @@
-// broker/maintenance/scheduler.hpp - tasks that one of all brokers does for all of them.
+// Runs the tasks that one broker at a time does for the whole cluster.
 //
-// Each task has a row in the database. Every broker looks at it now and then; whoever finds it due
-// and free takes a turn, which nobody else gets before it was given back or its lease is over:
+// Each task has a row in the database, which every broker polls. The broker that finds the task due
+// takes a lease on it, runs it and releases it. The due time advances at the release, so a broker
+// that dies delays the task only until its lease expires.
 //
-//   start() -> register -> look -> not ours: look again after a tenth of the period (1 s to 60 s)
-//                            |
-//                            +-> our turn: run(turn) -> turn->finish() -> give back -> look again
-//
-// When the task is next due moves as the turn is given back, not as it is taken, so a holder that
-// dies costs its lease (twice the period, 60 s to 30 min) and nothing else (MA-2, F-24).
-//
-// Two holders. A run that outlasts its lease may meet another broker's. It is told by
-// TaskTurn::over(), 5 s before the lease ends by a clock that started before the claim was sent; a
-// task asks between two statements. There is no second lock behind the lease: each step of a task
-// is one transaction of its own that locks what it changes and looks at it again, so two at once
-// do the same work twice and no harm, while a lock that a session holds outlives a holder that
-// hangs.
+// A run that outlasts its lease may overlap another broker's run. No second lock prevents that,
+// because a session lock would outlive a broker that hangs. Instead, each step of a task is one
+// transaction that locks and rechecks what it changes, so an overlap only repeats work.
 #pragma once
-#include "base/counter.hpp"
+#include "base/clock.hpp"
 #include "base/histogram.hpp"
+#include "base/task.hpp"
 #include "base/workers.hpp"
-#include "ports/task_store.hpp"
+#include "broker/engine.hpp"
 
 #include <chrono>
-#include <cstdint>
-#include <functional>
-#include <memory>
+#include <deque>
+#include <mutex>
+#include <stop_token>
 #include <string>
 #include <vector>
 
 namespace queen::broker {
 
-/// One turn of a task, from the claim until it is given back. Whoever lets go of the last reference
-/// without finish() has failed.
+/// Tells a running task when it must end.
 /// @thread any
-class TaskTurn {
+class TaskLease {
 public:
-    virtual ~TaskTurn() = default;
-    /// The task should end now: the broker stops, or the lease is nearly over. Asked between two
-    /// statements; what is left is done in the next turn.
-    virtual bool over() const noexcept = 0;
-    /// Ends the turn; the first call counts. With an error of shutting_down it was cut short, and
-    /// the task is due at once, here or at another broker; other errors are failures.
-    virtual void finish(Result<void> outcome) = 0;
-};
-using TaskTurnPtr = std::shared_ptr<TaskTurn>;
+    TaskLease(const Clock& clock, SteadyTime end, std::stop_token stop)
+        : clock_(clock), end_(end), stop_(std::move(stop)) {}
 
-/// A task. `run` is called on a worker, returns at once, and keeps the turn until it finished.
-struct MaintenanceTask {
-    std::string name; ///< the row's key, the same on every broker
-    std::chrono::milliseconds period{0};
-    std::function<void(TaskTurnPtr turn)> run;
+    /// A task calls this between statements, and leaves the remaining work to its next run.
+    /// @errors shutting_down: the broker is stopping, or the lease is about to expire
+    Result<void> check() const;
+
+private:
+    const Clock& clock_;
+    const SteadyTime end_;
+    const std::stop_token stop_;
 };
 
-/// Asynchronous on ticker and store: no thread, and no session held between two statements.
-///
-/// Invariant: a task runs once at a time on this broker.
-/// Locks: one mutex, under which the ticker's is taken; store, workers and tasks are called with
-/// nothing held.
-/// @source MA-1, MA-2, MA-3
+/// One run of a task. The error shutting_down means that work is left: it is not a failure, and the
+/// task is due again at once. After any other result it is due a period later.
+using TaskFunction = std::function<Task<Result<void>>(const TaskLease&)>;
+/// Does one batch of work, and returns whether there may be more.
+using BatchStep = std::function<Task<Result<bool>>()>;
+
+/// Repeats a step until it has no more work, it fails, or the lease ends.
+Task<Result<void>> run_batches(BatchStep step, const TaskLease& lease);
+
+/// Invariant: a task has one run at a time on this broker.
+/// Locks: `mutex_` is a leaf.
 class Scheduler {
 public:
     struct Options {
-        std::string holder;                     ///< names this broker in the rows
-        std::chrono::milliseconds wait{30'000}; ///< of a statement for a session
-        /// One line for the log when a run fails, and when runs succeed again.
+        std::string holder; ///< identifies this broker in the leases
+        /// Logs that a task has begun to fail, or has recovered.
         std::function<void(const std::string& line)> warn;
     };
     struct TaskStats {
         std::string name;
-        std::uint64_t runs = 0;                ///< turns that ended well
-        std::uint64_t failures = 0;            ///< turns that ended with an error
-        bool held = false;                     ///< a turn is ours now
-        std::chrono::milliseconds late{0};     ///< how long the last one was due when it was taken
-        LatencyHistogram::Snapshot duration{}; ///< of turns
+        std::uint64_t runs = 0; ///< that did not fail
+        std::uint64_t failures = 0;
+        bool held = false;                 ///< this broker is running the task
+        std::chrono::milliseconds late{0}; ///< how overdue the last run was when it started
+        LatencyHistogram::Snapshot duration{};
     };
 
-    Scheduler(TaskStore& store, Ticker& ticker, Workers& workers, const Clock& clock,
-              Options options);
-    ~Scheduler(); ///< stop() with no grace
-    Scheduler(const Scheduler&) = delete;
-    Scheduler& operator=(const Scheduler&) = delete;
+    Scheduler(store::Database& database, Ticker& ticker, Workers& workers, const Clock& clock,
+              Options options)
+        : database_(database), ticker_(ticker), workers_(workers), clock_(clock),
+          options_(std::move(options)) {}
 
-    /// Before start(). @thread main
-    void add(MaintenanceTask task);
-    /// @thread main
-    void start();
-    /// No new turns. Those under way are told that they are over; they are waited for, and given
-    /// back, for `grace` at most. What ends later ends without us: its lease runs out.
-    /// @thread any, not a worker
-    void stop(std::chrono::milliseconds grace);
+    /// Adds a task, before run(). The period of the broker that started last applies to all.
+    /// @param name the same on every broker
+    void add(std::string name, std::chrono::milliseconds period, TaskFunction function);
+    void add_batched(std::string name, std::chrono::milliseconds period, BatchStep step);
+
+    /// Ends after a stop, once the running tasks have ended and released their leases.
+    Task<> run(std::stop_token stop);
 
     /// @thread any
     std::vector<TaskStats> stats() const;
 
-    /// How often a broker looks: a tenth of the period, 1 s to 60 s. @source MA-2
-    static std::chrono::milliseconds poll_of(std::chrono::milliseconds period);
-    /// How long a turn is a holder's: twice the period, 60 s to 30 min. @source MA-2
-    static std::chrono::milliseconds lease_of(std::chrono::milliseconds period);
+    static std::chrono::milliseconds poll_interval(std::chrono::milliseconds period);
+    static std::chrono::milliseconds lease_time(std::chrono::milliseconds period);
 
 private:
-    class Shared; ///< outlives the scheduler for what comes late
-    std::shared_ptr<Shared> shared_;
+    struct Entry {
+        std::string name;
+        std::chrono::milliseconds period{0};
+        TaskFunction function;
+        bool registered = false;
+        bool failing = false; ///< the last run failed
+        LatencyHistogram duration;
+        TaskStats stats; ///< requires `mutex_`
+    };
+
+    Task<> poll(Entry& task, std::stop_token stop);
+    Task<Result<void>> run_if_due(Entry& task, std::stop_token stop);
+    void log_change(Entry& task, const Result<void>& result) const;
+
+    store::Database& database_;
+    Ticker& ticker_;
+    Workers& workers_;
+    const Clock& clock_;
+    const Options options_;
+    std::deque<Entry> tasks_;
+    mutable std::mutex mutex_;
 };
 
 } // namespace queen::broker

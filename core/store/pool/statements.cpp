@@ -128,37 +128,6 @@ const Statement kStatsState{"stats_state", "select * from queen.stats_state_v1()
 const Statement kStatsTimers{"stats_timers", "select queen.refresh_timer_stats_v1()",
                              StatementClass::maintenance};
 
-const Statement kRetentionCleanupStep{
-    "retention_cleanup_step",
-    "select * from queen.log_partition_cleanup_step_v1(queen._clock() - $1 * interval '1 s', $2, "
-    "$3, $4)"};
-
-const Statement kRetentionDue{"retention_due",
-                              "select * from queen.log_due_v1($1, $2, $3, $4, $5)"};
-
-const Statement kRetentionHistoryStep{
-    "retention_history_step",
-    "select * from queen.log_history_purge_step_v2(queen._clock() - $1 * interval '1 s', $2)"};
-
-const Statement kRetentionMaxWaitStep{"retention_max_wait_step",
-                                      "select deleted, messages, bytes, done from "
-                                      "queen.log_evict_max_wait_step_v1($1, $2, $3)"};
-
-const Statement kRetentionPurgeStep{
-    "retention_purge_step", "select deleted, done from queen.log_txns_purge_step_v1($1, $2, $3)"};
-
-const Statement kRetentionStep{
-    "retention_step", "select deleted, messages, bytes, done, consumed_deleted, consumed_messages, "
-                      "consumed_bytes from queen.log_retention_step_v1($1, $2, $3, $4)"};
-
-const Statement kRetentionWalkStep{"retention_walk_step",
-                                   "select * from queen.log_watermark_walk_step_v1($1, $2)"};
-
-const Statement kTaskClaim{"task_claim", "select * from queen.task_claim_v1($1, $2, $3)"};
-
-const Statement kTaskRegister{"task_register", "select queen.task_register_v1($1, $2)"};
-
-const Statement kTaskRelease{"task_release", "select queen.task_release_v1($1, $2, $3)"};
 // Whatever moves cursors may move those of a whole queue: a time-out of its own.
 const Statement kDeleteGroup{"delete_group", R"sql(
 select (r ->> 'deletedPartitions')::int8, (r ->> 'metadataDeleted')::boolean,

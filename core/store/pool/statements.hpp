@@ -39,16 +39,6 @@ extern const Statement kQueueSizes;
 extern const Statement kListQueues;
 extern const Statement kListLabels;
 extern const Statement kOverview;
-extern const Statement kRetentionCleanupStep;
-extern const Statement kRetentionDue;
-extern const Statement kRetentionHistoryStep;
-extern const Statement kRetentionMaxWaitStep;
-extern const Statement kRetentionPurgeStep;
-extern const Statement kRetentionStep;
-extern const Statement kRetentionWalkStep;
-extern const Statement kTaskClaim;
-extern const Statement kTaskRegister;
-extern const Statement kTaskRelease;
 
 extern const Statement kAwaitReplication;
 extern const Statement kAddCounts;
