@@ -66,8 +66,8 @@ void BrokerApp::stop(std::chrono::milliseconds grace) {
     if (parts.pop) {
         parts.pop->close(); // parked pops look once more; their answers are among those in flight
     }
-    if (parts.repairs) {
-        parts.repairs->stop();
+    if (parts.cursor_watcher) {
+        parts.cursor_watcher->stop();
     }
     if (parts.peer_hints) {
         parts.peer_hints->stop();

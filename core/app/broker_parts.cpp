@@ -143,13 +143,9 @@ Result<void> BrokerApp::Parts::open_database(const std::stop_token& stop) {
         store::SegmentSplitter{std::bind_front(&broker::Segments::report, segments.get())});
     store = std::make_unique<store::PgStore>(*asker, max_batches(sessions), clock, splitter);
     system_store = std::make_unique<store::PgSystemStore>(*asker);
-    group_store = std::make_unique<store::PgGroupStore>(*asker);
     transaction_store = std::make_unique<store::PgTransactionStore>(*asker);
     stream_store = std::make_unique<store::PgStreamStore>(*asker);
     form_store = std::make_unique<store::PgFormStore>(*asker);
-    letter_store = std::make_unique<store::PgLetterStore>(*asker);
-    search_store = std::make_unique<store::PgSearchStore>(*asker);
-    message_store = std::make_unique<store::PgMessageStore>(*asker, splitter);
     Poco::Logger::get("queend").information("database " + store::describe_conninfo(*complete) +
                                             " sessions=" + std::to_string(sessions));
     return {};
@@ -186,7 +182,7 @@ Result<void> BrokerApp::Parts::load_plugins(const std::stop_token&) {
 
 /// What other brokers say, before a mesh could hear them.
 void BrokerApp::Parts::open_mesh() {
-    const auto read_repairs = [this] { repairs->poke(); };
+    const auto read_repairs = [this] { cursor_watcher->poll_soon(); };
     const auto read_switches = [this] { switches->refresh(); };
     missed_hints = std::make_unique<broker::MissedHints>(
         *sources, *parking, *executor, *ticker, clock,
@@ -238,7 +234,7 @@ Result<void> BrokerApp::Parts::start_meshes() {
 /// What the broker does for itself and for all brokers.
 void BrokerApp::Parts::open_system() {
     const auto wait = settings.database.statement_timeout;
-    statistics = std::make_unique<broker::Statistics>(*system_store, admin->figures(), clock,
+    statistics = std::make_unique<broker::Statistics>(*system_store, figures, clock,
                                                       broker::Statistics::Options{.wait = wait});
     Uuid7 ids;
     cluster_counts = std::make_unique<broker::ClusterCounts>(
@@ -329,7 +325,7 @@ Result<void> BrokerApp::Parts::open_network(const std::stop_token&) {
     if (recorder) {
         recorder->start();
     }
-    repairs->start();
+    spawn(cursor_watcher->run());
     front->start();
     if (auto started = start_meshes(); !started) {
         return started;

@@ -8,10 +8,6 @@
 #include "base/response_budget.hpp"
 #include "base/ticker.hpp"
 #include "broker/ack/ack.hpp"
-#include "broker/ack/dead_letters.hpp"
-#include "broker/admin/admin.hpp"
-#include "broker/admin/groups.hpp"
-#include "broker/admin/message_browser.hpp"
 #include "broker/admin/readiness.hpp"
 #include "broker/analytics/recorder.hpp"
 #include "broker/candidates/counted_source.hpp"
@@ -19,12 +15,14 @@
 #include "broker/cluster/meshes.hpp"
 #include "broker/cluster/missed_hints.hpp"
 #include "broker/cluster/peer_hints.hpp"
-#include "broker/cluster/repairs.hpp"
 #include "broker/cluster/switches.hpp"
+#include "broker/dead_letters/replay.hpp"
 #include "broker/fetch/fetcher.hpp"
+#include "broker/groups/cursor_changes.hpp"
 #include "broker/kv/kv.hpp"
 #include "broker/maintenance/retention.hpp"
 #include "broker/maintenance/scheduler.hpp"
+#include "broker/messages/message_browser.hpp"
 #include "broker/pop/parking.hpp"
 #include "broker/pop/pop.hpp"
 #include "broker/push/dedup_cache.hpp"
@@ -41,13 +39,8 @@
 #include "http/routing/router.hpp"
 #include "http/server/front.hpp"
 #include "pluginhost/plugin_host.hpp"
-#include "ports/tenant_store.hpp"
 #include "spool/spool.hpp"
 #include "store/pg/pg_form_store.hpp"
-#include "store/pg/pg_group_store.hpp"
-#include "store/pg/pg_letter_store.hpp"
-#include "store/pg/pg_message_store.hpp"
-#include "store/pg/pg_search_store.hpp"
 #include "store/pg/pg_store.hpp"
 #include "store/pg/pg_stream_store.hpp"
 #include "store/pg/pg_system_store.hpp"
@@ -113,13 +106,9 @@ struct BrokerApp::Parts {
     std::shared_ptr<store::SegmentSplitter> splitter;
     std::unique_ptr<store::PgStore> store;
     std::unique_ptr<store::PgSystemStore> system_store;
-    std::unique_ptr<store::PgGroupStore> group_store;
     std::unique_ptr<store::PgTransactionStore> transaction_store;
     std::unique_ptr<store::PgStreamStore> stream_store;
     std::unique_ptr<store::PgFormStore> form_store;
-    std::unique_ptr<store::PgLetterStore> letter_store;
-    std::unique_ptr<store::PgSearchStore> search_store;
-    std::unique_ptr<store::PgMessageStore> message_store;
     std::unique_ptr<TickerThread> ticker;
     std::unique_ptr<broker::Parking> parking;
     std::unique_ptr<PluginServices> plugin_services;
@@ -146,27 +135,25 @@ struct BrokerApp::Parts {
     std::shared_ptr<broker::TimerFiring> timer_firing; ///< likewise
     broker::FiringMetrics firing_metrics;
     std::unique_ptr<broker::Timers> timers;
+    broker::FigureReads figures{clock, settings.database.statement_timeout};
     std::unique_ptr<broker::KeyValues> kv;
-    std::unique_ptr<broker::Admin> admin;
     std::unique_ptr<broker::Readiness> readiness;
     std::unique_ptr<broker::Switches> switches;
     std::unique_ptr<broker::Statistics> statistics;
     std::unique_ptr<broker::ClusterCounts> cluster_counts;
     std::unique_ptr<broker::ClusterFigureReads> cluster_figures;
     std::unique_ptr<broker::Retention> retention;
+    std::unique_ptr<broker::CursorWatcher> cursor_watcher;
     std::unique_ptr<broker::Scheduler> scheduler;
     BackgroundJob scheduler_job;
-    std::unique_ptr<broker::MovedCursors> moved_cursors;
-    std::unique_ptr<broker::Groups> groups;
-    std::shared_ptr<broker::RepairReader> repairs;
     std::unique_ptr<broker::MissedHints> missed_hints;
     std::unique_ptr<broker::PeerHints> peer_hints;
-    std::unique_ptr<broker::FigureReads> browsing; ///< lists of messages and of dead letters
-    std::unique_ptr<broker::DeadLetters> letters;
+    /// For messages and dead letters, so that browsing them cannot starve the statistics.
+    broker::SharedReads browsing{clock, settings.database.statement_timeout};
+    std::unique_ptr<broker::DeadLetterBrowser> dead_letters;
+    std::unique_ptr<broker::Replayer> replayer;
     std::unique_ptr<broker::MessageBrowser> messages;
-    std::unique_ptr<FetchStore> fetch_store;
     std::unique_ptr<broker::Fetcher> fetcher;
-    std::unique_ptr<TenantStore> tenant_store;
     std::unique_ptr<AnalyticsStore> analytics_store;
     std::unique_ptr<broker::AnalyticsRecorder> recorder; ///< null when switched off
     std::unique_ptr<BrokerMetrics> metrics;

@@ -70,6 +70,8 @@ void BrokerApp::Parts::make_routes() {
         .reads = reads,
         .segments = *segments,
         .encryption = *encryption,
+        .clock = clock,
+        .announcer = *announcer,
 
         .spool = *spool,
 
@@ -82,9 +84,8 @@ void BrokerApp::Parts::make_routes() {
         .timers = *timers,
         .kv = *kv,
 
-        .admin = *admin,
-        .groups = *groups,
-        .letters = *letters,
+        .dead_letters = *dead_letters,
+        .replayer = *replayer,
         .messages = *messages,
         .fetcher = *fetcher,
 
@@ -94,10 +95,7 @@ void BrokerApp::Parts::make_routes() {
     });
     routes = std::make_unique<http::Routes>(http::Services{
         .engine = *engine,
-        .offsets = fetch_store.get(),
         .analytics = analytics_store.get(),
-        .tenants = tenant_store.get(),
-        .search = search_store.get(),
         .workers = *executor,
         .settings = settings,
         .version = QUEEN_VERSION,

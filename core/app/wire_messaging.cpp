@@ -91,7 +91,10 @@ void BrokerApp::Parts::make_transactions_and_timers() {
             .activity = activity,
             .encryption = encryption,
             .scheduled = [this](auto verdicts) { timers->notify_driver(verdicts); },
-            .moved = [this](const Repair& repair) { moved_cursors->made(repair); }},
+            .moved =
+                [this](const broker::CursorChange& change) {
+                    announce_cursor_change(*pop, *announcer, change);
+                }},
         dedup.get(), ack_registry.get());
     streams = std::make_unique<broker::Streams>(*stream_store, *transactions, clock, wait);
     timers = std::make_unique<broker::Timers>(

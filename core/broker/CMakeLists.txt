@@ -2,14 +2,7 @@ queen_library(broker
   SOURCES
     ack/ack.cpp
     ack/ack_registry.cpp
-    ack/dead_letters.cpp
     ack/letter_reader.cpp
-    admin/admin.cpp
-    admin/groups.cpp
-    admin/message_browser.cpp
-    admin/message_status.cpp
-    admin/message_view.cpp
-    admin/page_cursor.cpp
     admin/readiness.cpp
     analytics/recorder.cpp
     analytics/sample.cpp
@@ -21,15 +14,24 @@ queen_library(broker
     cluster/meshes.cpp
     cluster/missed_hints.cpp
     cluster/peer_hints.cpp
-    cluster/repairs.cpp
     cluster/switches.cpp
+    dead_letters/dead_letters.cpp
+    dead_letters/replay.cpp
     fetch/fetch_response.cpp
     fetch/fetcher.cpp
+    fetch/positions.cpp
+    groups/cursor_changes.cpp
+    groups/groups.cpp
     kv/kv.cpp
     kv/kv_arguments.cpp
     maintenance/lease_purge.cpp
     maintenance/retention.cpp
     maintenance/scheduler.cpp
+    messages/message.cpp
+    messages/message_browser.cpp
+    messages/message_queries.cpp
+    messages/message_view.cpp
+    messages/page_cursor.cpp
     pop/discovery_poll.cpp
     pop/fill_wait.cpp
     pop/parking.cpp
@@ -53,6 +55,8 @@ queen_library(broker
     push/push_job.cpp
     push/segment_packer.cpp
     push/transaction.cpp
+    queues/queues.cpp
+    queues/search.cpp
     segments.cpp
     shared_reads.cpp
     stats/cluster_counts.cpp
@@ -60,7 +64,7 @@ queen_library(broker
     stats/figure_reads.cpp
     stats/statistics.cpp
     streams/streams.cpp
-    tenants/delete_tenant.cpp
+    tenants/tenants.cpp
     timers/timer_arguments.cpp
     timers/timer_firing.cpp
     timers/timer_packing.cpp

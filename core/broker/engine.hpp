@@ -1,5 +1,9 @@
 #pragma once
 
+namespace queen {
+class Clock;
+}
+
 namespace queen::store {
 class Database;
 }
@@ -11,15 +15,15 @@ class Spool;
 namespace queen::broker {
 
 class Acks;
-class Admin;
-class DeadLetters;
+class Announcer;
+class DeadLetterBrowser;
 class Encryption;
 class Fetcher;
-class Groups;
 class KeyValues;
 class MessageBrowser;
 class Pop;
 class Readiness;
+class Replayer;
 class Segments;
 class SharedReads;
 class Statistics;
@@ -35,6 +39,8 @@ struct Engine {
     SharedReads& reads;
     Segments& segments;
     Encryption& encryption;
+    const Clock& clock;
+    Announcer& announcer;
 
     spool::Spool& spool; ///< every push goes through it
 
@@ -47,9 +53,8 @@ struct Engine {
     Timers& timers;
     KeyValues& kv;
 
-    Admin& admin;
-    Groups& groups;
-    DeadLetters& letters;
+    DeadLetterBrowser& dead_letters;
+    Replayer& replayer;
     MessageBrowser& messages;
     Fetcher& fetcher;
 

@@ -6,6 +6,7 @@ configure_file(system/openapi.cpp.in "${CMAKE_CURRENT_BINARY_DIR}/openapi.cpp" @
 
 queen_library(http
   SOURCES
+    admin/browsing.cpp
     admin/bulk_replay_handler.cpp
     admin/configure_reader.cpp
     admin/dlq_handler.cpp
@@ -38,7 +39,6 @@ queen_library(http
     system/metrics_handler.cpp
     system/openapi_handler.cpp
     "${CMAKE_CURRENT_BINARY_DIR}/openapi.cpp"
-    admin/replay_writer.cpp
     admin/resources_handler.cpp
     admin/search_handler.cpp
     messaging/pop_handler.cpp

@@ -1,9 +1,9 @@
 // ports/transaction_store.hpp - messages stored, messages settled and timers set, all of it or
 // nothing.
 #pragma once
+#include "broker/groups/cursor_changes.hpp"
 #include "broker/kv/kv_op.hpp"
 #include "broker/timers/timer_op.hpp"
-#include "ports/group_store.hpp"
 #include "ports/store.hpp"
 
 #include <string>
@@ -120,7 +120,8 @@ struct TransactionOutcome {
     std::vector<std::string> lost_leases; ///< rejected: required and not live
     std::vector<Wanted> wanted;           ///< letters: also those that were brought
     KvOutcome kv{};                       ///< committed, kv_conflict
-    std::vector<Repair> moved{}; ///< committed: where positions may have made messages available
+    std::vector<broker::CursorChange>
+        moved{}; ///< committed: where positions may have made messages available
 };
 
 /// @thread any. Every error is a value; no call throws. After an error without an SQLSTATE the

@@ -26,17 +26,12 @@ queen_library(store
     query.cpp
     results.cpp
     analytics/pg_analytics_store.cpp
-    fetch/pg_fetch_store.cpp
     replication.cpp
     pg/answers.cpp
     pg/backlogs.cpp
     pg/reseed_pages.cpp
     pg/batch_kinds.cpp
     pg/pg_form_store.cpp
-    pg/pg_group_store.cpp
-    pg/pg_letter_store.cpp
-    pg/pg_message_store.cpp
-    pg/pg_search_store.cpp
     pg/pg_store.cpp
     pg/pg_store_admin.cpp
     pg/pg_stream_store.cpp
@@ -60,7 +55,6 @@ queen_library(store
     schema/install_plan.cpp
     schema/installer.cpp
     schema/sql_script.cpp
-    tenants/pg_tenant_store.cpp
     "${queen_sql_source}"
   DEPENDS queen::ports queen::model
   PRIVATE_DEPENDS Poco::DataPostgreSQL PostgreSQL::PostgreSQL)

@@ -7,7 +7,7 @@
 // Nothing that a peer says is believed; it says where to look:
 //
 //   stored      every source gets a mark, and who waits is woken at once
-//   moved       who waits for the group is woken, and the repairs are read now (repairs.hpp)
+//   moved       who waits for the group is woken, and CursorWatcher polls now
 //   configured  what is remembered of the queue is dropped, its settings are read and told to
 //               sources
 //   deleted     what is remembered of the queue is dropped, by sources too, and who waits is woken

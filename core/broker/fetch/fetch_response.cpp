@@ -19,10 +19,10 @@ struct Written {
 
 Written write_records(json::Writer& out, const LogSlice& slice, std::int64_t from,
                       std::int64_t max_bytes, const Cipher* cipher) {
-    if (!slice.found) {
+    if (!slice.bounds.found) {
         return {.error = "UNKNOWN_TOPIC_OR_PARTITION"};
     }
-    if (from < slice.start || from > slice.end) {
+    if (from < slice.bounds.start || from > slice.bounds.end) {
         return {.error = "OFFSET_OUT_OF_RANGE"};
     }
     Written written{.next = from};
@@ -68,12 +68,10 @@ FetchResponse write_fetch_response(std::span<const FetchEntry> entries,
     for (std::size_t i = 0; i < entries.size(); ++i) {
         const FetchEntry& entry = entries[i];
         const LogSlice& slice = slices[i];
-        out.begin_object()
-            .key("queue")
-            .string(entry.queue)
-            .key("partition")
-            .string(entry.partition);
-        out.key("highWatermark").integer(slice.end).key("logStartOffset").integer(slice.start);
+        out.begin_object().key("queue").string(entry.name.queue);
+        out.key("partition").string(entry.name.partition);
+        out.key("highWatermark").integer(slice.bounds.end);
+        out.key("logStartOffset").integer(slice.bounds.start);
         out.key("records").begin_array();
         const auto room = std::min(entry.max_bytes, total_bytes - response.bytes);
         const Written written = write_records(out, slice, entry.offset, room, cipher);
@@ -83,7 +81,7 @@ FetchResponse write_fetch_response(std::span<const FetchEntry> entries,
         }
         out.end_object();
         response.bytes += written.bytes;
-        response.caught_up &= written.error.empty() && written.next == slice.end;
+        response.caught_up &= written.error.empty() && written.next == slice.bounds.end;
     }
     out.end_array().end_object();
     return response;

@@ -1,10 +1,35 @@
 #pragma once
+#include "broker/fetch/positions.hpp"
 #include "model/encryption.hpp"
-#include "ports/fetch_store.hpp"
 
 #include <span>
+#include <vector>
 
 namespace queen::broker {
+
+struct FetchEntry {
+    NamedPartition name;
+    std::int64_t offset = 0;
+    std::int64_t max_bytes = 0;
+};
+
+struct LogBounds {
+    bool found = false;
+    std::int64_t start = -1; ///< the oldest stored offset
+    std::int64_t end = -1;   ///< the offset of the next message to be pushed
+    friend bool operator==(const LogBounds&, const LogBounds&) = default;
+};
+
+/// The bounds of a partition, and its segments from the one that holds the requested offset.
+struct LogSlice {
+    struct Segment {
+        std::int64_t base = 0;
+        WallTime created_at{};
+        std::string blob;
+    };
+    LogBounds bounds;
+    std::vector<Segment> segments;
+};
 
 struct FetchResponse {
     std::string body;

@@ -1,121 +1,189 @@
 #include "broker/fetch/fetcher.hpp"
 
-#include "broker/fetch/fetch_response.hpp"
 #include "broker/pop/pop_turn.hpp"
+#include "broker/segments.hpp"
 #include "model/names.hpp"
+#include "store/batcher.hpp"
+#include "store/database.hpp"
 
 #include <algorithm>
 
 namespace queen::broker {
 namespace {
 
-struct RunningFetch {
-    FetchRequest request;
-    Fetcher::Options options;
-    Done<std::string> done;
-    Result<std::string> body{};   ///< of the latest read
-    std::vector<LogSlice> seen{}; ///< the bounds at that read
-    ResponseBudget::Reservation memory{};
-    std::int64_t max_bytes = options.max_bytes; ///< of the latest read
+using namespace store;
 
-    bool unchanged(const std::vector<LogSlice>& bounds) const {
-        return std::ranges::equal(bounds, seen, [](const LogSlice& a, const LogSlice& b) {
-            return a.found == b.found && a.start == b.start && a.end == b.end;
-        });
-    }
+constexpr std::size_t kMaxBatchPartitions = 4096;
 
-    void reserve_memory() {
-        if (options.responses == nullptr) {
-            return;
-        }
-        memory = {};
-        memory = options.responses->reserve(options.max_bytes);
-        max_bytes = memory.bytes();
-    }
+/// Partitions that do not exist have no row.
+struct BoundsRow {
+    std::size_t number; ///< of the entry, from 1
+    std::int64_t start, last;
 
-    LookOutcome polled(const Result<std::vector<LogSlice>>& slices) {
-        LookOutcome outcome;
-        if (slices) {
-            auto response =
-                write_fetch_response(request.entries, *slices, max_bytes, options.cipher);
-            outcome.over = !response.caught_up || response.bytes >= request.min_bytes;
-            body = std::move(response.body);
-            seen.clear();
-            for (const auto& slice : *slices) {
-                seen.push_back({slice.found, slice.start, slice.end, {}});
-            }
-            memory.shrink_to(std::ssize(*body)); // a parked fetch keeps its response
-        } else { // unlike a pop, a fetch has no valid empty response without the database
-            outcome.over = true;
-            body = fail(slices.error());
-        }
-        return outcome;
-    }
-
-    void finish(PopTurn::End end, const std::optional<Error>&) {
-        if (end == PopTurn::End::crowded) {
-            done(fail(Errc::overloaded, "too many requests are waiting: the limit is " +
-                                            std::to_string(options.max_parked)));
-        } else if (end != PopTurn::End::abandoned) {
-            done(std::move(body));
-        }
-    }
+    LogBounds bounds() const { return {true, start, last + 1}; }
 };
 
-} // namespace
+struct SliceRow {
+    BoundsRow entry;
+    std::vector<std::int64_t> bases;
+    std::vector<WallTime> times;
+    std::vector<std::string> blobs;
+    Uuid partition_id; ///< known if there are segments
+};
+
+struct TenantPartition {
+    Tenant tenant;
+    Text queue, partition;
+};
+
+/// The limits apply to compressed bytes, to within a segment.
+const Query<std::vector<SliceRow>(Tenant, std::vector<FetchEntry>, std::int64_t max_bytes)> kFetch{
+    "fetch", R"sql(
+select f.*, (select id from queen._find_partition($1, $2[f.n], $3[f.n]) where f.bases <> '{}')
+from queen.log_fetch_v1($1, $2, $3, $4, $5, $6) f)sql",
+    kRead};
+const Query<std::vector<BoundsRow>(std::vector<TenantPartition>)> kBounds{
+    "fetch_bounds", "select * from queen.log_bounds_v1($1, $2, $3)", kRead};
+
+Task<Result<std::vector<LogSlice>>> read_slices(Database& database, Segments& segments,
+                                                const FetchRequest& request,
+                                                std::int64_t max_bytes) {
+    QUEEN_TRY(auto rows, database.run(kFetch(request.tenant, request.entries, max_bytes)));
+    std::vector<LogSlice> slices(request.entries.size());
+    for (SliceRow& row : rows) {
+        LogSlice& slice = slices.at(row.entry.number - 1);
+        slice.bounds = row.entry.bounds();
+        for (std::size_t i = 0; i < row.bases.size(); ++i) {
+            segments.report(row.partition_id, Offset{row.bases[i]}, row.blobs.at(i));
+            slice.segments.push_back({row.bases[i], row.times.at(i), std::move(row.blobs[i])});
+        }
+    }
+    co_return slices;
+}
+
+Task<Result<std::vector<std::optional<std::vector<LogBounds>>>>>
+read_bounds(Database& database, std::span<const FetchRequest* const> requests,
+            SteadyTime deadline) {
+    std::vector<std::optional<std::vector<LogBounds>>> results(requests.size());
+    std::vector<TenantPartition> partitions;
+    std::vector<LogBounds*> targets;
+    for (std::size_t i = 0; i < requests.size(); ++i) {
+        const FetchRequest& request = *requests[i];
+        auto& bounds = results[i].emplace(request.entries.size());
+        for (std::size_t k = 0; k < bounds.size(); ++k) {
+            const NamedPartition& name = request.entries[k].name;
+            partitions.push_back({request.tenant, name.queue, name.partition});
+            targets.push_back(&bounds[k]);
+        }
+    }
+    QUEEN_TRY(const auto rows, database.run(kBounds(partitions).until(deadline)));
+    for (const BoundsRow& row : rows) {
+        *targets.at(row.number - 1) = row.bounds();
+    }
+    co_return results;
+}
 
 /// The narrowest scope that covers all entries. Fetches do not compete for messages, so each needs
 /// its own wake-up and therefore its own group. The tab keeps that name apart from real groups.
-WaitScope Fetcher::scope_of(const FetchRequest& request) {
+WaitScope scope_of(const FetchRequest& request, std::uint64_t number) {
     const auto& entries = request.entries;
     const bool one_queue =
         !entries.empty() && std::all_of(entries.begin(), entries.end(), [&](const auto& entry) {
-            return entry.queue == entries.front().queue;
+            return entry.name.queue == entries.front().name.queue;
         });
     WaitScope scope;
-    scope.gate = one_queue ? queue_key(request.tenant, entries.front().queue)
+    scope.gate = one_queue ? queue_key(request.tenant, entries.front().name.queue)
                            : discovery_gate(request.tenant);
-    scope.group = "fetch\t" + std::to_string(++fetches_);
+    scope.group = "fetch\t" + std::to_string(number);
     if (entries.size() == 1) {
-        scope.partition = entries.front().partition;
+        scope.partition = entries.front().name.partition;
     }
     return scope;
 }
 
-std::function<void()> Fetcher::fetch(FetchRequest request, Done<std::string> done) {
+} // namespace
+
+/// The latest read of a fetch.
+struct Fetcher::Progress {
+    Result<std::string> response;
+    std::vector<LogBounds> bounds;
+    ResponseBudget::Reservation memory;
+};
+
+Fetcher::Fetcher(Database& database, Segments& segments, Parking& parking, Workers& workers,
+                 Ticker& ticker, const Clock& clock, Options options)
+    : database_(database), segments_(segments), parking_(parking), workers_(workers),
+      ticker_(ticker), clock_(clock), options_(options),
+      bounds_(std::make_unique<BoundsReads>(
+          workers, clock,
+          BoundsReads::Options{
+              .run = std::bind_front(read_bounds, std::ref(database)),
+              .weight = [](const FetchRequest* request) { return request->entries.size(); },
+              .max_weight = kMaxBatchPartitions})) {}
+
+Fetcher::~Fetcher() = default;
+
+/// @return whether the response is due
+Task<Result<bool>> Fetcher::poll(const FetchRequest& request, Progress& progress, bool again) {
+    if (again) {
+        QUEEN_AWAIT(const auto bounds, bounds_->submit(&request, clock_.now() + options_.wait));
+        if (bounds && *bounds == progress.bounds) {
+            co_return false;
+        }
+    }
+    std::int64_t max_bytes = options_.max_bytes;
+    if (options_.responses != nullptr) {
+        progress.memory = {};
+        progress.memory = options_.responses->reserve(max_bytes);
+        max_bytes = progress.memory.bytes();
+    }
+    QUEEN_TRY(const auto slices, read_slices(database_, segments_, request, max_bytes));
+    auto response = write_fetch_response(request.entries, slices, max_bytes, options_.cipher);
+    progress.memory.shrink_to(std::ssize(response.body)); // a parked fetch keeps its response
+    progress.response = std::move(response.body);
+    progress.bounds.clear();
+    for (const LogSlice& slice : slices) {
+        progress.bounds.push_back(slice.bounds);
+    }
+    co_return !response.caught_up || response.bytes >= request.min_bytes;
+}
+
+Task<Result<std::string>> Fetcher::fetch(const FetchRequest& request, std::stop_token stop) {
+    Progress progress;
+    const PopTurn::Look look = [&, this](bool again, std::function<void(LookOutcome)> next) {
+        spawn(poll(request, progress, again), [&progress,
+                                               next = std::move(next)](const Result<bool>& due) {
+            if (!due) { // unlike a pop, a fetch has no valid empty response without the database
+                progress.response = fail(due.error());
+            }
+            LookOutcome outcome;
+            outcome.over = due.value_or(true);
+            next(outcome);
+        });
+    };
     const PopTurn::Waiting waiting{.wait = request.max_wait.count() > 0 && !request.entries.empty(),
                                    .deadline = clock_.now() + request.max_wait,
                                    .most_parked = options_.max_parked};
-    const auto running =
-        std::make_shared<RunningFetch>(RunningFetch{std::move(request), options_, std::move(done)});
-    using Next = std::function<void(LookOutcome)>;
-    const auto read = [this, running](const Next& next) {
-        running->reserve_memory();
-        store_.read(running->request.tenant, running->request.entries, running->max_bytes,
-                    [running, next](const auto& slices) { next(running->polled(slices)); });
-    };
-    const auto poll = [this, running, read](bool again, const Next& next) {
-        if (!again) {
-            read(next);
-            return;
-        }
-        const auto& entries = running->request.entries;
-        store_.bounds(running->request.tenant, {entries.begin(), entries.end()},
-                      [running, read, next](const Result<std::vector<LogSlice>>& bounds) {
-                          bounds && running->unchanged(*bounds) ? next({}) : read(next);
-                      });
-    };
-    const auto turn = std::make_shared<PopTurn>(parking_, workers_, burst_, ticker_, clock_,
-                                                scope_of(running->request), waiting, poll,
-                                                std::bind_front(&RunningFetch::finish, running));
-    turn->start();
-    return [this, weak = std::weak_ptr(turn)] {
-        workers_.post([weak] {
-            if (const auto parked = weak.lock()) {
-                parked->abandon();
-            }
+    std::optional<std::stop_callback<std::function<void()>>> on_stop;
+    const auto start = [&, this](const Resume<PopTurn::End>& resume) {
+        const auto turn = std::make_shared<PopTurn>(
+            parking_, workers_, burst_, ticker_, clock_, scope_of(request, ++fetches_), waiting,
+            look, [resume](PopTurn::End end, const std::optional<Error>&) { resume(end); });
+        on_stop.emplace(stop, [this, weak = std::weak_ptr(turn)] {
+            workers_.post([weak] {
+                if (const auto parked = weak.lock()) {
+                    parked->abandon();
+                }
+            });
         });
+        turn->start();
     };
+    QUEEN_AWAIT(const auto end, suspend<PopTurn::End>(start));
+    if (end == PopTurn::End::crowded) {
+        co_return fail(Errc::overloaded, "too many requests are waiting: the limit is " +
+                                             std::to_string(options_.max_parked));
+    }
+    co_return std::move(progress.response);
 }
 
 } // namespace queen::broker

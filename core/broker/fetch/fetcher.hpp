@@ -1,11 +1,22 @@
 #pragma once
 #include "base/burst_workers.hpp"
 #include "base/response_budget.hpp"
-#include "broker/pop/parking.hpp"
-#include "model/encryption.hpp"
-#include "ports/fetch_store.hpp"
+#include "base/workers.hpp"
+#include "broker/fetch/fetch_response.hpp"
+
+#include <atomic>
+#include <memory>
+#include <stop_token>
+
+namespace queen::store {
+template <class Request, class Outcome>
+class Batcher;
+}
 
 namespace queen::broker {
+
+class Parking;
+class Segments;
 
 struct FetchRequest {
     std::string tenant;
@@ -14,37 +25,43 @@ struct FetchRequest {
     std::int64_t min_bytes = 1;
 };
 
-/// Reads messages by offset. A fetch that has to wait is parked like a pop. Waiting fetches
-/// poll the bounds of their partitions in a shared statement, and read again only if these moved.
+/// Reads messages by offset, without a lease. A fetch that has to wait is parked like a pop.
+/// Waiting fetches poll the bounds of their partitions in a shared statement, and read again only
+/// if these have moved.
 /// @thread worker
 class Fetcher {
 public:
     struct Options {
-        std::int64_t max_bytes = 0; ///< of one response
-        std::size_t max_parked = 0; ///< pops and fetches together; 0: no limit
+        std::int64_t max_bytes = 0;             ///< of one response
+        std::size_t max_parked = 0;             ///< pops and fetches together; 0: no limit
+        std::chrono::milliseconds wait{30'000}; ///< the longest wait for a poll to start
         const Cipher* cipher = nullptr;
         ResponseBudget* responses = nullptr; ///< may lower `max_bytes`; null: no total limit
     };
 
-    Fetcher(FetchStore& store, Parking& parking, Workers& workers, Ticker& ticker,
-            const Clock& clock, Options options)
-        : store_(store), parking_(parking), workers_(workers), ticker_(ticker), clock_(clock),
-          options_(options) {}
+    Fetcher(store::Database& database, Segments& segments, Parking& parking, Workers& workers,
+            Ticker& ticker, const Clock& clock, Options options);
+    ~Fetcher();
 
-    /// Passes the response body to `done`. The returned function cancels the wait from any thread,
-    /// after which `done` might not run.
-    /// @errors (to done) those of the store; overloaded
-    std::function<void()> fetch(FetchRequest request, Done<std::string> done);
+    /// @param stop ends the wait
+    /// @return the response as JSON
+    /// @errors those of the database; overloaded
+    Task<Result<std::string>> fetch(const FetchRequest& request, std::stop_token stop);
 
 private:
-    WaitScope scope_of(const FetchRequest& request);
+    struct Progress;
+    using BoundsReads = store::Batcher<const FetchRequest*, std::vector<LogBounds>>;
 
-    FetchStore& store_;
+    Task<Result<bool>> poll(const FetchRequest& request, Progress& progress, bool again);
+
+    store::Database& database_;
+    Segments& segments_;
     Parking& parking_;
     Workers& workers_;
     Ticker& ticker_;
     const Clock& clock_;
     const Options options_;
+    const std::unique_ptr<BoundsReads> bounds_;
     BurstWorkers burst_{workers_, ticker_, clock_};
     std::atomic<std::uint64_t> fetches_{0};
 };

@@ -80,8 +80,8 @@ public:
         std::shared_ptr<metrics::Activity> activity{}; ///< what is counted into; null: its own
         std::shared_ptr<Encryption> encryption{};      ///< null: there is no key
         std::function<void(std::span<const TimerVerdict>)>
-            scheduled{};                            ///< told of the timers that were set
-        std::function<void(const Repair&)> moved{}; ///< receives TransactionOutcome::moved
+            scheduled{};                                  ///< told of the timers that were set
+        std::function<void(const CursorChange&)> moved{}; ///< receives TransactionOutcome::moved
     };
     /// @param messages where dead letters are read
     /// @param dedup null: the store compares everything itself (DED-4)

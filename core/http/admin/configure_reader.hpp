@@ -9,7 +9,7 @@ namespace queen::http {
 
 inline constexpr std::size_t kMaxConfigureBodyBytes = std::size_t{1} << 20;
 
-/// A checked configure request. `options_json` is what Admin::configure takes: `mode`, `namespace`,
+/// A checked configure request. `options_json` is what configure_queue takes: `mode`, `namespace`,
 /// `task` and the options given; a null resets an option that would otherwise be kept.
 struct Configuration {
     std::string queue; ///< may be empty

@@ -1,212 +1,112 @@
-#include "base/json.hpp"
+// Browsing messages, and the dead letters of one message.
 #include "base/text.hpp"
-#include "broker/ack/dead_letters.hpp"
-#include "broker/admin/message_browser.hpp"
-#include "broker/admin/message_status.hpp"
-#include "broker/admin/page_cursor.hpp"
-#include "http/admin/replay_writer.hpp"
-#include "http/parsing/page_reader.hpp"
+#include "broker/messages/message_browser.hpp"
+#include "http/admin/browsing.hpp"
 #include "http/routing/call.hpp"
 #include "http/routing/error_map.hpp"
 #include "model/names.hpp"
 
-#include <array>
-#include <optional>
-
 namespace queen::http {
 namespace {
 
-constexpr std::int32_t kDefaultMessages = 200;
+constexpr std::int32_t kDefaultLimit = 200;
 
-Result<broker::BrowseQuery> read_list(const Call& call) {
-    auto page = read_page(call.query(), kDefaultMessages);
-    if (!page) {
-        return fail(page.error());
+Response get_messages(Call& call) {
+    const Query& query = call.query();
+    QUEEN_TRY(const PageQuery page, read_page(query, kDefaultLimit));
+    broker::MessageFilter filter;
+    filter.from = page.from;
+    filter.to = page.to;
+    QUEEN_TRY(filter.queue, read_filter(query, "queue"));
+    QUEEN_TRY(filter.partition, read_filter(query, "partition"));
+    QUEEN_TRY(filter.name_space, read_filter(query, "namespace"));
+    QUEEN_TRY(const auto alias, read_filter(query, "ns"));
+    QUEEN_TRY(filter.task, read_filter(query, "task"));
+    if (!filter.name_space) {
+        filter.name_space = alias;
+    } else if (alias && alias != filter.name_space) {
+        co_return fail(Errc::invalid_argument,
+                       "namespace and its alias ns have different values; specify only one");
     }
-    broker::BrowseQuery query;
-    MessageQuery& filter = query.filter;
-    filter.tenant = call.tenant();
-    std::optional<std::string> alias;
-    for (const auto& [name, field] :
-         {std::pair{"queue", &filter.queue}, std::pair{"partition", &filter.partition},
-          std::pair{"namespace", &filter.name_space}, std::pair{"ns", &alias},
-          std::pair{"task", &filter.task}}) {
-        auto read = read_filter(call.query(), name);
-        if (!read) {
-            return fail(read.error());
-        }
-        *field = std::move(*read);
-    }
-    if (alias) {
-        if (filter.name_space && *filter.name_space != *alias) {
-            return fail(Errc::invalid_argument,
-                        "namespace and its alias ns have different values; specify only one");
-        }
-        filter.name_space = std::move(alias);
-    }
-    const auto status = call.query().text("status");
-    if (!status) {
-        return fail(status.error());
-    }
-    if (*status && !(*status)->empty()) {
-        filter.status = broker::parse_message_status(**status);
+    QUEEN_TRY(const auto status, query.text("status"));
+    if (status && !status->empty()) {
+        filter.status = broker::parse_message_status(*status);
         if (!filter.status) {
-            return fail(not_allowed(
-                "status", "pending, processing, completed, dropped or dead_letter", **status));
+            co_return fail(not_allowed(
+                "status", "pending, processing, completed, dropped or dead_letter", *status));
         }
     }
-    filter.from = page->from;
-    filter.to = page->to;
-    query.limit = page->limit;
-    query.offset = page->offset;
-    if (page->after) {
-        filter.after = broker::read_message_cursor(*page->after);
-        if (!filter.after) {
-            return fail(
-                not_allowed("after", "the pagination.next value of a previous page", *page->after));
+    QUEEN_TRY(const auto request, read_page_request(page, broker::read_message_cursor));
+    QUEEN_AWAIT(auto list, call.engine().messages.list(call.tenant(), filter, request));
+    co_return report_reply(std::move(list));
+}
+
+Result<broker::MessageAddress> read_address(const Call& call) {
+    const auto partition = read_id("partitionId", call.parameter("partitionId"));
+    const auto id = call.parameter("transactionId");
+    const auto valid = check_transaction_id("transactionId", id);
+    const auto text = call.query().text("offset");
+    if (!partition || !valid || !text) {
+        return fail(!partition ? partition.error() : !valid ? valid.error() : text.error());
+    }
+    broker::MessageAddress address{*partition, std::string(id), {}};
+    if (*text) {
+        const auto offset = parse_int(**text);
+        if (!offset || *offset < -1) { // the dead letter of a timer has the offset -1
+            return fail(not_allowed("offset", "the offset of a message", **text));
         }
+        address.offset = Offset{*offset};
     }
-    return query;
+    return address;
 }
 
-// A message as a path names it.
-struct Address {
-    Uuid partition_id;
-    std::string transaction_id;
-    std::optional<Offset> offset; ///< chooses among messages with the same id
-    std::array<std::pair<std::string_view, std::string>, 2> members() const {
-        return {{{"partitionId", to_string(partition_id)}, {"transactionId", transaction_id}}};
-    }
-};
-
-// The dead letter of a timer has the offset -1.
-Result<std::optional<Offset>> read_offset_parameter(const Query& query) {
-    const auto text = query.text("offset");
-    if (!text || !*text) {
-        return text.map([](const auto&) { return std::optional<Offset>(); });
-    }
-    const auto offset = parse_int(**text);
-    if (!offset || *offset < -1) {
-        return fail(not_allowed("offset", "the offset of a message", **text));
-    }
-    return Offset{*offset};
+Response get_message(Call& call) {
+    QUEEN_TRY(const auto address, read_address(call));
+    QUEEN_AWAIT(auto message, call.engine().messages.find(call.tenant(), address));
+    co_return report_reply(std::move(message), "Message not found");
 }
 
-// Answers the call when it cannot be read.
-std::optional<Address> address_of(const std::shared_ptr<Call>& call) {
-    const auto id = read_id("partitionId", call->parameter("partitionId"));
-    if (!id) {
-        call->reply(error_reply(id.error()));
-        return std::nullopt;
-    }
-    const std::string_view transaction = call->parameter("transactionId");
-    if (auto ok = check_transaction_id("transactionId", transaction); !ok) {
-        call->reply(error_reply(ok.error()));
-        return std::nullopt;
-    }
-    const auto offset = read_offset_parameter(call->query());
-    if (!offset) {
-        call->reply(error_reply(offset.error()));
-        return std::nullopt;
-    }
-    return Address{*id, std::string(transaction), *offset};
-}
-
-Reply render_deleted(const Address& address, std::int64_t gone) {
-    Reply reply;
-    reply.status = gone > 0 ? 200 : rule_for(Errc::not_found).status;
-    json::Writer writer(reply.body);
-    writer.begin_object();
-    writer.key("success").boolean(gone > 0);
-    for (const auto& [name, value] : address.members()) {
-        writer.key(name).string(value);
-    }
-    if (gone > 0) {
-        writer.key("deleted").integer(gone);
-        writer.key("message").string("Message deleted successfully");
+Response delete_message(Call& call) {
+    QUEEN_TRY(const auto address, read_address(call));
+    QUEEN_TRY(const auto deleted,
+              broker::delete_dead_letters(call.engine(), call.tenant(), address));
+    const ErrorRule missing = rule_for(Errc::not_found);
+    std::string body;
+    json::Writer out(body);
+    out.begin_object().key("success").boolean(deleted > 0);
+    out.key("partitionId").string(to_string(address.partition_id));
+    out.key("transactionId").string(address.transaction_id);
+    if (deleted > 0) {
+        out.key("deleted").integer(deleted).key("message").string("Message deleted successfully");
     } else {
-        writer.key("error").string("Message not found");
-        writer.key("code").string(rule_for(Errc::not_found).code);
-        writer.key("message").string(
+        out.key("error").string("Message not found").key("code").string(missing.code);
+        out.key("message").string(
             "No dead letter matches these ids; messages in a queue cannot be deleted");
     }
-    writer.end_object();
-    return reply;
+    out.end_object();
+    co_return json_reply(std::move(body), deleted > 0 ? 200 : missing.status);
 }
+
+Response post_retry(Call& call) {
+    QUEEN_TRY(const auto address, read_address(call));
+    QUEEN_AWAIT(const auto replay, call.engine().replayer.replay_newest(call.tenant(), address));
+    const std::string partition = to_string(address.partition_id);
+    co_return replay_reply(replay,
+                           {{"partitionId", partition}, {"transactionId", address.transaction_id}});
+}
+
+constexpr Route kRoutes[] = {
+    {"GET", "/api/v1/messages", Level::read_only, get_messages, "list failed"},
+    {"GET", "/api/v1/messages/:partitionId/:transactionId", Level::read_only, get_message,
+     "message failed"},
+    {"DELETE", "/api/v1/messages/:partitionId/:transactionId", Level::read_write, delete_message,
+     "delete failed"},
+    {"POST", "/api/v1/messages/:partitionId/:transactionId/retry", Level::read_write, post_retry},
+};
 
 } // namespace
 
-void list_messages(const std::shared_ptr<Call>& call) {
-    auto query = read_list(*call);
-    if (!query) {
-        call->reply(error_reply(query.error()));
-        return;
-    }
-    call->engine().messages.list(
-        std::move(*query), [call](Result<std::optional<std::string>> body) {
-            call->guard([&] {
-                call->reply(body ? json_reply(std::move(**body))
-                                 : error_reply(body.error(), "list failed"));
-            });
-        });
-}
-
-void message_detail(const std::shared_ptr<Call>& call) {
-    const auto address = address_of(call);
-    if (!address) {
-        return;
-    }
-    call->engine().messages.find(
-        std::string(call->tenant()), address->partition_id, address->transaction_id,
-        address->offset, [call](Result<std::optional<std::string>> body) {
-            call->guard([&] {
-                if (!body) {
-                    call->reply(error_reply(body.error(), "message failed"));
-                } else if (!*body) {
-                    call->reply(error_reply({Errc::not_found, "Message not found", {}}));
-                } else {
-                    call->reply(json_reply(std::move(**body)));
-                }
-            });
-        });
-}
-
-void delete_message(const std::shared_ptr<Call>& call) {
-    const auto address = address_of(call);
-    if (!address) {
-        return;
-    }
-    call->engine().letters.remove(
-        std::string(call->tenant()), address->partition_id, address->transaction_id,
-        address->offset, [call, address = *address](const Result<std::int64_t>& gone) {
-            call->guard([&] {
-                call->reply(gone ? render_deleted(address, *gone)
-                                 : error_reply(gone.error(), "delete failed"));
-            });
-        });
-}
-
-void retry_message(const std::shared_ptr<Call>& call) {
-    const auto address = address_of(call);
-    if (!address) {
-        return;
-    }
-    call->engine().letters.retry(
-        std::string(call->tenant()), address->partition_id, address->transaction_id,
-        address->offset, [call, address = *address](const broker::Replay& replay) {
-            call->guard([&] { call->reply(render_replay(replay, address.members())); });
-        });
-}
-
 std::span<const Route> messages_routes() {
-    static constexpr Route kRoutes[] = {
-        {"GET", "/api/v1/messages", Level::read_only, list_messages},
-        {"GET", "/api/v1/messages/:partitionId/:transactionId", Level::read_only, message_detail},
-        {"DELETE", "/api/v1/messages/:partitionId/:transactionId", Level::read_write,
-         delete_message},
-        {"POST", "/api/v1/messages/:partitionId/:transactionId/retry", Level::read_write,
-         retry_message},
-    };
     return kRoutes;
 }
 

@@ -11,6 +11,10 @@
 namespace queen::http {
 namespace {
 
+using broker::ChangedEntry;
+using broker::FetchEntry;
+using broker::NamedPartition;
+
 // The limits of the Queen MQ API.
 constexpr std::size_t kMaxEntries = 1'024;
 constexpr std::size_t kMaxPositions = 65'536;

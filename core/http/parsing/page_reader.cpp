@@ -60,6 +60,21 @@ Result<PageQuery> read_page(const Query& query, std::int32_t default_limit) {
     return page;
 }
 
+Result<std::int32_t> read_number(const Query& query, std::string_view name, std::int32_t fallback,
+                                 std::int32_t least, std::int32_t most) {
+    const std::string allowed =
+        "a whole number from " + std::to_string(least) + " to " + std::to_string(most);
+    const auto given = query.integer(name, allowed);
+    if (!given) {
+        return fail(given.error());
+    }
+    const std::int32_t value = given->value_or(fallback);
+    if (value < least || value > most) {
+        return fail(not_allowed(name, allowed, std::to_string(value)));
+    }
+    return value;
+}
+
 Result<std::optional<std::string>> read_filter(const Query& query, std::string_view name) {
     const auto text = query.text(name);
     if (!text) {

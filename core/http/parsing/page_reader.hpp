@@ -24,6 +24,11 @@ struct PageQuery {
 /// @source QRY-1
 Result<PageQuery> read_page(const Query& query, std::int32_t default_limit);
 
+/// A whole number from `least` to `most`; `fallback` if it is absent.
+/// @errors invalid_argument
+Result<std::int32_t> read_number(const Query& query, std::string_view name, std::int32_t fallback,
+                                 std::int32_t least, std::int32_t most);
+
 /// A name in a query; absent and empty: none.
 /// @errors invalid_argument, name_too_long
 Result<std::optional<std::string>> read_filter(const Query& query, std::string_view name);

@@ -20,6 +20,14 @@ Reply budget_exceeded() {
 
 } // namespace
 
+Result<Reply> report_reply(broker::Report report, std::string_view missing) {
+    if (report && !*report) {
+        return fail(Errc::not_found, std::string(missing));
+    }
+    return report.map(
+        [](std::optional<std::string>& json) { return json_reply(std::move(*json)); });
+}
+
 Call::Call(const Services& services, Request request, std::shared_ptr<Exchange> exchange,
            Parameters parameters, const RequestSchema& schema, LogThrottle& warning_log)
     : services_(services), request_(std::move(request)), exchange_(std::move(exchange)),
@@ -129,11 +137,8 @@ Done<std::optional<std::string>> Call::figures(std::string_view context, std::st
 Response Call::report(Task<broker::Report> read, std::string_view missing) {
     set_repeatable(true);
     auto key = broker::SharedReads::key({tenant(), request_.path, request_.query, request_.body});
-    QUEEN_TRY(auto json, engine().reads.share(std::move(key), std::move(read)));
-    if (!json) {
-        co_return fail(Errc::not_found, std::string(missing));
-    }
-    co_return json_reply(std::move(*json));
+    QUEEN_AWAIT(auto json, engine().reads.share(std::move(key), std::move(read)));
+    co_return report_reply(std::move(json), missing);
 }
 
 Task<> Call::serve(const Route& route) {

@@ -24,10 +24,7 @@
 
 namespace queen {
 class AnalyticsStore;
-class FetchStore;
 class ResponseBudget;
-class SearchStore;
-class TenantStore;
 class Cipher;
 } // namespace queen
 
@@ -36,10 +33,7 @@ namespace queen::http {
 /// What the routes work with. Everything outlives the Routes.
 struct Services {
     broker::Engine& engine;
-    FetchStore* offsets = nullptr;
     AnalyticsStore* analytics = nullptr;
-    TenantStore* tenants = nullptr;
-    SearchStore* search = nullptr;
     Workers& workers;
     const settings::Settings& settings;
     std::string version;
@@ -76,6 +70,9 @@ Service& required(Service* service) {
     }
     return *service;
 }
+
+/// Status 200 with the report, or not_found with `missing` if its subject does not exist.
+Result<Reply> report_reply(broker::Report report, std::string_view missing = "Queue not found");
 
 /// One request on its way through a route: owes the answer, gives it at most once.
 class Call : public std::enable_shared_from_this<Call> {

@@ -1,6 +1,7 @@
 #pragma once
-#include "broker/admin/admin.hpp"
+#include "broker/stats/figure_reads.hpp"
 #include "http/routing/call.hpp"
+#include "http/routing/error_map.hpp"
 
 namespace queen::http {
 
@@ -9,13 +10,13 @@ namespace queen::http {
 /// database.
 inline void reply_with_shared_read(Call& call,
                                    std::function<void(Done<std::optional<std::string>>)> read) {
-    call.set_repeatable(true);
-    const Request& request = call.request();
-    call.engine().admin.figures().ask(
-        broker::figure_question("route",
-                                {call.tenant(), request.path, request.query, request.body}),
-        [read = std::move(read)](SteadyTime, auto done) { read(std::move(done)); },
-        call.figures("read failed", "Queue not found"));
+    const auto start = [read = std::move(read)](const Resume<broker::Report>& resume) {
+        read(resume);
+    };
+    spawn(call.report(suspend<broker::Report>(start)),
+          [self = call.shared_from_this()](Result<Reply> reply) {
+              self->reply(reply ? std::move(*reply) : error_reply(reply.error(), "read failed"));
+          });
 }
 
 } // namespace queen::http

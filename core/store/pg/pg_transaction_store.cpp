@@ -55,16 +55,16 @@ void add_positions(Parameters& parameters, const std::vector<PositionOp>& ops) {
     parameters.jsonb(text);
 }
 
-std::vector<Repair> read_moved(std::string_view json) {
+std::vector<broker::CursorChange> read_moved(std::string_view json) {
     const auto parsed = json::Document::parse(json);
     const Value list = parsed ? parsed->root()["moved"] : Value();
-    std::vector<Repair> moved(list.size());
+    std::vector<broker::CursorChange> moved(list.size());
     for (std::size_t i = 0; i < moved.size(); ++i) {
         const Value element = list.at(i);
         moved[i].tenant = element["tenant"].string();
         moved[i].queue = element["queue"].string();
         moved[i].group = element["grp"].string();
-        moved[i].waits = element["waits"].boolean().value_or(true);
+        moved[i].delayed = element["waits"].boolean().value_or(true);
         if (const auto id = parse_uuid(element["pid"].string())) {
             moved[i].partition.emplace(element["part"].string());
             moved[i].partition_id = *id;

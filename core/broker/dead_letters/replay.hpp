@@ -1,0 +1,85 @@
+#pragma once
+#include "broker/dead_letters/dead_letters.hpp"
+#include "model/uuid7.hpp"
+
+#include <vector>
+
+namespace queen::broker {
+
+class Encryption;
+
+/// Where a dead letter is replayed. The default is where it came from.
+struct ReplayTarget {
+    std::optional<std::string> queue, partition;
+};
+
+struct Replay {
+    enum class Status {
+        moved,     ///< the message is stored and the dead letter is deleted
+        duplicate, ///< the destination already has the message; the dead letter stays
+        gone,      ///< there is no such dead letter, or another replay was faster
+        rejected,  ///< it cannot be replayed; see `error`
+        failed,    ///< nothing was changed; see `error`
+        unknown    ///< the statement failed, but it may have committed; see `error`
+    };
+    Status status = Status::gone;
+    Error error{};
+
+    // Valid for moved and duplicate.
+    Uuid letter_id{};
+    std::string queue{}, partition{}; ///< the destination
+    std::string group{};              ///< the group that failed
+    std::string original_transaction_id{};
+    std::string transaction_id{};
+    Uuid message_id{}; ///< unknown for a duplicate
+    Offset offset{-1};
+};
+
+/// The dead letters to replay. Needs `queue` or `ids`; an absent filter matches everything.
+struct BulkReplayRequest {
+    std::optional<std::string> queue, group, partition;
+    std::vector<Uuid> ids;
+    std::optional<ReplayKey> after;
+    std::int32_t limit = 0;
+};
+
+/// The result of one batch of a bulk replay.
+struct BulkReplay {
+    std::int64_t replayed = 0;
+    std::vector<std::pair<Uuid, std::string>> skipped; ///< dead letters that stay, and why
+    std::optional<ReplayKey> next;                     ///< where to continue; absent at the end
+    std::optional<Error> error;                        ///< the failure that ended the batch early
+};
+
+/// Puts dead letters back into queues. One transaction stores the message and deletes the dead
+/// letter. The message keeps its payload, trace id and producer, and gets a new id and the
+/// transaction id "dlq:<id of the dead letter>", so a repeated replay stores nothing. The payload
+/// is encrypted or decrypted if the destination requires it.
+/// @thread worker
+class Replayer {
+public:
+    Replayer(store::Database& database, Announcer& announcer, Encryption& encryption,
+             int zstd_level)
+        : database_(database), announcer_(announcer), encryption_(encryption),
+          zstd_level_(zstd_level) {}
+
+    Task<Replay> replay(std::string_view tenant, Uuid letter_id, ReplayTarget target);
+    /// Replays the newest dead letter of a message.
+    Task<Replay> replay_newest(std::string_view tenant, const MessageAddress& address);
+    /// Replays dead letters one at a time, oldest first. Stops at the first failure, so that a
+    /// retry keeps the order.
+    Task<BulkReplay> replay_many(std::string_view tenant, const BulkReplayRequest& request);
+
+private:
+    Task<Replay> replay_found(std::string_view tenant, Task<FoundDeadLetter> find,
+                              ReplayTarget target);
+    Task<Replay> store_message(std::string_view tenant, DeadLetter& letter, Replay replay);
+
+    store::Database& database_;
+    Announcer& announcer_;
+    Encryption& encryption_;
+    const int zstd_level_;
+    Uuid7 ids_;
+};
+
+} // namespace queen::broker

@@ -1,0 +1,108 @@
+#include "broker/groups/cursor_changes.hpp"
+
+#include "base/await.hpp"
+#include "broker/cluster/announce.hpp"
+#include "broker/pop/pop.hpp"
+#include "store/database.hpp"
+
+#include <random>
+
+namespace queen::broker {
+namespace {
+
+using namespace store;
+
+struct ChangeRow {
+    CursorChange change;
+    WallTime at;
+};
+
+const Query<std::vector<ChangeRow>()> kChanges{"repairs", R"sql(
+select tenant_id::text, queue_name, consumer_group, partition_name, partition_id, waits, repair_at
+from queen.log_hotlist_repairs_v1())sql",
+                                               kRead};
+
+} // namespace
+
+void apply_cursor_change(Pop& pop, Announcer& announcer, const CursorChange& change) {
+    // In a delayed queue, a mark would make the messages wait for a delay that has already passed.
+    if (change.partition && change.partition_id.known() && !change.delayed) {
+        announcer.moved(change.tenant, change.queue, change.group, *change.partition,
+                        change.partition_id);
+        return;
+    }
+    // A source without candidates falls back to the database, so the messages are offered at once.
+    // The group's registration may be gone with its cursors, so the next pop registers it again.
+    pop.forget(change.tenant, change.queue, change.group);
+    announcer.forget(change.tenant, change.queue, change.group);
+}
+
+void announce_cursor_change(Pop& pop, Announcer& announcer, const CursorChange& change) {
+    apply_cursor_change(pop, announcer, change);
+    announcer.tell_peers(
+        {.kind = plugin::HintKind::moved,
+         .tenant = change.tenant,
+         .queue = change.queue,
+         .partition = change.partition ? std::string_view(*change.partition) : std::string_view(),
+         .group = change.group});
+}
+
+Task<> CursorWatcher::run() {
+    // The jitter keeps brokers that started together from polling together.
+    std::minstd_rand random(std::random_device{}());
+    std::uniform_real_distribution<double> jitter(0.75, 1.25);
+    for (auto wake = begin_round(); wake; wake = begin_round()) {
+        try {
+            QUEEN_RUN(poll());
+        } catch (const std::exception&) { // NOLINT(bugprone-empty-catch): the next poll repeats it
+        }
+        const auto pause =
+            std::chrono::duration_cast<Nanoseconds>(options_.interval * jitter(random));
+        QUEEN_RUN(sleep_until(ticker_, workers_, clock_.now() + pause, *wake));
+    }
+}
+
+std::optional<std::stop_token> CursorWatcher::begin_round() {
+    const std::lock_guard lock(mutex_);
+    wake_ = {};
+    return stopped_ ? std::nullopt : std::optional(wake_.get_token());
+}
+
+Task<> CursorWatcher::poll() {
+    QUEEN_AWAIT(const auto rows, database_.run(kChanges()));
+    if (!rows) {
+        co_return;
+    }
+    std::map<Key, Version> applied;
+    for (const ChangeRow& row : *rows) {
+        Key key{row.change.tenant, row.change.queue, row.change.group};
+        Version version{row.at, row.change.partition};
+        if (const auto known = applied_.find(key);
+            known == applied_.end() || known->second != version) {
+            try {
+                options_.apply(row.change);
+            } catch (const std::exception&) {
+                continue; // one failure must not hold back the other changes
+            }
+        }
+        applied.emplace(std::move(key), std::move(version));
+    }
+    applied_ = std::move(applied);
+}
+
+void CursorWatcher::poll_soon() {
+    std::unique_lock lock(mutex_);
+    std::stop_source wake = wake_;
+    lock.unlock();
+    wake.request_stop();
+}
+
+void CursorWatcher::stop() {
+    {
+        const std::lock_guard lock(mutex_);
+        stopped_ = true;
+    }
+    poll_soon();
+}
+
+} // namespace queen::broker

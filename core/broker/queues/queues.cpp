@@ -1,0 +1,99 @@
+#include "broker/queues/queues.hpp"
+
+#include "base/json.hpp"
+#include "broker/cluster/announce.hpp"
+#include "broker/pop/pop.hpp"
+#include "store/database.hpp"
+
+namespace queen::broker {
+namespace {
+
+using namespace store;
+using Json = std::optional<std::string>;
+
+const Query<std::string(Text queue, Jsonb options, Tenant)> kConfigure{
+    "configure_queue", "select queen.configure_queue_v1($1, $2, $3)" QUEEN_REPLICATED};
+const Query<bool(Tenant, Text queue)> kDelete{
+    "delete_queue",
+    "select queen.delete_queue_v1($1, $2)" QUEEN_REPLICATED,
+    {.limit = StatementClass::maintenance}};
+const Query<Json(Tenant, Text queue, PartitionPage)> kDetail{
+    "queue_detail", "select queen.queue_detail_v1($1, $2, $3, $4)", kRead};
+const Query<Json(Text queue, std::optional<std::string> group, Tenant, PartitionPage)> kDepth{
+    "queue_depth", "select queen.log_queue_depth_v1($1, $2, $3, $4, $5)", kRead};
+const Query<Json(Tenant, Text queue, PartitionPage)> kSizes{
+    "queue_sizes", "select queen.queue_sizes_v1($1, $2, $3, $4)", kRead};
+const Query<Json(Tenant)> kList{"list_queues", "select queen.list_queues_v1($1)", kRead};
+const Query<Json(Tenant, Text label)> kLabels{"list_labels", "select queen.list_labels_v1($1, $2)",
+                                              kRead};
+const Query<Json(Tenant)> kOverview{"overview", "select queen.resources_overview_v1($1)", kRead};
+
+/// Extracts the settings that pops use. Returns nullopt if the database rejected the configuration.
+std::optional<QueueSettings> pop_settings(std::string_view configuration) {
+    const auto document = json::Document::parse(configuration);
+    const auto options = document ? document->root()["options"] : json::Value();
+    const auto delay = options["delayedProcessing"].integer();
+    const auto window = options["windowBuffer"].integer();
+    if (!delay || !window) {
+        return std::nullopt;
+    }
+    return QueueSettings{
+        {std::chrono::seconds(*delay), std::chrono::seconds(*window), {}},
+        std::chrono::milliseconds(options["minPopWaitTime"].integer().value_or(0))};
+}
+
+} // namespace
+
+Task<Result<std::string>> configure_queue(Engine& engine, std::string_view tenant,
+                                          std::string_view queue, std::string_view options) {
+    QUEEN_TRY(auto configuration, engine.database.run(kConfigure(queue, options, tenant)));
+    if (auto settings = pop_settings(configuration)) {
+        // The time is taken after the commit: a reseed that started earlier may hold old settings.
+        settings->visible.read_at = engine.clock.now();
+        engine.pop.configured(tenant, queue, *settings);
+        engine.announcer.configured(tenant, queue, settings->visible);
+        engine.announcer.tell_peers(
+            {.kind = plugin::HintKind::configured, .tenant = tenant, .queue = queue});
+    }
+    co_return configuration;
+}
+
+Task<Result<bool>> delete_queue(Engine& engine, std::string_view tenant, std::string_view queue) {
+    QUEEN_TRY(const bool existed, engine.database.run(kDelete(tenant, queue)));
+    if (existed) {
+        engine.pop.forget(tenant, queue);
+        engine.announcer.forget(tenant, queue, {});
+        engine.announcer.tell_peers(
+            {.kind = plugin::HintKind::deleted, .tenant = tenant, .queue = queue});
+    }
+    co_return existed;
+}
+
+Task<Report> queue_detail(Engine& engine, std::string_view tenant, std::string_view queue,
+                          const PartitionPage& page) {
+    return engine.database.run(kDetail(tenant, queue, page));
+}
+
+Task<Report> queue_depth(Engine& engine, std::string_view tenant, std::string_view queue,
+                         const std::optional<std::string>& group, const PartitionPage& page) {
+    return engine.database.run(kDepth(queue, group, tenant, page));
+}
+
+Task<Report> queue_sizes(Engine& engine, std::string_view tenant, std::string_view queue,
+                         const PartitionPage& page) {
+    return engine.database.run(kSizes(tenant, queue, page));
+}
+
+Task<Report> list_queues(Engine& engine, std::string_view tenant) {
+    return engine.database.run(kList(tenant));
+}
+
+Task<Report> list_labels(Engine& engine, std::string_view tenant, Label label) {
+    return engine.database.run(kLabels(tenant, label == Label::task ? "task" : "namespace"));
+}
+
+Task<Report> resources_overview(Engine& engine, std::string_view tenant) {
+    return engine.database.run(kOverview(tenant));
+}
+
+} // namespace queen::broker

@@ -1,0 +1,44 @@
+// Queues as resources. The JSON documents come from the database; docs/api/admin.md describes them.
+// The cost of a Report grows with the stored data, so callers run it through SharedReads.
+#pragma once
+#include "base/task.hpp"
+#include "broker/engine.hpp"
+#include "broker/shared_reads.hpp"
+
+#include <optional>
+#include <string>
+
+namespace queen::broker {
+
+/// The partitions that a report lists: the first `limit` by name after `after`. The report's totals
+/// cover all partitions.
+struct PartitionPage {
+    static constexpr std::int32_t kMaxLimit = 10'000;
+
+    std::optional<std::string> after;
+    std::int32_t limit = kMaxLimit;
+};
+
+enum class Label { name_space, task };
+
+/// Creates or changes a queue. Pops and candidate sources use the new settings when the task ends.
+/// @param options a JSON object of validated options, with "mode", "namespace" and "task"
+/// @return the resulting configuration as JSON
+Task<Result<std::string>> configure_queue(Engine& engine, std::string_view tenant,
+                                          std::string_view queue, std::string_view options);
+/// @return whether the queue existed
+Task<Result<bool>> delete_queue(Engine& engine, std::string_view tenant, std::string_view queue);
+
+Task<Report> queue_detail(Engine& engine, std::string_view tenant, std::string_view queue,
+                          const PartitionPage& page);
+/// @param group nullopt for the queue as a whole
+Task<Report> queue_depth(Engine& engine, std::string_view tenant, std::string_view queue,
+                         const std::optional<std::string>& group, const PartitionPage& page);
+Task<Report> queue_sizes(Engine& engine, std::string_view tenant, std::string_view queue,
+                         const PartitionPage& page);
+
+Task<Report> list_queues(Engine& engine, std::string_view tenant);
+Task<Report> list_labels(Engine& engine, std::string_view tenant, Label label);
+Task<Report> resources_overview(Engine& engine, std::string_view tenant);
+
+} // namespace queen::broker

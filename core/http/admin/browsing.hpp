@@ -1,0 +1,27 @@
+// What the routes of messages and of dead letters have in common.
+#pragma once
+#include "broker/dead_letters/replay.hpp"
+#include "http/parsing/page_reader.hpp"
+#include "http/server/message.hpp"
+
+#include <initializer_list>
+
+namespace queen::http {
+
+/// @param read_cursor parses `after`
+template <class Key>
+Result<broker::PageRequest<Key>>
+read_page_request(const PageQuery& page, std::optional<Key> (*read_cursor)(std::string_view)) {
+    const auto after = page.after ? read_cursor(*page.after) : std::nullopt;
+    if (page.after && !after) {
+        return fail(
+            not_allowed("after", "the pagination.next value of a previous page", *page.after));
+    }
+    return broker::PageRequest<Key>{page.limit, page.offset, after};
+}
+
+/// @param address the members that repeat, in an error, which dead letter the path named
+Reply replay_reply(const broker::Replay& replay,
+                   std::initializer_list<std::pair<std::string_view, std::string_view>> address);
+
+} // namespace queen::http
