@@ -32,7 +32,7 @@ queen_library(app
     wire_disk.cpp
     wire_http.cpp
     wire_messaging.cpp
-  DEPENDS queen::base queen::settings queen::pluginhost queen::broker queen::metrics queen::spool queen::store Threads::Threads
+  DEPENDS queen::base queen::settings queen::pluginhost queen::broker queen::metrics queen::store Threads::Threads
   PRIVATE_DEPENDS queen::auth queen::console queen::http queen::http_front Poco::Foundation PostgreSQL::PostgreSQL)
 target_compile_definitions(queen_app PRIVATE QUEEN_VERSION="${PROJECT_VERSION}")
 

@@ -77,7 +77,7 @@ void BrokerApp::stop(std::chrono::milliseconds grace) {
         parts.front->stop(grace);
     }
     if (parts.spool) {
-        stop_and_wait(grace, [&](auto over) { parts.spool->stop(std::move(over)); });
+        queen::start(parts.spool->stop()).wait_for(std::min(grace, kLastCalls));
     }
     if (parts.timer_driver) { // what it asked for is answered while there are workers
         parts.timer_driver->stop();

@@ -1,5 +1,7 @@
 #include "app/broker_metrics.hpp"
 
+#include "broker/spool/spool.hpp"
+
 #include <utility>
 
 namespace queen::app {

@@ -22,7 +22,7 @@ public:
         std::shared_ptr<metrics::Activity> activity;
         const broker::Parking& parking;
         const broker::Switches& switches;
-        const spool::Spool& spool;
+        const broker::Spool& spool;
         const broker::AckRegistry* ack_registry; ///< null when switched off
         const broker::DedupCache* dedup;         ///< null when switched off
         const broker::Sources& sources;

@@ -3,6 +3,7 @@
 #include "app/broker_parts.hpp"
 
 #include "app/part_options.hpp"
+#include "base/await.hpp"
 #include "auth/authenticator.hpp"
 #include "auth/tls_context.hpp"
 #include "broker/maintenance/lease_purge.hpp"
@@ -309,7 +310,7 @@ Result<void> BrokerApp::Parts::open_network(const std::stop_token&) {
     make_metrics();
     make_routes();
     read_switches();
-    if (auto started = spool->start(); !started) {
+    if (auto started = queen::start(spool->start()).get(); !started) {
         return started;
     }
     open_timers();

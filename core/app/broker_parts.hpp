@@ -26,7 +26,8 @@
 #include "broker/pop/parking.hpp"
 #include "broker/pop/pop.hpp"
 #include "broker/push/dedup_cache.hpp"
-#include "broker/push/push.hpp"
+#include "broker/push/group_commit.hpp"
+#include "broker/spool/spool.hpp"
 #include "broker/push/transaction.hpp"
 #include "broker/segments.hpp"
 #include "broker/stats/cluster_counts.hpp"
@@ -39,7 +40,6 @@
 #include "http/routing/router.hpp"
 #include "http/server/front.hpp"
 #include "pluginhost/plugin_host.hpp"
-#include "spool/spool.hpp"
 #include "store/pg/pg_form_store.hpp"
 #include "store/pg/pg_store.hpp"
 #include "store/pg/pg_stream_store.hpp"
@@ -123,9 +123,9 @@ struct BrokerApp::Parts {
     std::shared_ptr<metrics::Activity> activity;
     std::unique_ptr<broker::Announcer> announcer;
     std::unique_ptr<broker::DedupCache> dedup; ///< null when switched off
-    std::unique_ptr<broker::Push> push;
+    std::unique_ptr<broker::GroupCommit> group_commit;
     std::unique_ptr<TickerThread> spool_thread;
-    std::unique_ptr<spool::Spool> spool;
+    std::unique_ptr<broker::Spool> spool;
     std::unique_ptr<broker::Pop> pop;
     std::unique_ptr<broker::AckRegistry> ack_registry; ///< null when switched off
     std::unique_ptr<broker::Acks> acks;

@@ -194,11 +194,11 @@ void collect_switches(Page& page, const broker::Switches& switches) {
     page.add(m::kPushMaintenance, switches.push_maintenance() ? 1 : 0);
 }
 
-void collect_spool(Page& page, const spool::Spool::Status& status) {
-    page.add(m::kSpoolPending, number(status.usage.messages));
-    page.add(m::kSpoolBytes, number(status.usage.bytes));
-    page.add(m::kSpoolFailed, number(status.usage.rejected_messages));
-    page.add(m::kSpoolDamaged, number(status.usage.damaged_files));
+void collect_spool(Page& page, const broker::SpoolStatus& status) {
+    page.add(m::kSpoolPending, number(status.messages));
+    page.add(m::kSpoolBytes, number(status.bytes));
+    page.add(m::kSpoolFailed, number(status.rejected_messages));
+    page.add(m::kSpoolDamaged, number(status.damaged_files));
     page.add(m::kSpoolHealthy, status.replay_failing ? 0 : 1);
     page.add(m::kSpoolWritten, number(status.buffered));
     page.add(m::kSpoolWriteFailures, number(status.not_buffered));

@@ -21,7 +21,7 @@
 #include "metrics/rates.hpp"
 #include "pluginhost/plugin_host.hpp"
 #include "ports/system_store.hpp"
-#include "spool/spool.hpp"
+#include "broker/push/push.hpp"
 #include "store/pool/disk_guard.hpp"
 #include "store/pool/executor.hpp"
 #include "store/pool/statement_counters.hpp"
@@ -43,7 +43,7 @@ void collect_cluster(metrics::Page& page, const ClusterFigures& figures);
 /// What of this broker's counters is added to those of all brokers: names as the database has them.
 std::vector<std::pair<std::string, std::uint64_t>>
 cluster_counts(const metrics::Activity& activity, const store::StatementCounters& statements);
-void collect_spool(metrics::Page& page, const spool::Spool::Status& status);
+void collect_spool(metrics::Page& page, const broker::SpoolStatus& status);
 void collect_switches(metrics::Page& page, const broker::Switches& switches);
 void collect_parking(metrics::Page& page, const broker::Parking& parking);
 void collect_ack_registry(metrics::Page& page, const broker::AckRegistry::Stats& registry);

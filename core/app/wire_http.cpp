@@ -14,7 +14,7 @@ namespace queen::app {
 void BrokerApp::Parts::make_metrics() {
     const auto batches = [this] {
         auto all = store->batches();
-        all.push_back({"push_multi", store::Lane::push, push->permits()});
+        all.push_back({"push_multi", store::Lane::push, group_commit->permits()});
         all.push_back({"kv_put_multi", store::Lane::push, kv->put_permits()});
         return all;
     };

@@ -1,6 +1,7 @@
 // Constructs the parts that move messages: push, pop, ack, transactions and timers.
 #include "app/broker_parts.hpp"
 #include "app/part_options.hpp"
+#include "broker/push/append.hpp"
 
 #include <Poco/Logger.h>
 
@@ -22,23 +23,20 @@ void BrokerApp::Parts::make_push() {
                 .bytes = static_cast<std::size_t>(settings.dedup.cache_bytes), .warn = warn});
     }
     encryption = std::make_shared<broker::Encryption>(cipher);
-    push = std::make_unique<broker::Push>(
-        *store, *announcer, clock,
-        broker::Push::Options{.zstd_level = static_cast<int>(settings.zstd_level),
+    group_commit = std::make_unique<broker::GroupCommit>(
+        broker::GroupCommit::Dependencies{std::bind_front(broker::append_segments, std::ref(*database)), *segments, *announcer, *encryption, *activity, clock, dedup.get()},
+        broker::GroupCommit::Options{.zstd_level = static_cast<int>(settings.zstd_level),
                               .wait = wait,
-                              .max_flushes = max_batches(session_count(settings)),
-                              .activity = activity,
-                              .encryption = encryption},
-        dedup.get());
+                              .limits = {.max_flushes = max_batches(session_count(settings))}});
 }
 
 void BrokerApp::Parts::make_spool() {
     spool_thread = std::make_unique<TickerThread>(clock);
-    spool = std::make_unique<spool::Spool>(
-        spool::Spool::Dependencies{.push = std::bind_front(&broker::Push::push, push.get()),
+    spool = std::make_unique<broker::Spool>(
+        broker::Spool::Dependencies{.store = std::bind_front(&broker::GroupCommit::store, group_commit.get()),
                                    .maintenance = [this] { return switches->push_maintenance(); },
                                    .warn = warn,
-                                   .forms = *form_store,
+                                   .database = *database,
                                    .thread = *spool_thread,
                                    .workers = *executor,
                                    .clock = clock,
@@ -49,7 +47,7 @@ void BrokerApp::Parts::make_spool() {
                                                   disk_keeper->has_room_to_spool(
                                                       settings.spool.directory, bytes);
                                        }},
-        spool::Spool::Options{.directory = settings.spool.directory,
+        broker::Spool::Options{.directory = settings.spool.directory,
                               .on_outage = settings.spool.on_outage,
                               .max_bytes = static_cast<std::uint64_t>(settings.spool.max_bytes)});
 }

@@ -59,6 +59,9 @@ queen_library(broker
     queues/search.cpp
     segments.cpp
     shared_reads.cpp
+    spool/encrypted_queues.cpp
+    spool/replay.cpp
+    spool/spool.cpp
     stats/cluster_counts.cpp
     stats/cluster_figures.cpp
     stats/figure_reads.cpp
@@ -70,5 +73,5 @@ queen_library(broker
     timers/timer_packing.cpp
     timers/timers.cpp
     traces/traces.cpp
-  DEPENDS queen::store queen::ports queen::model queen::metrics queen::plugin_api
+  DEPENDS queen::store queen::spool queen::ports queen::model queen::metrics queen::plugin_api
   PRIVATE_DEPENDS queen::settings)

@@ -8,10 +8,6 @@ namespace queen::store {
 class Database;
 }
 
-namespace queen::spool {
-class Spool;
-}
-
 namespace queen::broker {
 
 class Acks;
@@ -26,6 +22,7 @@ class Readiness;
 class Replayer;
 class Segments;
 class SharedReads;
+class Spool;
 class Statistics;
 class Streams;
 class Switches;
@@ -42,7 +39,7 @@ struct Engine {
     const Clock& clock;
     Announcer& announcer;
 
-    spool::Spool& spool; ///< every push goes through it
+    Spool& spool; ///< every push goes through it
 
     Pop& pop;
 

@@ -64,7 +64,7 @@ queen_library(http
     system/system_handler.cpp
     tenants/tenant_handler.cpp
     traces/traces_handler.cpp
-  DEPENDS queen::auth queen::broker queen::spool queen::model queen::base
+  DEPENDS queen::auth queen::broker queen::model queen::base
   PRIVATE_DEPENDS Poco::Foundation ZLIB::ZLIB)
 
 add_subdirectory(server)

@@ -1,4 +1,4 @@
 queen_library(spool
-  SOURCES encrypted_queues.cpp files.cpp record.cpp replay.cpp spool.cpp
-  DEPENDS queen::broker queen::model
+  SOURCES files.cpp record.cpp
+  DEPENDS queen::model
   PRIVATE_DEPENDS PkgConfig::xxhash)

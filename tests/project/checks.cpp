@@ -18,15 +18,15 @@ const std::map<std::string, std::set<std::string>> kArrows{
     {"model", {"base"}},
     {"ports", {"base", "model"}},
     {"settings", {"base", "model"}},
-    {"broker", {"base", "model", "ports", "store", "settings", "metrics"}},
+    {"broker", {"base", "model", "ports", "store", "spool", "settings", "metrics"}},
     {"store", {"base", "model", "ports", "settings"}},
-    {"spool", {"base", "model", "ports", "store", "broker"}},
+    {"spool", {"base", "model"}},
     {"maintenance", {"base", "model", "ports", "settings"}},
     {"auth", {"base", "model", "ports", "settings"}},
     {"crypto", {"base", "model", "ports", "settings"}},
     {"metrics", {"base", "model", "ports", "settings"}},
     {"pluginhost", {"base", "model", "ports", "settings", "metrics"}},
-    {"http", {"base", "model", "ports", "settings", "broker", "spool", "auth", "metrics"}},
+    {"http", {"base", "model", "ports", "settings", "broker", "auth", "metrics"}},
 };
 
 /// Compiled into several of our plugins, seeing no more than they do. No plugin itself.

@@ -56,27 +56,27 @@ std::list<Part>::iterator segment_end(std::list<Part>& parts) {
 } // namespace
 
 // A flush compresses its segments while it holds the permit, so two can always share the work.
-FlushQueue::FlushQueue(const Clock& clock, const Push::Options& options)
-    : options_(options), permits_(clock, options.max_flushes, Permits::Overlap::always) {}
+FlushQueue::FlushQueue(const Clock& clock, Limits limits)
+    : limits_(limits), permits_(clock, limits.max_flushes, Permits::Overlap::always) {}
 
-bool FlushQueue::add(const std::shared_ptr<PushJob>& job) {
+bool FlushQueue::add(PushJob& job, const Resume<void>& resume) {
     std::list<Part> parts;
     std::vector<std::string> keys;
-    keys.reserve(job->groups());
-    for (std::size_t group = 0; group < job->groups(); ++group) {
-        const auto messages = job->messages(group);
-        parts.push_back({job, group, bytes_of(messages)});
+    keys.reserve(job.groups());
+    for (std::size_t group = 0; group < job.groups(); ++group) {
+        const auto messages = job.messages(group);
+        parts.push_back({&job, resume, group, bytes_of(messages)});
         keys.push_back(
-            partition_key(job->tenant(), messages.group.queue, messages.group.partition));
+            partition_key(job.tenant(), messages.group.queue, messages.group.partition));
     }
     const std::lock_guard lock(mutex_);
     // A tenant may use as much as it leaves free, so one that is stuck cannot take all the memory.
-    const auto known = tenants_.find(job->tenant());
+    const auto known = tenants_.find(job.tenant());
     const auto own_bytes = known == tenants_.end() ? 0 : known->second.pending_bytes;
-    if (std::midpoint(own_bytes, pending_bytes_) >= options_.max_pending_bytes) {
+    if (std::midpoint(own_bytes, pending_bytes_) >= limits_.max_pending_bytes) {
         return false;
     }
-    auto& [id, tenant] = *tenants_.try_emplace(job->tenant()).first;
+    auto& [id, tenant] = *tenants_.try_emplace(job.tenant()).first;
     tenant.id = &id;
     waiting_parts_ += parts.size();
     for (auto& key : keys) {
@@ -129,10 +129,10 @@ std::optional<FlushQueue::Flush> FlushQueue::take() {
     Flush flush;
     std::size_t bytes = 0;
     const auto has_room = [&] {
-        return flush.partitions.size() < options_.call_segments && bytes < options_.call_bytes;
+        return flush.partitions.size() < limits_.flush_segments && bytes < limits_.flush_bytes;
     };
     if (!contended_.empty() &&
-        waiting_flushes_ < std::max(options_.max_flushes, Permits::kMinLimit)) {
+        waiting_flushes_ < std::max(limits_.max_flushes, Permits::kMinLimit)) {
         auto& tenant = *contended_.front();
         contended_.pop_front();
         tenant.waiting_flush_running = true;

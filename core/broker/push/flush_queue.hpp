@@ -1,5 +1,6 @@
 #pragma once
 #include "base/permits.hpp"
+#include "broker/push/encryption.hpp"
 #include "broker/push/push_job.hpp"
 
 #include <deque>
@@ -27,10 +28,17 @@ namespace queen::broker {
 /// @thread any
 class FlushQueue {
 public:
+    struct Limits {
+        std::size_t flush_segments = 512;
+        std::size_t flush_bytes = 4u << 20;        ///< a flush is full at this size
+        std::size_t max_flushes = 4;               ///< upper bound of the adaptive limit
+        std::size_t max_pending_bytes = 96u << 20; ///< beyond it, requests fail as overloaded
+    };
     struct Tenant;
     /// One request's messages for one partition.
     struct Part {
-        std::shared_ptr<PushJob> job;
+        PushJob* job;
+        Resume<void> resume; ///< continues the request, which owns the job
         std::size_t group;
         std::size_t bytes; ///< of memory, estimated
         Tenant* tenant = nullptr;
@@ -67,10 +75,10 @@ public:
         std::list<Part> finished; ///< the flush moves a part here when its result is final
     };
 
-    FlushQueue(const Clock& clock, const Push::Options& options);
+    FlushQueue(const Clock& clock, Limits limits);
 
     /// Returns false, and queues nothing, if too much is pending.
-    bool add(const std::shared_ptr<PushJob>& job);
+    bool add(PushJob& job, const Resume<void>& resume);
     /// Returns the next flush that may start, if there is one.
     std::optional<Flush> take();
     /// Ends a flush. Parts that are left in a segment are sent again before any later ones.
@@ -83,7 +91,7 @@ private:
     /// Moves the first partition of a line into the flush. Returns the size of its segment.
     std::size_t move_first(std::list<Partition*>& line, Flush& flush);
 
-    const Push::Options& options_;
+    const Limits limits_;
     Permits permits_;
     mutable std::mutex mutex_;
     std::unordered_map<std::string, Partition> partitions_;

@@ -1,5 +1,7 @@
 #include "broker/push/group_commit.hpp"
 
+#include "base/await.hpp"
+#include "broker/cluster/announce.hpp"
 #include "broker/push/dedup_cache.hpp"
 #include "broker/push/lost_race.hpp"
 
@@ -60,63 +62,109 @@ void remove_duplicates(FlushQueue::Flush& flush, FlushQueue::Segment& segment,
     }
 }
 
+/// Whether one bad segment can be the cause.
+bool is_permanent(const Error& error) {
+    return error.code == Errc::store_failed || error.code == Errc::invalid_argument;
+}
+
+void count(metrics::Activity& activity, const PushRequest& request, const PushResults& results) {
+    std::map<std::string_view, std::uint64_t> stored; ///< by queue
+    std::uint64_t messages = 0, duplicates = 0;
+    for (std::size_t i = 0; i < results.size(); ++i) {
+        const bool queued = results[i].status == PushStatus::queued;
+        stored[request.items[i].queue] += queued ? 1 : 0;
+        messages += queued ? 1 : 0;
+        duplicates += results[i].status == PushStatus::duplicate ? 1 : 0;
+    }
+    activity.push.messages.add(messages);
+    activity.push.duplicates.add(duplicates);
+    activity.push.failed.add(results.size() - messages - duplicates);
+    for (const auto& [queue, queued] : stored) {
+        activity.count(request.tenant, queue, {.push_requests = 1, .push_messages = queued});
+    }
+}
+
 } // namespace
 
-GroupCommit::GroupCommit(Store& store, Announcer& announcer, const Clock& clock,
-                         Push::Options options, DedupCache* dedup)
-    : store_(store), announcer_(announcer), clock_(clock), options_(std::move(options)),
-      dedup_(dedup), encryption_(Encryption::or_none(options_.encryption)),
-      packer_(options_.zstd_level, encryption_->cipher()), queue_(clock, options_) {}
+GroupCommit::GroupCommit(Dependencies dependencies, Options options)
+    : with_(std::move(dependencies)), options_(options),
+      packer_(options.zstd_level, with_.encryption.cipher()), queue_(with_.clock, options.limits) {}
 
-void GroupCommit::add(const std::shared_ptr<PushJob>& job) {
-    if (queue_.add(job)) {
-        start_flushes();
-        return;
+Task<PushResults> GroupCommit::store(PushRequest& request) {
+    with_.activity.push.requests.add();
+    PushJob job(request, ids_, with_.clock.now());
+    QUEEN_RUN(suspend([this, &job](const Resume<void>& resume) {
+        if (queue_.add(job, resume)) {
+            start_flushes();
+            return;
+        }
+        for (std::size_t group = 0; group < job.groups(); ++group) {
+            job.set_failed(group, kOverloaded);
+        }
+        resume();
+    }));
+    if (auto reads = job.read_original_ids(with_.segments); !reads.empty()) {
+        QUEEN_RUN(when_all(std::move(reads)));
     }
-    for (std::size_t group = 0; group < job->groups(); ++group) {
-        job->set_failed(group, kOverloaded);
-        job->finish(group);
-    }
+    auto results = job.take_results();
+    count(with_.activity, request, results);
+    co_return results;
 }
 
 void GroupCommit::start_flushes() {
-    while (auto next = queue_.take()) {
-        const auto flush = std::make_shared<Flush>(Flush{std::move(*next)});
-        flush->statements.push_back(flush->partitions);
-        run(flush);
+    while (auto flush = queue_.take()) {
+        spawn(run(std::move(*flush)));
     }
 }
 
-/// Sends the flush's next statement, or ends the flush.
-void GroupCommit::run(const std::shared_ptr<Flush>& flush) {
-    while (!flush->statements.empty()) {
-        auto segments = pack(*flush, flush->statements.back());
-        flush->statements.pop_back();
-        if (segments.empty()) {
+Task<> GroupCommit::run(Flush flush) {
+    bool suspended = false;
+    // A flush is one statement, unless that has to be halved until a bad segment is alone.
+    std::vector<Partitions> statements(1, flush.partitions);
+    while (!statements.empty()) {
+        Partitions partitions = std::move(statements.back());
+        statements.pop_back();
+        const auto sent = pack(flush, partitions);
+        if (sent.empty()) {
             continue;
         }
-        store_.push(clock_.now() + options_.wait, std::move(segments), flush->mode,
-                    [this, flush](const Result<std::vector<PushOutcome>>& outcomes) {
-                        if (outcomes && outcomes->size() == flush->sent.size()) {
-                            on_results(*flush, *outcomes);
-                        } else {
-                            on_error(*flush, outcomes ? kBadResult : outcomes.error());
-                        }
-                        run(flush);
-                        start_flushes();
-                    });
-        return;
+        QUEEN_AWAIT(const auto outcomes, with_.append(sent, flush.mode));
+        suspended = true;
+        if (outcomes) {
+            std::size_t messages = 0;
+            for (std::size_t i = 0; i < sent.size(); ++i) {
+                apply(flush, *partitions[i], sent[i], (*outcomes)[i]);
+                messages += sent[i].count;
+            }
+            announce(sent, *outcomes);
+            flush.permit.completed(messages);
+        } else if (is_permanent(outcomes.error()) && sent.size() > 1) {
+            const auto middle = partitions.begin() + std::ssize(partitions) / 2;
+            statements.emplace_back(middle, partitions.end());
+            statements.emplace_back(partitions.begin(), middle);
+        } else {
+            for (auto* partition : partitions) {
+                retry_or_fail(flush, partition->segment, outcomes.error());
+            }
+        }
     }
-    end(*flush);
+    queue_.release(flush);
+    for (const auto& part : flush.finished) {
+        if (part.job->finish_group()) {
+            part.resume();
+        }
+    }
+    if (suspended) { // otherwise the loop in start_flushes() is still running
+        start_flushes();
+    }
 }
 
-std::vector<PushSegment> GroupCommit::pack(Flush& flush, std::span<Partition* const> partitions) {
-    const auto expired = clock_.now() - options_.wait;
+/// Packs one segment for each partition, and removes the partitions that have nothing to send.
+std::vector<PushSegment> GroupCommit::pack(Flush& flush, Partitions& partitions) {
+    const auto expired = with_.clock.now() - options_.wait;
     std::vector<PushSegment> packed;
     std::vector<SegmentPacker::Part> parts;
     packed.reserve(partitions.size());
-    flush.sent.clear();
-    flush.sent.reserve(partitions.size());
     for (auto* partition : partitions) {
         auto& segment = partition->segment;
         fail_parts(flush, segment, kExpired, expired);
@@ -129,7 +177,7 @@ std::vector<PushSegment> GroupCommit::pack(Flush& flush, std::span<Partition* co
         }
         const auto& tenant = segment.parts.front().job->tenant();
         if (!segment.form) {
-            segment.form = SegmentForm{encryption_->wanted(tenant, parts.front().group.queue)};
+            segment.form = SegmentForm{with_.encryption.wanted(tenant, parts.front().group.queue)};
         }
         try {
             packed.push_back(packer_.pack(tenant, parts, segment.form->encrypted));
@@ -137,48 +185,34 @@ std::vector<PushSegment> GroupCommit::pack(Flush& flush, std::span<Partition* co
             fail_parts(flush, segment, kOverloaded);
             continue;
         }
-        auto& sent = flush.sent.emplace_back(Sent{partition, packed.back().hashes});
-        if (dedup_ != nullptr) {
-            packed.back().verified = sent.range =
-                dedup_->verify(*partition->key, sent.hashes, packed.back().generated_ids);
+        if (auto& last = packed.back(); with_.dedup != nullptr) {
+            last.verified = with_.dedup->verify(*partition->key, last.hashes, last.generated_ids);
         }
     }
+    std::erase_if(partitions, [](const Partition* one) { return one->segment.parts.empty(); });
     return packed;
 }
 
-void GroupCommit::end(Flush& flush) {
-    queue_.release(flush);
-    for (const auto& part : flush.finished) {
-        part.job->finish(part.group);
-    }
-}
-
-void GroupCommit::on_results(Flush& flush, const std::vector<PushOutcome>& outcomes) {
+void GroupCommit::announce(std::span<const PushSegment> sent,
+                           std::span<const PushOutcome> outcomes) const {
     std::map<std::pair<std::string_view, std::string_view>, std::vector<Arrival>> by_queue;
-    std::size_t messages = 0;
-    for (std::size_t i = 0; i < outcomes.size(); ++i) {
-        const auto& sent = flush.sent[i];
-        const auto count = sent.hashes.size() / sizeof(TxnHash);
-        messages += count;
+    for (std::size_t i = 0; i < sent.size(); ++i) {
         if (outcomes[i].status == Status::queued) {
-            const auto& part = sent.partition->segment.parts.front();
-            const auto& names = part.messages().group;
-            by_queue[{part.job->tenant(), names.queue}].push_back(
-                {names.partition, outcomes[i].partition_id, count});
+            by_queue[{sent[i].tenant, sent[i].queue}].push_back(
+                {sent[i].partition, outcomes[i].partition_id, sent[i].count});
         }
-        on_result(flush, sent, outcomes[i]);
     }
     for (const auto& [queue, arrivals] : by_queue) {
-        announcer_.arrived(queue.first, queue.second, plugin::Origin::push, arrivals);
+        with_.announcer.arrived(queue.first, queue.second, plugin::Origin::push, arrivals);
     }
-    flush.permit.completed(messages);
 }
 
-void GroupCommit::on_result(Flush& flush, const Sent& sent, const PushOutcome& outcome) {
-    auto& segment = sent.partition->segment;
+void GroupCommit::apply(Flush& flush, Partition& partition, const PushSegment& sent,
+                        const PushOutcome& outcome) const {
+    auto& segment = partition.segment;
     const auto learn = [&] {
-        return dedup_ != nullptr &&
-               dedup_->learn(*sent.partition->key, sent.hashes, sent.range, outcome);
+        return sent.verified &&
+               with_.dedup->learn(*partition.key, sent.hashes, *sent.verified, outcome);
     };
     segment.mode = AppendMode::immediate;
     switch (outcome.status) {
@@ -199,40 +233,24 @@ void GroupCommit::on_result(Flush& flush, const Sent& sent, const PushOutcome& o
     case Status::locked:
         segment.mode = AppendMode::waiting;
         break;
-    case Status::wrong_form: {
-        const auto& part = segment.parts.front();
-        const auto changed =
-            encryption_->change(*segment.form, part.job->tenant(), part.messages().group.queue,
-                                !segment.form->encrypted);
-        if (!changed) {
+    case Status::wrong_form:
+        if (const auto changed =
+                with_.encryption.change(*segment.form, sent.tenant, sent.queue, !sent.encrypted);
+            !changed) {
             fail_parts(flush, segment, changed.error());
         }
         break;
     }
-    }
 }
 
-void GroupCommit::on_error(Flush& flush, const Error& error) {
-    const auto& sent = flush.sent;
-    const bool permanent = error.code == Errc::store_failed || error.code == Errc::invalid_argument;
-    if (permanent && sent.size() > 1) {
-        // Halve the statement until the bad segment is alone.
-        const auto first = flush.statements.size();
-        flush.statements.resize(first + 2);
-        for (std::size_t i = 0; i < sent.size(); ++i) {
-            flush.statements[first + i % 2].push_back(sent[i].partition);
-        }
-        return;
-    }
-    for (const auto& one : sent) {
-        auto& segment = one.partition->segment;
-        if (error.sqlstate == kLockNotAvailable) {
-            // The next attempt stores the partitions that are free and skips the others.
-            segment.mode = AppendMode::immediate;
-            fail_parts(flush, segment, kLocked, clock_.now() - options_.lock_wait);
-        } else if (!lost_a_race(error) || ++segment.lost_races == kMaxLostRaces) {
-            fail_parts(flush, segment, error);
-        }
+void GroupCommit::retry_or_fail(Flush& flush, FlushQueue::Segment& segment,
+                                const Error& error) const {
+    if (error.sqlstate == kLockNotAvailable) {
+        // The next attempt stores the partitions that are free and skips the others.
+        segment.mode = AppendMode::immediate;
+        fail_parts(flush, segment, kLocked, with_.clock.now() - options_.lock_wait);
+    } else if (!lost_a_race(error) || ++segment.lost_races == kMaxLostRaces) {
+        fail_parts(flush, segment, error);
     }
 }
 

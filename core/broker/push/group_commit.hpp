@@ -1,11 +1,14 @@
 #pragma once
 #include "broker/push/flush_queue.hpp"
-
-#include <span>
+#include "metrics/activity.hpp"
 
 namespace queen::broker {
 
-/// Runs the flushes of a FlushQueue. It packs one segment per partition, appends them in one
+class Announcer;
+class DedupCache;
+
+/// Stores pushed messages in the database. Concurrent requests share segments, statements and
+/// commits. Each flush of the FlushQueue packs one segment per partition, appends them in one
 /// statement, and decides for each whether it is stored, has failed or is sent again.
 ///
 /// A statement is repeated only if it certainly took no effect. After a timeout or a lost
@@ -13,43 +16,46 @@ namespace queen::broker {
 /// @thread worker
 class GroupCommit {
 public:
-    GroupCommit(Store& store, Announcer& announcer, const Clock& clock, Push::Options options,
-                DedupCache* dedup);
+    using Append = std::function<Task<Result<std::vector<PushOutcome>>>(std::span<const PushSegment>, AppendMode)>;
+    struct Dependencies {
+        Append append; ///< see append_segments()
+        Segments& segments;
+        Announcer& announcer;
+        Encryption& encryption;
+        metrics::Activity& activity;
+        const Clock& clock;
+        DedupCache* dedup; ///< null: the database compares every message with the whole window
+    };
+    struct Options {
+        int zstd_level = 3;
+        std::chrono::milliseconds wait{30'000};      ///< for a flush to start
+        std::chrono::milliseconds lock_wait{15'000}; ///< for a partition that stays locked
+        FlushQueue::Limits limits{};
+    };
 
-    void add(const std::shared_ptr<PushJob>& job);
+    GroupCommit(Dependencies dependencies, Options options);
+
+    /// As push(), without the spool. The request has at least one item.
+    Task<PushResults> store(PushRequest& request);
     Permits::Stats permits() const { return queue_.permits(); }
 
 private:
+    using Flush = FlushQueue::Flush;
     using Partition = FlushQueue::Partition;
-    using Segment = FlushQueue::Segment;
-    /// A segment in a running statement.
-    struct Sent {
-        Partition* partition;
-        std::string hashes;
-        VerifiedRange range;
-    };
-    struct Flush : FlushQueue::Flush {
-        /// Statements still to run: one, unless a bad segment is being isolated.
-        std::vector<std::vector<Partition*>> statements;
-        std::vector<Sent> sent;
-    };
+    using Partitions = std::vector<Partition*>;
 
     void start_flushes();
-    void run(const std::shared_ptr<Flush>& flush);
-    std::vector<PushSegment> pack(Flush& flush, std::span<Partition* const> partitions);
-    void end(Flush& flush);
+    Task<> run(Flush flush);
+    std::vector<PushSegment> pack(Flush& flush, Partitions& partitions);
+    void announce(std::span<const PushSegment> sent, std::span<const PushOutcome> outcomes) const;
+    void apply(Flush& flush, Partition& partition, const PushSegment& sent,
+               const PushOutcome& outcome) const;
+    void retry_or_fail(Flush& flush, FlushQueue::Segment& segment, const Error& error) const;
 
-    void on_results(Flush& flush, const std::vector<PushOutcome>& outcomes);
-    void on_result(Flush& flush, const Sent& sent, const PushOutcome& outcome);
-    void on_error(Flush& flush, const Error& error);
-
-    Store& store_;
-    Announcer& announcer_;
-    const Clock& clock_;
-    const Push::Options options_;
-    DedupCache* const dedup_;
-    const std::shared_ptr<Encryption> encryption_;
+    const Dependencies with_;
+    const Options options_;
     const SegmentPacker packer_;
+    Uuid7 ids_;
     FlushQueue queue_;
 };
 

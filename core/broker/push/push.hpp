@@ -1,12 +1,9 @@
+// What a protocol needs to store messages.
 #pragma once
-#include "base/permits.hpp"
-#include "broker/cluster/announce.hpp"
-#include "broker/push/encryption.hpp"
+#include "base/task.hpp"
+#include "broker/engine.hpp"
 #include "broker/push/segment_packer.hpp"
-#include "metrics/activity.hpp"
-#include "ports/store.hpp"
 
-#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -14,59 +11,49 @@
 
 namespace queen::broker {
 
-class DedupCache;
-class GroupCommit;
+/// Bounds the memory that one request can take for each of its bytes.
+inline constexpr std::size_t kMaxPushItems = 100'000;
 
 struct PushRequest {
     std::string tenant;
     std::vector<PushItem> items;
     std::shared_ptr<const std::string> hold; ///< owns the bytes behind the payloads
-    std::string producer_sub{};              ///< of the token it came with; empty: none (PUSH-6)
+    std::string producer_sub{};              ///< the subject of the request's token, if any
 };
 
-enum class PushStatus { queued, duplicate, buffered, failed, error };
+enum class PushStatus {
+    queued,
+    duplicate,
+    buffered, ///< written to the spool
+    failed,   ///< the spool could not take it; the cause is `overloaded` if it or its disk is full
+    error,
+};
 
 struct PushItemResult {
     PushStatus status = PushStatus::error;
-    Uuid message_id; ///< of a duplicate the first message's; all zero when its segment is gone
+    Uuid message_id; ///< for a duplicate, that of the original; zeros if that has been deleted
     std::string transaction_id;
-    std::optional<Offset> offset; ///< queued and duplicate
-    std::string error;            ///< why, for status error
-    Errc cause = Errc::internal;  ///< the kind of that error
+    std::optional<Offset> offset; ///< if queued or a duplicate
+    std::string error;
+    Errc cause = Errc::internal;
 };
+using PushResults = std::vector<PushItemResult>;
 
-/// Stores messages. Concurrent requests share segments, statements and commits, and each partition
+/// Stores messages in the database, or in the spool during maintenance or an outage. Each partition
 /// receives its messages in the order of the calls. The partitions of a request succeed or fail
-/// independently. Stored messages are announced before the producer gets its response.
-class Push {
-public:
-    struct Options {
-        int zstd_level = 3;
-        std::chrono::milliseconds wait{30'000};        ///< for a flush to start
-        std::chrono::milliseconds lock_wait{15'000};   ///< for a partition that stays locked
-        std::size_t call_segments = 512;               ///< most segments in one flush
-        std::size_t call_bytes = 4u << 20;             ///< a flush is full at this size
-        std::size_t max_flushes = 4;                   ///< upper bound of the adaptive limit
-        std::size_t max_pending_bytes = 96u << 20;     ///< beyond it, requests fail as overloaded
-        std::shared_ptr<metrics::Activity> activity{}; ///< what is counted into; null: its own
-        std::shared_ptr<Encryption> encryption{};      ///< null: no key
-    };
-    /// @param dedup null: the database compares every message with the whole window
-    Push(Store& store, Announcer& announcer, const Clock& clock, Options options,
-         DedupCache* dedup = nullptr);
-    ~Push();
-    /// Results in item order. @thread worker; `done` runs once, on a worker.
-    void push(PushRequest request, std::function<void(std::vector<PushItemResult>)> done);
+/// independently. Stored messages are announced before the task ends.
+///
+/// The transaction ids move from the request into the results, which are in the order of the items.
+/// @errors too_large: more than kMaxPushItems. Every other failure is in the result of an item.
+Task<Result<PushResults>> push(Engine& engine, PushRequest& request);
 
-    Permits::Stats permits() const;
-
-private:
-    Store& store_;
-    const Clock& clock_;
-    const std::chrono::milliseconds wait_;
-    Uuid7 ids_;
-    const std::shared_ptr<metrics::Activity> activity_;
-    const std::unique_ptr<GroupCommit> commits_;
+struct SpoolStatus {
+    std::uint64_t messages = 0, bytes = 0, files = 0;       ///< waiting for replay
+    std::uint64_t rejected_messages = 0, damaged_files = 0; ///< in failed/
+    std::uint64_t buffered = 0, not_buffered = 0;           ///< messages since the start
+    bool write_failing = false, replay_failing = false;     ///< the last attempt failed
 };
+
+SpoolStatus spool_status(const Engine& engine);
 
 } // namespace queen::broker

@@ -1,18 +1,17 @@
 #include "broker/push/push_job.hpp"
 
+#include "broker/segments.hpp"
 #include "model/frame.hpp"
 #include "model/segment.hpp"
 
 #include <algorithm>
-#include <map>
 #include <utility>
 
 namespace queen::broker {
 
-PushJob::PushJob(Context context, PushRequest request, Uuid7& ids, Respond respond)
-    : context_(context), arrived_(context.clock.now()), request_(std::move(request)),
-      respond_(std::move(respond)), layout_(lay_out(request_.items, ids)),
-      results_(request_.items.size()), duplicates_(groups()), unfinished_(groups()) {
+PushJob::PushJob(PushRequest& request, Uuid7& ids, SteadyTime arrived)
+    : arrived_(arrived), request_(request), layout_(lay_out(request.items, ids)),
+      results_(request.items.size()), duplicates_(groups()), unfinished_(groups()) {
     for (std::size_t i = 0; i < results_.size(); ++i) {
         if (!request_.producer_sub.empty()) { // spool replay sets it per item
             request_.items[i].producer_sub = request_.producer_sub;
@@ -51,52 +50,43 @@ void PushJob::set_duplicates(std::size_t group, std::size_t first_frame,
                   [this](std::size_t i) { return results_[i].status == PushStatus::duplicate; });
 }
 
-void PushJob::finish(std::size_t group) {
-    std::sort(duplicates_[group].begin(), duplicates_[group].end());
-    read_original_ids(group);
+std::vector<Task<>> PushJob::read_original_ids(Segments& segments) {
+    std::vector<Task<>> reads;
+    for (auto& duplicates : duplicates_) {
+        if (!duplicates.empty()) {
+            reads.push_back(resolve(segments, std::move(duplicates)));
+        }
+    }
+    return reads;
 }
 
 /// Reads one stored segment at a time, from the last duplicate to the first. An id stays all zeros
 /// if its segment has been deleted or cannot be read.
-void PushJob::read_original_ids(std::size_t group) {
-    if (duplicates_[group].empty()) {
-        if (--unfinished_ == 0) {
-            respond();
+Task<> PushJob::resolve(Segments& segments, std::vector<Duplicate> duplicates) {
+    std::sort(duplicates.begin(), duplicates.end());
+    while (!duplicates.empty()) {
+        const auto partition_id = duplicates.back().partition_id;
+        QUEEN_AWAIT(const auto read, segments.at(partition_id, duplicates.back().original));
+        if (!read || !*read) {
+            co_return; // retention deletes older segments first
         }
-        return;
-    }
-    const auto& wanted = duplicates_[group].back();
-    context_.store.segment_at(
-        context_.clock.now() + context_.wait, wanted.partition_id, wanted.original,
-        [self = shared_from_this(), group](const Result<std::optional<StoredSegment>>& segment) {
-            if (segment && *segment) {
-                self->take_ids(self->duplicates_[group], **segment);
-            } else {
-                self->duplicates_[group].clear(); // retention deletes older segments first
+        const StoredSegment& segment = **read;
+        const auto bytes = decompress_segment(segment.blob);
+        const auto frames = bytes.and_then(parse_frames);
+        do {
+            const auto& duplicate = duplicates.back();
+            const auto index =
+                static_cast<std::size_t>(duplicate.original.value() - segment.base.value());
+            if (frames && index < frames->size()) {
+                results_[duplicate.item].message_id = (*frames)[index].message_id;
             }
-            self->read_original_ids(group);
-        });
+            duplicates.pop_back();
+        } while (!duplicates.empty() && duplicates.back().partition_id == partition_id &&
+                 duplicates.back().original >= segment.base);
+    }
 }
 
-/// Resolves the last duplicate and all others whose original is in this segment.
-void PushJob::take_ids(std::vector<Duplicate>& duplicates, const StoredSegment& segment) {
-    const auto bytes = decompress_segment(segment.blob);
-    const auto frames =
-        bytes ? parse_frames(*bytes) : Result<std::vector<Frame>>(fail(bytes.error()));
-    const auto partition_id = duplicates.back().partition_id;
-    do {
-        const auto& duplicate = duplicates.back();
-        const auto index =
-            static_cast<std::size_t>(duplicate.original.value() - segment.base.value());
-        if (frames && index < frames->size()) {
-            results_[duplicate.item].message_id = (*frames)[index].message_id;
-        }
-        duplicates.pop_back();
-    } while (!duplicates.empty() && duplicates.back().partition_id == partition_id &&
-             duplicates.back().original >= segment.base);
-}
-
-void PushJob::respond() {
+PushResults PushJob::take_results() {
     for (std::size_t i = 0; i < results_.size(); ++i) {
         // An id that is repeated inside the request shares the result of its first item.
         if (const auto leader = layout_.slots[i].leader; leader != i) {
@@ -107,37 +97,7 @@ void PushJob::respond() {
         }
         results_[i].transaction_id = std::move(request_.items[i].transaction_id);
     }
-    count();
-    respond_(std::move(results_));
-}
-
-void PushJob::count() const {
-    auto& counters = context_.activity.push;
-    std::map<std::string_view, std::uint64_t> stored; ///< by queue
-    std::uint64_t messages = 0, duplicates = 0, failed = 0;
-    for (std::size_t i = 0; i < results_.size(); ++i) {
-        auto& of_queue = stored[request_.items[i].queue];
-        switch (results_[i].status) {
-        case PushStatus::queued:
-        case PushStatus::buffered:
-            ++of_queue;
-            ++messages;
-            break;
-        case PushStatus::duplicate:
-            ++duplicates;
-            break;
-        case PushStatus::failed:
-        case PushStatus::error:
-            ++failed;
-            break;
-        }
-    }
-    counters.messages.add(messages);
-    counters.duplicates.add(duplicates);
-    counters.failed.add(failed);
-    for (const auto& [queue, count] : stored) {
-        context_.activity.count(tenant(), queue, {.push_requests = 1, .push_messages = count});
-    }
+    return std::move(results_);
 }
 
 } // namespace queen::broker

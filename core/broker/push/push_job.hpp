@@ -5,21 +5,13 @@
 
 namespace queen::broker {
 
-/// One push request, from its arrival to its response. Its messages form one group per partition.
-/// The groups are stored independently, and the response is sent when the last one has finished.
+/// The state of one push request. Its messages form one group per partition, and the groups are
+/// stored independently.
 ///
 /// Locks: none. Different groups may be used by different threads, each by one at a time.
-class PushJob : public std::enable_shared_from_this<PushJob> {
+class PushJob {
 public:
-    struct Context {
-        Store& store;
-        const Clock& clock;
-        std::chrono::milliseconds wait; ///< for a database connection
-        metrics::Activity& activity;
-    };
-    using Respond = std::function<void(std::vector<PushItemResult>)>;
-
-    PushJob(Context context, PushRequest request, Uuid7& ids, Respond respond);
+    PushJob(PushRequest& request, Uuid7& ids, SteadyTime arrived);
 
     const std::string& tenant() const noexcept { return request_.tenant; }
     SteadyTime arrived() const noexcept { return arrived_; }
@@ -33,11 +25,14 @@ public:
     void set_failed(std::size_t group, const Error& error);
     /// Takes duplicates out of the group. Its first message was frame `first_frame` of the segment.
     void set_duplicates(std::size_t group, std::size_t first_frame, const PushOutcome& outcome);
-    /// Called once for each group, when its result is final.
-    void finish(std::size_t group);
+    /// Called once for each group, when its result is final. @return whether it was the last
+    bool finish_group() { return --unfinished_ == 0; }
+
+    /// Returns tasks that give each duplicate the message id of its original.
+    std::vector<Task<>> read_original_ids(Segments& segments);
+    PushResults take_results();
 
 private:
-    /// A duplicate is reported with the id of the original message, which has to be read.
     struct Duplicate {
         Uuid partition_id;
         Offset original;
@@ -45,17 +40,12 @@ private:
         friend auto operator<=>(const Duplicate&, const Duplicate&) = default;
     };
 
-    void read_original_ids(std::size_t group);
-    void take_ids(std::vector<Duplicate>& duplicates, const StoredSegment& segment);
-    void respond();
-    void count() const;
+    Task<> resolve(Segments& segments, std::vector<Duplicate> duplicates);
 
-    const Context context_;
     const SteadyTime arrived_;
-    PushRequest request_;
-    Respond respond_;
+    PushRequest& request_;
     PushLayout layout_;
-    std::vector<PushItemResult> results_;
+    PushResults results_;
     std::vector<std::vector<Duplicate>> duplicates_; ///< by group
     std::atomic<std::size_t> unfinished_;
 };

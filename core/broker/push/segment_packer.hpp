@@ -12,30 +12,27 @@
 
 namespace queen::broker {
 
-/// One message to store. Names and ids were checked by the caller.
+/// One message to store. The caller has validated its names and ids.
 struct PushItem {
     std::string queue;
     std::string partition;
-    std::string transaction_id; ///< empty: the minted message id
-    std::string_view payload;   ///< exact bytes of the request, which outlives the item
-    Uuid trace_id{};            ///< unknown: none; carried by transactions only (PUSH-6)
-    /// The subject of the token that the request came with, nobody else's word; empty: none
-    /// (PUSH-6).
-    std::string_view producer_sub{};
-    Uuid message_id{};           ///< unknown: the broker mints one
+    std::string transaction_id;      ///< empty: the message id is used
+    std::string_view payload;        ///< points into the request, which outlives the item
+    Uuid trace_id{};                 ///< optional; only transactions set it
+    std::string_view producer_sub{}; ///< the subject of the request's token, never from its body
+    Uuid message_id{};           ///< unknown: the broker generates one
     bool always_encrypt = false; ///< even if the queue is not encrypted; needs a key
 };
 
-/// The messages of one request, put in order for storing: each with its id, and those of one
-/// (queue, partition) together, since they become one segment.
+/// The messages of one request with their ids, grouped by the partition that they go to.
 struct PushLayout {
     struct Slot {
         Uuid message_id;
         std::size_t leader; ///< first item of the request with the same queue, partition and id
         TxnHash hash;
-        bool generated = false; ///< the transaction id was minted for this layout
+        bool generated = false; ///< the transaction id was generated for this layout
     };
-    /// The items of one (queue, partition), in request order, without repeats (PUSH-3).
+    /// The items of one (queue, partition), in request order, without repeats.
     struct Group {
         std::string queue;
         std::string partition;
@@ -45,11 +42,10 @@ struct PushLayout {
     std::vector<Group> groups; ///< in the order in which the request names them
 };
 
-/// Mints message ids, gives items without a transaction id theirs (PUSH-2), and groups.
+/// Generates the missing message ids and transaction ids, and groups the items by partition.
 PushLayout lay_out(std::vector<PushItem>& items, Uuid7& ids);
 
-/// Makes segments of messages: the one place where a frame is put together, for pushes and
-/// transactions alike.
+/// Packs messages into segments, for pushes and transactions.
 /// @thread any
 class SegmentPacker {
 public:
@@ -57,7 +53,7 @@ public:
     explicit SegmentPacker(int zstd_level, const Cipher* cipher = nullptr)
         : zstd_level_(zstd_level), cipher_(cipher) {}
     /// @param group of `layout`, which is of `items`
-    /// @param encrypted seal each payload and mark its frame; needs a key (ENC-5)
+    /// @param encrypted encrypt each payload and mark its frame; needs a key
     PushSegment pack(const std::string& tenant, const PushLayout::Group& group,
                      const std::vector<PushItem>& items, const PushLayout& layout,
                      bool encrypted = false) const;

@@ -8,7 +8,7 @@
 #include "http/routing/call.hpp"
 #include "http/routing/error_map.hpp"
 #include "model/queue_options.hpp"
-#include "spool/spool.hpp"
+#include "broker/spool/spool.hpp"
 
 namespace queen::http {
 namespace {

@@ -3,14 +3,13 @@
 #include "http/messaging/push_reader.hpp"
 #include "http/routing/call.hpp"
 #include "http/routing/error_map.hpp"
-#include "spool/spool.hpp"
 
 #include <algorithm>
 
 namespace queen::http {
 namespace {
 
-std::string_view word_of(broker::PushStatus status) noexcept {
+std::string_view status_name(broker::PushStatus status) noexcept {
     switch (status) {
     case broker::PushStatus::queued:
         return "queued";
@@ -26,9 +25,9 @@ std::string_view word_of(broker::PushStatus status) noexcept {
     return "error"; // a number outside the enum
 }
 
-std::string render(const std::vector<std::string>& queues,
-                   const std::vector<broker::PushItemResult>& results) {
-    constexpr std::size_t kBytesPerItem = 192; // a guess that spares most of the regrowth
+std::string render(const std::vector<broker::PushItem>& items,
+                   const broker::PushResults& results) {
+    constexpr std::size_t kBytesPerItem = 192; // a guess that avoids most reallocation
     std::string body;
     body.reserve(results.size() * kBytesPerItem + 2);
     json::Writer writer(body);
@@ -39,8 +38,8 @@ std::string render(const std::vector<std::string>& queues,
         writer.key("index").integer(static_cast<std::int64_t>(i));
         writer.key("message_id").string(to_string(result.message_id));
         writer.key("transaction_id").string(result.transaction_id);
-        writer.key("queueName").string(queues.at(i));
-        writer.key("status").string(word_of(result.status));
+        writer.key("queueName").string(items[i].queue);
+        writer.key("status").string(status_name(result.status));
         if (result.offset) {
             writer.key("offset").integer(result.offset->value());
         }
@@ -54,7 +53,7 @@ std::string render(const std::vector<std::string>& queues,
 }
 
 // A push that stored nothing gets the status of the failure, unless the items themselves caused it.
-Reply response_for(const std::vector<broker::PushItemResult>& results) {
+Reply response_for(const broker::PushResults& results) {
     Reply reply = json_reply("", 201);
     for (const broker::PushItemResult& result : results) {
         switch (result.status) {
@@ -80,44 +79,27 @@ Reply response_for(const std::vector<broker::PushItemResult>& results) {
     return reply;
 }
 
-} // namespace
-
-void push(const std::shared_ptr<Call>& call) {
-    auto body = std::make_shared<const std::string>(std::move(call->request().body));
-    auto request = read_push(call->tenant(), std::move(body), &call->check());
-    if (!request) {
-        call->reply(bad_body_reply(request.error()));
-        return;
-    }
-    if (request->items.empty()) {
-        call->reply(json_reply("[]", 201));
-        return;
-    }
-    request->producer_sub = call->subject();
-    std::vector<std::string> queues; // the answer names them after the items moved on
-    queues.reserve(request->items.size());
-    for (const broker::PushItem& item : request->items) {
-        queues.push_back(item.queue);
-    }
-    call->engine().spool.push(
-        std::move(*request),
-        [call, queues = std::move(queues)](const std::vector<broker::PushItemResult>& results) {
-            call->guard([&] {
-                Reply reply = response_for(results);
-                reply.body = render(queues, results);
-                call->reply(std::move(reply));
-            });
-        });
+Response post_push(Call& call) {
+    auto body = std::make_shared<const std::string>(std::move(call.request().body));
+    QUEEN_TRY(auto request, bad_body(read_push(call.tenant(), std::move(body), &call.check())));
+    request.producer_sub = call.subject();
+    QUEEN_TRY(const auto results, broker::push(call.engine(), request));
+    Reply reply = response_for(results);
+    reply.body = render(request.items, results);
+    co_return reply;
 }
 
+constexpr Route kRoutes[] = {
+    {.method = "POST",
+     .pattern = "/api/v1/push",
+     .level = Level::write_only,
+     .handle = post_push,
+     .checks_body = true},
+};
+
+} // namespace
+
 std::span<const Route> push_routes() {
-    static constexpr Route kRoutes[] = {
-        {.method = "POST",
-         .pattern = "/api/v1/push",
-         .level = Level::write_only,
-         .handle = push,
-         .checks_body = true},
-    };
     return kRoutes;
 }
 

@@ -9,8 +9,7 @@
 
 namespace queen::http {
 
-inline constexpr std::size_t kMaxPushItems =
-    100'000; ///< in one request; bounds memory per body byte
+using broker::kMaxPushItems;
 
 /// Reads the body of a push in one pass. Payloads are slices of `body`, byte for byte; the request
 /// keeps `body` alive.

@@ -4,7 +4,7 @@
 #include "broker/stats/statistics.hpp"
 #include "http/routing/call.hpp"
 #include "http/routing/error_map.hpp"
-#include "spool/spool.hpp"
+#include "broker/push/push.hpp"
 
 #include <array>
 #include <optional>
@@ -30,12 +30,12 @@ void write_count(json::Writer& writer, std::string_view name, std::uint64_t coun
     writer.key(name).integer(static_cast<std::int64_t>(count));
 }
 
-void write_buffer(json::Writer& writer, const spool::Spool::Status& status) {
-    write_count(writer, "bufferedMessages", status.usage.messages);
+void write_buffer(json::Writer& writer, const broker::SpoolStatus& status) {
+    write_count(writer, "bufferedMessages", status.messages);
     writer.key("bufferHealthy").boolean(!status.write_failing);
 }
 
-Reply push_maintenance(bool enabled, const spool::Spool::Status& status) {
+Reply push_maintenance(bool enabled, const broker::SpoolStatus& status) {
     Reply reply;
     json::Writer writer(reply.body);
     writer.begin_object().key("maintenanceMode").boolean(enabled);
@@ -125,15 +125,15 @@ void set_from(const std::shared_ptr<Call>& call, const WantedSwitches& wanted, s
 
 void get_maintenance(const std::shared_ptr<Call>& call) {
     const SwitchStates states = call->engine().switches.known();
-    const auto status = call->engine().spool.status();
+    const auto status = broker::spool_status(call->engine());
     std::string body;
     json::Writer writer(body);
     writer.begin_object().key("maintenanceMode").boolean(states.maintenance);
     writer.key("popMaintenanceMode").boolean(states.pop_maintenance);
     write_buffer(writer, status);
     writer.key("bufferStats").begin_object();
-    write_count(writer, "pendingCount", status.usage.messages);
-    write_count(writer, "failedCount", status.usage.rejected_messages);
+    write_count(writer, "pendingCount", status.messages);
+    write_count(writer, "failedCount", status.rejected_messages);
     writer.key("dbHealthy").boolean(!status.replay_failing).end_object().end_object();
     call->reply(json_reply(std::move(body)));
 }
@@ -147,7 +147,7 @@ void set_maintenance(const std::shared_ptr<Call>& call) {
         SwitchKey::maintenance, *enabled,
         [call, enabled = *enabled](const Result<SwitchStates>& set) {
             call->guard([&] {
-                call->reply(set ? push_maintenance(enabled, call->engine().spool.status())
+                call->reply(set ? push_maintenance(enabled, broker::spool_status(call->engine()))
                                 : error_reply(set.error(), "push maintenance failed"));
             });
         });
@@ -155,15 +155,15 @@ void set_maintenance(const std::shared_ptr<Call>& call) {
 
 void spool_status(const std::shared_ptr<Call>& call) {
     const Services& services = call->services();
-    const auto status = services.engine.spool.status();
+    const auto status = broker::spool_status(services.engine);
     std::string body;
     json::Writer writer(body);
     writer.begin_object();
-    write_count(writer, "pending", status.usage.messages);
-    write_count(writer, "failed", status.usage.rejected_messages);
-    write_count(writer, "files", status.usage.files);
-    write_count(writer, "damagedFiles", status.usage.damaged_files);
-    write_count(writer, "bytes", status.usage.bytes);
+    write_count(writer, "pending", status.messages);
+    write_count(writer, "failed", status.rejected_messages);
+    write_count(writer, "files", status.files);
+    write_count(writer, "damagedFiles", status.damaged_files);
+    write_count(writer, "bytes", status.bytes);
     writer.key("maxBytes").integer(services.settings.spool.max_bytes);
     writer.key("onOutage").boolean(services.settings.spool.on_outage);
     writer.key("maintenanceMode").boolean(services.engine.switches.push_maintenance());

@@ -1,15 +1,16 @@
-#include "spool/spool.hpp"
+#include "broker/spool/spool.hpp"
+
+#include "base/await.hpp"
 
 #include <algorithm>
 #include <deque>
-#include <future>
 #include <utility>
 
-namespace queen::spool {
+namespace queen::broker {
 namespace {
 
 using namespace std::chrono_literals;
-using broker::PushStatus;
+using namespace spool;
 
 constexpr auto kFirstBackoff = 100ms;
 constexpr auto kMaxBackoff = 1000ms;
@@ -19,42 +20,31 @@ constexpr std::size_t kMessageOverhead = 128;
 
 } // namespace
 
-/// One push request until its response.
-struct Spool::Job {
-    broker::PushRequest request;
-    PushDone done;
-    std::vector<PartitionHash> partitions; ///< by item
-    Results results;                       ///< by item; empty before the first attempt
-    SteadyTime deadline;                   ///< of the wait for its partitions to drain
-};
-
 Spool::Spool(Dependencies dependencies, Options options)
     : with_(std::move(dependencies)), options_(std::move(options)),
-      files_(options_.directory, with_.cipher), encrypted_queues_(with_.forms, with_.clock) {}
+      files_(options_.directory, with_.cipher), encrypted_queues_(with_.database, with_.clock) {}
 
-Result<void> Spool::start() {
+Task<Result<void>> Spool::start() {
     if (std::error_code ignored;
         options_.on_outage || std::filesystem::exists(options_.directory, ignored)) {
         if (const auto opened = files_.open(); !opened) {
             const auto message = "spool: " + opened.error().message;
             // Brokers with an external database may share the default data directory.
             if (options_.on_outage || opened.error().code != Errc::conflict) {
-                return fail(opened.error().code, message);
+                co_return fail(opened.error().code, message);
             }
             with_.warn(message);
         }
     }
-    const auto loaded = std::make_shared<std::promise<void>>();
-    encrypted_queues_.refresh([loaded] { loaded->set_value(); });
-    loaded->get_future().wait();
+    QUEEN_RUN(encrypted_queues_.refresh());
     running_ = true;
     maintenance_changed();
-    return {};
+    co_return Result<void>();
 }
 
-void Spool::stop(std::function<void()> done) {
+Task<> Spool::stop() {
     running_ = false;
-    post([this, done = std::move(done)] { stopped_ = done; });
+    return suspend([this](const Resume<void>& resume) { post([this, resume] { stopped_ = resume; }); });
 }
 
 void Spool::maintenance_changed() {
@@ -68,10 +58,15 @@ void Spool::queues_changed() {
     }
 }
 
-Spool::Status Spool::status() const {
+SpoolStatus Spool::status() const {
     const std::lock_guard lock(mutex_);
-    Status status = status_;
-    status.usage = files_.usage();
+    const auto usage = files_.usage();
+    SpoolStatus status = status_;
+    status.messages = usage.messages;
+    status.bytes = usage.bytes;
+    status.files = usage.files;
+    status.rejected_messages = usage.rejected_messages;
+    status.damaged_files = usage.damaged_files;
     return status;
 }
 
@@ -80,62 +75,53 @@ void Spool::update_bypass() {
     bypass_ = !options_.on_outage && !with_.maintenance() && files_.usage().files == 0;
 }
 
-void Spool::push(broker::PushRequest request, PushDone done) {
-    if (bypass_) {
-        with_.push(std::move(request), std::move(done));
-        return;
-    }
-    const auto job = std::make_shared<Job>();
+Task<PushResults> Spool::push(PushRequest& request) {
+    return bypass_ ? with_.store(request) : store_or_spool(request);
+}
+
+Task<PushResults> Spool::store_or_spool(PushRequest& request) {
+    Job job{request};
+    job.partitions.reserve(request.items.size());
     for (const auto& item : request.items) {
-        job->partitions.push_back(hash_partition(request.tenant, item.queue, item.partition));
+        job.partitions.push_back(hash_partition(request.tenant, item.queue, item.partition));
     }
-    job->request = std::move(request);
-    job->done = std::move(done);
-    if (must_spool(*job)) {
-        job->deadline = with_.clock.now() + kDrainWait;
-        enqueue(job);
-    } else {
-        push_to_database(job);
+    if (must_spool(job)) {
+        job.deadline = with_.clock.now() + kDrainWait;
+        QUEEN_AWAIT(const bool finished, enqueue(job));
+        if (finished) {
+            co_return std::move(job.results);
+        }
     }
+    QUEEN_AWAIT(job.results, with_.store(request));
+    if (options_.on_outage && running_ && std::ranges::any_of(job.results, is_outage)) {
+        // The attempt may have committed. With the same ids, replay then finds duplicates.
+        for (std::size_t i = 0; i < job.results.size(); ++i) {
+            request.items[i].message_id = job.results[i].message_id;
+            request.items[i].transaction_id = job.results[i].transaction_id;
+        }
+        job.deadline = with_.clock.now();
+        QUEEN_RUN(enqueue(job));
+    }
+    co_return std::move(job.results);
 }
 
 bool Spool::must_spool(const Job& job) const {
     return !job.results.empty() || with_.maintenance() || files_.contains(job.partitions);
 }
 
-void Spool::push_to_database(const JobPtr& job) {
-    if (!options_.on_outage) {
-        with_.push(std::move(job->request), std::move(job->done));
-        return;
-    }
-    with_.push(job->request, [this, job](Results results) {
-        if (!running_ || std::none_of(results.begin(), results.end(), is_outage)) {
-            job->done(std::move(results));
-            return;
-        }
-        // The attempt may have committed. With the same ids, replay then finds duplicates.
-        for (std::size_t i = 0; i < results.size(); ++i) {
-            job->request.items[i].message_id = results[i].message_id;
-            job->request.items[i].transaction_id = results[i].transaction_id;
-        }
-        job->results = std::move(results);
-        job->deadline = with_.clock.now();
-        enqueue(job);
-    });
-}
-
-void Spool::enqueue(const JobPtr& job) {
-    {
-        const std::lock_guard lock(mutex_);
-        incoming_.push_back(job);
+Task<bool> Spool::enqueue(Job& job) {
+    return suspend<bool>([this, &job](Resume<bool> resume) {
+        std::unique_lock lock(mutex_);
+        incoming_.push_back({&job, std::move(resume)});
         if (incoming_.size() > 1) {
             return; // the jobs that arrive during one fsync share the next
         }
-    }
-    post([this] {
-        const std::lock_guard lock(mutex_);
-        waiting_.insert(waiting_.end(), incoming_.begin(), incoming_.end());
-        incoming_.clear();
+        lock.unlock();
+        post([this] {
+            const std::lock_guard again(mutex_);
+            std::ranges::move(incoming_, std::back_inserter(waiting_));
+            incoming_.clear();
+        });
     });
 }
 
@@ -148,11 +134,11 @@ void Spool::post(std::function<void()> task) {
 }
 
 void Spool::step() {
-    refresh_encrypted_queues();
+    start_refresh();
     replay();
     dispatch();
     if (stopped_ && !replay_in_flight_) {
-        std::exchange(stopped_, nullptr)();
+        (*std::exchange(stopped_, std::nullopt))();
     }
 }
 
@@ -169,7 +155,7 @@ void Spool::wake_at(SteadyTime when) {
     }));
 }
 
-void Spool::refresh_encrypted_queues() {
+void Spool::start_refresh() {
     if (bypass_ || !running_ || refresh_started_) {
         return;
     }
@@ -180,18 +166,23 @@ void Spool::refresh_encrypted_queues() {
     }
     refresh_started_ = now;
     next_refresh_ = now + EncryptedQueues::kRefreshInterval;
-    encrypted_queues_.refresh([this] { post([this] { refresh_started_.reset(); }); });
+    spawn(refresh());
+}
+
+Task<> Spool::refresh() {
+    QUEEN_RUN(encrypted_queues_.refresh());
+    post([this] { refresh_started_.reset(); });
 }
 
 /// Sends each waiting job to the database or to disk, or lets it wait longer.
 void Spool::dispatch() {
     auto deadline = SteadyTime::max();
-    for (auto& job : std::exchange(waiting_, {})) {
-        if (must_spool(*job)) {
-            deadline = std::min(deadline, job->deadline);
-            waiting_.push_back(std::move(job));
+    for (auto& waiting : std::exchange(waiting_, {})) {
+        if (must_spool(*waiting.job)) {
+            deadline = std::min(deadline, waiting.job->deadline);
+            waiting_.push_back(std::move(waiting));
         } else {
-            with_.workers.post([this, job] { push_to_database(job); });
+            with_.workers.post([resume = waiting.resume] { resume(false); });
         }
     }
     if (waiting_.empty()) {
@@ -210,28 +201,28 @@ void Spool::dispatch() {
 }
 
 /// Writes the jobs with one fsync.
-void Spool::write(const std::vector<JobPtr>& jobs) {
+void Spool::write(const std::vector<Waiting>& jobs) {
     const auto usage = files_.usage();
     const auto used = usage.bytes + usage.failed_bytes;
     Files::Records batch;
-    std::vector<JobPtr> included;
-    for (const JobPtr& job : jobs) {
-        const auto record = encode(*job);
+    std::vector<Waiting> included;
+    for (const Waiting& waiting : jobs) {
+        const auto record = encode(*waiting.job);
         if (!record) {
-            finish(job, fail(record.error()));
+            finish(waiting, fail(record.error()));
         } else if (record->bytes.empty()) {
-            finish(job, {});
+            finish(waiting, {});
         } else if (used + batch.bytes.size() + record->bytes.size() > options_.max_bytes) {
-            set_error(&Status::write_failing, "write", "spool.max_size is reached");
-            finish(job, fail(Errc::overloaded, "the spool is full"));
+            set_error(&SpoolStatus::write_failing, "write", "spool.max_size is reached");
+            finish(waiting, fail(Errc::overloaded, "the spool is full"));
         } else if (with_.has_room && !with_.has_room(batch.bytes.size() + record->bytes.size())) {
-            set_error(&Status::write_failing, "write", "the database needs the rest of the disk");
-            finish(job, fail(Errc::overloaded, "the spool's disk is full"));
+            set_error(&SpoolStatus::write_failing, "write", "the database needs the rest of the disk");
+            finish(waiting, fail(Errc::overloaded, "the spool's disk is full"));
         } else {
             batch.bytes += record->bytes;
             batch.partitions.insert(batch.partitions.end(), record->partitions.begin(),
                                     record->partitions.end());
-            included.push_back(job);
+            included.push_back(waiting);
         }
     }
     if (included.empty()) {
@@ -239,14 +230,14 @@ void Spool::write(const std::vector<JobPtr>& jobs) {
     }
     auto written = files_.append(batch);
     update_bypass();
-    set_error(&Status::write_failing, "write", written ? "" : written.error().message);
+    set_error(&SpoolStatus::write_failing, "write", written ? "" : written.error().message);
     if (!written) { // producers do not get to see server paths
         written = written.error().code == Errc::overloaded
                       ? fail(Errc::overloaded, "the spool's disk is full")
                       : fail(Errc::internal, "cannot write to the spool; see the broker's log");
     }
-    for (const JobPtr& job : included) {
-        finish(job, written);
+    for (const Waiting& waiting : included) {
+        finish(waiting, written);
     }
 }
 
@@ -255,7 +246,7 @@ Result<Files::Records> Spool::encode(Job& job) {
     auto& request = job.request;
     const bool attempted = !job.results.empty();
     job.results.resize(request.items.size());
-    const auto layout = broker::lay_out(request.items, ids_);
+    const auto layout = lay_out(request.items, ids_);
     Files::Records record;
     std::vector<Message> messages;
     std::size_t bytes = 0;
@@ -309,9 +300,9 @@ Result<Files::Records> Spool::encode(Job& job) {
     return record;
 }
 
-void Spool::finish(const JobPtr& job, const Result<void>& written) {
+void Spool::finish(const Waiting& waiting, const Result<void>& written) {
     std::uint64_t count = 0;
-    for (auto& result : job->results) {
+    for (auto& result : waiting.job->results) {
         if (result.status != PushStatus::buffered) {
             continue;
         }
@@ -326,7 +317,7 @@ void Spool::finish(const JobPtr& job, const Result<void>& written) {
         const std::lock_guard lock(mutex_);
         (written ? status_.buffered : status_.not_buffered) += count;
     }
-    with_.workers.post([job] { job->done(std::move(job->results)); });
+    with_.workers.post([resume = waiting.resume] { resume(true); });
 }
 
 /// Advances until a request is in flight or nothing can be done now.
@@ -345,19 +336,21 @@ void Spool::replay() {
             advanced = load_file();
         } else {
             replay_in_flight_ = true;
-            with_.workers.post([this, request = replay_->next_request()]() mutable {
-                with_.push(std::move(request), [this](Results results) {
-                    post([this, results = std::move(results)] {
-                        replay_in_flight_ = false;
-                        record_replay(replay_->record(results));
-                    });
-                });
-            });
+            spawn(send_replay(replay_->next_request()));
         }
         if (!advanced) {
             record_replay(advanced.error().message);
         }
     }
+}
+
+Task<> Spool::send_replay(PushRequest request) {
+    QUEEN_RUN(switch_to(with_.workers));
+    QUEEN_AWAIT(auto results, with_.store(request));
+    post([this, results = std::move(results)] {
+        replay_in_flight_ = false;
+        record_replay(replay_->record(results));
+    });
 }
 
 Result<void> Spool::load_file() {
@@ -393,7 +386,7 @@ Result<void> Spool::remove_file() {
     replay_.reset();
     record_replay(std::nullopt);
     if (files_.empty()) {
-        set_error(&Status::write_failing, "write", "");
+        set_error(&SpoolStatus::write_failing, "write", "");
     }
     update_bypass();
     return {};
@@ -402,11 +395,11 @@ Result<void> Spool::remove_file() {
 void Spool::record_replay(const std::optional<std::string>& error) {
     backoff_ = error ? std::clamp(2 * backoff_, kFirstBackoff, kMaxBackoff) : 0ms;
     next_replay_ = with_.clock.now() + backoff_;
-    set_error(&Status::replay_failing, "replay", error.value_or(""));
+    set_error(&SpoolStatus::replay_failing, "replay", error.value_or(""));
 }
 
 /// Logs only the first error of a series.
-void Spool::set_error(bool Status::*field, const char* action, const std::string& error) {
+void Spool::set_error(bool SpoolStatus::*field, const char* action, const std::string& error) {
     std::unique_lock lock(mutex_);
     const bool first = !std::exchange(status_.*field, !error.empty());
     lock.unlock();
@@ -415,4 +408,4 @@ void Spool::set_error(bool Status::*field, const char* action, const std::string
     }
 }
 
-} // namespace queen::spool
+} // namespace queen::broker

@@ -1,4 +1,4 @@
-// The disk spool, a layer in front of broker::Push.
+// The disk spool, a layer in front of GroupCommit.
 //
 //   push() --maintenance, or a partition has spooled messages--> queue -> file -> `buffered`
 //      \--> database --outage, if enabled-----------------------/           \-> replay -> database
@@ -6,9 +6,9 @@
 #include "base/workers.hpp"
 #include "broker/push/push.hpp"
 #include "model/uuid7.hpp"
-#include "spool/encrypted_queues.hpp"
+#include "broker/spool/encrypted_queues.hpp"
 #include "spool/files.hpp"
-#include "spool/replay.hpp"
+#include "broker/spool/replay.hpp"
 
 #include <atomic>
 #include <functional>
@@ -18,24 +18,24 @@
 #include <string>
 #include <vector>
 
-namespace queen::spool {
+namespace queen::broker {
 
 /// Invariant: a push that starts after another one returned `buffered` is stored after it in every
 /// partition that the two share.
+/// Invariant: `buffered` is reported only after the record and its directory entry are synced.
+/// Invariant: a file is deleted only when each of its messages is in the database or in failed/.
+/// Invariant: one replay request is in flight at a time. Of two, only the second might be stored.
 /// Locks: `mutex_` is taken before the mutex of Files.
 /// @thread any
 class Spool {
 public:
-    using Results = std::vector<broker::PushItemResult>;
-    using PushDone = std::function<void(Results)>;
-
     /// Everything here outlives the spool, except that `thread` is destroyed after stop() and
     /// before the spool.
     struct Dependencies {
-        std::function<void(broker::PushRequest, PushDone)> push; ///< stores in the database
+        std::function<Task<PushResults>(PushRequest&)> store; ///< stores in the database
         std::function<bool()> maintenance; ///< whether push maintenance is on; must not block
         std::function<void(const std::string&)> warn;
-        FormStore& forms;
+        queen::store::Database& database;
         Ticker& thread; ///< dedicated to the spool, whose tasks block on the disk
         Workers& workers;
         const Clock& clock;
@@ -48,11 +48,6 @@ public:
         bool on_outage = false;
         std::uint64_t max_bytes = 1u << 30;
     };
-    struct Status {
-        Files::Usage usage;
-        std::uint64_t buffered = 0, not_buffered = 0;       ///< messages since the start
-        bool write_failing = false, replay_failing = false; ///< the last attempt failed
-    };
 
     /// While replay makes progress, a push to a spooled partition waits this long for the partition
     /// to drain before it is spooled. Otherwise a steady producer would keep the spool in use
@@ -63,65 +58,76 @@ public:
 
     /// Recovers existing files and starts replay. Call it before the first push. Unless outage
     /// spooling is on, the directory is created on first use, so the broker needs no writable disk.
-    /// @errors see Files::open()
-    Result<void> start();
-    /// Stops replay. `done` runs when no replay request is in flight.
-    void stop(std::function<void()> done);
+    /// @errors see spool::Files::open()
+    Task<Result<void>> start();
+    /// Stops replay, and ends when no replay request is in flight.
+    Task<> stop();
     void maintenance_changed();
     /// Rereads the list of encrypted queues before the next push is spooled.
     void queues_changed();
 
-    /// As broker::Push::push(). An item that cannot be written gets status `failed`, with cause
-    /// `overloaded` if the spool or its disk is full.
-    void push(broker::PushRequest request, PushDone done);
-    Status status() const;
+    /// See broker::push().
+    Task<PushResults> push(PushRequest& request);
+    SpoolStatus status() const;
 
 private:
-    struct Job;
-    using JobPtr = std::shared_ptr<Job>;
+    /// A request that may have to be spooled.
+    struct Job {
+        PushRequest& request;
+        std::vector<spool::PartitionHash> partitions{}; ///< by item
+        PushResults results{}; ///< by item; empty before the first attempt
+        SteadyTime deadline{}; ///< of the wait for its partitions to drain
+    };
+    struct Waiting {
+        Job* job;
+        Resume<bool> resume;
+    };
 
+    Task<PushResults> store_or_spool(PushRequest& request);
     bool must_spool(const Job& job) const;
-    void push_to_database(const JobPtr& job);
-    void enqueue(const JobPtr& job);
+    /// @return true if the job has its results; false if it can go to the database after all
+    Task<bool> enqueue(Job& job);
     void update_bypass();
     void post(std::function<void()> task);
 
     // These run on the spool's thread.
     void step();
     void wake_at(SteadyTime when);
-    void refresh_encrypted_queues();
+    void start_refresh();
+    Task<> refresh();
     void dispatch();
-    void write(const std::vector<JobPtr>& jobs);
-    Result<Files::Records> encode(Job& job);
-    void finish(const JobPtr& job, const Result<void>& written);
+    void write(const std::vector<Waiting>& jobs);
+    Result<spool::Files::Records> encode(Job& job);
+    void finish(const Waiting& waiting, const Result<void>& written);
     void replay();
+    Task<> send_replay(PushRequest request);
     Result<void> load_file();
     Result<void> remove_file();
     void record_replay(const std::optional<std::string>& error);
-    void set_error(bool Status::*field, const char* action, const std::string& error);
+    void set_error(bool SpoolStatus::*field, const char* action, const std::string& error);
 
     const Dependencies with_;
     const Options options_;
-    Files files_;
+    spool::Files files_;
     EncryptedQueues encrypted_queues_;
     Uuid7 ids_;
     std::atomic<bool> bypass_{true}; ///< empty, no maintenance and no outage spooling
     std::atomic<bool> running_{false};
 
     mutable std::mutex mutex_;
-    std::vector<JobPtr> incoming_;
-    Status status_;
+    std::vector<Waiting> incoming_;
+    SpoolStatus status_; ///< without the usage of the files
 
     // Owned by the spool's thread.
-    std::vector<JobPtr> waiting_;
-    std::optional<Replay> replay_;
+    std::vector<Waiting> waiting_;
+    std::optional<FileReplay> replay_;
     bool replay_in_flight_ = false;
     std::chrono::milliseconds backoff_{0}; ///< zero unless the last replay attempt failed
     SteadyTime next_replay_{};
     std::optional<SteadyTime> refresh_started_; ///< set while a refresh is in flight
     SteadyTime next_refresh_{};
     std::optional<std::pair<SteadyTime, Ticker::Id>> timer_;
-    std::function<void()> stopped_;
+    std::optional<Resume<void>> stopped_;
 };
 
-} // namespace queen::spool
+} // namespace queen::broker

@@ -1,20 +1,21 @@
-#include "spool/replay.hpp"
+#include "broker/spool/replay.hpp"
 
 #include <set>
 #include <unordered_set>
 #include <utility>
 
-namespace queen::spool {
+namespace queen::broker {
 
-using broker::PushStatus;
+using namespace spool;
 
-bool is_outage(const broker::PushItemResult& result) {
+
+bool is_outage(const PushItemResult& result) {
     return result.status == PushStatus::error &&
            (result.cause == Errc::unavailable || result.cause == Errc::timeout ||
             result.cause == Errc::transient || result.cause == Errc::shutting_down);
 }
 
-Replay::Replay(std::string file, const Cipher* cipher)
+FileReplay::FileReplay(std::string file, const Cipher* cipher)
     : file_(std::move(file)), contents_(decode_file(file_)),
       payloads_(std::make_shared<std::string>()) {
     std::string scratch;
@@ -32,8 +33,8 @@ Replay::Replay(std::string file, const Cipher* cipher)
     }
 }
 
-broker::PushRequest Replay::next_request() {
-    broker::PushRequest request;
+PushRequest FileReplay::next_request() {
+    PushRequest request;
     request.tenant = pending_.front().message->tenant;
     request.hold = payloads_;
     sent_.clear();
@@ -48,7 +49,7 @@ broker::PushRequest Replay::next_request() {
             deferred.insert(pending.partition);
             continue;
         }
-        broker::PushItem& item = request.items.emplace_back();
+        PushItem& item = request.items.emplace_back();
         item.queue = queue;
         item.partition = partition;
         item.message_id = frame.message_id;
@@ -64,7 +65,7 @@ broker::PushRequest Replay::next_request() {
     return request;
 }
 
-std::optional<std::string> Replay::record(const std::vector<broker::PushItemResult>& results) {
+std::optional<std::string> FileReplay::record(const PushResults& results) {
     std::optional<std::string> error;
     for (std::size_t i = 0; i < results.size(); ++i) {
         Pending& pending = pending_[sent_.at(i)];
@@ -86,10 +87,10 @@ std::optional<std::string> Replay::record(const std::vector<broker::PushItemResu
     return error;
 }
 
-void Replay::reject(const Message& message, PartitionHash partition, std::string_view reason) {
+void FileReplay::reject(const Message& message, PartitionHash partition, std::string_view reason) {
     rejection_reason_ = reason;
     rejected_.bytes += encode_record({&message, 1});
     rejected_.partitions.push_back(partition);
 }
 
-} // namespace queen::spool
+} // namespace queen::broker
