@@ -1,16 +1,9 @@
 // Two brokers over one partition, one step at a time: pushes, commits, answers told in any order or
 // lost, time, windows, retention, queues made again, a database that was set back.
 #pragma once
-#include "broker/candidates/sources.hpp"
-#include "broker/cluster/announce.hpp"
-#include "broker/pop/parking.hpp"
 #include "broker/push/dedup_cache.hpp"
-#include "broker/push/push.hpp"
+#include "core/broker/push/push_parts.hpp"
 #include "model/names.hpp"
-#include "support/manual_clock.hpp"
-#include "support/manual_ticker.hpp"
-#include "support/recording_source.hpp"
-#include "support/scripted_store.hpp"
 
 #include <gtest/gtest.h>
 #include <rapidcheck/gtest.h>
@@ -157,26 +150,17 @@ inline rc::Gen<DedupStep> dedup_step() {
 /// A broker's push path and cache; its statements stand still until a step moves them.
 class DedupBroker {
 public:
+    using Outcomes = Result<std::vector<PushOutcome>>;
+
     DedupBroker(test::ManualClock& clock, DedupCache::Options options)
-        : ticker_(clock), parking_(ticker_, clock, {}), cache(ticker_, clock, options),
-          push_(store_, announcer_, clock, {.zstd_level = 1}, &cache),
-          other_(store_, announcer_, clock, {.zstd_level = 1}, &cache) {
-        store_.on_push = [this](std::vector<PushSegment> segments,
-                                Done<std::vector<PushOutcome>> done) {
-            calls.push_back(std::make_shared<Call>(
-                Call{std::move(segments.at(0)), store_.append_mode, std::move(done)}));
-        };
-        store_.on_segment_at = [](const auto&, const auto&, const auto& done) {
-            done(std::nullopt);
-        };
-    }
+        : parts_(clock, database_), cache(parts_.ticker, clock, std::move(options)) {}
 
     struct Call {
         void tell() const { pushed(std::vector<PushOutcome>{outcome}); }
 
         PushSegment segment;
         AppendMode mode;
-        Done<std::vector<PushOutcome>> pushed;
+        Resume<Outcomes> pushed;
         bool committed = false;
         PushOutcome outcome{};
     };
@@ -187,29 +171,31 @@ public:
             request.items.push_back({"q", "p", id, "1"});
         }
         ++asked;
-        (asked % 3 == 0 ? other_ : push_).push(std::move(request), [this](const auto&) {
-            ++answered;
-        });
+        spawn(store_request(asked % 3 == 0 ? other_ : push_, std::move(request)), [this](const PushResults&) { ++answered; });
     }
-    void tick() { ticker_.run_due(); }
+    void tick() { parts_.ticker.run_due(); }
 
     std::vector<std::shared_ptr<Call>> calls;
     int asked = 0, answered = 0;
 
 private:
-    test::ScriptedStore store_;
-    test::ManualTicker ticker_;
-    std::shared_ptr<test::RecordingSource> source_ = std::make_shared<test::RecordingSource>();
-    Sources sources_{{{"recording", source_}}, "recording"};
-    Parking parking_;
-    Announcer announcer_{sources_, parking_};
+    Task<Outcomes> append(std::span<const PushSegment> segments, AppendMode mode) {
+        return suspend<Outcomes>([this, segments, mode](const Resume<Outcomes>& done) {
+            calls.push_back(std::make_shared<Call>(Call{segments.front(), mode, done}));
+        });
+    }
+
+    UnavailableDatabase database_;
+    PushParts parts_;
 
 public:
     DedupCache cache;
 
 private:
-    Push push_;
-    Push other_; ///< uses the cache at the same time, as transactions do
+    const GroupCommit::Dependencies with_ = parts_.with(std::bind_front(&DedupBroker::append, this), &cache);
+    GroupCommit push_{with_, {.zstd_level = 1}};
+    /// Uses the cache at the same time, as transactions do.
+    GroupCommit other_{with_, {.zstd_level = 1}};
 };
 
 /// Feeds a database with what the brokers vouch for, and beside it one that hears of no vouch: both

@@ -1,6 +1,5 @@
 #include "broker/push/dedup_cache.hpp"
-#include "broker/push/push.hpp"
-#include "core/broker/broker_parts.hpp"
+#include "core/broker/push/push_parts.hpp"
 #include "model/frame.hpp"
 #include "model/names.hpp"
 #include "model/segment.hpp"
@@ -18,17 +17,18 @@ using Status = PushOutcome::Status;
 using testing::ElementsAre;
 
 /// Statements stay open until the test completes them.
-class GroupCommitTest : public BrokerParts {
+class GroupCommitTest : public testing::Test {
 protected:
+    using Outcomes = Result<std::vector<PushOutcome>>;
     struct Statement {
         std::string text; ///< "partition:id,id partition:id"
         std::vector<PushSegment> segments;
-        Done<std::vector<PushOutcome>> done;
+        Resume<Outcomes> done;
     };
 
-    GroupCommitTest() {
-        store_.on_push = [this](const std::vector<PushSegment>& segments, const auto& done) {
-            std::string text = store_.append_mode == AppendMode::waiting ? "waiting " : "";
+    Task<Outcomes> append(std::span<const PushSegment> segments, AppendMode mode) {
+        return suspend<Outcomes>([this, segments, mode](const Resume<Outcomes>& done) {
+            std::string text = mode == AppendMode::waiting ? "waiting " : "";
             for (const auto& segment : segments) {
                 text += segment.partition + ':';
                 const auto bytes = decompress_segment(segment.blob);
@@ -39,19 +39,12 @@ protected:
                 text.back() = ' ';
             }
             text.pop_back();
-            running_.push_back({text, segments, done});
-        };
-        store_.on_segment_at = [](const auto&, const auto&, const auto& done) {
-            done(std::nullopt);
-        };
+            running_.push_back({text, {segments.begin(), segments.end()}, done});
+        });
     }
-    ~GroupCommitTest() override { running_.clear(); }
-
     void push(const std::string& partition, const std::string& id, std::string_view payload = "1") {
-        push_.push({tenant_, {{"q", partition, id, payload}}},
-                   [this, id](const std::vector<PushItemResult>& results) {
-                       results_[id] = results.at(0);
-                   });
+        spawn(store_request(commits_, {tenant_, {{"q", partition, id, payload}}}),
+              [this, id](const PushResults& results) { results_[id] = results.at(0); });
     }
     std::vector<std::string> running() const {
         std::vector<std::string> texts;
@@ -60,7 +53,7 @@ protected:
         }
         return texts;
     }
-    void complete(std::size_t index, Result<std::vector<PushOutcome>> result) {
+    void complete(std::size_t index, Outcomes result) {
         const auto done = running_.at(index).done;
         running_.erase(running_.begin() + static_cast<std::ptrdiff_t>(index));
         done(std::move(result));
@@ -71,12 +64,12 @@ protected:
     }
     void report(const PushOutcome& outcome) { complete(0, std::vector{outcome}); }
 
-    DedupCache cache_{ticker_, clock_, {.bytes = 4096}};
-    Push push_{store_,
-               announcer_,
-               clock_,
-               {.call_bytes = 600'000, .max_flushes = 2, .max_pending_bytes = 2'000'000},
-               &cache_};
+    test::ManualClock clock_;
+    UnavailableDatabase database_;
+    PushParts parts_{clock_, database_};
+    DedupCache cache_{parts_.ticker, clock_, {.bytes = 4096}};
+    GroupCommit commits_{parts_.with(std::bind_front(&GroupCommitTest::append, this), &cache_),
+        {.limits = {.flush_segments = 4, .flush_bytes = 600'000, .max_flushes = 2, .max_pending_bytes = 2'000'000}}};
     std::string tenant_{kDefaultTenant}; ///< of the next push
     std::vector<Statement> running_;
     std::map<std::string, PushItemResult> results_;
@@ -96,7 +89,7 @@ TEST_F(GroupCommitTest, RequestsStartAtOnceWhileAPermitIsFreeAndThenShareAFlush)
     store(1);
     EXPECT_EQ(results_.at("3").offset, Offset{10});
     EXPECT_EQ(results_.at("5").offset, Offset{11});
-    EXPECT_THAT(source_->marks, ElementsAre("q/a*1", "q/c*2", "q/d*1"));
+    EXPECT_THAT(parts_.source->marks, ElementsAre("q/a*1", "q/c*2", "q/d*1"));
 }
 
 TEST_F(GroupCommitTest, APartitionHasOneFlushAtATimeAndARepeatedIdStartsTheNextSegment) {
@@ -146,7 +139,7 @@ TEST_F(GroupCommitTest, ALockedPartitionWaitsWithoutAPermitAndFailsAloneInTheEnd
 TEST_F(GroupCommitTest, ADeferredSegmentIsSentAgainAndWaitsOnlyIfTheCacheIsFull) {
     push("a", "1");
     PushOutcome deferred{.status = Status::deferred,
-                         .partition_id = test::uuid_of(7),
+                         .partition_id = Uuid{{7}},
                          .window = 60s,
                          .update = {.tip = Offset{999}, .below = std::string(32, 'x')}};
     report(deferred);
@@ -167,6 +160,21 @@ TEST_F(GroupCommitTest, SegmentsAndFlushesAreBoundedInBytes) {
     push("c", "6", large_);
     store();
     EXPECT_THAT(running(), ElementsAre("y:2", "a:3 b:5"));
+}
+
+TEST_F(GroupCommitTest, AFlushIsBoundedInSegments) {
+    for (const char* name : {"x", "y", "a", "b", "c", "d", "e"}) {
+        push(name, name);
+    }
+    store();
+    EXPECT_THAT(running(), ElementsAre("y:y", "a:a b:b c:c d:d"));
+}
+
+TEST_F(GroupCommitTest, ADuplicateOutcomeThatNamesNoFrameIsAnErrorAndNotALoop) {
+    push("a", "1");
+    report({.status = Status::duplicate});
+    EXPECT_EQ(results_.at("1").status, PushStatus::error);
+    EXPECT_THAT(running(), ElementsAre());
 }
 
 TEST_F(GroupCommitTest, RequestsBeyondThePendingLimitAreRejectedUntilThereIsRoom) {

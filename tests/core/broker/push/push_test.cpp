@@ -1,284 +1,245 @@
+// Pushes against PostgreSQL, with the order and the failures of statements under the test's control.
 #include "base/text.hpp"
-#include "broker/push/push.hpp"
-#include "core/broker/broker_parts.hpp"
+#include "broker/push/append.hpp"
+#include "core/broker/push/push_parts.hpp"
 #include "model/frame.hpp"
-#include "model/names.hpp"
 #include "model/segment.hpp"
+#include "support/manual_database.hpp"
+#include "support/started.hpp"
 
 #include <gmock/gmock.h>
-#include <gtest/gtest.h>
 
 namespace queen::broker {
 namespace {
 
-using test::uuid_of;
+using test::Started;
 using testing::ElementsAre;
+using testing::HasSubstr;
+using testing::IsEmpty;
+using testing::Not;
 
-class PushTest : public BrokerParts {
+class PushTest : public testing::Test {
 protected:
-    std::vector<PushItemResult> push(std::vector<PushItem> items) {
-        std::optional<std::vector<PushItemResult>> results;
-        pushes_.push({.tenant = std::string(kDefaultTenant), .items = std::move(items), .hold = {}},
-                     [&](std::vector<PushItemResult> all) { results = std::move(all); });
-        EXPECT_TRUE(results.has_value());
-        return results.value_or(std::vector<PushItemResult>{});
-    }
+    PushTest() { restart(); }
+    ~PushTest() override { database_.abandon(); }
 
-    /// Every segment is stored at offset 10.
-    void store_everything() {
-        store_.on_push = [this](const std::vector<PushSegment>& segments, const auto& done) {
-            sent_.push_back(segments);
-            std::vector<PushOutcome> outcomes(segments.size());
-            for (auto& outcome : outcomes) {
-                outcome.base = Offset{10};
-                outcome.partition_id = uuid_of(7);
-            }
-            done(outcomes);
-        };
+    void restart(const std::shared_ptr<const Cipher>& key = {}) {
+        parts_.encryption.emplace(key);
+        commits_.emplace(parts_.with(std::bind_front(append_segments, std::ref(database_))),
+                         GroupCommit::Options{});
     }
-
-    static std::vector<std::string> transactions_of(const PushSegment& segment) {
-        const auto bytes = decompress_segment(segment.blob);
-        std::vector<std::string> ids;
-        const auto frames = parse_frames(*bytes);
-        for (const auto& frame : *frames) {
-            ids.emplace_back(frame.transaction_id);
+    Started<PushResults> start(std::vector<PushItem> items, const std::string& subject = {}) {
+        return Started(store_request(*commits_, {tenant_, std::move(items), {}, subject}));
+    }
+    void run() {
+        while (database_.complete_all() + parts_.workers.run_all() > 0) {
         }
-        return ids;
+    }
+    template <class T>
+    T finish(const Started<T>& task) {
+        run();
+        return task.result();
+    }
+    PushResults push(std::vector<PushItem> items) { return finish(start(std::move(items))); }
+    std::size_t appends() const { return database_.submitted("push_multi"); }
+
+    void set_encrypted(const std::string& queue, bool on) {
+        database_.sql("select queen.configure_queue_v1('" + queue + R"(', '{"encryptionEnabled":)" +
+                      (on ? "true" : "false") + "}', '" + tenant_ + "')");
+    }
+    /// The frames of the segment that holds an offset of the tenant's only partition.
+    std::string stored(Offset offset) {
+        const auto id = database_.sql("select p.id from queen.log_partitions p join queen.queues q "
+                                      "on q.id = p.queue_id where q.tenant_id = '" + tenant_ + "'");
+        const auto segment = finish(Started(parts_.segments.at(parse_uuid(id).value(), offset)));
+        return decompress_segment(segment.value().value().blob).value();
     }
 
-    Push pushes_{store_, announcer_, clock_, {.call_segments = 4}};
-    std::vector<std::vector<PushSegment>> sent_;
+    const std::string tenant_ = to_string(Uuid7().next());
+    const std::shared_ptr<const Cipher> key_ =
+        std::make_shared<const Cipher>(*Cipher::from_hex(std::string(64, '7')));
+    test::ManualClock clock_;
+    test::ManualDatabase database_;
+    PushParts parts_{clock_, database_};
+    std::optional<GroupCommit> commits_;
 };
 
-TEST_F(PushTest, PacksOneSegmentPerPartitionInRequestOrder) {
-    store_everything();
-    const auto results =
-        push({{"q", "a", "t1", "1"}, {"q", "b", "t2", "2"}, {"q", "a", "t3", "3"}});
-    ASSERT_EQ(sent_.size(), 1u);
-    ASSERT_EQ(sent_[0].size(), 2u);
-    EXPECT_THAT(transactions_of(sent_[0][0]), ElementsAre("t1", "t3"));
-    EXPECT_THAT(transactions_of(sent_[0][1]), ElementsAre("t2"));
-    EXPECT_EQ(sent_[0][0].hashes.size(), 32u);
-    EXPECT_EQ(results[0].offset, Offset{10});
-    EXPECT_EQ(results[2].offset, Offset{11});
-    EXPECT_EQ(results[1].offset, Offset{10});
-    EXPECT_THAT(source_->marks, ElementsAre("q/a*2", "q/b*1"));
-}
-
-TEST_F(PushTest, AnItemWithoutTransactionIdGetsItsMessageId) {
-    store_everything();
-    const auto results = push({{"q", "a", "", "1"}});
-    EXPECT_EQ(results[0].transaction_id, to_string(results[0].message_id));
-    EXPECT_EQ(results[0].message_id.bytes[6] >> 4, 7);
-}
-
-TEST_F(PushTest, ARepeatInsideTheRequestFollowsItsLeader) {
-    store_everything();
-    const auto results = push({{"q", "a", "t", "1"}, {"q", "a", "t", "2"}, {"q", "b", "t", "3"}});
-    EXPECT_EQ(results[0].status, PushStatus::queued);
-    EXPECT_EQ(results[1].status, PushStatus::duplicate);
-    EXPECT_EQ(results[1].message_id, results[0].message_id);
-    EXPECT_EQ(results[1].offset, results[0].offset);
-    EXPECT_EQ(results[2].status, PushStatus::queued) << "another partition is another identity";
-}
-
-TEST_F(PushTest, AFollowerInheritsItsLeadersError) {
-    store_.on_push = [](const auto&, const auto& done) {
-        done(fail(Errc::unavailable, "no session became free"));
-    };
-    const auto results = push({{"q", "a", "t", "1"}, {"q", "a", "t", "2"}});
-    EXPECT_EQ(results[1].status, PushStatus::error);
-    EXPECT_EQ(results[1].error, "no session became free");
-    EXPECT_TRUE(source_->marks.empty()) << "nothing was stored, nothing is announced";
-}
-
-// FUS-9: nothing of a segment with a duplicate was written; its other frames must not be lost.
-TEST_F(PushTest, SurvivorsOfADuplicateAreRepackedAndStored) {
-    const auto first_id = uuid_of(42);
-    std::string stored;
-    ASSERT_TRUE(append_frame(stored, {.message_id = uuid_of(41), .transaction_id = "t0"}));
-    ASSERT_TRUE(append_frame(stored, {.message_id = first_id, .transaction_id = "t2"}));
-    store_.on_push = [this](const std::vector<PushSegment>& segments, const auto& done) {
-        sent_.push_back(segments);
-        PushOutcome outcome;
-        outcome.partition_id = uuid_of(7);
-        if (sent_.size() == 1) {
-            outcome.status = PushOutcome::Status::duplicate;
-            outcome.repeats = {{1, Offset{5}}};
-        } else {
-            outcome.base = Offset{10};
-        }
-        done(std::vector<PushOutcome>{outcome});
-    };
-    store_.on_segment_at = [&](const Uuid& id, Offset offset, const auto& done) {
-        EXPECT_EQ(id, uuid_of(7));
-        EXPECT_EQ(offset, Offset{5});
-        done(StoredSegment{Offset{4}, Offset{5}, {}, compress_segment(stored)});
-    };
-    const auto results =
-        push({{"q", "a", "t1", "1"}, {"q", "a", "t2", "2"}, {"q", "a", "t3", "3"}});
-    ASSERT_EQ(sent_.size(), 2u);
-    EXPECT_THAT(transactions_of(sent_[1][0]), ElementsAre("t1", "t3"));
-    EXPECT_EQ(results[0].offset, Offset{10});
-    EXPECT_EQ(results[1].status, PushStatus::duplicate);
-    EXPECT_EQ(results[1].message_id, first_id);
-    EXPECT_EQ(results[1].offset, Offset{5});
-    EXPECT_EQ(results[2].offset, Offset{11});
-}
-
-TEST_F(PushTest, ADuplicateWhoseSegmentIsGoneHasTheZeroId) {
-    store_.on_push = [](const auto&, const auto& done) {
-        PushOutcome outcome;
-        outcome.status = PushOutcome::Status::duplicate;
-        outcome.repeats = {{0, Offset{5}}};
-        done(std::vector<PushOutcome>{outcome});
-    };
-    store_.on_segment_at = [](const auto&, const auto&, const auto& done) { done(std::nullopt); };
-    const auto results = push({{"q", "a", "t1", "1"}});
-    EXPECT_EQ(results[0].status, PushStatus::duplicate);
-    EXPECT_FALSE(results[0].message_id.known());
-}
-
-TEST_F(PushTest, ASegmentThatDoesNotHoldTheDuplicateIsAskedForOnce) {
-    store_.on_push = [](const auto&, const auto& done) {
-        PushOutcome outcome;
-        outcome.status = PushOutcome::Status::duplicate;
-        outcome.repeats = {{0, Offset{5}}};
-        done(std::vector<PushOutcome>{outcome});
-    };
-    std::string stored;
-    ASSERT_TRUE(append_frame(stored, {.message_id = uuid_of(41), .transaction_id = "t0"}));
-    int lookups = 0;
-    store_.on_segment_at = [&](const auto&, const auto&, const auto& done) {
-        ++lookups == 1 ? done(StoredSegment{Offset{9}, Offset{9}, {}, compress_segment(stored)})
-                       : done(std::nullopt);
-    };
-    const auto results = push({{"q", "a", "t1", "1"}});
-    EXPECT_FALSE(results[0].message_id.known());
-    EXPECT_EQ(lookups, 1);
-}
-
-// One look-up a segment, whatever the order of the items.
-TEST_F(PushTest, DuplicatesOfOneSegmentAreLookedUpTogether) {
-    store_.on_push = [](const std::vector<PushSegment>& segments, const auto& done) {
-        std::vector<PushOutcome> outcomes;
-        for (std::uint8_t n = 0; n < segments.size(); ++n) {
-            PushOutcome outcome;
-            outcome.status = PushOutcome::Status::duplicate;
-            outcome.partition_id = uuid_of(n);
-            outcome.repeats = {{0, Offset{6}}, {1, Offset{5}}, {2, Offset{3}}};
-            outcomes.push_back(outcome);
-        }
-        done(outcomes);
-    };
-    std::vector<std::pair<Uuid, std::int64_t>> lookups;
-    store_.on_segment_at = [&](const Uuid& id, Offset offset, const auto& done) {
-        lookups.emplace_back(id, offset.value());
-        std::string stored;
-        const std::int64_t base = offset.value() < 4 ? 0 : 4;
-        for (std::int64_t at = base; at < base + 4; ++at) {
-            ASSERT_TRUE(append_frame(stored, {.message_id = uuid_of(static_cast<std::uint8_t>(at)),
-                                              .transaction_id = "t"}));
-        }
-        done(StoredSegment{Offset{base}, Offset{base + 3}, {}, compress_segment(stored)});
-    };
-    const auto results = push({{"q", "a", "1", "1"},
-                               {"q", "b", "1", "1"},
-                               {"q", "a", "2", "1"},
-                               {"q", "b", "2", "1"},
-                               {"q", "a", "3", "1"},
-                               {"q", "b", "3", "1"}});
-    EXPECT_EQ(lookups.size(), 4u) << "two segments in each of two partitions";
-    for (std::size_t i = 0; i < results.size(); ++i) {
-        EXPECT_EQ(results[i].message_id,
-                  uuid_of(static_cast<std::uint8_t>(results[i].offset->value())))
-            << i;
-    }
-}
-
-TEST_F(PushTest, ADuplicateAnswerThatNamesNobodyIsAnErrorNotALoop) {
-    int calls = 0;
-    store_.on_push = [&](const auto&, const auto& done) {
-        ++calls;
-        PushOutcome outcome;
-        outcome.status = PushOutcome::Status::duplicate;
-        done(std::vector<PushOutcome>{outcome});
-    };
-    const auto results = push({{"q", "a", "t1", "1"}});
-    EXPECT_EQ(results[0].status, PushStatus::error);
-    EXPECT_EQ(calls, 1);
-}
-
-// PUSH-4: one bad group does not fail its neighbours.
-TEST_F(PushTest, ABadGroupIsIsolatedByHalving) {
-    store_.on_push = [this](const std::vector<PushSegment>& segments, const auto& done) {
-        sent_.push_back(segments);
-        for (const auto& segment : segments) {
-            if (segment.partition == "bad") {
-                done(fail(Errc::store_failed, "refused for good", "23514"));
-                return;
-            }
-        }
-        std::vector<PushOutcome> outcomes(segments.size());
-        for (auto& outcome : outcomes) {
-            outcome.base = Offset{0};
-        }
-        done(outcomes);
-    };
+TEST_F(PushTest, ARequestIsOneStatementAndIsAnnouncedAndCounted) {
     const auto results = push(
-        {{"q", "a", "1", "1"}, {"q", "b", "2", "2"}, {"q", "bad", "3", "3"}, {"q", "c", "4", "4"}});
-    EXPECT_EQ(results[0].status, PushStatus::queued);
-    EXPECT_EQ(results[1].status, PushStatus::queued);
-    EXPECT_EQ(results[2].status, PushStatus::error);
-    EXPECT_EQ(results[2].error, "refused for good");
-    EXPECT_EQ(results[3].status, PushStatus::queued);
+        {{"q", "a", "1", "1"}, {"q", "b", "1", "2"}, {"q", "a", "", "3"}, {"q", "a", "1", "4"}});
+    EXPECT_EQ(appends(), 1u);
+    EXPECT_EQ(results[1].offset, Offset{0});
+    EXPECT_EQ(results[2].offset, Offset{1});
+    EXPECT_EQ(results[2].transaction_id, to_string(results[2].message_id));
+    EXPECT_EQ(results[3].status, PushStatus::duplicate);
+    EXPECT_THAT(parts_.source->marks, ElementsAre("q/a*2", "q/b*1"));
+    EXPECT_EQ(parts_.activity.push.requests.value(), 1u);
+    EXPECT_EQ(parts_.activity.push.messages.value(), 3u);
+    EXPECT_EQ(parts_.activity.push.duplicates.value(), 1u);
+    EXPECT_EQ(parts_.activity.push.failed.value(), 0u);
 }
 
-TEST_F(PushTest, ALostRaceIsSentAgainAndThenGivenUp) {
-    int calls = 0;
-    std::vector<std::string> blobs;
-    store_.on_push = [&](const std::vector<PushSegment>& segments, const auto& done) {
-        ++calls;
-        blobs.push_back(segments.at(0).blob + segments.at(1).hashes);
-        done(fail(Errc::transient, "deadlock detected", "40P01"));
-    };
-    EXPECT_EQ(push({{"q", "a", "1", "1"}, {"q", "b", "2", "2"}})[1].status, PushStatus::error);
-    EXPECT_EQ(calls, 3);
-    EXPECT_THAT(blobs, testing::Each(blobs.at(0))) << "the same bytes each time";
+TEST_F(PushTest, DuplicatesGetTheirOriginalIdsWithOneReadForEachSegment) {
+    const auto first = push({{"q", "a", "1", "1"}, {"q", "a", "2", "1"}});
+    const auto second = push({{"q", "a", "3", "1"}});
+    const auto again = push(
+        {{"q", "a", "2", "1"}, {"q", "a", "3", "1"}, {"q", "a", "4", "1"}, {"q", "a", "1", "1"}});
+    EXPECT_EQ(again[0].message_id, first[1].message_id);
+    EXPECT_EQ(again[1].message_id, second[0].message_id);
+    EXPECT_EQ(again[3].message_id, first[0].message_id);
+    EXPECT_EQ(again[2].status, PushStatus::queued);
+    EXPECT_EQ(again[2].offset, Offset{3});
+    EXPECT_EQ(database_.submitted("segment_at"), 2u);
 }
 
-TEST_F(PushTest, ATimeOutIsNotSentAgain) {
-    int calls = 0;
-    store_.on_push = [&](const auto&, const auto& done) {
-        ++calls;
-        done(fail(Errc::timeout, "the statement ran over its time"));
-    };
-    push({{"q", "a", "1", "1"}, {"q", "b", "2", "2"}});
-    EXPECT_EQ(calls, 1)
-        << "it may have committed: only the client's retry with the same id is safe";
-}
-
-TEST_F(PushTest, ALostLinkIsNotSentAgain) {
-    int calls = 0;
-    store_.on_push = [&](const auto&, const auto& done) {
-        ++calls;
-        done(fail(Errc::transient, "the link to the database broke"));
-    };
-    EXPECT_EQ(push({{"q", "a", "1", "1"}})[0].status, PushStatus::error);
-    EXPECT_EQ(calls, 1) << "it may have committed, and without a dedup window be stored twice";
-}
-
-TEST_F(PushTest, ManyPartitionsGoInStatementsOfBoundedSize) {
-    store_everything();
-    std::vector<PushItem> items;
-    for (int i = 0; i < 10; ++i) {
-        items.push_back({"q", "p" + std::to_string(i), "t", "1"});
+TEST_F(PushTest, ADuplicateHasTheZeroIdIfItsOriginalCannotBeRead) {
+    push({{"q", "a", "1", "1"}});
+    const std::string row = "select 1, 9::int8, 9::int8, now(), 'damaged'::bytea";
+    for (const auto& rows : {row, row + " where false"}) {
+        const auto pushed = start({{"q", "a", "1", "1"}});
+        database_.complete("push_multi");
+        database_.substitute("segment_at", rows);
+        EXPECT_EQ(pushed.result()[0].status, PushStatus::duplicate);
+        EXPECT_FALSE(pushed.result()[0].message_id.known());
     }
-    push(std::move(items));
-    ASSERT_EQ(sent_.size(), 3u);
-    EXPECT_EQ(sent_[0].size(), 4u);
-    EXPECT_EQ(sent_[2].size(), 2u);
+}
+
+TEST_F(PushTest, AnAppendReturnsTheHashesNextToTheVerifiedRangeAndChecksItsSuspects) {
+    const auto segment = [this](std::string_view ids) {
+        PushSegment one{tenant_, "q", "p", static_cast<std::uint32_t>(ids.size()), "", "blob"};
+        for (const char& id : ids) {
+            one.hashes += hash_transaction_id({&id, 1}).view();
+        }
+        return one;
+    };
+    const auto append = [this](const PushSegment& one) {
+        const Started task(append_segments(database_, {&one, 1}, AppendMode::immediate));
+        return finish(task).value().at(0);
+    };
+    append(segment("a"));
+    const auto middle = append(segment("bcde"));
+    const auto top = append(segment("f"));
+    auto again = segment("edcbaf");
+    again.verified = {top.partition_id, Offset{0}, Offset{4}, middle.created_at, {Offset{1}, Offset{2}, Offset{4}}};
+    auto outcome = append(again);
+    EXPECT_EQ(outcome.repeats.size(), 5u) << "d is in the range and is not a suspect";
+    EXPECT_EQ(outcome.window, std::chrono::hours(1));
+    EXPECT_TRUE(outcome.update.trusted);
+    EXPECT_EQ(outcome.update.below, segment("a").hashes);
+    EXPECT_EQ(outcome.update.above, segment("f").hashes);
+    EXPECT_EQ(outcome.update.tip, Offset{5});
+    EXPECT_EQ(outcome.update.tip_at, top.created_at);
+
+    again.verified->at += std::chrono::microseconds(1);
+    outcome = append(again);
+    EXPECT_FALSE(outcome.update.trusted);
+    EXPECT_EQ(outcome.repeats.size(), 6u);
+}
+
+TEST_F(PushTest, ASegmentThatTheDatabaseRejectsFailsAlone) {
+    const auto results = push(
+        {{"q", "a", "1", "1"}, {"q", "b", "2", "2"}, {"q", "", "3", "3"}, {"q", "c", "4", "4"}});
+    EXPECT_EQ(results[2].status, PushStatus::error);
+    EXPECT_THAT(parts_.source->marks, ElementsAre("q/a*1", "q/b*1", "q/c*1"));
+}
+
+TEST_F(PushTest, ADeadlockIsRetriedTwice) {
+    const auto pushed = start({{"q", "a", "1", "1"}, {"q", "b", "2", "2"}});
+    for (int i = 0; i < 3; ++i) {
+        database_.fail("push_multi", {Errc::transient, "deadlock detected", "40P01"});
+    }
+    EXPECT_EQ(pushed.result()[1].error, "deadlock detected");
+    EXPECT_EQ(parts_.activity.push.failed.value(), 2u);
+}
+
+TEST_F(PushTest, AnAppendThatMayHaveCommittedIsNotRepeated) {
+    for (const Errc cause : {Errc::timeout, Errc::transient}) {
+        const auto pushed = start({{"q", "a", "", "1"}, {"q", "b", "t", "1"}, {"q", "b", "t", "2"}});
+        database_.commit();
+        database_.fail("push_multi", {cause, "no response", {}});
+        EXPECT_THAT(database_.waiting(), IsEmpty());
+        EXPECT_THAT(pushed.result(), testing::Each(testing::Field(&PushItemResult::cause, cause)));
+    }
+    EXPECT_THAT(parts_.source->marks, IsEmpty());
+}
+
+TEST_F(PushTest, AbandonedRequestsAreFreedWithoutAResult) {
+    const auto body = std::make_shared<const std::string>("1");
+    const Started running(store_request(*commits_, {tenant_, {{"q", "a", "1", *body}}, body}));
+    const Started waiting(store_request(*commits_, {tenant_, {{"q", "a", "2", *body}}, body}));
+    database_.abandon();
+    commits_.reset();
+    EXPECT_FALSE(running.done() || waiting.done());
+    EXPECT_EQ(body.use_count(), 1);
+}
+
+TEST_F(PushTest, EveryFrameHasTheSubjectOfTheToken) {
+    finish(start({{"q", "p", "1", "1"}, {"q", "p", "2", "2"}}, "service-a"));
+    const auto bytes = stored(Offset{0});
+    const auto subject = testing::Field(&Frame::producer_sub, "service-a");
+    EXPECT_THAT(parse_frames(bytes).value(), ElementsAre(subject, subject));
+}
+
+TEST_F(PushTest, AStaleEncryptionHintCostsOneStatementAndNeverStoresTheWrongMode) {
+    restart(key_);
+    bool hint = false;
+    for (const bool encrypted : {true, true, false, false, true}) {
+        set_encrypted("q", encrypted);
+        const auto before = appends();
+        const auto bytes = stored(push({{"q", "p", "", R"("card")"}})[0].offset.value());
+        EXPECT_EQ(appends() - before, std::exchange(hint, encrypted) == encrypted ? 1u : 2u);
+        EXPECT_EQ(parse_frames(bytes).value().at(0).encrypted, encrypted);
+        EXPECT_EQ(bytes.find(R"("card")") == std::string::npos, encrypted);
+    }
+    EXPECT_EQ(parts_.source->marks.size(), 5u);
+}
+
+TEST_F(PushTest, WithoutAKeyOnlyTheItemsOfAnEncryptedQueueFail) {
+    set_encrypted("secret", true);
+    const auto results = push({{"secret", "p", "t", "1"}, {"plain", "p", "t", "2"}});
+    EXPECT_EQ(results[0].error, "the queue is encrypted and this broker has no encryption key");
+    EXPECT_EQ(results[1].status, PushStatus::queued);
+    EXPECT_EQ(appends(), 1u);
+}
+
+TEST_F(PushTest, APushFailsIfTheEncryptionModeKeepsChanging) {
+    restart(key_);
+    const auto pushed = start({{"q", "p", "t", "1"}});
+    for (const bool encrypted : {true, false, true, false, true}) {
+        set_encrypted("q", encrypted);
+        database_.complete("push_multi");
+    }
+    EXPECT_THAT(pushed.result()[0].error, HasSubstr("try again"));
+    EXPECT_THAT(parts_.source->marks, IsEmpty());
+}
+
+TEST_F(PushTest, TheEncryptionLookupReadsTheTenantsQueuesAndUpdatesTheHints) {
+    restart(key_);
+    const std::vector<std::string> queues{"vault", "missing", "plain", "vault"};
+    const auto look_up = [&](const std::string& tenant) {
+        return finish(Started(parts_.encryption->look_up(database_, tenant, queues)));
+    };
+    set_encrypted("plain", false);
+    set_encrypted("vault", true);
+    EXPECT_THAT(look_up(tenant_).value(), ElementsAre(true, false, false, true));
+    EXPECT_TRUE(parts_.encryption->wanted(tenant_, "vault"));
+    EXPECT_THAT(look_up(to_string(Uuid7().next())).value(), Not(testing::Contains(true)));
+    EXPECT_FALSE(look_up("nobody"));
+}
+
+TEST_F(PushTest, AFailedSplitPausesSplitting) {
+    const auto oversized = compress_segment(std::string(5 * kSegmentBytes, 'x'));
+    const auto report = [&](int base) { parts_.segments.report({}, Offset{base}, oversized); };
+    report(0);
+    report(1);
+    ASSERT_THAT(database_.waiting(), ElementsAre("split_read")) << "one at a time";
+    database_.complete();
+    database_.fail("split_read", {Errc::unavailable, "down", {}});
+    report(0);
+    EXPECT_THAT(database_.waiting(), IsEmpty());
+    clock_.advance(std::chrono::seconds(10));
+    report(0);
+    EXPECT_THAT(database_.waiting(), ElementsAre("split_read"));
 }
 
 } // namespace

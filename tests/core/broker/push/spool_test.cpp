@@ -1,12 +1,13 @@
 // The spool on real files, with threads and time under the test's control.
 // tests/crash/spool_test.cpp runs it against PostgreSQL.
+#include "base/await.hpp"
 #include "base/text.hpp"
 #include "base/text_input.hpp"
-#include "model/names.hpp"
-#include "spool/spool.hpp"
+#include "broker/spool/spool.hpp"
+#include "support/manual_database.hpp"
 #include "support/manual_ticker.hpp"
 #include "support/manual_workers.hpp"
-#include "support/scripted_timer_store.hpp"
+#include "support/started.hpp"
 #include "support/temp_directory.hpp"
 
 #include <gmock/gmock.h>
@@ -17,12 +18,13 @@
 #include <map>
 #include <random>
 
-namespace queen::spool {
+namespace queen::broker {
 namespace {
 
 namespace fs = std::filesystem;
 using namespace std::chrono_literals;
-using broker::PushStatus;
+using spool::check_key;
+using spool::Files;
 using testing::ElementsAre;
 using testing::HasSubstr;
 using testing::IsEmpty;
@@ -31,40 +33,61 @@ using testing::Not;
 class SpoolTest : public testing::Test {
 protected:
     using Ids = std::vector<std::string>;
-    using Response = std::shared_ptr<Spool::Results>;
+    using Response = std::shared_ptr<PushResults>;
 
     /// Also simulates a crash of the previous spool.
     Result<void> start() {
+        database_.abandon();
         in_flight_.clear();
         spool_.reset();
         spool_.emplace(Spool::Dependencies{
-                           .push =
-                               [this](broker::PushRequest request, Spool::PushDone done) {
-                                   in_flight_.emplace_back(std::move(request), std::move(done));
+                           .store =
+                               [this](PushRequest& request) {
+                                   return suspend<PushResults>([this, &request](const Resume<PushResults>& done) {
+                                       in_flight_.emplace_back(&request, done);
+                                   });
                                },
                            .maintenance = [this] { return maintenance_; },
                            .warn = [this](const std::string& line) { log_ += line + "\n"; },
-                           .forms = forms_,
+                           .database = database_,
                            .thread = thread_.emplace(clock_),
                            .workers = workers_.emplace(),
                            .clock = clock_,
                            .cipher = cipher_ ? &*cipher_ : nullptr},
                        options_);
-        return spool_->start();
+        const test::Started started(spool_->start());
+        list_encrypted_queues();
+        return started.result();
+    }
+    ~SpoolTest() override { database_.abandon(); }
+
+    /// Completes the spool's query, if it is waiting.
+    std::size_t list_encrypted_queues() {
+        if (database_.waiting().empty()) {
+            return 0;
+        }
+        if (encrypted_queues_) {
+            database_.substitute("encrypted_queue_list", *encrypted_queues_);
+        } else {
+            database_.fail("encrypted_queue_list", {Errc::unavailable, "down", {}});
+        }
+        return 1;
+    }
+    Task<> push_into(Response response, PushRequest request) {
+        QUEEN_AWAIT(*response, spool_->push(request));
     }
 
     /// The first letter of an id names its queue and partition.
     Response send(const Ids& ids, const std::string& subject = {}) {
-        broker::PushRequest request{.tenant = "t", .producer_sub = subject};
+        PushRequest request{.tenant = "t", .producer_sub = subject};
         for (const auto& id : ids) {
             request.items.push_back({id.substr(0, 1), id.substr(0, 1), id, payload_});
         }
-        auto response = std::make_shared<Spool::Results>();
-        spool_->push(std::move(request),
-                     [response](Spool::Results results) { *response = std::move(results); });
+        auto response = std::make_shared<PushResults>();
+        spawn(push_into(response, std::move(request)));
         return response;
     }
-    Spool::Results push(const Ids& ids, const std::string& subject = {}) {
+    PushResults push(const Ids& ids, const std::string& subject = {}) {
         const auto response = send(ids, subject);
         run();
         return *response;
@@ -76,10 +99,11 @@ protected:
         if (in_flight_.empty()) {
             return false;
         }
-        auto [request, done] = std::move(in_flight_.front());
+        PushRequest& request = *in_flight_.front().first;
+        const auto done = in_flight_.front().second;
         in_flight_.pop_front();
-        const auto layout = broker::lay_out(request.items, ids_);
-        Spool::Results results(request.items.size());
+        const auto layout = lay_out(request.items, ids_);
+        PushResults results(request.items.size());
         for (std::size_t i = 0; i < results.size(); ++i) {
             auto& item = request.items[i];
             results[i].message_id = layout.slots[i].message_id;
@@ -101,7 +125,7 @@ protected:
         return true;
     }
     void run_threads() {
-        while (thread_->run_due() + workers_->run_all() > 0) {
+        while (thread_->run_due() + workers_->run_all() + list_encrypted_queues() > 0) {
         }
     }
     void run(std::chrono::seconds time = 0s) {
@@ -124,14 +148,16 @@ protected:
     std::string first_file(const std::string& folder = ".") const {
         return options_.directory + "/" + folder + "/0000000000000000001.spool";
     }
-    Files::Usage usage() const { return spool_->status().usage; }
+    SpoolStatus usage() const { return spool_->status(); }
 
     test::TempDirectory directory_;
     Spool::Options options_{.directory = directory_.path() + "/data/spool"};
     bool maintenance_ = true;
     std::string payload_ = R"("clear text")";
     std::optional<Cipher> cipher_;
-    test::ScriptedFormStore forms_;
+    test::ManualDatabase database_;
+    /// A query for the rows of the list; nullopt: reading it fails.
+    std::optional<std::string> encrypted_queues_ = "select 't', 'a' where false";
     test::ManualClock clock_;
     std::optional<test::ManualTicker> thread_;
     std::optional<test::ManualWorkers> workers_;
@@ -139,7 +165,7 @@ protected:
     std::string log_;
 
     Uuid7 ids_;
-    std::deque<std::pair<broker::PushRequest, Spool::PushDone>> in_flight_;
+    std::deque<std::pair<PushRequest*, Resume<PushResults>>> in_flight_;
     std::map<std::string, Errc> errors_; ///< by partition
     std::map<std::string, Ids> stored_;  ///< by partition
     std::vector<Uuid> message_ids_;
@@ -219,12 +245,12 @@ TEST_F(SpoolTest, StopFinishesTheFileInFlightSoThatARestartDoesNotRepeatIt) {
     EXPECT_EQ(usage().files, 2u);
     set_maintenance(false);
     run_threads();
-    bool stopped = false;
-    spool_->stop([&] { stopped = true; });
+    const auto stop = queen::start(spool_->stop());
+    const auto stopped = [&] { return stop.wait_for(0s) == std::future_status::ready; };
     run_threads();
-    EXPECT_FALSE(stopped);
+    EXPECT_FALSE(stopped());
     run();
-    EXPECT_TRUE(stopped);
+    EXPECT_TRUE(stopped());
     EXPECT_THAT(stored_["a"], ElementsAre("a1", "a2"));
     ASSERT_TRUE(start());
     run();
@@ -324,12 +350,12 @@ TEST_F(SpoolTest, PayloadsAreEncryptedAndAnotherKeyPreventsTheStart) {
 }
 
 TEST_F(SpoolTest, WithoutAKeyOnlyQueuesKnownToBeUnencryptedAreSpooled) {
-    forms_.encrypted_keys = fail(Errc::unavailable, "down");
+    encrypted_queues_.reset();
     ASSERT_TRUE(start());
     EXPECT_EQ(push({"b1"}).at(0).cause, Errc::unavailable);
-    forms_.encrypted_keys = Ids{queue_key("t", "a")};
+    encrypted_queues_ = "select 't', 'a'";
     run(EncryptedQueues::kRefreshInterval);
-    forms_.encrypted_keys = fail(Errc::unavailable, "down");
+    encrypted_queues_.reset();
     run(EncryptedQueues::kRefreshInterval);
     const auto results = push({"a1", "b1"});
     EXPECT_EQ(results.at(0).cause, Errc::conflict);
@@ -367,6 +393,7 @@ TEST_F(SpoolTest, RandomInterleavingsStoreEachMessageOnceAndInOrder) {
             commit();
         } else if (action < 60) {
             thread_->run_one();
+            list_encrypted_queues();
         } else if (action < 85) {
             workers_->run_one(random() % 2);
         } else if (!last[partition] || !last[partition]->empty()) {
@@ -382,4 +409,4 @@ TEST_F(SpoolTest, RandomInterleavingsStoreEachMessageOnceAndInOrder) {
 }
 
 } // namespace
-} // namespace queen::spool
+} // namespace queen::broker
