@@ -3,9 +3,9 @@
 #include "app/broker_parts.hpp"
 
 #include "app/part_options.hpp"
-#include "base/await.hpp"
 #include "auth/authenticator.hpp"
 #include "auth/tls_context.hpp"
+#include "base/await.hpp"
 #include "broker/maintenance/lease_purge.hpp"
 #include "broker/push/append.hpp"
 #include "model/uuid7.hpp"
@@ -146,7 +146,6 @@ Result<void> BrokerApp::Parts::open_database(const std::stop_token& stop) {
     system_store = std::make_unique<store::PgSystemStore>(*asker);
     transaction_store = std::make_unique<store::PgTransactionStore>(*asker);
     stream_store = std::make_unique<store::PgStreamStore>(*asker);
-    form_store = std::make_unique<store::PgFormStore>(*asker);
     Poco::Logger::get("queend").information("database " + store::describe_conninfo(*complete) +
                                             " sessions=" + std::to_string(sessions));
     return {};

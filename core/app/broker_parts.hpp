@@ -27,9 +27,9 @@
 #include "broker/pop/pop.hpp"
 #include "broker/push/dedup_cache.hpp"
 #include "broker/push/group_commit.hpp"
-#include "broker/spool/spool.hpp"
 #include "broker/push/transaction.hpp"
 #include "broker/segments.hpp"
+#include "broker/spool/spool.hpp"
 #include "broker/stats/cluster_counts.hpp"
 #include "broker/stats/cluster_figures.hpp"
 #include "broker/stats/figure_reads.hpp"
@@ -40,7 +40,6 @@
 #include "http/routing/router.hpp"
 #include "http/server/front.hpp"
 #include "pluginhost/plugin_host.hpp"
-#include "store/pg/pg_form_store.hpp"
 #include "store/pg/pg_store.hpp"
 #include "store/pg/pg_stream_store.hpp"
 #include "store/pg/pg_system_store.hpp"
@@ -108,7 +107,6 @@ struct BrokerApp::Parts {
     std::unique_ptr<store::PgSystemStore> system_store;
     std::unique_ptr<store::PgTransactionStore> transaction_store;
     std::unique_ptr<store::PgStreamStore> stream_store;
-    std::unique_ptr<store::PgFormStore> form_store;
     std::unique_ptr<TickerThread> ticker;
     std::unique_ptr<broker::Parking> parking;
     std::unique_ptr<PluginServices> plugin_services;

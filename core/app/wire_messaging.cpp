@@ -24,32 +24,35 @@ void BrokerApp::Parts::make_push() {
     }
     encryption = std::make_shared<broker::Encryption>(cipher);
     group_commit = std::make_unique<broker::GroupCommit>(
-        broker::GroupCommit::Dependencies{std::bind_front(broker::append_segments, std::ref(*database)), *segments, *announcer, *encryption, *activity, clock, dedup.get()},
-        broker::GroupCommit::Options{.zstd_level = static_cast<int>(settings.zstd_level),
-                              .wait = wait,
-                              .limits = {.max_flushes = max_batches(session_count(settings))}});
+        broker::GroupCommit::Dependencies{
+            std::bind_front(broker::append_segments, std::ref(*database)), *segments, *announcer,
+            *encryption, *activity, clock, dedup.get()},
+        broker::GroupCommit::Options{
+            .zstd_level = static_cast<int>(settings.zstd_level),
+            .wait = wait,
+            .limits = {.max_flushes = max_batches(session_count(settings))}});
 }
 
 void BrokerApp::Parts::make_spool() {
     spool_thread = std::make_unique<TickerThread>(clock);
     spool = std::make_unique<broker::Spool>(
-        broker::Spool::Dependencies{.store = std::bind_front(&broker::GroupCommit::store, group_commit.get()),
-                                   .maintenance = [this] { return switches->push_maintenance(); },
-                                   .warn = warn,
-                                   .database = *database,
-                                   .thread = *spool_thread,
-                                   .workers = *executor,
-                                   .clock = clock,
-                                   .cipher = cipher.get(),
-                                   .has_room =
-                                       [this](std::uint64_t bytes) {
-                                           return !disk_keeper ||
-                                                  disk_keeper->has_room_to_spool(
-                                                      settings.spool.directory, bytes);
-                                       }},
+        broker::Spool::Dependencies{
+            .store = std::bind_front(&broker::GroupCommit::store, group_commit.get()),
+            .maintenance = [this] { return switches->push_maintenance(); },
+            .warn = warn,
+            .database = *database,
+            .thread = *spool_thread,
+            .workers = *executor,
+            .clock = clock,
+            .cipher = cipher.get(),
+            .has_room =
+                [this](std::uint64_t bytes) {
+                    return !disk_keeper ||
+                           disk_keeper->has_room_to_spool(settings.spool.directory, bytes);
+                }},
         broker::Spool::Options{.directory = settings.spool.directory,
-                              .on_outage = settings.spool.on_outage,
-                              .max_bytes = static_cast<std::uint64_t>(settings.spool.max_bytes)});
+                               .on_outage = settings.spool.on_outage,
+                               .max_bytes = static_cast<std::uint64_t>(settings.spool.max_bytes)});
 }
 
 void BrokerApp::Parts::make_pop_and_ack() {

@@ -171,7 +171,8 @@ public:
             request.items.push_back({"q", "p", id, "1"});
         }
         ++asked;
-        spawn(store_request(asked % 3 == 0 ? other_ : push_, std::move(request)), [this](const PushResults&) { ++answered; });
+        spawn(store_request(asked % 3 == 0 ? other_ : push_, std::move(request)),
+              [this](const PushResults&) { ++answered; });
     }
     void tick() { parts_.ticker.run_due(); }
 
@@ -192,7 +193,8 @@ public:
     DedupCache cache;
 
 private:
-    const GroupCommit::Dependencies with_ = parts_.with(std::bind_front(&DedupBroker::append, this), &cache);
+    const GroupCommit::Dependencies with_ =
+        parts_.with(std::bind_front(&DedupBroker::append, this), &cache);
     GroupCommit push_{with_, {.zstd_level = 1}};
     /// Uses the cache at the same time, as transactions do.
     GroupCommit other_{with_, {.zstd_level = 1}};

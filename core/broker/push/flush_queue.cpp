@@ -66,8 +66,7 @@ bool FlushQueue::add(PushJob& job, const Resume<void>& resume) {
     for (std::size_t group = 0; group < job.groups(); ++group) {
         const auto messages = job.messages(group);
         parts.push_back({&job, resume, group, bytes_of(messages)});
-        keys.push_back(
-            partition_key(job.tenant(), messages.group.queue, messages.group.partition));
+        keys.push_back(partition_key(job.tenant(), messages.group.queue, messages.group.partition));
     }
     const std::lock_guard lock(mutex_);
     // A tenant may use as much as it leaves free, so one that is stuck cannot take all the memory.

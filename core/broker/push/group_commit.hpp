@@ -16,7 +16,8 @@ class DedupCache;
 /// @thread worker
 class GroupCommit {
 public:
-    using Append = std::function<Task<Result<std::vector<PushOutcome>>>(std::span<const PushSegment>, AppendMode)>;
+    using Append = std::function<Task<Result<std::vector<PushOutcome>>>(
+        std::span<const PushSegment>, AppendMode)>;
     struct Dependencies {
         Append append; ///< see append_segments()
         Segments& segments;

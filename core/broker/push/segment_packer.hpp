@@ -20,8 +20,8 @@ struct PushItem {
     std::string_view payload;        ///< points into the request, which outlives the item
     Uuid trace_id{};                 ///< optional; only transactions set it
     std::string_view producer_sub{}; ///< the subject of the request's token, never from its body
-    Uuid message_id{};           ///< unknown: the broker generates one
-    bool always_encrypt = false; ///< even if the queue is not encrypted; needs a key
+    Uuid message_id{};               ///< unknown: the broker generates one
+    bool always_encrypt = false;     ///< even if the queue is not encrypted; needs a key
 };
 
 /// The messages of one request with their ids, grouped by the partition that they go to.

@@ -1,6 +1,6 @@
 #pragma once
-#include "base/task.hpp"
 #include "base/clock.hpp"
+#include "base/task.hpp"
 #include "broker/engine.hpp"
 
 #include <mutex>

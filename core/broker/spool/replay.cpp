@@ -8,7 +8,6 @@ namespace queen::broker {
 
 using namespace spool;
 
-
 bool is_outage(const PushItemResult& result) {
     return result.status == PushStatus::error &&
            (result.cause == Errc::unavailable || result.cause == Errc::timeout ||

@@ -41,7 +41,8 @@ private:
         int errors = 0;
         bool finished = false;
     };
-    void reject(const spool::Message& message, spool::PartitionHash partition, std::string_view reason);
+    void reject(const spool::Message& message, spool::PartitionHash partition,
+                std::string_view reason);
 
     const std::string file_;
     const spool::Contents contents_;

@@ -44,7 +44,8 @@ Task<Result<void>> Spool::start() {
 
 Task<> Spool::stop() {
     running_ = false;
-    return suspend([this](const Resume<void>& resume) { post([this, resume] { stopped_ = resume; }); });
+    return suspend(
+        [this](const Resume<void>& resume) { post([this, resume] { stopped_ = resume; }); });
 }
 
 void Spool::maintenance_changed() {
@@ -216,7 +217,8 @@ void Spool::write(const std::vector<Waiting>& jobs) {
             set_error(&SpoolStatus::write_failing, "write", "spool.max_size is reached");
             finish(waiting, fail(Errc::overloaded, "the spool is full"));
         } else if (with_.has_room && !with_.has_room(batch.bytes.size() + record->bytes.size())) {
-            set_error(&SpoolStatus::write_failing, "write", "the database needs the rest of the disk");
+            set_error(&SpoolStatus::write_failing, "write",
+                      "the database needs the rest of the disk");
             finish(waiting, fail(Errc::overloaded, "the spool's disk is full"));
         } else {
             batch.bytes += record->bytes;

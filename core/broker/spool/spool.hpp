@@ -5,10 +5,10 @@
 #pragma once
 #include "base/workers.hpp"
 #include "broker/push/push.hpp"
-#include "model/uuid7.hpp"
 #include "broker/spool/encrypted_queues.hpp"
-#include "spool/files.hpp"
 #include "broker/spool/replay.hpp"
+#include "model/uuid7.hpp"
+#include "spool/files.hpp"
 
 #include <atomic>
 #include <functional>
@@ -75,8 +75,8 @@ private:
     struct Job {
         PushRequest& request;
         std::vector<spool::PartitionHash> partitions{}; ///< by item
-        PushResults results{}; ///< by item; empty before the first attempt
-        SteadyTime deadline{}; ///< of the wait for its partitions to drain
+        PushResults results{};                          ///< by item; empty before the first attempt
+        SteadyTime deadline{};                          ///< of the wait for its partitions to drain
     };
     struct Waiting {
         Job* job;

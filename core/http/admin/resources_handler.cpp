@@ -1,6 +1,7 @@
 // Queues as resources.
 #include "base/json.hpp"
 #include "broker/queues/queues.hpp"
+#include "broker/spool/spool.hpp"
 #include "broker/stats/statistics.hpp"
 #include "http/admin/configure_reader.hpp"
 #include "http/parsing/page_reader.hpp"
@@ -8,7 +9,6 @@
 #include "http/routing/call.hpp"
 #include "http/routing/error_map.hpp"
 #include "model/queue_options.hpp"
-#include "broker/spool/spool.hpp"
 
 namespace queen::http {
 namespace {

@@ -25,8 +25,7 @@ std::string_view status_name(broker::PushStatus status) noexcept {
     return "error"; // a number outside the enum
 }
 
-std::string render(const std::vector<broker::PushItem>& items,
-                   const broker::PushResults& results) {
+std::string render(const std::vector<broker::PushItem>& items, const broker::PushResults& results) {
     constexpr std::size_t kBytesPerItem = 192; // a guess that avoids most reallocation
     std::string body;
     body.reserve(results.size() * kBytesPerItem + 2);

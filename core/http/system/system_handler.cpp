@@ -1,10 +1,10 @@
 // http/system/system_handler.cpp - the switches of all brokers, and the statistics.
 #include "base/json.hpp"
 #include "broker/cluster/switches.hpp"
+#include "broker/push/push.hpp"
 #include "broker/stats/statistics.hpp"
 #include "http/routing/call.hpp"
 #include "http/routing/error_map.hpp"
-#include "broker/push/push.hpp"
 
 #include <array>
 #include <optional>

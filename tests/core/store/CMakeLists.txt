@@ -18,7 +18,6 @@ queen_test(store_sql_test
   LABELS sql
   SOURCES
     pg/batcher_test.cpp
-    pg/pg_form_store_test.cpp
     pg/pg_store_test.cpp
     pg/pg_system_store_test.cpp
     pool/codec_test.cpp

@@ -69,7 +69,10 @@ protected:
     PushParts parts_{clock_, database_};
     DedupCache cache_{parts_.ticker, clock_, {.bytes = 4096}};
     GroupCommit commits_{parts_.with(std::bind_front(&GroupCommitTest::append, this), &cache_),
-        {.limits = {.flush_segments = 4, .flush_bytes = 600'000, .max_flushes = 2, .max_pending_bytes = 2'000'000}}};
+                         {.limits = {.flush_segments = 4,
+                                     .flush_bytes = 600'000,
+                                     .max_flushes = 2,
+                                     .max_pending_bytes = 2'000'000}}};
     std::string tenant_{kDefaultTenant}; ///< of the next push
     std::vector<Statement> running_;
     std::map<std::string, PushItemResult> results_;

@@ -1,4 +1,5 @@
-// Pushes against PostgreSQL, with the order and the failures of statements under the test's control.
+// Pushes against PostgreSQL, with the order and the failures of statements under the test's
+// control.
 #include "base/text.hpp"
 #include "broker/push/append.hpp"
 #include "core/broker/push/push_parts.hpp"
@@ -50,7 +51,8 @@ protected:
     /// The frames of the segment that holds an offset of the tenant's only partition.
     std::string stored(Offset offset) {
         const auto id = database_.sql("select p.id from queen.log_partitions p join queen.queues q "
-                                      "on q.id = p.queue_id where q.tenant_id = '" + tenant_ + "'");
+                                      "on q.id = p.queue_id where q.tenant_id = '" +
+                                      tenant_ + "'");
         const auto segment = finish(Started(parts_.segments.at(parse_uuid(id).value(), offset)));
         return decompress_segment(segment.value().value().blob).value();
     }
@@ -120,7 +122,11 @@ TEST_F(PushTest, AnAppendReturnsTheHashesNextToTheVerifiedRangeAndChecksItsSuspe
     const auto middle = append(segment("bcde"));
     const auto top = append(segment("f"));
     auto again = segment("edcbaf");
-    again.verified = {top.partition_id, Offset{0}, Offset{4}, middle.created_at, {Offset{1}, Offset{2}, Offset{4}}};
+    again.verified = {top.partition_id,
+                      Offset{0},
+                      Offset{4},
+                      middle.created_at,
+                      {Offset{1}, Offset{2}, Offset{4}}};
     auto outcome = append(again);
     EXPECT_EQ(outcome.repeats.size(), 5u) << "d is in the range and is not a suspect";
     EXPECT_EQ(outcome.window, std::chrono::hours(1));
@@ -154,7 +160,8 @@ TEST_F(PushTest, ADeadlockIsRetriedTwice) {
 
 TEST_F(PushTest, AnAppendThatMayHaveCommittedIsNotRepeated) {
     for (const Errc cause : {Errc::timeout, Errc::transient}) {
-        const auto pushed = start({{"q", "a", "", "1"}, {"q", "b", "t", "1"}, {"q", "b", "t", "2"}});
+        const auto pushed =
+            start({{"q", "a", "", "1"}, {"q", "b", "t", "1"}, {"q", "b", "t", "2"}});
         database_.commit();
         database_.fail("push_multi", {cause, "no response", {}});
         EXPECT_THAT(database_.waiting(), IsEmpty());

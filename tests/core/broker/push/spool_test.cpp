@@ -40,21 +40,22 @@ protected:
         database_.abandon();
         in_flight_.clear();
         spool_.reset();
-        spool_.emplace(Spool::Dependencies{
-                           .store =
-                               [this](PushRequest& request) {
-                                   return suspend<PushResults>([this, &request](const Resume<PushResults>& done) {
-                                       in_flight_.emplace_back(&request, done);
-                                   });
-                               },
-                           .maintenance = [this] { return maintenance_; },
-                           .warn = [this](const std::string& line) { log_ += line + "\n"; },
-                           .database = database_,
-                           .thread = thread_.emplace(clock_),
-                           .workers = workers_.emplace(),
-                           .clock = clock_,
-                           .cipher = cipher_ ? &*cipher_ : nullptr},
-                       options_);
+        spool_.emplace(
+            Spool::Dependencies{.store =
+                                    [this](PushRequest& request) {
+                                        return suspend<PushResults>(
+                                            [this, &request](const Resume<PushResults>& done) {
+                                                in_flight_.emplace_back(&request, done);
+                                            });
+                                    },
+                                .maintenance = [this] { return maintenance_; },
+                                .warn = [this](const std::string& line) { log_ += line + "\n"; },
+                                .database = database_,
+                                .thread = thread_.emplace(clock_),
+                                .workers = workers_.emplace(),
+                                .clock = clock_,
+                                .cipher = cipher_ ? &*cipher_ : nullptr},
+            options_);
         const test::Started started(spool_->start());
         list_encrypted_queues();
         return started.result();
