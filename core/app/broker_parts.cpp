@@ -154,10 +154,11 @@ Result<void> BrokerApp::Parts::open_database(const std::stop_token& stop) {
 Result<void> BrokerApp::Parts::load_plugins(const std::stop_token&) {
     ticker = std::make_unique<TickerThread>(clock);
     parking = std::make_unique<broker::Parking>(*ticker, clock, backoff(settings.pop));
+    read_reseed_page = broker::reseed_page_reader(*database, *executor, clock,
+                                                  settings.database.statement_timeout);
     plugin_services = std::make_unique<PluginServices>(
-        *parking, *store, *executor, *ticker, clock,
-        broker::Reseeder::Options{.parallel = parallel_reseeds(session_count(settings)),
-                                  .wait = settings.database.statement_timeout},
+        *parking, read_reseed_page, *executor, *ticker, clock,
+        broker::Reseeder::Options{.parallel = parallel_reseeds(session_count(settings))},
         [this] { return address->plugin_conninfo(); });
     plugins = std::make_unique<pluginhost::PluginHost>(
         pluginhost::PluginHost::Config{.folders = settings.plugin_folders,

@@ -109,6 +109,7 @@ struct BrokerApp::Parts {
     std::unique_ptr<store::PgStreamStore> stream_store;
     std::unique_ptr<TickerThread> ticker;
     std::unique_ptr<broker::Parking> parking;
+    broker::ReadReseedPage read_reseed_page;
     std::unique_ptr<PluginServices> plugin_services;
     std::unique_ptr<pluginhost::PluginHost> plugins;
     std::unique_ptr<broker::Sources> sources;

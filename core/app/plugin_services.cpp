@@ -39,13 +39,14 @@ broker::Reseeder::Options with_wakes(broker::Reseeder::Options walks, broker::Pa
 
 } // namespace
 
-PluginServices::PluginServices(broker::Parking& parking, Store& store, Workers& workers,
-                               Ticker& ticker, const Clock& clock, broker::Reseeder::Options walks,
+PluginServices::PluginServices(broker::Parking& parking, broker::ReadReseedPage read_page,
+                               Workers& workers, Ticker& ticker, const Clock& clock,
+                               broker::Reseeder::Options walks,
                                std::function<std::string()> conninfo)
     : parking_(parking), clock_(clock), ticks_(pluginhost::TickDriver::make(ticker, clock)),
       conninfo_(std::move(conninfo)), burst_(workers, ticker, clock),
       reseeder_(
-          store, burst_, clock,
+          std::move(read_page), burst_, clock,
           [this](std::string_view name) -> broker::SourcePtr {
               const auto* host = host_.load();
               return host != nullptr ? host->source(name) : nullptr;

@@ -23,8 +23,8 @@ namespace queen::app {
 class PluginServices {
 public:
     /// @param conninfo for plugins that connect to the database themselves
-    PluginServices(broker::Parking& parking, Store& store, Workers& workers, Ticker& ticker,
-                   const Clock& clock, broker::Reseeder::Options walks,
+    PluginServices(broker::Parking& parking, broker::ReadReseedPage read_page, Workers& workers,
+                   Ticker& ticker, const Clock& clock, broker::Reseeder::Options walks,
                    std::function<std::string()> conninfo = {});
     pluginhost::HostServices services();
     void attach(pluginhost::PluginHost& host); ///< starts the ticks and the walks

@@ -16,6 +16,8 @@ void BrokerApp::Parts::make_metrics() {
         auto all = store->batches();
         all.push_back({"push_multi", store::Lane::push, group_commit->permits()});
         all.push_back({"kv_put_multi", store::Lane::push, kv->put_permits()});
+        all.push_back({"pop_list", store::Lane::pop, pop->list_permits()});
+        all.push_back({"pop_specific", store::Lane::pop, pop->pinned_permits()});
         return all;
     };
     const auto permits = [batches](metrics::Page& page) {

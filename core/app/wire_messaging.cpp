@@ -57,22 +57,26 @@ void BrokerApp::Parts::make_spool() {
 
 void BrokerApp::Parts::make_pop_and_ack() {
     const auto wait = settings.database.statement_timeout;
-    pop = std::make_unique<broker::Pop>(
-        *store, *sources, *announcer, *parking, *executor, *ticker, clock,
-        broker::Pop::Options{.wait = wait,
-                             .pending_gate = settings.pop.pending_gate,
-                             .parked = static_cast<std::size_t>(settings.limits.parked),
-                             .paused = [this] { return switches->pops_paused(); },
-                             .activity = activity,
-                             .max_bytes = settings.limits.answer_bytes,
-                             .starvation_limit = settings.pop.starvation_limit,
-                             .warn = warn,
-                             .responses = &responses});
     if (settings.ack.registry) {
         ack_registry = std::make_unique<broker::AckRegistry>(
             clock, broker::AckRegistry::Options{
                        .bytes = static_cast<std::size_t>(settings.ack.registry_bytes)});
     }
+    pop = std::make_unique<broker::Pop>(
+        broker::Pop::Services{*database, *segments, *sources, *announcer, *parking, *executor,
+                              *ticker, clock},
+        broker::Pop::Options{.wait = wait,
+                             .pending_gate = settings.pop.pending_gate,
+                             .parked = static_cast<std::size_t>(settings.limits.parked),
+                             .max_batches = max_batches(session_count(settings)),
+                             .paused = [this] { return switches->pops_paused(); },
+                             .activity = activity,
+                             .max_bytes = settings.limits.answer_bytes,
+                             .starvation_limit = settings.pop.starvation_limit,
+                             .warn = warn,
+                             .responses = &responses,
+                             .registry = ack_registry.get(),
+                             .cipher = cipher.get()});
     acks = std::make_unique<broker::Acks>(*store, *announcer, clock, wait, activity,
                                           ack_registry.get());
 }

@@ -8,6 +8,7 @@ queen_library(broker
     analytics/sample.cpp
     candidates/counted_source.cpp
     candidates/reseed.cpp
+    candidates/reseed_pages.cpp
     candidates/selection.cpp
     candidates/sources.cpp
     cluster/announce.cpp
@@ -32,15 +33,17 @@ queen_library(broker
     messages/message_queries.cpp
     messages/message_view.cpp
     messages/page_cursor.cpp
+    pop/claims.cpp
+    pop/delivery.cpp
     pop/discovery_poll.cpp
     pop/fill_wait.cpp
+    pop/long_poll.cpp
     pop/parking.cpp
     pop/pending_probe.cpp
     pop/pinned_poll.cpp
     pop/poll.cpp
     pop/pop.cpp
     pop/pop_size.cpp
-    pop/pop_turn.cpp
     pop/queue_configs.cpp
     pop/seeded_groups.cpp
     pop/source_poll.cpp

@@ -1,119 +1,103 @@
-// broker/candidates/reseed.hpp - the walks by which candidate sources find again what they lost.
+// The scans by which candidate sources recover lost marks.
 //
-// A walk: asked -> waiting -> walking -> told that it is done. A walk that walks has one page in
-// flight and no more; page after page it tells the source the queue's settings and the page's
-// partitions, and asks the store for the next one:
+// A scan reads one page at a time, and passes the queue's settings and the page's partitions to the
+// source. It is complete after its last page. It ends incomplete if a read fails, if the source
+// needs no more, at the page limit, if too many scans are waiting, and at shutdown. In every case
+// the source is notified exactly once, and never inside reseed().
 //
-//   source: reseed() -> a place in the queue; a slot free: a task for the workers
-//   worker: read the clock, ask the store -> configured(), reseed_page() -> the next page, or
-//           reseed_done() and the slot goes to the walk that has waited longest
+// A scan does not name deleted partitions, so a source that keeps names would keep theirs for ever.
+// Each page therefore says how many partitions the queue has lost. If a full scan finds that 1,000
+// per page have gone since the source began to know the queue, or that the queue was recreated, the
+// source is told to forget the queue and starts again. A source thus keeps at most a tenth more
+// names than there are partitions, or 1,000 more, plus those deleted since the last full scan.
 //
-// How a walk ends: complete with its last page; incomplete when the store fails, when the source
-// needs no more and there was more, after the last page that a walk may have, when too many wait,
-// and at shutdown. Whatever happens, the source is told exactly once, never inside reseed().
-//
-// What is gone. A walk names partitions, and not those that were removed since, so a source that
-// keeps names would keep theirs for ever. Each page says how many partitions of the queue were
-// removed so far; when a full walk ends and many were since the source began to know the queue
-// (1,000, or 1,000 for each page of the walk), or the queue was made anew, the source is told to
-// forget the queue: it begins again with a walk and what is marked from then on. So a source keeps
-// at most the names of partitions that are there, a tenth more or 1,000, and those that went since
-// the last full walk (HL-26). The walk costs a tenth of a look at each partition that went.
-//
-// A walk keeps its source alive, so one that was unloaded meanwhile still hears of its walks. One
-// that the host does not know any more when the walk is asked for has nobody who could be told.
+// A scan keeps its source alive, so a source that is unloaded meanwhile is still notified.
 #pragma once
-#include "base/workers.hpp"
+#include "broker/candidates/reseed_pages.hpp"
 #include "broker/candidates/sources.hpp"
 #include "broker/pop/cache_pruner.hpp"
-#include "ports/store.hpp"
 
-#include <queen/plugin/candidates.hpp>
-
-#include <chrono>
-#include <cstdint>
 #include <deque>
-#include <functional>
-#include <memory>
 #include <mutex>
-#include <string>
 #include <string_view>
 #include <unordered_map>
 
 namespace queen::broker {
 
-/// Carries out the walks of all sources, a limited number at a time and in the order in which they
-/// were asked for. It must outlive what it has handed to the store and the workers.
+/// Runs the scans of all sources, a limited number at a time and in the order of their requests.
+/// It must outlive the workers' last task.
 ///
-/// Invariant: at most `parallel` walks walk, and none waits while fewer do (from open() to
-/// close()). Locks: `mutex_` is a leaf; sources, store and workers are called with nothing held.
-/// @source RES-3, RES-4, HL-26
+/// Invariant: from open() to close(), no scan waits while fewer than `parallel` run.
+/// Locks: `mutex_` is a leaf.
+/// @thread any
 class Reseeder {
 public:
     struct Options {
-        /// Scans at a time. The store reads their pages in shared statements.
-        std::size_t parallel = 128;
-        /// Most that wait: some times the rings of a large broker (5,000). A guess.
-        std::size_t waiting = 20'000;
-        std::uint32_t partitions = 10'000;      ///< that a page looks at: the plugins' contract
-        std::uint32_t pages = 10'000;           ///< of one walk
-        std::chrono::milliseconds wait{30'000}; ///< of a page for a session
-        std::int64_t gone = 1'000; ///< removed partitions for each page of a walk; see above
-        /// A source was told to forget a queue: whoever waits there looks again.
+        std::size_t parallel = 128;       ///< their pages are read in shared statements
+        std::size_t waiting = 20'000;     ///< a few times the rings of a large broker (guess)
+        std::int32_t partitions = 10'000; ///< that a page examines; part of the plugin API
+        std::uint32_t pages = 10'000;     ///< of one scan
+        std::int64_t gone = 1'000;        ///< deleted partitions per page; see above
+        /// Called after a source was told to forget a queue.
         std::function<void(std::string_view tenant, std::string_view queue)> forgot;
     };
-    /// The source of that name, or nullptr. Called from any thread.
+    /// Returns the source of that name, or null. Called from any thread.
     using Find = std::function<SourcePtr(std::string_view name)>;
 
-    Reseeder(Store& store, Workers& workers, const Clock& clock, Find find, Options options);
+    Reseeder(ReadReseedPage read, Workers& workers, const Clock& clock, Find find, Options options);
 
-    /// Walks that were asked for before begin now: every source can be found.
+    /// Starts the scans that were requested so far. Every source can be found from now on.
     void open();
-    /// Walks that wait end here, those under way with their page, later ones at once; all of them
-    /// incomplete, unless that page was the last.
-    /// @thread any
+    /// Ends waiting and later scans at once, and running ones after their page.
     void close();
 
-    /// Asks for a walk; returns at once. Each call is a walk of its own: a ticket is the source's
-    /// affair. Windows are rounded up to milliseconds; zero and less mean all partitions.
-    /// @thread any
+    /// Requests a scan. The window is rounded up to milliseconds; zero or less means all
+    /// partitions.
     void reseed(std::string_view source, const plugin::Scope& scope, plugin::Ticket ticket,
                 Nanoseconds window);
 
     struct Stats {
-        std::uint64_t full = 0;      ///< walks over all partitions that were completed
-        std::uint64_t window = 0;    ///< walks over what was written lately that were completed
-        std::uint64_t failed = 0;    ///< walks that ended incomplete, for whatever reason
-        std::uint64_t pages = 0;     ///< that the store answered
-        std::uint64_t rows = 0;      ///< partitions that they named
-        std::uint64_t forgotten = 0; ///< queues that a source forgot since many partitions went
-        std::size_t walking = 0;     ///< now
-        std::size_t waiting = 0;     ///< now
+        std::uint64_t full = 0;      ///< completed scans of all partitions
+        std::uint64_t window = 0;    ///< completed scans of recently written partitions
+        std::uint64_t failed = 0;    ///< scans that ended incomplete, for whatever reason
+        std::uint64_t pages = 0;     ///< that were read
+        std::uint64_t rows = 0;      ///< partitions that the pages named
+        std::uint64_t forgotten = 0; ///< queues that a source was told to forget
+        std::size_t walking = 0;     ///< scans that are running
+        std::size_t waiting = 0;
     };
-    /// @thread any
     Stats stats() const;
 
 private:
-    struct Walk;
-    using WalkPtr = std::shared_ptr<Walk>;
     enum class State { fresh, open, closed };
 
-    void start_waiting();
-    void begin(const WalkPtr& walk);
-    void ask(const WalkPtr& walk);
-    void got(const WalkPtr& walk, Result<ReseedPage> page);
-    void end(const WalkPtr& walk, bool complete);
-    void refuse(const WalkPtr& walk);
-    bool many_went(const Walk& walk);
-
-    /// What a source that knows a queue has seen of it.
+    /// What a source has seen of a queue.
     struct Seen {
         Uuid queue_id;
-        std::int64_t deleted = 0; ///< as it began to know the queue
+        std::int64_t deleted = 0; ///< when it began to know the queue
         SteadyTime expires = SteadyTime::max();
     };
+    struct Scan {
+        plugin::Scope scope() const { return {{key, query.tenant, query.queue}, query.group}; }
 
-    Store& store_;
+        std::string source_name;
+        SourcePtr source; ///< null while its plugin is being loaded
+        std::string key;
+        plugin::Ticket ticket = 0;
+        ReseedQuery query;
+        std::uint32_t pages = 0;
+        Seen last{}; ///< from the latest page
+    };
+
+    void start_waiting();
+    Task<> run(Scan scan);
+    /// @return whether the scan is complete
+    Task<bool> read_pages(Scan& scan);
+    void reject(Scan scan);
+    bool should_forget(const Scan& scan);
+    bool closed() const;
+
+    const ReadReseedPage read_;
     Workers& workers_;
     const Clock& clock_;
     const Find find_;
@@ -121,10 +105,10 @@ private:
 
     mutable std::mutex mutex_;
     State state_ = State::fresh;
-    std::deque<WalkPtr> waiting_;
+    std::deque<Scan> waiting_;
     std::unordered_map<std::string, Seen> seen_; ///< by source and queue
     CachePruner pruner_;
-    Stats stats_; ///< `walking` is kept here; `waiting` is the deque's size
+    Stats stats_;
 };
 
 } // namespace queen::broker

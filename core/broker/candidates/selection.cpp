@@ -44,7 +44,7 @@ HeldSelection::~HeldSelection() {
     settle_with(verdicts);
 }
 
-void HeldSelection::settle(const PopResult& result, bool auto_ack, SteadyTime asked) {
+void HeldSelection::settle(const ClaimResult& result, bool auto_ack, SteadyTime asked) {
     std::unordered_map<std::string_view, plugin::Verdict> known;
     for (const auto& state : result.states) {
         plugin::Verdict verdict{.partition = state.partition, .partition_id = state.partition_id};

@@ -1,6 +1,6 @@
 #pragma once
 #include "broker/candidates/sources.hpp"
-#include "ports/store.hpp"
+#include "broker/pop/claim_result.hpp"
 
 #include <memory>
 #include <optional>
@@ -31,7 +31,7 @@ public:
 
     /// Gives the verdicts of a claim back, once. `asked`: when the store was; times left count from
     /// there, so that a slow statement does not make a lease look longer than it is.
-    void settle(const PopResult& result, bool auto_ack, SteadyTime asked);
+    void settle(const ClaimResult& result, bool auto_ack, SteadyTime asked);
 
 private:
     class Collector;

@@ -3,7 +3,7 @@
 #include "base/assert.hpp"
 #include "base/clock.hpp"
 #include "broker/candidates/counted_source.hpp"
-#include "ports/store.hpp"
+#include "broker/pop/claim_result.hpp"
 #include "settings/routes.hpp"
 
 #include <algorithm>
@@ -69,7 +69,7 @@ void Serving::count_probe() const noexcept {
     counted.cost().probes.add();
 }
 
-void Serving::count_claim(plugin::Pick pick, const PopResult& result,
+void Serving::count_claim(plugin::Pick pick, const ClaimResult& result,
                           Nanoseconds elapsed) const noexcept {
     const auto now = SystemClock::wall();
     std::uint64_t messages = 0;

@@ -11,9 +11,6 @@
 #include <string_view>
 #include <vector>
 
-namespace queen {
-struct PopResult;
-}
 namespace queen::settings {
 struct RouteSettings;
 }
@@ -21,6 +18,7 @@ struct RouteSettings;
 namespace queen::broker {
 
 class CountedSource;
+struct ClaimResult;
 using SourcePtr = std::shared_ptr<plugin::CandidateSource>;
 
 /// The cost and the yield of pops. The broker measures them, so they are comparable across sources.
@@ -42,7 +40,7 @@ struct Serving {
 
     void count_probe() const noexcept;
     /// @param pick Pick::scan if the database chose the partitions
-    void count_claim(plugin::Pick pick, const PopResult& result,
+    void count_claim(plugin::Pick pick, const ClaimResult& result,
                      Nanoseconds elapsed) const noexcept;
 
     const std::string name; ///< of the plugin in YAML

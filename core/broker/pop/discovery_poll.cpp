@@ -5,81 +5,56 @@
 namespace queen::broker {
 namespace {
 
-class DiscoveryPoll final : public Poll {
-public:
-    using Poll::Poll;
+/// Polls one queue with what remains of the pop's limits, under the pop's lease.
+Polled poll_part(Poll& poll, std::string queue) {
+    PopRequest request = poll.request;
+    request.shape = PopRequest::Shape::wildcard;
+    request.queue = std::move(queue);
+    request.ns = request.task = "";
+    request.batch = poll.size.batch;
+    request.partitions = poll.size.partitions;
+    request.autopilot.reset();
+    request.wait = false;
 
-private:
-    void run(bool again) override {
-        choose_size({}, false);
-        queues_ = std::exchange(state_->unpolled_queues, {});
-        if (!queues_.empty()) {
-            poll_next_queue();
-        } else if (again && context_.options.pending_gate) {
-            if_pending([this] { list_queues(); });
-        } else {
-            list_queues();
-        }
+    PopState part(poll.context, std::move(request), poll.pop.lease_id);
+    part.max_bytes = poll.pop.byte_limit();
+    part.memory.emplace(); // the whole pop holds the reservation
+    part.loading_until = poll.pop.loading_until;
+    QUEEN_AWAIT(auto outcome,
+                poll.context.paused() ? poll_while_paused(part) : poll_queue(part, true));
+    poll.pop.loading_until = part.loading_until;
+    for (auto& partition : part.partitions) {
+        poll.add_to_batch(std::move(partition));
     }
-
-    void list_queues() {
-        auto args = claim_args();
-        args.scan = PopArgs::Scan::queues;
-        context_.store.pop_discover(store_deadline(), std::move(args), request_.ns, request_.task,
-                                    on_claim([this](PopResult& result) {
-                                        queues_ = std::move(result.pending_queues);
-                                        poll_next_queue();
-                                    }));
-    }
-
-    void poll_next_queue() {
-        if (batch_is_full() || queues_.empty()) {
-            end({});
-            return;
-        }
-        auto request = request_;
-        request.shape = PopRequest::Shape::wildcard;
-        request.queue = std::move(queues_.back());
-        request.batch = size_.batch;
-        request.partitions = size_.partitions;
-        request.autopilot.reset();
-        request.wait = false;
-        queues_.pop_back();
-
-        auto part = std::make_shared<PopState>(context_, std::move(request), state_->lease_id);
-        part->max_bytes = state_->byte_limit();
-        part->memory.emplace(); // the whole pop holds the reservation
-        part->loading_until = state_->loading_until;
-        make_pending_queue_poll(part, [this, self = shared_from_this(), part](LookOutcome outcome) {
-            polled(*part, std::move(outcome));
-        })->start(false);
-    }
-
-    void polled(PopState& part, LookOutcome outcome) {
-        for (auto& partition : part.batch.partitions) {
-            partition.queue = part.request.queue;
-            add_to_batch(std::move(partition));
-        }
-        state_->loading_until = part.loading_until;
-        if (outcome.error) {
-            fail(*outcome.error);
-        } else if (outcome.hold_until || outcome.over) {
-            queues_.push_back(part.request.queue);
-            state_->unpolled_queues = std::move(queues_);
-            state_->batch.paused = outcome.over && state_->batch.partitions.empty();
-            end(std::move(outcome));
-        } else {
-            poll_next_queue();
-        }
-    }
-
-    std::vector<std::string> queues_; ///< not polled yet
-};
+    co_return outcome;
+}
 
 } // namespace
 
-std::shared_ptr<Poll> make_discovery_poll(std::shared_ptr<PopState> state, Poll::End end) {
-    return std::make_shared<DiscoveryPoll>(std::move(state), std::move(end));
+Polled poll_labels(PopState& pop, bool again) {
+    Poll poll(pop);
+    poll.choose_size({}, false);
+    auto queues = std::exchange(pop.unpolled_queues, {});
+    if (queues.empty() && again && pop.context.options.pending_gate) {
+        QUEEN_TRY(const bool pending, pop.context.probe.pending(pop.request));
+        if (!pending) {
+            co_return PollOutcome();
+        }
+    }
+    if (queues.empty()) {
+        QUEEN_TRY(auto listed, poll.claim(pop.context.claims.scan(pop.request, poll.terms(),
+                                                                  Scan::queues, poll.deadline())));
+        queues = std::move(listed.pending_queues);
+    }
+    for (; !queues.empty() && !poll.batch_is_full(); queues.pop_back()) {
+        QUEEN_TRY(const PollOutcome outcome, poll_part(poll, queues.back()));
+        if (outcome.hold_until || outcome.over) {
+            pop.unpolled_queues = std::move(queues);
+            pop.info.paused = outcome.over && pop.partitions.empty();
+            co_return outcome;
+        }
+    }
+    co_return PollOutcome();
 }
 
 } // namespace queen::broker

@@ -1,88 +1,88 @@
 #include "broker/pop/pending_probe.hpp"
 
-#include "broker/pop/parking.hpp"
-#include "broker/pop/pop.hpp"
 #include "model/names.hpp"
+#include "store/database.hpp"
 
 #include <utility>
 
 namespace queen::broker {
 namespace {
 
-std::string key_of(const PendingQuery& query) {
-    auto key = queue_key(query.tenant, query.queue);
-    key.append(1, kKeySeparator);
-    key.append(scope_member(query.group, query.partition, query.labels));
-    key.append(query.recent_only ? 1 : 0, kKeySeparator);
+using namespace store;
+
+constexpr QueryOptions kProbe{.lane = Lane::pop, .repeat = Repeat::once};
+const Query<bool(Text queue, Text group, Tenant)> kQueue{
+    "has_pending", "select queen.log_has_pending_v1($1, $2, $3)", kProbe};
+const Query<bool(Text queue, Text group, Tenant)> kRecent{
+    "recent_has_pending", "select queen.log_recent_has_pending_v1($1, $2, $3)", kProbe};
+const Query<bool(Text queue, Text partition, Text group, Tenant)> kPartition{
+    "partition_has_pending", "select queen.log_partition_has_pending_v1($1, $2, $3, $4)", kProbe};
+const Query<bool(Text ns, Text task, Text group, Tenant)> kLabels{
+    "discover_has_pending", "select queen.log_discover_has_pending_v1($1, $2, $3, $4)", kProbe};
+
+Bound<bool> probe_of(const PopRequest& pop, bool recent_only) {
+    if (pop.shape == PopRequest::Shape::discovery) {
+        return kLabels(pop.ns, pop.task, pop.group, pop.tenant);
+    }
+    if (pop.shape == PopRequest::Shape::pinned) {
+        return kPartition(pop.queue, pop.partition, pop.group, pop.tenant);
+    }
+    return (recent_only ? kRecent : kQueue)(pop.queue, pop.group, pop.tenant);
+}
+
+/// Names hold no control characters, and those that a shape does not use are empty.
+std::string key_of(const PopRequest& pop, bool recent_only = false) {
+    std::string key(recent_only ? 1 : 0, kKeySeparator);
+    for (const auto* name :
+         {&pop.tenant, &pop.queue, &pop.group, &pop.partition, &pop.ns, &pop.task}) {
+        key.append(*name).push_back(kKeySeparator);
+    }
     return key;
 }
 
 } // namespace
 
-PendingQuery pending_query(const PopRequest& request) {
-    PendingQuery query{.tenant = request.tenant,
-                       .queue = request.queue,
-                       .group = request.group,
-                       .partition = {},
-                       .labels = {}};
-    if (request.shape == PopRequest::Shape::pinned) {
-        query.partition = request.partition;
-    } else if (request.shape == PopRequest::Shape::discovery) {
-        query.labels = {request.ns, request.task};
-    }
-    return query;
-}
-
-PendingProbe::PendingProbe(Store& store, const Clock& clock, std::chrono::milliseconds wait,
-                           metrics::PopCounters& counters)
-    : store_(store), clock_(clock), wait_(wait), counters_(counters) {}
-
-void PendingProbe::ask(const PendingQuery& query, Answer answer) {
-    const auto key = key_of(query);
-    {
-        const std::lock_guard lock(mutex_);
-        const auto [at, started] = running_.try_emplace(key);
-        if (!started) {
-            at->second.next.push_back(std::move(answer));
-            return;
-        }
-        at->second.now.push_back(std::move(answer));
-    }
-    run(key, query);
-}
-
-void PendingProbe::run(const std::string& key, const PendingQuery& query) {
-    store_.has_pending(clock_.now() + wait_, query, [this, key, query](const Result<bool>& result) {
-        (!result   ? counters_.probes_failed
-         : *result ? counters_.probes_pending
-                   : counters_.probes_none)
-            .add();
-        std::vector<Answer> answers;
-        bool again = false;
+Task<Result<bool>> PendingProbe::pending(const PopRequest& request, bool recent_only) {
+    return suspend<Result<bool>>([this, &request, recent_only](Resume<Result<bool>> resume) {
+        std::string key = key_of(request, recent_only);
         {
             const std::lock_guard lock(mutex_);
-            const auto at = running_.find(key);
-            answers = std::move(at->second.now);
-            at->second.now = std::exchange(at->second.next, {});
-            again = !at->second.now.empty();
-            if (!again) {
-                running_.erase(at);
+            if (const auto [next, first] = next_.try_emplace(key); !first) {
+                next->second.push_back(std::move(resume));
+                return;
             }
         }
-        if (again) {
-            run(key, query);
-        }
-        for (const auto& answer : answers) {
-            answer(result);
-        }
+        spawn(run(std::move(key), request, recent_only, {std::move(resume)}));
     });
 }
 
-bool PendingProbe::due(const PendingQuery& query, std::chrono::milliseconds interval) {
+Task<> PendingProbe::run(std::string key, PopRequest request, bool recent_only, Callers callers) {
+    QUEEN_AWAIT(const auto pending, database_.run(probe_of(request, recent_only)));
+    (!pending   ? counters_.probes_failed
+     : *pending ? counters_.probes_pending
+                : counters_.probes_none)
+        .add();
+    Callers later;
+    {
+        const std::lock_guard lock(mutex_);
+        later.swap(next_.at(key));
+        if (later.empty()) {
+            next_.erase(key);
+        }
+    }
+    if (!later.empty()) { // it runs while these callers continue
+        spawn(run(std::move(key), std::move(request), recent_only, std::move(later)));
+    }
+    for (const auto& resume : callers) {
+        resume(pending);
+    }
+}
+
+bool PendingProbe::due(const PopRequest& request, std::chrono::milliseconds interval) {
     const auto now = clock_.now();
     const std::lock_guard lock(mutex_);
     pruner_.prune(asked_, [&](SteadyTime asked) { return now - asked >= interval; });
-    const auto [at, fresh] = asked_.try_emplace(key_of(query), now);
+    const auto [at, fresh] = asked_.try_emplace(key_of(request), now);
     if (!fresh && now - at->second < interval) {
         return false;
     }
@@ -90,9 +90,9 @@ bool PendingProbe::due(const PendingQuery& query, std::chrono::milliseconds inte
     return true;
 }
 
-void PendingProbe::found(const PendingQuery& query) {
+void PendingProbe::found(const PopRequest& request) {
     const std::lock_guard lock(mutex_);
-    asked_.erase(key_of(query));
+    asked_.erase(key_of(request));
 }
 
 } // namespace queen::broker

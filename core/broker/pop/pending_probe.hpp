@@ -1,56 +1,48 @@
 #pragma once
+#include "base/task.hpp"
 #include "broker/pop/cache_pruner.hpp"
+#include "broker/pop/pop_request.hpp"
 #include "metrics/activity.hpp"
-#include "ports/store.hpp"
 
-#include <queen/plugin/types.hpp>
-
-#include <functional>
 #include <mutex>
 #include <string>
 #include <unordered_map>
 #include <vector>
 
+namespace queen::store {
+class Database;
+}
+
 namespace queen::broker {
 
-struct PopRequest;
-
-/// Whether there is anything for this pop: what a probe asks.
-PendingQuery pending_query(const PopRequest& request);
-
-/// Asks the store whether a scope has anything pending, once for all who ask at the same time. A
-/// probe that already runs is not shared: it may have begun before the caller's ticket, and its
-/// "no" would be a lost wake. Those who come meanwhile share the next one.
+/// Asks the database whether a pop's scope has pending messages, once for all pops that ask at the
+/// same time. A running probe is not shared: it may have started before the caller's ticket, and
+/// its "no" would lose a wake-up. Callers that arrive meanwhile share the next one.
 ///
 /// Invariant: at most one probe per scope runs.
 /// Locks: `mutex_` is a leaf.
+/// @thread any
 class PendingProbe {
 public:
-    using Answer = std::function<void(const Result<bool>&)>;
-    /// `counters` outlive the probe.
-    PendingProbe(Store& store, const Clock& clock, std::chrono::milliseconds wait,
-                 metrics::PopCounters& counters);
-    /// @thread worker; `answer` runs once, on a worker.
-    void ask(const PendingQuery& query, Answer answer);
-    /// Whether a probe of this scope may be asked again: at most one per `interval`. Remembers yes.
-    bool due(const PendingQuery& query, std::chrono::milliseconds interval);
+    PendingProbe(store::Database& database, const Clock& clock, metrics::PopCounters& counters)
+        : database_(database), clock_(clock), counters_(counters) {}
 
-    /// What a probe led to was found: there may be more, so the next may be asked at once.
-    void found(const PendingQuery& query);
+    /// @param recent_only for a wildcard pop: check only the partitions of Scan::recent
+    Task<Result<bool>> pending(const PopRequest& request, bool recent_only = false);
+    /// Returns true at most once per `interval` for a scope.
+    bool due(const PopRequest& request, std::chrono::milliseconds interval);
+    /// A probe has led to messages. There may be more, so the next one is due at once.
+    void found(const PopRequest& request);
 
 private:
-    struct Running {
-        std::vector<Answer> now;
-        std::vector<Answer> next;
-    };
-    void run(const std::string& key, const PendingQuery& query);
+    using Callers = std::vector<Resume<Result<bool>>>;
+    Task<> run(std::string key, PopRequest request, bool recent_only, Callers callers);
 
-    Store& store_;
+    store::Database& database_;
     const Clock& clock_;
-    const std::chrono::milliseconds wait_;
     metrics::PopCounters& counters_;
     std::mutex mutex_;
-    std::unordered_map<std::string, Running> running_;
+    std::unordered_map<std::string, Callers> next_; ///< has an entry while a probe runs
     std::unordered_map<std::string, SteadyTime> asked_;
     CachePruner pruner_;
 };

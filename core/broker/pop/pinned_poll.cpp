@@ -2,57 +2,39 @@
 #include "broker/pop/poll.hpp"
 
 namespace queen::broker {
-namespace {
 
-class PinnedPoll final : public Poll {
-public:
-    using Poll::Poll;
+Polled poll_partition(PopState& pop, bool again) {
+    Poll poll(pop);
+    PopContext& context = pop.context;
+    const PopRequest& request = pop.request;
+    poll.choose_size({}, false);
 
-private:
-    void run(bool again) override {
-        choose_size({}, false);
-        // Nothing counts the pending messages here, so minPopWaitTime is waited out in full.
-        const auto claim_after_wait = [this] {
-            if (!hold_for_fuller_batch(std::nullopt)) {
-                claim();
-            }
-        };
-        if (state_->fill.waits()) {
-            claim_after_wait();
-        } else if (request_.wait &&
-                   context_.configs.min_pop_wait(state_->key) > Nanoseconds::zero()) {
-            if_pending(claim_after_wait);
-        } else if (again && context_.options.pending_gate) {
-            if_pending([this] { claim(); });
-        } else {
-            claim();
+    const bool fills = pop.fill.waits() || (request.wait && context.configs.min_pop_wait(pop.key) >
+                                                                Nanoseconds::zero());
+    if (!pop.fill.waits() && (fills || (again && context.options.pending_gate))) {
+        QUEEN_TRY(const bool pending, context.probe.pending(request));
+        if (!pending) {
+            co_return PollOutcome();
         }
     }
-
-    void claim() {
-        context_.store.pop_specific(store_deadline(), claim_args(), request_.partition,
-                                    on_claim([this](PopResult& result) { claimed(result); }));
+    // Nothing counts the pending messages here, so minPopWaitTime is waited out in full.
+    if (const auto hold = fills ? poll.hold_for_fuller_batch(std::nullopt) : std::nullopt) {
+        co_return *hold;
     }
 
-    void claimed(PopResult& result) {
-        const bool partition_missing =
-            !result.states.empty() && !result.states.front().partition_id.known();
-        if (!result.partitions.empty()) {
-            // A group holds one lease per partition, so only auto-ack leaves work for others there.
-            deliver(result, request_.auto_ack && !result.partitions.front().drained);
-        } else if (partition_missing && !result.seeded && wants_only_new_messages()) {
-            // Every message that this partition will ever have is new to the group.
-            subscribe("all", [this] { end({}); });
-        } else {
-            end({});
-        }
+    QUEEN_TRY(auto result,
+              poll.claim(context.claims.pinned(
+                  {poll.terms(), request.queue, {&request.partition, 1}}, poll.deadline())));
+    if (!result.partitions.empty()) {
+        // A group holds one lease per partition, so only auto-ack leaves work for others there.
+        co_return poll.deliver(result, request.auto_ack && !result.partitions.front().drained);
     }
-};
-
-} // namespace
-
-std::shared_ptr<Poll> make_pinned_poll(std::shared_ptr<PopState> state, Poll::End end) {
-    return std::make_shared<PinnedPoll>(std::move(state), std::move(end));
+    const bool missing = !result.states.empty() && !result.states.front().partition_id.known();
+    if (missing && !result.registered && poll.wants_only_new_messages()) {
+        // Every message that this partition will ever have is new to the group.
+        QUEEN_CHECK(context.claims.subscribe(request, "all", poll.deadline()));
+    }
+    co_return PollOutcome();
 }
 
 } // namespace queen::broker

@@ -1,5 +1,6 @@
 #include "broker/pop/pop.hpp"
 
+#include "base/json.hpp"
 #include "base/text.hpp"
 #include "broker/pop/poll.hpp"
 #include "model/names.hpp"
@@ -14,6 +15,7 @@ using Shape = PopRequest::Shape;
 
 /// How long a pop waits for the database after its own timeout has passed.
 constexpr std::chrono::seconds kOverdueGrace{2};
+constexpr std::chrono::seconds kWarningInterval{1};
 
 WaitScope wait_scope(const PopState& pop) {
     WaitScope scope{.gate = pop.key, .group = pop.request.group};
@@ -26,14 +28,82 @@ WaitScope wait_scope(const PopState& pop) {
     return scope;
 }
 
+/// A waiting pop keeps waiting after an error, so only the log shows it.
+void warn_of_failure(const PopState& pop, const Error& error) {
+    PopContext& context = pop.context;
+    const auto now = context.clock.now();
+    auto due = context.next_warning.load();
+    if (pop.request.wait && context.options.warn && now >= due &&
+        context.next_warning.compare_exchange_strong(due, now + kWarningInterval)) {
+        context.options.warn("a waiting pop could not claim and will try again queue=" +
+                             json::quoted(pop.request.queue) +
+                             " group=" + json::quoted(pop.request.group) +
+                             " reason=" + json::quoted(error.message));
+    }
+}
+
+Polled poll_once(PopState& pop, bool again) {
+    QUEEN_AWAIT(auto outcome, pop.context.paused()                   ? poll_while_paused(pop)
+                              : pop.request.shape == Shape::wildcard ? poll_queue(pop, false)
+                              : pop.request.shape == Shape::pinned   ? poll_partition(pop, again)
+                                                                     : poll_labels(pop, again));
+    if (!outcome) {
+        warn_of_failure(pop, outcome.error());
+    }
+    if (pop.partitions.empty()) {
+        pop.memory.reset();
+        pop.max_bytes = pop.context.options.max_bytes;
+    } else if (!outcome || !outcome->took) { // what earlier claims took is delivered in any case
+        co_return PollOutcome{.took = true, .more = true};
+    }
+    co_return outcome;
+}
+
 /// For a pop that never reached the database: the group's cached setting, or else the request's.
 void assume_conflation(PopState& pop) {
     const auto asked = pop.request.conflation;
     const auto cached = pop.request.shape == Shape::wildcard
                             ? pop.context.seeded.conflates(pop.key, pop.request.group)
                             : std::nullopt;
-    pop.batch.conflates = cached.value_or(asked.value_or(false));
-    pop.batch.conflict = asked.has_value() && *asked != pop.batch.conflates;
+    pop.info.conflates = cached.value_or(asked.value_or(false));
+    pop.info.conflict = asked.has_value() && *asked != pop.info.conflates;
+}
+
+Task<Result<Delivery>> collect(Delivery delivery, PopState& pop, std::stop_token client_gone) {
+    std::optional<SteadyTime> deadline;
+    if (pop.request.wait) {
+        deadline = pop.deadline;
+    }
+    QUEEN_AWAIT(const auto end,
+                pop.context.long_poll.run(wait_scope(pop), deadline, std::move(client_gone),
+                                          [&pop](bool again) { return poll_once(pop, again); }));
+    pop.fill.end(pop.context.clock.now());
+    if (!end) {
+        co_return fail(end.error());
+    }
+    pop.abandoned = *end == LongPoll::End::abandoned;
+    if (!pop.conflation_known) {
+        assume_conflation(pop);
+    }
+    co_return std::move(delivery);
+}
+
+/// Fails at `limit` if the task is still waiting for the database. The task then runs on alone, and
+/// its delivery releases whatever it has claimed.
+Task<Result<Delivery>> within(PopContext& context, SteadyTime limit, Task<Result<Delivery>> task) {
+    using Reply = Resume<Result<Delivery>>;
+    QUEEN_RETURN(suspend<Result<Delivery>>([&context, &task, limit](const Reply& reply) {
+        auto running = std::move(task);
+        const auto timer = context.ticker.at(limit, [&context, reply] {
+            context.workers.post([reply] {
+                reply(fail(Errc::timeout, "the database did not respond within the pop's timeout"));
+            });
+        });
+        spawn(std::move(running), [&context, timer, reply](Result<Delivery> delivery) {
+            context.ticker.cancel(timer);
+            reply(std::move(delivery));
+        });
+    }));
 }
 
 /// The lag compares the wall clocks of two machines, so it is only used for metrics.
@@ -41,7 +111,7 @@ void count_delivered(const PopState& pop) {
     const auto now = SystemClock::wall();
     auto& counters = pop.context.activity->pop;
     counters.taken.add();
-    for (const auto& partition : pop.batch.partitions) {
+    for (const auto& partition : pop.partitions) {
         metrics::QueueFigures figures;
         for (const auto& segment : partition.segments) {
             const auto lag = std::max<Nanoseconds>(now - segment.created_at, Nanoseconds::zero());
@@ -51,141 +121,44 @@ void count_delivered(const PopState& pop) {
             figures.lag_max = std::max(figures.lag_max, lag);
         }
         counters.messages.add(figures.pop_messages);
-        pop.context.activity->count(
-            pop.request.tenant, partition.queue.empty() ? pop.request.queue : partition.queue,
-            figures, {.pops = &partition == pop.batch.partitions.data() ? 1U : 0U});
+        pop.context.activity->count(pop.request.tenant, partition.queue, figures,
+                                    {.pops = &partition == pop.partitions.data() ? 1U : 0U});
     }
 }
 
-/// A pop from its arrival to its response. Its PopTurn owns it.
-struct RunningPop final : PopCall, PopState {
-    using PopState::PopState;
-
-    void abandon() override {
-        if (const auto running = turn.lock()) {
-            running->abandon();
-        }
+void count_empty(const PopState& pop) {
+    pop.context.activity->pop.empty.add();
+    if (pop.request.shape != Shape::discovery) {
+        pop.context.activity->count(pop.request.tenant, pop.request.queue, {.pop_empty = 1});
     }
-
-    /// Responds while a poll is still waiting for the database.
-    void time_out() {
-        if (!responded.exchange(true)) {
-            abandon();
-            context.activity->pop.failed.add();
-            std::exchange(done, nullptr)(
-                fail(Errc::timeout, "the database did not respond within the pop's timeout"));
-        }
-    }
-
-    void finish(PopTurn::End end, std::optional<Error> error) {
-        context.ticker.cancel(overdue_timer);
-        const auto respond = std::exchange(done, nullptr);
-        auto& activity = *context.activity;
-        fill.end(context.clock.now());
-        if (!conflation_known) {
-            assume_conflation(*this);
-        }
-        switch (end) {
-        case PopTurn::End::taken:
-            count_delivered(*this);
-            respond(std::move(batch));
-            break;
-        case PopTurn::End::empty:
-            activity.pop.empty.add();
-            if (request.shape != Shape::discovery) {
-                activity.count(request.tenant, request.queue, {.pop_empty = 1});
-            }
-            respond(std::move(batch));
-            break;
-        case PopTurn::End::failed:
-            activity.pop.failed.add();
-            respond(fail(std::move(*error)));
-            break;
-        case PopTurn::End::crowded:
-            activity.pop.failed.add();
-            respond(fail(Errc::overloaded, "too many pops are waiting: the limit is " +
-                                               std::to_string(context.options.parked)));
-            break;
-        case PopTurn::End::abandoned:
-            break;
-        }
-    }
-
-    Done<PopBatch> done;
-    std::weak_ptr<PopTurn> turn;
-    Ticker::Id overdue_timer = 0;
-    std::atomic<bool> responded{false}; ///< the thread that sets it owns `done`
-};
+}
 
 } // namespace
 
-Pop::Pop(Store& store, const Sources& sources, Announcer& announcer, Parking& parking,
-         Workers& workers, Ticker& ticker, const Clock& clock, Options options)
-    : context_(new PopContext{store, sources, announcer, parking, workers, ticker, clock,
-                              std::move(options)}) {}
+Pop::Pop(const Services& services, Options options)
+    : context_(new PopContext{services, std::move(options)}) {}
 
 Pop::~Pop() = default;
 
-std::shared_ptr<PopCall> Pop::pop(PopRequest request, Done<PopBatch> done) {
-    auto& context = *context_;
+Task<Result<Delivery>> Pop::pop(PopRequest request, std::stop_token client_gone) {
+    PopContext& context = *context_;
     context.activity->pop.requests.add();
-    auto pop =
-        std::make_shared<RunningPop>(context, std::move(request), to_string(context.ids.next()));
-    const auto make_poll = pop->request.shape == Shape::wildcard ? make_source_poll
-                           : pop->request.shape == Shape::pinned ? make_pinned_poll
-                                                                 : make_discovery_poll;
-    const auto turn = std::make_shared<PopTurn>(
-        context.parking, context.workers, context.burst, context.ticker, context.clock,
-        wait_scope(*pop),
-        PopTurn::Waiting{pop->request.wait, pop->deadline, context.options.parked},
-        [pop, make_poll](bool again, Poll::End end) {
-            make_poll(pop, std::move(end))->start(again);
-        },
-        [this, pop](PopTurn::End end, std::optional<Error> error) {
-            if (pop->responded.exchange(true)) {
-                undelivered(pop->request, pop->batch);
-            } else {
-                pop->finish(end, std::move(error));
-            }
-        });
-    pop->done = std::move(done);
-    pop->turn = turn;
-    // An autoAck claim cannot be undone, so such a pop waits for its result.
-    if (!pop->request.auto_ack) {
-        pop->overdue_timer =
-            context.ticker.at(pop->deadline + kOverdueGrace, [weak = std::weak_ptr(pop)] {
-                if (const auto overdue = weak.lock()) {
-                    overdue->context.workers.post([overdue] { overdue->time_out(); });
-                }
-            });
+    auto state =
+        std::make_unique<PopState>(context, std::move(request), to_string(context.ids.next()));
+    PopState& pop = *state;
+    auto task = collect(Delivery(std::move(state)), pop, std::move(client_gone));
+    if (!pop.request.auto_ack) { // an auto-ack claim cannot be undone, so its pop must wait for it
+        task = within(context, pop.deadline + kOverdueGrace, std::move(task));
     }
-    turn->start();
-    return pop;
-}
-
-void Pop::undelivered(const PopRequest& request, const PopBatch& batch) {
-    if (batch.lease_id.empty() || batch.partitions.empty()) {
-        return; // auto-ack: at most once, and this was the once
+    auto delivery = co_await task;
+    if (!delivery) {
+        context.activity->pop.failed.add();
+    } else if (!pop.partitions.empty()) {
+        count_delivered(pop);
+    } else if (!pop.abandoned) {
+        count_empty(pop);
     }
-    std::vector<Uuid> ids;
-    std::vector<std::pair<std::string, std::string>> names; // queue, partition
-    for (const auto& partition : batch.partitions) {
-        ids.push_back(partition.partition_id);
-        names.emplace_back(partition.queue.empty() ? request.queue : partition.queue,
-                           partition.partition);
-    }
-    context_->store.release_undelivered(
-        context_->clock.now() + context_->options.wait, ids, request.group, batch.lease_id,
-        [this, tenant = request.tenant, group = request.group, ids,
-         names = std::move(names)](const Result<std::vector<bool>>& released) {
-            for (std::size_t i = 0; released && i < ids.size(); ++i) {
-                if (released->at(i)) {
-                    context_->activity->pop.given_back.add();
-                    context_->announcer.released(tenant, names[i].first, names[i].second, ids[i],
-                                                 group, false);
-                }
-            }
-        });
+    co_return std::move(delivery);
 }
 
 void Pop::close() {
@@ -209,6 +182,14 @@ void Pop::forget(std::string_view tenant, std::string_view queue) {
 
 void Pop::forget(std::string_view tenant, std::string_view queue, std::string_view group) {
     context_->seeded.forget(queue_key(tenant, queue), std::string(group));
+}
+
+Permits::Stats Pop::list_permits() const {
+    return context_->claims.list_permits();
+}
+
+Permits::Stats Pop::pinned_permits() const {
+    return context_->claims.pinned_permits();
 }
 
 } // namespace queen::broker

@@ -1,19 +1,30 @@
 #include "broker/pop/starvation_guard.hpp"
 
+#include "base/await.hpp"
 #include "base/json.hpp"
 #include "model/names.hpp"
+#include "store/database.hpp"
 
 #include <algorithm>
 #include <iterator>
+#include <numeric>
 #include <utility>
 
 namespace queen::broker {
 namespace {
 
 constexpr std::size_t kGroupsPerStatement = 64;
-constexpr std::chrono::seconds kStoreWait{30};
 /// For how many audits an idle source is checked after it has missed a partition.
 constexpr int kDistrustedAudits = 10;
+
+struct AuditArguments {
+    store::Tenant tenant;
+    store::Text queue, group;
+    Uuid after;
+};
+
+const store::Query<std::vector<AuditPage>(std::vector<AuditArguments>)> kAudit{
+    "audit", "select * from queen.log_audit_v1($1, $2, $3, $4)", store::kRead};
 
 template <class Item>
 std::vector<Item> take_last(std::vector<Item>& items, std::size_t count) {
@@ -37,16 +48,18 @@ std::vector<std::string> GroupWatch::take_overdue(std::size_t count, bool source
 
 bool GroupWatch::record(AuditPage page) {
     std::unordered_map<std::int64_t, int> waited;
-    for (const auto& row : page.claimable) {
-        waited[row.fingerprint] = waited_[row.fingerprint] + 1;
+    for (const std::int64_t fingerprint : page.fingerprints) {
+        waited[fingerprint] = waited_[fingerprint] + 1;
     }
     waited_ = std::move(waited);
-    const auto audits = [this](const AuditPage::Row& row) { return waited_.at(row.fingerprint); };
-    std::ranges::stable_sort(page.claimable, {}, audits);
+    const auto audits = [&](std::size_t i) { return waited_.at(page.fingerprints.at(i)); };
+    std::vector<std::size_t> order(page.claimable.size());
+    std::iota(order.begin(), order.end(), 0);
+    std::ranges::stable_sort(order, {}, audits);
     std::vector<std::string> overdue;
-    for (auto& row : page.claimable) {
-        if (audits(row) > 1) {
-            overdue.push_back(std::move(row.partition));
+    for (const std::size_t i : order) {
+        if (audits(i) > 1) {
+            overdue.push_back(std::move(page.claimable[i]));
         }
     }
     if (std::exchange(page_seen_, !page_seen_)) {
@@ -60,10 +73,10 @@ bool GroupWatch::record(AuditPage page) {
     return !overdue_.empty();
 }
 
-StarvationGuard::StarvationGuard(Store& store, Parking& parking, Ticker& ticker, const Clock& clock,
-                                 Nanoseconds limit, Warn warn)
-    : store_(store), parking_(parking), ticker_(ticker), clock_(clock), interval_(limit / 2),
-      warn_(std::move(warn)), groups_per_statement_(kGroupsPerStatement) {}
+StarvationGuard::StarvationGuard(store::Database& database, Parking& parking, Workers& workers,
+                                 Ticker& ticker, const Clock& clock, Nanoseconds limit, Warn warn)
+    : database_(database), parking_(parking), workers_(workers), ticker_(ticker), clock_(clock),
+      interval_(limit / 2), warn_(std::move(warn)) {}
 
 std::shared_ptr<GroupWatch> StarvationGuard::watch(const std::string& tenant,
                                                    const std::string& queue,
@@ -72,84 +85,77 @@ std::shared_ptr<GroupWatch> StarvationGuard::watch(const std::string& tenant,
         return nullptr;
     }
     const auto key = queue_key(tenant, queue) + kKeySeparator + group;
+    std::unique_lock lock(mutex_);
+    auto& entry = watches_[key];
+    if (!entry) {
+        entry = std::make_shared<GroupWatch>(AuditQuery{tenant, queue, group});
+    }
+    entry->polled_ = true;
+    auto watch = entry;
+    if (!std::exchange(auditing_, true)) {
+        lock.unlock();
+        spawn(audit_while_watched());
+    }
+    return watch;
+}
+
+Task<> StarvationGuard::audit_while_watched() {
+    for (std::size_t per_statement = kGroupsPerStatement;;) {
+        QUEEN_RUN(sleep_until(ticker_, workers_, clock_.now() + interval_));
+        Watches groups = polling_groups();
+        if (groups.empty()) {
+            co_return;
+        }
+        bool failed = false; // the next audit then compares with the last successful one
+        while (!groups.empty()) {
+            QUEEN_AWAIT(const auto audited, audit(take_last(groups, per_statement)));
+            if (audited || std::exchange(failed, true)) {
+                continue;
+            }
+            if (audited.error().code == Errc::timeout) { // the groups may all have large queues
+                per_statement = std::max<std::size_t>(per_statement / 4, 1);
+            }
+            if (warn_ && audited.error().code != Errc::shutting_down) {
+                warn_("the check for starved partitions failed reason=" +
+                      json::quoted(audited.error().message));
+            }
+        }
+        per_statement = std::min(per_statement + (failed ? 0 : 1), kGroupsPerStatement);
+    }
+}
+
+StarvationGuard::Watches StarvationGuard::polling_groups() {
     const std::lock_guard lock(mutex_);
-    auto found = watches_.find(key);
-    if (found == watches_.end()) {
-        found =
-            watches_.emplace(key, std::make_shared<GroupWatch>(AuditQuery{tenant, queue, group}))
-                .first;
-    }
-    found->second->polled_ = true;
-    if (!scheduled_) {
-        schedule();
-    }
-    return found->second;
-}
-
-void StarvationGuard::schedule() {
-    scheduled_ = !watches_.empty();
-    if (scheduled_) {
-        ticker_.at(clock_.now() + interval_, [this] { begin_audit(); });
-    }
-}
-
-void StarvationGuard::begin_audit() {
+    std::erase_if(watches_, [](const auto& entry) {
+        return !entry.second->polled_ && entry.second.use_count() == 1;
+    });
     Watches polling;
-    {
-        const std::lock_guard lock(mutex_);
-        std::erase_if(watches_, [](const auto& entry) {
-            return !entry.second->polled_ && entry.second.use_count() == 1;
-        });
-        for (const auto& [key, watch] : watches_) {
-            watch->polled_ = false;
-            polling.push_back(watch);
+    for (const auto& [key, watch] : watches_) {
+        watch->polled_ = false;
+        polling.push_back(watch);
+    }
+    auditing_ = !polling.empty();
+    return polling;
+}
+
+Task<Result<void>> StarvationGuard::audit(Watches groups) {
+    std::vector<AuditArguments> arguments;
+    for (const auto& watch : groups) {
+        const AuditQuery& query = watch->query_;
+        arguments.push_back({query.tenant, query.queue, query.group, query.after});
+    }
+    QUEEN_TRY(auto rows, database_.run(kAudit(arguments)));
+    std::vector<AuditPage> pages(groups.size()); // a deleted queue has no row
+    for (AuditPage& row : rows) {
+        pages.at(row.position - 1) = std::move(row);
+    }
+    for (std::size_t i = 0; i < groups.size(); ++i) {
+        const AuditQuery& query = groups[i]->query_;
+        if (groups[i]->record(std::move(pages[i]))) {
+            parking_.wake_wildcards(queue_key(query.tenant, query.queue), query.group, 1);
         }
     }
-    if (!std::exchange(failed_, false)) {
-        groups_per_statement_ = std::min(groups_per_statement_ + 1, kGroupsPerStatement);
-    }
-    audit(std::move(polling));
-}
-
-void StarvationGuard::audit(Watches remaining) {
-    if (remaining.empty()) {
-        const std::lock_guard lock(mutex_);
-        schedule();
-        return;
-    }
-    auto batch = take_last(remaining, groups_per_statement_);
-    std::vector<AuditQuery> queries;
-    for (const auto& watch : batch) {
-        queries.push_back(watch->query_);
-    }
-    store_.audit(clock_.now() + kStoreWait, std::move(queries),
-                 [this, batch = std::move(batch),
-                  remaining = std::move(remaining)](Result<std::vector<AuditPage>> pages) mutable {
-                     if (!pages) {
-                         audit_failed(pages.error());
-                     }
-                     for (std::size_t i = 0; pages && i < batch.size(); ++i) {
-                         const auto& query = batch[i]->query_;
-                         if (batch[i]->record(std::move(pages->at(i)))) {
-                             parking_.wake_wildcards(queue_key(query.tenant, query.queue),
-                                                     query.group, 1);
-                         }
-                     }
-                     audit(std::move(remaining));
-                 });
-}
-
-/// The next audit compares with the last successful one.
-void StarvationGuard::audit_failed(const Error& error) {
-    if (std::exchange(failed_, true)) {
-        return;
-    }
-    if (error.code == Errc::timeout) { // the groups may all belong to large queues
-        groups_per_statement_ = std::max<std::size_t>(groups_per_statement_ / 4, 1);
-    }
-    if (warn_ && error.code != Errc::shutting_down) {
-        warn_("the check for starved partitions failed reason=" + json::quoted(error.message));
-    }
+    co_return Result<void>();
 }
 
 void StarvationGuard::served(GroupWatch& watch, const std::string& source, bool source_idle) {

@@ -4,9 +4,9 @@
 // polling. A partition that two audits in a row return, with no delivery in between, is overdue,
 // and the group's pops claim it without the source.
 #pragma once
+#include "base/task.hpp"
 #include "base/workers.hpp"
 #include "broker/pop/parking.hpp"
-#include "ports/store.hpp"
 
 #include <atomic>
 #include <functional>
@@ -17,7 +17,24 @@
 #include <unordered_map>
 #include <vector>
 
+namespace queen::store {
+class Database;
+}
+
 namespace queen::broker {
+
+/// Asks for the claimable partitions of a group, among one page and the recently written ones.
+struct AuditQuery {
+    std::string tenant, queue, group;
+    Uuid after{}; ///< the end of the previous page; zero for the first
+};
+
+struct AuditPage {
+    std::size_t position; ///< of the query, from 1
+    Uuid end;             ///< zero on the last page
+    std::vector<std::string> claimable;
+    std::vector<std::int64_t> fingerprints; ///< each changes with every delivery from its partition
+};
 
 /// What the audits have found for one group of one queue.
 /// @thread any
@@ -56,16 +73,16 @@ private:
     bool sources_turn_ = false;
 };
 
-/// Must outlive the tasks that it has given to the ticker and the store.
-/// Locks: mutex_, then the ticker's.
+/// Must outlive the tasks that it has given to the ticker and the database.
+/// Locks: `mutex_` is a leaf.
 /// @thread any
 class StarvationGuard {
 public:
     using Warn = std::function<void(const std::string&)>;
 
     /// @param limit zero turns the guard off
-    StarvationGuard(Store& store, Parking& parking, Ticker& ticker, const Clock& clock,
-                    Nanoseconds limit, Warn warn);
+    StarvationGuard(store::Database& database, Parking& parking, Workers& workers, Ticker& ticker,
+                    const Clock& clock, Nanoseconds limit, Warn warn);
 
     /// The group is audited while the result is held, and once more. Null if the guard is off.
     std::shared_ptr<GroupWatch> watch(const std::string& tenant, const std::string& queue,
@@ -76,26 +93,23 @@ public:
 private:
     using Watches = std::vector<std::shared_ptr<GroupWatch>>;
 
-    void schedule(); // Requires mutex_.
-    void begin_audit();
-    void audit(Watches remaining);
-    void audit_failed(const Error& error);
+    Task<> audit_while_watched();
+    /// Drops the groups that have left. The loop must end if none remains.
+    Watches polling_groups();
+    Task<Result<void>> audit(Watches groups);
 
-    Store& store_;
+    store::Database& database_;
     Parking& parking_;
+    Workers& workers_;
     Ticker& ticker_;
     const Clock& clock_;
     const Nanoseconds interval_;
     const Warn warn_;
 
-    // Only one audit runs at a time, so these need no lock.
-    std::size_t groups_per_statement_;
-    bool failed_ = false; ///< a statement of the current audit
-
     std::mutex mutex_;
     std::unordered_map<std::string, std::shared_ptr<GroupWatch>> watches_;
     std::map<std::string, SteadyTime> next_warning_; ///< by source
-    bool scheduled_ = false;                         ///< or running
+    bool auditing_ = false;
 };
 
 } // namespace queen::broker

@@ -1,11 +1,6 @@
-// http/messaging/pop_handler.cpp - one pop, from its parameters to the answer's last byte.
-//
-// A batch is owed to the peer until the front has handed all of the answer to the kernel. When the
-// peer is gone before that, or the batch cannot be rendered, a leased batch is handed back (GB-1);
-// what autoAck consumed is gone, which is what at-most-once means. A waiting pop is given up as
-// soon as the peer goes.
+// The pop routes. The lease is released if the client leaves before the kernel has all of the
+// response. Messages that autoAck consumed are then lost, which is what at-most-once means.
 #include "base/json.hpp"
-#include "broker/ack/ack.hpp"
 #include "broker/pop/pop.hpp"
 #include "http/messaging/pop_reader.hpp"
 #include "http/messaging/pop_writer.hpp"
@@ -15,172 +10,52 @@
 
 #include <Poco/Logger.h>
 
-#include <iterator>
 #include <optional>
+#include <stop_token>
 #include <string_view>
 
 namespace queen::http {
 namespace {
 
-using PopShape = broker::PopRequest::Shape;
+using Shape = broker::PopRequest::Shape;
 
-// A pop is a GET that changes state, so a cache must never replay its response.
+/// A pop is a GET that changes state, so a cache must never replay its response.
 Reply uncached(std::string body, int status = 200) {
     Reply reply = json_reply(std::move(body), status);
     reply.headers.emplace_back("Cache-Control", "no-store");
     return reply;
 }
 
-Reply nothing() {
-    return uncached({}, 204);
-}
-
-// Pops are in maintenance. Who asked for the newest messages only is told so: to them 204 would
-// mean that they have the newest.
-Reply paused(const broker::PopRequest& request) {
-    if (!request.conflation.value_or(false)) {
-        return nothing();
+/// An empty pop is 204, except with conflation. A conflating consumer would take 204 to mean that
+/// the broker cannot conflate, or during a pause that it has the newest message.
+Reply empty_reply(const broker::Delivery& delivery) {
+    const auto& info = delivery.info();
+    if (info.paused && delivery.request().conflation.value_or(false)) {
+        return uncached(R"({"messages":[],"paused":true,"conflation":true})");
     }
-    return uncached(R"({"messages":[],"paused":true,"conflation":true})");
+    const bool reports = !info.paused && (info.conflates || info.conflict);
+    return reports ? uncached(render_empty_pop(delivery)) : uncached({}, 204);
 }
 
-// An empty pop is 204, unless there is something to say of conflation: consumers that conflate take
-// an answer without it for a broker that cannot.
-Reply nothing(const broker::PopRequest& request, const broker::PopBatch& batch) {
-    return batch.conflates || batch.conflict ? uncached(render_empty_pop(request, batch))
-                                             : nothing();
+Reply rejection_reply(std::string_view reason) {
+    return json_reply(R"({"success":false,"error":)" + json::quoted(reason) +
+                          R"(,"code":"bad_request","messages":[]})",
+                      400);
 }
 
-// What a pop that cannot be meant is told, in the shape of an answer.
-Reply refused(std::string_view why) {
-    Reply reply;
-    reply.status = 400;
-    json::Writer(reply.body)
-        .begin_object()
-        .key("success")
-        .boolean(false)
-        .key("error")
-        .string(why)
-        .key("code")
-        .string("bad_request")
-        .key("messages")
-        .begin_array()
-        .end_array()
-        .end_object();
+/// The failure of a claim has a body of its own.
+Reply failure_reply(const Error& error) {
+    Reply reply = error_reply(error);
+    if (error.code == Errc::timeout || error.code == Errc::transient || reply.status == 500) {
+        reply.body = R"({"error":"pop failed","code":)" + json::quoted(rule_for(error.code).code) +
+                     R"(,"detail":)" + json::quoted(error.message) + "}";
+    }
     return reply;
 }
 
-Reply pop_failed(const Error& error) {
-    Reply reply = rule_for(error.code).status == 503 ? error_reply(error) : json_reply("", 500);
-    reply.body.clear();
-    json::Writer(reply.body)
-        .begin_object()
-        .key("error")
-        .string("pop failed")
-        .key("code")
-        .string(rule_for(error.code).code)
-        .key("detail")
-        .string(error.message)
-        .end_object();
-    return reply;
-}
-
-Reply failure(const Error& error) {
-    switch (error.code) {
-    case Errc::timeout:
-    case Errc::transient:
-    case Errc::store_failed:
-    case Errc::corrupt:
-    case Errc::internal:
-        return pop_failed(error);
-    case Errc::invalid_argument:
-    case Errc::bad_body:
-    case Errc::name_too_long:
-    case Errc::not_found:
-    case Errc::conflict:
-    case Errc::unavailable:
-    case Errc::unsupported:
-    case Errc::overloaded:
-    case Errc::too_large:
-    case Errc::shutting_down:
-        return error_reply(error);
-    }
-    return error_reply(error); // a number outside the enum
-}
-
-// Takes the partitions from `first` on out of the batch; they keep its lease.
-broker::PopBatch split_off(broker::PopBatch& batch, std::size_t first) {
-    broker::PopBatch rest;
-    rest.lease_id = batch.lease_id;
-    const auto at = batch.partitions.begin() + static_cast<std::ptrdiff_t>(first);
-    rest.partitions.assign(std::make_move_iterator(at),
-                           std::make_move_iterator(batch.partitions.end()));
-    batch.partitions.erase(at, batch.partitions.end());
-    return rest;
-}
-
-void answer(const std::shared_ptr<Call>& call, const std::shared_ptr<broker::PopRequest>& request,
-            Result<broker::PopBatch> outcome) {
-    if (!outcome) {
-        call->reply(failure(outcome.error()));
-        return;
-    }
-    if (outcome->partitions.empty()) {
-        call->guard(
-            [&] { call->reply(outcome->paused ? paused(*request) : nothing(*request, *outcome)); });
-        return;
-    }
-    const Services& services = call->services();
-    auto batch = std::make_shared<broker::PopBatch>(std::move(*outcome));
-    const auto limit = static_cast<std::size_t>(services.settings.limits.answer_bytes);
-    Result<PopAnswer> rendered = fail(Errc::internal, "the answer could not be rendered");
-    call->guard([&] { rendered = render_pop(*request, *batch, limit, services.cipher); });
-    if (!rendered) {
-        Poco::Logger::get("http").error("pop failed queue=\"" + request->queue + "\" group=\"" +
-                                        request->group + "\" reason=\"" + rendered.error().message +
-                                        "\"");
-        services.engine.pop.undelivered(*request, *batch);
-        call->reply(pop_failed(rendered.error()));
-        return;
-    }
-    // A damaged partition stays leased, so that the group's next pops reach the other partitions.
-    std::string damage;
-    for (const auto& detail : rendered->damaged) {
-        Poco::Logger::get("http").error("pop of group " + json::quoted(request->group) + " " +
-                                        detail);
-        damage += (damage.empty() ? "" : "\n") + detail;
-    }
-    if (rendered->body.empty() && !damage.empty()) {
-        call->reply(pop_failed({Errc::corrupt, std::move(damage), {}}));
-        return;
-    }
-    if (rendered->body.empty()) { // claimed partitions without a single message
-        services.engine.pop.undelivered(*request, *batch);
-        call->guard([&] { call->reply(nothing(*request, *batch)); });
-        return;
-    }
-    if (rendered->partitions < batch->partitions.size()) {
-        services.engine.pop.undelivered(*request, split_off(*batch, rendered->partitions));
-    }
-    for (std::size_t i = 0; i < rendered->partitions; ++i) { // before its ack can come
-        services.engine.acks.delivered(request->tenant, request->group, batch->lease_id,
-                                       batch->partitions[i], std::move(rendered->hashes[i]));
-    }
-    for (PoppedPartition& partition : batch->partitions) {
-        for (PoppedSegment& segment : partition.segments) {
-            std::string().swap(segment.blob); // rendered; a hand-back needs the addresses only
-        }
-    }
-    // Not the call: the exchange keeps this function, and the call keeps the exchange.
-    call->reply(uncached(std::move(rendered->body)), [services = &services, request, batch] {
-        services->workers.post(
-            [services, request, batch] { services->engine.pop.undelivered(*request, *batch); });
-    });
-}
-
-// Why a request that can be read is refused all the same.
-std::optional<std::string_view> refusal_of(const broker::PopRequest& request) {
-    if (request.shape == PopShape::discovery && request.ns.empty() && request.task.empty()) {
+/// Why a well-formed request is rejected.
+std::optional<std::string_view> contradiction_in(const broker::PopRequest& request) {
+    if (request.shape == Shape::discovery && request.ns.empty() && request.task.empty()) {
         return "namespace or task is required";
     }
     if (request.conflation.value_or(false) && request.group == kQueueModeGroup) {
@@ -205,79 +80,74 @@ void warn_of_subscription(Call& call) {
     }
 }
 
-void pop(const std::shared_ptr<Call>& call, const PopTarget& target) {
-    auto read = read_pop(target, call->query(), call->services().settings);
-    if (!read) {
-        call->reply(error_reply(read.error()));
-        return;
+Reply deliver(Call& call, broker::Delivery delivery) {
+    auto rendered = render_pop(
+        delivery, static_cast<std::size_t>(call.services().settings.limits.answer_bytes));
+    std::string damage;
+    for (const auto& detail : rendered.damaged) {
+        Poco::Logger::get("http").error("pop of group " + json::quoted(delivery.request().group) +
+                                        " " + detail);
+        damage += (damage.empty() ? "" : "\n") + detail;
     }
-    if (const auto why = refusal_of(*read)) {
-        call->reply(refused(*why));
-        return;
+    if (rendered.body.empty() && damage.empty()) {
+        return empty_reply(delivery);
     }
-    if (read->group == kQueueModeGroup) {
-        warn_of_subscription(*call);
+    // A damaged partition stays leased, so that the group's next pops reach the other partitions.
+    delivery.confirm(rendered.partitions);
+    if (rendered.body.empty()) {
+        return failure_reply({Errc::corrupt, std::move(damage), {}});
     }
-    if (call->exchange().gone()) { // while it queued for a worker: take nothing for nobody
-        call->reply(nothing());
-        return;
-    }
-    call->set_repeatable(!read->auto_ack);
-    if (read->auto_ack && !call->admit_large_response()) {
-        return;
-    }
-    const bool wait = read->wait;
-    auto request = std::make_shared<broker::PopRequest>(std::move(*read));
-    auto waiting =
-        call->engine().pop.pop(*request, [call, request](Result<broker::PopBatch> outcome) {
-            answer(call, request, std::move(outcome));
-        });
-    if (wait && waiting) {
-        // Weak: the pop keeps the call, so a watch that kept the pop would hide from the front that
-        // a call was lost, and its client would wait for ever.
-        call->exchange().watch([pop = std::weak_ptr(waiting), workers = &call->services().workers] {
-            workers->post([pop] {
-                if (const auto parked = pop.lock()) {
-                    parked->abandon();
-                }
-            });
-        });
-    }
+    call.if_undelivered(
+        [sent = std::make_shared<broker::Delivery>(std::move(delivery))] { sent->release(); });
+    return uncached(std::move(rendered.body));
 }
+
+template <Shape shape>
+Response pop(Call& call) {
+    const PopTarget target{shape, call.tenant(), call.parameter("queue"),
+                           call.parameter("partition")};
+    QUEEN_TRY(auto request, read_pop(target, call.query(), call.services().settings));
+    if (const auto reason = contradiction_in(request)) {
+        co_return rejection_reply(*reason);
+    }
+    if (request.group == kQueueModeGroup) {
+        warn_of_subscription(call);
+    }
+    if (call.exchange().gone()) { // while the request waited for a worker
+        co_return uncached({}, 204);
+    }
+    call.set_repeatable(!request.auto_ack);
+    if (request.auto_ack && !call.admit_large_response()) {
+        co_return Reply();
+    }
+    std::stop_token client_gone;
+    if (request.wait) {
+        const std::stop_source source;
+        client_gone = source.get_token();
+        call.exchange().watch([source] { source.request_stop(); });
+    }
+    QUEEN_AWAIT(auto delivery, call.engine().pop.pop(std::move(request), std::move(client_gone)));
+    co_return delivery ? deliver(call, std::move(*delivery)) : failure_reply(delivery.error());
+}
+
+/// HEAD is not served: it would lease or consume messages that nobody sees.
+constexpr Route pop_route(std::string_view pattern, Handle handle) {
+    return {.method = "GET",
+            .pattern = pattern,
+            .level = Level::read_write,
+            .handle = handle,
+            .head = false};
+}
+
+constexpr Route kRoutes[] = {
+    pop_route("/api/v1/pop/queue/:queue", pop<Shape::wildcard>),
+    pop_route("/api/v1/pop/queue/:queue/partition/:partition", pop<Shape::pinned>),
+    pop_route("/api/v1/pop", pop<Shape::discovery>),
+};
 
 } // namespace
 
-void pop_wildcard(const std::shared_ptr<Call>& call) {
-    pop(call, {PopShape::wildcard, call->tenant(), call->parameter("queue"), {}});
-}
-
-void pop_pinned(const std::shared_ptr<Call>& call) {
-    pop(call,
-        {PopShape::pinned, call->tenant(), call->parameter("queue"), call->parameter("partition")});
-}
-
-void pop_discovery(const std::shared_ptr<Call>& call) {
-    pop(call, {PopShape::discovery, call->tenant(), {}, {}});
-}
-
 std::span<const Route> pop_routes() {
-    static constexpr Route kRoutes[] = {
-        {.method = "GET",
-         .pattern = "/api/v1/pop/queue/:queue",
-         .level = Level::read_write,
-         .handle = pop_wildcard,
-         .head = false},
-        {.method = "GET",
-         .pattern = "/api/v1/pop/queue/:queue/partition/:partition",
-         .level = Level::read_write,
-         .handle = pop_pinned,
-         .head = false},
-        {.method = "GET",
-         .pattern = "/api/v1/pop",
-         .level = Level::read_write,
-         .handle = pop_discovery,
-         .head = false},
-    };
     return kRoutes;
 }
 

@@ -1,5 +1,6 @@
 #pragma once
-#include "broker/pop/pop.hpp"
+#include "base/result.hpp"
+#include "broker/pop/pop_request.hpp"
 #include "http/parsing/query.hpp"
 #include "settings/settings.hpp"
 

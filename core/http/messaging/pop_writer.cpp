@@ -2,8 +2,6 @@
 
 #include "base/json.hpp"
 #include "base/text.hpp"
-#include "model/frame.hpp"
-#include "model/segment.hpp"
 
 #include <algorithm>
 #include <optional>
@@ -11,217 +9,126 @@
 namespace queen::http {
 namespace {
 
-// What every message of one partition repeats, as JSON strings.
-struct Common {
-    std::string& body;
-    std::string partition_id, partition, lease, group;
-    const Cipher* cipher;
-    std::string scratch; ///< a payload that was decrypted
+using broker::DeliveredMessage;
+using broker::Delivery;
+
+constexpr std::size_t kBytesPerMessage = 512; // a guess: about 380 without the payload
+
+/// Writes the messages of one partition. It appends literals, because Writer::key() would escape
+/// each name for every message.
+class MessageWriter {
+public:
+    MessageWriter(std::string& out, const Delivery& delivery, const Delivery::Partition& partition)
+        : out_(out), place_(R"(","partitionId":")" + to_string(partition.id) + R"(","partition":)" +
+                            json::quoted(partition.name) + R"(,"leaseId":)" +
+                            json::quoted(delivery.lease_id()) + R"(,"consumerGroup":)" +
+                            json::quoted(delivery.request().group)) {}
+
+    void write(const DeliveredMessage& message) {
+        if (shared_.empty() || message.created_at != created_at_ || message.attempt != attempt_) {
+            created_at_ = message.created_at;
+            attempt_ = message.attempt;
+            shared_.assign(R"(,"createdAt":")").append(format_micros(created_at_)).append(place_);
+            shared_.append(R"(,"deliveryAttempt":)")
+                .append(std::to_string(attempt_))
+                .append(R"(,"offset":)");
+        }
+        out_.append(R"({"id":")").append(to_string(message.id)).append(R"(","transactionId":)");
+        json::Writer(out_).string(message.transaction_id);
+        out_.append(R"(,"traceId":)")
+            .append(message.trace_id.known() ? json::quoted(to_string(message.trace_id)) : "null");
+        out_.append(R"(,"data":)").append(message.payload);
+        out_.append(R"(,"producerSub":)")
+            .append(message.producer_sub.empty() ? "null" : json::quoted(message.producer_sub));
+        out_.append(shared_).append(std::to_string(message.offset.value())).push_back('}');
+    }
+
+private:
+    std::string& out_;
+    const std::string place_;
+    std::string shared_; ///< the members that neighbours usually share, up to the value of `offset`
+    WallTime created_at_{};
+    std::int32_t attempt_ = 0;
 };
 
-/// The members that all messages of a segment share, up to the value of `offset`.
-std::string shared_members(const Common& common, WallTime created_at, std::int32_t attempt) {
-    std::string text;
-    text.reserve(256);
-    text.append(R"(,"createdAt":")").append(format_micros(created_at));
-    text.append(R"(","partitionId":)").append(common.partition_id);
-    text.append(R"(,"partition":)").append(common.partition);
-    text.append(R"(,"leaseId":)").append(common.lease);
-    text.append(R"(,"consumerGroup":)").append(common.group);
-    text.append(R"(,"deliveryAttempt":)").append(std::to_string(attempt));
-    text.append(R"(,"offset":)");
-    return text;
-}
-
-/// Appends literals because Writer::key() would escape each name for every message.
-void append_message(Common& common, const Frame& frame, std::string_view shared,
-                    std::int64_t offset) {
-    std::string& out = common.body;
-    out.append(R"({"id":")").append(to_string(frame.message_id)).append(R"(","transactionId":)");
-    json::Writer(out).string(frame.transaction_id);
-    out.append(R"(,"traceId":)")
-        .append(frame.trace_id.known() ? json::quoted(to_string(frame.trace_id)) : "null");
-    out.append(R"(,"data":)")
-        .append(render_payload(frame.payload, frame.encrypted, common.cipher, common.scratch).json);
-    out.append(R"(,"producerSub":)")
-        .append(frame.producer_sub.empty() ? "null" : json::quoted(frame.producer_sub));
-    out.append(shared).append(std::to_string(offset)).push_back('}');
-}
-
-Result<void> write_segment(json::Writer& writer, Common& common, const PoppedSegment& segment,
-                           std::int32_t attempt, std::vector<TxnHash>* hashes) {
-    const auto bytes = decompress_segment(segment.blob);
-    if (!bytes) {
-        return fail(bytes.error());
-    }
-    const auto frames = parse_frames(*bytes);
-    if (!frames) {
-        return fail(frames.error());
-    }
-    const std::size_t end = std::size_t{segment.start} + segment.take;
-    if (end > frames->size()) {
-        return fail(Errc::corrupt, "the segment at offset " + std::to_string(segment.base.value()) +
-                                       " has " + std::to_string(frames->size()) +
-                                       " frames, the claim covers " + std::to_string(end));
-    }
-    const std::string shared = shared_members(common, segment.created_at, attempt);
-    for (std::size_t i = segment.start; i < end; ++i) {
-        writer.raw({}); // the separator
-        append_message(common, (*frames)[i], shared,
-                       segment.base.value() + static_cast<std::int64_t>(i));
-        if (hashes != nullptr) {
-            hashes->push_back(hash_transaction_id((*frames)[i].transaction_id));
-        }
-    }
-    return {};
-}
-
-std::string describe_damage(const broker::PopRequest& request, const PoppedPartition& partition,
-                            const PoppedSegment& segment, const Error& error) {
-    const auto first = segment.base.value() + segment.start;
-    const auto problem = "cannot read offsets " + std::to_string(first) + " to " +
-                         std::to_string(first + segment.take - 1) + " of queue " +
-                         json::quoted(partition.queue.empty() ? request.queue : partition.queue) +
-                         ", partition " + json::quoted(partition.partition) + ": " + error.message;
-    if (request.auto_ack) {
-        return problem + ". autoAck has skipped these offsets; pop again to continue.";
-    }
-    return problem +
-           ". To skip the segment, acknowledge the messages before it and run this in PostgreSQL: "
-           "SELECT queen.skip_segment_v1('" +
-           to_string(partition.partition_id) + "', " + std::to_string(segment.base.value()) + ");";
-}
-
-struct WrittenPartition {
-    std::size_t messages = 0;
-    std::vector<TxnHash> hashes; ///< empty with autoAck
-    std::vector<std::string> damaged;
-};
-
-WrittenPartition write_partition(json::Writer& writer, Common& common,
-                                 const broker::PopRequest& request,
-                                 const PoppedPartition& partition) {
-    common.partition_id = json::quoted(to_string(partition.partition_id));
-    common.partition = json::quoted(partition.partition);
-    WrittenPartition written;
-    for (const PoppedSegment& segment : partition.segments) {
-        const auto ok = write_segment(writer, common, segment, partition.attempt,
-                                      request.auto_ack ? nullptr : &written.hashes);
-        if (ok) {
-            written.messages += segment.take;
-            continue;
-        }
-        written.damaged.push_back(describe_damage(request, partition, segment, ok.error()));
-        if (!request.auto_ack) {
-            break;
-        }
-    }
-    return written;
-}
-
-std::size_t message_count(const PoppedPartition& partition) noexcept {
-    std::size_t count = 0;
-    for (const PoppedSegment& segment : partition.segments) {
-        count += segment.take;
-    }
-    return count;
-}
-
-// How the answer of any pop begins: `first` is null when nothing was claimed.
-void write_head(json::Writer& writer, const broker::PopRequest& request,
-                const broker::PopBatch& batch, const PoppedPartition* first) {
-    writer.key("success").boolean(true);
-    writer.key("queue").string(request.queue); // empty on discovery
-    writer.key("partition").string(first ? first->partition : std::string());
-    writer.key("partitionId").string(first ? to_string(first->partition_id) : std::string());
-    writer.key("leaseId").string(batch.lease_id);
-    writer.key("consumerGroup").string(request.group);
+/// @param first null if the response has no message
+void write_head(json::Writer& writer, const Delivery& delivery, const Delivery::Partition* first) {
+    writer.begin_object().key("success").boolean(true);
+    writer.key("queue").string(delivery.request().queue); // empty for a discovery
+    writer.key("partition").string(first ? first->name : "");
+    writer.key("partitionId").string(first ? to_string(first->id) : "");
+    writer.key("leaseId").string(first ? delivery.lease_id() : "");
+    writer.key("consumerGroup").string(delivery.request().group);
     writer.key("messages").begin_array();
 }
 
-void write_tail(json::Writer& writer, const broker::PopBatch& batch, std::size_t partitions) {
+void write_tail(json::Writer& writer, const Delivery::Info& info, const RenderedPop& rendered) {
     writer.end_array();
-    writer.key("partitionsClaimed").integer(static_cast<std::int64_t>(partitions));
-    if (batch.conflates) {
+    writer.key("partitionsClaimed").integer(static_cast<std::int64_t>(rendered.partitions));
+    if (info.conflates) {
         writer.key("conflation").boolean(true);
     }
-    if (batch.conflict) {
+    if (info.conflict) {
         writer.key("conflationConflict").boolean(true);
     }
-    if (batch.chosen) {
+    if (info.chosen) {
         writer.key("autopilot").begin_object();
-        writer.key("partitions").integer(batch.chosen->partitions);
-        writer.key("batch").integer(batch.chosen->batch);
+        writer.key("partitions").integer(info.chosen->partitions);
+        writer.key("batch").integer(info.chosen->batch);
         writer.end_object();
     }
+    if (!rendered.damaged.empty()) {
+        writer.key("errors").begin_array();
+        for (const auto& detail : rendered.damaged) {
+            writer.begin_object().key("code").string("corrupt");
+            writer.key("detail").string(detail).end_object();
+        }
+        writer.end_array();
+    }
+    writer.end_object();
 }
 
 } // namespace
 
-std::string render_empty_pop(const broker::PopRequest& request, const broker::PopBatch& batch) {
+std::string render_empty_pop(const Delivery& delivery) {
     std::string body;
     json::Writer writer(body);
-    writer.begin_object();
-    write_head(writer, request, {}, nullptr);
-    write_tail(writer, batch, 0);
-    writer.end_object();
+    write_head(writer, delivery, nullptr);
+    write_tail(writer, delivery.info(), {});
     return body;
 }
 
-PopAnswer render_pop(const broker::PopRequest& request, const broker::PopBatch& batch,
-                     std::size_t limit, const Cipher* cipher) {
-    constexpr std::size_t kBytesPerMessage = 512; // a guess: about 380 without the payload
-    std::size_t messages = 0;
-    for (const PoppedPartition& partition : batch.partitions) {
-        messages += message_count(partition);
+RenderedPop render_pop(Delivery& delivery, std::size_t limit) {
+    std::size_t claimed = 0;
+    for (std::size_t i = 0; i < delivery.partitions(); ++i) {
+        claimed += delivery.partition(i).messages;
     }
-    PopAnswer answer;
-    if (messages == 0) {
-        return answer;
-    }
-    answer.body.reserve(std::min(messages * kBytesPerMessage, limit));
-    std::optional<json::Writer> writer(answer.body);
-    Common common{.body = answer.body, .cipher = cipher};
-    common.lease = json::quoted(batch.lease_id);
-    common.group = json::quoted(request.group);
-    const bool leased = !batch.lease_id.empty();
-    std::size_t written = 0;
-    for (const PoppedPartition& partition : batch.partitions) {
-        if (written == 0) { // the head names the partition of the first message
-            answer.body.clear();
-            writer.emplace(answer.body).begin_object();
-            write_head(*writer, request, batch, &partition);
-        }
-        const std::size_t before = answer.body.size();
-        auto part = write_partition(*writer, common, request, partition);
-        if (leased && written > 0 && answer.body.size() > limit) {
-            answer.body.resize(before); // ends after a message, so the writer's commas still fit
+    RenderedPop rendered;
+    std::string& body = rendered.body;
+    body.reserve(std::min(claimed * kBytesPerMessage, limit));
+    std::optional<json::Writer> writer; // from the first message on, whose partition the head names
+    for (; rendered.partitions < delivery.partitions(); ++rendered.partitions) {
+        const auto partition = delivery.partition(rendered.partitions);
+        const std::size_t before = body.size();
+        MessageWriter messages(body, delivery, partition);
+        const auto damage =
+            delivery.read(rendered.partitions, [&](const DeliveredMessage& message) {
+                if (!writer) {
+                    write_head(writer.emplace(body), delivery, &partition);
+                }
+                writer->raw({}); // the separator
+                messages.write(message);
+            });
+        if (!delivery.lease_id().empty() && before > 0 && body.size() > limit) {
+            body.resize(before); // it ends after a message, so the writer's commas still fit
             break;
         }
-        written += part.messages;
-        ++answer.partitions;
-        answer.hashes.push_back(std::move(part.hashes));
-        answer.damaged.insert(answer.damaged.end(), part.damaged.begin(), part.damaged.end());
+        rendered.damaged.insert(rendered.damaged.end(), damage.begin(), damage.end());
     }
-    if (written == 0) {
-        answer.body.clear();
-        return answer;
+    if (writer) {
+        write_tail(*writer, delivery.info(), rendered);
     }
-    write_tail(*writer, batch, answer.partitions);
-    if (!answer.damaged.empty()) {
-        writer->key("errors").begin_array();
-        for (const auto& detail : answer.damaged) {
-            writer->begin_object()
-                .key("code")
-                .string("corrupt")
-                .key("detail")
-                .string(detail)
-                .end_object();
-        }
-        writer->end_array();
-    }
-    writer->end_object();
-    return answer;
+    return rendered;
 }
 
 } // namespace queen::http

@@ -234,9 +234,7 @@ PgStore::PgStore(Asker asker, std::size_t max_batches, const Clock& clock,
           std::make_shared<CallbackBatcher<ReseedPages>>(asker_, clock, Permits::kMinLimit)) {}
 
 std::vector<PgStore::BatchStats> PgStore::batches() const {
-    return {{sql::kPopList.name, Lane::pop, list_claims_->permits()},
-            {sql::kPopSpecific.name, Lane::pop, pinned_claims_->permits()},
-            {sql::kAckMulti.name, Lane::ack, acks_->permits()}};
+    return {{sql::kAckMulti.name, Lane::ack, acks_->permits()}};
 }
 
 void PgStore::push(Deadline deadline, std::vector<PushSegment> segments, AppendMode mode,

@@ -1,0 +1,62 @@
+#pragma once
+#include "base/clock.hpp"
+
+#include <queen/plugin/candidates.hpp>
+
+#include <chrono>
+#include <optional>
+#include <string>
+#include <vector>
+
+namespace queen::broker {
+
+/// The claimed frames of one segment.
+struct ClaimedSegment {
+    Offset base{-1};
+    std::uint32_t start = 0; ///< the first claimed frame
+    std::uint32_t take = 0;  ///< the number of claimed frames
+    WallTime created_at{};
+    std::string blob;
+};
+
+/// The batch that a claim took from one partition.
+struct ClaimedPartition {
+    std::size_t messages() const noexcept {
+        std::size_t count = 0;
+        for (const ClaimedSegment& segment : segments) {
+            count += segment.take;
+        }
+        return count;
+    }
+
+    std::string queue;
+    std::string partition;
+    Uuid partition_id;
+    std::int32_t attempt = 1;
+    std::optional<std::chrono::milliseconds> lease_left; ///< nullopt with auto-ack
+    bool drained = false;                                ///< the batch ends with the last message
+    std::vector<ClaimedSegment> segments;
+};
+
+/// What a claim found for one candidate. Candidates that it did not reach have none.
+struct CandidateState {
+    enum class Kind { took, empty, leased } kind = Kind::empty;
+    std::string partition;
+    Uuid partition_id;
+    std::chrono::milliseconds left{0};        ///< leased: until that lease ends
+    std::optional<plugin::Backlog> backlog{}; ///< without the batch that was taken
+};
+
+struct ClaimResult {
+    std::vector<ClaimedPartition> partitions;
+    std::vector<CandidateState> states;
+    bool registered = true; ///< the group, in this queue
+    // The queue's settings; zero for a discovery.
+    std::chrono::seconds delay{0}, window{0};
+    std::chrono::milliseconds min_pop_wait{0};
+    bool conflates = false;           ///< the group takes only the newest message of a partition
+    bool conflation_conflict = false; ///< and the pop asked for the opposite
+    std::vector<std::string> pending_queues{}; ///< with claimable messages, in random order
+};
+
+} // namespace queen::broker

@@ -1,0 +1,68 @@
+#pragma once
+#include "broker/pop/claim_result.hpp"
+#include "broker/pop/pop_request.hpp"
+#include "store/arguments.hpp"
+#include "store/batcher.hpp"
+
+namespace queen::store {
+class Database;
+}
+
+namespace queen::broker {
+
+/// The limits and options of one claim, in the order of the SQL functions' arguments.
+struct ClaimTerms {
+    store::Tenant tenant;
+    store::Text group, lease_id;
+    std::int32_t messages, partitions;
+    std::int64_t bytes;         ///< uncompressed
+    std::int32_t lease_seconds; ///< 0: the queue's
+    bool auto_ack;
+    store::Text subscription_mode;
+    std::string subscription_from;
+    std::optional<bool> conflate;
+};
+
+/// A claim among named partitions of one queue.
+struct ListClaim {
+    ClaimTerms terms;
+    std::string_view queue;
+    std::span<const std::string> partitions; ///< distinct; at least one
+    bool skip_window = false;                ///< the source has already waited for windowBuffer
+    bool backlog = false;                    ///< also read CandidateState::backlog
+};
+
+/// What a scan does after it has registered the group.
+enum class Scan {
+    full,   ///< claims among all partitions
+    recent, ///< claims among the 10,000 most recently written partitions
+    queues  ///< claims nothing, and fills ClaimResult::pending_queues
+};
+
+/// The statements that take leases. Concurrent claims among named partitions share one.
+/// @thread any
+class Claims {
+public:
+    Claims(store::Database& database, Workers& workers, const Clock& clock,
+           std::size_t max_batches);
+
+    Task<Result<ClaimResult>> among(ListClaim claim, SteadyTime deadline);
+    /// Like among(), for a partition that the client named. It has metrics of its own.
+    Task<Result<ClaimResult>> pinned(ListClaim claim, SteadyTime deadline);
+    /// Lets the database find the candidates, in the request's queue or under its labels.
+    Task<Result<ClaimResult>> scan(const PopRequest& request, ClaimTerms terms, Scan extent,
+                                   SteadyTime deadline);
+    /// Records where the group starts, without claiming. Creates the partition of a pinned pop.
+    /// @param mode "all" or "new"
+    Task<Result<void>> subscribe(const PopRequest& request, std::string_view mode,
+                                 SteadyTime deadline);
+
+    Permits::Stats list_permits() const { return listed_.permits(); }
+    Permits::Stats pinned_permits() const { return pinned_.permits(); }
+
+private:
+    store::Database& database_;
+    store::Batcher<ListClaim, ClaimResult> listed_, pinned_;
+};
+
+} // namespace queen::broker

@@ -1,0 +1,174 @@
+#include "broker/pop/delivery.hpp"
+
+#include "base/json.hpp"
+#include "base/text.hpp"
+#include "broker/ack/ack_registry.hpp"
+#include "broker/cluster/announce.hpp"
+#include "broker/pop/pop_state.hpp"
+#include "model/encryption.hpp"
+#include "model/frame.hpp"
+#include "model/segment.hpp"
+#include "store/database.hpp"
+
+namespace queen::broker {
+namespace {
+
+using namespace store;
+
+/// Returns the positions, from 1, of the partitions that the lease still held.
+const Query<std::vector<std::size_t>(std::vector<Uuid> partitions, Text group, Text lease_id)>
+    kRelease{"release_undelivered",
+             "select queen.log_release_batches_v1($1, $2, $3)",
+             {.lane = Lane::ack}};
+
+/// After a failure, the lease expires in its own time.
+Task<> release_batches(PopContext& context, std::string tenant, std::string group,
+                       std::string lease_id, std::vector<ClaimedPartition> batches) {
+    std::vector<Uuid> ids;
+    for (ClaimedPartition& batch : batches) {
+        ids.push_back(batch.partition_id);
+        batch.segments.clear();
+    }
+    QUEEN_AWAIT(const auto released, context.database.run(kRelease(ids, group, lease_id)));
+    for (std::size_t i = 0; released && i < released->size(); ++i) {
+        const ClaimedPartition& batch = batches.at((*released)[i] - 1);
+        context.activity->pop.given_back.add();
+        context.announcer.released(tenant, batch.queue, batch.partition, batch.partition_id, group,
+                                   false);
+    }
+}
+
+template <class Visit>
+Result<void> read_frames(const ClaimedSegment& segment, Visit visit) {
+    const auto bytes = decompress_segment(segment.blob);
+    if (!bytes) {
+        return fail(bytes.error());
+    }
+    const auto frames = parse_frames(*bytes);
+    if (!frames) {
+        return fail(frames.error());
+    }
+    const std::size_t end = std::size_t{segment.start} + segment.take;
+    if (end > frames->size()) {
+        return fail(Errc::corrupt, "the segment at offset " + std::to_string(segment.base.value()) +
+                                       " has " + std::to_string(frames->size()) +
+                                       " frames, the claim covers " + std::to_string(end));
+    }
+    for (std::size_t i = segment.start; i < end; ++i) {
+        visit((*frames)[i], Offset{segment.base.value() + static_cast<std::int64_t>(i)});
+    }
+    return {};
+}
+
+std::string describe_damage(const ClaimedPartition& batch, const ClaimedSegment& segment,
+                            const Error& error, bool auto_ack) {
+    const auto first = segment.base.value() + segment.start;
+    const auto problem = "cannot read offsets " + std::to_string(first) + " to " +
+                         std::to_string(first + segment.take - 1) + " of queue " +
+                         json::quoted(batch.queue) + ", partition " +
+                         json::quoted(batch.partition) + ": " + error.message;
+    if (auto_ack) {
+        return problem + ". autoAck has skipped these offsets; pop again to continue.";
+    }
+    return problem +
+           ". To skip the segment, acknowledge the messages before it and run this in PostgreSQL: "
+           "SELECT queen.skip_segment_v1('" +
+           to_string(batch.partition_id) + "', " + std::to_string(segment.base.value()) + ");";
+}
+
+} // namespace
+
+Delivery::Delivery(std::unique_ptr<PopState> pop) : pop_(std::move(pop)) {}
+
+Delivery::Delivery(Delivery&&) noexcept = default;
+
+Delivery::~Delivery() {
+    if (pop_ && !confirmed_) {
+        release();
+    }
+}
+
+const PopRequest& Delivery::request() const noexcept {
+    return pop_->request;
+}
+
+const Delivery::Info& Delivery::info() const noexcept {
+    return pop_->info;
+}
+
+std::string_view Delivery::lease_id() const noexcept {
+    return pop_->request.auto_ack || pop_->partitions.empty() ? std::string_view() : pop_->lease_id;
+}
+
+std::size_t Delivery::partitions() const noexcept {
+    return pop_->partitions.size();
+}
+
+Delivery::Partition Delivery::partition(std::size_t index) const {
+    const ClaimedPartition& batch = pop_->partitions.at(index);
+    return {batch.queue, batch.partition, batch.partition_id, batch.messages()};
+}
+
+std::vector<std::string> Delivery::read(std::size_t index,
+                                        const std::function<void(const DeliveredMessage&)>& visit) {
+    const ClaimedPartition& batch = pop_->partitions.at(index);
+    const Pop::Options& options = pop_->context.options;
+    const bool auto_ack = pop_->request.auto_ack;
+    hashes_.resize(partitions());
+    hashes_[index].clear();
+    std::vector<std::string> damage;
+    std::string decrypted;
+    for (const ClaimedSegment& segment : batch.segments) {
+        const auto done = read_frames(segment, [&](const Frame& frame, Offset offset) {
+            const auto payload =
+                render_payload(frame.payload, frame.encrypted, options.cipher, decrypted);
+            visit({frame.message_id, frame.trace_id, frame.transaction_id, frame.producer_sub,
+                   payload.json, offset, segment.created_at, batch.attempt});
+            if (!auto_ack && options.registry != nullptr) {
+                hashes_[index].push_back(hash_transaction_id(frame.transaction_id));
+            }
+        });
+        if (!done) {
+            damage.push_back(describe_damage(batch, segment, done.error(), auto_ack));
+            if (!auto_ack) {
+                break;
+            }
+        }
+    }
+    return damage;
+}
+
+void Delivery::confirm(std::size_t count) {
+    release_from(count);
+    confirmed_ = true;
+    hashes_.resize(partitions());
+    for (std::size_t i = 0; i < partitions(); ++i) {
+        ClaimedPartition& batch = pop_->partitions[i];
+        if (!hashes_[i].empty() && hashes_[i].size() == batch.messages()) {
+            const ClaimedSegment &first = batch.segments.front(), &last = batch.segments.back();
+            pop_->context.options.registry->remember(
+                {pop_->request.tenant, batch.partition_id, pop_->request.group}, pop_->lease_id,
+                {Offset{first.base.value() + first.start},
+                 Offset{last.base.value() + last.start + last.take - 1}},
+                std::move(hashes_[i]), batch.lease_left);
+        }
+        batch.segments.clear(); // a slow client may keep the delivery alive for long
+    }
+    pop_->memory.reset();
+}
+
+void Delivery::release_from(std::size_t first) {
+    auto& all = pop_->partitions;
+    if (first >= all.size()) {
+        return;
+    }
+    const auto from = all.begin() + static_cast<std::ptrdiff_t>(first);
+    if (!pop_->request.auto_ack) {
+        spawn(release_batches(pop_->context, pop_->request.tenant, pop_->request.group,
+                              pop_->lease_id,
+                              {std::make_move_iterator(from), std::make_move_iterator(all.end())}));
+    }
+    all.erase(from, all.end());
+}
+
+} // namespace queen::broker

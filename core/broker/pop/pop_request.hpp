@@ -1,0 +1,30 @@
+#pragma once
+#include "broker/pop/pop_size.hpp"
+#include "model/subscription.hpp"
+
+#include <chrono>
+#include <optional>
+#include <string>
+
+namespace queen::broker {
+
+/// A pop whose names and limits have been validated.
+struct PopRequest {
+    enum class Shape { wildcard, pinned, discovery } shape = Shape::wildcard;
+    std::string tenant;
+    std::string queue;     ///< wildcard and pinned
+    std::string partition; ///< pinned
+    std::string ns, task;  ///< discovery
+    std::string group;     ///< kQueueModeGroup if the client names none
+    std::int32_t batch = 200;
+    std::int32_t partitions = 1;
+    bool auto_ack = false;
+    bool wait = false;
+    std::chrono::milliseconds timeout{30'000}; ///< of a waiting pop, already capped
+    std::int32_t lease_seconds = 0;            ///< 0: the queue's
+    Subscription subscription;
+    std::optional<bool> conflation;     ///< nullopt: the group's setting
+    std::optional<Autopilot> autopilot; ///< the sizes that the broker chooses
+};
+
+} // namespace queen::broker
