@@ -2,7 +2,7 @@
 #include "support/manual_clock.hpp"
 #include "support/manual_ticker.hpp"
 #include "support/manual_workers.hpp"
-#include "support/scripted_store.hpp"
+#include "support/reseed_pages.hpp"
 
 #include <gtest/gtest.h>
 
@@ -12,15 +12,17 @@
 namespace queen::app {
 namespace {
 
+using broker::ReseedPage;
+using broker::ReseedQuery;
 using namespace std::chrono_literals;
 
 constexpr plugin::Scope kScope{{"t\x1forders", "t", "orders"}, "workers"};
 
-/// A real library over a scripted store: from host.reseed() to the plugin and back.
+/// A real library with pages from the test: from host.reseed() to the plugin and back.
 class PluginServicesTest : public testing::Test {
 protected:
     PluginServicesTest() {
-        store_.on_reseed_page = [this](ReseedQuery query, Done<ReseedPage> done) {
+        on_page_ = [this](ReseedQuery query, test::PageReply done) {
             queries_.push_back(std::move(query));
             pages_.push_back(std::move(done));
         };
@@ -44,21 +46,24 @@ protected:
         return sink.all.at(name);
     }
     static ReseedPage page(std::size_t rows) {
-        ReseedPage page{.exists = true, .delay_seconds = 9};
-        page.rows.resize(rows, {"p", {}});
+        ReseedPage page{.queue_id = Uuid{{1}}, .delay = 9s};
+        page.names.resize(rows, "p");
+        page.ids.resize(rows);
         return page;
     }
 
     test::ManualClock clock_;
     test::ManualTicker ticker_{clock_};
     test::ManualWorkers workers_;
-    test::ScriptedStore store_;
+    std::function<void(broker::ReseedQuery, test::PageReply)> on_page_;
+    const broker::ReadReseedPage pages_of_test_ = test::pages_from(
+        [this](auto query, auto reply) { on_page_(std::move(query), std::move(reply)); });
     broker::Parking parking_{ticker_, clock_, {}};
-    PluginServices services_{parking_, store_, workers_, ticker_, clock_, {.wait = 30s}};
+    PluginServices services_{parking_, pages_of_test_, workers_, ticker_, clock_, {}};
     pluginhost::PluginHost host_{{}, services_.services()};
     std::shared_ptr<plugin::CandidateSource> source_;
     std::vector<ReseedQuery> queries_;
-    std::vector<Done<ReseedPage>> pages_;
+    std::vector<test::PageReply> pages_;
 };
 
 TEST_F(PluginServicesTest, AWalkThatAPluginAsksForReachesIt) {

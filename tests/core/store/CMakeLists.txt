@@ -17,7 +17,6 @@ queen_test(store_sql_test
   WHOLE
   LABELS sql
   SOURCES
-    pg/batcher_test.cpp
     pg/pg_store_test.cpp
     pg/pg_system_store_test.cpp
     pool/codec_test.cpp
@@ -29,5 +28,5 @@ queen_test(store_sql_test
 
 # It links all of the broker, because nothing else refers to the declarations that it checks.
 queen_test(query_test WHOLE LABELS unit
-  SOURCES query_test.cpp
+  SOURCES batcher_test.cpp query_test.cpp
   DEPENDS -Wl,--whole-archive queen::broker -Wl,--no-whole-archive queen_test_support)

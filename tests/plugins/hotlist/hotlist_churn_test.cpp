@@ -3,7 +3,7 @@
 #include "broker/candidates/reseed.hpp"
 #include "hotlist_fixture.hpp"
 #include "support/manual_workers.hpp"
-#include "support/scripted_store.hpp"
+#include "support/reseed_pages.hpp"
 
 #include <memory>
 
@@ -13,8 +13,8 @@ namespace {
 class HotListChurn : public HotListFixture {
 protected:
     HotListChurn() {
-        store_.on_reseed_page = [this](const ReseedQuery&, auto done) {
-            ReseedPage page{.exists = true};
+        on_page_ = [this](const broker::ReseedQuery&, auto done) {
+            broker::ReseedPage page;
             page.queue_id = id_of(1);
             page.deleted = deleted_;
             done(page);
@@ -49,7 +49,9 @@ protected:
         }
     }
 
-    test::ScriptedStore store_;
+    std::function<void(broker::ReseedQuery, test::PageReply)> on_page_;
+    const broker::ReadReseedPage pages_of_test_ = test::pages_from(
+        [this](auto query, auto reply) { on_page_(std::move(query), std::move(reply)); });
     test::ManualWorkers workers_;
     std::int64_t deleted_ = 0;
     int forgot_ = 0;
@@ -81,7 +83,7 @@ protected:
     };
     const broker::SourcePtr source_ = std::make_shared<Borrowed>(*this);
     broker::Reseeder reseeder_{
-        store_, workers_, clock, [this](std::string_view) { return source_; },
+        pages_of_test_, workers_, clock, [this](std::string_view) { return source_; },
         broker::Reseeder::Options{.forgot = [this](auto, auto) { ++forgot_; }}};
 };
 

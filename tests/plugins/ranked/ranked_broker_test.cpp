@@ -1,14 +1,22 @@
 // ranked.so in a real broker: backlogs travel from PostgreSQL through the C ABI.
-#include "core/store/pg/pg_port_fixture.hpp"
-#include "store/pg/pg_store.hpp"
+#include "broker/candidates/reseed_pages.hpp"
+#include "broker/pop/claims.hpp"
+#include "model/names.hpp"
 #include "support/api.hpp"
 #include "support/broker_process.hpp"
+#include "support/manual_database.hpp"
+#include "support/manual_workers.hpp"
+#include "support/started.hpp"
+
+#include <gtest/gtest.h>
 
 namespace queen::store {
 namespace {
 
-class RankedBroker : public PgPortTest {
+class RankedBroker : public testing::Test {
 protected:
+    const std::string conninfo_ = test::installed_database();
+
     void restart(const std::string& options) {
         api_.reset();
         broker_.emplace(
@@ -66,39 +74,36 @@ TEST_F(RankedBroker, TheStoreReadsBacklogsOnlyOnRequest) {
     restart("{}");
     api_->configure("q", R"({"priority":7})");
     push("aaaaa");
-    PgStore store{Asker(*executor_)};
-    const auto claim = [&](std::string group, bool backlog) {
-        const PopArgs args{.tenant = kTenant,
-                           .queue = "q",
-                           .group = std::move(group),
-                           .budget = 2,
-                           .worker = "w",
-                           .backlog = backlog};
-        return wait_for<PopResult>([&](auto done) {
-                   store.pop_list(kNever, args, {"absent", "a"}, done);
-               })
-            .value()
-            .states;
+    test::ManualDatabase database(conninfo_);
+    test::ManualWorkers workers;
+    const auto& clock = SystemClock::instance();
+    const auto finish = [&](auto task) {
+        const test::Started started(std::move(task));
+        while (workers.run_all() + database.complete_all() > 0) {
+        }
+        return started.result().value();
     };
-    const auto reseed = [&](int window_s, bool backlog) {
-        const ReseedQuery query{.tenant = kTenant,
-                                .queue = "q",
-                                .group = "g",
-                                .window = std::chrono::seconds(window_s),
-                                .backlog = backlog};
-        return wait_for<ReseedPage>([&](auto done) { store.reseed_page(kNever, query, done); })
-            .value();
+    broker::Claims claims(database, workers, clock, 2);
+    const std::vector<std::string> names{"absent", "a"};
+    const auto claim = [&](std::string_view group, bool backlog) {
+        const broker::ClaimTerms terms{kDefaultTenant, group, "w", 2, 1, 1 << 20, 0, false, "all"};
+        return finish(claims.among({terms, "q", names, false, backlog}, SteadyTime::max())).states;
     };
     const auto took = claim("g", true);
     EXPECT_EQ(took.at(0).backlog.value().messages, 0U);
     EXPECT_EQ(took.at(1).backlog.value().messages, 3U);
     EXPECT_EQ(claim("g", true).at(1).backlog.value().messages, 5U) << "leased";
     EXPECT_FALSE(claim("other", false).at(1).backlog);
+
+    const auto read = broker::reseed_page_reader(database, workers, clock, std::chrono::hours(1));
     for (const int window_s : {0, 600}) {
-        const ReseedPage page = reseed(window_s, true);
+        broker::ReseedQuery query{std::string(kDefaultTenant), "q", "g",
+                                  std::chrono::seconds(window_s)};
+        EXPECT_TRUE(finish(read(query)).backlogs.messages.empty());
+        query.backlog = true;
+        const auto page = finish(read(query));
         EXPECT_EQ(page.priority, 7);
-        EXPECT_EQ(page.rows.at(0).backlog.value().messages, 5U);
-        EXPECT_FALSE(reseed(window_s, false).rows.at(0).backlog);
+        EXPECT_EQ(page.backlogs.messages.at(0), 5U);
     }
 }
 

@@ -5,7 +5,7 @@
 #include "support/idle_source.hpp"
 #include "support/manual_clock.hpp"
 #include "support/manual_workers.hpp"
-#include "support/scripted_store.hpp"
+#include "support/reseed_pages.hpp"
 
 #include <gtest/gtest.h>
 #include <rapidcheck/gtest.h>
@@ -79,7 +79,7 @@ struct Asked {
 class World {
 public:
     World() {
-        store_.on_reseed_page = [this](const ReseedQuery& query, const Done<ReseedPage>& done) {
+        on_page_ = [this](const ReseedQuery& query, const test::PageReply& done) {
             sent(query, done);
         };
     }
@@ -196,7 +196,7 @@ private:
         inside_ = false;
     }
 
-    void sent(const ReseedQuery& query, const Done<ReseedPage>& done) {
+    void sent(const ReseedQuery& query, const test::PageReply& done) {
         const auto ticket = std::stoul(query.queue);
         auto& walk = asked_.at(ticket);
         RC_ASSERT(!closed_);
@@ -204,7 +204,7 @@ private:
         RC_ASSERT(!walk.under_way);
         RC_ASSERT(!walk.last_seen);
         RC_ASSERT((query.window.count() > 0) == walk.windowed);
-        RC_ASSERT((query.after ? query.after->partition_id.bytes[15] : 0) == walk.key);
+        RC_ASSERT(query.after.partition_id.bytes[15] == walk.key);
         walk.sent = clock_.now();
         if (at_once_) {
             done(fail(Errc::shutting_down, "gone"));
@@ -224,10 +224,10 @@ private:
             return;
         }
         ++answered_;
-        ReseedPage page{.exists = true};
+        ReseedPage page{.queue_id = Uuid{{1}}};
         walk.last_seen = kind == Step::last;
         if (kind == Step::more) {
-            page.next.emplace().partition_id.bytes[15] = ++walk.key;
+            page.next.partition_id.bytes[15] = ++walk.key;
         }
         done(page);
     }
@@ -242,15 +242,17 @@ private:
 
     test::ManualClock clock_;
     test::ManualWorkers workers_;
-    test::ScriptedStore store_;
+    std::function<void(broker::ReseedQuery, test::PageReply)> on_page_;
+    const broker::ReadReseedPage pages_of_test_ = test::pages_from(
+        [this](auto query, auto reply) { on_page_(std::move(query), std::move(reply)); });
     SourcePtr source_ = std::make_shared<Source>(*this);
-    Reseeder reseeder_{store_,
+    Reseeder reseeder_{pages_of_test_,
                        workers_,
                        clock_,
                        [this](std::string_view) { return source_; },
                        {.parallel = kParallel, .waiting = kWaiting, .pages = kPages}};
     std::map<plugin::Ticket, Asked> asked_;
-    std::vector<std::pair<plugin::Ticket, Done<ReseedPage>>> under_way_;
+    std::vector<std::pair<plugin::Ticket, test::PageReply>> under_way_;
     std::uint64_t answered_ = 0;
     bool inside_ = false;
     bool at_once_ = false;

@@ -4,7 +4,7 @@
 #include "support/manual_clock.hpp"
 #include "support/manual_workers.hpp"
 #include "support/recording_source.hpp"
-#include "support/scripted_store.hpp"
+#include "support/reseed_pages.hpp"
 
 #include <gmock/gmock.h>
 
@@ -62,18 +62,19 @@ class ReseederTest : public testing::Test {
 protected:
     struct Asked {
         ReseedQuery query;
-        Done<ReseedPage> done;
+        test::PageReply done;
     };
 
     ReseederTest() {
-        store_.on_reseed_page = [this](ReseedQuery query, Done<ReseedPage> done) {
+        on_page_ = [this](ReseedQuery query, test::PageReply done) {
             asked_.push_back({std::move(query), std::move(done)});
         };
     }
+    ~ReseederTest() override { asked_.clear(); }
     Reseeder& reseeder() {
         if (!reseeder_) {
             reseeder_ = std::make_unique<Reseeder>(
-                store_, workers_, clock_,
+                pages_of_test_, workers_, clock_,
                 [this](std::string_view name) {
                     const auto found = sources_.find(std::string(name));
                     return found == sources_.end() ? nullptr : found->second;
@@ -97,9 +98,10 @@ protected:
         asked.done(std::move(page));
     }
     static ReseedPage page(std::vector<std::string> names, std::uint8_t next = 0) {
-        ReseedPage page{.exists = true, .delay_seconds = 3, .window_seconds = 2};
+        ReseedPage page{.queue_id = Uuid{{1}}, .delay = 3s, .window = 2s};
         for (const auto& name : names) {
-            page.rows.push_back({name, uuid_of(static_cast<std::uint8_t>(name.back()))});
+            page.names.push_back(name);
+            page.ids.push_back(uuid_of(static_cast<std::uint8_t>(name.back())));
         }
         if (next > 0) {
             page.next = ReseedKey{uuid_of(next), WallTime{1s}};
@@ -110,7 +112,9 @@ protected:
 
     test::ManualClock clock_;
     test::ManualWorkers workers_;
-    test::ScriptedStore store_;
+    std::function<void(broker::ReseedQuery, test::PageReply)> on_page_;
+    const broker::ReadReseedPage pages_of_test_ = test::pages_from(
+        [this](auto query, auto reply) { on_page_(std::move(query), std::move(reply)); });
     Reseeder::Options options_{.parallel = 2, .waiting = 3, .partitions = 10, .pages = 3};
     std::shared_ptr<Listener> listener_ = std::make_shared<Listener>();
     std::map<std::string, SourcePtr> sources_{{"ring", listener_}};
@@ -129,8 +133,8 @@ TEST_F(ReseederTest, TellsTheSettingsThenThePageThenThatItIsDone) {
     EXPECT_EQ(query.queue, "q");
     EXPECT_EQ(query.group, "g");
     EXPECT_EQ(query.window, 0ms);
-    EXPECT_EQ(query.partitions, 10u);
-    EXPECT_FALSE(query.after);
+    EXPECT_EQ(query.partitions, 10);
+    EXPECT_FALSE(query.after.partition_id.known());
     answer(page({"a", "b"}));
     EXPECT_THAT(told(), ElementsAre("delay=3 window=2", "q/g/7 a#97 b#98", "q/g/7 complete"));
     EXPECT_EQ(workers_.run_all(), 0u);
@@ -159,9 +163,8 @@ TEST_F(ReseederTest, EachPageGoesOnWhereTheLastOneEnded) {
     answer(page({"a"}, 9));
     ASSERT_THAT(asked_, SizeIs(1)) << "the next page is asked for when the last was told";
     const auto after = asked_[0].query.after;
-    ASSERT_TRUE(after);
-    EXPECT_EQ(after->partition_id, uuid_of(9));
-    EXPECT_EQ(after->written, WallTime{1s});
+    EXPECT_EQ(after.partition_id, uuid_of(9));
+    EXPECT_EQ(after.written, WallTime{1s});
     EXPECT_EQ(asked_[0].query.window, 10min);
     answer(page({}, 10));
     answer(page({"b"}));
@@ -171,7 +174,7 @@ TEST_F(ReseederTest, EachPageGoesOnWhereTheLastOneEnded) {
 
 // An executor that has stopped answers in its caller.
 TEST_F(ReseederTest, NothingIsToldInsideTheCallEvenIfTheStoreAnswersAtOnce) {
-    store_.on_reseed_page = [](const ReseedQuery&, const Done<ReseedPage>& done) {
+    on_page_ = [](const ReseedQuery&, const test::PageReply& done) {
         done(fail(Errc::shutting_down, "gone"));
     };
     reseeder().open();

@@ -1,290 +1,208 @@
 // When pops follow the candidate source, and when the broker overrides it.
 #include "broker/candidates/counted_source.hpp"
-#include "core/broker/pop/pop_parts.hpp"
-
-#include <gmock/gmock.h>
+#include "core/broker/pop/pop_fixture.hpp"
 
 namespace queen::broker {
 namespace {
 
-using namespace std::chrono_literals;
+using plugin::ReadyState;
 using testing::ElementsAre;
 using testing::HasSubstr;
 using testing::IsEmpty;
-using Names = std::vector<std::string>;
 
-PopResult two_messages_from(const std::string& partition) {
-    return {.partitions = {{.partition = partition, .segments = {{.take = 2, .blob = "12345"}}}}};
-}
-
-/// The database has messages in every partition that is named. A scan finds "scanned".
-class SourceOrderTest : public PopParts {
+class SourceOrder : public PopFixture {
 protected:
-    SourceOrderTest() {
-        store_.on_pop_wildcard = [this](const PopArgs& args, const auto& done) {
-            done(args.scan == PopArgs::Scan::queues ? PopResult{.pending_queues = pending_}
-                                                    : two_messages_from("scanned"));
-        };
-        store_.on_pop_discover = [this](const auto&, const auto&, const auto&, const auto& done) {
-            done(PopResult{.pending_queues = pending_});
-        };
-        store_.on_pop_list = [this](const PopArgs& args, const Names& names, const auto& done) {
-            claims_.push_back(args);
-            if (args.queue == "broken") {
-                done(fail(Errc::store_failed, "refused"));
-            } else {
-                done(two_messages_from(names.front()));
-            }
-        };
-        store_.on_has_pending = [](const PendingQuery&, const auto& done) { done(true); };
-        store_.on_audit = [this](const std::vector<AuditQuery>& queries, const auto& done) {
-            audited_after_.push_back(queries.front().after);
-            done(std::vector(queries.size(), page_));
-        };
-    }
-    ~SourceOrderTest() override {
-        guarded_.close();
-        run_all();
-    }
+    SourceOrder() : PopFixture({.max_bytes = 15, .starvation_limit = 60s}) { label(""); }
 
+    void label(const std::string& suffix) {
+        configure(R"({"namespace":")" + queue_ + "\"}", suffix);
+    }
+    /// Makes more queues in the namespace, each with two messages in the partition "best".
+    void add_queues(int count) {
+        for (int i = 0; i < count; ++i) {
+            label("-" + std::to_string(i));
+            push("best", 2, "-" + std::to_string(i));
+        }
+    }
+    void load() {
+        source_->readiness.state = ReadyState::cold;
+        source_->loading = true;
+    }
+    /// One message with auto-ack, so that its partition stays claimable.
+    std::string take() {
+        auto wanted = request(1);
+        wanted.auto_ack = true;
+        return pop(wanted);
+    }
+    /// Lets the next audit return these partitions. Their positions are their fingerprints.
+    void audit_finds(const std::string& names) {
+        ticker_.advance(30s);
+        workers_.run_all();
+        database_.substitute(
+            "audit",
+            "select 1, null::uuid, n, array(select generate_subscripts(n, 1)) from cast('{" +
+                names + "}' as text[]) n");
+    }
     std::uint64_t starved() const {
         return sources_.table()->fallback->counted.counters().starved.value();
     }
-    void offer(const std::string& name) {
-        source_->readiness.state = plugin::ReadyState::ready;
-        source_->offers = [name](std::uint32_t) { return Names{name}; };
-    }
-    void pop(PopRequest wanted) {
-        wanted.timeout = 1h;
-        guarded_.pop(std::move(wanted), [this](const Result<PopBatch>& batch) {
-            ASSERT_TRUE(batch);
-            for (const auto& partition : batch->partitions) {
-                delivered_.push_back(partition.queue + "/" + partition.partition);
-            }
-        });
-    }
-    void discover(std::int32_t batch, std::int32_t partitions) {
-        auto wanted = request();
-        wanted.shape = PopRequest::Shape::discovery;
-        wanted.batch = batch;
-        wanted.partitions = partitions;
-        pop(wanted);
-    }
-    void pass(std::chrono::seconds time) {
-        for (; time > 0s; --time) {
-            ticker_.advance(1s);
-            run_all();
-        }
-    }
-
-    Names pending_{"q"}, delivered_, warnings_;
-    std::vector<PopArgs> claims_;
-    AuditPage page_;
-    std::vector<Uuid> audited_after_;
-    Pop guarded_{store_,
-                 sources_,
-                 announcer_,
-                 parking_,
-                 workers_,
-                 ticker_,
-                 clock_,
-                 {.max_bytes = 15,
-                  .starvation_limit = 60s,
-                  .warn = [this](const std::string& line) { warnings_.push_back(line); }}};
 };
 
-TEST_F(SourceOrderTest, TheFirstPopOfAGroupAsksTheSource) {
-    offer("best");
-    pop(request());
-    EXPECT_THAT(delivered_, ElementsAre("/best"));
+TEST_F(SourceOrder, TheFirstPopOfAGroupAsksTheSourceAndScansIfItHasNothing) {
+    push("other");
+    push("best");
+    auto wanted = waiting();
+    wanted.group = "first";
+    offer({"best"});
+    EXPECT_EQ(pop(wanted), "best*1");
+    wanted.group = "second";
+    source_->readiness.state = ReadyState::nothing;
+    EXPECT_NE(pop(wanted), "waits");
 }
 
-TEST_F(SourceOrderTest, TheFirstPopScansIfTheSourceMissesWhatIsPending) {
-    pop(waiting());
-    EXPECT_THAT(delivered_, ElementsAre("/scanned"));
-}
-
-TEST_F(SourceOrderTest, ANonWaitingPopWaitsForASourceThatIsLoading) {
-    source_->readiness.state = plugin::ReadyState::cold;
-    source_->loading = true;
-    pop(request());
-    EXPECT_THAT(delivered_, IsEmpty());
+TEST_F(SourceOrder, EvenAPopThatDoesNotWaitWaitsForASourceThatIsLoading) {
+    push("best");
+    load();
+    EXPECT_EQ(pop(request()), "waits");
     source_->loading = false;
-    offer("best");
-    parking_.wake_wildcards(queue_key(kDefaultTenant, "q"), "g", 1);
-    run_all();
-    EXPECT_THAT(delivered_, ElementsAre("/best"));
+    offer({"best"});
+    wake();
+    EXPECT_THAT(results_, ElementsAre("best*1"));
 }
 
-TEST_F(SourceOrderTest, PopsScanIfTheSourceNeverFinishesLoading) {
-    source_->readiness.state = plugin::ReadyState::cold;
-    source_->loading = true;
+TEST_F(SourceOrder, PopsScanIfTheSourceNeverFinishesLoading) {
+    push("a");
+    push("b");
+    load();
     pop(request());
-    discover(10, 1);
+    pop(discovery(request()));
     pass(plugin::kMaxLoadingWait);
-    EXPECT_THAT(delivered_, ElementsAre("/scanned", "q/scanned"));
+    EXPECT_THAT(results_, testing::UnorderedElementsAre("a*1", "b*1"));
 }
 
-TEST_F(SourceOrderTest, ANamespacePopSharesOneLeaseAndOneBudgetAmongItsQueues) {
-    pending_ = {"d", "c", "b", "a"};
-    offer("best");
-    discover(4, 10);
-    ASSERT_THAT(delivered_, ElementsAre("a/best", "b/best"));
-    EXPECT_EQ(claims_[1].worker, claims_[0].worker);
-    EXPECT_EQ(claims_[1].budget, 2);
-    EXPECT_EQ(claims_[1].max_partitions, 9);
-    EXPECT_EQ(claims_[1].max_bytes, 10);
-    discover(100, 1);
-    EXPECT_EQ(delivered_.size(), 3U) << "limited by partitions";
-    discover(100, 10);
-    EXPECT_EQ(delivered_.size(), 6U) << "limited by bytes";
+TEST_F(SourceOrder, ADiscoverySharesOneLeaseAndOneSetOfLimitsAmongItsQueues) {
+    add_queues(8);
+    offer({"best"});
+    EXPECT_EQ(pop(discovery(request(3), 10)), "best*2 best*1") << "limited by messages";
+    EXPECT_EQ(database_.sql("select count(*) from queen.log_consumers where worker_id = '" +
+                            std::string(deliveries_.back().lease_id()) + "'"),
+              "2");
+    EXPECT_EQ(pop(discovery(request(), 1)), "best*2") << "limited by partitions";
+    EXPECT_EQ(pop(discovery(request(), 10)), "best*2 best*2 best*2") << "limited by bytes";
 }
 
-TEST_F(SourceOrderTest, ANamespacePopDeliversWhatItClaimedBeforeAnError) {
-    pending_ = {"broken", "a"};
-    offer("best");
-    discover(100, 10);
-    EXPECT_THAT(delivered_, ElementsAre("a/best"));
+TEST_F(SourceOrder, ADiscoveryDeliversWhatItClaimedBeforeAnError) {
+    add_queues(2);
+    offer({"best"});
+    start(discovery(request(), 10));
+    database_.complete("pop_discover");
+    database_.complete("pop_list");
+    database_.fail("pop_list", {Errc::store_failed, "rejected", {}});
+    EXPECT_THAT(results_, ElementsAre("best*2"));
 }
 
-TEST_F(SourceOrderTest, AWaitingPopGetsWhatASilentSourceHides) {
-    pending_.clear();
-    pop(waiting());
-    page_.claimable = {{"hidden", 1}};
-    pass(59s);
-    EXPECT_THAT(delivered_, IsEmpty());
-    pass(2s);
-    EXPECT_THAT(delivered_, ElementsAre("/hidden"));
-    EXPECT_EQ(starved(), 1U);
-    EXPECT_THAT(warnings_, ElementsAre(HasSubstr(R"(plugin="recording" queue="q" group="g")")));
-    pop(waiting());
-    EXPECT_EQ(delivered_.back(), "/scanned")
-        << "the rest of the backlog does not wait for an audit";
+TEST_F(SourceOrder, ADiscoveryReturnsToTheQueueThatWasLoading) {
+    push("best");
+    load();
+    pop(discovery(request()));
+    source_->loading = false;
+    offer({"best"});
+    pass(1s);
+    EXPECT_THAT(results_, ElementsAre("best*1"));
+    EXPECT_EQ(database_.submitted("pop_discover"), 1u);
 }
 
-TEST_F(SourceOrderTest, ABacklogDrainsBehindASourceThatReportsWorkButOffersNone) {
-    pending_.clear();
-    source_->offers = [](std::uint32_t) { return Names{}; };
-    using enum plugin::ReadyState;
-    for (const auto state : {ready, cold, ask_store}) {
-        source_->readiness.state = state;
-        auto wanted = waiting();
-        wanted.group += std::to_string(static_cast<int>(state));
-        delivered_.clear();
-        page_.claimable = {{"hidden", 1}};
-        pop(wanted);
-        pass(61s);
-        pop(wanted);
-        EXPECT_THAT(delivered_, ElementsAre("/hidden", "/scanned")) << wanted.group;
+TEST_F(SourceOrder, ADiscoveryFillsItsBatchByAScanOnlyIfTheSourceIsCold) {
+    for (const char* name : {"a", "b", "unknown"}) {
+        push(name);
     }
+    offer({"a"});
+    EXPECT_EQ(pop(discovery(request(), 10)), "a*1");
+    offer({"b"});
+    source_->readiness.state = ReadyState::cold;
+    EXPECT_EQ(pop(discovery(request(), 10)), "b*1 unknown*1");
 }
 
-TEST_F(SourceOrderTest, AnAuditThatTimesOutIsLoggedAndRepeatedInSmallerStatements) {
-    pending_.clear();
-    page_.claimable = {{"hidden", 1}};
-    store_.on_audit = [this](const std::vector<AuditQuery>& queries, const auto& done) {
-        if (queries.size() > 20) {
-            done(fail(Errc::timeout, "too slow"));
-        } else {
-            done(std::vector(queries.size(), page_));
-        }
-    };
-    for (int group = 0; group < 64; ++group) {
-        auto wanted = waiting();
+TEST_F(SourceOrder, AWaitingPopGetsWhatASilentSourceHides) {
+    pop(waiting(1, 1h));
+    push("hidden");
+    pass(59s);
+    EXPECT_THAT(results_, IsEmpty());
+    pass(2s);
+    EXPECT_THAT(results_, ElementsAre("hidden*1"));
+    EXPECT_EQ(starved(), 1u);
+    EXPECT_THAT(warnings_, ElementsAre(HasSubstr(R"(plugin="recording" queue=")" + queue_)));
+    push("next");
+    EXPECT_EQ(pop(waiting()), "next*1") << "the rest of the backlog does not wait for an audit";
+}
+
+TEST_F(SourceOrder, ABacklogDrainsBehindASourceThatReportsWorkButOffersNone) {
+    offer({});
+    pop(waiting(1, 1h));
+    push("hidden");
+    pass(61s);
+    push("next");
+    pop(waiting());
+    EXPECT_THAT(results_, ElementsAre("hidden*1", "next*1"));
+}
+
+TEST_F(SourceOrder, AnAuditThatTimesOutIsLoggedAndRepeatedInSmallerStatements) {
+    for (int group = 0; group < 31; ++group) {
+        auto wanted = waiting(1, 1h);
         wanted.group = std::to_string(group);
         pop(wanted);
     }
-    pass(31s);
+    ticker_.advance(30s);
+    workers_.run_all();
+    database_.fail("audit", {Errc::timeout, "too slow", {}});
     EXPECT_THAT(warnings_, ElementsAre(HasSubstr("too slow")));
-    pass(60s);
-    EXPECT_EQ(delivered_.size(), 64U);
-}
-
-TEST_F(SourceOrderTest, ANamespacePopReturnsToTheQueueThatWasLoading) {
-    source_->readiness.state = plugin::ReadyState::cold;
-    source_->loading = true;
-    discover(10, 1);
-    pending_ = {"listed again"};
-    source_->loading = false;
-    offer("best");
-    pass(1s);
-    EXPECT_THAT(delivered_, ElementsAre("q/best"));
-}
-
-TEST_F(SourceOrderTest, ANamespacePopFillsItsBatchByAScanOnlyIfTheSourceIsCold) {
-    offer("best");
-    store_.on_pop_list = [](const auto&, const Names& names, const auto& done) {
-        auto result = two_messages_from(names.front());
-        result.partitions.front().drained = true;
-        done(result);
-    };
-    discover(10, 10);
-    EXPECT_THAT(delivered_, ElementsAre("q/best"));
-    source_->readiness.state = plugin::ReadyState::cold;
-    discover(10, 10);
-    EXPECT_THAT(delivered_, ElementsAre("q/best", "q/best", "q/scanned"));
-}
-
-TEST_F(SourceOrderTest, OverduePartitionsAlternateWithThoseOfABusySource) {
-    offer("busy");
-    for (const std::int64_t progress : {10, 11}) {
-        page_.claimable = {{"b", 1}, {"a", 2}, {"advancing", progress}};
-        pop(request());
-        pass(30s);
-    }
-    delivered_.clear();
-    for (int i = 0; i < 5; ++i) {
-        pop(request());
-    }
-    EXPECT_THAT(delivered_, ElementsAre("/a", "/busy", "/b", "/busy", "/busy"));
-    EXPECT_EQ(starved(), 2U);
-    EXPECT_EQ(warnings_.size(), 1U);
-}
-
-TEST_F(SourceOrderTest, TheLongestWaitIsServedFirst) {
-    offer("busy");
-    page_.claimable = {{"old", 1}, {"served", 2}};
-    pop(request());
     pass(30s);
-    page_.claimable = {{"old", 1}, {"served", 2}, {"young", 3}};
-    pop(request());
-    pass(30s);
-    page_.claimable = {{"old", 1}, {"young", 3}};
-    pop(request());
-    pass(30s);
-    pop(request());
-    pop(request());
-    EXPECT_THAT(delivered_, ElementsAre("/busy", "/busy", "/served", "/busy", "/old"));
+    EXPECT_EQ(database_.submitted("audit"), 3u);
 }
 
-TEST_F(SourceOrderTest, OnePollTriesOnlyAFewOverduePartitions) {
-    offer("busy");
-    for (std::int64_t i = 0; i < 100; ++i) {
-        page_.claimable.push_back({std::to_string(i), i});
+TEST_F(SourceOrder, OverduePartitionsAlternateWithThoseOfABusySourceLongestWaitFirst) {
+    for (const char* name : {"busy", "old", "young"}) {
+        push(name, 10);
     }
+    offer({"busy"});
+    for (const char* claimable : {"old", "old,young", "old,young"}) {
+        start(waiting(1, 0ms)); // keeps the group watched
+        database_.fail("pop_list", {Errc::transient, "not now", {}});
+        audit_finds(claimable);
+    }
+    Names taken;
+    for (int i = 0; i < 4; ++i) {
+        taken.push_back(take());
+    }
+    EXPECT_THAT(taken, ElementsAre("busy*1", "old*1", "busy*1", "young*1"));
+    EXPECT_EQ(starved(), 2u);
+}
+
+TEST_F(SourceOrder, OnePollTriesOnlyAFewOverduePartitions) {
     for (int audit = 0; audit < 2; ++audit) {
-        pop(request());
-        pass(30s);
+        take();
+        audit_finds("a,b,c,d,e,f,g,h");
     }
-    source_->readiness.state = plugin::ReadyState::nothing;
-    int claims = 0;
-    store_.on_pop_list = [&](const auto&, const auto&, const auto& done) {
-        ++claims;
-        done(PopResult{});
-    };
-    pop(request());
-    EXPECT_EQ(claims, 4);
+    take();
+    EXPECT_EQ(claims(), 4u);
 }
 
-TEST_F(SourceOrderTest, AuditsEachPageTwiceAndStopsWhenTheGroupLeaves) {
-    offer("busy");
-    page_.end = test::uuid_of(9);
-    for (int i = 0; i < 3; ++i) {
-        pop(request());
-        pass(30s);
+TEST_F(SourceOrder, EachPageIsAuditedTwiceUntilTheGroupLeaves) {
+    std::vector<bool> first_page;
+    for (int audit = 0; audit < 3; ++audit) {
+        take();
+        deliveries_.clear();
+        ticker_.advance(30s);
+        workers_.run_all();
+        const auto& arguments = database_.invocation("audit").parameters;
+        first_page.push_back(arguments.values()[3][arguments.lengths()[3] - 1] == 0);
+        database_.substitute(
+            "audit",
+            "select 1, '00000000-0000-0000-0000-000000000009'::uuid, null::text[], null::int8[]");
     }
     pass(300s);
-    EXPECT_THAT(audited_after_, ElementsAre(Uuid{}, Uuid{}, page_.end));
+    EXPECT_THAT(first_page, ElementsAre(true, true, false));
+    EXPECT_EQ(database_.submitted("audit"), 3u);
 }
 
 } // namespace

@@ -1,6 +1,7 @@
 // Every interleaving of push, wake, look, park, pop and a waiter's death that a seeded scheduler
-// can find, one step at a time over the real PopTurn and Parking. Stress does not find these races.
-#include "broker/pop/pop_turn.hpp"
+// can find, one step at a time over the real LongPoll and Parking. Stress does not find these
+// races.
+#include "broker/pop/long_poll.hpp"
 #include "model/names.hpp"
 #include "support/manual_clock.hpp"
 #include "support/manual_ticker.hpp"
@@ -166,6 +167,7 @@ public:
     test::ManualTicker ticker{clock};
     test::ManualWorkers workers;
     Parking parking;
+    const LongPoll long_poll{parking, workers, workers, ticker, clock};
 
 private:
     struct Popper {
@@ -173,14 +175,14 @@ private:
         std::uint64_t need = 1;
         std::uint64_t got = 0;
         std::optional<SteadyTime> filling;
-        std::shared_ptr<PopTurn> turn;
+        std::stop_source client;
         bool ended = false;
         bool dead = false;
     };
     struct Looking {
         std::shared_ptr<Popper> popper;
-        std::function<void(LookOutcome)> done;
-        std::optional<LookOutcome> read;
+        Resume<Result<PollOutcome>> done;
+        std::optional<PollOutcome> read;
     };
     struct Wake {
         std::string group;
@@ -196,17 +198,16 @@ private:
         popper->group = g;
         popper->need = need;
         const WaitScope scope{.gate = kGate, .group = group_name(g), .partition = {}, .labels = {}};
-        const PopTurn::Waiting waiting{.wait = true, .deadline = clock.now() + timeout};
-        popper->turn = std::make_shared<PopTurn>(
-            parking, workers, workers, ticker, clock, scope, waiting,
-            [this, weak = std::weak_ptr(popper)](bool, std::function<void(LookOutcome)> done) {
-                looking_.push_back({weak.lock(), std::move(done), {}});
-            },
-            [this, weak = std::weak_ptr(popper)](PopTurn::End end, const std::optional<Error>&) {
-                ended(weak.lock(), end);
+        const auto poll = [this, popper](bool) {
+            return suspend<Result<PollOutcome>>([this, popper](Resume<Result<PollOutcome>> done) {
+                looking_.push_back({popper, std::move(done), {}});
             });
+        };
         turns_.push_back(popper);
-        workers.post([turn = popper->turn] { turn->start(); });
+        workers.post([=, this, deadline = clock.now() + timeout] {
+            spawn(long_poll.run(scope, deadline, popper->client.get_token(), poll),
+                  [this, popper](const Result<LongPoll::End>& end) { ended(popper, *end); });
+        });
     }
 
     void claim(Looking& looking) {
@@ -215,7 +216,7 @@ private:
         }
         auto& ready = ready_[looking.popper->group];
         auto& filling = looking.popper->filling;
-        LookOutcome outcome;
+        PollOutcome outcome;
         if (ready > 0 && ready < looking.popper->need) {
             filling = filling.value_or(clock.now() + std::min<Nanoseconds>(kPatience, timeout));
             if (clock.now() < *filling) {
@@ -237,7 +238,7 @@ private:
         if (!looking_[index].read) {
             return;
         }
-        const auto looking = std::move(looking_[index]);
+        const auto looking = looking_[index];
         looking_.erase(looking_.begin() + static_cast<std::ptrdiff_t>(index));
         looking.done(*looking.read);
     }
@@ -249,13 +250,13 @@ private:
         if (!alive.empty()) {
             const auto& popper = alive[pick % alive.size()];
             popper->dead = true;
-            popper->turn->abandon();
+            popper->client.request_stop();
         }
     }
 
-    void ended(const std::shared_ptr<Popper>& popper, PopTurn::End end) {
+    void ended(const std::shared_ptr<Popper>& popper, LongPoll::End end) {
         popper->ended = true;
-        if (end == PopTurn::End::taken && popper->dead) {
+        if (end == LongPoll::End::taken && popper->dead) {
             // The answer cannot be delivered: the batch goes back, and that is announced.
             ready_[popper->group] += popper->got;
             wakes_.push_back({group_name(popper->group), 1, false});
