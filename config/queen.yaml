@@ -338,3 +338,10 @@ tenancy:
   # Confirm that clients can reach this broker only through a proxy that sets x-queen-tenant.
   # Environment: QUEEN_KV_TRUSTED_PROXY
   trusted_proxy: false
+
+sqs:
+  # Serve the Amazon SQS API on the main listener.
+  # Environment: QUEEN_SQS_ENABLED
+  enabled: true
+  # Access keys that may sign SQS requests when authentication is on.
+  keys: []

@@ -22,6 +22,7 @@ queen_library(settings
     secrets.cpp
     security_options.cpp
     spool_options.cpp
+    sqs_options.cpp
     table.cpp
     timer_options.cpp
     values.cpp

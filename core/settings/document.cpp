@@ -36,6 +36,7 @@ std::string comment_of(const Option& option) {
     case Type::secret:
     case Type::texts:
     case Type::routes:
+    case Type::keys:
     case Type::plugins:
         break;
     }

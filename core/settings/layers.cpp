@@ -7,6 +7,7 @@
 #include "settings/environment.hpp"
 #include "settings/routes.hpp"
 #include "settings/secrets.hpp"
+#include "settings/sqs_options.hpp"
 #include "settings/values.hpp"
 
 #include <algorithm>
@@ -207,6 +208,12 @@ void Layers::read_option(const Option& option, const Node& node) {
     if (option.type == Type::routes) {
         Value value;
         value.routes = read_routes(*this, node);
+        put(option.name, std::move(value), node.place);
+        return;
+    }
+    if (option.type == Type::keys) {
+        Value value;
+        value.keys = read_sqs_keys(*this, node, folder_);
         put(option.name, std::move(value), node.place);
         return;
     }

@@ -8,6 +8,7 @@
 #include "settings/routes.hpp"
 #include "settings/security_options.hpp"
 #include "settings/spool_options.hpp"
+#include "settings/sqs_options.hpp"
 #include "settings/values.hpp"
 
 #include <unistd.h>
@@ -142,6 +143,7 @@ std::string text_of(const Option& option, const Value& value) {
         return value.text == "embedded" ? value.text : masked_connection(value.text);
     case Type::texts:
     case Type::routes:
+    case Type::keys:
     case Type::plugins: {
         std::string out;
         for (const std::string& item : value.texts) {
@@ -185,6 +187,15 @@ std::vector<Effective> effective_of(const Layers& layers) {
                 const auto text = format_route(route);
                 out.push_back({std::string(option.name) + "[" + std::to_string(index++) + "]", text,
                                to_string(route.place), fingerprint(text)});
+            }
+            continue;
+        }
+        if (option.type == Type::keys) {
+            for (const SqsKey& key : held.value.keys) {
+                const auto text =
+                    "{secret: ***, role: " + key.role + ", tenant: " + key.tenant + "}";
+                out.push_back({std::string(option.name) + "." + key.id, text, to_string(key.place),
+                               fingerprint(text + key.secret)});
             }
             continue;
         }

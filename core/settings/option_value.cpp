@@ -80,6 +80,7 @@ Result<Value> check(const Option& option, std::string_view text) {
         return value;
     case Type::texts:
     case Type::routes:
+    case Type::keys:
     case Type::plugins: // read from the tree (load.cpp), never from one text
         return fail(Errc::invalid_argument, "is a single value");
     case Type::whole: {
@@ -209,6 +210,8 @@ std::string allowed(const Option& option) {
         return "a list of strings";
     case Type::routes:
         return "a list of {queue: PATTERN, source: NAME}";
+    case Type::keys:
+        return "a list of {id: ID, secret: file:PATH, role: ROLE, tenant: UUID}";
     case Type::plugins:
         return "a list of {name: NAME, path: FILE.so, options: {...}}";
     }
@@ -231,6 +234,7 @@ std::string_view env_unit(const Option& option) {
     case Type::connection:
     case Type::secret:
     case Type::routes:
+    case Type::keys:
     case Type::plugins:
         break;
     case Type::texts:
@@ -283,6 +287,7 @@ Result<Value> read_env_value(const Option& option, std::string_view text) {
     case Type::connection:
     case Type::secret:
     case Type::routes:
+    case Type::keys:
     case Type::plugins:
         break;
     }

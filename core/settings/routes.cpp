@@ -1,9 +1,7 @@
 #include "settings/routes.hpp"
 
 #include "base/json.hpp"
-#include "base/text.hpp"
-#include "model/names.hpp"
-#include "settings/layers.hpp"
+#include "settings/fields.hpp"
 #include "settings/values.hpp"
 
 #include <algorithm>
@@ -14,60 +12,6 @@ namespace {
 using yaml::Node;
 
 constexpr std::string_view kOption = "candidates.routes";
-
-/// A YAML map with a fixed set of keys. Reports unknown, repeated and missing ones.
-class Fields {
-public:
-    Fields(Layers& layers, const Node& map, std::initializer_list<std::string_view> keys)
-        : layers_(layers), map_(map) {
-        std::string allowed;
-        for (const auto key : keys) {
-            allowed.append(allowed.empty() ? "" : ", ").append(key);
-        }
-        if (!map.is(Node::Kind::map)) {
-            layers.complain(map.place, kOption, "expected a map of " + allowed);
-        }
-        for (const Node& member : map.members) {
-            if (std::ranges::find(keys, member.key) == keys.end()) {
-                layers.complain(member.key_place, kOption,
-                                shown(member.key) + " is unknown; allowed here: " + allowed);
-            } else if (find(member.key) != &member) {
-                layers.complain(member.key_place, kOption, member.key + " is repeated");
-            }
-        }
-    }
-
-    const Node* find(std::string_view key) const {
-        const auto found = std::ranges::find(map_.members, key, &Node::key);
-        return found == map_.members.end() ? nullptr : &*found;
-    }
-
-    /// The value of a required key that holds a name.
-    std::string name(const std::string& key) const {
-        const Node* node = find(key);
-        if (node == nullptr) {
-            reject(key, key + " is missing");
-            return {};
-        }
-        if (!node->is(Node::Kind::scalar)) {
-            reject(key, key + " must be a string");
-        } else if (const auto valid = check_name(key, node->text); !valid) {
-            reject(key, valid.error().message);
-        }
-        return node->text;
-    }
-
-    void reject(std::string_view key, const std::string& message) const {
-        if (map_.is(Node::Kind::map)) { // otherwise the constructor has reported the cause
-            const Node* node = find(key);
-            layers_.complain(node != nullptr ? node->place : map_.place, kOption, message);
-        }
-    }
-
-private:
-    Layers& layers_;
-    const Node& map_;
-};
 
 void read_split(const Fields& split, RouteSettings& route) {
     route.sources = {split.name("a"), split.name("b")};
@@ -82,20 +26,14 @@ void read_split(const Fields& split, RouteSettings& route) {
 }
 
 RouteSettings read_route(Layers& layers, const Node& entry) {
-    const Fields fields(layers, entry, {"queue", "tenant", "source", "split"});
+    const Fields fields(layers, kOption, entry, {"queue", "tenant", "source", "split"});
     RouteSettings route{.queue = fields.name("queue"), .place = entry.place};
-    if (const Node* tenant = fields.find("tenant")) {
-        if (const auto id = parse_uuid(tenant->text)) {
-            route.tenant = queen::to_string(*id);
-        } else {
-            fields.reject("tenant", "tenant must be a UUID");
-        }
-    }
+    route.tenant = fields.tenant();
     const Node* split = fields.find("split");
     if ((split == nullptr) == (fields.find("source") == nullptr)) {
         fields.reject("split", "a route needs exactly one of source and split");
     } else if (split != nullptr) {
-        read_split(Fields(layers, *split, {"a", "b", "percent"}), route);
+        read_split(Fields(layers, kOption, *split, {"a", "b", "percent"}), route);
     } else {
         route.sources = {fields.name("source")};
     }

@@ -1,5 +1,6 @@
 #include "base/json.hpp"
 #include "settings/routes.hpp"
+#include "settings/sqs_options.hpp"
 #include "settings/table.hpp"
 #include "settings/yaml.hpp"
 
@@ -97,6 +98,9 @@ void write_type(json::Writer& out, const Option& option) {
     case Type::routes:
         out.key("type").string("array").key("items").raw(kRouteSchema);
         break;
+    case Type::keys:
+        out.key("type").string("array").key("items").raw(kSqsKeySchema);
+        break;
     case Type::plugins:
         write_plugins(out);
         break;
@@ -124,6 +128,7 @@ void write_default(json::Writer& out, const Option& option) {
     case Type::real:
     case Type::boolean:
     case Type::routes:
+    case Type::keys:
         out.raw(option.fallback);
         break;
     case Type::texts: {

@@ -161,6 +161,19 @@ struct RouteSettings {
     Place place{};
 };
 
+/// An entry of sqs.keys.
+struct SqsKey {
+    std::string id{}, secret{};
+    std::string role{};   ///< admin, read-write, read-only or write-only
+    std::string tenant{}; ///< a UUID in lower case
+    Place place{};
+};
+
+struct SqsSettings {
+    bool enabled = true;
+    std::vector<SqsKey> keys;
+};
+
 struct Settings {
     std::string listen_address = "127.0.0.1";
     std::uint16_t port = 6632;
@@ -184,6 +197,7 @@ struct Settings {
     EncryptionSettings encryption;
     AuthSettings auth;
     TenancySettings tenancy;
+    SqsSettings sqs;
     std::string log_level = "information";
     bool log_json = false;
     std::vector<PluginSettings> plugins; ///< including extra_plugins

@@ -4,6 +4,7 @@
 #include "settings/plugin_options.hpp"
 #include "settings/security_options.hpp"
 #include "settings/spool_options.hpp"
+#include "settings/sqs_options.hpp"
 #include "settings/timer_options.hpp"
 
 #include <algorithm>
@@ -574,6 +575,7 @@ std::span<const Option> options() {
         all.insert(all.end(), spool_options().begin(), spool_options().end());
         all.insert(all.end(), analytics_options().begin(), analytics_options().end());
         all.insert(all.end(), security_options().begin(), security_options().end());
+        all.insert(all.end(), sqs_options().begin(), sqs_options().end());
         return all;
     }();
     return kAll;

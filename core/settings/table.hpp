@@ -25,11 +25,13 @@ enum class Type {
     secret,     ///< text that is never shown, or file:PATH to read it from
     texts,      ///< a list of texts
     routes,     ///< a list of {queue, tenant, source or split}
+    keys,       ///< a list of {id, secret, role, tenant}
     plugins     ///< a list of {name, path, options}
 };
 
 constexpr bool is_list(Type type) noexcept {
-    return type == Type::texts || type == Type::routes || type == Type::plugins;
+    return type == Type::texts || type == Type::routes || type == Type::keys ||
+           type == Type::plugins;
 }
 
 /// A checked value. `number` is whole, milliseconds, bytes or a port by the option's type.
@@ -41,6 +43,7 @@ struct Value {
     std::vector<std::string> texts;
     std::vector<PluginSettings> plugins;
     std::vector<RouteSettings> routes;
+    std::vector<SqsKey> keys;
     std::string file; ///< of a connection: the absolute path that `text` was read from
 };
 

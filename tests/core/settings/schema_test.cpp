@@ -51,6 +51,7 @@ TEST(Schema, NamesEveryOptionWithItsTypeBoundsAndDefault) {
             break;
         case Type::texts:
         case Type::routes:
+        case Type::keys:
         case Type::plugins:
             EXPECT_EQ(schema["type"].string(), "array") << option.name;
             break;

@@ -86,6 +86,7 @@ TEST(Table, BoundsAreInclusiveOnBothSides) {
             case Type::secret:
             case Type::texts:
             case Type::routes:
+            case Type::keys:
             case Type::plugins:
                 break;
             }
@@ -126,6 +127,7 @@ TEST(Table, EveryOptionReachesItsField) {
         a.plugins.resize(1);
         b.plugins.resize(2);
         b.routes.resize(1);
+        b.keys.resize(1);
         option.put(one, a);
         option.put(two, b);
         const auto image = [](const Settings& s) {
@@ -187,6 +189,8 @@ TEST(Table, EveryOptionReachesItsField) {
                                               static_cast<std::int64_t>(s.dedup.cache),
                                               static_cast<std::int64_t>(s.plugins.size()),
                                               static_cast<std::int64_t>(s.routes.size()),
+                                              static_cast<std::int64_t>(s.sqs.keys.size()),
+                                              static_cast<std::int64_t>(s.sqs.enabled),
                                               static_cast<std::int64_t>(s.database.apply_schema),
                                               static_cast<std::int64_t>(s.pop.pending_gate),
                                               s.pop.starvation_limit.count(),

@@ -1,0 +1,79 @@
+#include "settings/sqs_options.hpp"
+
+#include "settings/fields.hpp"
+#include "settings/secrets.hpp"
+
+#include <array>
+
+namespace queen::settings {
+namespace {
+
+using yaml::Node;
+
+constexpr std::array<std::string_view, 4> kRoles{"admin", "read-write", "read-only", "write-only"};
+
+constexpr std::array kSqs{
+    Option{.name = "sqs.enabled",
+           .type = Type::boolean,
+           .fallback = "true",
+           .meaning = "Serve the Amazon SQS API on the main listener.",
+           .env = {"QUEEN_SQS_ENABLED"},
+           .put = [](Settings& s, Value v) { s.sqs.enabled = v.flag; }},
+    Option{.name = "sqs.keys",
+           .type = Type::keys,
+           .fallback = "[]",
+           .meaning = "Access keys that may sign SQS requests when authentication is on.",
+           .put = [](Settings& s, Value v) { s.sqs.keys = std::move(v.keys); }}};
+
+std::string read_secret(const Fields& fields, const std::string& folder) {
+    const Node* node = fields.find("secret");
+    if (node == nullptr || !node->is(Node::Kind::scalar) || node->text.empty()) {
+        fields.reject("secret", "secret must be a string, or file:PATH");
+        return {};
+    }
+    auto secret =
+        node->text.starts_with("file:") ? read_secret_file(node->text, folder) : node->text;
+    if (!secret) {
+        fields.reject("secret", secret.error().message);
+    }
+    return secret.value_or("");
+}
+
+} // namespace
+
+constinit const std::string_view kSqsKeySchema =
+    R"({"type":"object","additionalProperties":false,"required":["id","secret","role"],)"
+    R"("properties":{"id":{"type":"string"},"secret":{"type":"string"},)"
+    R"("role":{"enum":["admin","read-write","read-only","write-only"]},)"
+    R"("tenant":{"type":"string","format":"uuid"}}})";
+
+std::span<const Option> sqs_options() {
+    return kSqs;
+}
+
+std::vector<SqsKey> read_sqs_keys(Layers& layers, const Node& list, const std::string& folder) {
+    std::vector<SqsKey> keys;
+    for (const Node& entry : list.items) {
+        const auto errors = layers.problems().size();
+        const Fields fields(layers, "sqs.keys", entry, {"id", "secret", "role", "tenant"});
+        SqsKey key{fields.name("id"), read_secret(fields, folder), fields.name("role"),
+                   fields.tenant(), entry.place};
+        if (key.id.find_first_of("/, ") != std::string::npos) { // they delimit it in a signature
+            fields.reject("id", "id must not contain a slash, a comma or a space");
+        } else if (std::ranges::find(keys, key.id, &SqsKey::id) != keys.end()) {
+            fields.reject("id", "id " + shown(key.id) + " is repeated");
+        }
+        if (!key.role.empty() && std::ranges::find(kRoles, key.role) == kRoles.end()) {
+            fields.reject("role", "role must be admin, read-write, read-only or write-only");
+        }
+        if (key.tenant.empty()) {
+            key.tenant = kDefaultTenant;
+        }
+        if (layers.problems().size() == errors) {
+            keys.push_back(std::move(key));
+        }
+    }
+    return keys;
+}
+
+} // namespace queen::settings
