@@ -66,9 +66,7 @@ void BrokerApp::stop(std::chrono::milliseconds grace) {
     if (parts.pop) {
         parts.pop->close(); // parked pops look once more; their answers are among those in flight
     }
-    if (parts.cursor_watcher) {
-        parts.cursor_watcher->stop();
-    }
+    parts.cursor_job.stop();
     if (parts.peer_hints) {
         parts.peer_hints->stop();
         parts.missed_hints->stop();

@@ -326,7 +326,7 @@ Result<void> BrokerApp::Parts::open_network(const std::stop_token&) {
     if (recorder) {
         recorder->start();
     }
-    spawn(cursor_watcher->run());
+    cursor_job.start(cursor_watcher->run(cursor_job.token()));
     front->start();
     if (auto started = start_meshes(); !started) {
         return started;

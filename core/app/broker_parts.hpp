@@ -143,6 +143,7 @@ struct BrokerApp::Parts {
     std::unique_ptr<broker::ClusterFigureReads> cluster_figures;
     std::unique_ptr<broker::Retention> retention;
     std::unique_ptr<broker::CursorWatcher> cursor_watcher;
+    BackgroundJob cursor_job;
     std::unique_ptr<broker::Scheduler> scheduler;
     BackgroundJob scheduler_job;
     std::unique_ptr<broker::MissedHints> missed_hints;

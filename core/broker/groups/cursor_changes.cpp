@@ -47,25 +47,26 @@ void announce_cursor_change(Pop& pop, Announcer& announcer, const CursorChange& 
          .group = change.group});
 }
 
-Task<> CursorWatcher::run() {
+Task<> CursorWatcher::run(std::stop_token stop) {
+    const std::stop_callback on_stop(stop, std::bind_front(&CursorWatcher::poll_soon, this));
     // The jitter keeps brokers that started together from polling together.
     std::minstd_rand random(std::random_device{}());
     std::uniform_real_distribution<double> jitter(0.75, 1.25);
-    for (auto wake = begin_round(); wake; wake = begin_round()) {
+    for (auto wake = begin_round(); !stop.stop_requested(); wake = begin_round()) {
         try {
             QUEEN_RUN(poll());
         } catch (const std::exception&) { // NOLINT(bugprone-empty-catch): the next poll repeats it
         }
         const auto pause =
             std::chrono::duration_cast<Nanoseconds>(options_.interval * jitter(random));
-        QUEEN_RUN(sleep_until(ticker_, workers_, clock_.now() + pause, *wake));
+        QUEEN_RUN(sleep_until(ticker_, workers_, clock_.now() + pause, wake));
     }
 }
 
-std::optional<std::stop_token> CursorWatcher::begin_round() {
+std::stop_token CursorWatcher::begin_round() {
     const std::lock_guard lock(mutex_);
     wake_ = {};
-    return stopped_ ? std::nullopt : std::optional(wake_.get_token());
+    return wake_.get_token();
 }
 
 Task<> CursorWatcher::poll() {
@@ -95,14 +96,6 @@ void CursorWatcher::poll_soon() {
     std::stop_source wake = wake_;
     lock.unlock();
     wake.request_stop();
-}
-
-void CursorWatcher::stop() {
-    {
-        const std::lock_guard lock(mutex_);
-        stopped_ = true;
-    }
-    poll_soon();
 }
 
 } // namespace queen::broker

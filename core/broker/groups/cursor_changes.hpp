@@ -55,18 +55,17 @@ public:
         : database_(database), ticker_(ticker), workers_(workers), clock_(clock),
           options_(std::move(options)) {}
 
-    /// Polls at once, and then at the interval until stop().
-    Task<> run();
+    /// Polls at once, and then at the interval until a stop is requested.
+    Task<> run(std::stop_token stop);
     /// Polls now, or again after the running poll, which may have started before the change.
     void poll_soon();
-    void stop();
 
 private:
     using Key = std::tuple<std::string, std::string, std::string>;   ///< tenant, queue, group
     using Version = std::pair<WallTime, std::optional<std::string>>; ///< time, partition
 
     Task<> poll();
-    std::optional<std::stop_token> begin_round();
+    std::stop_token begin_round();
 
     store::Database& database_;
     Ticker& ticker_;
@@ -76,7 +75,6 @@ private:
     std::map<Key, Version> applied_; ///< used only by run()
 
     std::mutex mutex_;
-    bool stopped_ = false;
     std::stop_source wake_; ///< ends the pause after the current poll
 };
 
