@@ -1,6 +1,5 @@
 #include "broker/fetch/fetcher.hpp"
 
-#include "broker/pop/pop_turn.hpp"
 #include "broker/segments.hpp"
 #include "model/names.hpp"
 #include "store/batcher.hpp"
@@ -112,8 +111,9 @@ struct Fetcher::Progress {
 
 Fetcher::Fetcher(Database& database, Segments& segments, Parking& parking, Workers& workers,
                  Ticker& ticker, const Clock& clock, Options options)
-    : database_(database), segments_(segments), parking_(parking), workers_(workers),
-      ticker_(ticker), clock_(clock), options_(options),
+    : database_(database), segments_(segments), clock_(clock), options_(options),
+      burst_(workers, ticker, clock), long_poll_{parking, workers, burst_,
+                                                 ticker,  clock,   options.max_parked},
       bounds_(std::make_unique<BoundsReads>(
           workers, clock,
           BoundsReads::Options{
@@ -123,12 +123,13 @@ Fetcher::Fetcher(Database& database, Segments& segments, Parking& parking, Worke
 
 Fetcher::~Fetcher() = default;
 
-/// @return whether the response is due
-Task<Result<bool>> Fetcher::poll(const FetchRequest& request, Progress& progress, bool again) {
+Task<Result<PollOutcome>> Fetcher::poll(const FetchRequest& request, Progress& progress,
+                                        bool again) {
+    PollOutcome outcome;
     if (again) {
         QUEEN_AWAIT(const auto bounds, bounds_->submit(&request, clock_.now() + options_.wait));
         if (bounds && *bounds == progress.bounds) {
-            co_return false;
+            co_return outcome;
         }
     }
     std::int64_t max_bytes = options_.max_bytes;
@@ -137,52 +138,31 @@ Task<Result<bool>> Fetcher::poll(const FetchRequest& request, Progress& progress
         progress.memory = options_.responses->reserve(max_bytes);
         max_bytes = progress.memory.bytes();
     }
-    QUEEN_TRY(const auto slices, read_slices(database_, segments_, request, max_bytes));
-    auto response = write_fetch_response(request.entries, slices, max_bytes, options_.cipher);
+    QUEEN_AWAIT(const auto slices, read_slices(database_, segments_, request, max_bytes));
+    if (!slices) { // unlike a pop, a fetch has no valid empty response without the database
+        progress.response = fail(slices.error());
+        outcome.over = true;
+        co_return outcome;
+    }
+    auto response = write_fetch_response(request.entries, *slices, max_bytes, options_.cipher);
     progress.memory.shrink_to(std::ssize(response.body)); // a parked fetch keeps its response
     progress.response = std::move(response.body);
     progress.bounds.clear();
-    for (const LogSlice& slice : slices) {
+    for (const LogSlice& slice : *slices) {
         progress.bounds.push_back(slice.bounds);
     }
-    co_return !response.caught_up || response.bytes >= request.min_bytes;
+    outcome.over = !response.caught_up || response.bytes >= request.min_bytes;
+    co_return outcome;
 }
 
 Task<Result<std::string>> Fetcher::fetch(const FetchRequest& request, std::stop_token stop) {
     Progress progress;
-    const PopTurn::Look look = [&, this](bool again, std::function<void(LookOutcome)> next) {
-        spawn(poll(request, progress, again), [&progress,
-                                               next = std::move(next)](const Result<bool>& due) {
-            if (!due) { // unlike a pop, a fetch has no valid empty response without the database
-                progress.response = fail(due.error());
-            }
-            LookOutcome outcome;
-            outcome.over = due.value_or(true);
-            next(outcome);
-        });
-    };
-    const PopTurn::Waiting waiting{.wait = request.max_wait.count() > 0 && !request.entries.empty(),
-                                   .deadline = clock_.now() + request.max_wait,
-                                   .most_parked = options_.max_parked};
-    std::optional<std::stop_callback<std::function<void()>>> on_stop;
-    const auto start = [&, this](const Resume<PopTurn::End>& resume) {
-        const auto turn = std::make_shared<PopTurn>(
-            parking_, workers_, burst_, ticker_, clock_, scope_of(request, ++fetches_), waiting,
-            look, [resume](PopTurn::End end, const std::optional<Error>&) { resume(end); });
-        on_stop.emplace(stop, [this, weak = std::weak_ptr(turn)] {
-            workers_.post([weak] {
-                if (const auto parked = weak.lock()) {
-                    parked->abandon();
-                }
-            });
-        });
-        turn->start();
-    };
-    QUEEN_AWAIT(const auto end, suspend<PopTurn::End>(start));
-    if (end == PopTurn::End::crowded) {
-        co_return fail(Errc::overloaded, "too many requests are waiting: the limit is " +
-                                             std::to_string(options_.max_parked));
+    std::optional<SteadyTime> deadline;
+    if (request.max_wait.count() > 0 && !request.entries.empty()) {
+        deadline = clock_.now() + request.max_wait;
     }
+    QUEEN_CHECK(long_poll_.run(scope_of(request, ++fetches_), deadline, std::move(stop),
+                               [&, this](bool again) { return poll(request, progress, again); }));
     co_return std::move(progress.response);
 }
 

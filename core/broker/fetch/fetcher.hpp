@@ -3,6 +3,7 @@
 #include "base/response_budget.hpp"
 #include "base/workers.hpp"
 #include "broker/fetch/fetch_response.hpp"
+#include "broker/pop/long_poll.hpp"
 
 #include <atomic>
 #include <memory>
@@ -15,7 +16,6 @@ class Batcher;
 
 namespace queen::broker {
 
-class Parking;
 class Segments;
 
 struct FetchRequest {
@@ -52,17 +52,15 @@ private:
     struct Progress;
     using BoundsReads = store::Batcher<const FetchRequest*, std::vector<LogBounds>>;
 
-    Task<Result<bool>> poll(const FetchRequest& request, Progress& progress, bool again);
+    Task<Result<PollOutcome>> poll(const FetchRequest& request, Progress& progress, bool again);
 
     store::Database& database_;
     Segments& segments_;
-    Parking& parking_;
-    Workers& workers_;
-    Ticker& ticker_;
     const Clock& clock_;
     const Options options_;
+    BurstWorkers burst_;
+    const LongPoll long_poll_;
     const std::unique_ptr<BoundsReads> bounds_;
-    BurstWorkers burst_{workers_, ticker_, clock_};
     std::atomic<std::uint64_t> fetches_{0};
 };
 

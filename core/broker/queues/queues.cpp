@@ -3,6 +3,7 @@
 #include "base/json.hpp"
 #include "broker/cluster/announce.hpp"
 #include "broker/pop/pop.hpp"
+#include "broker/spool/spool.hpp"
 #include "store/database.hpp"
 
 namespace queen::broker {
@@ -47,6 +48,7 @@ std::optional<QueueSettings> pop_settings(std::string_view configuration) {
 Task<Result<std::string>> configure_queue(Engine& engine, std::string_view tenant,
                                           std::string_view queue, std::string_view options) {
     QUEEN_TRY(auto configuration, engine.database.run(kConfigure(queue, options, tenant)));
+    engine.spool.queues_changed();
     if (auto settings = pop_settings(configuration)) {
         // The time is taken after the commit: a reseed that started earlier may hold old settings.
         settings->visible.read_at = engine.clock.now();

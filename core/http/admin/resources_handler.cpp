@@ -1,7 +1,6 @@
 // Queues as resources.
 #include "base/json.hpp"
 #include "broker/queues/queues.hpp"
-#include "broker/spool/spool.hpp"
 #include "broker/stats/statistics.hpp"
 #include "http/admin/configure_reader.hpp"
 #include "http/parsing/page_reader.hpp"
@@ -57,7 +56,6 @@ Response configure(Call& call) {
     QUEEN_TRY(auto configuration, broker::configure_queue(call.engine(), call.tenant(),
                                                           wanted->queue, wanted->options_json));
     warn_of_ineffective_options(configuration, call.check());
-    call.engine().spool.queues_changed();
     co_return procedure_reply(std::move(configuration));
 }
 

@@ -28,9 +28,10 @@ protected:
     /// @param partition an SQL expression
     void record(const std::string& group, int second, const std::string& partition = "null") {
         database_.sql("delete from queen.hotlist_repairs where consumer_group = '" + group + "'");
-        database_.sql("insert into queen.hotlist_repairs (queue_name, consumer_group, partition_name, "
-                      "repair_at, reason) values ('q', '" + group + "', " + partition +
-                      ", to_timestamp(" + std::to_string(second) + "), 'seek')");
+        database_.sql(
+            "insert into queen.hotlist_repairs (queue_name, consumer_group, partition_name, "
+            "repair_at, reason) values ('q', '" +
+            group + "', " + partition + ", to_timestamp(" + std::to_string(second) + "), 'seek')");
     }
     void wait() {
         ticker_.advance(5s);
@@ -56,8 +57,10 @@ protected:
     std::vector<std::string> applied_;
     std::string failing_;
     std::stop_source stop_;
-    CursorWatcher watcher_{database_, ticker_, workers_, clock_,
-                           {.interval = 4s, .apply = [this](const auto& change) { apply(change); }}};
+    CursorWatcher watcher_{
+        database_, ticker_, workers_, clock_, {.interval = 4s, .apply = [this](const auto& change) {
+                                                   apply(change);
+                                               }}};
 };
 
 TEST_F(CursorChanges, EachChangeIsAppliedOnceEvenIfItCommitsLate) {

@@ -26,9 +26,10 @@ protected:
     Uuid add(std::string_view payload = "1", bool encrypted = false) {
         const std::string id = database_.sql(
             "insert into queen.log_dlq (queue_id, partition_id, consumer_group, \"offset\", "
-            "transaction_id, trace_id, producer_sub, payload, encrypted) select id, '" + partition_ +
-            "', 'g', 0, 't', id, 'ada', " + bytea(payload) + ", " + (encrypted ? "true" : "false") +
-            " from queen.queues where name = '" + queue_ + "' returning id");
+            "transaction_id, trace_id, producer_sub, payload, encrypted) select id, '" +
+            partition_ + "', 'g', 0, 't', id, 'ada', " + bytea(payload) + ", " +
+            (encrypted ? "true" : "false") + " from queen.queues where name = '" + queue_ +
+            "' returning id");
         return parse_uuid(id).value_or(Uuid{});
     }
     /// Runs a replay up to the statement that moves the message.
@@ -62,7 +63,8 @@ TEST_F(DeadLetters, OfTwoConcurrentReplaysOneStoresAndAnnouncesTheMessage) {
     EXPECT_THAT(source_->marks, ElementsAre(queue_ + "/p*1"));
 
     const auto blob = from_hex(database_.sql("select encode(blob, 'hex') from queen.log_segments "
-                                             "where base_offset = 1 and partition_id = '" + partition_ + "'"));
+                                             "where base_offset = 1 and partition_id = '" +
+                                             partition_ + "'"));
     const std::string bytes = decompress_segment(blob.value_or("")).value();
     const Frame frame = parse_frames(bytes).value().at(0);
     EXPECT_EQ(frame.transaction_id, "dlq:" + to_string(id));
@@ -109,7 +111,8 @@ TEST_F(DeadLetters, ALostResponseLeavesTheOutcomeUnknown) {
 TEST_F(DeadLetters, APayloadThatCannotBeConvertedStays) {
     EXPECT_EQ(finish(start(add(key_of('2')->seal("1"), true))).status, Status::rejected);
 
-    database_.sql("select queen.configure_queue_v1('" + queue_ + R"(', '{"encryptionEnabled": true}'))");
+    database_.sql("select queen.configure_queue_v1('" + queue_ +
+                  R"(', '{"encryptionEnabled": true}'))");
     Encryption no_key;
     Replayer without_key(database_, announcer_, no_key, kDefaultZstdLevel);
     EXPECT_EQ(run(without_key.replay(kDefaultTenant, add(), {})).status, Status::rejected);

@@ -26,13 +26,15 @@ protected:
     }
     /// Replaces the result of the waiting scan. A slice is [0, base, time, low, high, bytes].
     void scan_finds(const std::string& slices) {
-        database_.substitute("messages", R"(select '{"complete": true, "dead": [], "places": [{"id": ")" +
-                                             partition_ + R"(", "priority": 0, "groups": []}], "slices": [)" +
-                                             slices + "]}'::jsonb");
+        database_.substitute("messages",
+                             R"(select '{"complete": true, "dead": [], "places": [{"id": ")" +
+                                 partition_ + R"(", "priority": 0, "groups": []}], "slices": [)" +
+                                 slices + "]}'::jsonb");
     }
     void scan_finds_segments_of(int megabytes) {
         const std::string bytes = std::to_string(megabytes << 20);
-        scan_finds("[0,8,3,8,11," + bytes + "], [0,4,2,4,7," + bytes + "], [0,0,1,0,3," + bytes + "]");
+        scan_finds("[0,8,3,8,11," + bytes + "], [0,4,2,4,7," + bytes + "], [0,0,1,0,3," + bytes +
+                   "]");
     }
     void change_newest_segment(const std::string& statement) {
         database_.sql(statement + " where base_offset = 8 and partition_id = '" + partition_ + "'");
@@ -88,7 +90,8 @@ TEST_F(Messages, PayloadsBeyondThePageLimitAreLeftOut) {
     }
     const std::string body = list(3);
     EXPECT_EQ(body.size() / payload.size(), 4U) << "two payloads, each shown twice";
-    EXPECT_NE(body.find(R"("data":null,"payload":null,"payloadAvailable":false)"), std::string::npos);
+    EXPECT_NE(body.find(R"("data":null,"payload":null,"payloadAvailable":false)"),
+              std::string::npos);
 }
 
 TEST_F(Messages, ASegmentThatRetentionDeletesMeanwhileIsSkipped) {
@@ -110,8 +113,9 @@ TEST_F(Messages, AHashCollisionFindsNothing) {
     const auto find = [&](const std::string& id) {
         const MessageAddress address{parse_uuid(partition_).value_or(Uuid{}), id, {}};
         const test::Started found(browser_.find(kDefaultTenant, address));
-        database_.substitute("message", "select * from queen.log_message_v1('" + std::string(kDefaultTenant) +
-                                            "', '" + partition_ + "', " + bytea(hash.view()) + ", null)");
+        database_.substitute("message", "select * from queen.log_message_v1('" +
+                                            std::string(kDefaultTenant) + "', '" + partition_ +
+                                            "', " + bytea(hash.view()) + ", null)");
         return text(finish(found));
     };
     EXPECT_THAT(find("m2"), HasSubstr(R"("transactionId":"m2","data":1,)"));

@@ -53,7 +53,8 @@ protected:
         const auto document = json::Document::parse(list);
         std::string all = document ? "" : list;
         for (std::size_t i = 0; document && i < document->root()["messages"].size(); ++i) {
-            all.append(i > 0 ? " " : "").append(document->root()["messages"].at(i)["transactionId"].string());
+            all.append(i > 0 ? " " : "")
+                .append(document->root()["messages"].at(i)["transactionId"].string());
         }
         return all;
     }
