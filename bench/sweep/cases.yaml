@@ -1,4 +1,5 @@
-# The cases of `queen-bench sweep`. Every route needs at least one.
+# The cases of `queen-bench sweep`. Every route needs at least one. A GET route whose parameters are
+# all listed under `names` gets a flat case by default.
 #
 # For each dimension, the sweep builds the data at size ${n}, runs every case, and repeats both at
 # ten times that size. A case's cost must stay flat unless `linear` lists the dimension.
@@ -26,6 +27,7 @@ config:
   maintenance: {retention_interval: 1h}
 
 # The cases work on queue `main`, partition `p` and group `g`. Each dimension adds to those.
+names: {queue: main, partition: p, group: g}
 setup:
   - POST /api/v1/configure {"queue":"main","namespace":"shop","task":"bill","options":{}}
   - POST /api/v1/push {"items":[<10:{"queue":"main","partition":"p","transactionId":"first${i}","payload":${i}}>]}
@@ -313,27 +315,11 @@ cases:
   - {variant: postgres-stats, request: GET /api/v1/analytics/postgres-stats, linear: [queues]}
 
   # System
-  - request: GET /health
-  - request: GET /health/live
-  - request: GET /health/ready
-  - request: GET /status
-  - request: GET /metrics
   - {request: GET /metrics/prometheus, linear: [queues, groups]}
-  - request: GET /openapi.json
-  - request: GET /
   - {request: GET /console/missing.js, expect: '404'}
-  - request: GET /auth/me
-  - request: GET /auth/login
   - request: POST /auth/logout
-  - request: GET /internal/api/inter-instance/stats
-  - request: GET /api/v1/status/buffers
-  - request: GET /api/v1/system/candidates
-  - request: GET /api/v1/system/shared-state
-  - request: GET /api/v1/system/kv-timers
   - request: POST /api/v1/system/kv-timers {"kv":true}
-  - request: GET /api/v1/system/maintenance
   - request: POST /api/v1/system/maintenance {"enabled":false}
-  - request: GET /api/v1/system/maintenance/pop
   - request: POST /api/v1/system/maintenance/pop {"enabled":false}
   - request: POST /api/v1/system/reload
 

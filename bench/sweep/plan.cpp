@@ -64,11 +64,30 @@ Case read_case(const YAML::Node& node, const std::vector<Dimension>& dimensions)
     return one;
 }
 
+/// Adds a flat case for each GET route that has no case and whose parameters all have a name.
+void add_default_cases(Plan& plan, const YAML::Node& names) {
+    for (const http::Route& route : http::all_routes()) {
+        std::string path(route.pattern);
+        for (const auto& name : names) {
+            const std::string parameter = "/:" + name.first.Scalar() + "/";
+            if (const auto at = (path + "/").find(parameter); at != std::string::npos) {
+                path.replace(at + 1, parameter.size() - 2, name.second.Scalar());
+            }
+        }
+        if (route.method == "GET" && path.find_first_of(":*") == std::string::npos &&
+            std::ranges::count(plan.cases, name_of(route), &Case::route) == 0) {
+            plan.cases.insert(plan.cases.begin(), {.route = name_of(route),
+                                                   .name = name_of(route),
+                                                   .request = Step::parse("GET " + path)});
+        }
+    }
+}
+
 } // namespace
 
 Plan Plan::parse(std::string_view yaml) try {
     const YAML::Node root = YAML::Load(std::string(yaml));
-    check_keys(root, {"config", "setup", "finish", "steps", "dimensions", "cases"});
+    check_keys(root, {"config", "setup", "finish", "steps", "dimensions", "names", "cases"});
     Plan plan;
     plan.config = root["config"] ? YAML::Dump(root["config"]) : "";
     plan.setup = read_steps(root["setup"]);
@@ -84,6 +103,9 @@ Plan Plan::parse(std::string_view yaml) try {
         check(std::ranges::count(plan.cases, one.name, &Case::name) == 0,
               one.name + " appears twice; give one of them a variant");
         plan.cases.push_back(std::move(one));
+    }
+    if (root["names"]) {
+        add_default_cases(plan, root["names"]);
     }
     return plan;
 } catch (const YAML::Exception& error) {
