@@ -161,8 +161,15 @@ Task<Result<std::string>> Fetcher::fetch(const FetchRequest& request, std::stop_
     if (request.max_wait.count() > 0 && !request.entries.empty()) {
         deadline = clock_.now() + request.max_wait;
     }
-    QUEEN_CHECK(long_poll_.run(scope_of(request, ++fetches_), deadline, std::move(stop),
-                               [&, this](bool again) { return poll(request, progress, again); }));
+    const LongPoll::Poll poll_once = [&, this](bool again) {
+        return poll(request, progress, again);
+    };
+    QUEEN_AWAIT(const auto end, long_poll_.run(scope_of(request, ++fetches_), deadline,
+                                               std::move(stop), poll_once));
+    if (!end) { // poll() itself never fails
+        co_return fail(Errc::overloaded, "too many requests are waiting: the limit is " +
+                                             std::to_string(options_.max_parked));
+    }
     co_return std::move(progress.response);
 }
 
