@@ -92,15 +92,9 @@ void BrokerApp::stop(std::chrono::milliseconds grace) {
     if (parts.plugin_services) {
         parts.plugin_services->stop(); // walks are told that they end while there are workers
     }
-    if (parts.switches) {
-        parts.switches->stop();
-    }
-    if (parts.cluster_counts && grace.count() > 0) {
-        stop_and_wait(grace, [&](auto over) { parts.cluster_counts->stop(std::move(over)); });
-    }
-    if (parts.recorder) {
-        stop_and_wait(grace, [&](auto over) { parts.recorder->stop(std::move(over)); });
-    }
+    parts.switches_job.stop();
+    parts.cluster_counts_job.stop(std::min(grace, kLastCalls));
+    parts.recorder_job.stop(std::min(grace, kLastCalls));
     if (parts.ticker) { // the tasks of BurstWorkers reach the executor through the ticker
         stop_and_wait(grace,
                       [&](auto over) { parts.ticker->at(parts.clock.now(), std::move(over)); });

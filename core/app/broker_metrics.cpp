@@ -21,7 +21,7 @@ void BrokerMetrics::stop() {
     watch_->stop();
 }
 
-std::string BrokerMetrics::prometheus(const ClusterFigures* cluster) const {
+std::string BrokerMetrics::prometheus(const broker::ClusterMetrics* cluster) const {
     metrics::Page page;
     collect_process(page, clock_.now() - start_, metrics::read_process());
     collect_activity(page, *parts_.activity);

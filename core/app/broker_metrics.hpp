@@ -48,7 +48,7 @@ public:
 
     /// The exposition of GET /metrics/prometheus. @thread worker
     /// @param cluster null: the database did not tell in time
-    std::string prometheus(const ClusterFigures* cluster) const;
+    std::string prometheus(const broker::ClusterMetrics* cluster) const;
     /// The value of GET /metrics. @thread worker
     void write_json(json::Writer& writer) const;
 

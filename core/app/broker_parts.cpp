@@ -143,7 +143,6 @@ Result<void> BrokerApp::Parts::open_database(const std::stop_token& stop) {
     splitter = std::make_shared<store::SegmentSplitter>(
         store::SegmentSplitter{std::bind_front(&broker::Segments::report, segments.get())});
     store = std::make_unique<store::PgStore>(*asker, max_batches(sessions), clock, splitter);
-    system_store = std::make_unique<store::PgSystemStore>(*asker);
     transaction_store = std::make_unique<store::PgTransactionStore>(*asker);
     stream_store = std::make_unique<store::PgStreamStore>(*asker);
     Poco::Logger::get("queend").information("database " + store::describe_conninfo(*complete) +
@@ -184,17 +183,23 @@ Result<void> BrokerApp::Parts::load_plugins(const std::stop_token&) {
 /// What other brokers say, before a mesh could hear them.
 void BrokerApp::Parts::open_mesh() {
     const auto read_repairs = [this] { cursor_watcher->poll_soon(); };
-    const auto read_switches = [this] { switches->refresh(); };
-    missed_hints = std::make_unique<broker::MissedHints>(
-        *sources, *parking, *executor, *ticker, clock,
-        broker::MissedHints::Told{.moved = read_repairs, .switched = read_switches});
+    const auto read_switches = [this] { switches->request_reload(); };
+    const auto resync = [this] {
+        // Changed and deleted queues need no step here, because the next claim reports them.
+        for (const auto& entry : sources->all()) {
+            entry.source->missed();
+        }
+        parking->wake_each_scope();
+        cursor_watcher->poll_soon();
+        switches->request_reload();
+    };
+    missed_hints = std::make_unique<broker::MissedHints>(*executor, *ticker, clock, resync);
     peer_hints = std::make_unique<broker::PeerHints>(
-        *store, *pop, *announcer, *parking, *encryption, *executor, clock,
-        broker::PeerHints::Told{.moved = read_repairs,
+        read_reseed_page, *pop, *announcer, *parking, *encryption, *executor, clock,
+        broker::PeerHints::Callbacks{.moved = read_repairs,
                                 .switched = read_switches,
                                 .missed = [this] { missed_hints->missed(); }},
-        broker::PeerHints::Options{.tenants = settings.tenancy.header,
-                                   .wait = settings.database.statement_timeout});
+        broker::PeerHints::Options{.tenants = settings.tenancy.header});
     plugin_services->hear(*peer_hints);
 }
 
@@ -232,26 +237,18 @@ Result<void> BrokerApp::Parts::start_meshes() {
     return {};
 }
 
-/// What the broker does for itself and for all brokers.
 void BrokerApp::Parts::open_system() {
-    const auto wait = settings.database.statement_timeout;
-    statistics = std::make_unique<broker::Statistics>(*system_store, figures, clock,
-                                                      broker::Statistics::Options{.wait = wait});
-    Uuid7 ids;
-    cluster_counts = std::make_unique<broker::ClusterCounts>(
-        *system_store, *ticker, clock, ids.next(),
-        [this] { return app::cluster_counts(*activity, asker->statements()); },
-        broker::ClusterCounts::Options{.every = settings.system.metrics_flush, .wait = wait});
-    cluster_figures = std::make_unique<broker::ClusterFigureReads>(
-        *system_store, *ticker, *executor, clock, broker::ClusterFigureReads::Options{});
+    readiness = std::make_unique<broker::Readiness>(*database, *ticker, clock);
+    statistics = std::make_unique<broker::Statistics>(*database, *executor, clock);
+    cluster_metrics =
+        std::make_unique<broker::ClusterMetricsCache>(*database, *ticker, *executor, clock);
 }
 
-/// Before the first request: a broker that starts while pops are paused must not serve one. One
-/// that cannot read them starts all the same and reads on.
+/// Runs before the first request, so that a broker that starts while pops are paused serves none.
+/// If the read fails, the broker starts anyway.
 void BrokerApp::Parts::read_switches() {
-    const auto read = std::make_shared<std::promise<void>>(); // set_value() may outlast the wait
-    switches->start([read](const Result<void>&) { read->set_value(); });
-    read->get_future().wait();
+    queen::start(switches->reload()).wait();
+    switches_job.start(switches->run(switches_job.token()));
 }
 
 /// Tasks are added before the scheduler starts, which is the last thing of a start.
@@ -280,15 +277,8 @@ Result<void> BrokerApp::Parts::plan_maintenance(const std::stop_token&) {
                            [this] { return broker::purge_dedup_index(*database); });
     scheduler->add_batched("lease_purge", std::chrono::seconds{30},
                            broker::lease_purge_step(*database));
-    scheduler->add("stats_refresh", settings.system.statistics_interval, [this](const auto& lease) {
-        return suspend<Result<void>>([this, &lease](Resume<Result<void>> resume) {
-            statistics->refresh_when_due([&lease] { return !lease.check(); },
-                                         [resume](const Result<broker::Refreshed>& refreshed) {
-                                             resume(refreshed ? Result<void>{}
-                                                              : fail(refreshed.error()));
-                                         });
-        });
-    });
+    scheduler->add("stats_refresh", settings.system.statistics_interval,
+                   [this](const auto& lease) { return statistics->refresh_if_due(lease); });
     scheduler->add("retention_watermark",
                    options.safety_walk.count() > 0 ? options.safety_walk : kNeverAgain,
                    [this](const auto& lease) { return retention->repair_watermarks(lease); });
@@ -322,10 +312,7 @@ Result<void> BrokerApp::Parts::open_network(const std::stop_token&) {
     front = std::move(*listening);
     front->use_tls(std::move(tls));
     metrics->start();
-    cluster_counts->start();
-    if (recorder) {
-        recorder->start();
-    }
+    start_recording();
     cursor_job.start(cursor_watcher->run(cursor_job.token()));
     front->start();
     if (auto started = start_meshes(); !started) {

@@ -8,7 +8,7 @@
 #include "base/response_budget.hpp"
 #include "base/ticker.hpp"
 #include "broker/ack/ack.hpp"
-#include "broker/admin/readiness.hpp"
+#include "broker/cluster/readiness.hpp"
 #include "broker/analytics/recorder.hpp"
 #include "broker/candidates/counted_source.hpp"
 #include "broker/cluster/announce.hpp"
@@ -31,8 +31,7 @@
 #include "broker/segments.hpp"
 #include "broker/spool/spool.hpp"
 #include "broker/stats/cluster_counts.hpp"
-#include "broker/stats/cluster_figures.hpp"
-#include "broker/stats/figure_reads.hpp"
+#include "broker/stats/cluster_metrics.hpp"
 #include "broker/stats/statistics.hpp"
 #include "broker/streams/streams.hpp"
 #include "broker/timers/timer_firing.hpp"
@@ -42,7 +41,6 @@
 #include "pluginhost/plugin_host.hpp"
 #include "store/pg/pg_store.hpp"
 #include "store/pg/pg_stream_store.hpp"
-#include "store/pg/pg_system_store.hpp"
 #include "store/pg/pg_transaction_store.hpp"
 #include "store/pool/database_address.hpp"
 #include "store/pool/executor.hpp"
@@ -82,6 +80,7 @@ struct BrokerApp::Parts {
     void open_timers();
     Result<void> start_meshes();
     void read_switches();
+    void start_recording();
     void route_sources(const settings::Settings& wanted);
     void log_plugins() const;
     Result<std::string> reload(const Configuration& loaded);
@@ -104,7 +103,6 @@ struct BrokerApp::Parts {
     std::unique_ptr<broker::Segments> segments;
     std::shared_ptr<store::SegmentSplitter> splitter;
     std::unique_ptr<store::PgStore> store;
-    std::unique_ptr<store::PgSystemStore> system_store;
     std::unique_ptr<store::PgTransactionStore> transaction_store;
     std::unique_ptr<store::PgStreamStore> stream_store;
     std::unique_ptr<TickerThread> ticker;
@@ -134,13 +132,13 @@ struct BrokerApp::Parts {
     std::shared_ptr<broker::TimerFiring> timer_firing; ///< likewise
     broker::FiringMetrics firing_metrics;
     std::unique_ptr<broker::Timers> timers;
-    broker::FigureReads figures{clock, settings.database.statement_timeout};
     std::unique_ptr<broker::KeyValues> kv;
     std::unique_ptr<broker::Readiness> readiness;
     std::unique_ptr<broker::Switches> switches;
+    BackgroundJob switches_job;
     std::unique_ptr<broker::Statistics> statistics;
-    std::unique_ptr<broker::ClusterCounts> cluster_counts;
-    std::unique_ptr<broker::ClusterFigureReads> cluster_figures;
+    BackgroundJob cluster_counts_job;
+    std::unique_ptr<broker::ClusterMetricsCache> cluster_metrics;
     std::unique_ptr<broker::Retention> retention;
     std::unique_ptr<broker::CursorWatcher> cursor_watcher;
     BackgroundJob cursor_job;
@@ -154,8 +152,8 @@ struct BrokerApp::Parts {
     std::unique_ptr<broker::Replayer> replayer;
     std::unique_ptr<broker::MessageBrowser> messages;
     std::unique_ptr<broker::Fetcher> fetcher;
-    std::unique_ptr<AnalyticsStore> analytics_store;
     std::unique_ptr<broker::AnalyticsRecorder> recorder; ///< null when switched off
+    BackgroundJob recorder_job;
     std::unique_ptr<BrokerMetrics> metrics;
     std::unique_ptr<broker::Engine> engine;
     std::unique_ptr<http::Routes> routes;

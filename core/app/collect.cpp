@@ -160,9 +160,8 @@ cluster_counts(const m::Activity& activity, const store::StatementCounters& stat
     return counts;
 }
 
-void collect_cluster(Page& page, const ClusterFigures& figures) {
-    const std::map<std::string_view, std::int64_t> counts(figures.counts.begin(),
-                                                          figures.counts.end());
+void collect_cluster(Page& page, const broker::ClusterMetrics& figures) {
+    const auto& counts = figures.counts;
     const auto count = [&](std::string_view name) {
         const auto found = counts.find(name);
         return static_cast<double>(found == counts.end() ? 0 : found->second);

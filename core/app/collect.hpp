@@ -21,7 +21,7 @@
 #include "metrics/process.hpp"
 #include "metrics/rates.hpp"
 #include "pluginhost/plugin_host.hpp"
-#include "ports/system_store.hpp"
+#include "broker/stats/cluster_metrics.hpp"
 #include "store/pool/disk_guard.hpp"
 #include "store/pool/executor.hpp"
 #include "store/pool/statement_counters.hpp"
@@ -39,7 +39,7 @@ void collect_activity(metrics::Page& page, metrics::Activity& activity);
 /// @param rates and the parked pops of the end of the last minute
 void collect_rates(metrics::Page& page, const metrics::RateWatch& watch);
 /// Cluster-wide counters and figures, as the database has them.
-void collect_cluster(metrics::Page& page, const ClusterFigures& figures);
+void collect_cluster(metrics::Page& page, const broker::ClusterMetrics& figures);
 /// What of this broker's counters is added to those of all brokers: names as the database has them.
 std::vector<std::pair<std::string, std::uint64_t>>
 cluster_counts(const metrics::Activity& activity, const store::StatementCounters& statements);

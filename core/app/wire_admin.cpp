@@ -6,25 +6,30 @@
 namespace queen::app {
 
 void BrokerApp::Parts::make_switches() {
-    const auto wait = settings.database.statement_timeout;
+    using broker::SwitchKey;
+    const auto changed = [this](SwitchKey key, bool enabled) {
+        if (key == SwitchKey::maintenance) {
+            spool->maintenance_changed();
+        } else if (key == SwitchKey::pop_maintenance && enabled) {
+            parking->wake_everyone(); // parked pops respond that pops are paused
+        }
+    };
+    const auto notify_peers = [this](SwitchKey key, bool enabled) {
+        plugin::Hint hint{.kind = plugin::HintKind::switched, .enabled = enabled};
+        hint.subject = broker::subject_of(key);
+        announcer->tell_peers(hint);
+    };
     switches = std::make_unique<broker::Switches>(
-        *system_store, *parking, *ticker, clock,
+        *database, *ticker, *executor, clock,
         broker::Switches::Options{
-            .wait = wait,
-            .every = settings.system.switches_refresh,
+            .interval = settings.system.switches_refresh,
             .log = [](const std::string& line) { Poco::Logger::get("queend").warning(line); },
-            .was_set =
-                [this](SwitchKey key, bool enabled) {
-                    plugin::Hint hint{.kind = plugin::HintKind::switched, .enabled = enabled};
-                    hint.subject = broker::subject_of(key);
-                    announcer->tell_peers(hint);
-                },
-            .push_maintenance_changed = [this] { spool->maintenance_changed(); }});
+            .changed = changed,
+            .stored = notify_peers});
 }
 
 void BrokerApp::Parts::make_admin() {
     const auto wait = settings.database.statement_timeout;
-    readiness = std::make_unique<broker::Readiness>(*store, *ticker, clock);
     cursor_watcher = std::make_unique<broker::CursorWatcher>(
         *database, *ticker, *executor, clock,
         broker::CursorWatcher::Options{.interval = settings.groups.repair_interval,

@@ -2,22 +2,16 @@
 #include "app/broker_parts.hpp"
 #include "broker/traces/traces.hpp"
 #include "model/uuid7.hpp"
-#include "store/analytics/pg_analytics_store.hpp"
+#include "broker/analytics/reports.hpp"
 
 namespace queen::app {
 
 void BrokerApp::Parts::make_analytics() {
-    const store::StatementRunner runner(*asker, store::Lane::admin, clock,
-                                        settings.database.statement_timeout);
-    analytics_store = store::make_analytics_store(runner);
     scheduler->add_batched("traces_prune", std::chrono::minutes{1}, [this] {
         return broker::prune_traces(*database, settings.traces.retention, settings.traces.max_rows);
     });
     scheduler->add_batched("analytics_prune", std::chrono::minutes{1}, [this] {
-        return suspend<Result<bool>>([this](auto resume) {
-            analytics_store->prune(settings.analytics.retention, settings.analytics.max_rows,
-                                   resume);
-        });
+        return broker::prune_analytics(*database, settings.analytics.retention, settings.analytics.max_rows);
     });
     if (!settings.analytics.enabled) {
         return;
@@ -38,11 +32,23 @@ void BrokerApp::Parts::make_analytics() {
         return reading;
     };
     recorder = std::make_unique<broker::AnalyticsRecorder>(
-        *analytics_store, activity->traffic, *ticker, *executor, clock,
+        *database, activity->traffic, *ticker, *executor, clock,
         broker::AnalyticsRecorder::Options{.broker = settings.server_id,
                                            .process = Uuid7().next(),
                                            .interval = settings.analytics.interval,
                                            .read = read});
+}
+
+void BrokerApp::Parts::start_recording() {
+    const broker::ClusterCountOptions counts{
+        .process = Uuid7().next(),
+        .interval = settings.system.metrics_flush,
+        .read = [this] { return cluster_counts(*activity, asker->statements()); }};
+    cluster_counts_job.start(broker::store_cluster_counts(*database, *ticker, *executor, clock, counts,
+                                                          cluster_counts_job.token()));
+    if (recorder) {
+        recorder_job.start(recorder->run(recorder_job.token()));
+    }
 }
 
 } // namespace queen::app

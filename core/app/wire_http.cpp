@@ -10,6 +10,14 @@
 #include <Poco/Logger.h>
 
 namespace queen::app {
+namespace {
+
+Task<std::string> scrape(const BrokerMetrics& local, broker::ClusterMetricsCache& cache) {
+    QUEEN_AWAIT(const auto cluster, cache.get());
+    co_return local.prometheus(cluster.get());
+}
+
+} // namespace
 
 void BrokerApp::Parts::make_metrics() {
     const auto batches = [this] {
@@ -97,7 +105,6 @@ void BrokerApp::Parts::make_routes() {
     });
     routes = std::make_unique<http::Routes>(http::Services{
         .engine = *engine,
-        .analytics = analytics_store.get(),
         .workers = *executor,
         .settings = settings,
         .version = QUEEN_VERSION,
@@ -107,7 +114,7 @@ void BrokerApp::Parts::make_routes() {
             [this](json::Writer& writer) {
                 write_candidates(writer, *sources->table(), plugins->status());
             },
-        .reload = std::bind_front(&ReloadRequests::add, &reloads),
+        .reload = [this] { return suspend<Result<std::string>>(std::bind_front(&ReloadRequests::add, &reloads)); },
         .mesh =
             [this](json::Writer& writer) {
                 write_mesh(writer, *meshes, peer_hints->stats(), peer_hints->waiting(),
@@ -115,15 +122,7 @@ void BrokerApp::Parts::make_routes() {
             },
         .timers_fired = [this] { return timer_driver && switches->timers_fire(); },
         .metrics = [this](json::Writer& writer) { metrics->write_json(writer); },
-        .prometheus =
-            [this](std::function<void(http::Reply)> reply) {
-                cluster_figures->ask([this, reply = std::move(reply)](
-                                         const broker::ClusterFigureReads::Figures& figures) {
-                    reply({.body = metrics->prometheus(figures.get()),
-                           .content_type = std::string(metrics::Page::kContentType),
-                           .headers = {}});
-                });
-            },
+        .prometheus = [this] { return scrape(*metrics, *cluster_metrics); },
         .cipher = cipher.get(),
         .verifier = verifier.get(),
         .responses = &responses,

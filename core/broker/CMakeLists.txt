@@ -3,8 +3,8 @@ queen_library(broker
     ack/ack.cpp
     ack/ack_registry.cpp
     ack/letter_reader.cpp
-    admin/readiness.cpp
     analytics/recorder.cpp
+    analytics/reports.cpp
     analytics/sample.cpp
     candidates/counted_source.cpp
     candidates/reseed.cpp
@@ -15,6 +15,7 @@ queen_library(broker
     cluster/meshes.cpp
     cluster/missed_hints.cpp
     cluster/peer_hints.cpp
+    cluster/readiness.cpp
     cluster/switches.cpp
     dead_letters/dead_letters.cpp
     dead_letters/replay.cpp
@@ -66,8 +67,7 @@ queen_library(broker
     spool/replay.cpp
     spool/spool.cpp
     stats/cluster_counts.cpp
-    stats/cluster_figures.cpp
-    stats/figure_reads.cpp
+    stats/cluster_metrics.cpp
     stats/statistics.cpp
     streams/streams.cpp
     tenants/tenants.cpp

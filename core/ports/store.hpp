@@ -261,8 +261,6 @@ public:
 
     /// A read of bounded time, whatever the queue's size.
     virtual void reseed_page(Deadline, ReseedQuery, Done<ReseedPage>) = 0;
-    /// A trivial round trip.
-    virtual void ping(Deadline, Done<void>) = 0;
 };
 
 } // namespace queen

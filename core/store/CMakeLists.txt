@@ -25,7 +25,6 @@ queen_library(store
     arguments.cpp
     query.cpp
     results.cpp
-    analytics/pg_analytics_store.cpp
     replication.cpp
     pg/answers.cpp
     pg/backlogs.cpp
@@ -34,7 +33,6 @@ queen_library(store
     pg/pg_store.cpp
     pg/pg_store_admin.cpp
     pg/pg_stream_store.cpp
-    pg/pg_system_store.cpp
     pg/pg_transaction_store.cpp
     pg/push_arrays.cpp
     pool/cancel_request.cpp

@@ -1,105 +1,87 @@
 #include "broker/analytics/recorder.hpp"
 
+#include "base/await.hpp"
+#include "store/database.hpp"
+
 namespace queen::broker {
 namespace {
+
+using namespace store;
 
 /// A sample writes one row for each queue. Above this many, only one sample per minute is taken,
 /// so that no row is written twice.
 constexpr std::size_t kManyQueues = 1'000;
+constexpr std::chrono::minutes kMinute{1};
 
-} // namespace
-
-AnalyticsRecorder::AnalyticsRecorder(AnalyticsStore& store, metrics::TrafficTable& traffic,
-                                     Ticker& ticker, Workers& workers, const Clock& clock,
-                                     Options options)
-    : store_(store), traffic_(traffic), ticker_(ticker), workers_(workers), clock_(clock),
-      options_(std::move(options)) {}
-
-void AnalyticsRecorder::start() {
-    traffic_.enable();
-    const std::lock_guard lock(mutex_);
-    running_ = true;
-    last_ = options_.read();
-    last_at_ = clock_.now();
-    schedule();
-}
-
-void AnalyticsRecorder::stop(std::function<void()> done) {
-    std::unique_lock lock(mutex_);
-    if (std::exchange(running_, false)) {
-        take_sample();
-    }
-    stopped_ = std::move(done);
-    send_next(std::move(lock));
-}
+const Query<void(Jsonb sample)> kRecord{"analytics_record", "select queen.analytics_record_v1($1)",
+                                        {.repeat = Repeat::once, .growth = Growth::data}};
 
 /// Samples are aligned to the wall clock, so that none spans two minutes and all brokers' sums
 /// cover the same time.
-void AnalyticsRecorder::schedule() {
-    constexpr std::chrono::minutes kMinute{1};
-    const auto elapsed = last_.at.time_since_epoch() % kMinute;
-    const auto interval = sampled_queues_ > kManyQueues ? kMinute : options_.interval;
-    const auto delay = std::min(interval - elapsed % interval, kMinute - elapsed);
-    ticker_.at(last_at_ + delay, [this] { workers_.post([this] { tick(); }); });
+Nanoseconds time_to_next_sample(WallTime last, std::chrono::milliseconds interval) {
+    const auto elapsed = last.time_since_epoch() % kMinute;
+    return std::min(interval - elapsed % interval, kMinute - elapsed);
 }
 
-void AnalyticsRecorder::tick() {
-    std::unique_lock lock(mutex_);
-    if (running_) {
-        take_sample();
-        schedule();
-        send_next(std::move(lock));
+} // namespace
+
+Task<> AnalyticsRecorder::run(std::stop_token stop) {
+    traffic_.enable();
+    BrokerReading last = options_.read();
+    SteadyTime last_at = clock_.now();
+    std::chrono::milliseconds interval = options_.interval;
+    for (std::int64_t number = 1;; ++number) {
+        const SteadyTime due = last_at + time_to_next_sample(last.at, interval);
+        QUEEN_AWAIT(const bool running, sleep_until(ticker_, workers_, due, stop));
+        const BrokerReading before = std::exchange(last, options_.read());
+        const SteadyTime began = std::exchange(last_at, clock_.now());
+        auto traffic = traffic_.take();
+        interval = std::max(traffic.size(), last.parked.size()) > kManyQueues ? kMinute
+                                                                              : options_.interval;
+        keep(encode_sample({.broker = options_.broker,
+                            .process = options_.process,
+                            .number = number,
+                            .length = last_at - began,
+                            .before = before,
+                            .after = last,
+                            .traffic = std::move(traffic)}));
+        if (!running) {
+            break;
+        }
+        if (auto request = pending_send_.request()) { // a slow database must not delay sampling
+            spawn(send(std::move(request)));
+        }
+    }
+    QUEEN_RUN(send());
+}
+
+void AnalyticsRecorder::keep(std::string sample) {
+    const std::lock_guard lock(mutex_);
+    unsent_bytes_ += unsent_.emplace_back(std::move(sample)).size();
+    while (unsent_bytes_ > options_.max_unsent_bytes && unsent_.size() > 1) {
+        unsent_bytes_ -= unsent_.front().size();
+        unsent_.pop_front();
     }
 }
 
-void AnalyticsRecorder::take_sample() {
-    const auto before = std::exchange(last_, options_.read());
-    const auto began = std::exchange(last_at_, clock_.now());
-    auto traffic = traffic_.take();
-    sampled_queues_ = std::max(traffic.size(), last_.parked.size());
-    unsent_.push_back(encode_sample({.broker = options_.broker,
-                                     .process = options_.process,
-                                     .number = ++samples_,
-                                     .length = last_at_ - began,
-                                     .before = before,
-                                     .after = last_,
-                                     .traffic = std::move(traffic)}));
-    unsent_bytes_ += unsent_.back().size();
-    while (unsent_bytes_ > options_.max_unsent_bytes && unsent_.size() > 2) {
-        const auto oldest = unsent_.begin() + (sending_ ? 1 : 0);
-        unsent_bytes_ -= oldest->size();
-        unsent_.erase(oldest);
-    }
-}
-
-void AnalyticsRecorder::send_next(std::unique_lock<std::mutex> lock) {
-    if (unsent_.empty()) {
-        report_stopped(std::move(lock));
-    } else if (!std::exchange(sending_, true)) {
-        auto sample = unsent_.front();
-        lock.unlock();
-        store_.record(std::move(sample),
-                      [this](const Result<void>& stored) { sent(stored.has_value()); });
-    }
-}
-
-void AnalyticsRecorder::sent(bool stored) {
-    std::unique_lock lock(mutex_);
-    sending_ = false;
-    if (!stored) { // the next tick tries again
-        report_stopped(std::move(lock));
-        return;
-    }
-    unsent_bytes_ -= unsent_.front().size();
-    unsent_.pop_front();
-    send_next(std::move(lock));
-}
-
-void AnalyticsRecorder::report_stopped(std::unique_lock<std::mutex> lock) {
-    const auto stopped = std::exchange(stopped_, nullptr);
-    lock.unlock();
-    if (stopped) {
-        stopped();
+/// Stops at the first error. The next call sends that sample again.
+Task<> AnalyticsRecorder::send(PendingJob::Request request) {
+    QUEEN_AWAIT(const auto turn, sender_.lock());
+    request.reset();
+    for (;; sending_.clear()) {
+        if (sending_.empty()) {
+            const std::lock_guard lock(mutex_);
+            if (unsent_.empty()) {
+                co_return;
+            }
+            sending_ = std::move(unsent_.front());
+            unsent_.pop_front();
+            unsent_bytes_ -= sending_.size();
+        }
+        QUEEN_AWAIT(const auto stored, database_.run(kRecord(sending_)));
+        if (!stored) {
+            co_return;
+        }
     }
 }
 

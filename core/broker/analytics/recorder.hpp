@@ -1,9 +1,9 @@
 #pragma once
-#include "base/workers.hpp"
+#include "base/async_mutex.hpp"
 #include "broker/analytics/sample.hpp"
-#include "ports/analytics_store.hpp"
+#include "broker/engine.hpp"
 
-#include <deque>
+#include <stop_token>
 
 namespace queen::broker {
 
@@ -11,9 +11,8 @@ namespace queen::broker {
 /// Samples wait in memory during an outage, and still count for the minute in which they were
 /// taken.
 ///
-/// Invariant: samples are sent in order and one at a time, which lets the store ignore repeats.
-/// Locks: `mutex_` is held while the counters are read, but not while the store is called.
-/// @thread any. Stop the ticker and the workers before destroying the recorder.
+/// Invariant: samples are sent in order and one at a time, which lets the database ignore repeats.
+/// Locks: `mutex_` is a leaf.
 class AnalyticsRecorder {
 public:
     struct Options {
@@ -24,22 +23,19 @@ public:
         std::size_t max_unsent_bytes = std::size_t{16} << 20; ///< a guess; the oldest go first
     };
 
-    AnalyticsRecorder(AnalyticsStore& store, metrics::TrafficTable& traffic, Ticker& ticker,
-                      Workers& workers, const Clock& clock, Options options);
+    AnalyticsRecorder(store::Database& database, metrics::TrafficTable& traffic, Ticker& ticker,
+                      Workers& workers, const Clock& clock, Options options)
+        : database_(database), traffic_(traffic), ticker_(ticker), workers_(workers), clock_(clock),
+          options_(std::move(options)), sender_(workers) {}
 
-    void start();
-    /// Takes a last sample. Calls `done` when all samples are stored or one has failed.
-    void stop(std::function<void()> done);
+    /// After a stop it takes a last sample, and ends when all are stored or one has failed.
+    Task<> run(std::stop_token stop);
 
 private:
-    void schedule();    // Requires mutex_.
-    void take_sample(); // Requires mutex_.
-    void tick();
-    void send_next(std::unique_lock<std::mutex> lock);
-    void sent(bool stored);
-    void report_stopped(std::unique_lock<std::mutex> lock);
+    void keep(std::string sample);
+    Task<> send(PendingJob::Request request = {});
 
-    AnalyticsStore& store_;
+    store::Database& database_;
     metrics::TrafficTable& traffic_;
     Ticker& ticker_;
     Workers& workers_;
@@ -47,15 +43,11 @@ private:
     const Options options_;
 
     std::mutex mutex_;
-    bool running_ = false;
-    bool sending_ = false; ///< the front of `unsent_`
-    BrokerReading last_;
-    SteadyTime last_at_{};
-    std::int64_t samples_ = 0;
-    std::size_t sampled_queues_ = 0; ///< in the last sample
     std::deque<std::string> unsent_;
     std::size_t unsent_bytes_ = 0;
-    std::function<void()> stopped_;
+    std::string sending_; ///< older than all of `unsent_`, or empty; requires `sender_`
+    PendingJob pending_send_;
+    AsyncMutex sender_;
 };
 
 } // namespace queen::broker

@@ -27,7 +27,7 @@ struct AnalyticsSample {
     metrics::TrafficTable::ByQueue traffic;
 };
 
-/// The argument of AnalyticsStore::record.
+/// Returns the JSON that analytics_record_v1 takes.
 std::string encode_sample(AnalyticsSample sample);
 
 } // namespace queen::broker

@@ -1,76 +1,49 @@
-// broker/cluster/missed_hints.hpp - what is made of it when hints of other brokers may have been
-// lost: a link was made (again), or a mesh had to drop what had come. Nobody knows what was in
-// them, so what a floor would look at a little later is looked at at once. Settings that were
-// changed and queues that were deleted come with the next claim, as they do without any hint:
-//
-//   mesh's thread:  missed() -> at once, or when the last look is a second ago -> a worker
-//   a worker:       sources have what they know walked anew; one waiter of each scope looks;
-//                   repairs and switches are read
-//
-// The work is that of one round of floors: a walk of each ring that the hot-list holds, few at a
-// time (reseed.hpp), and one look for each scope that waits. However many links come and go, it
-// comes once a second at most, five times in a row, then each 15 s; and after the last call once
-// more.
 #pragma once
-#include "base/counter.hpp"
-#include "base/workers.hpp"
-#include "broker/candidates/sources.hpp"
-#include "broker/pop/parking.hpp"
+#include "base/async_mutex.hpp"
+#include "base/clock.hpp"
 
 #include <chrono>
-#include <functional>
-#include <mutex>
+#include <stop_token>
 
 namespace queen::broker {
 
-/// Invariant: one look runs or is planned at a time, and one follows each missed() that came before
-/// it began.
-/// Locks: `mutex_` -> ticker. Nothing else is called while it is held.
-/// @source MESH-4
+/// Resynchronizes the broker when hints from its peers may have been lost, because a link was
+/// reconnected or a mesh dropped what it had received. A resync costs as much as one round of
+/// reseed floors, so its rate is limited.
+///
+/// Invariant: resyncs run one at a time, on a worker, and one starts after each call to missed().
+/// @thread any
 class MissedHints {
 public:
-    struct Told {
-        std::function<void()> moved;    ///< repairs are to be read
-        std::function<void()> switched; ///< switches are to be read
-    };
-    // Guesses. Who floods us, or a link that comes and goes, must cost no more than floors do, that
-    // come each 30 s; a cluster whose links are made one after the other shall not wait for them.
-    static constexpr std::chrono::seconds kLeast{1};  ///< between two looks
-    static constexpr std::chrono::seconds kOften{15}; ///< between two of many
-    static constexpr int kInARow = 5;
+    // Guesses. A flood or a flapping link should cost little more than the reseed floors, which run
+    // every 30 s, but a cluster whose links come up one by one should not have to wait.
+    static constexpr std::chrono::seconds kMinInterval{1};
+    static constexpr std::chrono::seconds kSustainedInterval{15};
+    static constexpr int kBurst = 5;
 
-    MissedHints(const Sources& sources, Parking& parking, Workers& workers, Ticker& ticker,
-                const Clock& clock, Told told)
-        : sources_(sources), parking_(parking), workers_(workers), ticker_(ticker), clock_(clock),
-          told_(std::move(told)) {}
+    MissedHints(Workers& workers, Ticker& ticker, const Clock& clock, std::function<void()> resync)
+        : workers_(workers), ticker_(ticker), clock_(clock), resync_(std::move(resync)),
+          turn_(workers) {}
 
-    void missed(); ///< returns at once. @thread any, a mesh's own
-    void stop();   ///< no look begins any more. @thread any
+    void missed(); ///< returns at once
+    void stop() { stop_.request_stop(); }
 
-    /// Whether a resync is scheduled or running. @thread any
-    bool pending() const;
-    std::uint64_t looks() const noexcept { return looks_.value(); }
+    /// Whether a resync is scheduled or running.
+    bool pending() const { return pending_.requested() || turn_.locked(); }
 
 private:
-    enum class State { idle, planned, looking, looking_again, stopped };
-    void plan(SteadyTime now); // Requires mutex_.
-    void due();
-    void look();
-    void looked() noexcept;
+    Task<> resync_when_allowed(PendingJob::Request request);
 
-    const Sources& sources_;
-    Parking& parking_;
     Workers& workers_;
     Ticker& ticker_;
     const Clock& clock_;
-    const Told told_;
-    Counter looks_;
-
-    mutable std::mutex mutex_;
-    State state_ = State::idle;
+    const std::function<void()> resync_;
+    std::stop_source stop_;
+    // These two require `turn_`.
     SteadyTime not_before_ = SteadyTime::min();
-    SteadyTime paid_until_ = SteadyTime::min(); ///< each look costs kOften
-    Ticker::Id timer_ = 0;
+    SteadyTime paid_until_ = SteadyTime::min(); ///< each resync costs kSustainedInterval
+    PendingJob pending_;
+    AsyncMutex turn_;
 };
 
 } // namespace queen::broker

@@ -1,127 +1,104 @@
 #include "broker/cluster/peer_hints.hpp"
 
-#include "base/on_exit.hpp"
+#include "base/await.hpp"
 #include "base/text.hpp"
 #include "model/names.hpp"
 
 #include <algorithm>
+#include <map>
 
 namespace queen::broker {
+
+using plugin::Hint;
+using plugin::HintKind;
+
+/// One or more hints of the same kind for one queue. The names refer to the batch.
+struct PeerHints::Step {
+    Hint hint;
+    std::string tenant;
+    const std::set<std::string>* holders = nullptr; ///< if set, these tenants replace `tenant`
+    std::vector<std::string_view> partitions{};     ///< of `stored`; empty means all
+};
+
 namespace {
 
-bool named(std::string_view name) {
-    return check_name("", name).has_value();
+/// The hints in a batch, and the hints applied before the task yields its worker (guess).
+constexpr std::size_t kBatchSize = 4'096;
+
+bool is_valid(const Hint& hint) {
+    if (hint.kind == HintKind::switched) {
+        return true; // all switches are reloaded, whichever it names
+    }
+    const auto optional_name = [](std::string_view name) {
+        return name.empty() || check_name("", name);
+    };
+    const auto longest = hint.partition.size() < hint.group.size() ? hint.group : hint.partition;
+    return hint.tenant.size() <= kMaxNameBytes && check_name("", hint.queue) &&
+           optional_name(hint.partition) &&
+           (hint.kind != HintKind::moved || optional_name(hint.group)) &&
+           check_names_fit(hint.tenant, hint.queue, longest);
 }
 
-bool absent_or_named(std::string_view name) {
-    return name.empty() || named(name);
-}
-
-std::string_view longer(std::string_view a, std::string_view b) {
-    return a.size() < b.size() ? b : a;
-}
-
-/// As keys have it; empty when the peer named none, or no tenant has such a name (ME-13).
-std::string canonical(std::string_view tenant) {
-    const auto id = parse_uuid(tenant);
+/// The tenant as it appears in keys. It is empty if the hint names none, or not a valid one.
+std::string tenant_of(const Hint& hint) {
+    const auto id = parse_uuid(hint.tenant);
     return id ? to_string(*id) : std::string();
+}
+
+bool any_of_kind(std::span<const Hint> hints, HintKind kind) {
+    return std::any_of(hints.begin(), hints.end(),
+                       [kind](const Hint& hint) { return hint.kind == kind; });
+}
+
+Task<> call(std::function<void()> function) {
+    function();
+    co_return;
 }
 
 } // namespace
 
-void PeerHints::Batch::add(const plugin::Hint& hint) {
-    const auto size = [](std::string_view name) { return static_cast<std::uint16_t>(name.size()); };
-    const auto at = names.size();
-    for (const auto name : {hint.tenant, hint.queue, hint.partition, hint.group}) {
-        names += name;
-    }
-    items.push_back({hint.kind, at, size(hint.tenant), size(hint.queue), size(hint.partition),
-                     size(hint.group)});
-    bytes += names.size() - at; // last: what throws before leaves no more than unused text
-}
-
-plugin::Hint PeerHints::Batch::hint(const Item& item) const {
-    std::string_view rest(names);
-    rest.remove_prefix(item.at);
-    const auto next = [&rest](std::size_t size) {
-        const auto name = rest.substr(0, size);
-        rest.remove_prefix(size);
-        return name;
-    };
-    plugin::Hint hint{.kind = item.kind};
-    hint.tenant = next(item.tenant);
-    hint.queue = next(item.queue);
-    hint.partition = next(item.partition);
-    hint.group = next(item.group);
-    return hint;
-}
-
-PeerHints::PeerHints(Store& store, Pop& pop, Announcer& announcer, const Parking& parking,
-                     Encryption& encryption, Workers& workers, const Clock& clock, Told told,
-                     Options options)
-    : store_(store), pop_(pop), announcer_(announcer), parking_(parking), encryption_(encryption),
-      workers_(workers), clock_(clock), told_(std::move(told)), options_(options) {}
-
-bool PeerHints::well_formed(const plugin::Hint& hint) {
-    switch (hint.kind) {
-    case plugin::HintKind::stored:
-    case plugin::HintKind::configured:
-    case plugin::HintKind::deleted:
-        break;
-    case plugin::HintKind::moved:
-        if (!absent_or_named(hint.group)) {
-            return false;
-        }
-        break;
-    case plugin::HintKind::switched:
-        return true; // whatever it names: all switches are read
-    }
-    return hint.tenant.size() <= kMaxNameBytes && named(hint.queue) &&
-           absent_or_named(hint.partition) &&
-           check_names_fit(hint.tenant, hint.queue, longer(hint.partition, hint.group)).has_value();
-}
-
-void PeerHints::heard(std::span<const plugin::Hint> hints) {
-    bool post = false;
+void PeerHints::heard(std::span<const Hint> hints) {
+    bool queued = false;
     bool lost = false;
     {
         const std::lock_guard lock(mutex_);
-        for (const auto& hint : hints) {
+        for (const Hint& hint : hints) {
             stats_.heard.add(hint.kind);
-            if (!well_formed(hint)) {
+            if (!is_valid(hint)) {
                 stats_.malformed.add();
-                continue;
-            }
-            const auto bytes =
-                hint.tenant.size() + hint.queue.size() + hint.partition.size() + hint.group.size();
-            if (stopped_ || waiting_hints_ >= options_.waiting ||
-                waiting_bytes_ + bytes > options_.waiting_bytes) {
+            } else if (!enqueue(hint)) {
                 stats_.overflowed.add();
                 lost = !stopped_;
-                continue;
             }
-            if (waiting_.empty() || waiting_.back().items.size() >= kBatch) {
-                waiting_.emplace_back();
-            }
-            waiting_.back().add(hint);
-            ++waiting_hints_;
-            waiting_bytes_ += bytes;
         }
-        post = !working_ && !waiting_.empty();
-        working_ = working_ || post;
+        queued = !waiting_.empty();
     }
-    if (post) {
-        post_work();
+    if (auto request = queued ? pending_apply_.request() : nullptr) {
+        spawn(apply_next_batch(std::move(request)));
     }
-    if (lost && told_.missed) { // looked for when the flood is over, and once a second till then
-        told_.missed();
+    if (lost) {
+        callbacks_.missed();
     }
 }
 
-void PeerHints::missed() {
-    if (told_.missed) {
-        told_.missed();
+/// Requires `mutex_`.
+bool PeerHints::enqueue(const Hint& hint) {
+    const std::size_t bytes = HintBatch::bytes_of(hint);
+    if (stopped_ || waiting_hints_ >= options_.waiting ||
+        waiting_bytes_ + bytes > options_.waiting_bytes) {
+        return false;
     }
+    if (waiting_.empty() || waiting_.back().size() >= kBatchSize) {
+        waiting_.emplace_back();
+    }
+    waiting_.back().add(hint);
+    ++waiting_hints_;
+    waiting_bytes_ += bytes;
+    return true;
+}
+
+void PeerHints::missed() {
+    callbacks_.missed();
     stats_.missed.add(); // last, so that a counted loss already has its resync scheduled
 }
 
@@ -138,70 +115,65 @@ std::size_t PeerHints::waiting() const {
     return waiting_hints_;
 }
 
-/// @param under_way says that there is such a task; without memory for it there is none, and the
-/// next hint posts it again
-void PeerHints::post(void (PeerHints::*task)(), bool& under_way) noexcept {
-    try {
-        workers_.post([this, task] { (this->*task)(); });
-    } catch (const std::exception&) {
-        const std::lock_guard lock(mutex_);
-        under_way = false;
+std::optional<HintBatch> PeerHints::next_batch() {
+    const std::lock_guard lock(mutex_);
+    if (waiting_.empty()) {
+        return std::nullopt;
+    }
+    HintBatch batch = std::move(waiting_.front());
+    waiting_.pop_front();
+    waiting_hints_ -= batch.size();
+    waiting_bytes_ -= batch.bytes();
+    return batch;
+}
+
+/// Applies one batch. The next batch gets a task of its own, behind the work that is queued.
+Task<> PeerHints::apply_next_batch(PendingJob::Request request) {
+    QUEEN_RUN(switch_to(workers_));
+    QUEEN_AWAIT(const auto turn, applier_.lock());
+    request.reset();
+    const auto batch = next_batch();
+    if (auto next = waiting() > 0 ? pending_apply_.request() : nullptr) {
+        spawn(apply_next_batch(std::move(next)));
+    }
+    if (batch) {
+        QUEEN_RUN(apply(*batch));
     }
 }
 
-/// The worker takes it up when it is through with the tasks before it. Statements that wait for a
-/// session come after tasks, so a flood of hints costs them one worker, and no more.
-void PeerHints::post_work() noexcept {
-    post(&PeerHints::work, working_);
-}
-
-void PeerHints::go_on() noexcept {
-    {
-        const std::lock_guard lock(mutex_);
-        working_ = !stopped_ && (work_ != nullptr || !waiting_.empty());
-        if (!working_) {
-            return;
-        }
-    }
-    post_work();
-}
-
-void PeerHints::work() {
-    const OnExit next([this]() noexcept { go_on(); });
-    Batch batch;
-    {
-        const std::lock_guard lock(mutex_);
-        if (stopped_) {
-            work_.reset();
-            return;
-        }
-        if (work_ == nullptr) {
-            if (waiting_.empty()) {
-                return;
+Task<> PeerHints::apply(const HintBatch& batch) {
+    const std::vector<Hint> hints = batch.hints();
+    const QueueHolders holders = holders_of(hints);
+    const std::vector<Step> steps = plan(hints, holders);
+    std::size_t applied = 0;
+    for (const Step& step : steps) {
+        const std::set<std::string> one{step.tenant};
+        const auto& tenants = step.holders != nullptr ? *step.holders : one;
+        for (const std::string& tenant : tenants) {
+            if (applied >= kBatchSize) {
+                applied = 0;
+                QUEEN_RUN(switch_to(workers_));
             }
-            batch = std::move(waiting_.front());
-            waiting_.pop_front();
-            waiting_hints_ -= batch.items.size();
-            waiting_bytes_ -= batch.bytes;
+            if (stopped_) {
+                co_return;
+            }
+            applied += std::max<std::size_t>(1, step.partitions.size());
+            spawn(call([&] { apply(step, tenant); })); // an exception is logged and ends only this
         }
     }
-    if (work_ == nullptr) {
-        work_ = plan(std::move(batch));
+    if (any_of_kind(hints, HintKind::moved)) {
+        callbacks_.moved();
     }
-    if (tell_some(*work_)) {
-        work_.reset();
+    if (any_of_kind(hints, HintKind::switched)) {
+        callbacks_.switched();
     }
 }
 
-/// Who holds queues that were hinted without a tenant; empty when there is none such.
-QueueHolders PeerHints::holders_of(const Batch& batch) const {
+/// Finds the tenants that use the queues that were hinted without a tenant.
+QueueHolders PeerHints::holders_of(std::span<const Hint> hints) const {
     QueueHolders holders;
-    if (!options_.tenants) {
-        return holders;
-    }
-    for (const auto& item : batch.items) {
-        const auto hint = batch.hint(item);
-        if (!hint.queue.empty() && canonical(hint.tenant).empty()) {
+    for (const Hint& hint : hints) {
+        if (options_.tenants && !hint.queue.empty() && !parse_uuid(hint.tenant)) {
             holders.try_emplace(std::string(hint.queue));
         }
     }
@@ -212,57 +184,49 @@ QueueHolders PeerHints::holders_of(const Batch& batch) const {
     return holders;
 }
 
-std::unique_ptr<PeerHints::Work> PeerHints::plan(Batch&& batch) {
-    auto work = std::make_unique<Work>();
-    work->batch = std::move(batch);
-    work->holders = holders_of(work->batch);
-    std::map<std::string_view, std::size_t> unnamed; // hints without a tenant, by queue
-    for (const auto& item : work->batch.items) {
-        const auto hint = work->batch.hint(item);
-        unnamed[hint.queue] += canonical(hint.tenant).empty() ? 1 : 0;
+/// Resolves the tenants, and merges the `stored` hints of each queue.
+std::vector<PeerHints::Step> PeerHints::plan(std::span<const Hint> hints,
+                                             const QueueHolders& holders) {
+    std::map<std::string_view, std::size_t> without_tenant; // by queue
+    for (const Hint& hint : hints) {
+        without_tenant[hint.queue] += parse_uuid(hint.tenant) ? 0 : 1;
     }
+    std::vector<Step> steps;
     std::map<std::pair<std::string, std::string_view>, Step> stored;
-    std::set<std::pair<plugin::HintKind, std::string_view>> whole; // told of already
-    for (const auto& item : work->batch.items) {
-        const auto hint = work->batch.hint(item);
-        work->moved = work->moved || hint.kind == plugin::HintKind::moved;
-        if (hint.kind == plugin::HintKind::switched) {
-            work->switched = true;
+    std::set<std::pair<HintKind, std::string_view>> widened; // to the whole queue
+    for (const Hint& hint : hints) {
+        if (hint.kind == HintKind::switched) {
             continue;
         }
-        Step step{hint.kind, nullptr, canonical(hint.tenant), hint.queue, hint.group, {}, {}};
-        step.partition = hint.partition;
+        Step step{hint, tenant_of(hint)};
         if (!options_.tenants) {
-            // Only the default tenant can ask here; what is another's is nobody's.
             if (!step.tenant.empty() && step.tenant != kDefaultTenant) {
                 stats_.foreign.add();
                 continue;
             }
             step.tenant = kDefaultTenant;
         } else if (step.tenant.empty()) {
-            // Never the default tenant's alone: that would wake the wrong one and nobody else.
-            step.holders = &work->holders.find(hint.queue)->second;
+            step.holders = &holders.find(hint.queue)->second;
             if (step.holders->empty()) {
                 stats_.nobody.add();
                 continue;
             }
             stats_.fanned_out.add();
-            if (unnamed[hint.queue] * step.holders->size() > options_.fan_out) {
-                step.group = step.partition = {};
-                if (!whole.emplace(hint.kind, hint.queue).second) {
+            if (without_tenant[hint.queue] * step.holders->size() > options_.fan_out) {
+                step.hint.group = step.hint.partition = {};
+                if (!widened.emplace(hint.kind, hint.queue).second) {
                     continue;
                 }
             }
         }
-        if (hint.kind != plugin::HintKind::stored) {
-            work->steps.push_back(std::move(step));
-            continue;
+        if (hint.kind == HintKind::stored) {
+            Step& merged = stored.try_emplace({step.tenant, hint.queue}, step).first->second;
+            merged.partitions.push_back(step.hint.partition);
+        } else {
+            steps.push_back(std::move(step));
         }
-        const auto partition = step.partition;
-        const auto together = stored.try_emplace({step.tenant, hint.queue}, std::move(step)).first;
-        together->second.partitions.push_back(partition);
     }
-    // Last: whatever a batch drops of a queue, what it says is there is known afterwards.
+    // These come last, so that a `deleted` hint in the same batch cannot drop their marks.
     for (auto& [name, step] : stored) {
         auto& partitions = step.partitions;
         std::sort(partitions.begin(), partitions.end());
@@ -270,46 +234,17 @@ std::unique_ptr<PeerHints::Work> PeerHints::plan(Batch&& batch) {
         if (partitions.front().empty()) {
             partitions.clear();
         }
-        work->steps.push_back(std::move(step));
+        steps.push_back(std::move(step));
     }
-    return work;
+    return steps;
 }
 
-/// The place moves on before anybody is told: one who throws is passed over.
-bool PeerHints::tell_some(Work& work) {
-    for (std::size_t told = 0; work.at < work.steps.size();) {
-        if (told >= kBatch) {
-            return false;
-        }
-        const Step& step = work.steps[work.at];
-        told += std::max<std::size_t>(1, step.partitions.size());
-        if (step.holders == nullptr) {
-            ++work.at;
-            tell(step, step.tenant);
-            continue;
-        }
-        auto& who = work.who ? *work.who : work.who.emplace(step.holders->begin());
-        const std::string& tenant = *who;
-        if (++who == step.holders->end()) {
-            work.who.reset();
-            ++work.at;
-        }
-        tell(step, tenant);
-    }
-    if (std::exchange(work.moved, false)) {
-        told_.moved();
-    }
-    if (std::exchange(work.switched, false)) {
-        told_.switched();
-    }
-    return true;
-}
-
-void PeerHints::tell(const Step& step, const std::string& tenant) {
-    switch (step.kind) {
-    case plugin::HintKind::stored: {
+void PeerHints::apply(const Step& step, const std::string& tenant) {
+    const std::string_view queue = step.hint.queue;
+    switch (step.hint.kind) {
+    case HintKind::stored: {
         if (step.partitions.empty()) {
-            announcer_.forget(tenant, step.queue, {}); // all of it: sources begin anew
+            announcer_.forget(tenant, queue, {}); // the sources scan the whole queue again
             return;
         }
         std::vector<Arrival> arrivals;
@@ -317,28 +252,28 @@ void PeerHints::tell(const Step& step, const std::string& tenant) {
         for (const auto partition : step.partitions) {
             arrivals.push_back({.partition = std::string(partition), .partition_id = {}});
         }
-        announcer_.arrived(tenant, step.queue, plugin::Origin::peer, arrivals);
+        announcer_.arrived(tenant, queue, plugin::Origin::peer, arrivals);
         return;
     }
-    case plugin::HintKind::moved:
-        announcer_.wake(tenant, step.queue, step.group, step.partition);
+    case HintKind::moved:
+        announcer_.wake(tenant, queue, step.hint.group, step.hint.partition);
         return;
-    case plugin::HintKind::configured:
-        pop_.configs().forget(queue_key(tenant, step.queue));
-        encryption_.learn(tenant, step.queue, false);
-        read_config({tenant, std::string(step.queue)});
+    case HintKind::configured:
+        pop_.configs().forget(queue_key(tenant, queue));
+        encryption_.learn(tenant, queue, false);
+        request_config({tenant, std::string(queue)});
         return;
-    case plugin::HintKind::deleted:
-        pop_.forget(tenant, step.queue);
-        encryption_.learn(tenant, step.queue, false);
-        announcer_.forget(tenant, step.queue, {});
+    case HintKind::deleted:
+        pop_.forget(tenant, queue);
+        encryption_.learn(tenant, queue, false);
+        announcer_.forget(tenant, queue, {});
         return;
-    case plugin::HintKind::switched:
+    case HintKind::switched:
         return;
     }
 }
 
-void PeerHints::read_config(QueueName name) {
+void PeerHints::request_config(QueueName name) {
     {
         const std::lock_guard lock(mutex_);
         if (stopped_ || (configs_.size() >= options_.config_reads && !configs_.contains(name))) {
@@ -346,59 +281,49 @@ void PeerHints::read_config(QueueName name) {
             return;
         }
         configs_.insert(std::move(name));
-        if (reading_config_) {
-            return;
-        }
-        reading_config_ = true;
     }
-    read_next_config();
+    schedule_config_read();
 }
 
-/// From a task of its own: answers that come at once must not nest.
-void PeerHints::post_config_read() noexcept {
-    post(&PeerHints::read_next_config, reading_config_);
+void PeerHints::schedule_config_read() {
+    if (auto request = pending_read_.request()) {
+        spawn(read_next_config(std::move(request)));
+    }
 }
 
-/// One at a time: a peer that says so of every queue must not take the sessions of the rest.
-void PeerHints::read_next_config() {
-    QueueName name;
-    {
-        const std::lock_guard lock(mutex_);
-        if (configs_.empty()) {
-            reading_config_ = false;
-            return;
-        }
-        name = std::move(configs_.extract(configs_.begin()).value());
+std::optional<PeerHints::QueueName> PeerHints::next_config() {
+    const std::lock_guard lock(mutex_);
+    if (configs_.empty()) {
+        return std::nullopt;
     }
-    // The next one is read when nobody holds this one's turn any more: after its answer, or when
-    // something threw before there was one.
-    std::shared_ptr<PeerHints> turn(this, [](PeerHints* hints) { hints->post_config_read(); });
-    const auto asked = clock_.now();
+    return std::move(configs_.extract(configs_.begin()).value());
+}
+
+/// Reads one at a time, so that a peer that reconfigures every queue cannot take all connections.
+Task<> PeerHints::read_next_config(PendingJob::Request request) {
+    QUEEN_AWAIT(const auto turn, reader_.lock());
+    request.reset();
+    if (const auto name = next_config()) {
+        schedule_config_read(); // before the read, so that an exception cannot strand the rest
+        QUEEN_RUN(read_config(name->first, name->second));
+    }
+}
+
+Task<> PeerHints::read_config(const std::string& tenant, const std::string& queue) {
+    const SteadyTime asked = clock_.now();
     ReseedQuery query;
-    query.tenant = name.first;
-    query.queue = name.second;
+    query.tenant = tenant;
+    query.queue = queue;
     query.group = kQueueModeGroup;
-    query.partitions = 1; // the settings are what is wanted
-    const auto wait = asked + options_.wait;
-    store_.reseed_page(wait, std::move(query),
-                       [this, name = std::move(name), asked,
-                        turn = std::move(turn)](const Result<ReseedPage>& page) mutable {
-                           const auto over = std::move(turn);
-                           got_config(name, asked, page);
-                       });
-}
-
-void PeerHints::got_config(const QueueName& name, SteadyTime asked,
-                           const Result<ReseedPage>& page) {
-    const auto& [tenant, queue] = name;
+    query.partitions = 1; // only the configuration is needed
+    QUEEN_AWAIT(const auto page, read_page_(std::move(query)));
     (page ? stats_.config_reads_done : stats_.config_reads_failed).add();
-    if (page && page->exists) {
+    if (page && page->queue_id.known()) {
         announcer_.configured(tenant, queue,
-                              {std::chrono::seconds(page->delay_seconds),
-                               std::chrono::seconds(page->window_seconds), asked});
-        return;
+                              {page->delay, page->window, asked});
+    } else {
+        announcer_.wake(tenant, queue, {}, {}); // the next claim returns the configuration
     }
-    announcer_.wake(tenant, queue, {}, {}); // a claim tells the settings
 }
 
 } // namespace queen::broker

@@ -1,167 +1,117 @@
-// broker/cluster/peer_hints.hpp - what other brokers said through a mesh, and what is made of it
-// here.
+// Applies the hints that other brokers send through a mesh. The mesh's thread validates them and
+// copies them into a bounded queue, which one task on the workers drains.
 //
-//   mesh's thread:  heard() -> checked, copied into a bounded queue -> returns
-//   a worker:       takes a batch -> whose tenant -> told here, some at a time -> the next batch
+// A hint is never trusted. It only says what to check:
 //
-// Nothing that a peer says is believed; it says where to look:
+//   stored      the candidate sources get a mark, and parked pops are woken
+//   moved       the group's parked pops are woken, and offset change events are read
+//   configured  the queue's cached configuration is dropped, and read again for the sources
+//   deleted     everything cached about the queue is dropped, and parked pops are woken
+//   switched    the switches are reloaded
 //
-//   stored      every source gets a mark, and who waits is woken at once
-//   moved       who waits for the group is woken, and CursorWatcher polls now
-//   configured  what is remembered of the queue is dropped, its settings are read and told to
-//               sources
-//   deleted     what is remembered of the queue is dropped, by sources too, and who waits is woken
-//   switched    the switches are read now
-//
-// What a mesh itself knows to have lost, it says: then everything is looked at once
-// (missed_hints.hpp).
-//
-// Who is woken looks, and a look that is not needed costs one claim. What is lost here, dropped or
-// left out costs what a lost frame costs: the time until brokers look for themselves. And nothing
-// goes on from here to other brokers (ME-12): the announcer publishes nothing of a peer's.
+// A needless hint costs one claim, and a lost one delays delivery until the next poll. Hints are
+// not forwarded to other brokers.
 #pragma once
-#include "base/workers.hpp"
+#include "base/async_mutex.hpp"
+#include "broker/candidates/reseed_pages.hpp"
 #include "broker/cluster/announce.hpp"
+#include "broker/cluster/hint_batch.hpp"
 #include "broker/cluster/queue_holders.hpp"
 #include "broker/pop/pop.hpp"
 #include "broker/push/encryption.hpp"
-#include "ports/store.hpp"
 
-#include <chrono>
-#include <cstdint>
-#include <deque>
-#include <functional>
-#include <map>
-#include <memory>
-#include <mutex>
-#include <optional>
 #include <set>
-#include <span>
-#include <string>
-#include <string_view>
-#include <utility>
-#include <vector>
 
 namespace queen::broker {
 
-/// A hint that names no tenant is told to all who hold the queue, and one frame may hold thousands
-/// of them: beyond a limit the queue's holders are told once, that all of it is to be looked at.
+/// A hint without a tenant applies to every tenant that uses a queue of that name on this broker.
 ///
-/// Invariant: at most one batch is worked at a time, so that a slow source has at most one worker
-/// held up; while it is, exactly one task is posted or runs, whatever that throws.
-/// Locks: `mutex_` is a leaf; nothing is called while it is held. `work_` belongs to that task.
-/// @source ME-12, ME-13, ME-14, ME-15, F-42, MESH-1, MESH-2
+/// Invariant: one batch is applied at a time, so a flood of hints or a slow source occupies at most
+/// one worker.
+/// Locks: `mutex_` is a leaf.
+/// @thread any
 class PeerHints {
 public:
     struct Options {
-        bool tenants = false;                   ///< whether requests name tenants (tenancy.header)
-        std::size_t waiting = 200'000;          ///< hints; ME-10's bound of a sender's set
-        std::size_t waiting_bytes = 32u << 20;  ///< of their names. A guess
-        std::size_t fan_out = 16'384;           ///< hints of a queue times its holders. A guess
-        std::size_t config_reads = 10'000;      ///< queues whose settings wait to be read. A guess
-        std::chrono::milliseconds wait{30'000}; ///< for a session
+        bool tenants = false; ///< whether requests name tenants (tenancy.header)
+        /// The hints that may be queued: as many as a sender keeps. The other limits are guesses.
+        std::size_t waiting = 200'000;
+        std::size_t waiting_bytes = 32u << 20;
+        /// If a queue's hints times its tenants exceed this, one hint for the whole queue replaces
+        /// them.
+        std::size_t fan_out = 16'384;
+        std::size_t config_reads = 10'000; ///< queues whose configuration waits to be read
     };
-    /// What hints are told to.
-    struct Told {
-        std::function<void()> moved;    ///< repairs are to be read
-        std::function<void()> switched; ///< switches are to be read
-        std::function<void()> missed{}; ///< hints may have been lost; on the mesh's thread
+    struct Callbacks {
+        std::function<void()> moved;    ///< reads the offset change events
+        std::function<void()> switched; ///< reloads the switches
+        std::function<void()> missed;   ///< hints may have been lost; runs on the mesh's thread
     };
     struct Stats {
-        HintCounts heard;   ///< all, by kind
-        Counter malformed;  ///< names that break our limits, or are missing
-        Counter foreign;    ///< of a tenant whom nobody here can be
-        Counter nobody;     ///< no tenant was named, and none holds such a queue here
-        Counter overflowed; ///< more than may wait
-        Counter missed;     ///< times that a mesh may have lost some
-        Counter fanned_out; ///< no tenant was named: taken for each that holds the queue
+        HintCounts heard;   ///< all hints, by kind
+        Counter malformed;  ///< with a missing or invalid name
+        Counter foreign;    ///< for another tenant than the default, while tenancy is off
+        Counter nobody;     ///< without a tenant, for a queue that no tenant uses here
+        Counter fanned_out; ///< without a tenant, applied to each that uses the queue
+        Counter overflowed;
+        Counter missed; ///< reports from a mesh that it may have lost hints
         Counter config_reads_done;
         Counter config_reads_failed;
     };
 
-    PeerHints(Store& store, Pop& pop, Announcer& announcer, const Parking& parking,
-              Encryption& encryption, Workers& workers, const Clock& clock, Told told,
-              Options options);
+    PeerHints(ReadReseedPage read_page, Pop& pop, Announcer& announcer, const Parking& parking,
+              Encryption& encryption, Workers& workers, const Clock& clock, Callbacks callbacks,
+              Options options)
+        : read_page_(std::move(read_page)), pop_(pop), announcer_(announcer), parking_(parking),
+          encryption_(encryption), workers_(workers), clock_(clock),
+          callbacks_(std::move(callbacks)), options_(options), applier_(workers), reader_(workers) {}
 
-    /// Takes a copy and returns. @thread any, a mesh's own
+    /// Copies the hints and returns.
     void heard(std::span<const plugin::Hint> hints);
-    /// Some may have been lost on their way here. @thread any, a mesh's own
+    /// Reports that hints may have been lost on their way here.
     void missed();
-    /// What is heard from now on is dropped. @thread any
+    /// Drops the queued hints and all later ones.
     void stop();
 
     const Stats& stats() const noexcept { return stats_; }
     std::size_t waiting() const;
 
 private:
-    /// Hints and, one behind the other, their names.
-    struct Batch {
-        struct Item {
-            plugin::HintKind kind;
-            std::size_t at; ///< of the names
-            std::uint16_t tenant, queue, partition, group;
-        };
-        void add(const plugin::Hint& hint);
-        plugin::Hint hint(const Item& item) const;
-        std::vector<Item> items;
-        std::string names;
-        std::size_t bytes = 0; ///< of the items' names
-    };
+    struct Step;
     using QueueName = std::pair<std::string, std::string>; ///< tenant, queue
-    /// What is told of one queue, to one tenant or to each that holds it. Names are the batch's.
-    struct Step {
-        plugin::HintKind kind;
-        const std::set<std::string>* holders; ///< null: `tenant` alone
-        std::string tenant;
-        std::string_view queue, group, partition;
-        std::vector<std::string_view> partitions; ///< of stored; none: all of them
-    };
-    /// A batch that is being told.
-    struct Work {
-        Batch batch;
-        QueueHolders holders; ///< of queues that were hinted without a tenant
-        std::vector<Step> steps;
-        std::size_t at = 0;                                       ///< the step that is next
-        std::optional<std::set<std::string>::const_iterator> who; ///< of its holders
-        bool moved = false, switched = false;                     ///< to be told of at the end
-    };
 
-    static constexpr std::size_t kBatch =
-        4'096; ///< hints of a batch, names told by a task. A guess
+    bool enqueue(const plugin::Hint& hint);
+    std::optional<HintBatch> next_batch();
+    Task<> apply_next_batch(PendingJob::Request request);
+    Task<> apply(const HintBatch& batch);
+    QueueHolders holders_of(std::span<const plugin::Hint> hints) const;
+    std::vector<Step> plan(std::span<const plugin::Hint> hints, const QueueHolders& holders);
+    void apply(const Step& step, const std::string& tenant);
+    void request_config(QueueName name);
+    std::optional<QueueName> next_config();
+    void schedule_config_read();
+    Task<> read_next_config(PendingJob::Request request);
+    Task<> read_config(const std::string& tenant, const std::string& queue);
 
-    static bool well_formed(const plugin::Hint& hint);
-    void post(void (PeerHints::*task)(), bool& under_way) noexcept;
-    void post_work() noexcept;
-    void work();
-    void go_on() noexcept;
-    std::unique_ptr<Work> plan(Batch&& batch);
-    QueueHolders holders_of(const Batch& batch) const;
-    bool tell_some(Work& work); ///< @return whether that was all
-    void tell(const Step& step, const std::string& tenant);
-    void read_config(QueueName name);
-    void post_config_read() noexcept;
-    void read_next_config();
-    void got_config(const QueueName& name, SteadyTime asked, const Result<ReseedPage>& page);
-
-    Store& store_;
+    const ReadReseedPage read_page_;
     Pop& pop_;
     Announcer& announcer_;
     const Parking& parking_;
     Encryption& encryption_;
     Workers& workers_;
     const Clock& clock_;
-    const Told told_;
+    const Callbacks callbacks_;
     const Options options_;
     Stats stats_;
 
     mutable std::mutex mutex_;
-    std::deque<Batch> waiting_;
+    std::deque<HintBatch> waiting_;
     std::size_t waiting_hints_ = 0, waiting_bytes_ = 0;
-    bool working_ = false; ///< a task is posted or runs
-    std::unique_ptr<Work> work_;
-    bool stopped_ = false;
     std::set<QueueName> configs_; ///< to be read
-    bool reading_config_ = false;
+    std::atomic<bool> stopped_{false};
+
+    PendingJob pending_apply_, pending_read_;
+    AsyncMutex applier_, reader_;
 };
 
 } // namespace queen::broker

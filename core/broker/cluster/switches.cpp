@@ -1,240 +1,108 @@
 #include "broker/cluster/switches.hpp"
 
-#include <algorithm>
-#include <utility>
-#include <vector>
+#include "base/await.hpp"
+#include "store/database.hpp"
+
+#include <array>
 
 namespace queen::broker {
 namespace {
 
-bool& of(SwitchStates& states, SwitchKey key) {
-    switch (key) {
-    case SwitchKey::maintenance:
-        return states.maintenance;
-    case SwitchKey::pop_maintenance:
-        return states.pop_maintenance;
-    case SwitchKey::timers_schedule:
-        return states.timers_schedule;
-    case SwitchKey::timers_fire:
-        return states.timers_fire;
-    case SwitchKey::kv:
-        return states.kv;
-    }
-    return states.maintenance; // a number outside the enum
+using namespace store;
+
+/// The first reload comes early, for a broker that could not read the switches at startup.
+constexpr std::chrono::milliseconds kFirstReload{5'000};
+
+const Query<SwitchStates()> kLoad{
+    "read_switches", "select *, queen.kv_enabled_v1() from queen.read_switches_v1()", kRead};
+const Query<void(Text key, bool enabled)> kStore{
+    "set_switch", "select queen.set_switch_v1($1, $2)" QUEEN_REPLICATED};
+
+struct Switch {
+    bool SwitchStates::*state;
+    std::string_view database_key, hint_subject, log_name;
+};
+
+/// In the order of SwitchKey.
+constexpr std::array<Switch, 5> kSwitches{{
+    {&SwitchStates::maintenance, "maintenance_mode", "maintenance", "push maintenance"},
+    {&SwitchStates::pop_maintenance, "pop_maintenance_mode", "pop_maintenance", "pop maintenance"},
+    {&SwitchStates::timers_schedule, "timers_schedule_enabled", "timers_schedule",
+     "timer scheduling"},
+    {&SwitchStates::timers_fire, "timers_fire_enabled", "timers_fire", "timer firing"},
+    {&SwitchStates::kv, "kv_enabled", "kv", "key-value store"},
+}};
+
+const Switch& switch_of(SwitchKey key) {
+    return kSwitches.at(static_cast<std::size_t>(key));
 }
 
 } // namespace
 
-Switches::Switches(SystemStore& store, Parking& parking, Ticker& ticker, const Clock& clock,
-                   Options options)
-    : store_(store), parking_(parking), ticker_(ticker), clock_(clock),
-      options_(std::move(options)) {}
-
-void Switches::start(Done<void> done) {
-    {
-        const std::lock_guard lock(mutex_);
-        running_ = true;
-    }
-    arm(std::min<std::chrono::milliseconds>(kFirst, options_.every));
-    read(std::move(done));
+std::string_view subject_of(SwitchKey key) {
+    return switch_of(key).hint_subject;
 }
 
-void Switches::stop() {
-    Ticker::Id timer = 0;
-    {
-        const std::lock_guard lock(mutex_);
-        running_ = false;
-        timer = std::exchange(timer_, 0);
+Task<> Switches::reload(PendingJob::Request request) {
+    QUEEN_AWAIT(const auto turn, turn_.lock());
+    request.reset();
+    QUEEN_AWAIT(const auto states, database_.run(kLoad()));
+    if (states) {
+        apply(*states);
+    } else if (!failing_ && options_.log) {
+        options_.log("cannot reload the switches, keeping pop_maintenance=" +
+                     std::string(pops_paused() ? "on" : "off") + " reason=\"" +
+                     states.error().message + "\"");
     }
-    if (timer != 0) {
-        ticker_.cancel(timer);
+    failing_ = !states;
+}
+
+void Switches::request_reload() {
+    if (auto request = pending_reload_.request()) {
+        spawn(reload(std::move(request)));
     }
 }
 
-SwitchStates Switches::known() const {
-    const std::lock_guard lock(mutex_);
-    return known_;
-}
-
-void Switches::arm(std::chrono::milliseconds after) {
-    const Ticker::Id timer = ticker_.at(clock_.now() + after, [this] {
-        {
-            const std::lock_guard lock(mutex_);
-            if (!running_) {
-                return;
-            }
+Task<> Switches::run(std::stop_token stop) {
+    for (auto delay = std::min(kFirstReload, options_.interval);; delay = options_.interval) {
+        QUEEN_AWAIT(const bool due, sleep_until(ticker_, workers_, clock_.now() + delay, stop));
+        if (!due) {
+            co_return;
         }
-        arm(options_.every);
-        read([](const Result<void>&) {});
-    });
-    bool keep = false;
-    {
-        const std::lock_guard lock(mutex_);
-        keep = running_;
-        if (keep) {
-            timer_ = timer;
-        }
-    }
-    if (!keep) { // stopped meanwhile
-        ticker_.cancel(timer);
+        request_reload();
     }
 }
 
-void Switches::read(Done<void> done) {
-    std::uint64_t sets = 0;
-    std::uint64_t number = 0;
-    {
-        const std::lock_guard lock(mutex_);
-        sets = sets_;
-        number = ++reads_;
+Task<Result<void>> Switches::set(SwitchKey key, bool enabled) {
+    QUEEN_AWAIT(const auto turn, turn_.lock());
+    QUEEN_AWAIT(auto stored, database_.run(kStore(switch_of(key).database_key, enabled)));
+    if (!stored) {
+        request_reload();
+        co_return stored;
     }
-    store_.read_switches(clock_.now() + options_.wait, [this, sets, number, done = std::move(done)](
-                                                           const Result<SwitchStates>& states) {
-        News news;
-        bool log = false;
-        bool again = false;
-        {
-            const std::lock_guard lock(mutex_);
-            log = !std::exchange(failing_, !states) && failing_;
-            if (states && number > believed_) {
-                if (sets == sets_ && !setting_) {
-                    believed_ = number;
-                    owed_ = false;
-                    news = know(*states);
-                } else {
-                    owed_ = true; // another broker's set may be what it was for
-                    again = wanted_.empty() && running_;
-                }
-            }
-        }
-        if (log && options_.log) {
-            options_.log("cannot reload the switches, keeping pop_maintenance=" +
-                         std::string(pops_paused() ? "on" : "off") + " reason=\"" +
-                         states.error().message + "\"");
-        }
-        tell(news);
-        if (again) {
-            read([](const Result<void>&) {});
-        }
-        done(states ? Result<void>{} : fail(states.error()));
-    });
-}
-
-void Switches::refresh() {
-    {
-        const std::lock_guard lock(mutex_);
-        if (!running_) {
-            return;
-        }
-        if (refreshing_) {
-            refresh_again_ = true;
-            return;
-        }
-        refreshing_ = true;
+    SwitchStates states = known();
+    states.*switch_of(key).state = enabled;
+    apply(states);
+    if (options_.stored) {
+        options_.stored(key, enabled);
     }
-    read([this](const Result<void>&) { refreshed(); });
+    co_return {};
 }
 
-void Switches::refreshed() {
-    {
-        const std::lock_guard lock(mutex_);
-        refreshing_ = std::exchange(refresh_again_, false) && running_;
-        if (!refreshing_) {
-            return;
+void Switches::apply(const SwitchStates& states) {
+    const SwitchStates before = cached_.exchange({states}).states;
+    for (std::size_t i = 0; i < kSwitches.size(); ++i) {
+        const bool enabled = states.*kSwitches[i].state;
+        if (enabled == before.*kSwitches[i].state) {
+            continue;
         }
-    }
-    read([this](const Result<void>&) { refreshed(); });
-}
-
-Switches::News Switches::know(const SwitchStates& states) {
-    News news;
-    known_ = states;
-    const auto put = [&news](std::atomic<bool>& held, bool now, const char* what) {
-        const bool changed = held.exchange(now) != now;
-        if (changed) {
-            news.lines.push_back(std::string(what) + (now ? " on" : " off"));
-        }
-        return changed;
-    };
-    news.push_maintenance_changed = put(push_maintenance_, states.maintenance, "push maintenance");
-    news.paused =
-        put(pops_paused_, states.pop_maintenance, "pop maintenance") && states.pop_maintenance;
-    put(timers_schedule_, states.timers_schedule, "timer scheduling");
-    put(timers_fire_, states.timers_fire, "timer firing");
-    put(kv_, states.kv, "key-value store");
-    return news;
-}
-
-void Switches::tell(const News& news) {
-    for (const auto& line : news.lines) {
         if (options_.log) {
-            options_.log(line);
+            options_.log(std::string(kSwitches[i].log_name) + (enabled ? " on" : " off"));
+        }
+        if (options_.changed) {
+            options_.changed(static_cast<SwitchKey>(i), enabled);
         }
     }
-    if (news.push_maintenance_changed && options_.push_maintenance_changed) {
-        options_.push_maintenance_changed();
-    }
-    if (news.paused) {
-        parking_.wake_everyone();
-    }
-}
-
-void Switches::set(SwitchKey key, bool enabled, Done<SwitchStates> done) {
-    {
-        const std::lock_guard lock(mutex_);
-        wanted_.push_back({key, enabled, std::move(done)});
-        if (wanted_.size() > 1) {
-            return; // one at a time: else the database could keep the first and this broker the
-                    // last
-        }
-    }
-    set_next();
-}
-
-void Switches::set_next() {
-    auto key = SwitchKey::maintenance;
-    bool enabled = false;
-    {
-        const std::lock_guard lock(mutex_);
-        key = wanted_.front().key;
-        enabled = wanted_.front().enabled;
-        setting_ = true;
-    }
-    store_.set_switch(
-        clock_.now() + options_.wait, key, enabled, [this, key, enabled](const Result<void>& set) {
-            News news;
-            {
-                const std::lock_guard lock(mutex_);
-                setting_ = false;
-                ++sets_;
-                owed_ = owed_ || !set;
-                if (set) {
-                    auto states = known_;
-                    of(states, key) = enabled;
-                    news = know(states);
-                }
-            }
-            tell(news);
-            if (set && options_.was_set) {
-                options_.was_set(key, enabled);
-            }
-            Done<SwitchStates> done;
-            bool more = false;
-            bool owed = false;
-            {
-                const std::lock_guard lock(mutex_);
-                done = std::move(wanted_.front().done);
-                wanted_.pop_front();
-                more = !wanted_.empty();
-                owed = !more && owed_;
-            }
-            if (more) {
-                set_next();
-            } else if (owed) {
-                read([](const Result<void>&) {}); // what is stored may be something else
-            }
-            done(set ? Result<SwitchStates>(known()) : fail(set.error()));
-        });
 }
 
 } // namespace queen::broker

@@ -1,135 +1,92 @@
-// broker/cluster/switches.hpp - the switches of all brokers, as this one knows them.
+// The cluster-wide switches, which are stored in the database and cached by every broker.
 //
-// The database holds them. This broker reads them when it starts, 5 s later and then each interval,
-// so a switch that is set on another broker holds here after one interval at the latest; one that
-// is set here holds here when the answer goes out.
-//
-//   set   -> waits for the sets before it -> database -> known here -> answer
-//   poll  -> database -> known here, unless a set began or ended meanwhile: its read may be older,
-//            and one is read again when the sets are over
-//
-// What another broker says through a mesh is never believed: it only makes this one read.
+// A change applies on the broker that makes it before the call returns. Other brokers see it at
+// their next periodic reload, or sooner if a mesh hint makes them reload. The value in a hint is
+// never trusted.
 #pragma once
-#include "base/workers.hpp"
-#include "broker/pop/parking.hpp"
-#include "ports/system_store.hpp"
+#include "base/async_mutex.hpp"
+#include "base/clock.hpp"
+#include "broker/engine.hpp"
 
-#include <atomic>
-#include <deque>
-#include <functional>
-#include <mutex>
+#include <chrono>
+#include <stop_token>
 #include <string>
 #include <string_view>
-#include <utility>
-#include <vector>
 
 namespace queen::broker {
 
-/// A switch as hints name it (plugin::Hint::subject).
-constexpr std::string_view subject_of(SwitchKey key) noexcept {
-    switch (key) {
-    case SwitchKey::maintenance:
-        return "maintenance";
-    case SwitchKey::pop_maintenance:
-        return "pop_maintenance";
-    case SwitchKey::timers_schedule:
-        return "timers_schedule";
-    case SwitchKey::timers_fire:
-        return "timers_fire";
-    case SwitchKey::kv:
-        return "kv";
-    }
-    return {}; // a number outside the enum
-}
+/// The defaults apply to switches that were never set.
+struct SwitchStates {
+    bool maintenance = false;     ///< pushes go to the disk spool
+    bool pop_maintenance = false; ///< pops return nothing
+    bool timers_schedule = true;  ///< timers are accepted
+    bool timers_fire = true;      ///< due timers are delivered
+    bool kv = true;               ///< the key-value store and locks are enabled
+    friend bool operator==(const SwitchStates&, const SwitchStates&) = default;
+};
+enum class SwitchKey { maintenance, pop_maintenance, timers_schedule, timers_fire, kv };
 
-/// Pops ask whether they are paused, timers whether they are taken and fired; administrators set
-/// it. When pops become paused everyone who waits looks once more, and so hears it.
-///
-/// Invariant: with nothing under way and no other broker that sets, what is known here is what the
-/// database holds.
-/// Locks: `mutex_` is a leaf; nothing is called while it is held.
+/// The name of a switch in plugin::Hint::subject.
+std::string_view subject_of(SwitchKey key);
+
+/// Invariant: reloads and changes run one at a time, so an older read never overwrites a change,
+/// and the cache and the database apply changes in the same order.
 /// @thread any
-/// @source SWI-1, SWI-2, SWI-3
 class Switches {
 public:
     struct Options {
-        std::chrono::milliseconds wait{30'000};        ///< for a session
-        std::chrono::milliseconds every{60'000};       ///< between two reads
-        std::function<void(const std::string&)> log{}; ///< a line when something changed or failed
-        /// A switch was set here and holds; before the answer goes out.
-        std::function<void(SwitchKey, bool enabled)> was_set{};
-        std::function<void()> push_maintenance_changed{}; ///< here or on another broker
+        std::chrono::milliseconds interval{60'000}; ///< between reloads
+        std::function<void(const std::string&)> log{};
+        /// Called when a switch takes a new value, whichever broker set it.
+        std::function<void(SwitchKey, bool enabled)> changed{};
+        /// Called when this broker has stored a switch, before set() returns.
+        std::function<void(SwitchKey, bool enabled)> stored{};
     };
-    /// The first read after the start comes sooner than `every`: a broker that started while the
-    /// database was away hears of a pause early.
-    static constexpr std::chrono::seconds kFirst{5};
 
-    Switches(SystemStore& store, Parking& parking, Ticker& ticker, const Clock& clock,
-             Options options);
+    Switches(store::Database& database, Ticker& ticker, Workers& workers, const Clock& clock,
+             Options options)
+        : database_(database), ticker_(ticker), workers_(workers), clock_(clock),
+          options_(std::move(options)), turn_(workers) {}
 
-    /// Reads the switches and begins to read them again and again. `done` after the first read.
-    void start(Done<void> done);
-    /// No read begins any more.
-    void stop();
+    /// Reads the switches. If that fails, it logs the error and keeps the cached values.
+    Task<> reload(PendingJob::Request request = {});
+    /// Starts a reload, unless one is already waiting to start.
+    void request_reload();
+    /// Reloads periodically until a stop.
+    Task<> run(std::stop_token stop);
 
-    /// Reads now, or once more after the refresh that is under way: another broker set a switch.
-    void refresh();
+    /// After an error the change may have been stored, so a reload follows.
+    Task<Result<void>> set(SwitchKey key, bool enabled);
 
-    bool push_maintenance() const noexcept { return push_maintenance_; }
-    bool pops_paused() const noexcept { return pops_paused_.load(std::memory_order_relaxed); }
-    bool timers_schedule() const noexcept {
-        return timers_schedule_.load(std::memory_order_relaxed);
-    }
-    bool timers_fire() const noexcept { return timers_fire_.load(std::memory_order_relaxed); }
-    bool kv() const noexcept { return kv_.load(std::memory_order_relaxed); }
-    SwitchStates known() const;
-
-    /// @errors (to done) those of the store; what is known here then changes with the next read
-    void set(SwitchKey key, bool enabled, Done<SwitchStates> done);
-    void pause_pops(bool paused, Done<SwitchStates> done) {
-        set(SwitchKey::pop_maintenance, paused, std::move(done));
-    }
+    SwitchStates known() const noexcept;
+    bool push_maintenance() const noexcept { return known().maintenance; }
+    bool pops_paused() const noexcept { return known().pop_maintenance; }
+    bool timers_schedule() const noexcept { return known().timers_schedule; }
+    bool timers_fire() const noexcept { return known().timers_fire; }
+    bool kv() const noexcept { return known().kv; }
 
 private:
-    struct Wanted {
-        SwitchKey key;
-        bool enabled;
-        Done<SwitchStates> done;
+    /// The size and alignment make the atomic lock-free, which pushes and pops rely on.
+    struct alignas(8) Cached {
+        SwitchStates states;
     };
-    void arm(std::chrono::milliseconds after);
-    void read(Done<void> done);
-    void refreshed();
-    /// What changed by know(), for those who have to hear it.
-    struct News {
-        bool paused = false;
-        bool push_maintenance_changed = false;
-        std::vector<std::string> lines;
-    };
-    // Requires mutex_. In the same breath as the judgement of what is known now: an older read must
-    // not come between.
-    News know(const SwitchStates& states);
-    void tell(const News& news);
-    void set_next();
 
-    SystemStore& store_;
-    Parking& parking_;
+    void apply(const SwitchStates& states);
+
+    store::Database& database_;
     Ticker& ticker_;
+    Workers& workers_;
     const Clock& clock_;
     const Options options_;
-    std::atomic<bool> push_maintenance_{false}, pops_paused_{false};
-    std::atomic<bool> timers_schedule_{true}, timers_fire_{true}, kv_{true};
-    mutable std::mutex mutex_;
-    SwitchStates known_;
-    std::uint64_t sets_ = 0; ///< ended; a read during which one ended or is under way is dropped
-    std::uint64_t reads_ = 0, believed_ = 0; ///< begun; the latest of them that was believed
-    std::deque<Wanted> wanted_;              ///< the first one is under way
-    bool setting_ = false;                   ///< from the first one's call to its answer
-    /// A set failed or a read met a set, and no read was believed since: one begins after the sets.
-    bool owed_ = false;
-    bool running_ = false;
-    bool refreshing_ = false, refresh_again_ = false;
-    bool failing_ = false; ///< the last read failed, and that was logged
-    Ticker::Id timer_ = 0;
+    std::atomic<Cached> cached_{};
+    bool failing_ = false; ///< the last reload failed; requires `turn_`
+    PendingJob pending_reload_;
+    AsyncMutex turn_;
 };
+
+inline SwitchStates Switches::known() const noexcept {
+    static_assert(std::atomic<Cached>::is_always_lock_free);
+    return cached_.load().states;
+}
 
 } // namespace queen::broker

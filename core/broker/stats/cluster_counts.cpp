@@ -1,106 +1,62 @@
 #include "broker/stats/cluster_counts.hpp"
 
+#include "base/await.hpp"
+#include "store/database.hpp"
+
+#include <map>
+
 namespace queen::broker {
+namespace {
 
-ClusterCounts::ClusterCounts(SystemStore& store, Ticker& ticker, const Clock& clock, Uuid source,
-                             Read read, Options options)
-    : store_(store), ticker_(ticker), clock_(clock), source_(source), read_(std::move(read)),
-      options_(options) {}
+using namespace store;
 
-void ClusterCounts::start() {
-    {
-        const std::lock_guard lock(mutex_);
-        running_ = true;
+struct Increase {
+    std::string name;
+    std::int64_t amount;
+};
+using Delta = std::vector<Increase>;
+using Counts = std::map<std::string, std::uint64_t>;
+
+// Safe to repeat, because the database ignores a number that it has seen from this process.
+const Query<void(Uuid process, std::int64_t number, Delta)> kAdd{
+    "add_counts", "select queen.add_counts_v1($1, $2, $3, $4)", {.repeat = Repeat::once}};
+
+/// Returns what was counted since `last`, and updates `last`.
+Delta take_delta(const ClusterCountOptions& options, Counts& last) {
+    Delta delta;
+    for (const auto& [name, count] : options.read()) {
+        if (std::uint64_t& before = last[name]; count > before) {
+            delta.push_back({name, static_cast<std::int64_t>(count - before)});
+            before = count;
+        }
     }
-    arm();
+    return delta;
 }
 
-void ClusterCounts::arm() {
-    const Ticker::Id timer = ticker_.at(clock_.now() + options_.every, [this] {
-        {
-            const std::lock_guard lock(mutex_);
-            if (!running_) {
-                return;
-            }
-        }
-        arm();
-        flush();
-    });
-    const std::lock_guard lock(mutex_);
-    timer_ = timer;
-}
+} // namespace
 
-void ClusterCounts::stop(std::function<void()> done) {
-    Ticker::Id timer = 0;
-    bool flush_now = false;
-    {
-        const std::lock_guard lock(mutex_);
-        running_ = false;
-        timer = std::exchange(timer_, 0);
-        stopped_ = std::move(done);
-        flush_now = !flushing_; // else told() goes on
-    }
-    ticker_.cancel(timer);
-    if (flush_now) {
-        flush();
-    }
-}
-
-/// Sends the delta that is not known to be told, else what was counted since.
-void ClusterCounts::flush() {
-    const auto counts = read_();
-    std::optional<CountDelta> delta;
-    std::function<void()> stopped;
-    {
-        const std::lock_guard lock(mutex_);
-        if (flushing_) {
-            return;
+Task<> store_cluster_counts(Database& database, Ticker& ticker, Workers& workers,
+                            const Clock& clock, ClusterCountOptions options, std::stop_token stop) {
+    Counts last;
+    Delta unconfirmed;
+    std::int64_t number = 1;
+    for (;;) {
+        QUEEN_AWAIT(const bool running,
+                    sleep_until(ticker, workers, clock.now() + options.interval, stop));
+        if (unconfirmed.empty()) {
+            unconfirmed = take_delta(options, last);
         }
-        if (!delta_) {
-            CountDelta fresh{.source = source_, .number = number_ + 1, .counts = {}};
-            for (const auto& [name, count] : counts) {
-                std::uint64_t& before = read_so_far_[name];
-                if (count > before) {
-                    fresh.counts.emplace_back(name, static_cast<std::int64_t>(count - before));
-                    before = count;
-                }
-            }
-            if (!fresh.counts.empty()) {
-                ++number_;
-                delta_ = std::move(fresh);
-            }
+        bool stored = false;
+        if (!unconfirmed.empty()) {
+            QUEEN_AWAIT(const auto added, database.run(kAdd(options.process, number, unconfirmed)));
+            stored = added.has_value();
         }
-        delta = delta_;
-        flushing_ = delta.has_value();
-        if (!delta) {
-            stopped = std::exchange(stopped_, nullptr);
+        if (stored) {
+            unconfirmed.clear();
+            ++number;
+        } else if (!running) { // after a stop, the loop goes on until nothing more can be stored
+            co_return;
         }
-    }
-    if (delta) {
-        store_.add_counts(clock_.now() + options_.wait, std::move(*delta),
-                          [this](const Result<void>& outcome) { told(outcome); });
-    } else if (stopped) {
-        stopped();
-    }
-}
-
-void ClusterCounts::told(const Result<void>& outcome) {
-    std::function<void()> stopped;
-    bool more = false;
-    {
-        const std::lock_guard lock(mutex_);
-        flushing_ = false;
-        if (outcome) {
-            delta_.reset();
-            more = stopped_ != nullptr; // what was counted while this one was on its way
-        } else {
-            stopped = std::exchange(stopped_, nullptr);
-        }
-    }
-    if (more) {
-        flush();
-    } else if (stopped) {
-        stopped();
     }
 }
 

@@ -1,142 +1,99 @@
 #include "broker/stats/statistics.hpp"
 
-#include <algorithm>
-#include <memory>
-#include <utility>
+#include "store/database.hpp"
 
 namespace queen::broker {
+namespace {
 
-struct Statistics::Run {
-    std::vector<Waiter> waiters;
-    SteadyTime start;
-    Refreshed so_far;
+using namespace store;
+using std::chrono::milliseconds;
 
-    /// Whether a client asked for it, and not only the schedule.
-    bool requested() const {
-        return std::ranges::any_of(waiters, [](const Waiter& waiter) { return !waiter.over; });
-    }
+/// After a refresh, the scheduled task rests this many times as long as the refresh took. The
+/// statistics therefore use at most a fifth of one connection's time, however much data there is.
+constexpr int kRestFactor = 4;
 
-    /// Nobody of those who wait wants it any more.
-    bool over() const {
-        return std::all_of(waiters.begin(), waiters.end(),
-                           [](const Waiter& waiter) { return waiter.over && waiter.over(); });
-    }
+struct LastRefresh {
+    std::optional<milliseconds> age; ///< since it started; NULL if there was none
+    milliseconds took;
+};
+struct Step {
+    std::int64_t queues, partitions, written;
+    std::optional<Uuid> next; ///< NULL after the last queue
 };
 
-Statistics::Statistics(SystemStore& store, FigureReads& reads, const Clock& clock, Options options)
-    : store_(store), reads_(reads), clock_(clock), options_(options) {}
+const Query<LastRefresh()> kLastRefresh{"stats_state", "select * from queen.stats_state_v1()",
+                                        kRead};
+// A step covers several queues, and each may have a million partitions.
+const Query<Step(std::optional<Uuid> after, std::int32_t queues, bool force)> kStep{
+    "stats_refresh", "select * from queen.refresh_stats_step_v1($1, $2, $3)",
+    {.limit = StatementClass::maintenance}};
+const Query<void(milliseconds took)> kFinish{"stats_refreshed",
+                                             "select queen.stats_refreshed_v1($1)"};
+const Query<void()> kCountTimers{"stats_timers", "select queen.refresh_timer_stats_v1()",
+                                 {.limit = StatementClass::maintenance}};
+const Query<std::optional<std::string>(Tenant)> kQueues{
+    "stats_queues", "select queen.list_queues_cached_v1($1)", kRead};
+const Query<std::optional<std::string>(Tenant)> kOverview{
+    "stats_overview", "select queen.resources_overview_cached_v1($1)", kRead};
 
-void Statistics::refresh(Done<Refreshed> done) {
-    join({}, std::move(done));
+} // namespace
+
+Task<Result<void>> Statistics::refresh_if_due(const TaskLease& lease) {
+    QUEEN_TRY(const LastRefresh last, database_.run(kLastRefresh()));
+    if (!last.age || *last.age - last.took >= kRestFactor * last.took) {
+        QUEEN_CHECK(join(&lease));
+    }
+    co_return {};
 }
 
-void Statistics::refresh_when_due(std::function<bool()> over, Done<Refreshed> done) {
-    store_.statistics_state(
-        clock_.now() + options_.wait,
-        [this, over = std::move(over), done = std::move(done)](Result<StatisticsState> state) {
-            if (!state) {
-                done(fail(std::move(state.error())));
-            } else if (state->age && *state->age - state->took < kRest * state->took) {
-                done(Refreshed{.refreshed = false, .took = state->took});
-            } else {
-                join(over, done);
-            }
-        });
-}
-
-void Statistics::join(std::function<bool()> over, Done<Refreshed> done) {
+Task<Result<Refreshed>> Statistics::join(const TaskLease* lease) {
+    std::shared_ptr<Run> run;
     {
         const std::lock_guard lock(mutex_);
-        waiting_.push_back({std::move(over), std::move(done)});
-        if (std::exchange(running_, true)) {
-            return;
+        run = next_.lock();
+        if (!run) {
+            next_ = run = std::make_shared<Run>();
         }
+        run->requested = run->requested || lease == nullptr;
+        run->lease = lease;
     }
-    begin();
+    QUEEN_AWAIT(const auto turn, turn_.lock());
+    if (!run->result) { // the first caller of this run does the work
+        {
+            const std::lock_guard lock(mutex_);
+            next_.reset();
+        }
+        QUEEN_AWAIT(run->result, recount(*run));
+    }
+    co_return *run->result;
 }
 
-void Statistics::begin() {
-    auto run = std::make_shared<Run>();
-    {
-        const std::lock_guard lock(mutex_);
-        run->waiters = std::exchange(waiting_, {});
-    }
-    run->start = clock_.now();
-    step(run, std::nullopt);
+Task<Result<Refreshed>> Statistics::recount(const Run& run) {
+    const SteadyTime started = clock_.now();
+    Refreshed total;
+    Step step{};
+    do {
+        if (!run.requested) {
+            QUEEN_CHECK(run.lease->check());
+        }
+        QUEEN_TRY(step, database_.run(kStep(step.next, queues_per_step_, run.requested)));
+        total.queues += step.queues;
+        total.partitions += step.partitions;
+        total.written += step.written;
+    } while (step.next);
+    total.took = std::chrono::ceil<milliseconds>(clock_.now() - started);
+    QUEEN_CHECK(database_.run(kFinish(total.took)));
+    // This reads every timer. It comes last, so that its cost cannot delay the queue statistics.
+    QUEEN_CHECK(database_.run(kCountTimers()));
+    co_return total;
 }
 
-void Statistics::step(const std::shared_ptr<Run>& run, std::optional<Uuid> after) {
-    if (run->over()) {
-        finish(run, fail(Errc::shutting_down, "the statistics refresh was interrupted"));
-        return;
-    }
-    store_.refresh_statistics(
-        clock_.now() + options_.wait, after, options_.queues, run->requested(),
-        [this, run](Result<StatisticsStep> step) {
-            if (!step) {
-                finish(run, fail(std::move(step.error())));
-                return;
-            }
-            run->so_far.queues += step->queues;
-            run->so_far.partitions += step->partitions;
-            run->so_far.written += step->written;
-            if (step->next) {
-                this->step(run, step->next);
-                return;
-            }
-            run->so_far.refreshed = true;
-            run->so_far.took =
-                std::chrono::ceil<std::chrono::milliseconds>(clock_.now() - run->start);
-            store_.statistics_refreshed(clock_.now() + options_.wait, run->so_far.took,
-                                        [this, run](Result<void> noted) {
-                                            if (noted) {
-                                                count_timers(run);
-                                            } else {
-                                                finish(run, fail(std::move(noted.error())));
-                                            }
-                                        });
-        });
+Task<Report> cached_queues(Engine& engine, std::string_view tenant) {
+    return engine.database.run(kQueues(tenant));
 }
 
-/// After all else has its place: what they cost must not keep the queues' figures from being new.
-void Statistics::count_timers(const std::shared_ptr<Run>& run) {
-    store_.refresh_timer_statistics(clock_.now() + options_.wait, [this,
-                                                                   run](Result<void> counted) {
-        finish(run, counted ? Result<Refreshed>(run->so_far) : fail(std::move(counted.error())));
-    });
-}
-
-void Statistics::finish(const std::shared_ptr<Run>& run, Result<Refreshed> outcome) {
-    bool again = false;
-    {
-        const std::lock_guard lock(mutex_);
-        again = !waiting_.empty();
-        running_ = again;
-    }
-    if (again) {
-        begin();
-    }
-    for (const Waiter& waiter : run->waiters) {
-        waiter.done(outcome);
-    }
-}
-
-void Statistics::queues(const std::string& tenant, Done<std::optional<std::string>> done) {
-    reads_.ask(
-        figure_question("cached queues", {tenant}),
-        [this, tenant](SteadyTime deadline, Done<std::optional<std::string>> got) {
-            store_.cached_queues(deadline, tenant, always(std::move(got)));
-        },
-        std::move(done));
-}
-
-void Statistics::overview(const std::string& tenant, Done<std::optional<std::string>> done) {
-    reads_.ask(
-        figure_question("cached overview", {tenant}),
-        [this, tenant](SteadyTime deadline, Done<std::optional<std::string>> got) {
-            store_.cached_overview(deadline, tenant, always(std::move(got)));
-        },
-        std::move(done));
+Task<Report> cached_overview(Engine& engine, std::string_view tenant) {
+    return engine.database.run(kOverview(tenant));
 }
 
 } // namespace queen::broker

@@ -1,78 +1,56 @@
-// broker/stats/statistics.hpp - the figures of all queues, remembered by the database.
-//
-// A refresh goes over all queues, so many of them a statement:
-//
-//   refresh -> step -> step -> ... -> the last step -> noted as the statistics that there are
-//                \-> failed, or its turn is over: what was written stays, the age does not move
-//
-// One runs at a time here; who asks while it runs shares the one after it, so nobody is told of
-// figures older than his question.
+// The statistics of all queues, which are cached in the database.
 #pragma once
-#include "broker/stats/figure_reads.hpp"
-#include "ports/system_store.hpp"
-
-#include <functional>
-#include <mutex>
-#include <optional>
-#include <string>
-#include <vector>
+#include "base/async_mutex.hpp"
+#include "broker/maintenance/scheduler.hpp"
+#include "broker/shared_reads.hpp"
 
 namespace queen::broker {
 
-/// What became of a refresh.
 struct Refreshed {
-    bool refreshed = false;            ///< false: it was not the time for one
-    std::chrono::milliseconds took{0}; ///< this one, or the last one
+    std::chrono::milliseconds took{0};
     std::int64_t queues = 0, partitions = 0;
     std::int64_t written = 0; ///< rows that had changed
 };
 
-/// Invariant: one refresh at a time; each `done` runs once, with one that began after its question.
-/// Locks: `mutex_` is a leaf; nothing is called while it is held.
+/// Refreshes the statistics, several queues per statement. If a refresh fails or is interrupted,
+/// the rows that it wrote remain, but the age of the statistics does not change.
+///
+/// Invariant: refreshes run one at a time. Callers that arrive during one share the next, so nobody
+/// gets the result of a refresh that started before the call.
+/// Locks: `mutex_` is a leaf.
 /// @thread any
-/// @source ST-6, ST-10
 class Statistics {
 public:
-    struct Options {
-        std::chrono::milliseconds wait{30'000}; ///< of a statement for a session
-        std::int32_t queues = 500;              ///< a step; a guess at some tenths of a second
-    };
-    /// A scheduled refresh leaves the database alone for this many times as long as the last one
-    /// took: at most a fifth of one session's time goes into statistics, however much there is.
-    static constexpr int kRest = 4;
+    /// @param queues_per_step the default should take some tenths of a second (guess)
+    Statistics(store::Database& database, Workers& workers, const Clock& clock,
+               std::int32_t queues_per_step = 500)
+        : database_(database), clock_(clock), queues_per_step_(queues_per_step), turn_(workers) {}
 
-    /// @param reads bounds what is read at once, these figures and others together
-    Statistics(SystemStore& store, FigureReads& reads, const Clock& clock, Options options);
-
-    /// @errors (to done) those of the store
-    void refresh(Done<Refreshed> done);
-    /// When it is the time for one. @param over asked between steps: no more of them, please
-    /// @errors (to done) those of the store; shutting_down: it was over before the end
-    void refresh_when_due(std::function<bool()> over, Done<Refreshed> done);
-
-    // As Admin's of the same names, as of the last refresh.
-    void queues(const std::string& tenant, Done<std::optional<std::string>> done);
-    void overview(const std::string& tenant, Done<std::optional<std::string>> done);
+    /// Recounts every queue, including large ones that were counted recently.
+    Task<Result<Refreshed>> refresh() { return join(nullptr); }
+    /// The maintenance task. It does nothing if the last refresh was slow and ended recently.
+    Task<Result<void>> refresh_if_due(const TaskLease& lease);
 
 private:
-    struct Run;
-    void join(std::function<bool()> over, Done<Refreshed> done);
-    void begin();
-    void step(const std::shared_ptr<Run>& run, std::optional<Uuid> after);
-    void count_timers(const std::shared_ptr<Run>& run);
-    void finish(const std::shared_ptr<Run>& run, Result<Refreshed> outcome);
-
-    struct Waiter {
-        std::function<bool()> over; ///< empty: never
-        Done<Refreshed> done;
+    struct Run {
+        bool requested = false; ///< by a client, so it runs to its end whatever the lease says
+        const TaskLease* lease = nullptr;
+        std::optional<Result<Refreshed>> result;
     };
-    SystemStore& store_;
-    FigureReads& reads_;
+
+    Task<Result<Refreshed>> join(const TaskLease* lease);
+    Task<Result<Refreshed>> recount(const Run& run);
+
+    store::Database& database_;
     const Clock& clock_;
-    const Options options_;
+    const std::int32_t queues_per_step_;
     std::mutex mutex_;
-    bool running_ = false;
-    std::vector<Waiter> waiting_; ///< for the next run
+    std::weak_ptr<Run> next_; ///< the refresh that has callers and has not started
+    AsyncMutex turn_;
 };
+
+/// The list of queues and the overview, as of the last refresh.
+Task<Report> cached_queues(Engine& engine, std::string_view tenant);
+Task<Report> cached_overview(Engine& engine, std::string_view tenant);
 
 } // namespace queen::broker

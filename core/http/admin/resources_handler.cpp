@@ -84,22 +84,15 @@ Result<bool> wants_cached(const Query& query) {
     });
 }
 
-template <class Read>
-Task<broker::Report> read_cached(Call& call, Read read) {
-    return suspend<broker::Report>([&call, read](const Resume<broker::Report>& resume) {
-        (call.engine().statistics.*read)(std::string(call.tenant()), resume);
-    });
-}
-
 Response get_queues(Call& call) {
     QUEEN_TRY(const bool cached, wants_cached(call.query()));
-    QUEEN_RETURN(call.report(cached ? read_cached(call, &broker::Statistics::queues)
+    QUEEN_RETURN(call.report(cached ? broker::cached_queues(call.engine(), call.tenant())
                                     : broker::list_queues(call.engine(), call.tenant())));
 }
 
 Response get_overview(Call& call) {
     QUEEN_TRY(const bool cached, wants_cached(call.query()));
-    QUEEN_RETURN(call.report(cached ? read_cached(call, &broker::Statistics::overview)
+    QUEEN_RETURN(call.report(cached ? broker::cached_overview(call.engine(), call.tenant())
                                     : broker::resources_overview(call.engine(), call.tenant())));
 }
 

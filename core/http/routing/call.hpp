@@ -23,7 +23,6 @@
 #include <vector>
 
 namespace queen {
-class AnalyticsStore;
 class ResponseBudget;
 class Cipher;
 } // namespace queen
@@ -33,7 +32,6 @@ namespace queen::http {
 /// What the routes work with. Everything outlives the Routes.
 struct Services {
     broker::Engine& engine;
-    AnalyticsStore* analytics = nullptr;
     Workers& workers;
     const settings::Settings& settings;
     std::string version;
@@ -44,15 +42,15 @@ struct Services {
     /// Writes the whole answer of GET /api/v1/system/candidates.
     std::function<void(json::Writer&)> candidates;
     /// Reloads the configuration. The result is the response body.
-    std::function<void(Done<std::string>)> reload{};
+    std::function<Task<Result<std::string>>()> reload{};
     /// Writes the whole answer of GET /internal/api/inter-instance/stats.
     std::function<void(json::Writer&)> mesh;
     /// Whether this broker fires timers; null: it does not.
     std::function<bool()> timers_fired{};
     /// Writes the value of GET /metrics.
     std::function<void(json::Writer&)> metrics;
-    /// Body and type of GET /metrics/prometheus; the answer comes on a worker.
-    std::function<void(std::function<void(Reply)>)> prometheus;
+    /// Returns the body of GET /metrics/prometheus.
+    std::function<Task<std::string>()> prometheus;
     /// Opens encrypted payloads; null: the broker has no key.
     const Cipher* cipher = nullptr;
     /// Checks tokens; null: authentication is off.

@@ -35,21 +35,22 @@ Reply serve(const Services& services, std::string_view name) {
                         {"Cache-Control", "no-cache"}}};
 }
 
-} // namespace
-
-void console_page(const std::shared_ptr<Call>& call) {
-    call->reply(serve(call->services(), "index.html"));
+Response console_page(Call& call) {
+    co_return serve(call.services(), "index.html");
 }
 
-void console_asset(const std::shared_ptr<Call>& call) {
-    call->reply(serve(call->services(), "console/" + std::string(call->parameter("file"))));
+Response console_asset(Call& call) {
+    co_return serve(call.services(), "console/" + std::string(call.parameter("file")));
 }
 
-std::span<const Route> console_routes() {
-    static constexpr Route kRoutes[] = {
+constexpr Route kRoutes[] = {
         {"GET", "/", Level::open, console_page},
         {"GET", "/console/:file", Level::open, console_asset},
     };
+
+} // namespace
+
+std::span<const Route> console_routes() {
     return kRoutes;
 }
 

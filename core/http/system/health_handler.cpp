@@ -1,5 +1,5 @@
 #include "base/json.hpp"
-#include "broker/admin/readiness.hpp"
+#include "broker/cluster/readiness.hpp"
 #include "http/routing/call.hpp"
 #include "http/routing/error_map.hpp"
 
@@ -17,91 +17,56 @@ std::string_view reason_for(const Error& error) {
     return error.code == Errc::timeout ? "timeout" : "unavailable";
 }
 
-} // namespace
-
-void liveness(const std::shared_ptr<Call>& call) {
-    call->reply(json_reply(R"({"status":"alive"})"));
+Reply not_ready(std::string_view reason) {
+    return json_reply(R"({"status":"not_ready","reason":)" + json::quoted(reason) + "}", 503);
 }
 
-void readiness(const std::shared_ptr<Call>& call) {
-    if (const auto& disk_full = call->services().disk_full; disk_full && disk_full()) {
-        call->reply(json_reply(R"({"status":"not_ready","reason":"disk_full"})", 503));
-        return;
+Response get_liveness(Call& /*call*/) {
+    co_return json_reply(R"({"status":"alive"})");
+}
+
+Response get_readiness(Call& call) {
+    if (const auto& disk_full = call.services().disk_full; disk_full && disk_full()) {
+        co_return not_ready("disk_full");
     }
-    call->engine().readiness.check([call](const Result<void>& ready) {
-        call->guard([&] {
-            std::string body;
-            json::Writer writer(body);
-            writer.begin_object().key("status").string(ready ? "ready" : "not_ready");
-            if (!ready) {
-                writer.key("reason").string(reason_for(ready.error()));
-            }
-            writer.end_object();
-            call->reply(json_reply(std::move(body), ready ? 200 : 503));
-        });
-    });
+    QUEEN_AWAIT(const auto ready, call.engine().readiness.check());
+    co_return ready ? json_reply(R"({"status":"ready"})") : not_ready(reason_for(ready.error()));
 }
 
-void health(const std::shared_ptr<Call>& call) {
-    call->engine().readiness.check([call](const Result<void>& ping) {
-        call->guard([&] {
-            std::string body;
-            json::Writer writer(body);
-            writer.begin_object();
-            writer.key("status").string(ping ? "healthy" : "unhealthy");
-            writer.key("database").string(ping ? "connected" : "disconnected");
-            writer.key("engine").string(kEngine);
-            writer.key("version").string(call->services().version);
-            writer.end_object();
-            call->reply(json_reply(std::move(body), ping ? 200 : 503));
-        });
-    });
+Response get_health(Call& call) {
+    QUEEN_AWAIT(const auto ready, call.engine().readiness.check());
+    std::string body;
+    json::Writer writer(body);
+    writer.begin_object().key("status").string(ready ? "healthy" : "unhealthy");
+    writer.key("database").string(ready ? "connected" : "disconnected");
+    writer.key("engine").string(kEngine);
+    writer.key("version").string(call.services().version).end_object();
+    co_return json_reply(std::move(body), ready ? 200 : 503);
 }
 
-void status(const std::shared_ptr<Call>& call) {
+Response get_status(Call& call) {
+    const Services& services = call.services();
     std::string body;
     json::Writer writer(body);
     writer.begin_object().key("status").string("ok").key("engine").string(kEngine);
-    writer.key("version").string(call->services().version).key("plugins");
-    call->services().plugins(writer);
-    const auto& fired = call->services().timers_fired;
+    writer.key("version").string(services.version).key("plugins");
+    services.plugins(writer);
     writer.key("timers").begin_object();
-    writer.key("firing").boolean(fired && fired());
-    writer.end_object();
-    writer.end_object();
-    call->reply(json_reply(std::move(body)));
+    writer.key("firing").boolean(services.timers_fired && services.timers_fired());
+    writer.end_object().end_object();
+    co_return json_reply(std::move(body));
 }
 
-void candidates(const std::shared_ptr<Call>& call) {
-    std::string body;
-    json::Writer writer(body);
-    call->services().candidates(writer);
-    call->reply(json_reply(std::move(body)));
-}
+constexpr Route kRoutes[] = {
+    {"GET", "/health", Level::page, get_health},
+    {"GET", "/health/live", Level::open, get_liveness},
+    {"GET", "/health/ready", Level::open, get_readiness},
+    {"GET", "/status", Level::read_only, get_status},
+};
 
-void reload(const std::shared_ptr<Call>& call) {
-    call->services().reload([call](Result<std::string> report) {
-        call->reply(report ? json_reply(std::move(*report)) : error_reply(report.error()));
-    });
-}
-
-void mesh(const std::shared_ptr<Call>& call) {
-    std::string body;
-    json::Writer writer(body);
-    call->services().mesh(writer);
-    call->reply(json_reply(std::move(body)));
-}
+} // namespace
 
 std::span<const Route> health_routes() {
-    static constexpr Route kRoutes[] = {
-        {"GET", "/api/v1/system/candidates", Level::admin, candidates},
-        {"POST", "/api/v1/system/reload", Level::admin, reload},
-        {"GET", "/internal/api/inter-instance/stats", Level::admin, mesh},
-        {"GET", "/health", Level::page, health},
-        {"GET", "/health/live", Level::open, liveness},
-        {"GET", "/health/ready", Level::open, readiness},
-        {"GET", "/status", Level::read_only, status},
-    };
     return kRoutes;
 }
 

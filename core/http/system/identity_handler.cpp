@@ -1,5 +1,5 @@
-// What consoles ask about whoever sits before them. Users, clusters and logins are a matter of what
-// stands before the broker; the broker knows tokens and says that much.
+// The identity routes that consoles call. The broker has no users or logins, so it reports only
+// what the token says.
 #include "base/json.hpp"
 #include "http/routing/access.hpp"
 #include "http/routing/call.hpp"
@@ -19,13 +19,13 @@ std::string_view role_of(auth::Roles roles) {
 }
 
 std::string render_me(std::string_view user, std::string_view role, bool standalone) {
-    const bool rules = role == "admin";
+    const bool is_admin = role == "admin";
     std::string body;
     json::Writer writer(body);
     writer.begin_object();
     writer.key("user_id").string(user).key("email").null().key("tenant_slug").string(kSlug);
-    writer.key("is_operator").boolean(rules).key("operator_enabled").boolean(rules);
-    writer.key("operator_live").boolean(rules);
+    writer.key("is_operator").boolean(is_admin).key("operator_enabled").boolean(is_admin);
+    writer.key("operator_live").boolean(is_admin);
     writer.key("acting_cluster").begin_object().key("id").string(kSlug).key("slug").string(kSlug);
     writer.end_object();
     writer.key("clusters").begin_array().begin_object();
@@ -39,25 +39,21 @@ std::string render_me(std::string_view user, std::string_view role, bool standal
     return body;
 }
 
-} // namespace
-
-void auth_me(const std::shared_ptr<Call>& call) {
-    const auth::Verifier* verifier = call->services().verifier;
+Response auth_me(Call& call) {
+    const auth::Verifier* verifier = call.services().verifier;
     if (verifier == nullptr) {
-        call->reply(json_reply(render_me(kSlug, "admin", true)));
-        return;
+        co_return json_reply(render_me(kSlug, "admin", true));
     }
-    const auto identity = identity_of(call->request(), *verifier);
+    const auto identity = identity_of(call.request(), *verifier);
     if (!identity) {
-        call->reply(error_reply(401, "auth_required", "auth_required"));
-        return;
+        co_return error_reply(401, "auth_required", "auth_required");
     }
-    call->reply(json_reply(render_me(identity->subject, role_of(identity->roles), false)));
+    co_return json_reply(render_me(identity->subject, role_of(identity->roles), false));
 }
 
-void auth_login(const std::shared_ptr<Call>& call) {
+Response auth_login(Call& call) {
     Reply reply;
-    if (call->services().verifier == nullptr) {
+    if (call.services().verifier == nullptr) {
         reply.status = 302;
         reply.headers.emplace_back("Location", "/");
     } else {
@@ -65,19 +61,22 @@ void auth_login(const std::shared_ptr<Call>& call) {
         reply.body = "<!doctype html><title>Queen broker</title><p>This broker has no login of its "
                      "own: send a token, <code>Authorization: Bearer &hellip;</code>\n";
     }
-    call->reply(std::move(reply));
+    co_return reply;
 }
 
-void auth_logout(const std::shared_ptr<Call>& call) {
-    call->reply(json_reply(R"({"ok":true})"));
+Response auth_logout(Call& /*call*/) {
+    co_return json_reply(R"({"ok":true})");
 }
 
-std::span<const Route> identity_routes() {
-    static constexpr Route kRoutes[] = {
+constexpr Route kRoutes[] = {
         {"GET", "/auth/me", Level::open, auth_me},
         {"GET", "/auth/login", Level::open, auth_login},
         {"POST", "/auth/logout", Level::open, auth_logout},
     };
+
+} // namespace
+
+std::span<const Route> identity_routes() {
     return kRoutes;
 }
 

@@ -1,34 +1,54 @@
+// The metrics of this broker, and the reports on its candidate sources and meshes.
 #include "base/json.hpp"
 #include "http/routing/call.hpp"
 #include "http/routing/error_map.hpp"
+#include "metrics/page.hpp"
 
 namespace queen::http {
 namespace {
 
-/// Scrapers and proxies must not answer with the figures of some earlier moment.
-Reply fresh(Reply reply) {
+Reply written_by(const std::function<void(json::Writer&)>& write) {
+    std::string body;
+    json::Writer writer(body);
+    write(writer);
+    return json_reply(std::move(body));
+}
+
+/// Keeps proxies from responding with old metrics.
+Reply uncached(Reply reply) {
     reply.headers.emplace_back("Cache-Control", "no-cache");
     return reply;
 }
 
+Response get_metrics(Call& call) {
+    co_return uncached(written_by(call.services().metrics));
+}
+
+Response get_prometheus(Call& call) {
+    Reply reply;
+    reply.content_type = metrics::Page::kContentType;
+    QUEEN_AWAIT(reply.body, call.services().prometheus());
+    co_return uncached(std::move(reply));
+}
+
+Response get_candidates(Call& call) {
+    co_return written_by(call.services().candidates);
+}
+
+Response get_mesh(Call& call) {
+    co_return written_by(call.services().mesh);
+}
+
+constexpr Route kRoutes[] = {
+    {"GET", "/metrics", Level::page, get_metrics},
+    {"GET", "/metrics/prometheus", Level::page, get_prometheus},
+    {"GET", "/api/v1/system/candidates", Level::admin, get_candidates},
+    {"GET", "/internal/api/inter-instance/stats", Level::admin, get_mesh},
+};
+
 } // namespace
 
-void metrics(const std::shared_ptr<Call>& call) {
-    std::string body;
-    json::Writer writer(body);
-    call->services().metrics(writer);
-    call->reply(fresh(json_reply(std::move(body))));
-}
-
-void metrics_prometheus(const std::shared_ptr<Call>& call) {
-    call->services().prometheus([call](Reply reply) { call->reply(fresh(std::move(reply))); });
-}
-
 std::span<const Route> metrics_routes() {
-    static constexpr Route kRoutes[] = {
-        {"GET", "/metrics", Level::page, metrics},
-        {"GET", "/metrics/prometheus", Level::page, metrics_prometheus},
-    };
     return kRoutes;
 }
 

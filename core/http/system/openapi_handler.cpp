@@ -3,15 +3,19 @@
 #include "http/system/openapi.hpp"
 
 namespace queen::http {
+namespace {
 
-void openapi(const std::shared_ptr<Call>& call) {
-    call->reply(json_reply(std::string(openapi_document())));
+Response openapi(Call& /*call*/) {
+    co_return json_reply(std::string(openapi_document()));
 }
 
-std::span<const Route> openapi_routes() {
-    static constexpr Route kRoutes[] = {
+constexpr Route kRoutes[] = {
         {"GET", "/openapi.json", Level::open, openapi},
     };
+
+} // namespace
+
+std::span<const Route> openapi_routes() {
     return kRoutes;
 }
 

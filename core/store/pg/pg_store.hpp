@@ -56,7 +56,6 @@ public:
     void renew_lease(Deadline, std::string tenant, std::string worker, std::chrono::seconds,
                      Done<RenewOutcome>) override;
     void reseed_page(Deadline, ReseedQuery, Done<ReseedPage>) override;
-    void ping(Deadline, Done<void>) override;
 
 private:
     Done<PopResult> reporting_segments(Done<PopResult> done) const;

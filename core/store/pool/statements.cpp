@@ -2,8 +2,6 @@
 
 namespace queen::store::statements {
 
-const Statement kPing{"ping", "select queen.check_writable_v1()", StatementClass::probe};
-
 // A flush gives up on a lock after 100 ms, so that its other partitions can be sent again.
 const Statement kPushMulti{"push_multi", R"sql(
 select n, status, partition_id, base_offset, created_at, dedup_window, trusted, tip, tip_at, above,
@@ -95,38 +93,12 @@ const Statement kOverview{"overview", "select queen.resources_overview_v1($1)"};
 
 const Statement kAwaitReplication{"await_replication", "select queen._await_replication()"};
 
-const Statement kAddCounts{"add_counts", "select queen.add_counts_v1($1, $2, $3, $4)"};
-
-const Statement kClusterFigures{"cluster_figures", "select queen.cluster_figures_v1($1)"};
-
 const Statement kQueuesEncrypted{"queues_encrypted",
                                  "select encrypted from queen.queues_encrypted_v1($1, $2)"};
 
 const Statement kEncryptedQueueList{
     "encrypted_queue_list",
     "select tenant_id::text, name from queen.queues where encryption_enabled"};
-
-const Statement kReadSwitches{"read_switches",
-                              "select *, queen.kv_enabled_v1() from queen.read_switches_v1()"};
-
-const Statement kSetSwitch{"set_switch", "select queen.set_switch_v1($1, $2)" QUEEN_REPLICATED};
-
-const Statement kStatsOverview{"stats_overview", "select queen.resources_overview_cached_v1($1)"};
-
-const Statement kStatsQueues{"stats_queues", "select queen.list_queues_cached_v1($1)"};
-
-// A step has several queues, and each may have a million partitions.
-const Statement kStatsRefresh{"stats_refresh",
-                              "select * from queen.refresh_stats_step_v1($1, $2, $3)",
-                              StatementClass::maintenance};
-
-const Statement kStatsRefreshed{"stats_refreshed", "select queen.stats_refreshed_v1($1)"};
-
-const Statement kStatsState{"stats_state", "select * from queen.stats_state_v1()"};
-
-// It reads all timers.
-const Statement kStatsTimers{"stats_timers", "select queen.refresh_timer_stats_v1()",
-                             StatementClass::maintenance};
 
 // Whatever moves cursors may move those of a whole queue: a time-out of its own.
 const Statement kDeleteGroup{"delete_group", R"sql(

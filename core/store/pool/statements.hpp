@@ -13,7 +13,6 @@ namespace queen::store {
 
 namespace statements {
 
-extern const Statement kPing;
 extern const Statement kPushMulti;
 extern const Statement kSegmentAt;
 extern const Statement kSubscribe;
@@ -41,18 +40,8 @@ extern const Statement kListLabels;
 extern const Statement kOverview;
 
 extern const Statement kAwaitReplication;
-extern const Statement kAddCounts;
-extern const Statement kClusterFigures;
 extern const Statement kQueuesEncrypted;
 extern const Statement kEncryptedQueueList;
-extern const Statement kReadSwitches;
-extern const Statement kSetSwitch;
-extern const Statement kStatsOverview;
-extern const Statement kStatsQueues;
-extern const Statement kStatsRefresh;
-extern const Statement kStatsRefreshed;
-extern const Statement kStatsState;
-extern const Statement kStatsTimers;
 // Consumer groups.
 extern const Statement kDeleteGroup;
 extern const Statement kGroupDetail;

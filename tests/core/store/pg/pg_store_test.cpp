@@ -515,12 +515,6 @@ TEST_F(PgStoreTest, FaultsOfTheCallerAreNotFaultsOfTheStore) {
     EXPECT_THAT(push({}), IsEmpty());
 }
 
-TEST_F(PgStoreTest, PingAnswers) {
-    std::promise<Result<void>> pong;
-    store->ping(kNever, [&](Result<void> answer) { pong.set_value(std::move(answer)); });
-    EXPECT_TRUE(pong.get_future().get());
-}
-
 /// After this many runs the server may switch a prepared statement to a generic plan.
 TEST_F(PgStoreTest, AnswersStayTheSameUnderAGenericPlan) {
     for (int i = 0; i < 12; ++i) {

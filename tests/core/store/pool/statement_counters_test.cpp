@@ -8,6 +8,8 @@
 namespace queen::store {
 namespace {
 
+constexpr Statement kPing{"ping", "select 1"};
+
 using namespace std::chrono_literals;
 using testing::ElementsAre;
 using testing::IsEmpty;
@@ -42,7 +44,7 @@ class StatementCountersTest : public testing::Test {
 protected:
     void fail_with(const std::string& sqlstate) {
         session_.error = Error{Errc::store_failed, "refused", sqlstate};
-        EXPECT_FALSE(counted_.run(statements::kPing, {}));
+        EXPECT_FALSE(counted_.run(kPing, {}));
     }
 
     queen::test::ManualClock clock_;
@@ -85,7 +87,7 @@ TEST_F(StatementCountersTest, ErrorsCountByTheClassOfTheirState) {
     EXPECT_THAT(seen,
                 ElementsAre(testing::Pair("08", 1), testing::Pair("40", 2), testing::Pair("55", 1),
                             testing::Pair("ZZ", 1), testing::Pair("none", 3)));
-    EXPECT_EQ(counters_.sent(statements::kPing), 8u) << "a failed one was sent as well";
+    EXPECT_EQ(counters_.sent(kPing), 8u) << "a failed one was sent as well";
 }
 
 TEST_F(StatementCountersTest, TheSessionIsTheOneBehind) {
