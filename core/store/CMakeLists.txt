@@ -36,10 +36,12 @@ queen_library(store
     pg/pg_transaction_store.cpp
     pg/push_arrays.cpp
     pool/cancel_request.cpp
+    pool/connect_backoff.cpp
     pool/conninfo.cpp
     pool/database_address.cpp
     pool/disk_guard.cpp
     pool/executor.cpp
+    pool/job_queue.cpp
     pool/parameters.cpp
     pool/pg_errors.cpp
     pool/pg_session.cpp
@@ -49,6 +51,7 @@ queen_library(store
     pool/statement_counters.cpp
     pool/statements.cpp
     pool/vacuum.cpp
+    pool/worker_threads.cpp
     schema/install_plan.cpp
     schema/installer.cpp
     schema/sql_script.cpp

@@ -33,7 +33,7 @@ public:
     void ask(Flow flow, SteadyTime deadline, std::function<Result<Rows>(Session&)> call,
              std::function<Result<X>(const Rows&)> decode, Done<X> done,
              Repeat repeat = Repeat::never) const {
-        executor_.submit<Rows>(
+        executor_.submit(
             std::move(flow), deadline,
             [counters = counters_, call = std::move(call)](Session& session) {
                 CountedSession counted(session, *counters);

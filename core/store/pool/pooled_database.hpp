@@ -17,7 +17,7 @@ private:
     Task<Result<Rows>> execute(const Invocation& call) override {
         return suspend<Result<Rows>>([this, &call](Resume<Result<Rows>> resume) {
             const QueryOptions& options = call.query->options;
-            executor_.submit<Rows>(
+            executor_.submit(
                 {call.lane, call.owner}, call.deadline ? *call.deadline : clock_.now() + wait_,
                 [this, &call](Session& session) {
                     return counters_.run(session, call.query->statement, call.parameters);

@@ -1,5 +1,5 @@
 #include "core/store/pool/fake_session.hpp"
-#include "store/pool/executor.hpp"
+#include "core/store/pool/submit_int.hpp"
 #include "support/manual_clock.hpp"
 
 #include <gtest/gtest.h>
@@ -21,7 +21,7 @@ protected:
 
     Result<int> ask(std::function<Result<int>(Session&)> call, Repeat repeat = Repeat::never) {
         std::promise<Result<int>> promise;
-        executor.submit<int>(
+        test::submit_int(executor, 
             Lane::push, SteadyTime::max(), std::move(call),
             [&](Result<int> outcome) { promise.set_value(std::move(outcome)); }, repeat);
         return promise.get_future().get();
@@ -108,7 +108,7 @@ TEST_F(ExecutorOutage, OneJobTriesForAll) {
         [&] { return std::make_unique<SlowSession>(attempts, second, let_go); }, clock);
     const auto submit = [&slow] {
         auto promise = std::make_shared<std::promise<Result<int>>>();
-        slow.submit<int>(
+        test::submit_int(slow, 
             Lane::push, SteadyTime::max(), [](Session&) -> Result<int> { return 1; },
             [promise](Result<int> outcome) { promise->set_value(std::move(outcome)); });
         return promise->get_future();

@@ -1,5 +1,5 @@
 #include "core/store/pool/fake_session.hpp"
-#include "store/pool/executor.hpp"
+#include "core/store/pool/submit_int.hpp"
 #include "support/manual_clock.hpp"
 
 #include <gmock/gmock.h>
@@ -30,7 +30,7 @@ std::future<Result<int>> ask(Executor& executor, Flow flow,
                              SteadyTime deadline = kNever, Repeat repeat = Repeat::never) {
     auto promise = std::make_shared<std::promise<Result<int>>>();
     auto future = promise->get_future();
-    executor.submit<int>(
+    test::submit_int(executor, 
         std::move(flow), deadline, std::move(call),
         [promise](Result<int> outcome) { promise->set_value(std::move(outcome)); }, repeat);
     return future;
@@ -84,7 +84,7 @@ TEST_F(ExecutorTest, DoneRunsOnAWorkerAfterTheSessionWentBack) {
     auto executor = this->executor(1);
     std::promise<std::pair<std::size_t, std::thread::id>> seen;
     std::thread::id caller;
-    executor->submit<int>(
+    test::submit_int(*executor, 
         Lane::push, kNever,
         [&](Session&) -> Result<int> {
             caller = std::this_thread::get_id();
@@ -243,7 +243,7 @@ TEST_F(ExecutorTest, F30_OneSessionServesEveryLane) {
     std::atomic<bool> flood{true};
     std::atomic<int> acks{0};
     std::function<void()> more = [&] {
-        executor->submit<int>(
+        test::submit_int(*executor, 
             Lane::ack, kNever, [&](Session&) -> Result<int> { return ++acks; },
             [&](const Result<int>&) {
                 if (flood) {
@@ -267,7 +267,7 @@ TEST_F(ExecutorTest, F30_ContinuationsMaySubmitWithOneSession) {
     auto executor = this->executor(1, 1);
     std::promise<int> end;
     std::function<void(int)> step = [&](int depth) {
-        executor->submit<int>(
+        test::submit_int(*executor, 
             Lane::push, kNever, [depth](Session&) -> Result<int> { return depth + 1; },
             [&](Result<int> next) { *next == 1000 ? end.set_value(*next) : step(*next); });
     };
@@ -421,7 +421,7 @@ TEST_F(ExecutorTest, StopFailsWhatWaitsAndFinishesWhatRuns) {
     std::atomic<int> ran{0};
     std::atomic<int> answered{0};
     for (int i = 0; i < 50; ++i) {
-        executor->submit<int>(
+        test::submit_int(*executor, 
             Lane::pop, kNever, [&](Session&) -> Result<int> { return ++ran; },
             [&](Result<int> outcome) {
                 ASSERT_FALSE(outcome);
@@ -459,9 +459,9 @@ TEST_F(ExecutorTest, TasksAndFollowersPostedDuringStopStillRun) {
     Blocker blocker(*executor, Lane::push);
     blocker.started.wait();
     std::promise<Errc> follower;
-    executor->submit<int>(Lane::pop, kNever, one, [&](const Result<int>&) {
+    test::submit_int(*executor, Lane::pop, kNever, one, [&](const Result<int>&) {
         executor->post([&] {
-            executor->submit<int>(Lane::ack, kNever, one, [&](Result<int> outcome) {
+            test::submit_int(*executor, Lane::ack, kNever, one, [&](Result<int> outcome) {
                 follower.set_value(outcome.error().code);
                 blocker.let_go.open();
             });
@@ -497,7 +497,7 @@ TEST_F(ExecutorTest, F29_NoFaultKeepsAPermit) {
     EXPECT_EQ(executor->statistics().resets, 2u);
     // the continuation throws
     Gate thrown_in_done;
-    executor->submit<int>(Lane::push, kNever, one, [&](const Result<int>&) {
+    test::submit_int(*executor, Lane::push, kNever, one, [&](const Result<int>&) {
         thrown_in_done.open();
         throw std::runtime_error("broken continuation");
     });
@@ -528,7 +528,7 @@ TEST_F(ExecutorTest, F31_ACrowdOfWaitersIsAnswered) {
     std::atomic<int> refused{0};
     std::promise<void> last;
     for (int i = 0; i < kCrowd; ++i) {
-        executor->submit<int>(Lane::pop, clock.now() + 1s, one, [&](Result<int> outcome) {
+        test::submit_int(*executor, Lane::pop, clock.now() + 1s, one, [&](Result<int> outcome) {
             EXPECT_EQ(outcome.error().message, "pool");
             if (++refused == kCrowd) {
                 last.set_value();
@@ -554,7 +554,7 @@ TEST_F(ExecutorTest, EveryJobIsAnsweredOnceUnderLoadAndShutdown) {
             for (int i = producer; i < kJobs; i += 4) {
                 const auto lane = static_cast<Lane>(random() % kLanes);
                 const SteadyTime deadline = random() % 8 == 0 ? clock.now() : kNever;
-                executor->submit<int>(
+                test::submit_int(*executor, 
                     lane, deadline,
                     [&, lane](Session&) -> Result<int> {
                         const auto running = executor->statistics().lanes[at(lane)].running;

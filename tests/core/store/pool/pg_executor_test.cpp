@@ -1,6 +1,6 @@
 // The executor on real sessions: what becomes of requests when the database ails.
 #include "store/pool/conninfo.hpp"
-#include "store/pool/executor.hpp"
+#include "core/store/pool/submit_int.hpp"
 #include "store/pool/pg_session.hpp"
 #include "support/manual_clock.hpp"
 #include "support/postgres.hpp"
@@ -34,7 +34,7 @@ protected:
     static std::future<Result<Rows>> submit(Executor& executor, const Statement& statement,
                                             Lane lane = Lane::push) {
         auto promise = std::make_shared<std::promise<Result<Rows>>>();
-        executor.submit<Rows>(
+        executor.submit(
             lane, kNever, [&statement](Session& session) { return session.run(statement, {}); },
             [promise](Result<Rows> rows) { promise->set_value(std::move(rows)); });
         return promise->get_future();
@@ -54,7 +54,7 @@ protected:
             const auto lane = i < kPushes ? Lane::push : static_cast<Lane>(i == 2 ? 0 : i - 1);
             auto end = std::make_shared<std::promise<void>>();
             ends.push_back(end->get_future());
-            executor.submit<int>(
+            test::submit_int(executor, 
                 lane, kNever,
                 [&](Session&) -> Result<int> {
                     if (++started == kSessions) {

@@ -1,0 +1,84 @@
+#pragma once
+#include "store/pool/session.hpp"
+
+#include <algorithm>
+#include <functional>
+#include <memory>
+#include <vector>
+
+namespace queen::store {
+
+/// A fixed set of database connections, each idle or in use. They connect when they are first used.
+///
+/// Locks: every function requires the executor's mutex. So do the flags of a Connection, but not
+/// its session, which belongs to the thread that checked it out.
+class ConnectionPool {
+public:
+    struct Connection {
+        std::unique_ptr<Session> session;
+        bool in_use = false;
+        bool open = false; ///< as of the last check-in
+        bool live = false; ///< open, or about to connect
+        bool ever_open = false;
+    };
+
+    ConnectionPool(std::size_t size, const std::function<std::unique_ptr<Session>()>& make)
+        : all_(size) {
+        for (Connection& connection : all_) {
+            connection.session = make();
+            idle_.push_back(&connection);
+        }
+    }
+
+    std::size_t size() const { return all_.size(); }
+    std::size_t idle() const { return idle_.size(); }
+    std::size_t in_use() const { return size() - idle(); }
+    std::size_t open() const {
+        return count([](const Connection& each) { return each.open; });
+    }
+    std::size_t idle_and_open() const {
+        return count([](const Connection& each) { return each.open && !each.in_use; });
+    }
+    std::size_t broken() const {
+        return count([](const Connection& each) { return each.ever_open && !each.open; });
+    }
+    bool any_live() const {
+        return count([](const Connection& each) { return each.live; }) > 0;
+    }
+
+    /// Takes the open connection that was used last, or a closed one if none is idle.
+    Connection& check_out() { return check_out(std::prev(idle_.end())); }
+    /// Requires that a closed connection is idle.
+    Connection& check_out_closed() { return check_out(idle_.begin()); }
+
+    void check_in(Connection& connection) {
+        connection.in_use = false;
+        connection.live = connection.open = connection.session->open();
+        idle_.insert(connection.open ? idle_.end() : idle_.begin(), &connection);
+    }
+
+    /// Cuts off the statements that are running.
+    void interrupt() {
+        for (const Connection& connection : all_) {
+            if (connection.in_use) {
+                connection.session->interrupt();
+            }
+        }
+    }
+
+private:
+    Connection& check_out(std::vector<Connection*>::iterator position) {
+        Connection& connection = **position;
+        idle_.erase(position);
+        connection.in_use = connection.live = true;
+        return connection;
+    }
+    std::size_t count(bool (*matches)(const Connection&)) const {
+        return static_cast<std::size_t>(std::count_if(all_.begin(), all_.end(), matches));
+    }
+
+    std::vector<Connection> all_;
+    std::vector<Connection*> idle_; ///< the closed ones first
+};
+
+} // namespace queen::store
