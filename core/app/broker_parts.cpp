@@ -197,8 +197,8 @@ void BrokerApp::Parts::open_mesh() {
     peer_hints = std::make_unique<broker::PeerHints>(
         read_reseed_page, *pop, *announcer, *parking, *encryption, *executor, clock,
         broker::PeerHints::Callbacks{.moved = read_repairs,
-                                .switched = read_switches,
-                                .missed = [this] { missed_hints->missed(); }},
+                                     .switched = read_switches,
+                                     .missed = [this] { missed_hints->missed(); }},
         broker::PeerHints::Options{.tenants = settings.tenancy.header});
     plugin_services->hear(*peer_hints);
 }

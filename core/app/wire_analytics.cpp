@@ -1,8 +1,8 @@
 // Constructs the parts behind the analytics and trace routes.
 #include "app/broker_parts.hpp"
+#include "broker/analytics/reports.hpp"
 #include "broker/traces/traces.hpp"
 #include "model/uuid7.hpp"
-#include "broker/analytics/reports.hpp"
 
 namespace queen::app {
 
@@ -11,7 +11,8 @@ void BrokerApp::Parts::make_analytics() {
         return broker::prune_traces(*database, settings.traces.retention, settings.traces.max_rows);
     });
     scheduler->add_batched("analytics_prune", std::chrono::minutes{1}, [this] {
-        return broker::prune_analytics(*database, settings.analytics.retention, settings.analytics.max_rows);
+        return broker::prune_analytics(*database, settings.analytics.retention,
+                                       settings.analytics.max_rows);
     });
     if (!settings.analytics.enabled) {
         return;
@@ -41,11 +42,11 @@ void BrokerApp::Parts::make_analytics() {
 
 void BrokerApp::Parts::start_recording() {
     const broker::ClusterCountOptions counts{
-        .process = Uuid7().next(),
-        .interval = settings.system.metrics_flush,
-        .read = [this] { return cluster_counts(*activity, asker->statements()); }};
-    cluster_counts_job.start(broker::store_cluster_counts(*database, *ticker, *executor, clock, counts,
-                                                          cluster_counts_job.token()));
+        .process = Uuid7().next(), .interval = settings.system.metrics_flush, .read = [this] {
+            return cluster_counts(*activity, asker->statements());
+        }};
+    cluster_counts_job.start(broker::store_cluster_counts(*database, *ticker, *executor, clock,
+                                                          counts, cluster_counts_job.token()));
     if (recorder) {
         recorder_job.start(recorder->run(recorder_job.token()));
     }

@@ -114,7 +114,11 @@ void BrokerApp::Parts::make_routes() {
             [this](json::Writer& writer) {
                 write_candidates(writer, *sources->table(), plugins->status());
             },
-        .reload = [this] { return suspend<Result<std::string>>(std::bind_front(&ReloadRequests::add, &reloads)); },
+        .reload =
+            [this] {
+                return suspend<Result<std::string>>(
+                    std::bind_front(&ReloadRequests::add, &reloads));
+            },
         .mesh =
             [this](json::Writer& writer) {
                 write_mesh(writer, *meshes, peer_hints->stats(), peer_hints->waiting(),

@@ -13,7 +13,8 @@ using namespace store;
 constexpr std::size_t kManyQueues = 1'000;
 constexpr std::chrono::minutes kMinute{1};
 
-const Query<void(Jsonb sample)> kRecord{"analytics_record", "select queen.analytics_record_v1($1)",
+const Query<void(Jsonb sample)> kRecord{"analytics_record",
+                                        "select queen.analytics_record_v1($1)",
                                         {.repeat = Repeat::once, .growth = Growth::data}};
 
 /// Samples are aligned to the wall clock, so that none spans two minutes and all brokers' sums

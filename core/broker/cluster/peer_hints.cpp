@@ -319,8 +319,7 @@ Task<> PeerHints::read_config(const std::string& tenant, const std::string& queu
     QUEEN_AWAIT(const auto page, read_page_(std::move(query)));
     (page ? stats_.config_reads_done : stats_.config_reads_failed).add();
     if (page && page->queue_id.known()) {
-        announcer_.configured(tenant, queue,
-                              {page->delay, page->window, asked});
+        announcer_.configured(tenant, queue, {page->delay, page->window, asked});
     } else {
         announcer_.wake(tenant, queue, {}, {}); // the next claim returns the configuration
     }

@@ -64,7 +64,8 @@ public:
               Options options)
         : read_page_(std::move(read_page)), pop_(pop), announcer_(announcer), parking_(parking),
           encryption_(encryption), workers_(workers), clock_(clock),
-          callbacks_(std::move(callbacks)), options_(options), applier_(workers), reader_(workers) {}
+          callbacks_(std::move(callbacks)), options_(options), applier_(workers), reader_(workers) {
+    }
 
     /// Copies the hints and returns.
     void heard(std::span<const plugin::Hint> hints);

@@ -7,7 +7,8 @@ namespace {
 
 using namespace store;
 
-const Query<void()> kPing{"ping", "select queen.check_writable_v1()",
+const Query<void()> kPing{"ping",
+                          "select queen.check_writable_v1()",
                           {.repeat = Repeat::once, .limit = StatementClass::probe}};
 
 } // namespace

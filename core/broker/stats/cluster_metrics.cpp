@@ -40,9 +40,9 @@ ClusterMetricsCache::Snapshot parse(std::string_view text) {
     }
     for (std::size_t i = 0; i < groups.size(); ++i) {
         const auto group = groups.at(i);
-        metrics->groups.push_back({std::string(group["queue"].string()),
-                                   std::string(group["group"].string()),
-                                   group["behind"].integer().value_or(0), seconds_of(group["age"])});
+        metrics->groups.push_back(
+            {std::string(group["queue"].string()), std::string(group["group"].string()),
+             group["behind"].integer().value_or(0), seconds_of(group["age"])});
     }
     if (const auto age = root["age"]; age.is(json::Kind::number)) {
         metrics->age = seconds_of(age);

@@ -25,11 +25,13 @@ const Query<LastRefresh()> kLastRefresh{"stats_state", "select * from queen.stat
                                         kRead};
 // A step covers several queues, and each may have a million partitions.
 const Query<Step(std::optional<Uuid> after, std::int32_t queues, bool force)> kStep{
-    "stats_refresh", "select * from queen.refresh_stats_step_v1($1, $2, $3)",
+    "stats_refresh",
+    "select * from queen.refresh_stats_step_v1($1, $2, $3)",
     {.limit = StatementClass::maintenance}};
 const Query<void(milliseconds took)> kFinish{"stats_refreshed",
                                              "select queen.stats_refreshed_v1($1)"};
-const Query<void()> kCountTimers{"stats_timers", "select queen.refresh_timer_stats_v1()",
+const Query<void()> kCountTimers{"stats_timers",
+                                 "select queen.refresh_timer_stats_v1()",
                                  {.limit = StatementClass::maintenance}};
 const Query<std::optional<std::string>(Tenant)> kQueues{
     "stats_queues", "select queen.list_queues_cached_v1($1)", kRead};

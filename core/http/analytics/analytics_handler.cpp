@@ -1,7 +1,7 @@
+#include "broker/analytics/reports.hpp"
 #include "http/parsing/page_reader.hpp"
 #include "http/routing/call.hpp"
 #include "http/routing/error_map.hpp"
-#include "broker/analytics/reports.hpp"
 
 namespace queen::http {
 namespace {

@@ -44,9 +44,9 @@ Response console_asset(Call& call) {
 }
 
 constexpr Route kRoutes[] = {
-        {"GET", "/", Level::open, console_page},
-        {"GET", "/console/:file", Level::open, console_asset},
-    };
+    {"GET", "/", Level::open, console_page},
+    {"GET", "/console/:file", Level::open, console_asset},
+};
 
 } // namespace
 

@@ -69,10 +69,10 @@ Response auth_logout(Call& /*call*/) {
 }
 
 constexpr Route kRoutes[] = {
-        {"GET", "/auth/me", Level::open, auth_me},
-        {"GET", "/auth/login", Level::open, auth_login},
-        {"POST", "/auth/logout", Level::open, auth_logout},
-    };
+    {"GET", "/auth/me", Level::open, auth_me},
+    {"GET", "/auth/login", Level::open, auth_login},
+    {"POST", "/auth/logout", Level::open, auth_logout},
+};
 
 } // namespace
 

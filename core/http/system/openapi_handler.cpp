@@ -10,8 +10,8 @@ Response openapi(Call& /*call*/) {
 }
 
 constexpr Route kRoutes[] = {
-        {"GET", "/openapi.json", Level::open, openapi},
-    };
+    {"GET", "/openapi.json", Level::open, openapi},
+};
 
 } // namespace
 

@@ -1,11 +1,11 @@
 // The cluster-wide switches, the spool's status, and the refresh and reload commands.
 #include "base/json.hpp"
 #include "broker/cluster/switches.hpp"
+#include "broker/push/push.hpp"
 #include "broker/stats/statistics.hpp"
 #include "http/parsing/body_object.hpp"
 #include "http/routing/call.hpp"
 #include "http/routing/error_map.hpp"
-#include "broker/push/push.hpp"
 
 #include <array>
 

@@ -21,8 +21,8 @@ protected:
 
     Result<int> ask(std::function<Result<int>(Session&)> call, Repeat repeat = Repeat::never) {
         std::promise<Result<int>> promise;
-        test::submit_int(executor, 
-            Lane::push, SteadyTime::max(), std::move(call),
+        test::submit_int(
+            executor, Lane::push, SteadyTime::max(), std::move(call),
             [&](Result<int> outcome) { promise.set_value(std::move(outcome)); }, repeat);
         return promise.get_future().get();
     }
@@ -108,8 +108,8 @@ TEST_F(ExecutorOutage, OneJobTriesForAll) {
         [&] { return std::make_unique<SlowSession>(attempts, second, let_go); }, clock);
     const auto submit = [&slow] {
         auto promise = std::make_shared<std::promise<Result<int>>>();
-        test::submit_int(slow, 
-            Lane::push, SteadyTime::max(), [](Session&) -> Result<int> { return 1; },
+        test::submit_int(
+            slow, Lane::push, SteadyTime::max(), [](Session&) -> Result<int> { return 1; },
             [promise](Result<int> outcome) { promise->set_value(std::move(outcome)); });
         return promise->get_future();
     };

@@ -30,8 +30,8 @@ std::future<Result<int>> ask(Executor& executor, Flow flow,
                              SteadyTime deadline = kNever, Repeat repeat = Repeat::never) {
     auto promise = std::make_shared<std::promise<Result<int>>>();
     auto future = promise->get_future();
-    test::submit_int(executor, 
-        std::move(flow), deadline, std::move(call),
+    test::submit_int(
+        executor, std::move(flow), deadline, std::move(call),
         [promise](Result<int> outcome) { promise->set_value(std::move(outcome)); }, repeat);
     return future;
 }
@@ -84,8 +84,8 @@ TEST_F(ExecutorTest, DoneRunsOnAWorkerAfterTheSessionWentBack) {
     auto executor = this->executor(1);
     std::promise<std::pair<std::size_t, std::thread::id>> seen;
     std::thread::id caller;
-    test::submit_int(*executor, 
-        Lane::push, kNever,
+    test::submit_int(
+        *executor, Lane::push, kNever,
         [&](Session&) -> Result<int> {
             caller = std::this_thread::get_id();
             return static_cast<int>(executor->statistics().in_use);
@@ -243,8 +243,8 @@ TEST_F(ExecutorTest, F30_OneSessionServesEveryLane) {
     std::atomic<bool> flood{true};
     std::atomic<int> acks{0};
     std::function<void()> more = [&] {
-        test::submit_int(*executor, 
-            Lane::ack, kNever, [&](Session&) -> Result<int> { return ++acks; },
+        test::submit_int(
+            *executor, Lane::ack, kNever, [&](Session&) -> Result<int> { return ++acks; },
             [&](const Result<int>&) {
                 if (flood) {
                     more();
@@ -267,8 +267,8 @@ TEST_F(ExecutorTest, F30_ContinuationsMaySubmitWithOneSession) {
     auto executor = this->executor(1, 1);
     std::promise<int> end;
     std::function<void(int)> step = [&](int depth) {
-        test::submit_int(*executor, 
-            Lane::push, kNever, [depth](Session&) -> Result<int> { return depth + 1; },
+        test::submit_int(
+            *executor, Lane::push, kNever, [depth](Session&) -> Result<int> { return depth + 1; },
             [&](Result<int> next) { *next == 1000 ? end.set_value(*next) : step(*next); });
     };
     step(0);
@@ -421,8 +421,8 @@ TEST_F(ExecutorTest, StopFailsWhatWaitsAndFinishesWhatRuns) {
     std::atomic<int> ran{0};
     std::atomic<int> answered{0};
     for (int i = 0; i < 50; ++i) {
-        test::submit_int(*executor, 
-            Lane::pop, kNever, [&](Session&) -> Result<int> { return ++ran; },
+        test::submit_int(
+            *executor, Lane::pop, kNever, [&](Session&) -> Result<int> { return ++ran; },
             [&](Result<int> outcome) {
                 ASSERT_FALSE(outcome);
                 EXPECT_EQ(outcome.error().code, Errc::shutting_down);
@@ -554,8 +554,8 @@ TEST_F(ExecutorTest, EveryJobIsAnsweredOnceUnderLoadAndShutdown) {
             for (int i = producer; i < kJobs; i += 4) {
                 const auto lane = static_cast<Lane>(random() % kLanes);
                 const SteadyTime deadline = random() % 8 == 0 ? clock.now() : kNever;
-                test::submit_int(*executor, 
-                    lane, deadline,
+                test::submit_int(
+                    *executor, lane, deadline,
                     [&, lane](Session&) -> Result<int> {
                         const auto running = executor->statistics().lanes[at(lane)].running;
                         auto& seen = most[at(lane)];

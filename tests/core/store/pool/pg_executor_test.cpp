@@ -1,6 +1,6 @@
 // The executor on real sessions: what becomes of requests when the database ails.
-#include "store/pool/conninfo.hpp"
 #include "core/store/pool/submit_int.hpp"
+#include "store/pool/conninfo.hpp"
 #include "store/pool/pg_session.hpp"
 #include "support/manual_clock.hpp"
 #include "support/postgres.hpp"
@@ -54,8 +54,8 @@ protected:
             const auto lane = i < kPushes ? Lane::push : static_cast<Lane>(i == 2 ? 0 : i - 1);
             auto end = std::make_shared<std::promise<void>>();
             ends.push_back(end->get_future());
-            test::submit_int(executor, 
-                lane, kNever,
+            test::submit_int(
+                executor, lane, kNever,
                 [&](Session&) -> Result<int> {
                     if (++started == kSessions) {
                         all.set_value();
