@@ -22,6 +22,10 @@ Task<std::string> scrape(const BrokerMetrics& local, broker::ClusterMetricsCache
 void BrokerApp::Parts::make_metrics() {
     const auto batches = [this] {
         auto all = store->batches();
+        for (const auto& [statement, stats] : acks->permits()) {
+            all.push_back({statement, store::Lane::ack, stats});
+        }
+        all.push_back({"transaction_multi", store::Lane::push, transactions->permits()});
         all.push_back({"push_multi", store::Lane::push, group_commit->permits()});
         all.push_back({"kv_put_multi", store::Lane::push, kv->put_permits()});
         all.push_back({"pop_list", store::Lane::pop, pop->list_permits()});
@@ -89,7 +93,6 @@ void BrokerApp::Parts::make_routes() {
 
         .acks = *acks,
         .transactions = *transactions,
-        .streams = *streams,
 
         .timers = *timers,
         .kv = *kv,

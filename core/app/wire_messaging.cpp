@@ -77,8 +77,10 @@ void BrokerApp::Parts::make_pop_and_ack() {
                              .responses = &responses,
                              .registry = ack_registry.get(),
                              .cipher = cipher.get()});
-    acks = std::make_unique<broker::Acks>(*store, *announcer, clock, wait, activity,
-                                          ack_registry.get());
+    acks = std::make_unique<broker::Acks>(
+        broker::Acks::Dependencies{*database, *segments, *announcer, *executor, clock, *activity,
+                                   ack_registry.get()},
+        broker::Acks::Options{.wait = wait, .max_batches = max_batches(session_count(settings))});
 }
 
 void BrokerApp::Parts::make_transactions_and_timers() {
@@ -88,25 +90,30 @@ void BrokerApp::Parts::make_transactions_and_timers() {
             timer_driver->scheduled(earliest);
         }
     };
-    transactions = std::make_unique<broker::Transactions>(
-        *transaction_store, *store, *announcer, clock,
-        broker::Transactions::Options{
-            .zstd_level = static_cast<int>(settings.zstd_level),
-            .wait = wait,
-            .activity = activity,
-            .encryption = encryption,
-            .scheduled = [this](auto verdicts) { timers->notify_driver(verdicts); },
-            .moved =
-                [this](const broker::CursorChange& change) {
-                    announce_cursor_change(*pop, *announcer, change);
-                }},
-        dedup.get(), ack_registry.get());
-    streams = std::make_unique<broker::Streams>(*stream_store, *transactions, clock, wait);
     timers = std::make_unique<broker::Timers>(
         *database, *encryption, *activity, clock,
         broker::Timers::Hooks{.enabled = [this] { return switches->timers_schedule(); },
                               .scheduled = wake_driver});
     kv = std::make_unique<broker::KeyValues>(*database, *executor, clock, wait);
+    transactions = std::make_unique<broker::Transactions>(
+        broker::Transactions::Dependencies{.database = *database,
+                                           .segments = *segments,
+                                           .announcer = *announcer,
+                                           .encryption = *encryption,
+                                           .timers = *timers,
+                                           .workers = *executor,
+                                           .clock = clock,
+                                           .activity = *activity,
+                                           .dedup = dedup.get(),
+                                           .registry = ack_registry.get(),
+                                           .kv_enabled = [this] { return switches->kv(); },
+                                           .moved =
+                                               [this](const broker::CursorChange& change) {
+                                                   announce_cursor_change(*pop, *announcer, change);
+                                               }},
+        broker::Transactions::Options{.zstd_level = static_cast<int>(settings.zstd_level),
+                                      .wait = wait,
+                                      .max_batches = max_batches(session_count(settings))});
 }
 
 } // namespace queen::app

@@ -1,8 +1,10 @@
 queen_library(broker
   SOURCES
     ack/ack.cpp
+    ack/ack_item.cpp
     ack/ack_registry.cpp
-    ack/letter_reader.cpp
+    ack/cursor_acks.cpp
+    ack/failed_messages.cpp
     analytics/recorder.cpp
     analytics/reports.cpp
     analytics/sample.cpp
@@ -58,7 +60,6 @@ queen_library(broker
     push/push.cpp
     push/push_job.cpp
     push/segment_packer.cpp
-    push/transaction.cpp
     queues/queues.cpp
     queues/search.cpp
     segments.cpp
@@ -76,5 +77,10 @@ queen_library(broker
     timers/timer_packing.cpp
     timers/timers.cpp
     traces/traces.cpp
+    transactions/prepared_transaction.cpp
+    transactions/rejections.cpp
+    transactions/transaction.cpp
+    transactions/transaction_batches.cpp
+    transactions/transaction_statement.cpp
   DEPENDS queen::store queen::spool queen::ports queen::model queen::metrics queen::plugin_api
   PRIVATE_DEPENDS queen::settings)

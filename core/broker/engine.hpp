@@ -24,7 +24,6 @@ class Segments;
 class SharedReads;
 class Spool;
 class Statistics;
-class Streams;
 class Switches;
 class Timers;
 class Transactions;
@@ -45,7 +44,6 @@ struct Engine {
 
     Acks& acks;
     Transactions& transactions;
-    Streams& streams;
 
     Timers& timers;
     KeyValues& kv;

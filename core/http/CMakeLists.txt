@@ -23,7 +23,6 @@ queen_library(http
     messaging/ack_fields.cpp
     messaging/ack_handler.cpp
     messaging/ack_reader.cpp
-    messaging/lease_handler.cpp
     parsing/body_object.cpp
     parsing/body_value.cpp
     parsing/page_reader.cpp

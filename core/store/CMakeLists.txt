@@ -31,8 +31,6 @@ queen_library(store
     pg/reseed_pages.cpp
     pg/batch_kinds.cpp
     pg/pg_store.cpp
-    pg/pg_stream_store.cpp
-    pg/pg_transaction_store.cpp
     pg/push_arrays.cpp
     pool/cancel_request.cpp
     pool/connect_backoff.cpp

@@ -3,19 +3,20 @@
 #include "model/names.hpp"
 
 #include <algorithm>
+#include <numeric>
 
 namespace queen::broker {
 namespace {
 
 using namespace std::chrono_literals;
 
-/// A lease may be extended, and its ack be late without harm: the store decides.
+/// How long an entry outlives its lease, which may have been extended (guess).
 constexpr auto kGrace = 10s;
 constexpr auto kUnknownLease = 60s;
 constexpr auto kSweepEvery = 5s;
-/// Entries that one sweep removes at most; it holds the lock. A guess.
-constexpr int kSweepMost = 4096;
-/// The nodes of map and list and what a string allocates; a guess.
+/// Bounds the time for which a sweep holds the lock (guess).
+constexpr int kMaxSwept = 4096;
+/// The nodes of both maps and the overhead of their strings (guess).
 constexpr std::size_t kNodeBytes = 160;
 
 std::string text_of(const AckRegistry::Key& key) {
@@ -27,35 +28,68 @@ std::string text_of(const AckRegistry::Key& key) {
     return text.append(key.group);
 }
 
-/// Ascending; false when one occurs twice.
-bool sort_distinct(std::vector<TxnHash>& hashes) {
-    std::sort(hashes.begin(), hashes.end());
-    return std::adjacent_find(hashes.begin(), hashes.end()) == hashes.end();
-}
-
-/// Whether acks with these sorted, distinct hashes and offsets name exactly the delivered messages.
-bool names_all(AckRegistry::Span span, const std::vector<TxnHash>& delivered,
-               const std::vector<TxnHash>& hashes, const std::vector<Offset>& offsets) {
-    if (offsets.empty()) {
-        return hashes == delivered;
-    }
-    const bool only_offsets = hashes.size() == 1 && hashes.front() == TxnHash{};
-    return offsets.size() == delivered.size() && offsets.front() == span.first &&
-           offsets.back() == span.last && (only_offsets || hashes == delivered);
-}
-
 std::size_t bytes_of(const std::string& key, std::size_t worker, std::size_t hashes) {
-    return kNodeBytes + key.size() + worker + hashes * sizeof(TxnHash);
+    return kNodeBytes + key.size() + worker + hashes * (sizeof(TxnHash) + sizeof(std::uint32_t));
 }
 
 } // namespace
 
+std::optional<std::size_t> AckRegistry::Entry::index_of(const TxnHash& hash,
+                                                        const Offset* offset) const {
+    if (offset != nullptr) {
+        const auto index = static_cast<std::size_t>(offset->value() - span.first.value());
+        const bool found = index < hashes.size() && (hash == TxnHash{} || hash == hashes[index]);
+        return found ? std::optional(index) : std::nullopt;
+    }
+    const auto found = std::lower_bound(
+        by_hash.begin(), by_hash.end(), hash,
+        [this](std::uint32_t index, const TxnHash& wanted) { return hashes[index] < wanted; });
+    return found != by_hash.end() && hashes[*found] == hash ? std::optional<std::size_t>(*found)
+                                                            : std::nullopt;
+}
+
+std::optional<AckRegistry::Span>
+AckRegistry::Entry::span_of(const std::vector<TxnHash>& named,
+                            const std::vector<Offset>& offsets) const {
+    if (named.empty() || (!offsets.empty() && offsets.size() != named.size())) {
+        return std::nullopt;
+    }
+    std::vector<bool> seen(hashes.size());
+    std::size_t first = hashes.size();
+    std::size_t last = 0;
+    std::size_t distinct = 0;
+    for (std::size_t i = 0; i < named.size(); ++i) {
+        const auto index = index_of(named[i], offsets.empty() ? nullptr : &offsets[i]);
+        if (!index) {
+            return std::nullopt;
+        }
+        distinct += seen[*index] ? 0U : 1U;
+        seen[*index] = true;
+        first = std::min(first, *index);
+        last = std::max(last, *index);
+    }
+    if (distinct != last - first + 1) {
+        return std::nullopt;
+    }
+    return Span{Offset{span.first.value() + static_cast<std::int64_t>(first)},
+                Offset{span.first.value() + static_cast<std::int64_t>(last)}};
+}
+
 void AckRegistry::remember(const Key& key, std::string_view worker, Span span,
                            std::vector<TxnHash> hashes,
                            std::optional<std::chrono::milliseconds> lease) {
-    if (hashes.empty() || !sort_distinct(hashes)) {
+    if (hashes.empty() || std::ssize(hashes) != span.last.value() - span.first.value() + 1) {
         return;
     }
+    std::vector<std::uint32_t> by_hash(hashes.size());
+    std::iota(by_hash.begin(), by_hash.end(), 0U);
+    std::sort(by_hash.begin(), by_hash.end(),
+              [&](std::uint32_t a, std::uint32_t b) { return hashes[a] < hashes[b]; });
+    const auto equal = [&](std::uint32_t a, std::uint32_t b) { return hashes[a] == hashes[b]; };
+    if (std::adjacent_find(by_hash.begin(), by_hash.end(), equal) != by_hash.end()) {
+        return;
+    }
+    hashes.shrink_to_fit();
     const auto now = clock_.now();
     auto text = text_of(key);
     const std::lock_guard lock(mutex_);
@@ -74,37 +108,31 @@ void AckRegistry::remember(const Key& key, std::string_view worker, Span span,
         drop(entries_.find(*by_expiry_.begin()->second));
         ++stats_.evictions;
     }
-    hashes.shrink_to_fit();
     const auto place = entries_.try_emplace(std::move(text)).first;
     const auto expires =
         now + (lease ? SteadyTime::duration(*lease) + kGrace : SteadyTime::duration(kUnknownLease));
     place->second = {.worker = std::string(worker),
                      .span = span,
                      .hashes = std::move(hashes),
+                     .by_hash = std::move(by_hash),
                      .expiry = by_expiry_.emplace(expires, &place->first)};
     stats_.bytes += bytes;
 }
 
 std::optional<AckRegistry::Span> AckRegistry::take(const Key& key, std::string_view worker,
-                                                   std::vector<TxnHash> hashes,
-                                                   std::vector<Offset> offsets) {
-    sort_distinct(hashes);
-    std::ranges::sort(offsets);
-    offsets.erase(std::unique(offsets.begin(), offsets.end()), offsets.end());
-    hashes.erase(std::unique(hashes.begin(), hashes.end()), hashes.end());
+                                                   const std::vector<TxnHash>& hashes,
+                                                   const std::vector<Offset>& offsets) {
     const auto now = clock_.now();
     const auto text = text_of(key);
     const std::lock_guard lock(mutex_);
     const auto found = entries_.find(text);
-    if (found == entries_.end() || found->second.worker != worker ||
-        found->second.expiry->first <= now ||
-        !names_all(found->second.span, found->second.hashes, hashes, offsets)) {
-        ++stats_.misses;
-        return std::nullopt;
+    const bool leased = found != entries_.end() && found->second.worker == worker &&
+                        found->second.expiry->first > now;
+    const auto span = leased ? found->second.span_of(hashes, offsets) : std::nullopt;
+    ++(span ? stats_.hits : stats_.misses);
+    if (span && span->last == found->second.span.last) {
+        drop(found);
     }
-    ++stats_.hits;
-    const auto span = found->second.span;
-    drop(found);
     return span;
 }
 
@@ -137,8 +165,7 @@ void AckRegistry::drop(Entries::iterator place) {
 }
 
 void AckRegistry::sweep(SteadyTime now) {
-    for (int i = 0; i < kSweepMost && !by_expiry_.empty() && by_expiry_.begin()->first <= now;
-         ++i) {
+    for (int i = 0; i < kMaxSwept && !by_expiry_.empty() && by_expiry_.begin()->first <= now; ++i) {
         drop(entries_.find(*by_expiry_.begin()->second));
     }
 }

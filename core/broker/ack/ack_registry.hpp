@@ -1,17 +1,3 @@
-// broker/ack/ack_registry.hpp - remembers which messages a leased batch consists of, so that the
-// ack of all of them is one step of the cursor instead of a search for each hash.
-//
-// A hint like everything in memory: the store validates the lease and that nothing of the batch was
-// acked before, and what it refuses is looked up by hash as if there were no registry (AR-3). So an
-// entry that is stale, lost or evicted costs time, never an answer that differs.
-//
-// Life of an entry, one per (tenant, partition, group):
-//   a pop's answer is about to go out, all of its leased messages in it  -> remember()
-//   an ack names exactly these messages, all completed                   -> take(): gone
-//   any other ack of that lease                                          -> forget(): gone
-//   its lease ran out some time ago                                      -> swept
-//   memory is short and its lease ends first; since an entry serves once, that is the one used
-//   longest ago unless leases differ                                     -> evicted
 #pragma once
 #include "base/clock.hpp"
 #include "model/hash.hpp"
@@ -19,8 +5,6 @@
 #include <queen/plugin/types.hpp>
 
 #include <chrono>
-#include <cstddef>
-#include <cstdint>
 #include <map>
 #include <mutex>
 #include <optional>
@@ -31,28 +15,36 @@
 
 namespace queen::broker {
 
-/// Locks: mutex_ is a leaf; sorting is done outside of it.
+/// Remembers the messages of each leased batch, so that an ack can give the database their offsets.
+///
+/// The registry only saves work. The database validates the lease and the offsets, and an ack that
+/// it rejects is sent again by hash. A stale or missing entry therefore never changes a result.
+///
+/// A cursor has one entry. It is removed when its last message is acknowledged, when its lease ends
+/// or has long expired, or to make room, in which case the entry that expires first goes.
+///
+/// Locks: `mutex_` is a leaf.
 /// @thread any
-/// @source AR-1 to AR-4
 class AckRegistry {
 public:
     struct Options {
-        std::size_t bytes = std::size_t{64} << 20; ///< what entries may take
+        std::size_t bytes = std::size_t{64} << 20; ///< the limit for all entries
     };
+    /// The counters are named after their metrics.
     struct Stats {
         std::size_t entries = 0;
         std::size_t bytes = 0;
         std::uint64_t hits = 0;
-        std::uint64_t misses = 0;    ///< acks of a lease, all completed, that no entry fits
-        std::uint64_t refused = 0;   ///< hits that the store did not take
-        std::uint64_t evictions = 0; ///< for want of room
+        std::uint64_t misses = 0;
+        std::uint64_t refused = 0;   ///< hits that the database rejected
+        std::uint64_t evictions = 0; ///< entries removed to make room
     };
     struct Key {
         std::string_view tenant;
         Uuid partition_id;
         std::string_view group;
     };
-    /// What a lease spans: the offsets of its first and last message.
+    /// The offsets of the first and the last of some consecutive messages.
     struct Span {
         Offset first{-1};
         Offset last{-1};
@@ -61,18 +53,21 @@ public:
 
     AckRegistry(const Clock& clock, Options options) : clock_(clock), options_(options) {}
 
-    /// A batch that is about to be delivered whole. Kept only when its hashes are distinct.
-    /// @param lease how long the lease lasts; nothing: unknown
+    /// Records a batch that is about to be delivered.
+    /// @param hashes one for each offset, in order; the batch is ignored unless they are distinct
+    /// @param lease the time that is left; nullopt if unknown
     void remember(const Key& key, std::string_view worker, Span span, std::vector<TxnHash> hashes,
                   std::optional<std::chrono::milliseconds> lease);
-    /// Removes and returns the batch when it is this worker's and has exactly these messages.
-    /// @param hashes all zeros if the acks name only offsets
-    /// @param offsets those that the acks give, if any
-    std::optional<Span> take(const Key& key, std::string_view worker, std::vector<TxnHash> hashes,
-                             std::vector<Offset> offsets = {});
-    /// The store is told of it in another way. @param worker empty: whosever it is
+    /// Finds the messages that some acks name, if they are consecutive messages of this worker's
+    /// batch. Removes the entry if they include its last one.
+    /// @param hashes one for each ack; zeros if it names only an offset
+    /// @param offsets one for each ack, or none
+    std::optional<Span> take(const Key& key, std::string_view worker,
+                             const std::vector<TxnHash>& hashes,
+                             const std::vector<Offset>& offsets = {});
+    /// Removes the entry of a lease that has ended. @param worker empty for any lease
     void forget(const Key& key, std::string_view worker);
-    /// A span that was taken was not what the store knows.
+    /// Counts a span that the database rejected.
     void refused();
 
     Stats stats() const;
@@ -81,12 +76,17 @@ private:
     struct Entry {
         std::string worker;
         Span span;
-        std::vector<TxnHash> hashes;                                    ///< ascending
-        std::multimap<SteadyTime, const std::string*>::iterator expiry; ///< in by_expiry_
+        std::vector<TxnHash> hashes;        ///< by offset
+        std::vector<std::uint32_t> by_hash; ///< the indexes of `hashes`, in their sort order
+        std::multimap<SteadyTime, const std::string*>::iterator expiry;
+
+        std::optional<std::size_t> index_of(const TxnHash& hash, const Offset* offset) const;
+        std::optional<Span> span_of(const std::vector<TxnHash>& named,
+                                    const std::vector<Offset>& offsets) const;
     };
     using Entries = std::unordered_map<std::string, Entry>;
 
-    // Requires mutex_, all of these.
+    // These require mutex_.
     void drop(Entries::iterator place);
     void sweep(SteadyTime now);
 
@@ -94,7 +94,7 @@ private:
     const Options options_;
     mutable std::mutex mutex_;
     Entries entries_;
-    std::multimap<SteadyTime, const std::string*> by_expiry_; ///< their keys
+    std::multimap<SteadyTime, const std::string*> by_expiry_; ///< the keys of entries_
     SteadyTime next_sweep_{};
     Stats stats_;
 };

@@ -8,6 +8,8 @@
 namespace queen::http {
 namespace {
 
+using broker::AckStatus;
+
 constexpr std::string_view kAllowedWords =
     "completed, success, acked, ok, failed, retry, dlq or left out";
 // Stands for a leaseId that is not an id: no pop ever mints it, so no lease fits it.

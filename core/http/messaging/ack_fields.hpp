@@ -1,5 +1,5 @@
 #pragma once
-#include "broker/ack/ack.hpp"
+#include "broker/ack/ack_item.hpp"
 #include "http/parsing/body_object.hpp"
 
 #include <optional>

@@ -1,52 +1,50 @@
-#include "base/json.hpp"
+// Acks and lease extensions.
+#include "base/text.hpp"
 #include "broker/ack/ack.hpp"
 #include "http/messaging/ack_reader.hpp"
+#include "http/messaging/pop_reader.hpp"
 #include "http/routing/call.hpp"
 #include "http/routing/error_map.hpp"
+
+#include <algorithm>
 
 namespace queen::http {
 namespace {
 
-std::string render(const std::vector<std::string>& transaction_ids,
-                   const std::vector<broker::AckItemResult>& results) {
-    constexpr std::size_t kBytesPerItem = 160; // a guess that spares most of the regrowth
+using broker::AckItemResult;
+
+std::string render(const broker::AckRequest& request, const std::vector<AckItemResult>& results) {
+    constexpr std::size_t kBytesPerItem = 160; // guess
     std::string body;
     body.reserve(results.size() * kBytesPerItem + 2);
-    json::Writer writer(body);
-    writer.begin_array();
+    json::Writer out(body);
+    out.begin_array();
     for (std::size_t i = 0; i < results.size(); ++i) {
-        const broker::AckItemResult& result = results[i];
-        writer.begin_object();
-        writer.key("index").integer(static_cast<std::int64_t>(i));
-        writer.key("transactionId").string(transaction_ids.at(i));
-        writer.key("success").boolean(result.success);
-        writer.key("error");
-        if (result.error.empty()) {
-            writer.null();
-        } else {
-            writer.string(result.error);
-        }
-        writer.key("leaseReleased").boolean(result.lease_released);
-        writer.key("dlq").boolean(result.dlq);
-        writer.key("noop").boolean(result.noop);
+        const AckItemResult& result = results[i];
+        out.begin_object().key("index").integer(static_cast<std::int64_t>(i));
+        out.key("transactionId").string(request.items[i].transaction_id);
+        out.key("success").boolean(result.success).key("error");
+        result.error.empty() ? out.null() : out.string(result.error);
+        out.key("leaseReleased").boolean(result.lease_released);
+        out.key("dlq").boolean(result.dlq).key("noop").boolean(result.noop);
         if (result.dropped) {
-            writer.key("dropped").boolean(true);
+            out.key("dropped").boolean(true);
         }
         if (result.redelivery) {
-            writer.key("redelivery").boolean(true);
+            out.key("redelivery").boolean(true);
         }
         if (result.success && result.conflated > 0) {
-            writer.key("conflated").integer(result.conflated);
+            out.key("conflated").integer(result.conflated);
         }
-        writer.end_object();
+        out.end_object();
     }
-    writer.end_array();
+    out.end_array();
     return body;
 }
 
 // A rejected ack, such as one for a lost lease, is a result with status 200. An ack that the
 // database failed to record gives the response an error status, so that the client repeats it.
-Reply response_for(const std::vector<broker::AckItemResult>& results) {
+Reply reply_for(const std::vector<AckItemResult>& results) {
     for (const auto& result : results) {
         if (result.cause && rule_for(*result.cause).status >= 500) {
             return error_reply({*result.cause, result.error, {}});
@@ -55,54 +53,80 @@ Reply response_for(const std::vector<broker::AckItemResult>& results) {
     return json_reply("");
 }
 
-void ack(const std::shared_ptr<Call>& call, Result<broker::AckRequest> request) {
-    if (!request) {
-        call->reply(bad_body_reply(request.error()));
-        return;
+Response acknowledge(Call& call, Result<broker::AckRequest> read) {
+    QUEEN_TRY(const auto request, bad_body(std::move(read)));
+    if (request.items.empty()) {
+        co_return json_reply("[]");
     }
-    if (request->items.empty()) {
-        call->reply(json_reply("[]"));
-        return;
-    }
-    std::vector<std::string> ids;
-    ids.reserve(request->items.size());
-    for (const broker::AckItem& item : request->items) {
-        ids.push_back(item.transaction_id);
-    }
-    call->engine().acks.ack(
-        std::move(*request),
-        [call, ids = std::move(ids)](const std::vector<broker::AckItemResult>& results) {
-            call->guard([&] {
-                Reply reply = response_for(results);
-                reply.body = render(ids, results);
-                call->reply(std::move(reply));
-            });
-        });
+    QUEEN_AWAIT(const auto results, call.engine().acks.ack(request));
+    Reply reply = reply_for(results);
+    reply.body = render(request, results);
+    co_return reply;
 }
+
+Response post_ack(Call& call) {
+    return acknowledge(call, read_ack(call.tenant(), call.request().body, &call.check()));
+}
+
+Response post_ack_batch(Call& call) {
+    return acknowledge(call, read_ack_batch(call.tenant(), call.request().body, &call.check()));
+}
+
+// A body that is missing or not JSON means the default. An unusable `seconds` is rejected, because
+// a client loses its batch if the lease is shorter than it believes.
+Result<std::chrono::seconds> read_seconds(std::string_view text, RequestCheck& check) {
+    constexpr std::chrono::seconds kDefault{60};
+    const auto body = BodyValue::parse(text);
+    if (!body && !text.empty()) {
+        check.warn("the request body is ignored because it is not valid JSON");
+    }
+    const BodyValue value = body.value_or(BodyValue())["seconds"];
+    if (!value.given()) {
+        return kDefault;
+    }
+    const auto seconds = value.integer();
+    if (!seconds || *seconds > kMaxLeaseSeconds) {
+        return fail(Errc::invalid_argument,
+                    "seconds must be a whole number from 1 to " + std::to_string(kMaxLeaseSeconds));
+    }
+    return std::chrono::seconds{std::max<std::int64_t>(*seconds, 1)};
+}
+
+Response post_extend(Call& call) {
+    QUEEN_TRY(const auto seconds, read_seconds(call.request().body, call.check()));
+    broker::Renewal renewal; // an id that is not a UUID is unknown, like an expired one
+    if (const auto lease = parse_uuid(call.parameter("leaseId"))) {
+        QUEEN_TRY(renewal, call.engine().acks.extend(call.tenant(), *lease, seconds));
+    }
+    Reply reply;
+    json::Writer out(reply.body);
+    out.begin_object().key("leaseId").string(call.parameter("leaseId"));
+    out.key("success").boolean(renewal.renewed > 0).key("renewed").integer(renewal.renewed);
+    for (const std::string_view name : {"newExpiresAt", "expiresAt", "lease_expires_at"}) {
+        out.key(name);
+        renewal.expires_at ? out.string(format_micros(*renewal.expires_at)) : out.null();
+    }
+    out.end_object();
+    co_return reply;
+}
+
+constexpr Route kRoutes[] = {
+    {.method = "POST",
+     .pattern = "/api/v1/ack",
+     .level = Level::read_write,
+     .handle = post_ack,
+     .checks_body = true},
+    {.method = "POST",
+     .pattern = "/api/v1/ack/batch",
+     .level = Level::read_write,
+     .handle = post_ack_batch,
+     .checks_body = true},
+    {"POST", "/api/v1/lease/:leaseId/extend", Level::read_write, post_extend, "renew failed"},
+};
 
 } // namespace
 
-void ack_one(const std::shared_ptr<Call>& call) {
-    ack(call, read_ack(call->tenant(), call->request().body, &call->check()));
-}
-
-void ack_batch(const std::shared_ptr<Call>& call) {
-    ack(call, read_ack_batch(call->tenant(), call->request().body, &call->check()));
-}
-
 std::span<const Route> ack_routes() {
-    static constexpr Route kRoutes[] = {
-        {.method = "POST",
-         .pattern = "/api/v1/ack",
-         .level = Level::read_write,
-         .handle = ack_one,
-         .checks_body = true},
-        {.method = "POST",
-         .pattern = "/api/v1/ack/batch",
-         .level = Level::read_write,
-         .handle = ack_batch,
-         .checks_body = true},
-    };
     return kRoutes;
 }
 

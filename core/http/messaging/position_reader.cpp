@@ -15,10 +15,10 @@ constexpr std::size_t kMaxMetadataBytes = 4'096;
 /// Each pair of queue and group takes one of the few thousand slots in PostgreSQL's lock table.
 constexpr std::size_t kMaxScopes = 1'000;
 
-Result<PositionOp> read_position_op(std::string_view tenant, BodyValue value) {
+Result<broker::PositionOp> read_position_op(std::string_view tenant, BodyValue value) {
     BodyObject object(
         value, {"queue", "partition", "consumerGroup", "offset", "metadata", "subscriptionMode"});
-    PositionOp op;
+    broker::PositionOp op;
     op.queue = object.check(read_queue(object.required("queue")));
     op.partition = object.check(read_partition(object.string("partition")));
     op.group = object.check(read_group(object.required("consumerGroup")));
@@ -47,11 +47,11 @@ Result<PositionOp> read_position_op(std::string_view tenant, BodyValue value) {
 
 } // namespace
 
-std::vector<PositionOp> read_position_ops(std::string_view tenant, BodyObject& root) {
-    std::vector<PositionOp> ops;
+std::vector<broker::PositionOp> read_position_ops(std::string_view tenant, BodyObject& root) {
+    std::vector<broker::PositionOp> ops;
     std::set<std::pair<std::string, std::string>> scopes;
     root.each("positions", kMaxPositionOps, [&](BodyValue element) {
-        return read_position_op(tenant, element).map([&](PositionOp op) {
+        return read_position_op(tenant, element).map([&](broker::PositionOp op) {
             scopes.emplace(op.queue, op.group);
             ops.push_back(std::move(op));
         });

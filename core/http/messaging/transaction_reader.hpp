@@ -1,6 +1,6 @@
 #pragma once
 #include "base/result.hpp"
-#include "broker/push/transaction.hpp"
+#include "broker/transactions/transaction_request.hpp"
 #include "http/messaging/timer_reader.hpp"
 
 #include <tl/expected.hpp>
@@ -33,7 +33,7 @@ struct TransactionRefusal {
 };
 
 /// Payloads are slices of `body`, byte for byte; the request keeps
-/// `body` alive. Timers come as they are written: Timers::stage() makes them ready.
+/// `body` alive.
 /// @errors invalid_argument, name_too_long; too_large
 tl::expected<TransactionBody, TransactionRefusal>
 read_transaction(std::string_view tenant, std::shared_ptr<const std::string> body,

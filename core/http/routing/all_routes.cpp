@@ -6,7 +6,6 @@ namespace queen::http {
 std::span<const Route> push_routes();
 std::span<const Route> pop_routes();
 std::span<const Route> ack_routes();
-std::span<const Route> lease_routes();
 std::span<const Route> transaction_routes();
 std::span<const Route> resources_routes();
 std::span<const Route> search_routes();
@@ -32,12 +31,12 @@ std::span<const Route> all_routes() {
     static const std::vector<Route> kAll = [] {
         std::vector<Route> all;
         for (const auto routes : {
-                 push_routes(),        pop_routes(),         ack_routes(),       lease_routes(),
-                 transaction_routes(), resources_routes(),   search_routes(),    health_routes(),
-                 metrics_routes(),     openapi_routes(),     console_routes(),   messages_routes(),
-                 dlq_routes(),         bulk_replay_routes(), groups_routes(),    fetch_routes(),
-                 timers_routes(),      system_routes(),      analytics_routes(), traces_routes(),
-                 kv_routes(),          streams_routes(),     identity_routes(),  tenant_routes(),
+                 push_routes(),        pop_routes(),       ack_routes(),      transaction_routes(),
+                 resources_routes(),   search_routes(),    health_routes(),   metrics_routes(),
+                 openapi_routes(),     console_routes(),   messages_routes(), dlq_routes(),
+                 bulk_replay_routes(), groups_routes(),    fetch_routes(),    timers_routes(),
+                 system_routes(),      analytics_routes(), traces_routes(),   kv_routes(),
+                 streams_routes(),     identity_routes(),  tenant_routes(),
              }) {
             all.insert(all.end(), routes.begin(), routes.end());
         }

@@ -62,14 +62,14 @@ std::string read_consumer_group(BodyObject& object) {
                                                    : read_name(object, "consumer_group");
 }
 
-Result<void> add_state_op(BodyValue json, StreamCycle& cycle) {
+Result<void> add_state_op(BodyValue json, broker::StreamCycle& cycle) {
     BodyObject op(json, {"type", "key", "value"});
     const auto type = op.required("type");
     auto& change = cycle.changes[op.check(read_key("key", op["key"]))];
     if (type == "upsert") {
         const BodyValue value = op["value"];
-        change = StateValue{std::string(value.given() ? value.bytes() : "null"),
-                            whole_millis(value["windowEnd"].number())};
+        change = broker::StateValue{std::string(value.given() ? value.bytes() : "null"),
+                                    whole_millis(value["windowEnd"].number())};
     } else if (type == "delete") {
         change.reset();
     } else {
@@ -123,10 +123,9 @@ Result<void> add_ack(BodyValue json, CycleBody& body) {
 
 } // namespace
 
-Result<StreamQuery> read_stream_query(std::string_view tenant, std::string_view body) {
+Result<broker::StreamQuery> read_stream_query(std::string_view body) {
     BodyObject root(body, {"name", "source_queue", "sink_queue", "config_hash", "reset"});
-    StreamQuery query;
-    query.tenant = tenant;
+    broker::StreamQuery query;
     query.name = read_name(root, "name");
     query.source_queue = read_name(root, "source_queue");
     query.config_hash = read_name(root, "config_hash");
@@ -135,10 +134,9 @@ Result<StreamQuery> read_stream_query(std::string_view tenant, std::string_view 
     return root.finish(std::move(query));
 }
 
-Result<StateFilter> read_state_filter(std::string_view tenant, std::string_view body) {
+Result<broker::StateFilter> read_state_filter(std::string_view body) {
     BodyObject root(body, {"query_id", "partition_id", "keys", "key_prefix", "ripe_at_or_before"});
-    StateFilter filter;
-    filter.tenant = tenant;
+    broker::StateFilter filter;
     filter.query_id = root.uuid("query_id");
     filter.partition_id = root.uuid("partition_id");
     root.each("keys", kMaxElements, [&](BodyValue element) {
@@ -153,9 +151,9 @@ Result<StateFilter> read_state_filter(std::string_view tenant, std::string_view 
     return root.finish(std::move(filter));
 }
 
-Result<StatePartitions> read_state_partitions(std::string_view tenant, std::string_view body) {
+Result<broker::StatePartitions> read_state_partitions(std::string_view body) {
     BodyObject root(body, {"query_id", "after", "limit", "untouched_for_ms"});
-    StatePartitions page{std::string(tenant), root.uuid("query_id")};
+    broker::StatePartitions page{root.uuid("query_id")};
     if (root["after"].given()) {
         page.after = root.uuid("after");
     }
@@ -165,9 +163,9 @@ Result<StatePartitions> read_state_partitions(std::string_view tenant, std::stri
     return root.finish(std::move(page));
 }
 
-Result<StreamClaim> read_stream_claim(std::string_view tenant, std::string_view body) {
+Result<broker::StreamClaim> read_stream_claim(std::string_view body) {
     BodyObject root(body, {"query_id", "partition_ids", "consumer_group", "lease_seconds"});
-    StreamClaim claim{std::string(tenant), root.uuid("query_id")};
+    broker::StreamClaim claim{root.uuid("query_id")};
     if (!root["partition_ids"].given()) {
         root.reject("partition_ids is required");
     }
@@ -180,7 +178,7 @@ Result<StreamClaim> read_stream_claim(std::string_view tenant, std::string_view 
         return {};
     });
     claim.group = read_consumer_group(root);
-    claim.lease = std::chrono::seconds(read_count(root, "lease_seconds", 0, kMaxLeaseSeconds));
+    claim.lease_seconds = read_count(root, "lease_seconds", 0, kMaxLeaseSeconds);
     return root.finish(std::move(claim));
 }
 

@@ -1,6 +1,6 @@
 // The routes under /streams/v1.
 #include "base/text.hpp"
-#include "broker/streams/streams.hpp"
+#include "broker/transactions/transaction.hpp"
 #include "http/routing/call.hpp"
 #include "http/routing/error_map.hpp"
 #include "http/streams/stream_reader.hpp"
@@ -8,9 +8,12 @@
 namespace queen::http {
 namespace {
 
-using Verdict = broker::TransactionResult::Verdict;
+using broker::TransactionResult;
+using Verdict = TransactionResult::Verdict;
 
-Reply registration_reply(const StreamQuery& query, const StreamRegistration& registration) {
+Response post_query(Call& call) {
+    QUEEN_TRY(const auto query, read_stream_query(call.request().body));
+    QUEEN_TRY(const auto registration, broker::register_query(call.engine(), call.tenant(), query));
     Reply reply;
     json::Writer out(reply.body);
     out.begin_object().key("success").boolean(!registration.mismatch);
@@ -26,153 +29,95 @@ Reply registration_reply(const StreamQuery& query, const StreamRegistration& reg
         out.key("fresh").boolean(registration.fresh).key("reset").boolean(registration.reset);
     }
     out.end_object();
-    return reply;
+    co_return reply;
 }
 
-/// The parts of a cycle request that its response repeats.
-struct CycleEcho {
-    Uuid query_id;
-    Uuid partition_id;
-    std::size_t state_ops = 0;
-    std::vector<std::string> sink_queues; ///< by push item
-};
+Response post_state_get(Call& call) {
+    QUEEN_TRY(auto filter, read_state_filter(call.request().body));
+    call.set_repeatable(true);
+    filter.max_bytes = call.services().settings.limits.answer_bytes;
+    filter.may_flush = call.may(Level::read_write);
+    QUEEN_TRY(const auto rows, broker::read_state(call.engine(), call.tenant(), filter));
+    co_return json_reply(R"({"success":true,"rows":)" + rows + "}");
+}
 
-void write_push_results(json::Writer& out, const CycleEcho& echo,
-                        const broker::TransactionResult& transaction) {
+Response post_state_partitions(Call& call) {
+    QUEEN_TRY(const auto page, read_state_partitions(call.request().body));
+    QUEEN_TRY(auto body, broker::list_state_partitions(call.engine(), call.tenant(), page));
+    co_return json_reply(std::move(body));
+}
+
+Response post_claim(Call& call) {
+    QUEEN_TRY(const auto claim, read_stream_claim(call.request().body));
+    QUEEN_TRY(auto body, broker::claim_idle_partitions(call.engine(), call.tenant(), claim));
+    co_return json_reply(std::move(body));
+}
+
+void write_push_results(json::Writer& out, const broker::TransactionRequest& request,
+                        const TransactionResult& result) {
     out.begin_array();
-    for (std::size_t i = 0; i < transaction.pushes.size(); ++i) {
-        const auto& push = transaction.pushes[i];
+    for (std::size_t i = 0; i < result.pushes.size(); ++i) {
         out.begin_object().key("index").integer(static_cast<std::int64_t>(i));
-        out.key("message_id").string(to_string(push.message_id));
-        out.key("transaction_id").string(push.transaction_id);
-        out.key("queueName").string(echo.sink_queues.at(i));
-        out.key("status").string(push.duplicate ? "duplicate" : "queued").end_object();
+        out.key("message_id").string(to_string(result.pushes[i].message_id));
+        out.key("transaction_id").string(request.pushes[i].transaction_id);
+        out.key("queueName").string(request.pushes[i].queue);
+        out.key("status").string(result.pushes[i].duplicate ? "duplicate" : "queued").end_object();
     }
     out.end_array();
 }
 
-void write_ack_result(json::Writer& out, const broker::CycleResult& result) {
-    if (result.transaction.acks.empty()) {
+void write_ack_result(json::Writer& out, const TransactionResult& result) {
+    if (result.acks.empty()) {
         out.null();
         return;
     }
     out.begin_object().key("success").boolean(true);
-    out.key("count").integer(static_cast<std::int64_t>(result.acked));
-    out.key("lease_released").boolean(result.lease_released);
-    out.key("dlq").boolean(result.transaction.acks.front().dlq).end_object();
+    out.key("count").integer(static_cast<std::int64_t>(result.cycle.acked));
+    out.key("lease_released").boolean(result.cycle.lease_released);
+    out.key("dlq").boolean(result.acks.front().dlq).end_object();
 }
 
-Reply cycle_reply(const CycleEcho& echo, const broker::CycleResult& result) {
-    const auto& transaction = result.transaction;
-    if (transaction.verdict == Verdict::failed) {
-        return error_reply(transaction.error, "cycle failed");
+Response post_cycle(Call& call) {
+    QUEEN_TRY(auto body, read_cycle(call.tenant(), std::make_shared<const std::string>(
+                                                       std::move(call.request().body))));
+    broker::TransactionRequest& request = body.transaction;
+    request.producer_sub = call.subject();
+    request.cycle = std::move(body.cycle);
+    QUEEN_AWAIT(const auto result, call.engine().transactions.run(request));
+    if (result.verdict == Verdict::failed) {
+        co_return fail(result.error);
     }
-    const bool committed = transaction.verdict == Verdict::committed;
+    const bool committed = result.verdict == Verdict::committed;
+    const bool skipped = result.verdict == Verdict::skipped;
     Reply reply;
     json::Writer out(reply.body);
-    out.begin_object().key("success").boolean(committed || result.skipped);
-    out.key("query_id").string(to_string(echo.query_id));
-    out.key("partition_id").string(to_string(echo.partition_id));
+    out.begin_object().key("success").boolean(committed || skipped);
+    out.key("query_id").string(to_string(request.cycle->query_id));
+    out.key("partition_id").string(to_string(request.cycle->partition_id));
     if (committed) {
-        out.key("queueName").string(result.source_queue);
+        out.key("queueName").string(result.cycle.source_queue);
     } else {
-        out.key(result.skipped ? "skipped" : "error").string(transaction.error.message);
+        out.key(skipped ? "skipped" : "error").string(result.error.message);
     }
-    out.key("state_ops_applied").integer(committed ? static_cast<std::int64_t>(echo.state_ops) : 0);
-    write_push_results(out.key("push_results"), echo, transaction);
+    out.key("state_ops_applied").integer(committed ? static_cast<std::int64_t>(body.state_ops) : 0);
+    write_push_results(out.key("push_results"), request, result);
     write_ack_result(out.key("ack_result"), result);
     out.end_object();
-    return reply;
+    co_return reply;
 }
 
-Done<std::string> reply_with_json(const std::shared_ptr<Call>& call, const char* failure) {
-    return [call, failure](Result<std::string> body) {
-        call->guard([&] {
-            call->reply(body ? json_reply(std::move(*body)) : error_reply(body.error(), failure));
-        });
-    };
-}
+constexpr Route kRoutes[] = {
+    {"POST", "/streams/v1/queries", Level::read_write, post_query, "register failed"},
+    {"POST", "/streams/v1/state/get", Level::read_only, post_state_get, "state read failed"},
+    {"POST", "/streams/v1/state/partitions", Level::read_only, post_state_partitions,
+     "state read failed"},
+    {"POST", "/streams/v1/claim", Level::read_write, post_claim, "claim failed"},
+    {"POST", "/streams/v1/cycle", Level::read_write, post_cycle, "cycle failed"},
+};
 
 } // namespace
 
-void register_stream_query(const std::shared_ptr<Call>& call) {
-    const auto query = read_stream_query(call->tenant(), call->request().body);
-    if (!query) {
-        call->reply(error_reply(query.error()));
-        return;
-    }
-    call->engine().streams.register_query(
-        *query, [call, query = *query](const Result<StreamRegistration>& registration) {
-            call->guard([&] {
-                call->reply(registration ? registration_reply(query, *registration)
-                                         : error_reply(registration.error(), "register failed"));
-            });
-        });
-}
-
-void get_stream_state(const std::shared_ptr<Call>& call) {
-    auto filter = read_state_filter(call->tenant(), call->request().body);
-    if (!filter) {
-        call->reply(error_reply(filter.error()));
-        return;
-    }
-    call->set_repeatable(true);
-    filter->max_bytes = call->services().settings.limits.answer_bytes;
-    filter->may_flush = call->may(auth::Level::read_write);
-    call->engine().streams.read_state(std::move(*filter), [call](const Result<std::string>& rows) {
-        call->guard([&] {
-            call->reply(rows ? json_reply(R"({"success":true,"rows":)" + *rows + "}")
-                             : error_reply(rows.error(), "state read failed"));
-        });
-    });
-}
-
-void list_stream_partitions(const std::shared_ptr<Call>& call) {
-    auto page = read_state_partitions(call->tenant(), call->request().body);
-    if (!page) {
-        call->reply(error_reply(page.error()));
-        return;
-    }
-    call->engine().streams.list_partitions(std::move(*page),
-                                           reply_with_json(call, "state read failed"));
-}
-
-void claim_stream_partitions(const std::shared_ptr<Call>& call) {
-    auto claim = read_stream_claim(call->tenant(), call->request().body);
-    if (!claim) {
-        call->reply(error_reply(claim.error()));
-        return;
-    }
-    call->engine().streams.claim(std::move(*claim), reply_with_json(call, "claim failed"));
-}
-
-void commit_stream_cycle(const std::shared_ptr<Call>& call) {
-    auto body = read_cycle(call->tenant(),
-                           std::make_shared<const std::string>(std::move(call->request().body)));
-    if (!body) {
-        call->reply(error_reply(body.error()));
-        return;
-    }
-    CycleEcho echo{body->cycle.query_id, body->cycle.partition_id, body->state_ops, {}};
-    for (const auto& item : body->transaction.pushes) {
-        echo.sink_queues.push_back(item.queue);
-    }
-    body->transaction.producer_sub = call->subject();
-    call->engine().streams.commit(
-        std::move(body->cycle), std::move(body->transaction),
-        [call, echo = std::move(echo)](const broker::CycleResult& result) {
-            call->guard([&] { call->reply(cycle_reply(echo, result)); });
-        });
-}
-
 std::span<const Route> streams_routes() {
-    static constexpr Route kRoutes[] = {
-        {"POST", "/streams/v1/queries", Level::read_write, register_stream_query},
-        {"POST", "/streams/v1/state/get", Level::read_only, get_stream_state},
-        {"POST", "/streams/v1/state/partitions", Level::read_only, list_stream_partitions},
-        {"POST", "/streams/v1/claim", Level::read_write, claim_stream_partitions},
-        {"POST", "/streams/v1/cycle", Level::read_write, commit_stream_cycle},
-    };
     return kRoutes;
 }
 

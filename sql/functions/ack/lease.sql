@@ -20,19 +20,17 @@ $$;
 
 -- Extends every live lease of a worker to p_seconds from now, at least one second. It never shortens
 -- a lease. p_pids, if given, limits it to those partitions.
--- Returns {renewed, expiresAt}; expiresAt is the earliest expiry, or null.
-CREATE OR REPLACE FUNCTION queen.log_renew_lease_v1(
-    p_worker text, p_seconds integer, p_pids uuid[] DEFAULT NULL, p_tenant uuid DEFAULT NULL)
-RETURNS jsonb
+CREATE OR REPLACE FUNCTION queen._renew_lease(
+    p_tenant uuid, p_worker text, p_seconds integer, p_pids uuid[],
+    OUT o_renewed integer, OUT o_earliest timestamptz)
 LANGUAGE plpgsql SET enable_seqscan = off AS $$
 DECLARE
     v_now      timestamptz := queen._clock();
     v_until    timestamptz := v_now + make_interval(secs => greatest(p_seconds, 1));
     v_cursor   record;
     v_expires  timestamptz;
-    v_earliest timestamptz;
-    v_renewed  integer := 0;
 BEGIN
+    o_renewed := 0;
     FOR v_cursor IN
         SELECT * FROM queen._leased_cursors(p_tenant, p_worker, v_now) l
         WHERE p_pids IS NULL OR l.partition_id = ANY (p_pids)
@@ -46,10 +44,9 @@ BEGIN
               AND c.worker_id = p_worker AND c.lease_expires_at > v_now
             RETURNING c.lease_expires_at INTO v_expires;
         END IF;
-        v_renewed := v_renewed + (v_expires IS NOT NULL)::integer;
-        v_earliest := least(v_earliest, v_expires);
+        o_renewed := o_renewed + (v_expires IS NOT NULL)::integer;
+        o_earliest := least(o_earliest, v_expires);
     END LOOP;
-    RETURN jsonb_build_object('renewed', v_renewed, 'expiresAt', queen._iso(v_earliest));
 END $$;
 
 -- Deletes the ended leases in p_pages pages of log_leases, and returns whether more pages follow.

@@ -35,9 +35,12 @@ BEGIN
     END IF;
 END $$;
 
+CREATE OR REPLACE FUNCTION queen._stream_lock(p_query uuid, p_pid uuid) RETURNS bigint
+LANGUAGE sql IMMUTABLE AS $$ SELECT hashtextextended(p_query::text || '/' || p_pid::text, 46) $$;
+
 -- Orders the reads and cycles of a query in a partition, so that none sees another half done.
 CREATE OR REPLACE FUNCTION queen._lock_stream(p_query uuid, p_pid uuid) RETURNS void
-LANGUAGE sql AS $$ SELECT pg_advisory_xact_lock(hashtextextended(p_query || '/' || p_pid, 46)) $$;
+LANGUAGE sql AS $$ SELECT pg_advisory_xact_lock(queen._stream_lock(p_query, p_pid)) $$;
 
 -- A query's state in one partition, as a JSON array in key order. The filters combine, and an empty
 -- or null filter matches every row. Returns no row for an unknown query, and null instead of an
@@ -158,12 +161,35 @@ LANGUAGE sql AS $$
                        OFFSET 0) s ON true
 $$;
 
+-- Sets state, or deletes it where the value is null. The arrays are parallel, and each row occurs once.
+-- A window end that is null or the largest bigint means no window.
+CREATE OR REPLACE FUNCTION queen._change_state(
+    p_queries uuid[], p_pids uuid[], p_keys text[], p_values text[], p_window_ends bigint[])
+RETURNS void
+LANGUAGE plpgsql AS $$
+DECLARE
+    v_row record;
+BEGIN
+    FOR v_row IN SELECT * FROM unnest(p_queries, p_pids, p_keys, p_values) AS u (query, pid, key, value)
+                 WHERE u.value IS NULL LOOP
+        DELETE FROM queen.stream_state s
+        WHERE s.partition_id = v_row.pid AND s.query_id = v_row.query AND s.key = v_row.key;
+    END LOOP;
+    INSERT INTO queen.stream_state AS s (partition_id, query_id, key, value, window_end, updated_at)
+    SELECT u.pid, u.query, u.key, u.value::json, nullif(u.window_end, 9223372036854775807), queen._clock()
+    FROM unnest(p_queries, p_pids, p_keys, p_values, p_window_ends) AS u (query, pid, key, value, window_end)
+    WHERE u.value IS NOT NULL
+    ON CONFLICT (partition_id, query_id, key) DO UPDATE
+    SET value = excluded.value, window_end = excluded.window_end, updated_at = excluded.updated_at,
+        flush_stale = CASE WHEN s.flush_stale IS NOT NULL THEN true END;
+END $$;
+
 -- Validates a cycle, applies its state changes and returns the ack arrays for log_transaction_v1,
 -- which checks the lease again under the cursor's lock. With `error` set, no value was changed.
 -- `skipped` then means that the cycle was a flush with a conflict.
 --
--- p_keys, p_values and p_window_ends are the upserts, and the largest bigint means no window. Each
--- key occurs once in p_keys and p_deletes together. A null p_worker means a cycle without an ack.
+-- p_keys, p_values and p_window_ends are the upserts of _change_state. Each key occurs
+-- once in p_keys and p_deletes together. A null p_worker means a cycle without an ack.
 -- The ack names its message by p_offset, by p_hash, or by both; a hash of zeros is none.
 CREATE OR REPLACE FUNCTION queen.stream_cycle_v1(
     p_tenant uuid, p_query uuid, p_pid uuid,
@@ -176,7 +202,6 @@ LANGUAGE plpgsql
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET jit = off AS $$
 DECLARE
     v_batch record;
-    v_key   text;
 BEGIN
     PERFORM set_config('lock_timeout', queen._push_lock_timeout(), true);
     PERFORM FROM queen.stream_queries q
@@ -231,15 +256,8 @@ BEGIN
         END IF;
     END IF;
 
-    FOREACH v_key IN ARRAY p_deletes LOOP
-        DELETE FROM queen.stream_state s
-        WHERE s.partition_id = p_pid AND s.query_id = p_query AND s.key = v_key;
-    END LOOP;
-    INSERT INTO queen.stream_state AS s (partition_id, query_id, key, value, window_end, updated_at)
-    SELECT p_pid, p_query, u.key, u.value::json, nullif(u.window_end, 9223372036854775807),
-           queen._clock()
-    FROM unnest(p_keys, p_values, p_window_ends) AS u (key, value, window_end)
-    ON CONFLICT (partition_id, query_id, key) DO UPDATE
-    SET value = excluded.value, window_end = excluded.window_end, updated_at = excluded.updated_at,
-        flush_stale = CASE WHEN s.flush_stale IS NOT NULL THEN true END;
+    p_keys := p_keys || p_deletes;
+    PERFORM queen._change_state(array_fill(p_query, ARRAY[cardinality(p_keys)]),
+                                array_fill(p_pid, ARRAY[cardinality(p_keys)]), p_keys, p_values,
+                                p_window_ends);
 END $$;

@@ -1,0 +1,48 @@
+#include "broker/ack/ack_item.hpp"
+
+#include <array>
+
+namespace queen::broker {
+
+std::string_view name_of(AckStatus status) {
+    constexpr std::array<std::string_view, 4> kNames{"completed", "failed", "retry", "dlq"};
+    return kNames.at(static_cast<std::size_t>(status));
+}
+
+metrics::AckResult counter_of(AckStatus status) {
+    using Counter = metrics::AckResult;
+    constexpr std::array kCounters{Counter::completed, Counter::failed, Counter::retry,
+                                   Counter::dlq};
+    return kCounters.at(static_cast<std::size_t>(status));
+}
+
+TxnHash AckItem::hash() const {
+    return offset && transaction_id.empty() ? TxnHash{} : hash_transaction_id(transaction_id);
+}
+
+std::string AckItem::warning() const {
+    return unknown_word.empty() ? ""
+                                : "unknown status '" + unknown_word +
+                                      "' counts as failed; known: completed, failed, retry, dlq";
+}
+
+const char* ack_errors::of_outcome(std::string_view outcome) {
+    static constexpr std::pair<std::string_view, const char*> kReasons[] = {
+        {"noop", "already committed: the cursor moved past this message before this ack"},
+        {"stale", "position beyond leased batch"},
+        {"unresolved", "unresolvable: transaction not in the ack window (hash purged or never "
+                       "pushed); if leased, the message redelivers"},
+        {"mismatch", "the message at this offset has another transactionId"},
+        {"undelivered",
+         "already committed: the message was not delivered again after its last nack"},
+        {"rejected", "dlq rejected"},
+    };
+    for (const auto& [name, reason] : kReasons) {
+        if (name == outcome) {
+            return reason;
+        }
+    }
+    return nullptr;
+}
+
+} // namespace queen::broker

@@ -1,0 +1,46 @@
+// One acknowledgement, as ack requests, transactions and stream cycles give it.
+#pragma once
+#include "metrics/queue_table.hpp"
+#include "model/hash.hpp"
+
+#include <queen/plugin/types.hpp>
+
+#include <optional>
+#include <string>
+#include <string_view>
+
+namespace queen::broker {
+
+enum class AckStatus { completed, failed, retry, dlq };
+
+/// The status as the API and the SQL functions spell it.
+std::string_view name_of(AckStatus status);
+/// The counter of an accepted ack.
+metrics::AckResult counter_of(AckStatus status);
+
+struct AckItem {
+    std::string transaction_id;
+    std::string partition_id; ///< as sent; the item is rejected unless it is a UUID
+    std::string lease_id;     ///< empty for an ack without a lease
+    AckStatus status = AckStatus::completed;
+    std::string unknown_word;       ///< a status that was not recognized, and counts as failed
+    std::string error;              ///< the consumer's reason, kept with a dead letter
+    std::optional<Offset> offset{}; ///< names the message; transaction_id may then be empty
+
+    /// The hash of transaction_id; zeros if only the offset names the message.
+    TxnHash hash() const;
+    /// The note that accompanies an accepted ack with an unknown status; otherwise empty.
+    std::string warning() const;
+};
+
+/// The reasons for rejecting an ack. Clients match these texts.
+namespace ack_errors {
+
+inline constexpr const char* kNotAPartition = "partitionId is not a partition id";
+inline constexpr const char* kLostLease = "invalid or expired lease";
+
+/// The reason for an outcome of the SQL function _ack; null if the outcome is not a rejection.
+const char* of_outcome(std::string_view outcome);
+
+} // namespace ack_errors
+} // namespace queen::broker

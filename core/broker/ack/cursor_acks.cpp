@@ -1,0 +1,69 @@
+#include "broker/ack/cursor_acks.hpp"
+
+namespace queen::broker {
+
+std::optional<CompletedRun> CursorAcks::locate(AckRegistry* registry) const {
+    if (registry == nullptr || cursor.lease.empty()) {
+        return std::nullopt;
+    }
+    std::vector<Offset> offsets;
+    for (const AckItem* item : items) {
+        if (item->status != AckStatus::completed) {
+            return std::nullopt;
+        }
+        if (item->offset) {
+            offsets.push_back(*item->offset);
+        }
+    }
+    const auto span = registry->take(cursor.key(), cursor.lease, hashes, offsets);
+    return span ? std::optional(CompletedRun{cursor, *span}) : std::nullopt;
+}
+
+void AckGrouper::add(const LeasedCursor& cursor, std::size_t position, const AckItem& item) {
+    const auto [place, added] =
+        index_.try_emplace({cursor.partition_id, cursor.group, cursor.lease}, sets_.size());
+    CursorAcks& set = added ? sets_.emplace_back() : sets_[place->second];
+    set.cursor = cursor;
+    set.positions.push_back(position);
+    set.items.push_back(&item);
+    set.hashes.push_back(item.hash());
+}
+
+void announce_effect(Announcer& announcer, AckRegistry* registry, const LeasedCursor& cursor,
+                     const AckEffect& effect) {
+    if (effect.released && registry != nullptr) {
+        registry->forget(cursor.key(), cursor.lease);
+    }
+    if (effect.released || effect.freed) {
+        announcer.released(cursor.tenant.text, effect.queue, effect.partition, cursor.partition_id,
+                           cursor.group, effect.covered);
+    }
+}
+
+void AckTally::add(AckStatus status, bool accepted) {
+    const auto counter = accepted ? counter_of(status) : metrics::AckResult::refused;
+    if (counter != metrics::AckResult::completed) {
+        ++messages.acks.at(static_cast<std::size_t>(counter));
+    }
+}
+
+void AckTally::add(const AckEffect& effect) {
+    messages.acks[static_cast<std::size_t>(metrics::AckResult::completed)] +=
+        static_cast<std::uint64_t>(effect.completed);
+}
+
+void AckTally::record(metrics::Activity& activity, std::string_view tenant,
+                      std::string_view queue) const {
+    for (std::size_t i = 0; i < metrics::kAckResults; ++i) {
+        const bool rejected = i == static_cast<std::size_t>(metrics::AckResult::refused);
+        (rejected ? activity.ack.refused : activity.ack.messages).add(messages.acks.at(i));
+        activity.ack.by_result.at(i).add(messages.acks.at(i));
+    }
+    activity.ack.dead_letters.add(requests.dead_letters);
+    activity.ack.dropped.add(dropped);
+    if (!queue.empty()) {
+        activity.count(tenant, queue, messages, requests);
+    }
+}
+
+} // namespace queen::broker

@@ -1,0 +1,82 @@
+// What ack requests and transactions have in common: acks apply to one cursor under one lease.
+#pragma once
+#include "broker/ack/ack_item.hpp"
+#include "broker/ack/ack_registry.hpp"
+#include "broker/cluster/announce.hpp"
+#include "metrics/activity.hpp"
+#include "store/arguments.hpp"
+
+#include <span>
+#include <vector>
+
+namespace queen::broker {
+
+/// A cursor and the lease under which it is changed, as arguments of a statement.
+struct LeasedCursor {
+    store::Tenant tenant;
+    Uuid partition_id;
+    store::Text group;
+    store::Text lease; ///< empty for none
+
+    AckRegistry::Key key() const { return {tenant.text, partition_id, group}; }
+};
+
+/// Consecutive messages of a leased batch, all of which are completed.
+struct CompletedRun {
+    LeasedCursor cursor;
+    AckRegistry::Span span;
+};
+
+/// What acks did to a cursor.
+struct AckEffect {
+    std::string queue, partition; ///< empty unless the tenant has the partition
+    std::int64_t completed = 0;   ///< messages, including those that no ack names
+    std::int64_t conflated = 0;   ///< messages that a conflated batch skipped
+    bool released = false;        ///< the lease ended
+    bool covered = false;         ///< the lease ended with its whole batch completed
+    bool freed = false;           ///< a retry delay ended early
+};
+
+/// The acks of a request that share a cursor and a lease. They succeed or fail together.
+struct CursorAcks {
+    LeasedCursor cursor;
+    std::vector<std::size_t> positions; ///< in the request
+    std::vector<const AckItem*> items;
+    std::vector<TxnHash> hashes;
+
+    /// The run that the acks complete, if the registry knows it. @param registry may be null
+    std::optional<CompletedRun> locate(AckRegistry* registry) const;
+};
+
+/// Groups the acks of one tenant by cursor and lease, in the order of their first items.
+class AckGrouper {
+public:
+    /// Keeps a reference to the item, and the views of the cursor.
+    void add(const LeasedCursor& cursor, std::size_t position, const AckItem& item);
+    std::vector<CursorAcks> finish() && { return std::move(sets_); }
+
+private:
+    std::vector<CursorAcks> sets_;
+    std::map<std::tuple<Uuid, std::string_view, std::string_view>, std::size_t> index_;
+};
+
+/// Reports committed acks to the candidate sources, the parked pops and the registry.
+/// @param registry may be null
+void announce_effect(Announcer& announcer, AckRegistry* registry, const LeasedCursor& cursor,
+                     const AckEffect& effect);
+
+/// Counts the acks of one queue.
+struct AckTally {
+    metrics::QueueFigures messages;
+    metrics::RequestCounts requests;
+    std::uint64_t dropped = 0;
+
+    /// Completed messages are counted by add(AckEffect), because one ack can complete many and a
+    /// resent one completes none.
+    void add(AckStatus status, bool accepted);
+    void add(const AckEffect& effect);
+    /// @param queue empty if it is unknown; the acks then count only for the process
+    void record(metrics::Activity& activity, std::string_view tenant, std::string_view queue) const;
+};
+
+} // namespace queen::broker

@@ -1,0 +1,395 @@
+#include "broker/transactions/transaction_batches.hpp"
+
+#include "broker/push/append.hpp"
+#include "broker/push/lost_race.hpp"
+#include "store/database.hpp"
+
+#include <algorithm>
+#include <numeric>
+#include <unordered_set>
+
+namespace queen::broker {
+namespace {
+
+using namespace store;
+using Member = TransactionBatches::Member;
+using Members = std::span<const Member* const>;
+using Outcomes = TransactionBatches::Batcher::Outcomes;
+
+// A weight stands for the time that a transaction adds to its batch. These are guesses.
+constexpr std::size_t kBatchWeight = 256;
+constexpr std::size_t kMaxMemberWeight = 128;
+constexpr std::size_t kBytesPerWeight = 4096;
+/// Also limits the advisory locks of a batch to 32.
+constexpr std::size_t kCycleWeight = 8;
+
+/// The SQLSTATE for a unit of which only some segments could be stored.
+constexpr std::string_view kPartlyStored = "QTXN1";
+constexpr std::string_view kLockTimeout = "55P03", kDiskFull = "53100";
+
+struct RunArguments {
+    std::int32_t unit;
+    CompletedRun run;
+    bool must_release;
+};
+struct SegmentOwner {
+    std::int32_t unit;
+    Tenant tenant;
+};
+struct CycleArguments {
+    std::int32_t unit;
+    Tenant tenant;
+    Uuid query_id, partition_id;
+};
+struct StateArguments {
+    std::int32_t cycle; ///< from 1
+    Text key;
+    std::optional<Text> value; ///< NULL deletes the key
+    std::optional<std::int64_t> window_end;
+};
+/// Apart from `failed`, the arrays cover the runs and the segments of the committed units, in
+/// order.
+struct BatchRow {
+    std::vector<std::int32_t> failed;
+
+    std::vector<std::string> queues, partitions;
+    std::vector<std::int64_t> completed;
+    std::vector<bool> released;
+
+    std::vector<Uuid> partition_ids;
+    std::vector<Offset> bases;
+    std::vector<WallTime> times;
+    std::vector<std::chrono::seconds> windows;
+    std::vector<bool> trusted;
+    std::vector<Offset> tips;
+    std::vector<std::optional<WallTime>> tip_times;
+    std::vector<std::optional<std::string>> above, below;
+
+    AckEffect effect(std::size_t i) {
+        return {.queue = std::move(queues.at(i)),
+                .partition = std::move(partitions.at(i)),
+                .completed = completed.at(i),
+                .released = released.at(i),
+                .covered = released.at(i)};
+    }
+    PushOutcome push(std::size_t i) {
+        return {.partition_id = partition_ids.at(i),
+                .base = bases.at(i),
+                .created_at = times.at(i),
+                .window = windows.at(i),
+                .update = {.trusted = trusted.at(i),
+                           .tip = tips.at(i),
+                           .tip_at = tip_times.at(i).value_or(WallTime{}),
+                           .above = std::move(above.at(i)).value_or(""),
+                           .below = std::move(below.at(i)).value_or("")}};
+    }
+};
+
+const Query<BatchRow(std::vector<RunArguments>, std::vector<SegmentOwner>,
+                     std::vector<SegmentArguments>, std::vector<CycleArguments>,
+                     std::vector<StateArguments>, bool wait)>
+    kCommit{"transaction_multi",
+            "select * from queen.log_transactions_v1($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, "
+            "$12, $13, $14, $15, $16, $17, $18, $19, $20, $21, $22, $23, $24, $25, $26, $27, $28, "
+            "$29, $30)"};
+
+/// Arranges the transactions of one batch. Those that push to the same partition share a segment,
+/// and so form a unit that commits or fails as a whole.
+class Plan {
+public:
+    explicit Plan(Members members) : members_(members), parents_(members.size()) {
+        std::iota(parents_.begin(), parents_.end(), 0);
+        for (std::size_t i = 0; i < members.size(); ++i) {
+            // A transaction that conflicts with an earlier one, as a resend does, has to wait for
+            // that one's result.
+            if (const auto keys = partition_keys(*members[i]); !conflicts(*members[i], keys)) {
+                add(i, keys);
+            }
+        }
+    }
+
+    Bound<BatchRow> bind(const SegmentWriter& writer, bool wait) {
+        std::vector<SegmentOwner> owners;
+        for (const Shared& shared : shared_) {
+            const std::string& tenant = members_[shared.owner]->transaction->request.tenant;
+            segments_.push_back(writer.pack(tenant, shared.parts, shared.encrypted));
+            owners.push_back({unit_of(shared.owner), tenant});
+        }
+        std::vector<RunArguments> runs;
+        std::vector<CycleArguments> cycles;
+        std::vector<StateArguments> state;
+        bool stores = false;
+        for (const Taken& taken : taken_) {
+            const Member& member = *members_[taken.index];
+            const auto& cycle = member.transaction->request.cycle;
+            for (const CompletedRun& run : member.runs) {
+                runs.push_back({unit_of(taken.index), run, cycle && cycle->release_lease});
+            }
+            if (cycle) {
+                cycles.push_back({unit_of(taken.index), member.transaction->request.tenant,
+                                  cycle->query_id, cycle->partition_id});
+                add_state(state, static_cast<std::int32_t>(cycles.size()), *cycle);
+            }
+            stores = stores || member.transaction->stores();
+        }
+        return kCommit(runs, owners, segment_arguments(segments_), cycles, state, wait)
+            .in(segments_.empty() ? Lane::ack : Lane::push)
+            .adding(stores ? Growth::data : Growth::none);
+    }
+
+    Outcomes read(BatchRow& row, const SegmentWriter& writer) {
+        const auto committed = [&](std::size_t member) {
+            return std::ranges::count(row.failed, unit_of(member)) == 0;
+        };
+        std::vector<Uuid> partition_ids(segments_.size());
+        for (std::size_t i = 0, next = 0; i < segments_.size(); ++i) {
+            if (committed(shared_[i].owner)) {
+                const PushOutcome outcome = row.push(next++);
+                writer.stored(segments_[i], outcome);
+                partition_ids[i] = outcome.partition_id;
+            }
+        }
+        Outcomes outcomes(members_.size());
+        std::size_t next_run = 0;
+        for (const Taken& taken : taken_) {
+            auto& outcome = outcomes[taken.index].emplace();
+            if (!committed(taken.index)) {
+                continue;
+            }
+            CommittedTransaction& result = outcome.emplace();
+            for (const auto segment : taken.segments) {
+                result.push_partitions.push_back(partition_ids[segment]);
+            }
+            for (const CursorAcks& acks : members_[taken.index]->acks) {
+                const AckEffect effect = row.effect(next_run++);
+                result.cycle = {effect.queue, static_cast<std::size_t>(effect.completed),
+                                effect.released};
+                result.acks.push_back({acks.cursor.partition_id, std::string(acks.cursor.group),
+                                       effect, std::string(acks.cursor.lease), acks.positions});
+            }
+        }
+        return outcomes;
+    }
+
+    /// The outcomes after a rollback. With `partly_stored`, a unit with several segments caused it,
+    /// so the other units join the next batch.
+    Outcomes rolled_back(bool partly_stored) {
+        std::vector<std::size_t> segments(members_.size());
+        for (const Shared& shared : shared_) {
+            ++segments[root_of(shared.owner)];
+        }
+        Outcomes outcomes(members_.size());
+        for (const Taken& taken : taken_) {
+            if (!partly_stored || segments[root_of(taken.index)] > 1) {
+                outcomes[taken.index].emplace();
+            }
+        }
+        return outcomes;
+    }
+
+private:
+    /// The messages for one partition.
+    struct Shared {
+        std::size_t owner; ///< its first member
+        bool encrypted;
+        std::vector<SegmentPacker::Part> parts{};
+        std::unordered_set<TxnHash> hashes{};
+    };
+    struct Taken {
+        std::size_t index;
+        std::vector<std::size_t> segments{}; ///< for each group of its layout
+    };
+
+    static std::vector<std::string> partition_keys(const Member& member) {
+        std::vector<std::string> keys;
+        for (const auto& group : member.transaction->layout.groups) {
+            keys.push_back(
+                partition_key(member.transaction->request.tenant, group.queue, group.partition));
+        }
+        return keys;
+    }
+
+    /// The groups of a stream's source partition share its state, so a cycle takes all its cursors.
+    static std::pair<Uuid, std::string_view> cursor_key(const Member& member,
+                                                        const CompletedRun& run) {
+        return {run.cursor.partition_id, member.transaction->request.cycle ? "" : run.cursor.group};
+    }
+
+    bool conflicts(const Member& member, const std::vector<std::string>& keys) const {
+        for (const CompletedRun& run : member.runs) {
+            const auto [partition, group] = cursor_key(member, run);
+            const auto first = cursors_.lower_bound({partition, ""});
+            if (first != cursors_.end() && first->first == partition &&
+                (group.empty() || first->second.empty() || cursors_.contains({partition, group}))) {
+                return true;
+            }
+        }
+        const PushLayout& layout = member.transaction->layout;
+        for (std::size_t g = 0; g < keys.size(); ++g) {
+            const auto found = by_partition_.find(keys[g]);
+            if (found == by_partition_.end()) {
+                continue;
+            }
+            const Shared& shared = shared_[found->second];
+            if (shared.encrypted != member.transaction->forms[g].encrypted ||
+                std::ranges::any_of(layout.groups[g].items, [&](std::size_t item) {
+                    return shared.hashes.contains(layout.slots[item].hash);
+                })) {
+                return true;
+            }
+        }
+        return false;
+    }
+
+    void add(std::size_t index, const std::vector<std::string>& keys) {
+        const Member& member = *members_[index];
+        const PreparedTransaction& transaction = *member.transaction;
+        Taken& taken = taken_.emplace_back(Taken{index});
+        for (const CompletedRun& run : member.runs) {
+            cursors_.insert(cursor_key(member, run));
+        }
+        for (std::size_t g = 0; g < keys.size(); ++g) {
+            const auto [place, added] = by_partition_.try_emplace(keys[g], shared_.size());
+            if (added) {
+                shared_.push_back({index, transaction.forms[g].encrypted});
+            }
+            Shared& shared = shared_[place->second];
+            shared.parts.push_back(transaction.part(g));
+            for (const auto item : transaction.layout.groups[g].items) {
+                shared.hashes.insert(transaction.layout.slots[item].hash);
+            }
+            parents_[root_of(index)] = root_of(shared.owner);
+            taken.segments.push_back(place->second);
+        }
+    }
+
+    static void add_state(std::vector<StateArguments>& state, std::int32_t number,
+                          const StreamCycle& cycle) {
+        for (const auto& [key, value] : cycle.changes) {
+            state.push_back(value ? StateArguments{number, key, value->json, value->window_end}
+                                  : StateArguments{number, key, {}, {}});
+        }
+    }
+
+    std::size_t root_of(std::size_t member) const {
+        while (parents_[member] != member) {
+            member = parents_[member];
+        }
+        return member;
+    }
+    std::int32_t unit_of(std::size_t member) const {
+        return static_cast<std::int32_t>(root_of(member));
+    }
+
+    const Members members_;
+    std::vector<std::size_t> parents_; ///< a disjoint-set forest, whose roots are the units
+    std::vector<Taken> taken_;
+    std::vector<Shared> shared_;
+    std::vector<PushSegment> segments_; ///< `shared_`, packed
+    std::unordered_map<std::string, std::size_t> by_partition_;
+    std::set<std::pair<Uuid, std::string_view>> cursors_;
+};
+
+std::size_t weight_of(const PreparedTransaction& transaction) {
+    const TransactionRequest& request = transaction.request;
+    constexpr std::size_t kItemBytes = 128;
+    std::size_t bytes = (request.pushes.size() + request.acks.size()) * kItemBytes;
+    for (const PushItem& item : request.pushes) {
+        bytes += item.payload.size();
+    }
+    std::size_t weight = std::max<std::size_t>(transaction.layout.groups.size(), 1);
+    if (request.cycle) {
+        weight += kCycleWeight + request.cycle->changes.size() / 2;
+        for (const auto& [key, value] : request.cycle->changes) {
+            bytes += value ? value->json.size() : 0;
+        }
+    }
+    return weight + bytes / kBytesPerWeight;
+}
+
+} // namespace
+
+TransactionBatches::TransactionBatches(const Transactions::Dependencies& parts,
+                                       const SegmentWriter& writer, Transactions::Options options)
+    : parts_(parts), writer_(writer), wait_(options.wait),
+      shared_(make_batcher(false, options.max_batches)) {
+    for (auto& batcher : waiting_) {
+        batcher = make_batcher(true, Permits::kMinLimit);
+    }
+}
+
+std::unique_ptr<TransactionBatches::Batcher>
+TransactionBatches::make_batcher(bool wait, std::size_t max_batches) {
+    return std::make_unique<Batcher>(
+        parts_.workers, parts_.clock,
+        Batcher::Options{.run = std::bind_front(&TransactionBatches::run, this, wait),
+                         .weight = [](const Member* member) { return member->weight; },
+                         .max_weight = kBatchWeight,
+                         .max_batches = max_batches});
+}
+
+std::optional<Member> TransactionBatches::admit(const PreparedTransaction& transaction) const {
+    const TransactionRequest& request = transaction.request;
+    Member member{.transaction = &transaction, .weight = weight_of(transaction)};
+    if (!request.timers.empty() || !request.kv.empty() || !request.positions.empty() ||
+        (request.cycle && request.acks.empty()) || member.weight > kMaxMemberWeight) {
+        return std::nullopt;
+    }
+    const auto& required = request.required_leases;
+    AckGrouper grouper;
+    for (std::size_t i = 0; i < request.acks.size(); ++i) {
+        const auto& [item, group] = request.acks[i];
+        // An ack without a lease takes its cursor's, if that is one of the required ones.
+        const auto& lease =
+            item.lease_id.empty() && !required.empty() ? required[0] : item.lease_id;
+        grouper.add({request.tenant, transaction.ack_partitions[i], group, lease}, i, item);
+    }
+    member.acks = std::move(grouper).finish();
+    // A run proves that its lease is live.
+    std::set<std::string_view> unproven(required.begin(), required.end());
+    for (const CursorAcks& acks : member.acks) {
+        const auto run = acks.locate(parts_.registry);
+        if (!run) {
+            return std::nullopt;
+        }
+        member.runs.push_back(*run);
+        unproven.erase(acks.cursor.lease);
+    }
+    member.weight += member.runs.size() / 2;
+    return unproven.empty() ? std::optional(std::move(member)) : std::nullopt;
+}
+
+Task<Result<TransactionBatches::Outcome>>
+TransactionBatches::try_commit(const PreparedTransaction& transaction) {
+    const auto member = admit(transaction);
+    if (!member) {
+        co_return Outcome();
+    }
+    const auto deadline = parts_.clock.now() + wait_;
+    QUEEN_TRY(auto outcome, shared_->submit(&*member, deadline));
+    if (outcome) {
+        co_return outcome;
+    }
+    const auto group = std::hash<std::string>()(transaction.request.tenant) % kWaitingGroups;
+    QUEEN_RETURN(waiting_.at(group)->submit(&*member, deadline));
+}
+
+Task<Result<Outcomes>> TransactionBatches::run(bool wait, Members members, SteadyTime deadline) {
+    Plan plan(members);
+    const std::string_view owner =
+        wait ? members.front()->transaction->request.tenant : std::string_view("transactions");
+    QUEEN_AWAIT(auto row,
+                parts_.database.run(plan.bind(writer_, wait).owned_by(owner).until(deadline)));
+    if (row) {
+        co_return plan.read(*row, writer_);
+    }
+    const Error& error = row.error();
+    // A full disk does not stop the members that store nothing.
+    if (error.sqlstate == kPartlyStored || error.sqlstate == kLockTimeout || lost_a_race(error) ||
+        error.sqlstate == kDiskFull) {
+        co_return plan.rolled_back(error.sqlstate == kPartlyStored);
+    }
+    co_return fail(error);
+}
+
+} // namespace queen::broker
