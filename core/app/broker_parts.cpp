@@ -143,12 +143,6 @@ Result<void> BrokerApp::Parts::open_database(const std::stop_token& stop) {
     splitter = std::make_shared<store::SegmentSplitter>(
         store::SegmentSplitter{std::bind_front(&broker::Segments::report, segments.get())});
     store = std::make_unique<store::PgStore>(*asker, max_batches(sessions), clock, splitter);
-<<<<<<< HEAD
-    transaction_store = std::make_unique<store::PgTransactionStore>(*asker);
-    stream_store = std::make_unique<store::PgStreamStore>(*asker);
-=======
-    system_store = std::make_unique<store::PgSystemStore>(*asker);
->>>>>>> 7c5e4e0 (Convert acks, transactions and streams, and batch them)
     Poco::Logger::get("queend").information("database " + store::describe_conninfo(*complete) +
                                             " sessions=" + std::to_string(sessions));
     return {};

@@ -39,12 +39,6 @@
 #include "http/server/front.hpp"
 #include "pluginhost/plugin_host.hpp"
 #include "store/pg/pg_store.hpp"
-<<<<<<< HEAD
-#include "store/pg/pg_stream_store.hpp"
-#include "store/pg/pg_transaction_store.hpp"
-    =======
-#include "store/pg/pg_system_store.hpp"
-    >>>>>>> 7c5e4e0 (Convert acks, transactions and streams, and batch them)
 #include "store/pool/database_address.hpp"
 #include "store/pool/executor.hpp"
 #include "store/pool/pooled_database.hpp"
@@ -55,116 +49,110 @@
 #include <string>
 #include <vector>
 
-    namespace queen::app {
+namespace queen::app {
 
-    /// In the order in which they are made; stop() takes them down in the order that shutdown
-    /// needs.
-    struct BrokerApp::Parts {
-        Parts(const settings::Loaded& loaded, ReloadRequests& requests)
-            : settings(loaded.settings), effective(loaded.effective), reloads(requests) {}
+/// In the order in which they are made; stop() takes them down in the order that shutdown
+/// needs.
+struct BrokerApp::Parts {
+    Parts(const settings::Loaded& loaded, ReloadRequests& requests)
+        : settings(loaded.settings), effective(loaded.effective), reloads(requests) {}
 
-        Result<void> judge_plugins(const std::stop_token& stop);
-        Result<void> prepare_security(const std::stop_token& stop);
-        Result<void> open_database(const std::stop_token& stop);
-        Result<void> load_plugins(const std::stop_token& stop);
-        Result<void> plan_maintenance(const std::stop_token& stop);
-        Result<void> open_network(const std::stop_token& stop);
-        void guard_disk();
-        void make_switches();
-        void make_push();
-        void make_spool();
-        void make_pop_and_ack();
-        void make_transactions_and_timers();
-        void make_admin();
-        void make_analytics();
-        void make_metrics();
-        void make_routes();
-        void open_system();
-        void open_mesh();
-        void open_timers();
-        Result<void> start_meshes();
-        void read_switches();
-        void start_recording();
-        void route_sources(const settings::Settings& wanted);
-        void log_plugins() const;
-        Result<std::string> reload(const Configuration& loaded);
+    Result<void> judge_plugins(const std::stop_token& stop);
+    Result<void> prepare_security(const std::stop_token& stop);
+    Result<void> open_database(const std::stop_token& stop);
+    Result<void> load_plugins(const std::stop_token& stop);
+    Result<void> plan_maintenance(const std::stop_token& stop);
+    Result<void> open_network(const std::stop_token& stop);
+    void guard_disk();
+    void make_switches();
+    void make_push();
+    void make_spool();
+    void make_pop_and_ack();
+    void make_transactions_and_timers();
+    void make_admin();
+    void make_analytics();
+    void make_metrics();
+    void make_routes();
+    void open_system();
+    void open_mesh();
+    void open_timers();
+    Result<void> start_meshes();
+    void read_switches();
+    void start_recording();
+    void route_sources(const settings::Settings& wanted);
+    void log_plugins() const;
+    Result<std::string> reload(const Configuration& loaded);
 
-        const settings::Settings settings;          ///< as of startup
-        std::vector<settings::Effective> effective; ///< as of the last reload; main thread only
-        ReloadRequests& reloads;
-        const SystemClock& clock = SystemClock::instance();
-        ResponseBudget responses{settings.limits.responses_in_flight_bytes};
-        std::unique_ptr<EmbeddedPostgres> postgres;
-        std::unique_ptr<DiskKeeper> disk_keeper; ///< null with an external database
-        std::unique_ptr<store::DiskGuard> external_disk;
-        store::DiskGuard* disk = nullptr; ///< the guard of one of these two
-        std::shared_ptr<store::DatabaseAddress> address;
-        std::unique_ptr<store::Executor> executor;
-        std::optional<store::Asker> asker; ///< of every port
-        std::unique_ptr<store::PooledDatabase> database;
-        broker::SharedReads reads{clock, settings.database.statement_timeout};
+    const settings::Settings settings;          ///< as of startup
+    std::vector<settings::Effective> effective; ///< as of the last reload; main thread only
+    ReloadRequests& reloads;
+    const SystemClock& clock = SystemClock::instance();
+    ResponseBudget responses{settings.limits.responses_in_flight_bytes};
+    std::unique_ptr<EmbeddedPostgres> postgres;
+    std::unique_ptr<DiskKeeper> disk_keeper; ///< null with an external database
+    std::unique_ptr<store::DiskGuard> external_disk;
+    store::DiskGuard* disk = nullptr; ///< the guard of one of these two
+    std::shared_ptr<store::DatabaseAddress> address;
+    std::unique_ptr<store::Executor> executor;
+    std::optional<store::Asker> asker; ///< of every port
+    std::unique_ptr<store::PooledDatabase> database;
+    broker::SharedReads reads{clock, settings.database.statement_timeout};
 
-        std::unique_ptr<broker::Segments> segments;
-        std::shared_ptr<store::SegmentSplitter> splitter;
-        std::unique_ptr<store::PgStore> store;
-<<<<<<< HEAD
-        std::unique_ptr<store::PgTransactionStore> transaction_store;
-        std::unique_ptr<store::PgStreamStore> stream_store;
-=======
-        std::unique_ptr<store::PgSystemStore> system_store;
->>>>>>> 7c5e4e0 (Convert acks, transactions and streams, and batch them)
-        std::unique_ptr<TickerThread> ticker;
-        std::unique_ptr<broker::Parking> parking;
-        broker::ReadReseedPage read_reseed_page;
-        std::unique_ptr<PluginServices> plugin_services;
-        std::unique_ptr<pluginhost::PluginHost> plugins;
-        std::unique_ptr<broker::Sources> sources;
-        std::unique_ptr<broker::Meshes> meshes;
-        std::shared_ptr<ssl_ctx_st> tls;      ///< until the HTTP server takes it; null: plain HTTP
-        std::shared_ptr<const Cipher> cipher; ///< null: no key
-        std::shared_ptr<broker::Encryption> encryption;
-        std::unique_ptr<TickerThread> key_reader; ///< reads published keys, which may take seconds
-        std::shared_ptr<const auth::Verifier> verifier; ///< null: authentication is off
-        std::shared_ptr<metrics::Activity> activity;
-        std::unique_ptr<broker::Announcer> announcer;
-        std::unique_ptr<broker::DedupCache> dedup; ///< null when switched off
-        std::unique_ptr<broker::GroupCommit> group_commit;
-        std::unique_ptr<TickerThread> spool_thread;
-        std::unique_ptr<broker::Spool> spool;
-        std::unique_ptr<broker::Pop> pop;
-        std::unique_ptr<broker::AckRegistry> ack_registry; ///< null when switched off
-        std::unique_ptr<broker::Acks> acks;
-        std::unique_ptr<broker::Transactions> transactions;
-        std::shared_ptr<plugin::TimerDriver> timer_driver; ///< null: timers wait
-        std::shared_ptr<broker::TimerFiring> timer_firing; ///< likewise
-        broker::FiringMetrics firing_metrics;
-        std::unique_ptr<broker::Timers> timers;
-        std::unique_ptr<broker::KeyValues> kv;
-        std::unique_ptr<broker::Readiness> readiness;
-        std::unique_ptr<broker::Switches> switches;
-        BackgroundJob switches_job;
-        std::unique_ptr<broker::Statistics> statistics;
-        BackgroundJob cluster_counts_job;
-        std::unique_ptr<broker::ClusterMetricsCache> cluster_metrics;
-        std::unique_ptr<broker::Retention> retention;
-        std::unique_ptr<broker::CursorWatcher> cursor_watcher;
-        BackgroundJob cursor_job;
-        std::unique_ptr<broker::Scheduler> scheduler;
-        BackgroundJob scheduler_job;
-        std::unique_ptr<broker::MissedHints> missed_hints;
-        std::unique_ptr<broker::PeerHints> peer_hints;
-        /// For messages and dead letters, so that browsing them cannot starve the statistics.
-        broker::SharedReads browsing{clock, settings.database.statement_timeout};
-        std::unique_ptr<broker::DeadLetterBrowser> dead_letters;
-        std::unique_ptr<broker::Replayer> replayer;
-        std::unique_ptr<broker::MessageBrowser> messages;
-        std::unique_ptr<broker::Fetcher> fetcher;
-        std::unique_ptr<broker::AnalyticsRecorder> recorder; ///< null when switched off
-        BackgroundJob recorder_job;
-        std::unique_ptr<BrokerMetrics> metrics;
-        std::unique_ptr<broker::Engine> engine;
-        std::unique_ptr<http::Routes> routes;
-        std::unique_ptr<http::Front> front;
-    };
+    std::unique_ptr<broker::Segments> segments;
+    std::shared_ptr<store::SegmentSplitter> splitter;
+    std::unique_ptr<store::PgStore> store;
+    std::unique_ptr<TickerThread> ticker;
+    std::unique_ptr<broker::Parking> parking;
+    broker::ReadReseedPage read_reseed_page;
+    std::unique_ptr<PluginServices> plugin_services;
+    std::unique_ptr<pluginhost::PluginHost> plugins;
+    std::unique_ptr<broker::Sources> sources;
+    std::unique_ptr<broker::Meshes> meshes;
+    std::shared_ptr<ssl_ctx_st> tls;      ///< until the HTTP server takes it; null: plain HTTP
+    std::shared_ptr<const Cipher> cipher; ///< null: no key
+    std::shared_ptr<broker::Encryption> encryption;
+    std::unique_ptr<TickerThread> key_reader; ///< reads published keys, which may take seconds
+    std::shared_ptr<const auth::Verifier> verifier; ///< null: authentication is off
+    std::shared_ptr<metrics::Activity> activity;
+    std::unique_ptr<broker::Announcer> announcer;
+    std::unique_ptr<broker::DedupCache> dedup; ///< null when switched off
+    std::unique_ptr<broker::GroupCommit> group_commit;
+    std::unique_ptr<TickerThread> spool_thread;
+    std::unique_ptr<broker::Spool> spool;
+    std::unique_ptr<broker::Pop> pop;
+    std::unique_ptr<broker::AckRegistry> ack_registry; ///< null when switched off
+    std::unique_ptr<broker::Acks> acks;
+    std::unique_ptr<broker::Transactions> transactions;
+    std::shared_ptr<plugin::TimerDriver> timer_driver; ///< null: timers wait
+    std::shared_ptr<broker::TimerFiring> timer_firing; ///< likewise
+    broker::FiringMetrics firing_metrics;
+    std::unique_ptr<broker::Timers> timers;
+    std::unique_ptr<broker::KeyValues> kv;
+    std::unique_ptr<broker::Readiness> readiness;
+    std::unique_ptr<broker::Switches> switches;
+    BackgroundJob switches_job;
+    std::unique_ptr<broker::Statistics> statistics;
+    BackgroundJob cluster_counts_job;
+    std::unique_ptr<broker::ClusterMetricsCache> cluster_metrics;
+    std::unique_ptr<broker::Retention> retention;
+    std::unique_ptr<broker::CursorWatcher> cursor_watcher;
+    BackgroundJob cursor_job;
+    std::unique_ptr<broker::Scheduler> scheduler;
+    BackgroundJob scheduler_job;
+    std::unique_ptr<broker::MissedHints> missed_hints;
+    std::unique_ptr<broker::PeerHints> peer_hints;
+    /// For messages and dead letters, so that browsing them cannot starve the statistics.
+    broker::SharedReads browsing{clock, settings.database.statement_timeout};
+    std::unique_ptr<broker::DeadLetterBrowser> dead_letters;
+    std::unique_ptr<broker::Replayer> replayer;
+    std::unique_ptr<broker::MessageBrowser> messages;
+    std::unique_ptr<broker::Fetcher> fetcher;
+    std::unique_ptr<broker::AnalyticsRecorder> recorder; ///< null when switched off
+    BackgroundJob recorder_job;
+    std::unique_ptr<BrokerMetrics> metrics;
+    std::unique_ptr<broker::Engine> engine;
+    std::unique_ptr<http::Routes> routes;
+    std::unique_ptr<http::Front> front;
+};
 
 } // namespace queen::app
