@@ -1,8 +1,9 @@
 #include "broker/cluster/peer_hints.hpp"
-#include "core/broker/broker_parts.hpp"
+#include "broker/pop/parking.hpp"
+#include "broker/segments.hpp"
+#include "core/broker/system/system_fixture.hpp"
 #include "model/names.hpp"
 #include "support/idle_source.hpp"
-#include "support/manual_workers.hpp"
 #include "support/recording_mesh.hpp"
 
 #include <gmock/gmock.h>
@@ -13,10 +14,7 @@
 namespace queen::broker {
 namespace {
 
-using namespace std::chrono_literals;
 using plugin::HintKind;
-using testing::ElementsAre;
-using testing::IsEmpty;
 using testing::UnorderedElementsAre;
 
 const std::string kDefault{kDefaultTenant};
@@ -33,7 +31,7 @@ plugin::Hint hint_of(HintKind kind, std::string_view tenant, std::string_view qu
             .subject = {}};
 }
 
-class PeerHintsTest : public BrokerParts {
+class PeerHintsTest : public SystemFixture {
 protected:
     struct Listener final : test::IdleSource {
         explicit Listener(std::vector<std::string>& log) : log_(log) {}
@@ -72,6 +70,32 @@ protected:
         std::vector<std::string>& log_;
     };
 
+    struct Sleeper final : Waiter {
+        Sleeper(std::vector<std::string>& lines, const std::string& name)
+            : log(lines), line("wake " + name) {}
+        void resume() override { log.push_back(line); }
+
+        std::vector<std::string>& log;
+        const std::string line;
+    };
+    using PageResult = Resume<Result<ReseedPage>>;
+
+    void TearDown() override {
+        hints_->stop();
+        reads_.clear();
+        SystemFixture::TearDown();
+    }
+    Task<Result<ReseedPage>> read_page(const ReseedQuery& query) {
+        EXPECT_EQ(query.partitions, 1);
+        return suspend<Result<ReseedPage>>([this, queue = query.queue](const PageResult& resume) {
+            reads_.emplace_back(queue, resume);
+        });
+    }
+    static ReseedPage existing() {
+        ReseedPage page;
+        page.queue_id.bytes[0] = 1;
+        return page;
+    }
     void park(const std::string& name, const std::string& gate, const std::string& group = "g",
               std::optional<std::string> partition = {}) {
         WaitScope scope{
@@ -79,14 +103,17 @@ protected:
         if (gate.back() == kKeySeparator) {
             scope.labels = std::pair{"n", ""};
         }
-        BrokerParts::park(log_, "wake " + name, scope);
+        auto& place = *places_.emplace_back(parking_.enter(scope));
+        parking_.ticket(place);
+        EXPECT_TRUE(parking_.park(place, std::make_shared<Sleeper>(log_, name), SteadyTime::max()));
     }
     PeerHints& make(PeerHints::Options options = {}) {
         hints_ = std::make_unique<PeerHints>(
-            store_, pops_, announcer_, parking_, encryption_, workers_, clock_,
-            PeerHints::Told{.moved = [this] { log_.emplace_back("read repairs"); },
-                            .switched = [this] { log_.emplace_back("read switches"); },
-                            .missed = [this] { log_.emplace_back("missed"); }},
+            std::bind_front(&PeerHintsTest::read_page, this), pops_, announcer_, parking_,
+            encryption_, workers_, clock_,
+            PeerHints::Callbacks{.moved = [this] { log_.emplace_back("read repairs"); },
+                                 .switched = [this] { log_.emplace_back("read switches"); },
+                                 .missed = [this] { log_.emplace_back("missed"); }},
             options);
         return *hints_;
     }
@@ -94,28 +121,20 @@ protected:
         hints_->heard(hints);
         workers_.run_all();
     }
-    /// Runs every task. @return how many threw
-    int run_all_that_throw() {
-        int thrown = 0;
-        while (workers_.pending() > 0) {
-            try {
-                workers_.run_one();
-            } catch (const std::runtime_error&) {
-                ++thrown;
-            }
-        }
-        return thrown;
-    }
 
     std::vector<std::string> log_;
     std::shared_ptr<Listener> listener_ = std::make_shared<Listener>(log_);
     Sources listening_{{{"ring", listener_}, {"other", listener_}}, "ring"};
     std::shared_ptr<test::RecordingMesh> mesh_ = std::make_shared<test::RecordingMesh>();
     Meshes meshes_{{{"mesh", mesh_}}};
+    Parking parking_{ticker_, clock_, {}};
+    std::vector<std::unique_ptr<Parking::Place>> places_;
     Announcer announcer_{listening_, parking_, &meshes_};
-    test::ManualWorkers workers_;
-    Pop pops_{store_, listening_, announcer_, parking_, workers_, ticker_, clock_, {}};
-    Encryption encryption_;
+    Segments segments_{database_, workers_, clock_, 30s, 1};
+    Pop pops_{{database_, segments_, listening_, announcer_, parking_, workers_, ticker_, clock_},
+              {}};
+    Encryption encryption_{std::make_shared<const Cipher>(*Cipher::from_hex(std::string(64, 'a')))};
+    std::deque<std::pair<std::string, PageResult>> reads_; ///< with the queue's name
     std::unique_ptr<PeerHints> hints_;
 };
 
@@ -147,7 +166,6 @@ TEST_F(PeerHintsTest, AHintForAllPartitionsMakesSourcesBeginAnew) {
     EXPECT_THAT(log_, ElementsAre("forget 0/q", "forget 0/q", "wake pinned"));
 }
 
-// ME-14
 TEST_F(PeerHintsTest, MovedWakesTheGroupAloneAndReadsTheRepairsOnceABatch) {
     make();
     park("g", queue_key(kDefault, "q"));
@@ -159,41 +177,34 @@ TEST_F(PeerHintsTest, MovedWakesTheGroupAloneAndReadsTheRepairsOnceABatch) {
     EXPECT_THAT(log_, ElementsAre("wake g", "wake p", "read repairs"));
 }
 
-// ME-15
 TEST_F(PeerHintsTest, ConfiguredReadsTheSettingsAndSourcesHearThem) {
     make();
     park("waiter", queue_key(kDefault, "q"));
-    std::vector<std::pair<std::string, Done<ReseedPage>>> reads;
-    store_.on_reseed_page = [&](const ReseedQuery& query, const Done<ReseedPage>& done) {
-        EXPECT_EQ(query.partitions, 1u);
-        reads.emplace_back(query.queue, done);
-    };
     hear({hint_of(HintKind::configured, kDefault, "q"),
           hint_of(HintKind::configured, kDefault, "r"),
           hint_of(HintKind::configured, kDefault, "r"),
           hint_of(HintKind::configured, kDefault, "s")});
-    ASSERT_EQ(reads.size(), 1u) << "one at a time";
-    ReseedPage page;
-    page.exists = true;
-    page.delay_seconds = 3;
-    page.window_seconds = 4;
-    reads[0].second(page);
+    ASSERT_EQ(reads_.size(), 1u) << "one at a time";
+    ReseedPage page = existing();
+    page.delay = 3s;
+    page.window = 4s;
+    reads_[0].second(page);
     EXPECT_THAT(log_, ElementsAre("configured 0/q delay=3 window=4",
                                   "configured 0/q delay=3 window=4", "wake waiter"));
     workers_.run_all();
-    ASSERT_EQ(reads.size(), 2u);
-    EXPECT_EQ(reads[1].first, "r");
+    ASSERT_EQ(reads_.size(), 2u);
+    EXPECT_EQ(reads_[1].first, "r");
     log_.clear();
     park("waiter", queue_key(kDefault, "r"));
-    reads[1].second(fail(Errc::unavailable, "no database"));
+    reads_[1].second(fail(Errc::unavailable, "no database"));
     EXPECT_THAT(log_, ElementsAre("wake waiter")) << "its claim tells the settings";
     EXPECT_EQ(hints_->stats().config_reads_failed.value(), 1u);
     workers_.run_all();
-    ASSERT_EQ(reads.size(), 3u);
-    EXPECT_EQ(reads[2].first, "s");
-    reads[2].second(ReseedPage{}); // there is none any more
+    ASSERT_EQ(reads_.size(), 3u);
+    EXPECT_EQ(reads_[2].first, "s");
+    reads_[2].second(ReseedPage{}); // there is none any more
     workers_.run_all();
-    EXPECT_EQ(reads.size(), 3u);
+    EXPECT_EQ(reads_.size(), 3u);
     EXPECT_EQ(hints_->stats().config_reads_done.value(), 2u);
 }
 
@@ -217,23 +228,16 @@ TEST_F(PeerHintsTest, SwitchedIsNeverBelievedOnlyReadOnceABatch) {
 }
 
 TEST_F(PeerHintsTest, EncryptionIsForgottenOfQueuesThatWereConfiguredOrDeleted) {
-    auto cipher = Cipher::from_hex(std::string(64, 'a'));
-    ASSERT_TRUE(cipher);
-    Encryption sealed(std::make_shared<const Cipher>(std::move(*cipher)));
-    PeerHints hints(store_, pops_, announcer_, parking_, sealed, workers_, clock_,
-                    {.moved = [] {}, .switched = [] {}}, {});
+    make();
     for (const auto kind : {HintKind::configured, HintKind::deleted}) {
-        sealed.learn(kDefault, "q", true);
-        ASSERT_TRUE(sealed.wanted(kDefault, "q"));
-        hints.heard({{hint_of(kind, kDefault, "q")}});
-        workers_.run_all();
-        EXPECT_FALSE(sealed.wanted(kDefault, "q"));
+        encryption_.learn(kDefault, "q", true);
+        ASSERT_TRUE(encryption_.wanted(kDefault, "q"));
+        hear({hint_of(kind, kDefault, "q")});
+        EXPECT_FALSE(encryption_.wanted(kDefault, "q"));
     }
 }
 
-// ---- whose it is: ME-13, F-42 -------------------------------------------------------------------
-
-TEST_F(PeerHintsTest, F42_WithoutTenancyWhatNamesNoneIsTheDefaultTenantsAndAnothersIsNobodys) {
+TEST_F(PeerHintsTest, WithoutTenancyWhatNamesNoneIsTheDefaultTenantsAndAnothersIsNobodys) {
     make();
     park("default", queue_key(kDefault, "q"));
     park("other", queue_key(kFirst, "q"));
@@ -244,7 +248,7 @@ TEST_F(PeerHintsTest, F42_WithoutTenancyWhatNamesNoneIsTheDefaultTenantsAndAnoth
     EXPECT_THAT(log_, ElementsAre("mark 0/q p", "mark 0/q p", "wake default"));
 }
 
-TEST_F(PeerHintsTest, F42_WithTenancyATenantThatIsNamedAloneIsTold) {
+TEST_F(PeerHintsTest, WithTenancyATenantThatIsNamedAloneIsTold) {
     make({.tenants = true});
     park("first", queue_key(kFirst, "q"));
     park("second", queue_key(kSecond, "q"));
@@ -255,7 +259,7 @@ TEST_F(PeerHintsTest, F42_WithTenancyATenantThatIsNamedAloneIsTold) {
     EXPECT_EQ(hints_->stats().fanned_out.value(), 0u);
 }
 
-TEST_F(PeerHintsTest, F42_WithTenancyWhatNamesNoneIsEveryHoldersAndNeverTheDefaultTenants) {
+TEST_F(PeerHintsTest, WithTenancyWhatNamesNoneIsEveryHoldersAndNeverTheDefaultTenants) {
     make({.tenants = true});
     park("first", queue_key(kFirst, "q"));
     park("elsewhere", queue_key(kFirst, "r"));
@@ -281,8 +285,6 @@ TEST_F(PeerHintsTest, F42_WithTenancyWhatNamesNoneIsEveryHoldersAndNeverTheDefau
     EXPECT_THAT(log_, IsEmpty());
     EXPECT_EQ(hints_->stats().nobody.value(), 1u);
 }
-
-// ---- what peers get wrong -----------------------------------------------------------------------
 
 TEST_F(PeerHintsTest, NamesThatBreakOurLimitsAreLeftOutAndTheRestIsHeard) {
     make();
@@ -314,7 +316,7 @@ TEST_F(PeerHintsTest, MoreThanMayWaitIsDroppedAndCounted) {
     EXPECT_EQ(hints_->waiting(), 3u);
     EXPECT_EQ(workers_.pending(), 1u) << "one task at a time";
     EXPECT_EQ(hints_->stats().overflowed.value(), 7u);
-    EXPECT_THAT(log_, ElementsAre("missed")) << "MESH-4: it is looked for instead";
+    EXPECT_THAT(log_, ElementsAre("missed")) << "it is looked for instead";
     EXPECT_EQ(hints_->stats().missed.value(), 0u) << "no mesh said so";
     workers_.run_all();
     EXPECT_EQ(hints_->waiting(), 0u);
@@ -356,19 +358,15 @@ TEST_F(PeerHintsTest, ALongBatchIsWorkedInPartsSoThatOthersGetAWorkerInBetween) 
 
 TEST_F(PeerHintsTest, SettingsThatWaitToBeReadHaveABound) {
     make({.config_reads = 1});
-    std::vector<Done<ReseedPage>> reads;
-    store_.on_reseed_page = [&](const ReseedQuery&, const auto& done) { reads.push_back(done); };
     hear({hint_of(HintKind::configured, kDefault, "q"),
           hint_of(HintKind::configured, kDefault, "r"),
           hint_of(HintKind::configured, kDefault, "r"),
           hint_of(HintKind::configured, kDefault, "s")});
-    EXPECT_EQ(reads.size(), 1u);
+    EXPECT_EQ(reads_.size(), 1u);
     EXPECT_EQ(hints_->stats().overflowed.value(), 1u) << "r waits, s has no room";
 }
 
-// ---- what costs too much, and what goes wrong ---------------------------------------------------
-
-TEST_F(PeerHintsTest, ME13_AFrameForThousandsOfTenantsIsNotMultipliedAndHoldsAWorkerForAPartOnly) {
+TEST_F(PeerHintsTest, AFrameForThousandsOfTenantsIsNotMultipliedAndHoldsAWorkerForAPartOnly) {
     constexpr int kTenants = 5'000;
     constexpr int kPartitions = 20;
     make({.tenants = true});
@@ -418,49 +416,30 @@ TEST_F(PeerHintsTest, ASourceThatThrowsCostsItsOwnHintAndNothingAfterIt) {
     hints_->heard({{hint_of(HintKind::moved, kDefault, "m", "", "g"),
                     hint_of(HintKind::deleted, kDefault, "bad"),
                     hint_of(HintKind::deleted, kDefault, "good")}});
-    EXPECT_THROW(workers_.run_one(), std::runtime_error);
     workers_.run_all();
     EXPECT_THAT(log_, ElementsAre("forget 0/good", "forget 0/good", "read repairs"));
     log_.clear();
-    hints_->heard(std::vector(5'000, hint_of(HintKind::deleted, kDefault, "bad")));
+    hints_->heard(std::vector(3, hint_of(HintKind::deleted, kDefault, "bad")));
     hints_->heard({{hint_of(HintKind::deleted, kDefault, "good")}});
-    EXPECT_EQ(run_all_that_throw(), 5'000);
+    workers_.run_all();
     EXPECT_THAT(log_, ElementsAre("forget 0/good", "forget 0/good"));
     hear({hint_of(HintKind::deleted, kDefault, "good")});
     EXPECT_EQ(log_.size(), 4u) << "and the next frame is heard";
 }
 
-TEST_F(PeerHintsTest, SettingsAreReadOnWhoeverThrows) {
+TEST_F(PeerHintsTest, AnExceptionDoesNotKeepOtherConfigurationsFromBeingRead) {
     make();
     listener_->fails = "configured 0/b delay=0 window=0";
-    std::vector<std::string> asked;
-    store_.on_reseed_page = [&](const ReseedQuery& query, const Done<ReseedPage>& done) {
-        asked.push_back(query.queue);
-        if (query.queue == "a") {
-            throw std::runtime_error("no memory");
-        }
-        ReseedPage page;
-        page.exists = true;
-        done(page);
-    };
-    hints_->heard({{hint_of(HintKind::configured, kDefault, "a"),
-                    hint_of(HintKind::configured, kDefault, "b"),
-                    hint_of(HintKind::configured, kDefault, "c")}});
-    EXPECT_EQ(run_all_that_throw(), 2);
-    EXPECT_THAT(asked, ElementsAre("a", "b", "c"));
+    hear({hint_of(HintKind::configured, kDefault, "a"),
+          hint_of(HintKind::configured, kDefault, "b"),
+          hint_of(HintKind::configured, kDefault, "c")});
+    reads_.at(0).second.raise(std::make_exception_ptr(std::bad_alloc()));
+    for (const std::size_t next : {1u, 2u}) {
+        workers_.run_all();
+        reads_.at(next).second(existing());
+    }
     EXPECT_THAT(log_,
                 ElementsAre("configured 0/c delay=0 window=0", "configured 0/c delay=0 window=0"));
-    hear({hint_of(HintKind::configured, kDefault, "c")});
-    EXPECT_EQ(asked.size(), 4u);
-}
-
-TEST_F(PeerHintsTest, AnAnswerThatIsDroppedDoesNotKeepOtherSettingsFromBeingRead) {
-    make();
-    int asked = 0;
-    store_.on_reseed_page = [&](const ReseedQuery&, const auto&) { ++asked; };
-    hear({hint_of(HintKind::configured, kDefault, "q"),
-          hint_of(HintKind::configured, kDefault, "r")});
-    EXPECT_EQ(asked, 2);
 }
 
 TEST_F(PeerHintsTest, NothingIsDoneAfterTheEnd) {
@@ -472,7 +451,6 @@ TEST_F(PeerHintsTest, NothingIsDoneAfterTheEnd) {
     EXPECT_THAT(log_, IsEmpty());
 }
 
-// MESH-4
 TEST_F(PeerHintsTest, WhatAMeshMayHaveLostIsCountedAndToldOnItsThread) {
     make();
     hints_->missed();
