@@ -8,10 +8,11 @@
 # The headers hold no code of ours, so an edit never rebuilds them. clang-tidy runs without them
 # and therefore reports a missing #include.
 set(queen_product_headers
-  <algorithm> <array> <atomic> <charconv> <chrono> <condition_variable> <deque> <filesystem>
-  <functional> <list> <map> <memory> <mutex> <optional> <set> <span> <sstream> <string>
-  <string_view> <thread> <unordered_map> <unordered_set> <variant> <vector> <tl/expected.hpp>)
-set(queen_test_headers ${queen_product_headers} <fstream> <future> <random> <gtest/gtest.h> <gmock/gmock.h>)
+  <algorithm> <array> <atomic> <charconv> <chrono> <condition_variable> <coroutine> <deque>
+  <filesystem> <functional> <future> <list> <map> <memory> <mutex> <optional> <random> <ranges> <set>
+  <span> <sstream> <stop_token> <string> <string_view> <thread> <unordered_map> <unordered_set>
+  <variant> <vector> <tl/expected.hpp>)
+set(queen_test_headers ${queen_product_headers} <fstream> <gtest/gtest.h> <gmock/gmock.h>)
 set(queen_property_headers ${queen_test_headers} <rapidcheck.h>)
 set(queen_test_version ${GTest_VERSION})
 set(queen_property_version ${GTest_VERSION})

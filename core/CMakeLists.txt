@@ -2,7 +2,6 @@
 add_subdirectory(include)
 add_subdirectory(base)
 add_subdirectory(model)
-add_subdirectory(ports)
 add_subdirectory(settings)
 add_subdirectory(metrics)
 add_subdirectory(auth)

@@ -3,7 +3,6 @@ queen_library(app
   SOURCES
     broker_app.cpp
     broker_metrics.cpp
-    broker_parts.cpp
     candidates_report.cpp
     collect.cpp
     config_check.cpp
@@ -29,9 +28,13 @@ queen_library(app
     stop_signal.cpp
     wire_admin.cpp
     wire_analytics.cpp
-    wire_disk.cpp
+    wire_cluster.cpp
+    wire_database.cpp
     wire_http.cpp
+    wire_maintenance.cpp
     wire_messaging.cpp
+    wire_plugins.cpp
+    wire_security.cpp
   DEPENDS queen::base queen::settings queen::pluginhost queen::broker queen::metrics queen::store Threads::Threads
   PRIVATE_DEPENDS queen::auth queen::console queen::http queen::http_front Poco::Foundation PostgreSQL::PostgreSQL)
 target_compile_definitions(queen_app PRIVATE QUEEN_VERSION="${PROJECT_VERSION}")

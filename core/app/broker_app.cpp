@@ -1,7 +1,54 @@
 #include "app/broker_app.hpp"
 
+#include "app/broker_metrics.hpp"
 #include "app/broker_parts.hpp"
+#include "app/embedded/disk_keeper.hpp"
+#include "app/embedded/embedded_postgres.hpp"
+#include "app/part_options.hpp"
+#include "app/plugin_services.hpp"
+#include "auth/verifier.hpp"
 #include "base/await.hpp"
+#include "broker/ack/ack.hpp"
+#include "broker/ack/ack_registry.hpp"
+#include "broker/analytics/recorder.hpp"
+#include "broker/candidates/sources.hpp"
+#include "broker/cluster/announce.hpp"
+#include "broker/cluster/meshes.hpp"
+#include "broker/cluster/missed_hints.hpp"
+#include "broker/cluster/peer_hints.hpp"
+#include "broker/cluster/readiness.hpp"
+#include "broker/cluster/switches.hpp"
+#include "broker/dead_letters/dead_letters.hpp"
+#include "broker/dead_letters/replay.hpp"
+#include "broker/engine.hpp"
+#include "broker/fetch/fetcher.hpp"
+#include "broker/groups/cursor_changes.hpp"
+#include "broker/kv/kv.hpp"
+#include "broker/maintenance/retention.hpp"
+#include "broker/maintenance/scheduler.hpp"
+#include "broker/messages/message_browser.hpp"
+#include "broker/pop/parking.hpp"
+#include "broker/pop/pop.hpp"
+#include "broker/push/dedup_cache.hpp"
+#include "broker/push/encryption.hpp"
+#include "broker/push/group_commit.hpp"
+#include "broker/segments.hpp"
+#include "broker/spool/spool.hpp"
+#include "broker/stats/cluster_metrics.hpp"
+#include "broker/stats/statistics.hpp"
+#include "broker/timers/firing_metrics.hpp"
+#include "broker/timers/timer_firing.hpp"
+#include "broker/timers/timers.hpp"
+#include "broker/transactions/transaction.hpp"
+#include "http/routing/router.hpp"
+#include "http/server/front.hpp"
+#include "metrics/activity.hpp"
+#include "model/encryption.hpp"
+#include "pluginhost/plugin_host.hpp"
+#include "store/pool/database_address.hpp"
+#include "store/pool/disk_guard.hpp"
+#include "store/pool/executor.hpp"
+#include "store/pool/pooled_database.hpp"
 
 #include <Poco/Logger.h>
 
@@ -25,6 +72,48 @@ void stop_and_wait(std::chrono::milliseconds grace, Stop stop) {
 
 } // namespace
 
+BrokerApp::Parts::Parts(const settings::Loaded& loaded, ReloadRequests& requests)
+    : settings(loaded.settings), effective(loaded.effective), reloads(requests) {}
+
+BrokerApp::Parts::~Parts() = default;
+
+Result<void> BrokerApp::Parts::open_network(const std::stop_token&) {
+    activity = std::make_shared<metrics::Activity>(clock);
+    announcer = std::make_unique<broker::Announcer>(*sources, *parking, meshes.get());
+    make_switches();
+    make_push();
+    make_spool();
+    make_pop_and_ack();
+    make_transactions_and_timers();
+    make_admin();
+    make_analytics();
+    open_system();
+    open_mesh();
+    make_metrics();
+    make_routes();
+    read_switches();
+    if (auto started = queen::start(spool->start()).get(); !started) {
+        return started;
+    }
+    open_timers();
+    auto listening = http::Front::listen(settings.listen_address, settings.port,
+                                         front_limits(settings.limits), *routes);
+    if (!listening) {
+        return fail(std::move(listening).error());
+    }
+    front = std::move(*listening);
+    front->use_tls(std::move(tls));
+    metrics->start();
+    start_recording();
+    cursor_job.start(cursor_watcher->run(cursor_job.token()));
+    front->start();
+    if (auto started = start_meshes(); !started) {
+        return started;
+    }
+    scheduler_job.start(scheduler->run(scheduler_job.token()));
+    return {};
+}
+
 BrokerApp::BrokerApp(std::unique_ptr<Parts> parts) : parts_(std::move(parts)) {}
 
 BrokerApp::~BrokerApp() {
@@ -36,8 +125,9 @@ Result<std::unique_ptr<BrokerApp>> BrokerApp::start(const settings::Loaded& load
                                                     const std::stop_token& stop) {
     std::unique_ptr<BrokerApp> app(new BrokerApp(std::make_unique<Parts>(loaded, reloads)));
     auto& parts = *app->parts_;
-    for (const auto step : {&Parts::judge_plugins, &Parts::prepare_security, &Parts::open_database,
-                            &Parts::load_plugins, &Parts::plan_maintenance, &Parts::open_network}) {
+    for (const auto step :
+         {&Parts::validate_plugins, &Parts::prepare_security, &Parts::open_database,
+          &Parts::load_plugins, &Parts::plan_maintenance, &Parts::open_network}) {
         auto done = (parts.*step)(stop);
         if (stop.stop_requested()) {
             return fail(Errc::shutting_down, "stopped before it was ready");

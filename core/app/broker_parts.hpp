@@ -1,47 +1,10 @@
 #pragma once
 #include "app/background_job.hpp"
 #include "app/broker_app.hpp"
-#include "app/broker_metrics.hpp"
-#include "app/embedded/disk_keeper.hpp"
-#include "app/embedded/embedded_postgres.hpp"
-#include "app/plugin_services.hpp"
 #include "base/response_budget.hpp"
 #include "base/ticker.hpp"
-#include "broker/ack/ack.hpp"
-#include "broker/analytics/recorder.hpp"
-#include "broker/candidates/counted_source.hpp"
-#include "broker/cluster/announce.hpp"
-#include "broker/cluster/meshes.hpp"
-#include "broker/cluster/missed_hints.hpp"
-#include "broker/cluster/peer_hints.hpp"
-#include "broker/cluster/readiness.hpp"
-#include "broker/cluster/switches.hpp"
-#include "broker/dead_letters/replay.hpp"
-#include "broker/fetch/fetcher.hpp"
-#include "broker/groups/cursor_changes.hpp"
-#include "broker/kv/kv.hpp"
-#include "broker/maintenance/retention.hpp"
-#include "broker/maintenance/scheduler.hpp"
-#include "broker/messages/message_browser.hpp"
-#include "broker/pop/parking.hpp"
-#include "broker/pop/pop.hpp"
-#include "broker/push/dedup_cache.hpp"
-#include "broker/push/group_commit.hpp"
-#include "broker/segments.hpp"
-#include "broker/spool/spool.hpp"
-#include "broker/stats/cluster_counts.hpp"
-#include "broker/stats/cluster_metrics.hpp"
-#include "broker/stats/statistics.hpp"
-#include "broker/timers/timer_firing.hpp"
-#include "broker/timers/timers.hpp"
-#include "broker/transactions/transaction.hpp"
-#include "http/routing/router.hpp"
-#include "http/server/front.hpp"
-#include "pluginhost/plugin_host.hpp"
-#include "store/pg/pg_store.hpp"
-#include "store/pool/database_address.hpp"
-#include "store/pool/executor.hpp"
-#include "store/pool/pooled_database.hpp"
+#include "broker/candidates/reseed_pages.hpp"
+#include "broker/shared_reads.hpp"
 
 #include <memory>
 #include <optional>
@@ -49,15 +12,82 @@
 #include <string>
 #include <vector>
 
+// Only declared here, so that each file that connects parts compiles just the ones it uses.
+struct ssl_ctx_st;
+namespace queen {
+class Cipher;
+}
+namespace queen::auth {
+class Verifier;
+}
+namespace queen::broker {
+class AckRegistry;
+class Acks;
+class AnalyticsRecorder;
+class Announcer;
+class ClusterMetricsCache;
+class CursorWatcher;
+class DeadLetterBrowser;
+class DedupCache;
+class Encryption;
+struct Engine;
+class Fetcher;
+class FiringMetrics;
+class GroupCommit;
+class KeyValues;
+class Meshes;
+class MessageBrowser;
+class MissedHints;
+class Parking;
+class PeerHints;
+class Pop;
+class Readiness;
+class Replayer;
+class Retention;
+class Scheduler;
+class Segments;
+class Sources;
+class Spool;
+class Statistics;
+class Switches;
+class TimerFiring;
+class Timers;
+class Transactions;
+} // namespace queen::broker
+namespace queen::http {
+class Front;
+class Routes;
+} // namespace queen::http
+namespace queen::metrics {
+struct Activity;
+}
+namespace queen::plugin {
+class TimerDriver;
+}
+namespace queen::pluginhost {
+class PluginHost;
+}
+namespace queen::store {
+class DatabaseAddress;
+class DiskGuard;
+class Executor;
+class PooledDatabase;
+} // namespace queen::store
+
 namespace queen::app {
+
+class BrokerMetrics;
+class DiskKeeper;
+class EmbeddedPostgres;
+class PluginServices;
 
 /// In the order in which they are made; stop() takes them down in the order that shutdown
 /// needs.
 struct BrokerApp::Parts {
-    Parts(const settings::Loaded& loaded, ReloadRequests& requests)
-        : settings(loaded.settings), effective(loaded.effective), reloads(requests) {}
+    Parts(const settings::Loaded& loaded, ReloadRequests& requests);
+    ~Parts();
 
-    Result<void> judge_plugins(const std::stop_token& stop);
+    Result<void> validate_plugins(const std::stop_token& stop);
     Result<void> prepare_security(const std::stop_token& stop);
     Result<void> open_database(const std::stop_token& stop);
     Result<void> load_plugins(const std::stop_token& stop);
@@ -94,13 +124,10 @@ struct BrokerApp::Parts {
     store::DiskGuard* disk = nullptr; ///< the guard of one of these two
     std::shared_ptr<store::DatabaseAddress> address;
     std::unique_ptr<store::Executor> executor;
-    std::optional<store::Asker> asker; ///< of every port
     std::unique_ptr<store::PooledDatabase> database;
     broker::SharedReads reads{clock, settings.database.statement_timeout};
 
     std::unique_ptr<broker::Segments> segments;
-    std::shared_ptr<store::SegmentSplitter> splitter;
-    std::unique_ptr<store::PgStore> store;
     std::unique_ptr<TickerThread> ticker;
     std::unique_ptr<broker::Parking> parking;
     broker::ReadReseedPage read_reseed_page;
@@ -125,7 +152,7 @@ struct BrokerApp::Parts {
     std::unique_ptr<broker::Transactions> transactions;
     std::shared_ptr<plugin::TimerDriver> timer_driver; ///< null: timers wait
     std::shared_ptr<broker::TimerFiring> timer_firing; ///< likewise
-    broker::FiringMetrics firing_metrics;
+    std::unique_ptr<broker::FiringMetrics> firing_metrics;
     std::unique_ptr<broker::Timers> timers;
     std::unique_ptr<broker::KeyValues> kv;
     std::unique_ptr<broker::Readiness> readiness;

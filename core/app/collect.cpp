@@ -1,7 +1,5 @@
 #include "app/collect.hpp"
 
-#include "store/pg/backlogs.hpp"
-
 #include <array>
 #include <limits>
 #include <map>
@@ -447,7 +445,6 @@ void collect_executor(Page& page, const store::Executor::Statistics& executor) {
 }
 
 void collect_statements(Page& page, const store::StatementCounters& statements) {
-    namespace sql = store::statements;
     for (const auto& [name, duration] : statements.statements()) {
         page.add(m::kStatements, {name}, number(duration.count()));
         page.add(m::kStatementSeconds, {name}, seconds(duration.sum));
@@ -457,10 +454,10 @@ void collect_statements(Page& page, const store::StatementCounters& statements) 
         page.add(m::kStoreErrors, {sqlstate_class}, number(count));
     }
     page.add(m::kPopTargeted,
-             number(statements.sent(sql::kPopList) + statements.sent(store::claim_with_backlogs()) +
-                    statements.sent(sql::kPopSpecific)));
+             number(statements.sent("pop_list") + statements.sent("pop_list_backlog") +
+                    statements.sent("pop_specific")));
     page.add(m::kPopWildcard,
-             number(statements.sent(sql::kPopWildcard) + statements.sent(sql::kPopDiscover)));
+             number(statements.sent("pop_wildcard") + statements.sent("pop_discover")));
 }
 
 void collect_front(Page& page, const http::FrontStatistics& front) {

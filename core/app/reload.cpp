@@ -3,7 +3,12 @@
 #include "app/config_check.hpp"
 #include "auth/tls_context.hpp"
 #include "base/json.hpp"
+#include "broker/candidates/sources.hpp"
+#include "broker/pop/parking.hpp"
+#include "broker/pop/pop.hpp"
+#include "http/server/front.hpp"
 #include "pluginhost/plugin_check.hpp"
+#include "pluginhost/plugin_host.hpp"
 #include "settings/changes.hpp"
 #include "settings/routes.hpp"
 

@@ -1,32 +1,13 @@
 // Constructs the parts behind the administration routes.
 #include "app/broker_parts.hpp"
-
-#include <Poco/Logger.h>
+#include "broker/dead_letters/replay.hpp"
+#include "broker/fetch/fetcher.hpp"
+#include "broker/groups/cursor_changes.hpp"
+#include "broker/messages/message_browser.hpp"
+#include "store/pool/executor.hpp"
+#include "store/pool/pooled_database.hpp"
 
 namespace queen::app {
-
-void BrokerApp::Parts::make_switches() {
-    using broker::SwitchKey;
-    const auto changed = [this](SwitchKey key, bool enabled) {
-        if (key == SwitchKey::maintenance) {
-            spool->maintenance_changed();
-        } else if (key == SwitchKey::pop_maintenance && enabled) {
-            parking->wake_everyone(); // parked pops respond that pops are paused
-        }
-    };
-    const auto notify_peers = [this](SwitchKey key, bool enabled) {
-        plugin::Hint hint{.kind = plugin::HintKind::switched, .enabled = enabled};
-        hint.subject = broker::subject_of(key);
-        announcer->tell_peers(hint);
-    };
-    switches = std::make_unique<broker::Switches>(
-        *database, *ticker, *executor, clock,
-        broker::Switches::Options{
-            .interval = settings.system.switches_refresh,
-            .log = [](const std::string& line) { Poco::Logger::get("queend").warning(line); },
-            .changed = changed,
-            .stored = notify_peers});
-}
 
 void BrokerApp::Parts::make_admin() {
     const auto wait = settings.database.statement_timeout;

@@ -1,8 +1,17 @@
 // Constructs the parts behind the analytics and trace routes.
 #include "app/broker_parts.hpp"
+#include "app/collect.hpp"
+#include "broker/analytics/recorder.hpp"
 #include "broker/analytics/reports.hpp"
+#include "broker/maintenance/scheduler.hpp"
+#include "broker/pop/parking.hpp"
+#include "broker/stats/cluster_counts.hpp"
 #include "broker/traces/traces.hpp"
+#include "http/server/front.hpp"
+#include "metrics/activity.hpp"
 #include "model/uuid7.hpp"
+#include "store/pool/executor.hpp"
+#include "store/pool/pooled_database.hpp"
 
 namespace queen::app {
 
@@ -43,7 +52,7 @@ void BrokerApp::Parts::make_analytics() {
 void BrokerApp::Parts::start_recording() {
     const broker::ClusterCountOptions counts{
         .process = Uuid7().next(), .interval = settings.system.metrics_flush, .read = [this] {
-            return cluster_counts(*activity, asker->statements());
+            return cluster_counts(*activity, database->statements());
         }};
     cluster_counts_job.start(broker::store_cluster_counts(*database, *ticker, *executor, clock,
                                                           counts, cluster_counts_job.token()));

@@ -1,16 +1,42 @@
 // Connects the metrics and the HTTP routes to the parts that serve them.
+#include "app/broker_metrics.hpp"
 #include "app/broker_parts.hpp"
 #include "app/candidates_report.hpp"
 #include "app/logging.hpp"
 #include "app/mesh_report.hpp"
 #include "app/part_options.hpp"
+#include "app/plugin_services.hpp"
 #include "base/json.hpp"
+#include "broker/ack/ack.hpp"
+#include "broker/candidates/sources.hpp"
+#include "broker/cluster/missed_hints.hpp"
+#include "broker/cluster/peer_hints.hpp"
+#include "broker/cluster/switches.hpp"
+#include "broker/engine.hpp"
+#include "broker/kv/kv.hpp"
+#include "broker/maintenance/retention.hpp"
+#include "broker/maintenance/scheduler.hpp"
+#include "broker/pop/pop.hpp"
+#include "broker/push/group_commit.hpp"
+#include "broker/transactions/transaction.hpp"
 #include "console_files.hpp"
+#include "http/routing/router.hpp"
+#include "http/server/front.hpp"
+#include "pluginhost/plugin_host.hpp"
+#include "store/pool/disk_guard.hpp"
+#include "store/pool/executor.hpp"
+#include "store/pool/pooled_database.hpp"
 
 #include <Poco/Logger.h>
 
 namespace queen::app {
 namespace {
+
+struct BatchStats {
+    std::string_view statement;
+    store::Lane lane;
+    Permits::Stats permits;
+};
 
 Task<std::string> scrape(const BrokerMetrics& local, broker::ClusterMetricsCache& cache) {
     QUEEN_AWAIT(const auto cluster, cache.get());
@@ -21,7 +47,7 @@ Task<std::string> scrape(const BrokerMetrics& local, broker::ClusterMetricsCache
 
 void BrokerApp::Parts::make_metrics() {
     const auto batches = [this] {
-        auto all = store->batches();
+        std::vector<BatchStats> all;
         for (const auto& [statement, stats] : acks->permits()) {
             all.push_back({statement, store::Lane::ack, stats});
         }
@@ -62,12 +88,12 @@ void BrokerApp::Parts::make_metrics() {
                              .timers =
                                  [this](metrics::Page& page) {
                                      if (timer_firing) {
-                                         collect_timers(page, firing_metrics, *timer_driver);
+                                         collect_timers(page, *firing_metrics, *timer_driver);
                                      }
                                  },
                              .permits = permits,
                              .executor = admission,
-                             .statements = asker->statements(),
+                             .statements = database->statements(),
                              .front = [this] { return front->statistics(); },
                              .limits =
                                  [this](metrics::Page& page) {
@@ -130,7 +156,7 @@ void BrokerApp::Parts::make_routes() {
         .timers_fired = [this] { return timer_driver && switches->timers_fire(); },
         .metrics = [this](json::Writer& writer) { metrics->write_json(writer); },
         .prometheus = [this] { return scrape(*metrics, *cluster_metrics); },
-        .cipher = cipher.get(),
+        .can_encrypt = cipher != nullptr,
         .verifier = verifier.get(),
         .responses = &responses,
         .disk_full = [this] { return disk->status().full; }});

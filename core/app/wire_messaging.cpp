@@ -1,7 +1,22 @@
 // Constructs the parts that move messages: push, pop, ack, transactions and timers.
 #include "app/broker_parts.hpp"
+#include "app/embedded/disk_keeper.hpp"
 #include "app/part_options.hpp"
+#include "broker/ack/ack.hpp"
+#include "broker/ack/ack_registry.hpp"
+#include "broker/cluster/switches.hpp"
+#include "broker/groups/cursor_changes.hpp"
+#include "broker/kv/kv.hpp"
+#include "broker/pop/pop.hpp"
 #include "broker/push/append.hpp"
+#include "broker/push/dedup_cache.hpp"
+#include "broker/push/encryption.hpp"
+#include "broker/push/group_commit.hpp"
+#include "broker/spool/spool.hpp"
+#include "broker/timers/timers.hpp"
+#include "broker/transactions/transaction.hpp"
+#include "store/pool/executor.hpp"
+#include "store/pool/pooled_database.hpp"
 
 #include <Poco/Logger.h>
 

@@ -82,5 +82,5 @@ queen_library(broker
     transactions/transaction.cpp
     transactions/transaction_batches.cpp
     transactions/transaction_statement.cpp
-  DEPENDS queen::store queen::spool queen::ports queen::model queen::metrics queen::plugin_api
+  DEPENDS queen::store queen::spool queen::model queen::metrics queen::plugin_api
   PRIVATE_DEPENDS queen::settings)

@@ -11,6 +11,6 @@ queen_library(pluginhost
     stamp.cpp
     tick_driver.cpp
     timers_adapter.cpp
-  DEPENDS queen::model queen::ports queen::settings queen::plugin_api
+  DEPENDS queen::model queen::settings queen::plugin_api
   PRIVATE_DEPENDS Boost::filesystem Boost::system ${CMAKE_DL_LIBS})
 set_source_files_properties(stamp.cpp PROPERTIES COMPILE_DEFINITIONS "QUEEN_VERSION=\"${PROJECT_VERSION}\"")

@@ -26,12 +26,6 @@ queen_library(store
     query.cpp
     results.cpp
     replication.cpp
-    pg/answers.cpp
-    pg/backlogs.cpp
-    pg/reseed_pages.cpp
-    pg/batch_kinds.cpp
-    pg/pg_store.cpp
-    pg/push_arrays.cpp
     pool/cancel_request.cpp
     pool/connect_backoff.cpp
     pool/conninfo.cpp
@@ -39,19 +33,17 @@ queen_library(store
     pool/disk_guard.cpp
     pool/executor.cpp
     pool/job_queue.cpp
-    pool/parameters.cpp
     pool/pg_errors.cpp
     pool/pg_session.cpp
     pool/rows.cpp
     pool/server_settings.cpp
     pool/sqlstate.cpp
     pool/statement_counters.cpp
-    pool/statements.cpp
     pool/vacuum.cpp
     pool/worker_threads.cpp
     schema/install_plan.cpp
     schema/installer.cpp
     schema/sql_script.cpp
     "${queen_sql_source}"
-  DEPENDS queen::ports queen::model
+  DEPENDS queen::model
   PRIVATE_DEPENDS Poco::DataPostgreSQL PostgreSQL::PostgreSQL)

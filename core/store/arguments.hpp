@@ -11,6 +11,7 @@
 //   a span or vector of values        an array
 //   a span or vector of structs       one array for each field, to be read with unnest()
 #pragma once
+#include "base/clock.hpp"
 #include "store/fields.hpp"
 #include "store/pool/parameters.hpp"
 
@@ -18,6 +19,7 @@
 #include <concepts>
 #include <optional>
 #include <ranges>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -135,7 +137,7 @@ template <class T>
 void add_argument(Parameters& to, const T& value) {
     if constexpr (kIsOptional<T>) {
         static_assert(Scalar<T>, "only a scalar can be NULL");
-        value ? add_argument(to, *value) : static_cast<void>(to.null(kSqlType<T>.scalar));
+        value ? add_argument(to, *value) : to.null(kSqlType<T>.scalar);
     } else if constexpr (Scalar<T>) {
         std::string bytes;
         append_binary(bytes, value);
@@ -146,6 +148,14 @@ void add_argument(Parameters& to, const T& value) {
         static_assert(std::is_aggregate_v<T>, "this type has no SQL form");
         std::apply([&](const auto&... field) { (add_argument(to, field), ...); }, fields_of(value));
     }
+}
+
+/// The arguments of a statement that runs on a Session without a declaration.
+template <class... T>
+Parameters parameters_of(const T&... values) {
+    Parameters parameters;
+    (add_argument(parameters, values), ...);
+    return parameters;
 }
 
 /// Lists the types of the arguments that add_argument() makes of a T.

@@ -15,10 +15,7 @@ public:
     /// SQLSTATE maps to. After an error without a SQLSTATE, the statement may have committed.
     template <class R>
     Task<Result<R>> run(Bound<R> bound) {
-        QUEEN_TRY(const Rows rows, execute(bound));
-        if (auto shape = check_columns(rows, bound.query->columns); !shape) {
-            co_return fail(std::move(shape.error()));
-        }
+        QUEEN_AWAIT(const auto rows, execute(bound));
         co_return read_result<R>(rows);
     }
 

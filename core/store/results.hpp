@@ -12,6 +12,7 @@
 // A row is one such value, or a struct that takes the columns in the order of its fields. A result
 // is void, exactly one row, std::optional<Row> (no row, or a lone NULL) or std::vector<Row>.
 #pragma once
+#include "base/result.hpp"
 #include "store/arguments.hpp"
 #include "store/pool/rows.hpp"
 
@@ -135,12 +136,20 @@ std::vector<ColumnType> column_types() {
     return types;
 }
 
-/// @errors internal: the rows do not have the shape of R
+/// @errors that of the statement; internal: the rows do not have the shape of R
 template <class R>
-Result<R> read_result(const Rows& rows) {
+Result<R> read_result(const Result<Rows>& returned) {
+    if (!returned) {
+        return fail(returned.error());
+    }
     if constexpr (std::is_void_v<R>) {
         return {};
     } else {
+        const Rows& rows = *returned;
+        static const std::vector<ColumnType> kColumns = column_types<R>();
+        if (auto shape = check_columns(rows, kColumns); !shape) {
+            return fail(std::move(shape.error()));
+        }
         RowReader reader(rows);
         std::optional<R> result;
         if constexpr (kIsVector<R>) {

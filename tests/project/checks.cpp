@@ -16,17 +16,14 @@ const std::vector<std::string> kSources{".cpp", ".hpp", ".h", ".c"};
 const std::map<std::string, std::set<std::string>> kArrows{
     {"base", {}},
     {"model", {"base"}},
-    {"ports", {"base", "model"}},
     {"settings", {"base", "model"}},
-    {"broker", {"base", "model", "ports", "store", "spool", "settings", "metrics"}},
-    {"store", {"base", "model", "ports", "settings"}},
+    {"broker", {"base", "model", "store", "spool", "settings", "metrics"}},
+    {"store", {"base", "model", "settings"}},
     {"spool", {"base", "model"}},
-    {"maintenance", {"base", "model", "ports", "settings"}},
-    {"auth", {"base", "model", "ports", "settings"}},
-    {"crypto", {"base", "model", "ports", "settings"}},
-    {"metrics", {"base", "model", "ports", "settings"}},
-    {"pluginhost", {"base", "model", "ports", "settings", "metrics"}},
-    {"http", {"base", "model", "ports", "settings", "broker", "auth", "metrics"}},
+    {"auth", {"base", "model", "settings"}},
+    {"metrics", {"base", "model", "settings"}},
+    {"pluginhost", {"base", "model", "settings", "metrics"}},
+    {"http", {"base", "model", "settings", "broker", "auth", "metrics"}},
 };
 
 /// Compiled into several of our plugins, seeing no more than they do. No plugin itself.

@@ -3,6 +3,7 @@
 #include "base/json.hpp"
 #include "store/pool/pg_session.hpp"
 #include "store/pool/vacuum.hpp"
+#include "store/results.hpp"
 
 #include <Poco/Logger.h>
 #include <pthread.h>
@@ -44,10 +45,6 @@ bool pause(const std::stop_token& stop, Nanoseconds time) {
     std::unique_lock lock(mutex);
     std::condition_variable_any().wait_for(lock, stop, time, [] { return false; });
     return !stop.stop_requested();
-}
-
-Result<std::int64_t> integer(const Result<store::Rows>& rows) {
-    return rows ? Result<std::int64_t>(store::Row(*rows, 0).integer(0)) : fail(rows.error());
 }
 
 } // namespace
@@ -135,15 +132,15 @@ Result<void> DiskKeeper::reclaim(store::PgSession& session) {
         }
     }
     // Only a checkpoint removes the WAL that a large deletion wrote beyond the limit.
-    const auto limit = integer(session.run(kWalLimit, {}));
+    const auto limit = store::read_result<std::int64_t>(session.run(kWalLimit, {}));
     if (limit && volume_.wal_bytes() > *limit + Volume::kWalSegment) {
         static_cast<void>(session.script("checkpoint", 1h));
     }
     const auto installed =
         session.script("create extension if not exists pg_freespacemap schema public", 1min);
-    const auto reusable =
-        installed ? integer(session.run(kReusable, store::Parameters().int8(4 * reserve_)))
-                  : fail(installed.error());
+    const auto reusable = installed ? store::read_result<std::int64_t>(session.run(
+                                          kReusable, store::parameters_of(4 * reserve_)))
+                                    : fail(installed.error());
     guard_.set_reusable(reusable.value_or(0));
     return reusable ? result : fail(reusable.error());
 }

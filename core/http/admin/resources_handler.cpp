@@ -43,9 +43,9 @@ void warn_of_ineffective_options(std::string_view response, RequestCheck& check)
 }
 
 Response configure(Call& call) {
-    const auto wanted = read_configuration(call.tenant(), call.request().body,
-                                           call.services().settings.configure_merges,
-                                           call.services().cipher != nullptr);
+    const auto wanted =
+        read_configuration(call.tenant(), call.request().body,
+                           call.services().settings.configure_merges, call.services().can_encrypt);
     if (!wanted) {
         co_return reject(wanted.error());
     }

@@ -101,8 +101,10 @@ Response run(Call& call, Validated<std::vector<KvOp>> ops, Render render) {
     }
     const auto reads = std::ranges::count_if(*ops, &KvOp::is_read);
     call.set_repeatable(reads == std::ssize(*ops));
-    if (reads > 0 && reads < std::ssize(*ops) && !call.admit_large_response()) {
-        co_return Reply(); // the call has responded
+    if (reads > 0 && reads < std::ssize(*ops)) {
+        if (const auto admitted = call.admit_large_response(); !admitted) {
+            co_return error_reply(admitted.error());
+        }
     }
     if (!call.engine().switches.kv()) {
         co_return disabled();

@@ -117,8 +117,10 @@ Response pop(Call& call) {
         co_return uncached({}, 204);
     }
     call.set_repeatable(!request.auto_ack);
-    if (request.auto_ack && !call.admit_large_response()) {
-        co_return Reply();
+    if (request.auto_ack) {
+        if (const auto admitted = call.admit_large_response(); !admitted) {
+            co_return error_reply(admitted.error());
+        }
     }
     std::stop_token client_gone;
     if (request.wait) {

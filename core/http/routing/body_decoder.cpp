@@ -48,8 +48,9 @@ std::string content_encoding(const Request& request) {
     return encoding;
 }
 
-tl::unexpected<Reply> bad_body(std::string message) {
-    return tl::unexpected(bad_body_reply({Errc::invalid_argument, std::move(message), {}}));
+tl::unexpected<Reply> rejection(std::string message) {
+    return tl::unexpected(
+        error_reply(bad_body(Error{Errc::invalid_argument, std::move(message), {}})));
 }
 
 } // namespace
@@ -109,15 +110,15 @@ tl::expected<BodyDecoder::Reservation, Reply> BodyDecoder::decode(Request& reque
         auto decompressed = decompress(body);
         if (!decompressed) {
             const Error& error = decompressed.error();
-            return error.code == Errc::invalid_argument ? bad_body(error.message)
+            return error.code == Errc::invalid_argument ? rejection(error.message)
                                                         : tl::unexpected(error_reply(error));
         }
         reservation = std::move(*decompressed);
     } else if (body.starts_with(kGzipMagic)) {
-        return bad_body("the body is compressed; add the header Content-Encoding: gzip");
+        return rejection("the body is compressed; add the header Content-Encoding: gzip");
     }
     if (const char* encoding = wide_encoding(body)) {
-        return bad_body(std::string("the body is ") + encoding + "; send UTF-8");
+        return rejection(std::string("the body is ") + encoding + "; send UTF-8");
     }
     if (body.starts_with(kUtf8Bom)) {
         body.erase(0, kUtf8Bom.size());

@@ -6,16 +6,14 @@
 
 #include <Poco/Logger.h>
 
-#include <exception>
-
 namespace queen::http {
 namespace {
 
-Reply budget_exceeded() {
-    return error_reply({Errc::overloaded,
-                        "responses that clients have not read yet exceed "
-                        "limits.responses_in_flight; try again later",
-                        {}});
+Error budget_exceeded() {
+    return {Errc::overloaded,
+            "responses that clients have not read yet exceed limits.responses_in_flight; try again "
+            "later",
+            {}};
 }
 
 } // namespace
@@ -42,30 +40,26 @@ std::string_view Call::parameter(std::string_view name) const noexcept {
     return {};
 }
 
-void Call::reply(Reply reply, std::function<void()> undelivered) {
-    if (replied_.exchange(true)) {
-        return;
-    }
+void Call::reply(Reply reply) {
     const std::int64_t bytes = std::ssize(reply.body);
     if (ResponseBudget* budget = services_.responses; budget && bytes > ResponseBudget::kSmall) {
         reply.charge = repeatable_ ? budget->try_charge(bytes) : budget->charge(bytes);
         if (!reply.charge) {
-            reply = budget_exceeded();
-            if (undelivered) {
-                std::exchange(undelivered, nullptr)();
+            reply = error_reply(budget_exceeded());
+            if (undelivered_) {
+                std::exchange(undelivered_, nullptr)();
             }
         }
     }
     add_warnings(reply);
-    exchange_->reply(std::move(reply), std::move(undelivered));
+    exchange_->reply(std::move(reply), std::exchange(undelivered_, nullptr));
 }
 
-bool Call::admit_large_response() {
-    if (services_.responses == nullptr || !services_.responses->exceeded()) {
-        return true;
+Result<void> Call::admit_large_response() const {
+    if (services_.responses != nullptr && services_.responses->exceeded()) {
+        return fail(budget_exceeded());
     }
-    reply(budget_exceeded());
-    return false;
+    return {};
 }
 
 void Call::add_warnings(Reply& reply) const {
@@ -120,46 +114,11 @@ Result<void> Call::check_query() {
     return {};
 }
 
-Done<std::optional<std::string>> Call::figures(std::string_view context, std::string_view missing) {
-    return [self = shared_from_this(), context, missing](Result<std::optional<std::string>> json) {
-        self->guard([&] {
-            if (!json) {
-                self->reply(error_reply(json.error(), context));
-            } else if (!*json) {
-                self->reply(error_reply({Errc::not_found, std::string(missing), {}}));
-            } else {
-                self->reply(json_reply(std::move(**json)));
-            }
-        });
-    };
-}
-
 Response Call::report(Task<broker::Report> read, std::string_view missing) {
     set_repeatable(true);
     auto key = broker::SharedReads::key({tenant(), request_.path, request_.query, request_.body});
     QUEEN_AWAIT(auto json, engine().reads.share(std::move(key), std::move(read)));
     co_return report_reply(std::move(json), missing);
-}
-
-Task<> Call::serve(const Route& route) {
-    const auto self = shared_from_this();
-    try {
-        QUEEN_AWAIT(auto response, route.handle.run(*this));
-        reply(response ? std::move(*response) : error_reply(response.error(), route.failure),
-              std::move(undelivered_));
-    } catch (const std::exception&) {
-        guard([] { throw; });
-    }
-}
-
-void Call::guard(const std::function<void()>& render) noexcept {
-    try {
-        render();
-    } catch (const std::exception& exception) {
-        Poco::Logger::get("http").error("request failed method=" + request_.method + " path=" +
-                                        request_.path + " reason=\"" + exception.what() + "\"");
-        reply(error_reply({Errc::internal, "internal error; see the broker's log", {}}));
-    }
 }
 
 } // namespace queen::http

@@ -9,14 +9,10 @@
 #include "http/routing/access.hpp"
 #include "http/server/message.hpp"
 #include "model/names.hpp"
-#include "ports/store.hpp"
 #include "settings/settings.hpp"
 
-#include <atomic>
 #include <functional>
 #include <memory>
-#include <optional>
-#include <stdexcept>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -24,7 +20,6 @@
 
 namespace queen {
 class ResponseBudget;
-class Cipher;
 } // namespace queen
 
 namespace queen::http {
@@ -51,29 +46,19 @@ struct Services {
     std::function<void(json::Writer&)> metrics;
     /// Returns the body of GET /metrics/prometheus.
     std::function<Task<std::string>()> prometheus;
-    /// Opens encrypted payloads; null: the broker has no key.
-    const Cipher* cipher = nullptr;
+    bool can_encrypt = false; ///< the broker has a key
     /// Checks tokens; null: authentication is off.
     const auth::Verifier* verifier = nullptr;
     ResponseBudget* responses = nullptr; ///< null: no limit
     std::function<bool()> disk_full{};   ///< whether the database's disk is full; null: never
 };
 
-/// A service that the broker always has but a test may leave out. Call::guard turns the exception
-/// into status 500.
-template <class Service>
-Service& required(Service* service) {
-    if (service == nullptr) {
-        throw std::logic_error("the route's service is missing");
-    }
-    return *service;
-}
-
 /// Status 200 with the report, or not_found with `missing` if its subject does not exist.
 Result<Reply> report_reply(broker::Report report, std::string_view missing = "Queue not found");
 
-/// One request on its way through a route: owes the answer, gives it at most once.
-class Call : public std::enable_shared_from_this<Call> {
+/// One request on its way through a route.
+/// @thread one at a time
+class Call {
 public:
     Call(const Services& services, Request request, std::shared_ptr<Exchange> exchange,
          Parameters parameters, const RequestSchema& schema, LogThrottle& warning_log);
@@ -94,7 +79,7 @@ public:
     bool may(auth::Level level) const noexcept {
         return admitted_.identity.roles.none() || admitted_.identity.roles.may(level);
     }
-    /// The subject of the token that the request came with; "" without one (PUSH-6).
+    /// The subject of the token that the request came with; "" without one.
     const std::string& subject() const noexcept { return admitted_.identity.subject; }
     /// Whose request it is, before anything else is done with it.
     void admit(Admitted admitted) { admitted_ = std::move(admitted); }
@@ -105,8 +90,8 @@ public:
     /// holds for a GET. If so, status 503 replaces a response that exceeds the response budget.
     void set_repeatable(bool repeatable) noexcept { repeatable_ = repeatable; }
     /// Call it before work that is not repeatable and may have a large response.
-    /// @return false, after responding with status 503, if the response budget is exceeded
-    bool admit_large_response();
+    /// @errors overloaded: the response budget is exceeded
+    Result<void> admit_large_response() const;
 
     /// Responds with a report, or with status 404 and `missing`. The read goes through SharedReads,
     /// where identical requests share one.
@@ -114,11 +99,9 @@ public:
     /// `action` runs if the client is gone before the handler's response is sent. It must only
     /// hand work on.
     void if_undelivered(std::function<void()> action) { undelivered_ = std::move(action); }
-    /// Runs a route's handler and sends its response. An exception is logged, with status 500.
-    Task<> serve(const Route& route);
 
-    /// @thread any. A second answer is dropped.
-    void reply(Reply reply, std::function<void()> undelivered = {});
+    /// Sends the response. Only the router calls it.
+    void reply(Reply reply);
     /// Puts queue, partition and group of the path through the one rule for names.
     /// @errors invalid_argument, name_too_long
     Result<void> check_parameters();
@@ -126,11 +109,6 @@ public:
     /// too.
     /// @errors invalid_argument
     Result<void> check_query();
-    /// Runs what renders an answer. An exception out of it is a fault of ours: logged, 500.
-    void guard(const std::function<void()>& render) noexcept;
-    /// Sends the store's JSON as it is, for it may have megabytes and holds no error; nothing is
-    /// 404 with `missing` as its text. Both texts outlive the call.
-    Done<std::optional<std::string>> figures(std::string_view context, std::string_view missing);
 
 private:
     void add_warnings(Reply& reply) const;
@@ -145,7 +123,6 @@ private:
     LogThrottle& warning_log_;
     std::shared_ptr<void> reservation_;
     std::function<void()> undelivered_;
-    std::atomic<bool> replied_{false};
     bool repeatable_ = request_.method == "GET";
 };
 

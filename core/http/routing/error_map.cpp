@@ -88,10 +88,6 @@ Error bad_body(Error error) {
     return error;
 }
 
-Reply bad_body_reply(const Error& error) {
-    return error_reply(bad_body(error));
-}
-
 Reply error_reply(int status, std::string_view code, std::string_view text) {
     return body_of({status, code}, text, {});
 }

@@ -29,7 +29,6 @@ template <class T>
 Result<T> bad_body(Result<T> result) {
     return result ? std::move(result) : fail(bad_body(std::move(result.error())));
 }
-Reply bad_body_reply(const Error& error);
 
 /// An answer that no Errc stands for (routing, features of later versions).
 Reply error_reply(int status, std::string_view code, std::string_view text);

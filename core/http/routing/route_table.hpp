@@ -17,13 +17,7 @@ using auth::Level;
 using Response = Task<Result<Reply>>;
 
 /// A handler runs on a worker. Its error becomes a response through error_reply().
-struct Handle {
-    constexpr Handle(Response (*handler)(Call&)) : run(handler) {}
-    constexpr Handle(void (*handler)(const std::shared_ptr<Call>&)) : with_callbacks(handler) {}
-
-    Response (*run)(Call&) = nullptr;
-    void (*with_callbacks)(const std::shared_ptr<Call>&) = nullptr;
-};
+using Handle = Response (*)(Call&);
 
 struct Route {
     std::string_view method;

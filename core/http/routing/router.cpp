@@ -1,15 +1,16 @@
 #include "http/routing/router.hpp"
 
 #include "base/assert.hpp"
+#include "base/await.hpp"
 #include "base/response_budget.hpp"
 #include "http/parsing/path.hpp"
 #include "http/routing/browser_guard.hpp"
 #include "http/routing/error_map.hpp"
 
+#include <Poco/Logger.h>
+
 namespace queen::http {
 namespace {
-
-using Segments = std::vector<std::string>;
 
 Reply wrong_method(const std::vector<std::string_view>& allowed) {
     std::string list;
@@ -19,20 +20,6 @@ Reply wrong_method(const std::vector<std::string_view>& allowed) {
     Reply reply = error_reply(405, "method_not_allowed", "method not allowed; allowed: " + list);
     reply.headers.emplace_back("Allow", std::move(list));
     return reply;
-}
-
-/// Runs the handler, unless ignoring a part of the request could do harm.
-void check_and_handle(const Route& route, const std::shared_ptr<Call>& call) {
-    if (!route.checks_body) {
-        call->check().check_body(call->request().body);
-    }
-    if (const auto& rejection = call->check().rejection()) {
-        call->reply(error_reply({Errc::invalid_argument, *rejection, {}}));
-    } else if (route.handle.run != nullptr) {
-        spawn(call->serve(route));
-    } else {
-        route.handle.with_callbacks(call);
-    }
 }
 
 } // namespace
@@ -71,35 +58,63 @@ void Routes::handle(Request request, std::shared_ptr<Exchange> exchange) {
         return;
     }
     const auto& schema = *schemas_[static_cast<std::size_t>(match.route - all_routes().data())];
-    auto call = std::make_shared<Call>(services_, std::move(request), std::move(exchange),
-                                       std::move(match.parameters), schema, warning_log_);
-    services_.workers.post([this, call = std::move(call), route = match.route,
-                            segments = access_.asks() ? std::move(*segments) : Segments()] {
-        call->guard([&] {
-            auto admitted = access_.admit(call->request(), segments, route);
-            if (!admitted) {
-                call->reply(std::move(admitted.error()));
-                return;
-            }
-            if (auto rejected = reject_foreign_page(call->request(), *route,
-                                                    admitted->identity.roles, services_.settings)) {
-                call->reply(std::move(*rejected));
-                return;
-            }
-            call->admit(std::move(*admitted));
-            if (auto names = call->check_parameters(); !names) {
-                call->reply(error_reply(names.error()));
-            } else if (auto query = call->check_query(); !query) {
-                call->reply(error_reply(query.error()));
-            } else if (auto body = bodies_.decode(call->request()); !body) {
-                call->reply(std::move(body.error()));
-            } else if (std::ssize(call->request().body) <= ResponseBudget::kSmall ||
-                       call->admit_large_response()) { // a response has a result for each item
-                call->hold(std::move(*body));
-                check_and_handle(*route, call);
-            }
-        });
-    });
+    spawn(serve(std::make_unique<Call>(services_, std::move(request), std::move(exchange),
+                                       std::move(match.parameters), schema, warning_log_),
+                *match.route, std::move(*segments)));
+}
+
+Task<> Routes::serve(std::unique_ptr<Call> call, const Route& route,
+                     std::vector<std::string> segments) {
+    QUEEN_RUN(switch_to(services_.workers));
+    Result<Reply> response;
+    try {
+        if (auto rejection = admit(*call, route, segments)) {
+            response = std::move(*rejection);
+        } else {
+            QUEEN_AWAIT(response, route.handle(*call));
+        }
+    } catch (const std::exception& exception) {
+        Poco::Logger::get("http").error("request failed method=" + call->request().method +
+                                        " path=" + call->request().path + " reason=\"" +
+                                        exception.what() + "\"");
+        response = error_reply({Errc::internal, "internal error; see the broker's log", {}});
+    }
+    call->reply(response ? std::move(*response) : error_reply(response.error(), route.failure));
+}
+
+std::optional<Reply> Routes::admit(Call& call, const Route& route,
+                                   const std::vector<std::string>& segments) {
+    auto admitted = access_.admit(call.request(), segments, &route);
+    if (!admitted) {
+        return std::move(admitted.error());
+    }
+    if (auto rejected = reject_foreign_page(call.request(), route, admitted->identity.roles,
+                                            services_.settings)) {
+        return rejected;
+    }
+    call.admit(std::move(*admitted));
+    if (const auto valid = call.check_parameters().and_then([&] { return call.check_query(); });
+        !valid) {
+        return error_reply(valid.error());
+    }
+    auto reservation = bodies_.decode(call.request());
+    if (!reservation) {
+        return std::move(reservation.error());
+    }
+    call.hold(std::move(*reservation));
+    if (std::ssize(call.request().body) >
+        ResponseBudget::kSmall) { // a response has a result for each item
+        if (const auto room = call.admit_large_response(); !room) {
+            return error_reply(room.error());
+        }
+    }
+    if (!route.checks_body) {
+        call.check().check_body(call.request().body);
+    }
+    if (const auto& rejection = call.check().rejection()) { // ignoring a part of it could do harm
+        return error_reply({Errc::invalid_argument, *rejection, {}});
+    }
+    return std::nullopt;
 }
 
 } // namespace queen::http

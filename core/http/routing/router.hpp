@@ -1,8 +1,5 @@
-// http/routing/router.hpp - from a whole request to the handler that answers it.
-//
-// handle() runs on the network thread: it decodes the path, finds the route in one table and posts
-// the rest. Whatever parses a body, calls a plugin or asks the store runs on a worker (RT-2,
-// POP-10). A handler answers now or later; a pop that waits holds only its Call.
+// Passes a request to its route's handler. The network thread only decodes the path and finds the
+// route. Everything that parses a body, calls a plugin or uses the database runs on a worker.
 #pragma once
 #include "http/routing/body_decoder.hpp"
 #include "http/routing/call.hpp"
@@ -10,8 +7,7 @@
 
 namespace queen::http {
 
-/// With authentication on, even that a path does not exist is told to those alone who have a token.
-/// Locks: none of its own.
+/// With authentication on, only a caller with a token learns that a path does not exist.
 class Routes : public Handler {
 public:
     explicit Routes(Services services);
@@ -19,6 +15,11 @@ public:
     void handle(Request request, std::shared_ptr<Exchange> exchange) override;
 
 private:
+    Task<> serve(std::unique_ptr<Call> call, const Route& route, std::vector<std::string> segments);
+    /// Checks everything that comes before the handler. @return the response if it is rejected
+    std::optional<Reply> admit(Call& call, const Route& route,
+                               const std::vector<std::string>& segments);
+
     Services services_;
     Access access_;
     RouteTable table_;

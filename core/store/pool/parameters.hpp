@@ -1,17 +1,12 @@
-// store/pool/parameters.hpp - arguments of one statement in PostgreSQL's binary format. An encoder
-// of our own, because text format cuts a value at its first NUL byte, turns an empty bytea into
-// NULL in some clients, and doubles the size of binary data.
+// The arguments of one statement, in PostgreSQL's binary format. The text format would cut a value
+// at its first NUL byte and double the size of binary data. store/arguments.hpp encodes the values.
 #pragma once
-#include "base/clock.hpp"
+#include "base/assert.hpp"
 
-#include <queen/plugin/types.hpp>
-
+#include <chrono>
 #include <cstdint>
 #include <deque>
-#include <optional>
-#include <span>
 #include <string>
-#include <string_view>
 #include <vector>
 
 namespace queen::store {
@@ -36,12 +31,7 @@ enum class Growth {
     data,         ///< messages, timers, keys and so on; rejected below the reserve
 };
 
-/// Grows by one argument per call, in order ($1, $2, ...).
-///
-/// Invariant: a non-null argument never has a null pointer, not even an empty one: libpq would send
-/// NULL.
-/// text, bytea and text_or_null keep a VIEW: what they were given must outlive the statement.
-/// Everything else is copied.
+/// Owns the arguments $1, $2 and so on, in the form that libpq takes.
 class Parameters {
 public:
     Parameters() = default;
@@ -50,28 +40,19 @@ public:
     Parameters(const Parameters&) = delete; ///< pointers lead into `owned_`
     Parameters& operator=(const Parameters&) = delete;
 
-    /// Adds a value in the binary format of its type.
-    Parameters& add(std::uint32_t type, std::string bytes) { return own(type, std::move(bytes)); }
-    Parameters& null(std::uint32_t type);
-    Parameters& text(std::string_view value);
-    Parameters& text_or_null(std::optional<std::string_view> value);
-    Parameters& int4(std::int32_t value);
-    Parameters& int8(std::int64_t value);
-    Parameters& boolean(bool value);
-    Parameters& uuid(const Uuid& value);
-    Parameters& uuid_or_null(const std::optional<Uuid>& value);
-    /// max() and min() become infinity and -infinity, the other way round than Row::timestamptz().
-    Parameters& timestamptz_or_null(std::optional<WallTime> value);
-    Parameters& bytea(std::string_view value);
-    Parameters& jsonb(std::string_view json);
-
-    Parameters& boolean_array(const std::vector<bool>& values);
-    Parameters& text_array(std::span<const std::string_view> values);
-    Parameters& int4_array(std::span<const std::int32_t> values);
-    Parameters& int8_array(std::span<const std::int64_t> values);
-    Parameters& bytea_array(std::span<const std::string_view> values);
-    Parameters& uuid_array(std::span<const Uuid> values);
-    Parameters& timestamptz_array(std::span<const WallTime> values); ///< finite times only
+    void add(std::uint32_t type, std::string bytes) {
+        // Requests are limited far below this. The protocol's lengths are signed 32-bit numbers.
+        QUEEN_ASSERT(bytes.size() <= INT32_MAX, "argument over 2 GiB");
+        null(type);
+        values_.back() = owned_.emplace_back(std::move(bytes)).data();
+        lengths_.back() = static_cast<int>(owned_.back().size());
+    }
+    void null(std::uint32_t type) {
+        types_.push_back(type);
+        values_.push_back(nullptr);
+        lengths_.push_back(0);
+        formats_.push_back(1);
+    }
 
     int size() const noexcept { return static_cast<int>(values_.size()); }
     const std::uint32_t* types() const noexcept { return types_.data(); }
@@ -91,9 +72,6 @@ public:
     Growth growth() const noexcept { return growth_; }
 
 private:
-    Parameters& add(std::uint32_t type, const char* data, std::size_t size);
-    Parameters& own(std::uint32_t type, std::string bytes);
-
     std::vector<std::uint32_t> types_;
     std::vector<const char*> values_;
     std::vector<int> lengths_;

@@ -6,6 +6,7 @@
 #include "store/pool/pg_errors.hpp"
 #include "store/pool/server_settings.hpp"
 #include "store/pool/sqlstate.hpp"
+#include "store/results.hpp"
 
 #include <Poco/Data/PostgreSQL/SessionHandle.h>
 #include <Poco/Exception.h>
@@ -215,15 +216,20 @@ Result<void> PgSession::set_up() {
     const auto query = [&](const std::string& sql) -> Result<Rows> {
         return send(connection(), sql) ? collect(deadline, OnTimeout::close) : fail(lost_error());
     };
-    const auto rows = query("select pg_is_in_recovery(), pg_backend_pid(), "
-                            "current_setting('transaction_read_only')::bool");
-    if (!rows) {
-        return fail(rows.error());
+    struct Server {
+        bool in_recovery;
+        int backend_pid;
+        bool read_only;
+    };
+    const auto server =
+        read_result<Server>(query("select pg_is_in_recovery(), pg_backend_pid(), "
+                                  "current_setting('transaction_read_only')::bool"));
+    if (!server) {
+        return fail(server.error());
     }
-    Row row(*rows, 0);
-    in_recovery_ = row.boolean(0);
-    backend_pid_ = static_cast<int>(row.integer(1));
-    read_only_ = row.boolean(2);
+    in_recovery_ = server->in_recovery;
+    backend_pid_ = server->backend_pid;
+    read_only_ = server->read_only;
     pooled_ = backend_pid_ != PQbackendPID(connection()); // a pooler invents the id it reports
     if (!pooled_) {
         if (const auto applied = query(session_settings()); !applied) {
@@ -231,7 +237,7 @@ Result<void> PgSession::set_up() {
         }
         refresh_at_ = clock_.now() + kDurabilityRefresh;
     }
-    return row.status();
+    return {};
 }
 
 void PgSession::on_notice(const PGresult* notice) {

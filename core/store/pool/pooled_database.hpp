@@ -9,9 +9,10 @@ namespace queen::store {
 class PooledDatabase final : public Database {
 public:
     /// @param wait the longest wait for a connection, for statements without a deadline
-    PooledDatabase(Executor& executor, StatementCounters& counters, const Clock& clock,
-                   std::chrono::milliseconds wait)
-        : executor_(executor), counters_(counters), clock_(clock), wait_(wait) {}
+    PooledDatabase(Executor& executor, const Clock& clock, std::chrono::milliseconds wait)
+        : executor_(executor), counters_(clock), clock_(clock), wait_(wait) {}
+
+    const StatementCounters& statements() const noexcept { return counters_; }
 
 private:
     Task<Result<Rows>> execute(const Invocation& call) override {
@@ -27,7 +28,7 @@ private:
     }
 
     Executor& executor_;
-    StatementCounters& counters_;
+    StatementCounters counters_;
     const Clock& clock_;
     const std::chrono::milliseconds wait_;
 };

@@ -58,9 +58,9 @@ std::vector<StatementCounters::StatementFigures> StatementCounters::statements()
     return out;
 }
 
-std::uint64_t StatementCounters::sent(const Statement& statement) const {
+std::uint64_t StatementCounters::sent(std::string_view name) const {
     const std::lock_guard lock(mutex_);
-    const auto found = statements_.find(statement.name);
+    const auto found = statements_.find(name);
     return found == statements_.end() ? 0 : found->second.duration.snapshot().count();
 }
 

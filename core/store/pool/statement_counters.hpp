@@ -32,7 +32,7 @@ public:
     };
     /// Those that were sent at least once.
     std::vector<StatementFigures> statements() const;
-    std::uint64_t sent(const Statement& statement) const;
+    std::uint64_t sent(std::string_view name) const;
 
     struct ErrorFigures {
         std::string sqlstate_class; ///< two characters; "none" when no answer came
@@ -57,26 +57,6 @@ private:
     mutable std::mutex mutex_;
     std::map<std::string, Entry, std::less<>> statements_; ///< by name; entries are never removed
     std::array<Counter, kClasses> errors_;
-};
-
-/// A session whose statements are counted; everything else is the session's own.
-class CountedSession final : public Session {
-public:
-    CountedSession(Session& session, StatementCounters& counters)
-        : session_(session), counters_(counters) {}
-
-    Result<void> connect() override { return session_.connect(); }
-    bool open() const noexcept override { return session_.open(); }
-    bool check() override { return session_.check(); }
-    Result<Rows> run(const Statement& statement, const Parameters& parameters) override {
-        return counters_.run(session_, statement, parameters);
-    }
-    void quarantine() noexcept override { session_.quarantine(); }
-    void interrupt() noexcept override { session_.interrupt(); }
-
-private:
-    Session& session_;
-    StatementCounters& counters_;
 };
 
 } // namespace queen::store

@@ -1,6 +1,6 @@
 #include "store/pool/vacuum.hpp"
 
-#include "store/pg/asker.hpp"
+#include "store/results.hpp"
 
 namespace queen::store {
 namespace {
@@ -15,11 +15,7 @@ order by 2, 1)sql"};
 } // namespace
 
 Result<std::vector<TableSize>> table_sizes(PgSession& session) {
-    return session.run(kTableSizes, {}).and_then([](const Rows& rows) {
-        return read_each<TableSize>(rows, [](Row& row) {
-            return TableSize{std::string(row.text(0)), row.integer(1), row.boolean(2)};
-        });
-    });
+    return read_result<std::vector<TableSize>>(session.run(kTableSizes, {}));
 }
 
 Result<void> vacuum(PgSession& session, const std::string& table, Vacuum mode) {

@@ -2,6 +2,7 @@
 
 #include "base/text.hpp"
 #include "store/pool/server_settings.hpp"
+#include "store/results.hpp"
 
 #include <Poco/Logger.h>
 
@@ -69,6 +70,11 @@ std::optional<std::int64_t> version_of(std::string_view comment) {
         return std::nullopt;
     }
     return parse_int(comment.substr(kSchemaMark.size()));
+}
+
+/// The value of a diagnostic query, if it succeeded and found something.
+std::optional<std::string> text_of(const Result<Rows>& rows) {
+    return read_result<std::optional<std::string>>(rows).value_or(std::nullopt);
 }
 
 } // namespace
@@ -156,11 +162,7 @@ Result<InstallReport> Installer::run() {
 /// the lock in an open transaction. That transaction keeps no snapshot while it is idle.
 Result<bool> Installer::try_lock() {
     if (!session_.pooled()) {
-        Parameters key;
-        key.int8(kSchemaLock);
-        return session_.run(kTryLock, key).map([](const Rows& rows) {
-            return Row(rows, 0).boolean(0);
-        });
+        return read_result<bool>(session_.run(kTryLock, parameters_of(kSchemaLock)));
     }
     if (!lock_session_.check()) {
         if (auto connected = lock_session_.connect(); !connected) {
@@ -190,10 +192,8 @@ Result<bool> Installer::try_lock() {
 
 /// A failure does not matter: closing the connection releases the lock too.
 void Installer::unlock() {
-    Parameters key;
-    key.int8(kSchemaLock);
     static_cast<void>(session_.pooled() ? lock_session_.script("rollback", kLockQueryTime)
-                                        : session_.run(kUnlock, key));
+                                        : session_.run(kUnlock, parameters_of(kSchemaLock)));
 }
 
 Result<void> Installer::lock() {
@@ -226,29 +226,25 @@ Result<void> Installer::lock() {
 }
 
 std::string Installer::lock_holder() {
-    Parameters key;
-    key.int8(kSchemaLock);
-    const auto rows = session_.run(kHolder, key);
-    if (!rows || rows->count() == 0) {
-        return "the lock is now free";
-    }
-    return std::string(Row(*rows, 0).text(0));
+    return text_of(session_.run(kHolder, parameters_of(kSchemaLock)))
+        .value_or("the lock is now free");
 }
 
 Result<SchemaState> inspect_schema(Session& session) {
-    const auto rows = session.run(kLook, {});
-    if (!rows) {
-        return fail(rows.error());
+    struct Schema {
+        std::optional<std::string> comment;
+        bool has_objects;
+    };
+    const auto schema = read_result<std::optional<Schema>>(session.run(kLook, {}));
+    if (!schema) {
+        return fail(schema.error());
     }
     SchemaState found;
-    if (rows->count() == 0) {
-        return found;
-    }
-    Row row(*rows, 0);
-    found.exists = true;
-    found.empty = !row.boolean(1);
-    if (!row.null(0)) {
-        found.version = version_of(row.text(0));
+    if (*schema) {
+        const auto& [comment, has_objects] = **schema;
+        found.exists = true;
+        found.empty = !has_objects;
+        found.version = comment ? version_of(*comment) : std::nullopt;
     }
     return found;
 }
@@ -294,25 +290,20 @@ Result<void> Installer::check_encoding(const SchemaState& found) const {
 
 Result<Installed> Installer::read_installed(const SchemaState& found) {
     Installed installed{.version = found.version.value_or(0)};
-    const auto recorded = session_.run(kHasRecord, {});
+    const auto recorded = read_result<bool>(session_.run(kHasRecord, {}));
     if (!recorded) {
         return fail(recorded.error());
     }
-    if (!Row(*recorded, 0).boolean(0)) {
+    if (!*recorded) {
         return installed;
     }
-    const auto steps = session_.run(kSteps, {});
-    const auto revision = session_.run(kRevision, {});
+    const auto steps = read_result<std::vector<std::string>>(session_.run(kSteps, {}));
+    const auto revision = read_result<std::optional<FunctionRevision>>(session_.run(kRevision, {}));
     if (!steps || !revision) {
         return fail(steps ? revision.error() : steps.error());
     }
-    for (int i = 0; i < steps->count(); ++i) {
-        installed.steps.emplace(Row(*steps, i).text(0));
-    }
-    if (revision->count() > 0) {
-        Row row(*revision, 0);
-        installed.functions = {row.integer(0), std::string(row.text(1))};
-    }
+    installed.steps.insert(steps->begin(), steps->end());
+    installed.functions = revision->value_or(FunctionRevision());
     return installed;
 }
 
@@ -384,19 +375,12 @@ void Installer::watch_blockers() {
     if (!watcher_->check() && !watcher_->connect()) {
         return;
     }
-    Parameters tag;
-    tag.text(kTag);
-    const auto rows = watcher_->run(kBlockers, tag);
-    if (rows && !Row(*rows, 0).null(0)) {
-        blockers_ = Row(*rows, 0).text(0);
-    }
+    blockers_ = text_of(watcher_->run(kBlockers, parameters_of(Text(kTag)))).value_or(blockers_);
 }
 
 void Installer::warn_invalid_indexes() {
-    const auto rows = session_.run(kInvalid, {});
-    if (rows && !Row(*rows, 0).null(0)) {
-        logger().warning("schema has invalid indexes names=\"" +
-                         std::string(Row(*rows, 0).text(0)) + "\"");
+    if (const auto names = text_of(session_.run(kInvalid, {}))) {
+        logger().warning("schema has invalid indexes names=\"" + *names + "\"");
     }
 }
 

@@ -192,10 +192,8 @@ protected:
         store::test::FakeDatabase database;
         store::test::FakeSession session(database);
         store::StatementCounters statements(clock_);
-        for (const auto* statement :
-             {&store::statements::kPopList, &store::statements::kPopSpecific,
-              &store::statements::kPopDiscover}) {
-            EXPECT_TRUE(statements.run(session, *statement, {}));
+        for (const char* name : {"pop_list", "pop_specific", "pop_discover"}) {
+            EXPECT_TRUE(statements.run(session, {name, "select 1"}, {}));
         }
         struct Refusing final : store::Session {
             Result<void> connect() override { return {}; }
@@ -207,7 +205,7 @@ protected:
             void quarantine() noexcept override {}
             void interrupt() noexcept override {}
         } refusing;
-        EXPECT_FALSE(statements.run(refusing, store::statements::kPing, {}));
+        EXPECT_FALSE(statements.run(refusing, {"ping", "select 1"}, {}));
         collect_statements(page, statements);
 
         http::FrontStatistics front{.accepted = 11,

@@ -18,7 +18,6 @@ queen_test(store_sql_test
   LABELS sql
   SOURCES
     pg/pg_store_test.cpp
-    pool/codec_test.cpp
     pool/pg_executor_test.cpp
     pool/pg_session_test.cpp
     pool/relay.cpp

@@ -5,6 +5,7 @@
 #include <gmock/gmock.h>
 #include <libpq-fe.h>
 
+#include <numeric>
 #include <set>
 
 namespace queen::store {
@@ -107,6 +108,42 @@ TEST_F(Queries, ValuesSurviveARoundTripAsColumnsAndAsArrays) {
     EXPECT_EQ(run(kRow(sent[1])), expected[1]);
     EXPECT_EQ(run(kRows(sent)), expected);
     EXPECT_TRUE(run(kRows({}))->empty());
+}
+
+TEST_F(Queries, ExtremeValuesAndEveryByteSurvive) {
+    std::string bytes(1 << 20, '\0');
+    std::iota(bytes.begin(), bytes.end(), '\0');
+    const Sent sent{true,
+                    INT32_MIN,
+                    Offset{INT64_MIN},
+                    {},
+                    "",
+                    bytes,
+                    Text("9007199254740993"),
+                    {},
+                    WallTime::min(),
+                    std::chrono::milliseconds::max(),
+                    {}};
+    const Received expected{true,
+                            INT32_MIN,
+                            Offset{INT64_MIN},
+                            {},
+                            "",
+                            bytes,
+                            "9007199254740993",
+                            {},
+                            WallTime::min(),
+                            std::chrono::milliseconds::max(),
+                            {}};
+    EXPECT_TRUE(run(kRow(sent)) == expected);
+}
+
+TEST_F(Queries, ANulInTextOrJsonIsAnInvalidArgument) {
+    Sent sent{.offset = Offset{0}, .text = Text("a\0b", 3), .json = Text("1")};
+    EXPECT_EQ(run(kRow(sent)).error().code, Errc::invalid_argument);
+    sent.text = "a";
+    sent.json = Text(R"("\u0000")");
+    EXPECT_EQ(run(kRow(sent)).error().code, Errc::invalid_argument);
 }
 
 TEST_F(Queries, ArraysMayHoldNullsOrBeNull) {

@@ -1,4 +1,5 @@
 #include "queenctl/operations/checks.hpp"
+#include "store/arguments.hpp"
 
 #include <array>
 
@@ -145,8 +146,8 @@ where free < $1 order by free limit 1)sql",
 
 std::vector<Finding> check_database(const Database& database, std::size_t pool_size,
                                     std::chrono::seconds max_age) {
-    store::Parameters parameters;
-    parameters.int8(static_cast<std::int64_t>(pool_size)).int8(max_age.count());
+    const auto parameters =
+        store::parameters_of(static_cast<std::int64_t>(pool_size), max_age.count());
     std::vector<Finding> findings;
     for (const Check& check : kChecks) {
         if (!findings.empty() && findings.back().check == check.name) {

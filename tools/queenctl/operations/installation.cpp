@@ -4,6 +4,7 @@
 #include "app/embedded/socket_folder.hpp"
 #include "queenctl/text_table.hpp"
 #include "store/pool/conninfo.hpp"
+#include "store/results.hpp"
 
 #include <pwd.h>
 #include <sys/stat.h>
@@ -121,13 +122,8 @@ Result<Database> Database::open(const settings::Settings& settings, Embedded mod
 
 Result<std::string> Database::text(const store::Statement& query,
                                    const store::Parameters& parameters) const {
-    const auto rows = connection->run(query, parameters);
-    if (!rows) {
-        return fail(rows.error());
-    }
-    store::Row row(*rows, 0);
-    const std::string_view value(rows->count() == 0 || row.null(0) ? "" : row.text(0));
-    return row.status().map([&] { return std::string(value); });
+    return store::read_result<std::optional<std::string>>(connection->run(query, parameters))
+        .map([](const auto& text) { return text.value_or(""); });
 }
 
 std::string rounded_size(std::uintmax_t bytes) {

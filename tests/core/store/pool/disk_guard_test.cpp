@@ -1,3 +1,4 @@
+#include "store/arguments.hpp"
 #include "store/pool/disk_guard.hpp"
 #include "support/manual_clock.hpp"
 
@@ -30,7 +31,7 @@ class DiskGuardTest : public testing::Test {
 protected:
     bool admitted(Growth growth, std::size_t bytes = 1) {
         const std::string data(bytes, 'x');
-        const auto rows = session_->run(kStatement, Parameters().bytea(data).adds(growth));
+        const auto rows = session_->run(kStatement, parameters_of(Bytea(data)).adds(growth));
         return rows || rows.error().code != Errc::overloaded;
     }
 

@@ -2,6 +2,7 @@
 #include "core/store/pool/relay.hpp"
 #include "store/pool/conninfo.hpp"
 #include "store/pool/pg_session.hpp"
+#include "store/results.hpp"
 #include "support/manual_clock.hpp"
 #include "support/postgres.hpp"
 
@@ -55,24 +56,24 @@ protected:
     void hold_lock() { ASSERT_TRUE(other.run(kTakeLock, number(kLock))); }
     static Parameters number(std::int64_t value) {
         Parameters parameters;
-        parameters.int8(value);
+        add_argument(parameters, value);
         return parameters;
     }
     static Parameters pid_of(const PgSession& session) {
         Parameters parameters;
-        parameters.int4(session.backend_pid());
+        add_argument(parameters, session.backend_pid());
         return parameters;
     }
     void await_lock_wait(int pid) {
         Parameters parameters;
-        parameters.int4(pid);
-        while (!Row(*other.run(kWaits, parameters), 0).boolean(0)) {
+        add_argument(parameters, pid);
+        while (!read_result<bool>(other.run(kWaits, parameters)).value()) {
         }
     }
     void expect_works(PgSession& session) {
         const auto rows = session.run(kPid, {});
         ASSERT_TRUE(rows) << rows.error().message;
-        EXPECT_EQ(Row(*rows, 0).integer(0), session.backend_pid());
+        EXPECT_EQ(read_result<int>(rows), session.backend_pid());
     }
 };
 
@@ -196,13 +197,13 @@ TEST_F(PgSessionTest, StatementsAreMadeAnewWhenTheirPreparedFormIsGone) {
     constexpr Statement changing{"changing", "select * from pg_temp.changing()"};
     ASSERT_TRUE(session.script(
         "create function pg_temp.changing() returns int language sql as 'select 1'", 10s));
-    EXPECT_EQ(Row(*session.run(changing, {}), 0).integer(0), 1);
+    EXPECT_EQ(read_result<int>(session.run(changing, {})), 1);
     ASSERT_TRUE(session.script("drop function pg_temp.changing(); create function "
                                "pg_temp.changing() returns text language sql as $$select 'x'$$",
                                10s));
     const auto rows = session.run(changing, {});
     ASSERT_TRUE(rows) << rows.error().message;
-    EXPECT_EQ(Row(*rows, 0).text(0), "x");
+    EXPECT_EQ(rows->value(0, 0).value(), "x");
 }
 
 TEST_F(PgSessionTest, ALinkWithAnOpenTransactionIsDropped) {
@@ -243,12 +244,11 @@ TEST_F(PgSessionTest, TheBrokersRulesReplaceThoseOfTheDatabase) {
                      "current_setting('application_name')"},
         {});
     ASSERT_TRUE(rows);
-    Row row(*rows, 0);
-    EXPECT_EQ(row.text(0), "0");
-    EXPECT_EQ(row.text(1), "on");
-    EXPECT_EQ(row.text(2), "read committed");
-    EXPECT_EQ(row.text(3), "off");
-    EXPECT_EQ(row.text(4), "queend");
+    EXPECT_EQ(rows->value(0, 0), "0");
+    EXPECT_EQ(rows->value(0, 1), "on");
+    EXPECT_EQ(rows->value(0, 2), "read committed");
+    EXPECT_EQ(rows->value(0, 3), "off");
+    EXPECT_EQ(rows->value(0, 4), "queend");
 }
 
 TEST_F(PgSessionTest, AReloadCanStrengthenSynchronousCommitButNotTurnItOff) {
@@ -260,7 +260,7 @@ TEST_F(PgSessionTest, AReloadCanStrengthenSynchronousCommitButNotTurnItOff) {
     PgSession session(own_conninfo(server), StatementLimits{}, clock);
     ASSERT_TRUE(session.connect());
     const auto read = [&](const Statement& statement) {
-        return std::string(Row(session.run(statement, {}).value(), 0).text(0));
+        return read_result<std::string>(session.run(statement, {})).value();
     };
     const auto reload = [&](const std::string& value) {
         server.execute("postgres", "alter system set synchronous_commit = " + value);
@@ -309,10 +309,10 @@ TEST_F(PgSessionTest, LargeValuesPassInBothDirections) {
         large[i] = static_cast<char>(i);
     }
     Parameters parameters;
-    parameters.bytea(large);
+    add_argument(parameters, Bytea(large));
     const auto rows = session.run({"echo", "select $1"}, parameters);
     ASSERT_TRUE(rows) << rows.error().message;
-    EXPECT_TRUE(Row(*rows, 0).bytea(0) == large);
+    EXPECT_TRUE(rows->value(0, 0).value() == large);
 }
 
 TEST_F(PgSessionTest, ConnectingAnewLeaksNoDescriptor) {

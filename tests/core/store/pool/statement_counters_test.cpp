@@ -44,36 +44,35 @@ class StatementCountersTest : public testing::Test {
 protected:
     void fail_with(const std::string& sqlstate) {
         session_.error = Error{Errc::store_failed, "refused", sqlstate};
-        EXPECT_FALSE(counted_.run(kPing, {}));
+        EXPECT_FALSE(counters_.run(session_, kPing, {}));
     }
 
     queen::test::ManualClock clock_;
     ScriptedSession session_{clock_};
     StatementCounters counters_{clock_};
-    CountedSession counted_{session_, counters_};
 };
 
 TEST_F(StatementCountersTest, EachStatementIsTimedUnderItsName) {
     EXPECT_THAT(counters_.statements(), IsEmpty());
     session_.time = 2ms;
-    EXPECT_TRUE(counted_.run(statements::kPopList, {}));
-    EXPECT_TRUE(counted_.run(statements::kPopList, {}));
+    EXPECT_TRUE(counters_.run(session_, {"pop_list", "select 1"}, {}));
+    EXPECT_TRUE(counters_.run(session_, {"pop_list", "select 1"}, {}));
     session_.time = 1s;
-    EXPECT_TRUE(counted_.run(statements::kPushMulti, {}));
+    EXPECT_TRUE(counters_.run(session_, {"push_multi", "select 1"}, {}));
     const auto seen = counters_.statements();
     ASSERT_EQ(seen.size(), 2u);
     EXPECT_EQ(seen[1].name, "push_multi");
     EXPECT_EQ(seen[0].name, "pop_list");
     EXPECT_EQ(seen[0].duration.count(), 2u);
     EXPECT_EQ(seen[0].duration.sum, 4ms);
-    EXPECT_EQ(counters_.sent(statements::kPopList), 2u);
-    EXPECT_EQ(counters_.sent(statements::kPopSpecific), 0u);
+    EXPECT_EQ(counters_.sent("pop_list"), 2u);
+    EXPECT_EQ(counters_.sent("pop_specific"), 0u);
     EXPECT_THAT(counters_.errors(), IsEmpty());
 }
 
 TEST_F(StatementCountersTest, RejectsTwoStatementsWithOneName) {
-    EXPECT_TRUE(counted_.run({"twin", "select 1"}, {}));
-    EXPECT_DEATH((void)counted_.run({"twin", "select 2"}, {}), "same name");
+    EXPECT_TRUE(counters_.run(session_, {"twin", "select 1"}, {}));
+    EXPECT_DEATH((void)counters_.run(session_, {"twin", "select 2"}, {}), "same name");
 }
 
 TEST_F(StatementCountersTest, ErrorsCountByTheClassOfTheirState) {
@@ -87,17 +86,7 @@ TEST_F(StatementCountersTest, ErrorsCountByTheClassOfTheirState) {
     EXPECT_THAT(seen,
                 ElementsAre(testing::Pair("08", 1), testing::Pair("40", 2), testing::Pair("55", 1),
                             testing::Pair("ZZ", 1), testing::Pair("none", 3)));
-    EXPECT_EQ(counters_.sent(kPing), 8u) << "a failed one was sent as well";
-}
-
-TEST_F(StatementCountersTest, TheSessionIsTheOneBehind) {
-    EXPECT_EQ(counted_.connect().error().message, "the session's own");
-    EXPECT_TRUE(counted_.open());
-    counted_.quarantine();
-    EXPECT_FALSE(counted_.open());
-    EXPECT_FALSE(counted_.check());
-    counted_.interrupt();
-    EXPECT_TRUE(session_.interrupted);
+    EXPECT_EQ(counters_.sent("ping"), 8u) << "a failed one was sent as well";
 }
 
 } // namespace

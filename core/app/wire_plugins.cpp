@@ -1,0 +1,110 @@
+// Loads the plugins and connects them to the broker.
+#include "app/broker_parts.hpp"
+#include "app/part_options.hpp"
+#include "app/plugin_services.hpp"
+#include "broker/cluster/meshes.hpp"
+#include "broker/cluster/switches.hpp"
+#include "broker/pop/parking.hpp"
+#include "broker/timers/firing_metrics.hpp"
+#include "broker/timers/timer_firing.hpp"
+#include "pluginhost/plugin_check.hpp"
+#include "pluginhost/plugin_host.hpp"
+#include "store/pool/database_address.hpp"
+#include "store/pool/disk_guard.hpp"
+#include "store/pool/executor.hpp"
+#include "store/pool/pooled_database.hpp"
+
+#include <Poco/Logger.h>
+
+namespace queen::app {
+namespace {
+
+std::string joined(const settings::Problems& problems) {
+    std::string text;
+    for (const auto& problem : problems) {
+        text += (text.empty() ? "" : "\n") + problem;
+    }
+    return text;
+}
+
+} // namespace
+
+/// Runs first, so that an incompatible plugin is found before a cluster is created.
+Result<void> BrokerApp::Parts::validate_plugins(const std::stop_token&) {
+    const auto [problems, warnings] =
+        pluginhost::check_configuration({settings, effective, {}}, settings::process_environment());
+    for (const auto& warning : warnings) {
+        Poco::Logger::get("queend").warning(warning);
+    }
+    if (!problems.empty()) {
+        return fail(Errc::invalid_argument, joined(problems));
+    }
+    return {};
+}
+
+Result<void> BrokerApp::Parts::load_plugins(const std::stop_token&) {
+    ticker = std::make_unique<TickerThread>(clock);
+    parking = std::make_unique<broker::Parking>(*ticker, clock, backoff(settings.pop));
+    read_reseed_page = broker::reseed_page_reader(*database, *executor, clock,
+                                                  settings.database.statement_timeout);
+    plugin_services = std::make_unique<PluginServices>(
+        *parking, read_reseed_page, *executor, *ticker, clock,
+        broker::Reseeder::Options{.parallel = parallel_reseeds(session_count(settings))},
+        [this] { return address->plugin_conninfo(); });
+    plugins = std::make_unique<pluginhost::PluginHost>(
+        pluginhost::PluginHost::Config{.folders = settings.plugin_folders,
+                                       .environment = settings::process_environment(),
+                                       .inherited = inherited(effective),
+                                       .limits = {}},
+        plugin_services->services());
+    const auto problems = plugins->load(settings.plugins);
+    if (!problems.empty()) {
+        return fail(Errc::invalid_argument, joined(problems));
+    }
+    route_sources(settings);
+    log_plugins();
+    std::vector<broker::Meshes::Entry> links;
+    for (auto& loaded : plugins->meshes()) {
+        links.push_back({loaded.name, std::move(loaded.mesh)});
+    }
+    meshes = std::make_unique<broker::Meshes>(std::move(links));
+    plugin_services->attach(*plugins);
+    return {};
+}
+
+/// The driver has had nothing to call until now, so it is told to poll at once.
+void BrokerApp::Parts::open_timers() {
+    timer_driver = plugins->timer_driver();
+    if (!timer_driver) {
+        return;
+    }
+    firing_metrics = std::make_unique<broker::FiringMetrics>();
+    timer_firing = std::make_shared<broker::TimerFiring>(
+        broker::TimerFiring::Services{
+            .database = *database,
+            .announcer = *announcer,
+            .activity = *activity,
+            .metrics = *firing_metrics,
+            .ticker = *ticker,
+            .workers = *executor,
+            .clock = clock,
+            .zstd_level = static_cast<int>(settings.zstd_level),
+            .enabled = [this] { return switches->timers_fire() && !disk->status().full; }},
+        timer_driver);
+    plugins->serve_timers(timer_firing);
+    timer_driver->scheduled(clock.now());
+}
+
+/// Runs when pops are being served, so that hints reach the waiting ones.
+Result<void> BrokerApp::Parts::start_meshes() {
+    for (const auto& entry : meshes->all()) {
+        try {
+            entry.link->start();
+        } catch (const std::exception& e) {
+            return fail(Errc::invalid_argument, e.what());
+        }
+    }
+    return {};
+}
+
+} // namespace queen::app
