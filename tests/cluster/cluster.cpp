@@ -192,8 +192,11 @@ Exposition Cluster::metrics(std::size_t index) const {
         HttpClient(nodes_[index].process->port()).get("/metrics/prometheus").body);
 }
 
+/// Tests poll this, and parsing the whole page would cost more than everything else they do.
 double Cluster::metric(std::size_t index, const std::string& series) const {
-    return value(metrics(index), series);
+    const auto page = HttpClient(nodes_[index].process->port()).get("/metrics/prometheus").body;
+    const auto at = page.find("\n" + series + " ");
+    return at == std::string::npos ? 0 : std::strtod(&page[at + series.size() + 2], nullptr);
 }
 
 void Cluster::await(std::size_t index, const std::string& series, double at_least) const {
@@ -237,7 +240,7 @@ HttpClient Cluster::park_at(std::size_t at, const std::string& target,
 }
 
 double Cause::grown(const std::string& series) const {
-    return value(cluster_.metrics(broker_), series) - value(before_, series);
+    return cluster_.metric(broker_, series) - value(before_, series);
 }
 
 void Cause::was_a_hint(const std::string& kind) const {

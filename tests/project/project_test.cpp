@@ -24,6 +24,13 @@ TEST_F(ProjectTest, DependenciesPointDownwards) {
     EXPECT_THAT(include_arrows(tree_), IsEmpty());
 }
 
+TEST_F(ProjectTest, ProtocolsSeeNoStorage) {
+    EXPECT_THAT(protocols_see_no_storage(tree_), IsEmpty());
+    EXPECT_THAT(protocols_see_no_storage({{"core/http/a.cpp", "#include \"broker/b.hpp\""},
+                                          {"core/broker/b.hpp", "#include \"model/frame.hpp\""}}),
+                testing::ElementsAre("core/broker/b.hpp:1: core/http reaches model/frame.hpp"));
+}
+
 TEST_F(ProjectTest, PluginsAreBuiltAsAVendorWould) {
     EXPECT_THAT(plugins_stand_alone(tree_), IsEmpty());
 }

@@ -38,7 +38,7 @@ private:
 };
 
 /// Parks or holds the pop. @return whether it was woken, rather than timed out or abandoned
-Task<bool> sleep(const LongPoll& waits, Parking::Place& place, const PollOutcome& outcome,
+Task<bool> park(const LongPoll& waits, Parking::Place& place, const PollOutcome& outcome,
                  SteadyTime until, const std::stop_token& client_gone) {
     const auto sleeper = std::make_shared<Sleeper>(waits.workers, waits.burst);
     const bool parked = outcome.hold_until ? waits.parking.hold(place, sleeper, outcome.need)
@@ -93,7 +93,7 @@ Task<Result<LongPoll::End>> LongPoll::run(WaitScope scope, std::optional<SteadyT
             parking.pass_on(*place); // what is ready may be enough for another pop
         }
         const auto until = std::min(expiry, outcome.hold_until.value_or(expiry));
-        QUEEN_AWAIT(const bool woken, sleep(*this, *place, outcome, until, client_gone));
+        QUEEN_AWAIT(const bool woken, park(*this, *place, outcome, until, client_gone));
         if (!woken && client_gone.stop_requested()) {
             co_return End::abandoned;
         }
