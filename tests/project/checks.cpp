@@ -110,7 +110,8 @@ Findings include_arrows(const Tree& tree) {
 }
 
 Findings protocols_see_no_storage(const Tree& tree) {
-    static const std::string storage(R"(^(store/|spool/|model/(segment|frame)\.|broker/segments\.))");
+    static const std::string storage(
+        R"(^(store/|spool/|model/(segment|frame)\.|broker/segments\.))");
     Findings findings;
     std::vector<std::string> open = files(tree, "core/http", kSources);
     std::set<std::string> seen(open.begin(), open.end());
@@ -120,7 +121,8 @@ Findings protocols_see_no_storage(const Tree& tree) {
         for (const Include& include : includes(tree.at(path))) {
             const std::string target = "core/" + include.target;
             if (!matches(include.target, storage).empty()) {
-                findings.push_back(place(tree, path, include.at) + "core/http reaches " + include.target);
+                findings.push_back(place(tree, path, include.at) + "core/http reaches " +
+                                   include.target);
             } else if (tree.contains(target) && seen.insert(target).second) {
                 open.push_back(target);
             }
@@ -223,8 +225,9 @@ Findings clocks(const Tree& tree) {
     static const std::string reads(R"((steady_clock|system_clock|high_resolution_clock|file_clock))"
                                    R"(\s*::\s*now\b|\bgettimeofday\s*\(|\bclock_gettime\s*\()"
                                    R"(|\bstd::time\s*\(|\bpg_sleep\b)");
-    static const std::string waits(R"(\bthis_thread\s*::\s*sleep_(for|until)\b|\b(u|nano|clock_nano)?sleep\s*\()"
-                                   R"(|\bpoll\s*\(\s*(nullptr|NULL|0)\s*,\s*0\b)");
+    static const std::string waits(
+        R"(\bthis_thread\s*::\s*sleep_(for|until)\b|\b(u|nano|clock_nano)?sleep\s*\()"
+        R"(|\bpoll\s*\(\s*(nullptr|NULL|0)\s*,\s*0\b)");
     // Suites against real processes need deadlines of real time; others have a ManualClock. The
     // sweep reads the CPU clocks of other processes.
     static const std::string may_read(

@@ -18,8 +18,8 @@ TEST(ProjectChecks, AnIncludeUpwardsIsFound) {
                 IsEmpty());
     EXPECT_THAT(include_arrows({{"core/base/a.cpp", "\n#include \"model/names.hpp\"\n"}}),
                 ElementsAre(HasSubstr("core/base/a.cpp:2: core/base may not include model/")));
-    EXPECT_THAT(include_arrows({{"core/broker/a.hpp", "#include <store/store.hpp>\n"}}),
-                ElementsAre(HasSubstr("core/broker may not include store/store.hpp")));
+    EXPECT_THAT(include_arrows({{"core/http/a.hpp", "#include <store/store.hpp>\n"}}),
+                ElementsAre(HasSubstr("core/http may not include store/store.hpp")));
     EXPECT_THAT(include_arrows({{"core/http/a.hpp", "#include \"broker/push/push.hpp\"\n"},
                                 {"core/app/main.cpp", "#include \"store/store.hpp\"\n"}}),
                 IsEmpty());

@@ -39,7 +39,7 @@ private:
 
 /// Parks or holds the pop. @return whether it was woken, rather than timed out or abandoned
 Task<bool> park(const LongPoll& waits, Parking::Place& place, const PollOutcome& outcome,
-                 SteadyTime until, const std::stop_token& client_gone) {
+                SteadyTime until, const std::stop_token& client_gone) {
     const auto sleeper = std::make_shared<Sleeper>(waits.workers, waits.burst);
     const bool parked = outcome.hold_until ? waits.parking.hold(place, sleeper, outcome.need)
                                            : waits.parking.park(place, sleeper, outcome.next_due,

@@ -1,6 +1,7 @@
 #include "broker/timers/timer_packing.hpp"
 
 #include "base/text.hpp"
+#include "broker/timers/timer_payload.hpp"
 #include "model/frame.hpp"
 #include "model/hash.hpp"
 #include "model/segment.hpp"
@@ -37,6 +38,10 @@ Result<std::string> frame_of(ClaimedTimer& row) {
 }
 
 } // namespace
+
+Result<std::string> unpack_timer_payload(std::string_view payload, std::size_t limit) {
+    return decompress_segment(payload, limit);
+}
 
 PackedClaim pack_claim(std::span<ClaimedTimer> timers, std::size_t max_bytes, int zstd_level) {
     PackedClaim packed;

@@ -2,11 +2,11 @@
 
 #include "base/base64.hpp"
 #include "base/json.hpp"
+#include "broker/timers/timer_payload.hpp"
 #include "http/parsing/body_object.hpp"
 #include "http/parsing/request_names.hpp"
 #include "http/routing/error_map.hpp"
 #include "model/names.hpp"
-#include "model/segment.hpp"
 
 #include <algorithm>
 #include <array>
@@ -114,7 +114,8 @@ std::string read_payload(BodyObject& fields, bool compressed, std::size_t max_by
         fields.reject_as(kPayloadTooLarge, "payload must not exceed " + limit);
         return {};
     }
-    const auto unpacked = compressed ? decompress_segment(*payload, max_bytes) : std::string();
+    const auto unpacked =
+        compressed ? broker::unpack_timer_payload(*payload, max_bytes) : std::string();
     if (!unpacked) {
         fields.reject_as("timers_payload_not_zstd",
                          "payloadZstd is true, but payload is not a single zstd frame of at most " +
