@@ -6,6 +6,7 @@
 // connections to flows that are not, so one tenant's statements cannot take every connection while
 // they wait for locks. Within a flow, jobs start in order of arrival.
 #pragma once
+#include "base/clock.hpp"
 #include "store/pool/session.hpp"
 
 #include <array>
