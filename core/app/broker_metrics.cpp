@@ -29,7 +29,7 @@ std::string BrokerMetrics::prometheus(const broker::ClusterMetrics* cluster) con
     if (cluster != nullptr) {
         collect_cluster(page, *cluster);
     }
-    collect_switches(page, parts_.switches);
+    collect_switches(page, parts_.switches.known());
     collect_spool(page, parts_.spool.status());
     collect_parking(page, parts_.parking);
     if (parts_.ack_registry != nullptr) {

@@ -186,9 +186,9 @@ void collect_cluster(Page& page, const broker::ClusterMetrics& figures) {
     }
 }
 
-void collect_switches(Page& page, const broker::Switches& switches) {
-    page.add(m::kPopMaintenance, switches.pops_paused() ? 1 : 0);
-    page.add(m::kPushMaintenance, switches.push_maintenance() ? 1 : 0);
+void collect_switches(Page& page, const broker::SwitchStates& switches) {
+    page.add(m::kPopMaintenance, switches.pop_maintenance ? 1 : 0);
+    page.add(m::kPushMaintenance, switches.maintenance ? 1 : 0);
 }
 
 void collect_spool(Page& page, const broker::SpoolStatus& status) {

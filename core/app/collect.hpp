@@ -44,7 +44,7 @@ void collect_cluster(metrics::Page& page, const broker::ClusterMetrics& figures)
 std::vector<std::pair<std::string, std::uint64_t>>
 cluster_counts(const metrics::Activity& activity, const store::StatementCounters& statements);
 void collect_spool(metrics::Page& page, const broker::SpoolStatus& status);
-void collect_switches(metrics::Page& page, const broker::Switches& switches);
+void collect_switches(metrics::Page& page, const broker::SwitchStates& switches);
 void collect_parking(metrics::Page& page, const broker::Parking& parking);
 void collect_ack_registry(metrics::Page& page, const broker::AckRegistry::Stats& registry);
 void collect_permits(metrics::Page& page, std::string_view statement,

@@ -7,7 +7,6 @@
 #include "support/manual_workers.hpp"
 #include "support/recording_mesh.hpp"
 #include "support/recording_source.hpp"
-#include "support/scripted_system_store.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -18,6 +17,8 @@ namespace {
 using namespace std::chrono_literals;
 using test::Exposition;
 using testing::IsEmpty;
+
+constexpr store::Statement kPing{"ping", "select 1"};
 
 struct ChattySource final : test::IdleSource {
     void stats(plugin::Stats& out) override {
@@ -87,11 +88,7 @@ protected:
                                .queues = {{"q", 11}},
                                .groups = {{"q", "g", 12, 13.5s}},
                                .age = 14s});
-        test::ScriptedSystemStore system;
-        system.on_set_switch = [](SwitchKey, bool, const Done<void>& done) { done({}); };
-        broker::Switches switches(system, parking_, ticker_, clock_, {});
-        switches.pause_pops(true, [](const Result<SwitchStates>&) {});
-        collect_switches(page, switches);
+        collect_switches(page, {.pop_maintenance = true});
         collect_spool(page, {{2, 3, 4, 5, 6}, 7, 8, false, true});
         const broker::Sources sources({{"mine", std::make_shared<ChattySource>()}}, "mine");
         static_cast<void>(sources.serving({})->source->peek({}));
@@ -205,7 +202,11 @@ protected:
             void quarantine() noexcept override {}
             void interrupt() noexcept override {}
         } refusing;
+<<<<<<< ours
         EXPECT_FALSE(statements.run(refusing, {"ping", "select 1"}, {}));
+=======
+        EXPECT_FALSE(statements.run(refusing, kPing, {}));
+>>>>>>> theirs
         collect_statements(page, statements);
 
         http::FrontStatistics front{.accepted = 11,
@@ -531,9 +532,9 @@ TEST(CollectCluster, WhatIsToldOfABrokerIsWhatThePageReads) {
         activity.ack.by_result[i].add(10 + i);
     }
     const store::StatementCounters statements(clock);
-    ClusterFigures figures;
+    broker::ClusterMetrics figures;
     for (const auto& [name, count] : cluster_counts(activity, statements)) {
-        figures.counts.emplace_back(name, static_cast<std::int64_t>(count));
+        figures.counts.emplace(name, static_cast<std::int64_t>(count));
     }
     metrics::Page page;
     collect_cluster(page, figures);
