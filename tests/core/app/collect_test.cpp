@@ -202,11 +202,7 @@ protected:
             void quarantine() noexcept override {}
             void interrupt() noexcept override {}
         } refusing;
-<<<<<<< ours
-        EXPECT_FALSE(statements.run(refusing, {"ping", "select 1"}, {}));
-=======
         EXPECT_FALSE(statements.run(refusing, kPing, {}));
->>>>>>> theirs
         collect_statements(page, statements);
 
         http::FrontStatistics front{.accepted = 11,
