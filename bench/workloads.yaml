@@ -33,9 +33,12 @@
 #                                empty one.
 #   work_time           0s       Time that a consumer holds each batch before it acknowledges it.
 #   ack_last_only       false    Acknowledges only the last message of each partition in a batch.
+#   ack_each            false    Acknowledges each message in a request of its own.
 #   groups              1        Consumer groups. Each receives every message.
 #   stages              1        Queues in a chain. The first group of a stage pushes each batch to
 #                                the next queue and then acknowledges it.
+#   transact            false    That push and ack are one transaction, and the last queue is read only
+#                                after the timed phase.
 
 push-1:
   description: push 1, 64 connections, 100 partitions
@@ -78,6 +81,24 @@ pop-100:
   backlog_per_second: 250000
   consumers: 16
   pop_batch: 100
+
+ack-each:
+  description: pop 10 and ack each message separately, 64 connections
+  target: 0.55
+  partitions: 1000
+  backlog_per_second: 30000
+  consumers: 64
+  pop_batch: 10
+  ack_each: true
+
+transaction:
+  description: pop 1, then a transaction with its ack and a push, 64 connections
+  target: 0.2
+  partitions: 1000
+  backlog_per_second: 15000
+  consumers: 64
+  stages: 2
+  transact: true
 
 mixed:
   description: 32 producers and 32 consumers, batch 1

@@ -112,10 +112,10 @@ segments:
   zstd_level: 3
 
 ack:
-  # Cache the contents of leased batches so that a whole batch can be acknowledged in one step.
+  # Cache the contents of leased batches so that acks need not search for their messages.
   # Environment: QUEEN_ACK_REGISTRY
   registry: true
-  # Memory limit of the ack registry. It uses 16 bytes per message and about 300 per batch. [1MiB to
+  # Memory limit of the ack registry. It uses 20 bytes per message and about 300 per batch. [1MiB to
   # 1TiB]
   # Environment: QUEEN_ACK_REGISTRY_MB (MiB)
   registry_size: 64MiB

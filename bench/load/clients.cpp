@@ -133,7 +133,16 @@ void Consumer::popped(const Response& response) {
     context_.statistics.pop.add(received - sent_);
     verify(received);
     // The ack is written now because the deliveries point into the response.
-    ack_items_ = write_ack(ack_body_, group_.name, deliveries_, options_.ack_last_only);
+    acked_ = 0;
+    if (options_.ack_each) {
+        single_acks_.resize(deliveries_.size());
+        for (std::size_t i = 0; i < deliveries_.size(); ++i) {
+            write_single_ack(single_acks_[i], group_.name, deliveries_[i]);
+        }
+        ack_items_ = 1;
+    } else {
+        ack_items_ = write_ack(ack_body_, group_.name, deliveries_, options_.ack_last_only);
+    }
     ++context_.open_batches;
     after(options_.work_time, group_.forward_to.empty() ? &Consumer::ack : &Consumer::forward);
 }
@@ -181,10 +190,15 @@ void Consumer::forward() {
 }
 
 std::string_view Consumer::ack_target() const {
-    return transacts() ? "/api/v1/transaction" : "/api/v1/ack/batch";
+    return transacts()         ? "/api/v1/transaction"
+           : options_.ack_each ? "/api/v1/ack"
+                               : "/api/v1/ack/batch";
 }
 
 void Consumer::ack() {
+    if (options_.ack_each) {
+        ack_body_.swap(single_acks_[acked_]);
+    }
     sent_ = now();
     connection_.send("POST", ack_target(), ack_body_, [this](const Response& r) { acked(r); });
 }
@@ -193,17 +207,24 @@ void Consumer::acked(const Response& response) {
     if (!succeeded(response)) {
         return;
     }
-    --context_.open_batches;
+    const auto named =
+        std::span(deliveries_).subspan(acked_, options_.ack_each ? 1 : deliveries_.size());
     if (read_ack(response.body) == ack_items_) {
         const SteadyTime time = now();
-        for (const Delivery& delivery : deliveries_) {
+        for (const Delivery& delivery : named) {
             group_.verifier.acknowledged(delivery, time);
         }
-        context_.statistics.delivered += std::ssize(deliveries_);
+        context_.statistics.delivered += std::ssize(named);
         context_.statistics.ack.add(time - sent_);
+        acked_ += named.size();
+        if (acked_ < deliveries_.size()) {
+            ack();
+            return;
+        }
     } else {
         count_error(response); // the lease has ended, so a retry cannot succeed
     }
+    --context_.open_batches;
     if (group_.resend) {
         resend();
     } else {

@@ -116,6 +116,8 @@ public:
         /// If set, pops do not wait, and the consumer pauses this long after an empty one.
         Nanoseconds poll_interval{};
         Nanoseconds work_time{}; ///< between receiving a batch and acknowledging it
+        bool ack_each = false;   ///< see Workload
+        bool transact = false;
     };
 
     Consumer(ClientContext& context, const Endpoint& endpoint, Group& group, Options options);
@@ -129,7 +131,9 @@ private:
     void ack();
     void acked(const Response& response);
     void resend();
-    bool transacts() const { return group_.resend && !group_.forward_to.empty(); }
+    bool transacts() const {
+        return (options_.transact || group_.resend) && !group_.forward_to.empty();
+    }
     std::string_view ack_target() const;
 
     Group& group_;
@@ -138,6 +142,8 @@ private:
     std::vector<Delivery> deliveries_;
     std::string ack_body_;
     std::string earlier_ack_body_;
+    std::vector<std::string> single_acks_; ///< with ack_each, one for each delivery
+    std::size_t acked_ = 0;                ///< deliveries of this batch
     std::size_t ack_items_ = 0;
     SteadyTime sent_{};
 };

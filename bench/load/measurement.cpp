@@ -16,7 +16,7 @@ void run_timed_phase(const Deployment& deployment, Traffic& traffic, Measurement
     const auto samples_per_tenth =
         std::max<std::int64_t>(1, workload.duration / std::chrono::seconds(50));
     const std::int64_t samples = 10 * samples_per_tenth;
-    const auto backlog_consumed = [&] { return workload.producers == 0 && traffic.drained(); };
+    const auto backlog_consumed = [&] { return workload.producers == 0 && traffic.consumed(); };
     std::optional<test::SqlSession> snapshot;
     if (workload.hold_snapshot) {
         snapshot.emplace(deployment.conninfo());

@@ -129,6 +129,11 @@ std::size_t write_ack(std::string& body, std::string_view group,
     return items;
 }
 
+void write_single_ack(std::string& body, std::string_view group, const Delivery& delivery) {
+    body.assign(R"({"consumerGroup":")").append(group).append(R"(",)");
+    append_ack(body, delivery);
+}
+
 void write_transaction(std::string& body, std::string_view push, std::string_view group,
                        std::span<const Delivery> deliveries) {
     body.assign(R"({"operations":[{"type":"push",)").append(push.substr(1));

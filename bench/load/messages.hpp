@@ -40,6 +40,9 @@ void write_push(std::string& body, std::string_view queue, std::span<const Messa
 std::size_t write_ack(std::string& body, std::string_view group,
                       std::span<const Delivery> deliveries, bool last_only);
 
+/// Replaces `body` with a request to /api/v1/ack.
+void write_single_ack(std::string& body, std::string_view group, const Delivery& delivery);
+
 /// Replaces `body` with a transaction that acks every delivery and makes the request `push`.
 void write_transaction(std::string& body, std::string_view push, std::string_view group,
                        std::span<const Delivery> deliveries);

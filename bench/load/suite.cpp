@@ -9,10 +9,10 @@ namespace {
 void add_baselines(Suite& suite, const std::string& conninfo) {
     std::map<SqlOperation, std::optional<double>> limits, pgmq;
     for (SuiteRow& row : suite.rows) {
-        if (row.mixed() || row.measurement.workload.kv_put) {
-            continue;
-        }
         const Workload& workload = row.measurement.workload;
+        if (row.mixed() || workload.kv_put || workload.ack_each || workload.transact) {
+            continue; // no baseline does the same work
+        }
         const bool push = workload.producers > 0;
         const SqlOperation request{push, push ? workload.push_batch : workload.pop_batch};
         const SqlOperation segment{push, workload.scatter ? 1 : request.messages};

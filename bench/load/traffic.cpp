@@ -138,8 +138,13 @@ void Traffic::start_consumers() {
                                     .ack_last_only = workload_.ack_last_only,
                                     .wait = 500ms,
                                     .poll_interval = workload_.poll_interval,
-                                    .work_time = workload_.work_time};
+                                    .work_time = workload_.work_time,
+                                    .ack_each = workload_.ack_each,
+                                    .transact = workload_.transact};
     for (Group& group : groups_) {
+        if (!timed(group)) {
+            continue;
+        }
         for (std::int64_t i = 0; i < workload_.consumers; ++i) {
             clients_.push_back(std::make_unique<Consumer>(context_, next_broker(), group, options));
         }
@@ -240,13 +245,21 @@ void Traffic::delete_queues() {
     }
 }
 
-bool Traffic::drained() const {
+bool Traffic::received_all(const Group& group) const {
     std::int64_t sent = 0;
     for (const ProducerProgress& producer : context_.producers) {
         sent += producer.sent;
     }
+    return group.verifier.verified() == sent;
+}
+
+bool Traffic::drained() const {
+    return std::ranges::all_of(groups_, [&](const Group& group) { return received_all(group); });
+}
+
+bool Traffic::consumed() const {
     return std::ranges::all_of(
-        groups_, [&](const Group& group) { return group.verifier.verified() == sent; });
+        groups_, [&](const Group& group) { return !timed(group) || received_all(group); });
 }
 
 std::int64_t Traffic::progress() const {

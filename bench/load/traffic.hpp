@@ -47,10 +47,14 @@ public:
 
     /// Whether every group has received every message that was sent.
     bool drained() const;
+    /// Like drained(), for the groups that run during the timed phase.
+    bool consumed() const;
     const Statistics& statistics() const noexcept { return context_.statistics; }
     const std::deque<Group>& groups() const noexcept { return groups_; }
 
 private:
+    bool timed(const Group& group) const { return !workload_.transact || !group.last_stage; }
+    bool received_all(const Group& group) const;
     void add_group(std::size_t stage, std::string name, bool forwards);
     void store(std::int64_t messages, std::int64_t segment, std::int64_t partitions);
     void start_consumers();

@@ -88,6 +88,8 @@ const std::map<std::string_view, Setter>& setters() {
         {"poll_interval", delay(&Workload::poll_interval)},
         {"work_time", delay(&Workload::work_time)},
         {"ack_last_only", boolean(&Workload::ack_last_only)},
+        {"ack_each", boolean(&Workload::ack_each)},
+        {"transact", boolean(&Workload::transact)},
         {"groups", integer(&Workload::groups, 1, 100)},
         {"stages", integer(&Workload::stages, 1, 100)},
     };
@@ -182,6 +184,12 @@ Result<void> validate(const Workload& workload) {
     if ((workload.max_backlog > 0 || workload.noisy_partitions > 0) &&
         (workload.consumers == 0 || workload.groups > 1)) {
         return invalid(name + " needs one group of consumers for max_backlog or noisy_partitions");
+    }
+    if (workload.transact && (workload.stages < 2 || workload.producers > 0)) {
+        return invalid(name + " needs at least two stages and no producers for transact");
+    }
+    if (workload.ack_each && (workload.ack_last_only || workload.transact)) {
+        return invalid(name + " cannot combine ack_each with ack_last_only or transact");
     }
     if (workload.active_partitions > workload.partitions) {
         return invalid(name + " has more active_partitions than partitions");

@@ -39,8 +39,10 @@ struct Workload {
     Nanoseconds poll_interval{};
     Nanoseconds work_time{};
     bool ack_last_only = false;
+    bool ack_each = false;
     std::int64_t groups = 1;
     std::int64_t stages = 1;
+    bool transact = false;
     /// Consumers send each ack again, and forward in transactions to queues without deduplication.
     bool resend = false;
 

@@ -376,8 +376,7 @@ constexpr std::array kOptions{
            0,
            0,
            "",
-           "Cache the contents of leased batches so that a whole batch can be acknowledged in one "
-           "step.",
+           "Cache the contents of leased batches so that acks need not search for their messages.",
            {"QUEEN_ACK_REGISTRY"},
            [](Settings& s, Value v) { s.ack.registry = v.flag; }},
     Option{
@@ -388,7 +387,7 @@ constexpr std::array kOptions{
         kMiB,
         1024 * kGiB,
         "",
-        "Memory limit of the ack registry. It uses 16 bytes per message and about 300 per batch.",
+        "Memory limit of the ack registry. It uses 20 bytes per message and about 300 per batch.",
         {"QUEEN_ACK_REGISTRY_MB"},
         [](Settings& s, Value v) { s.ack.registry_bytes = v.number; }},
 

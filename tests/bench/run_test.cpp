@@ -33,12 +33,13 @@ TEST(BenchProgram, TheSuiteVerifiesEveryRowAndMeasuresItsBaselines) {
     const auto report = bench_report({"suite", "--duration", "50ms", "--set", "partitions=20"});
     EXPECT_GT(number(report.root()["unit"]), 0);
     const json::Value rows = report.root()["rows"];
-    ASSERT_EQ(rows.size(), 8U);
+    ASSERT_EQ(rows.size(), 10U);
     for (std::size_t i = 0; i < rows.size(); ++i) {
         const json::Value measurement = rows.at(i)["measurement"];
         EXPECT_EQ(measurement["clean"].boolean(), true);
         EXPECT_GT(number(measurement["verification"]["verified"]), 20);
-        if (const auto name = measurement["name"].string(); name != "mixed" && name != "kv-put") {
+        if (const auto name = measurement["name"].string();
+            name.starts_with("push") || name.starts_with("pop")) {
             EXPECT_GT(number(rows.at(i)["sqlLimitPerSecond"]), 0);
         }
     }

@@ -120,7 +120,7 @@ broken_sql(ack RC_PARAMS "seed=1 max_success=2000 max_size=40" FILTER AckSql.Ack
   BREAKS delay undelayed)
 broken_sql(ack RC_PARAMS "seed=1 max_success=2000 max_size=40" FILTER -AckSql.AcksWhileARetryIsDelayed
   BREAKS attempt begun budget charged_head clamp expired fresh gap half_done handed_back owner
-    retry_charges stays tie unasked)
+    retry_charges run_begun run_expired run_implied stays tie unasked)
 
 # What a step of retention may and must remove, and copies of the procedures without a condition.
 queen_test(sql_retention_property_test WHOLE LABELS sql TIMEOUT 300
@@ -136,7 +136,7 @@ queen_test(sql_transaction_property_test WHOLE LABELS sql TIMEOUT 300
   DEPENDS queen_sql_test_support queen::model rapidcheck
   ENVIRONMENT "RC_PARAMS=seed=1 max_success=40 max_size=40")
 broken_sql(transaction RC_PARAMS "seed=1 max_success=10000 max_size=40"
-  BREAKS duplicate grouped guard holder implied letters once own_leases refused undelivered)
+  BREAKS batch_acks batch_partly batch_segments duplicate grouped guard holder implied letters once own_leases refused undelivered)
 
 # Timers against a model, as they are and with something wrong.
 queen_test(sql_timers_property_test WHOLE LABELS sql TIMEOUT 300

@@ -46,6 +46,9 @@ const Breaks kBreaks{
     {"attempt",
      {"WHEN p_committed < c.batch_end THEN p_committed + 1 END",
       "WHEN p_committed < c.batch_end THEN p_committed END"}},
+    {"run_begun", {"p_cursor.committed < p_first AND p_last", "p_last"}},
+    {"run_expired", {"p_worker AND p_cursor.lease_expires_at > p_now", "p_worker"}},
+    {"run_implied", {"CASE WHEN a.open < a.first OR NOT isempty(c.implied)", "CASE WHEN false"}},
     {"begun", {"p_ok AND v_row.committed >= p_first", "false"}},
     {"handed_back", {"attempt_count = c.prior_attempt_count,", "attempt_count = c.attempt_count,"}},
 };
@@ -115,6 +118,39 @@ public:
             " | " + row();
         RC_ASSERT(by_position == by_hash);
         RC_ASSERT(batched == by_hash.substr(0, by_hash.find(" | ")) + " | " + row());
+    }
+
+    /// Completes a run with log_complete_v1 and with _ack, and takes both back. The first applies
+    /// exactly the runs that the lease holds, and then has the same result and leaves the same row.
+    void compare_run(int from_cursor, int length, Who who, bool once) {
+        const std::int64_t first = std::max<std::int64_t>(model_.committed + from_cursor, 0);
+        const std::int64_t last = first + length - 1;
+        const std::string by = worker(who).value_or("");
+        const auto effect = [&](const std::string& call) {
+            session().script("begin");
+            auto result = session().one(
+                "select coalesce(string_agg(concat_ws(' ', queue, partition, completed, conflated, "
+                "released, covered, freed), ''), '') from " +
+                    call,
+                {kDefaultTenant, partition_, by, first, last, once});
+            if (!result.empty()) {
+                result += session().one("select c::text from queen.log_consumers c");
+            }
+            session().script("rollback");
+            return result;
+        };
+        const auto lean = effect("queen.log_complete_v1(array[$1::uuid], array[$2::uuid], '{g}', "
+                                 "array[$3], array[$4::bigint], array[$5::bigint], $6)");
+        const bool holds = model_.held() && model_.worker == by && first > model_.committed &&
+                           last <= model_.batch_end;
+        RC_ASSERT(lean.empty() != holds);
+        if (holds) {
+            RC_ASSERT(lean ==
+                      effect("(select array_agg(null::bytea) as hashes, array_agg(o) as "
+                             "offsets, array_agg('completed'::text) as statuses from "
+                             "generate_series($4::bigint, $5) o) a, queen._ack($1, $2, 'g', "
+                             "$3, hashes, offsets, statuses, null, '{}', false, $6)"));
+        }
     }
 
 private:
@@ -397,6 +433,15 @@ RC_GTEST_PROP(AckSql, ABatchAckedWholeByItsPositionIsAsByItsHashes, ()) {
     }
     world.run(Take{*rc::gen::inRange(1, 6), 9, false});
     world.ack_whole();
+}
+
+RC_GTEST_PROP(AckSql, ARunOfKnownOffsetsHasTheEffectOfTheGeneralAck, ()) {
+    World world;
+    for (const auto& step : *rc::gen::container<std::vector<Step>>(any_step())) {
+        world.run(step);
+        world.compare_run(*below(4), *rc::gen::inRange(1, 4), *any_who(),
+                          *rc::gen::arbitrary<bool>());
+    }
 }
 
 // Whole batches, each position with a status or two or none, over and over.

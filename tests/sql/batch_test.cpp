@@ -158,7 +158,7 @@ TEST_F(Batch, PopsThatWouldMakeTheResultTooLargeAreLeftForTheNextBatch) {
     EXPECT_EQ(claim({"p"}, "{1}", {"c"}), "1:p:took:1");
 }
 
-TEST_F(Batch, AnAckCompletesOnlyWholeLiveBatchesAndSkipsLockedCursors) {
+TEST_F(Batch, AnAckCompletesOnlyOpenRunsOfLiveBatchesAndSkipsLockedCursors) {
     for (const char* name : {"1-good", "2-locked", "3-expired", "4-begun", "5-foreign", "6-good"}) {
         push("q", name, {"a", "b"});
         pop({.partition = name,
@@ -171,7 +171,7 @@ TEST_F(Batch, AnAckCompletesOnlyWholeLiveBatchesAndSkipsLockedCursors) {
     other.script("begin; select from queen.log_consumers where partition_id = '" + pid("2-locked") +
                  "' for update");
     EXPECT_EQ(sql.query(R"(
-        select n || '=' || acked from queen.log_ack_batches_v1(
+        select n || '=' || completed from queen.log_complete_v1(
             tenants(6), array(select id from queen.log_partitions order by name), '{g,g,g,g,g,g}',
             '{w,w,w,w,w,w}', '{0,0,0,0,0,0}', '{1,1,1,1,1,1}'))")
                   .column(0),

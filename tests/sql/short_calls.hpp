@@ -45,9 +45,11 @@ $$;
 -- Completes the whole leased batch that ends at p_last. Returns no row if there is no such batch.
 CREATE FUNCTION tests.ack_batch(p_pid uuid, p_group text, p_worker text, p_last bigint)
 RETURNS TABLE (acked bigint, conflated bigint) LANGUAGE sql AS $$
-    SELECT acked, conflated FROM queen.log_ack_batches_v1(
-        ARRAY[tests.tenant()], ARRAY[p_pid], ARRAY[p_group], ARRAY[p_worker], ARRAY[p_last],
-        ARRAY[p_last])
+    SELECT a.completed + a.conflated, a.conflated
+    FROM queen.log_consumers c,
+         queen.log_complete_v1(ARRAY[tests.tenant()], ARRAY[c.partition_id], ARRAY[p_group],
+                               ARRAY[p_worker], ARRAY[c.batch_end], ARRAY[p_last]) a
+    WHERE c.partition_id = p_pid AND c.consumer_group = p_group AND c.batch_end = p_last
 $$;
 
 -- Acknowledges the message at an offset, if there is one.

@@ -17,6 +17,9 @@ namespace {
 
 const Breaks kBreaks{
     {"duplicate", {R"(IF p_pushes @> '[{"status": "duplicate"}]')", "IF false"}},
+    {"batch_acks", {"o_failed := o_failed || v_lost;", ""}},
+    {"batch_partly", {"IF v_lost && ARRAY(", "IF false AND v_lost && ARRAY("}},
+    {"batch_segments", {"IF p_segment_units && o_failed THEN", "IF false THEN"}},
     {"once", {"v_offsets || v_late);", "v_offsets);"}},
     {"implied", {"AND v_cursor.implied @> v_offsets[i]", ""}},
     {"undelivered", {"WHEN p_once THEN 'undelivered'", "WHEN false THEN 'undelivered'"}},
@@ -275,7 +278,7 @@ public:
     Player(Model& model, const std::vector<int>& numbers) : model_(model), numbers_(numbers) {}
 
     void play() {
-        switch (pick(8)) {
+        switch (pick(10)) {
         case 0:
             model_.now += pick(3) == 0 ? kLease + 1 : 5;
             session().query("select set_config('test.now', $1, false)",
@@ -284,6 +287,10 @@ public:
         case 1:
         case 2:
             pop();
+            return;
+        case 3:
+        case 4:
+            batch();
             return;
         default:
             transaction();
@@ -396,6 +403,95 @@ private:
         } else {
             RC_ASSERT(tables() == before);
         }
+    }
+
+    /// The arguments of log_transactions_v1.
+    struct Units {
+        std::vector<std::int64_t> run_units, firsts, lasts, segment_units;
+        std::vector<std::string> pids, groups, workers, queues, partitions, hashes;
+    };
+
+    /// Adds a run on one cursor. @return whether its lease holds it
+    bool add_run(Units& units, Script& script, int unit, int lane, const std::string& group) {
+        const auto& messages = model_.messages.at(static_cast<std::size_t>(lane));
+        const Cursor& cursor = model_.cursors.at({lane, group});
+        const auto end = std::ssize(messages) - 1;
+        const auto first =
+            std::clamp<std::int64_t>(cursor.committed + 1 + pick(5) / 3 - pick(6) / 5, 0, end);
+        const auto last = std::min<std::int64_t>(first + pick(2), end);
+        const auto lease = pick(8) == 0 || cursor.worker.empty() ? worker() : cursor.worker;
+        for (auto at = first; at <= last; ++at) {
+            script.acks.push_back(
+                {lane, group, lease, messages[static_cast<std::size_t>(at)], "completed"});
+        }
+        units.run_units.push_back(unit);
+        units.pids.push_back(pid(lane));
+        units.groups.push_back(group);
+        units.workers.push_back(lease);
+        units.firsts.push_back(first);
+        units.lasts.push_back(last);
+        return model_.held(cursor) && cursor.worker == lease && first > cursor.committed &&
+               last <= cursor.batch_end;
+    }
+
+    void add_segment(Units& units, Script& script, int unit, int lane) {
+        const auto& known = model_.messages.at(static_cast<std::size_t>(lane));
+        const auto id =
+            !known.empty() && pick(5) == 0 ? known.back() : "m" + std::to_string(serial_++);
+        script.pushes.push_back({lane, {id}});
+        units.segment_units.push_back(unit);
+        units.queues.emplace_back(kQueues[lane]);
+        units.partitions.emplace_back(kPartitions[lane]);
+        units.hashes.push_back(hash(id));
+    }
+
+    /// Three units in one call. Each applies as it would alone, or changes nothing.
+    void batch() {
+        constexpr int kUnits = 3;
+        Units units;
+        std::array<Script, kUnits> scripts;
+        std::set<int> failing;
+        for (const auto& [key, cursor] : model_.cursors) {
+            const int unit = pick(model_.held(cursor) ? kUnits + 1 : 8 * kUnits);
+            if (unit < kUnits && !add_run(units, scripts.at(static_cast<std::size_t>(unit)), unit,
+                                          key.first, key.second)) {
+                failing.insert(unit);
+            }
+        }
+        for (int lane = 0; lane < kLanes; ++lane) {
+            if (const int unit = pick(kUnits + 1); unit < kUnits) {
+                add_segment(units, scripts.at(static_cast<std::size_t>(unit)), unit, lane);
+            }
+        }
+        const auto before = tables();
+        std::string failed;
+        try {
+            failed = session().one(
+                "select array_to_string(array(select distinct unnest(o_failed) order by 1), '') "
+                "from queen.log_transactions_v1($1, array_fill(tests.tenant(), "
+                "array[cardinality($1::int[])]), $2, $3, $4, $5, $6, array_fill(false, "
+                "array[cardinality($1)]), $7, array_fill(tests.tenant(), "
+                "array[cardinality($7::int[])]), $8, $9, $10, null, $10, "
+                "array_fill('00000000-0000-0000-0000-000000000000'::uuid, array[cardinality($7)]), "
+                "null, null, null, null, null, '{}', '{}', '{}', '{}', '{}', '{}', '{}', '{}', "
+                "$11)",
+                {units.run_units, units.pids, units.groups, units.workers, units.firsts,
+                 units.lasts, units.segment_units, units.queues, units.partitions, units.hashes,
+                 pick(2) == 0});
+        } catch (const SqlError& error) {
+            RC_ASSERT(std::string(error.what()).find("stored in part") != std::string::npos);
+            RC_ASSERT(tables() == before);
+            return;
+        }
+        std::string expected;
+        for (int unit = 0; unit < kUnits; ++unit) {
+            if (failing.contains(unit) ||
+                run(model_, scripts.at(static_cast<std::size_t>(unit))) != "ok") {
+                expected += std::to_string(unit);
+            }
+        }
+        RC_ASSERT(failed == expected);
+        RC_ASSERT(stored() == described(model_));
     }
 
     Model& model_;

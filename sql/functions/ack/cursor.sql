@@ -1,5 +1,3 @@
--- The statements that move a cursor forward.
-
 -- Writes the result of an ack to a cursor that the caller has locked.
 --
 --   p_release  ends the lease
@@ -45,44 +43,4 @@ BEGIN
           FROM queen.log_consumers k
           WHERE k.partition_id = p_pid AND k.consumer_group = p_group) f
     WHERE c.partition_id = p_pid AND c.consumer_group = p_group;
-END $$;
-
--- Completes whole leased batches, for many consumers at once. Batch i runs from p_firsts[i] to
--- p_lasts[i]. Returns a row for each batch that it completed, numbered from 1.
---
--- It never waits. It leaves a batch alone if the cursor is locked, the lease is not live and the
--- worker's, part of the batch was acknowledged before, or the partition is another tenant's. The
--- broker then calls log_ack_by_hash_v1, which waits and reports the reason for each message.
-CREATE OR REPLACE FUNCTION queen.log_ack_batches_v1(
-    p_tenants uuid[], p_pids uuid[], p_groups text[], p_workers text[], p_firsts bigint[],
-    p_lasts bigint[])
-RETURNS TABLE (n integer, acked bigint, conflated bigint, queue text, partition text)
-LANGUAGE plpgsql
-SET plan_cache_mode = force_generic_plan SET jit = off SET enable_seqscan = off
-SET enable_bitmapscan = off SET enable_hashjoin = off SET enable_mergejoin = off
-SET enable_memoize = off AS $$
-DECLARE
-    v_now timestamptz := queen._clock();
-BEGIN
-    RETURN QUERY
-    UPDATE queen.log_consumers c SET
-        committed = c.batch_end, total_consumed = c.total_consumed + a.acked - a.conflated,
-        worker_id = NULL, lease_expires_at = NULL, lease_acquired_at = NULL, batch_end = NULL,
-        attempt_offset = NULL, attempt_count = 0, prior_attempt_offset = NULL,
-        prior_attempt_count = 0, batch_retry_count = 0, retry_offset = NULL
-    FROM (SELECT i, p.queue, p.partition, k.tid, k.acked,
-                 CASE WHEN k.lease_conflated THEN k.acked - 1 ELSE 0 END AS conflated
-          FROM generate_subscripts(p_pids, 1) i,
-               queen._partition_names(p_pids[i]) p,
-               LATERAL (SELECT k.ctid AS tid, k.batch_end - k.committed AS acked, k.lease_conflated
-                        FROM queen.log_consumers k
-                        WHERE p.tenant_id = p_tenants[i] AND k.partition_id = p_pids[i]
-                          AND k.consumer_group BETWEEN p_groups[i] AND p_groups[i]
-                          AND k.worker_id = p_workers[i] AND k.lease_expires_at > v_now
-                          AND k.committed < p_firsts[i] AND k.batch_end = p_lasts[i]
-                        ORDER BY k.consumer_group DESC LIMIT 1
-                        FOR UPDATE SKIP LOCKED) k
-          OFFSET 0) a
-    WHERE c.ctid = a.tid
-    RETURNING a.i, a.acked, a.conflated, a.queue, a.partition;
 END $$;

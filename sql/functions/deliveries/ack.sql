@@ -223,7 +223,7 @@ END $$;
 -- have one element for each ack; see _given for missing offsets and ids, and -1 is no delay.
 --
 -- Returns a row for each ack, numbered from 1, unless its cursor is missing, stays locked or acknowledges
--- cumulatively. The broker then calls log_ack_by_hash_v1, which waits. `idle` says that the
+-- cumulatively. The broker then calls log_ack_v1, which waits. `idle` says that the
 -- cursor has no unfinished message left. `visible_ms` is set if the call brought the cursor's next
 -- redelivery forward, and is the time until then.
 CREATE OR REPLACE FUNCTION queen.log_ack_deliveries_v1(

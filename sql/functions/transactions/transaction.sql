@@ -58,7 +58,7 @@ BEGIN
     END IF;
 END $$;
 
--- The arguments are those of log_push_multi_v1, of log_ack_by_hash_v1 with a partition, group and
+-- The arguments are those of log_push_multi_v1, of log_ack_v1 with a partition, group and
 -- lease for each ack, of log_timers_apply_v1 and of positions.sql. p_leases are the required leases.
 --
 -- Returns {pushes, acks}, from log_push_multi_v1 and _apply_acks. Positions add `moved`. Timers add

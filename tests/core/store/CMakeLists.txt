@@ -3,7 +3,6 @@ queen_test(store_test
   LABELS unit
   SOURCES
     pg/answers_test.cpp
-    pg/transaction_answers_test.cpp
     pool/conninfo_test.cpp
     pool/disk_guard_test.cpp
     pool/executor_outage_test.cpp

@@ -108,7 +108,8 @@ TEST_F(MetricsTest, FiguresAreExactAfterKnownTraffic) {
                    {"queen_process_ack_refused_total", "1"},
                    {"queen_pop_first_contacts_total", "1"},
                    {"queen_store_statements_total{statement=\"push_multi\"}", "2"},
-                   {"queen_store_statements_total{statement=\"ack_by_hash\"}", "2"},
+                   {"queen_store_statements_total{statement=\"ack_multi\"}", "1"},
+                   {"queen_store_statements_total{statement=\"ack_by_hash\"}", "1"},
                    {"queen_store_statement_duration_seconds_count{statement=\"push_multi\"}", "2"},
                    {"queen_admission_wait_seconds_count{lane=\"push\"}", "2"},
                    {"queen_admission_wait_seconds_count{lane=\"ack\"}", "2"},
@@ -133,7 +134,6 @@ TEST_F(MetricsTest, FiguresAreExactAfterKnownTraffic) {
               0);
 }
 
-// AR-3: the batch that was delivered is one step of the cursor, a part of one is not.
 TEST_F(MetricsTest, AckingAWholeBatchTakesTheShortWay) {
     start();
     api_->push_ids("q", "p", {"a"});

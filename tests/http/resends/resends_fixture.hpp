@@ -64,14 +64,18 @@ protected:
         }
         return result["noop"].boolean() == true ? "noop" : "ok";
     }
-    /// A transaction that acks the message, copies its payload to the output and counts it.
+    /// A transaction that acks the message, copies its payload to the output and counts it in a
+    /// key. Without the key, it can join a batch.
     std::string transaction(const Message& message, Naming by = {},
-                            const std::string& status = "completed",
-                            const std::string& more = {}) const {
+                            const std::string& status = "completed", const std::string& more = {},
+                            bool counted = true) const {
         return R"({"operations":[{"type":"ack",)" + members(message, by, status) +
                R"(},{"type":"push","queue":")" + queue + R"(.out","payload":)" + message.data +
-               R"(}],"kv":[{"op":"incr","ns":"counts","key":")" + queue +
-               R"(","delta":1,"forever":true}])" + more + "}";
+               "}]" +
+               (counted ? R"(,"kv":[{"op":"incr","ns":"counts","key":")" + queue +
+                              R"(","delta":1,"forever":true}])"
+                        : "") +
+               more + "}";
     }
     bool commits(const std::string& body) {
         const auto response = api.http.post("/api/v1/transaction", body);
@@ -83,7 +87,7 @@ protected:
         return committed;
     }
     /// The payloads that transactions have pushed. Also checks their counter.
-    std::vector<std::string> output() {
+    std::vector<std::string> output(std::size_t uncounted = 0) {
         std::vector<std::string> payloads;
         const auto popped = Api::read_pop(api.http.get(
             Api::pop_target(queue + ".out", "") + "/partition/Default?autoAck=true&batch=10000"));
@@ -91,7 +95,7 @@ protected:
             payloads.push_back(message.data);
         }
         EXPECT_EQ(sql.one("select coalesce(max(value), '0') from queen.kv where key = $1", {queue}),
-                  std::to_string(payloads.size()));
+                  std::to_string(payloads.size() - uncounted));
         return payloads;
     }
     std::int64_t cursor(const Message& of) {

@@ -5,6 +5,7 @@
 #include <array>
 #include <random>
 #include <set>
+#include <thread>
 
 namespace queen::test {
 namespace {
@@ -119,8 +120,12 @@ protected:
         if (!request.transaction) {
             ASSERT_EQ(ack(request.message, request.naming, request.status) == "ok", applies);
         } else {
-            ASSERT_EQ(commits(transaction(request.message, request.naming, request.status)),
-                      applies);
+            const bool counted = draw(3) == 0;
+            ASSERT_EQ(
+                commits(transaction(request.message, request.naming, request.status, {}, counted)),
+                applies);
+            uncounted_ += applies && !counted ? 1U : 0U;
+            batched_ += applies && !counted && !late && request.status == "completed" ? 1 : 0;
             rejected_ += applies ? 0 : 1;
             if (applies) {
                 late_ += late ? 1 : 0;
@@ -154,6 +159,8 @@ protected:
     std::set<std::string> completed_;
     int rejected_ = 0;
     int late_ = 0;
+    int batched_ = 0;
+    std::size_t uncounted_ = 0;
 };
 
 TEST_F(RandomResends, NothingIsLostAndNoTransactionAppliesTwice) {
@@ -163,9 +170,40 @@ TEST_F(RandomResends, NothingIsLostAndNoTransactionAppliesTwice) {
     while (!network_.empty()) {
         ASSERT_NO_FATAL_FAILURE(deliver());
     }
-    EXPECT_EQ(output(), output_);
+    EXPECT_EQ(output(uncounted_), output_);
     EXPECT_GT(rejected_, 50) << "the run must reach resent transactions";
     EXPECT_GT(late_, 10) << "and transactions that a later message has overtaken";
+    EXPECT_GT(batched_, 50) << "and transactions that a batch commits";
+}
+
+TEST_F(Resends, ConcurrentCopiesOfTransactionsCommitOnceInAnyOrder) {
+    std::vector<std::string> bodies;
+    std::multiset<std::string> expected;
+    for (int partition = 0; partition < 12; ++partition) {
+        push({"a", "b", "c"}, std::to_string(partition));
+        for (const Message& message : pop(3, std::to_string(partition)).messages) {
+            bodies.push_back(transaction(message, {}, "completed", {}, false));
+            expected.insert(message.data);
+        }
+    }
+    std::atomic<std::size_t> commits{0};
+    std::vector<std::jthread> consumers;
+    for (unsigned seed = 0; seed < 8; ++seed) {
+        std::ranges::shuffle(bodies, std::mt19937(seed));
+        consumers.emplace_back([&commits, bodies] {
+            HttpClient http(broker->port());
+            for (const auto& body : bodies) {
+                const auto response = http.post("/api/v1/transaction", body).body;
+                if (response.find("rejected_ack") == std::string::npos) {
+                    EXPECT_THAT(response, testing::HasSubstr(R"("success":true)"));
+                    ++commits;
+                }
+            }
+        });
+    }
+    consumers.clear();
+    EXPECT_EQ(commits, expected.size());
+    EXPECT_THAT(output(expected.size()), testing::UnorderedElementsAreArray(expected));
 }
 
 } // namespace

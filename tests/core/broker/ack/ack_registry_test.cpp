@@ -24,25 +24,39 @@ protected:
                                 std::string_view tenant = "t") {
         return {tenant, uuid_of(static_cast<std::uint8_t>(partition)), group};
     }
-    static constexpr AckRegistry::Span kSpan{Offset{3}, Offset{5}};
+    static constexpr AckRegistry::Span kSpan{Offset{3}, Offset{3}};
 
     test::ManualClock clock_;
     AckRegistry registry_{clock_, {}};
 };
 
-TEST_F(AckRegistryTest, ExactlyTheBatchOfThisWorkerIsAHitAndGone) {
-    registry_.remember(key(), "w", kSpan, hashes({"a", "b", "c"}), 60s);
+TEST_F(AckRegistryTest, ConsecutiveMessagesAreFoundUntilTheLastOneIsTaken) {
+    const auto span = [](int first, int last) {
+        return AckRegistry::Span{Offset{first}, Offset{last}};
+    };
+    registry_.remember(key(), "w", span(3, 5), hashes({"a", "b", "c"}), 60s);
     EXPECT_EQ(registry_.take(key(), "other", hashes({"a", "b", "c"})), std::nullopt);
-    EXPECT_EQ(registry_.take(key(), "w", hashes({"a", "b"})), std::nullopt);
-    EXPECT_EQ(registry_.take(key(), "w", hashes({"a", "b", "c", "d"})), std::nullopt);
+    EXPECT_EQ(registry_.take(key(), "w", hashes({"a", "c"})), std::nullopt);
     EXPECT_EQ(registry_.take(key(), "w", hashes({"a", "b", "d"})), std::nullopt);
-    EXPECT_EQ(registry_.take(key(), "w", hashes({"c", "a", "b", "a"})), kSpan);
-    EXPECT_EQ(registry_.take(key(), "w", hashes({"a", "b", "c"})), std::nullopt);
+    EXPECT_EQ(registry_.take(key(), "w", hashes({"b"})), span(4, 4));
+    EXPECT_EQ(registry_.take(key(), "w", hashes({"b", "a"})), span(3, 4));
+    EXPECT_EQ(registry_.take(key(), "w", hashes({"c", "a", "b", "a"})), span(3, 5));
+    EXPECT_EQ(registry_.take(key(), "w", hashes({"a"})), std::nullopt);
     const auto stats = registry_.stats();
-    EXPECT_EQ(stats.hits, 1u);
-    EXPECT_EQ(stats.misses, 5u);
+    EXPECT_EQ(stats.hits, 3u);
+    EXPECT_EQ(stats.misses, 4u);
     EXPECT_EQ(stats.entries, 0u);
     EXPECT_EQ(stats.bytes, 0u);
+}
+
+TEST_F(AckRegistryTest, AnOffsetMustBeInTheBatchAndAgreeWithItsId) {
+    registry_.remember(key(), "w", {Offset{3}, Offset{4}}, hashes({"a", "b"}), 60s);
+    EXPECT_EQ(registry_.take(key(), "w", {TxnHash{}}, {Offset{2}}), std::nullopt);
+    EXPECT_EQ(registry_.take(key(), "w", {TxnHash{}}, {Offset{5}}), std::nullopt);
+    EXPECT_EQ(registry_.take(key(), "w", hashes({"b", "a"}), {Offset{3}, Offset{4}}), std::nullopt);
+    EXPECT_EQ(registry_.take(key(), "w", hashes({"a", "b"}), {Offset{3}}), std::nullopt);
+    EXPECT_EQ(registry_.take(key(), "w", {TxnHash{}}, {Offset{3}}), kSpan);
+    EXPECT_EQ(registry_.take(key(), "w", hashes({"a"}), {Offset{3}}), kSpan);
 }
 
 TEST_F(AckRegistryTest, TenantPartitionAndGroupAreTheKey) {
@@ -53,9 +67,9 @@ TEST_F(AckRegistryTest, TenantPartitionAndGroupAreTheKey) {
     EXPECT_EQ(registry_.take(key(), "w", hashes({"a"})), kSpan);
 }
 
-// AR-2: which of two equal ones an ack means is for the store to say.
-TEST_F(AckRegistryTest, ABatchWithARepeatedHashIsNotKept) {
-    registry_.remember(key(), "w", kSpan, hashes({"a", "b", "a"}), 60s);
+TEST_F(AckRegistryTest, ABatchWithARepeatedHashOrAGapIsNotKept) {
+    registry_.remember(key(), "w", {Offset{3}, Offset{5}}, hashes({"a", "b", "a"}), 60s);
+    registry_.remember(key(), "w", {Offset{3}, Offset{5}}, hashes({"a", "b"}), 60s);
     registry_.remember(key(), "w", kSpan, {}, 60s);
     EXPECT_EQ(registry_.stats().entries, 0u);
 }
@@ -124,7 +138,7 @@ TEST_F(AckRegistryTest, MemoryIsBoundedByGivingUpTheLeaseThatEndsFirst) {
     for (int i = 0; i < 1000; ++i) {
         many.push_back(hash_transaction_id(std::to_string(i)));
     }
-    small.remember(key(10), "w", kSpan, many, 60s);
+    small.remember(key(10), "w", {Offset{0}, Offset{999}}, many, 60s);
     EXPECT_EQ(small.take(key(10), "w", many), std::nullopt);
     EXPECT_NE(small.take(key(9), "w", hashes({"z"})), std::nullopt);
 }

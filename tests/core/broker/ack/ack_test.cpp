@@ -1,126 +1,198 @@
-#include "core/broker/ack/ack_parts.hpp"
-
-#include <gmock/gmock.h>
-#include <gtest/gtest.h>
+#include "broker/ack/failed_messages.hpp"
+#include "core/broker/ack/consumer_fixture.hpp"
 
 namespace queen::broker {
 namespace {
 
 using namespace std::chrono_literals;
-using test::uuid_of;
 using testing::ElementsAre;
-using testing::HasSubstr;
+using testing::IsEmpty;
 
-class AckTest : public AckParts {};
+using AcksTest = ConsumerFixture;
 
-TEST_F(AckTest, ItemsAreGroupedByPartitionAndLease) {
-    std::vector<std::string> calls;
-    store_.on_ack_by_hash = [&](const HashAcks& acks, const auto& done) {
-        calls.push_back(to_string(acks.partition_id).substr(35) + acks.worker +
-                        std::to_string(acks.items.size()));
-        HashAckOutcome outcome;
-        outcome.ok = true;
-        done(outcome);
-    };
-    auto other = item("t3");
-    other.partition_id = to_string(uuid_of(2));
-    const auto results = ack({item("t1"), other, item("t2"), item("t4", "M")});
-    EXPECT_THAT(calls, ElementsAre("1L2", "2L1", "1M1"));
-    EXPECT_TRUE(results[3].success);
+TEST_F(AcksTest, SingleAcksOfManyConsumersShareStatements) {
+    const auto batches = lease_many(10, 2);
+    for (const int offset : {0, 1}) {
+        std::vector<Acking> acks;
+        acks.reserve(batches.size());
+        for (const Batch& batch : batches) {
+            acks.push_back(start_ack({batch.item(offset)}));
+        }
+        run_all();
+        for (std::size_t i = 0; i < acks.size(); ++i) {
+            EXPECT_TRUE(acks[i].result().at(0).success);
+            EXPECT_EQ(acks[i].result().at(0).lease_released, offset == 1);
+            EXPECT_EQ(cursor(batches[i]), std::to_string(offset));
+        }
+        EXPECT_EQ(source_->releases.size(), offset == 1 ? 10U : 0U);
+    }
+    EXPECT_LE(database_.submitted("ack_multi"), 6U);
+    EXPECT_EQ(database_.submitted("ack_by_hash"), 0U);
+    EXPECT_EQ(registry_.stats().entries, 0U);
+    EXPECT_EQ(activity_.ack.messages.value(), 20U);
 }
 
-TEST_F(AckTest, ARequestOfManyGroupsSettlesAFewAtATime) {
-    std::vector<Done<HashAckOutcome>> under_way;
-    store_.on_ack_by_hash = [&](const HashAcks&, Done<HashAckOutcome> done) {
-        under_way.push_back(std::move(done));
-    };
+TEST_F(AcksTest, NacksShareStatementsAndALostLeaseFailsOnlyItsOwnAck) {
+    auto batches = lease_many(10, 2);
+    batches[5].lease = "lost";
+    std::vector<Acking> acks;
+    acks.reserve(batches.size());
+    for (const Batch& batch : batches) {
+        acks.push_back(start_ack({batch.item(0), batch.item(1, AckStatus::failed)}));
+    }
+    run_all();
+    for (std::size_t i = 0; i < acks.size(); ++i) {
+        EXPECT_EQ(acks[i].result().at(1).error, i == 5 ? "invalid or expired lease" : "");
+        EXPECT_EQ(cursor(batches[i]), i == 5 ? "-1" : "0");
+    }
+    EXPECT_LE(database_.submitted("ack_by_hash"), 3U);
+    EXPECT_EQ(registry_.stats().entries, 1U);
+    EXPECT_EQ(activity_.ack.refused.value(), 2U);
+}
+
+TEST_F(AcksTest, TwoAcksOfOneCursorInOneBatchBothApply) {
+    const auto batch = lease("p", 5);
+    std::vector<Acking> acks;
+    for (const int offset : {0, 1, 2, 3, 3}) {
+        acks.push_back(start_ack({batch.item(offset)}));
+    }
+    run_all();
+    for (const Acking& acking : acks) {
+        EXPECT_TRUE(acking.result().at(0).success);
+    }
+    EXPECT_EQ(cursor(batch), "3");
+    EXPECT_EQ(activity_.ack.messages.value(), 4U);
+}
+
+TEST_F(AcksTest, ALockedCursorIsAwaitedAloneAndDelaysNoOtherAck) {
+    const auto batches = lease_many(2, 1);
+    lock_cursor(batches[0]);
+    const auto acking = start_ack({batches[0].item(0), batches[1].item(0)});
+    database_.complete("ack_multi");
+    EXPECT_EQ(cursor(batches[1]), "0");
+    database_.complete("ack_by_hash");
+    EXPECT_EQ(database_.invocation("ack_by_hash").owner, kDefaultTenant);
+    EXPECT_FALSE(acking.done());
+    unlock();
+    run_all();
+    EXPECT_TRUE(acking.result().at(0).success);
+    EXPECT_EQ(cursor(batches[0]), "0");
+    EXPECT_EQ(registry_.stats().refused, 1U);
+}
+
+TEST_F(AcksTest, AfterALostResponseTheResentAckIsANoop) {
+    const auto batch = lease("p", 2);
+    const auto first = start_ack({batch.item(0)});
+    database_.commit();
+    database_.fail("ack_multi", {Errc::transient, "the connection broke", {}});
+    EXPECT_EQ(first.result().at(0).cause, Errc::transient);
+    EXPECT_THAT(database_.waiting(), IsEmpty());
+    const auto again = ack({batch.item(0)}).at(0);
+    EXPECT_TRUE(again.success && again.noop && !again.lease_released);
+    EXPECT_EQ(cursor(batch), "0");
+}
+
+TEST_F(AcksTest, ARequestRunsOnlyAFewStatementsAtATime) {
     std::vector<AckItem> items;
-    for (int i = 0; i < 40; ++i) {
-        items.push_back(item("t", "L" + std::to_string(i)));
+    for (const Batch& batch : lease_many(20, 1)) {
+        items.push_back(batch.item(0, AckStatus::dlq));
     }
-    std::size_t results = 0;
-    acks_.ack({std::string(kDefaultTenant), "g", items},
-              [&](const std::vector<AckItemResult>& all) { results = all.size(); });
-    EXPECT_EQ(under_way.size(), 16u);
-    for (std::size_t i = 0; i < under_way.size(); ++i) {
-        EXPECT_LE(under_way.size(), i + 16);
-        EXPECT_EQ(results, 0u);
-        HashAckOutcome outcome;
-        outcome.ok = true;
-        const auto done = under_way[i]; // the vector grows inside the call
-        done(outcome);
+    const auto acking = start_ack(items);
+    database_.complete("ack_by_hash");
+    while (!acking.done()) {
+        for (workers_.run_all(); std::ranges::count(database_.waiting(), "segment_at") > 0;
+             workers_.run_all()) {
+            database_.complete("segment_at");
+        }
+        ASSERT_LE(database_.waiting().size(), 16U);
+        database_.complete("ack_letters");
     }
-    EXPECT_EQ(under_way.size(), 40u);
-    EXPECT_EQ(results, 40u);
+    EXPECT_TRUE(std::ranges::all_of(acking.result(), &AckItemResult::dlq));
+    EXPECT_EQ(activity_.ack.dead_letters.value(), 20U);
 }
 
-TEST_F(AckTest, ALostLeaseFailsItsGroupOnly) {
-    store_.on_ack_by_hash = [&](const HashAcks& acks, const auto& done) {
-        HashAckOutcome outcome;
-        outcome.ok = acks.worker == "L";
-        outcome.error = outcome.ok ? "" : "invalid or expired lease";
-        done(outcome);
+TEST_F(AcksTest, AnUnreadableMessageIsRejectedAndTheEarlierOnesAreCompleted) {
+    const auto batch = lease("p", 2);
+    database_.sql("update queen.log_segments set blob = 'damaged'");
+    const auto results = ack({batch.item(0), batch.item(1, AckStatus::dlq)});
+    EXPECT_TRUE(results.at(0).success);
+    EXPECT_EQ(results.at(1).error, "dlq rejected");
+    EXPECT_EQ(cursor(batch), "0");
+    EXPECT_EQ(database_.submitted("segment_at"), 1U);
+}
+
+TEST_F(AcksTest, AFailedReadOfADeadLetterChangesNothing) {
+    const auto batch = lease("p", 2);
+    const auto acking = start_ack({batch.item(0), batch.item(1, AckStatus::dlq)});
+    database_.complete("ack_by_hash");
+    workers_.run_all();
+    database_.fail("segment_at", {Errc::unavailable, "pool", {}});
+    run_all();
+    EXPECT_EQ(acking.result().at(0).cause, Errc::unavailable);
+    EXPECT_EQ(cursor(batch), "-1");
+    EXPECT_THAT(source_->releases, IsEmpty());
+}
+
+TEST_F(AcksTest, DeadLettersAreBoundedInRoundsAndBytes) {
+    const std::string payload = '"' + std::string(FailedMessages::kMaxBytes / 2, 'x') + '"';
+    std::vector<PushItem> items{output("a"), output("b"), output("c")};
+    items[0].payload = items[1].payload = payload;
+    commit(request({}, items));
+    const Uuid id = parse_uuid(database_.sql("select id from queen.log_partitions")).value();
+    const auto read = [&](FailedMessages& failed, const FailedMessages::Wanted& wanted) {
+        const test::Started reading(failed.read(segments_, wanted));
+        run_all();
+        EXPECT_TRUE(reading.result());
+        return failed.final();
     };
-    const auto results = ack({item("t1"), item("t2", "gone")});
-    EXPECT_TRUE(results[0].success);
-    EXPECT_FALSE(results[1].success);
-    EXPECT_EQ(results[1].error, "invalid or expired lease");
+    FailedMessages large;
+    EXPECT_TRUE(read(large, {{id, {Offset{0}, Offset{1}, Offset{2}}}}));
+    EXPECT_EQ(large.messages().size(), 2U);
+    FailedMessages small;
+    for (int round = 0; round <= FailedMessages::kMaxRounds; ++round) {
+        EXPECT_EQ(read(small, {{id, {Offset{2}}}}), round == FailedMessages::kMaxRounds);
+        EXPECT_EQ(small.messages()[0].transaction_id, "c");
+    }
 }
 
-// F-35: nothing silently succeeds.
-TEST_F(AckTest, NoopStaleAndUnresolvedAreToldApart) {
-    store_.on_ack_by_hash = [&](const HashAcks&, const auto& done) {
-        HashAckOutcome outcome;
-        outcome.ok = true;
-        outcome.noop = {0, 1};
-        outcome.stale = {2};
-        outcome.unresolved = {3};
-        done(outcome);
-    };
-    const auto results =
-        ack({item("done"), item("late-nack", "L", AckStatus::failed), item("beyond"), item("who")});
-    EXPECT_TRUE(results[0].success && results[0].noop && results[0].error.empty());
-    EXPECT_FALSE(results[1].success);
-    EXPECT_THAT(results[1].error, HasSubstr("already committed"));
-    EXPECT_THAT(results[2].error, HasSubstr("beyond"));
-    EXPECT_THAT(results[3].error, HasSubstr("unresolvable"));
+TEST_F(AcksTest, AcksAreCountedByTheirResults) {
+    const auto batches = lease_many(3, 3);
+    AckItem nowhere = batches[0].item(0);
+    nowhere.partition_id = "not an id";
+    const auto results = ack({batches[0].item(1), batches[0].item(2, AckStatus::dlq),
+                              batches[1].item(0, AckStatus::retry), batches[1].item(7),
+                              batches[2].item(0, AckStatus::failed), nowhere});
+    EXPECT_EQ(results.at(5).error, "partitionId is not a partition id");
+    std::vector<std::uint64_t> counts;
+    for (const auto& counter : activity_.ack.by_result) {
+        counts.push_back(counter.value());
+    }
+    EXPECT_THAT(counts, ElementsAre(2, 1, 1, 1, 2));
+    EXPECT_EQ(activity_.ack.requests.value(), 1U);
+    EXPECT_EQ(activity_.ack.messages.value(), 5U);
+    EXPECT_EQ(activity_.ack.dead_letters.value(), 1U);
 }
 
-TEST_F(AckTest, AReleasedLeaseIsAnnouncedWithWhatTheStoreSaidOfIt) {
-    store_.on_ack_by_hash = [&](const HashAcks&, const auto& done) {
-        HashAckOutcome outcome;
-        outcome.ok = outcome.lease_released = outcome.covered = true;
-        outcome.queue = "q";
-        outcome.partition = "p";
-        done(outcome);
-    };
-    EXPECT_TRUE(ack({item("t1")})[0].lease_released);
-    EXPECT_THAT(source_->releases, ElementsAre("q g covered"));
-}
-
-// K37: an unknown word counts as failed, and the answer shows it.
-TEST_F(AckTest, AnUnknownWordIsNamedInTheAnswer) {
-    store_.on_ack_by_hash = [&](const HashAcks&, const auto& done) {
-        HashAckOutcome outcome;
-        outcome.ok = true;
-        done(outcome);
-    };
-    auto odd = item("t1", "L", AckStatus::failed);
-    odd.unknown_word = "complete";
-    EXPECT_THAT(ack({odd})[0].error, HasSubstr("unknown status 'complete' counts as failed"));
-}
-
-TEST_F(AckTest, WhatIsNoPartitionIdNeverReachesTheStore) {
-    auto odd = item("t1");
-    odd.partition_id = "not-a-uuid";
-    EXPECT_EQ(ack({odd})[0].error, "partitionId is not a partition id");
-}
-
-TEST_F(AckTest, AStoreThatIsAwayFailsTheItemsNotTheRequest) {
-    store_.on_ack_by_hash = [&](const HashAcks&, const auto& done) {
-        done(fail(Errc::unavailable, "pool"));
-    };
-    EXPECT_EQ(ack({item("t1")})[0].error, "pool");
+TEST_F(AcksTest, ExtensionsShareStatementsAndALockedOneWaitsAlone) {
+    const auto batches = lease_many(8, 1);
+    lock_cursor(batches[4]);
+    std::vector<test::Started<Result<Renewal>>> extensions;
+    extensions.reserve(batches.size());
+    for (const Batch& batch : batches) {
+        extensions.emplace_back(acks_.extend(kDefaultTenant, parse_uuid(batch.lease).value(), 1h));
+    }
+    while (database_.invocation().owner.empty()) {
+        database_.complete();
+        workers_.run_all();
+    }
+    EXPECT_EQ(std::ranges::count_if(extensions, [](const auto& one) { return one.done(); }), 7);
+    unlock();
+    run_all();
+    EXPECT_EQ(extensions[4].result()->renewed, 1);
+    EXPECT_LE(database_.submitted("renew_lease"), 4U);
+    EXPECT_EQ(database_.sql("select count(*) from queen.log_consumers "
+                            "where lease_expires_at > now() + '50 min'"),
+              "8");
 }
 
 } // namespace
