@@ -150,6 +150,13 @@ cases:
   - request: POST /api/v1/lease/${batch.leaseId}/extend {"seconds":60}
     before: [*pop]
     after: [*release]
+  - request: POST /api/v1/lease/${job.leaseId}/messages {"messages":[{"partitionId":"${job.partitionId}","offset":0,"leaseMs":1000}]}
+    before:
+      - POST /api/v1/configure {"queue":"small","options":{"ordering":"none"}}
+      - *small
+      - job = GET /api/v1/pop/queue/small/partition/Default
+    after: [*drop]
+    expect: '"success":true'
   - {variant: last of a batch, request: *complete, before: [*supply, *pop], max_items: 10000}
   - {variant: retry, request: *release, before: [*pop], max_items: 10000}
   - variant: below the cursor
@@ -232,6 +239,8 @@ cases:
     before: [*supply, *pop, *bury]
   - request: POST /api/v1/messages/${batch.partitionId}/${batch.messages.0.transactionId}/retry
     before: [*pop, *bury]
+  - request: POST /api/v1/messages/${batch.partitionId}/${batch.messages.0.transactionId}/dead-letter?offset=${batch.messages.0.offset} {"consumerGroup":"g"}
+    before: [*supply, *pop]
   - request: POST /api/v1/dlq/${letters.messages.0.id}/replay
     before: [*letters]
   - request: POST /api/v1/dlq/replay {"queue":"main","limit":${items}}
@@ -332,6 +341,15 @@ cases:
     max_items: 2000
 
   # Deletion
+  - request: POST /api/v1/resources/queues/small/pause
+    before: [*small]
+    after: [*drop]
+  - request: POST /api/v1/resources/queues/small/resume
+    before: [*small, POST /api/v1/resources/queues/small/pause]
+    after: [*drop]
+  - request: POST /api/v1/resources/queues/small/purge
+    before: [*small]
+    after: [*drop]
   - {variant: a small queue, request: *drop, before: [*small]}
   - request: DELETE /api/v1/resources/queues/main
     linear: [messages, ids, segment, groups, partitions, records]

@@ -57,6 +57,8 @@ void collect_activity(Page& page, m::Activity& activity) {
     page.add(m::kFillWaitSeconds, number(pop.fill_wait_micros.value()) / 1e6);
     page.add(m::kFillWaitMicros, number(pop.fill_wait_micros.value()));
     page.add(m::kGivenBack, number(pop.given_back.value()));
+    page.add(m::kRedeliveries, number(pop.redeliveries.value()));
+    page.add(m::kExhausted, number(pop.exhausted.value()));
     const auto& ack = activity.ack;
     page.add(m::kAckRequests, number(ack.requests.value()));
     page.add(m::kAckMessages, number(ack.messages.value()));

@@ -4,6 +4,7 @@
 #include "app/part_options.hpp"
 #include "broker/ack/ack.hpp"
 #include "broker/ack/ack_registry.hpp"
+#include "broker/ack/exhausted.hpp"
 #include "broker/cluster/switches.hpp"
 #include "broker/groups/cursor_changes.hpp"
 #include "broker/kv/kv.hpp"
@@ -91,7 +92,12 @@ void BrokerApp::Parts::make_pop_and_ack() {
                              .warn = warn,
                              .responses = &responses,
                              .registry = ack_registry.get(),
-                             .cipher = cipher.get()});
+                             .cipher = cipher.get(),
+                             .remove_exhausted =
+                                 [this](const broker::Exhausted& messages) {
+                                     return broker::remove_exhausted(
+                                         *database, *acks, *transactions, cipher.get(), messages);
+                                 }});
     acks = std::make_unique<broker::Acks>(
         broker::Acks::Dependencies{*database, *segments, *announcer, *executor, clock, *activity,
                                    ack_registry.get()},

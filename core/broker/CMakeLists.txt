@@ -4,6 +4,7 @@ queen_library(broker
     ack/ack_item.cpp
     ack/ack_registry.cpp
     ack/cursor_acks.cpp
+    ack/exhausted.cpp
     ack/failed_messages.cpp
     analytics/recorder.cpp
     analytics/reports.cpp
@@ -31,6 +32,7 @@ queen_library(broker
     maintenance/lease_purge.cpp
     maintenance/retention.cpp
     maintenance/scheduler.cpp
+    messages/deliveries.cpp
     messages/message.cpp
     messages/message_browser.cpp
     messages/message_queries.cpp
@@ -49,6 +51,7 @@ queen_library(broker
     pop/pop_size.cpp
     pop/queue_configs.cpp
     pop/seeded_groups.cpp
+    pop/shared_partitions.cpp
     pop/source_poll.cpp
     pop/starvation_guard.cpp
     push/append.cpp
@@ -60,6 +63,7 @@ queen_library(broker
     push/push.cpp
     push/push_job.cpp
     push/segment_packer.cpp
+    queues/operations.cpp
     queues/queues.cpp
     queues/search.cpp
     segments.cpp

@@ -28,6 +28,8 @@ struct PopCounters {
     Counter fill_waits;                                 ///< waits for a fuller batch that began
     Counter fill_wait_micros; ///< how long those that ended took together, in microseconds
     Counter given_back; ///< batches whose answer was not delivered and that went back to the store
+    Counter redeliveries; ///< messages
+    Counter exhausted;    ///< messages that were removed because they reached maxDeliveries
     LatencyHistogram lag; ///< of each message, from stored to delivered, by the wall clocks
 };
 

@@ -94,6 +94,8 @@ constexpr std::array kAll{
     &kFillWaitSeconds,
     &kFillWaitMicros,
     &kGivenBack,
+    &kRedeliveries,
+    &kExhausted,
     &kPeeks,
     &kTakes,
     &kNames,

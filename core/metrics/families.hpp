@@ -214,6 +214,10 @@ inline constexpr Family kFillWaitMicros{"queen_pop_fill_wait_microseconds_total"
     "Total time that pops waited for a fuller batch."};
 inline constexpr Family kGivenBack{"queen_pop_given_back_total", Kind::counter, "",
     "Partition leases released because the pop response was not delivered."};
+inline constexpr Family kRedeliveries{"queen_redeliveries_total", Kind::counter, "",
+    "Messages delivered again after a nack or an expired lease."};
+inline constexpr Family kExhausted{"queen_max_deliveries_reached_total", Kind::counter, "",
+    "Messages dead-lettered or redriven by a pop because they reached maxDeliveries."};
 
 // Candidate sources.
 inline constexpr Family kPeeks{"queen_candidates_peeks_total", Kind::counter, "source state",

@@ -15,6 +15,8 @@ std::string_view needs_retention(json::Value age, json::Value options) {
     return is_on(age) && !is_on(options["retentionEnabled"]) ? "retentionEnabled is false" : "";
 }
 
+constexpr std::array<std::string_view, 2> kAckModes{"cumulative", "individual"};
+constexpr std::array<std::string_view, 2> kOrderings{"partition", "none"};
 constexpr std::string_view kOnlyStored = "it is only stored";
 
 // A new option needs a row here, its column in sql/functions/queues/configure.sql, and entries in
@@ -61,6 +63,17 @@ constexpr auto kOptions = std::to_array<QueueOption>({
     {.name = "retentionSinkHold", .type = text, .max = 64, .unused = kOnlyStored},
     {.name = "retentionSinkHoldMaxSeconds", .unit = "s", .fallback = 604'800, .min = 60,
      .max = 31'536'000, .unused = kOnlyStored},
+    {.name = "ackMode", .type = text, .choices = kAckModes, .kept_by_replace = true},
+    {.name = "ordering", .type = text, .choices = kOrderings, .kept_by_replace = true},
+    {.name = "maxDeliveries", .kept_by_replace = true},
+    {.name = "redriveQueue", .type = text, .max = 255, .kept_by_replace = true,
+     .overridden = [](json::Value options) -> std::string_view {
+         return !options["redriveQueue"].string().empty() && !is_on(options["maxDeliveries"])
+                    ? "maxDeliveries is 0" : "";
+     }},
+    {.name = "retryBackoff", .fallback = 1, .min = 1, .max = 100, .fractional = true,
+     .kept_by_replace = true},
+    {.name = "retryDelayMax", .unit = "ms", .kept_by_replace = true},
 });
 // clang-format on
 

@@ -104,6 +104,14 @@ groups:
           summary: Messages were dead-lettered in the last 15 minutes.
           description: Run `queenctl dlq list`, fix the cause, and replay them.
 
+      - alert: QueenMessagesRedelivered
+        expr: sum by (job) (increase(queen_redeliveries_total[15m])) > 0.1 * sum by (job) (increase(queen_process_pop_messages_total[15m]))
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: Over a tenth of the deliveries are redeliveries.
+          description: Consumers fail or their leases expire. The message browser shows each message's deliveries; set maxDeliveries to limit them.
+
       - alert: QueenMessagesDropped
         expr: increase(queen_process_ack_dropped_total[15m]) > 0
         labels: {severity: warning}

@@ -81,8 +81,7 @@ CREATE OR REPLACE FUNCTION queen.log_ack_by_hash_v1(
     p_letter_txns text[] DEFAULT NULL, p_letter_traces uuid[] DEFAULT NULL,
     p_letter_producers text[] DEFAULT NULL, p_letter_payloads bytea[] DEFAULT NULL,
     p_letter_encrypted boolean[] DEFAULT NULL, p_letter_times timestamptz[] DEFAULT NULL,
-    p_last boolean DEFAULT false, p_offsets bigint[] DEFAULT NULL,
-    p_delays integer[] DEFAULT NULL)
+    p_last boolean DEFAULT false, p_offsets bigint[] DEFAULT NULL)
 RETURNS jsonb
 LANGUAGE plpgsql
 SET plan_cache_mode = force_generic_plan SET jit = off SET enable_seqscan = off AS $$
@@ -92,8 +91,7 @@ DECLARE
 BEGIN
     p_hashes := queen._given(p_hashes);
     PERFORM queen._require_lengths(cardinality(p_hashes), coalesce(cardinality(p_statuses), 0),
-                                   nullif(cardinality(p_errors), 0), cardinality(p_offsets),
-                                   cardinality(p_delays)),
+                                   nullif(cardinality(p_errors), 0), cardinality(p_offsets)),
             queen._require_statuses(p_statuses);
     v_ack := queen._ack(
         p_tenant, p_pid, p_group, coalesce(p_worker, ''), p_hashes, queen._given(p_offsets),
@@ -102,8 +100,8 @@ BEGIN
             array_fill(p_pid, ARRAY[coalesce(cardinality(p_letter_offsets), 0)]), p_letter_offsets,
             p_letter_ids, p_letter_txns, p_letter_traces, p_letter_producers, p_letter_payloads,
             p_letter_encrypted, p_letter_times),
-        p_last OR p_letter_offsets IS NULL, false, array_replace(p_delays, -1, NULL));
-    v_done := CASE WHEN v_ack.acked IS NULL THEN '{}' ELSE v_ack.outcomes END;
+        p_last OR p_letter_offsets IS NULL, false);
+    v_done := CASE WHEN v_ack.acked IS NULL THEN '{}' ELSE array_replace(v_ack.outcomes, 'lost', 'stale') END;
     RETURN jsonb_build_object(
         'ok', v_ack.error IS NULL, 'outcomes', v_done, 'letters', v_ack.wanted, 'off', v_ack.head,
         'acked', coalesce(v_ack.acked, 0), 'completed', coalesce(v_ack.completed, 0),

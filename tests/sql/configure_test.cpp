@@ -51,7 +51,7 @@ TEST_F(Configure, OptionsAndDefaultsAreThoseOfTheModel) {
         }
         names += declared.alias.empty() ? 1 : 2;
     }
-    EXPECT_GE(
+    EXPECT_EQ(
         sql.integer("select count(*) from jsonb_object_keys($1::jsonb -> 'options')", {response}),
         names);
 }

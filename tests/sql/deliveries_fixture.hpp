@@ -68,29 +68,41 @@ protected:
         std::string worker = "w";
         std::int64_t delay = -1;
         bool by_id = false;
-        std::string partition = "p";
     };
 
     /// The outcome or the error. It brings the message, in case it becomes a dead letter.
-    std::string settle(const Ack& what) {
-        const std::string id = "m" + std::to_string(what.offset);
-        return sql.one(
-            R"(select coalesce(r ->> 'error', r #>> '{outcomes,0}') from queen.log_ack_by_hash_v1(
-                 $1, 'g', $2, array[$3::bytea], array[$4], $5, '{oops}', array[$6::bigint],
-                 array[gen_random_uuid()], array[$7], array[gen_random_uuid()], '{""}', '{x}', '{f}',
-                 array[now()], true, array[$8::bigint], array[$9::int]) r)",
-            {pid(what.partition), what.worker, hash(id), what.status, kTenant, what.offset, id,
-             what.by_id ? std::int64_t{-1} : what.offset, what.delay});
-    }
+    std::string settle(const Ack& what) { return settle_together({what}).at(0); }
 
-    /// The same through the batched statement.
-    std::string change(const Ack& what) {
-        return sql.one(R"(select outcome from queen.log_ack_deliveries_v1(array[$1::uuid],
-                 array[$2::uuid], '{g}', array[$3], array[$4::bytea], array[$5::bigint], array[$6],
-                 array[$7::int]))",
-                       {kTenant, pid(what.partition), what.worker,
-                        hash("m" + std::to_string(what.offset)),
-                        what.by_id ? std::int64_t{-1} : what.offset, what.status, what.delay});
+    /// Sends the acks of several consumers of one partition in one statement.
+    Strings settle_together(const std::vector<Ack>& acks) {
+        Strings workers;
+        Strings hashes;
+        Strings statuses;
+        std::vector<std::int64_t> offsets;
+        std::vector<std::int64_t> given;
+        std::vector<std::int64_t> delays;
+        for (const Ack& one : acks) {
+            workers.push_back(one.worker);
+            hashes.push_back(hash("m" + std::to_string(one.offset)));
+            statuses.push_back(one.status);
+            offsets.push_back(one.offset);
+            given.push_back(one.by_id ? -1 : one.offset);
+            delays.push_back(one.delay);
+        }
+        const auto rows = sql.query(
+            R"(select coalesce(error, outcomes[1]) from cardinality($3::text[]) size, queen.log_ack_v1(
+                 array_fill($1::uuid, array[size]), array_fill($2::uuid, array[size]),
+                 array_fill('g'::text, array[size]), $3, array(select generate_series(1, size)), $4,
+                 array_replace($5::bigint[], -1::bigint, null), $6, array_fill('oops'::text, array[size]),
+                 array_replace($7::int[], -1, null), true,
+                 array(select distinct row($2, o, $2, 'm' || o, $2, '', 'x', false, now())::queen.failed_message
+                       from unnest($8::bigint[]) o), true) order by n)",
+            {kTenant, pid(), workers, hashes, given, statuses, delays, offsets});
+        Strings outcomes;
+        for (std::size_t i = 0; i < rows.size(); ++i) {
+            outcomes.push_back(rows.get(i, 0));
+        }
+        return outcomes;
     }
 
     /// "pending/processing/ready/delayed"

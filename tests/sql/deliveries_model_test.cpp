@@ -98,7 +98,7 @@ protected:
         }
         for (const auto& receipt : exhausted) {
             if (pick(0, 3) > 0) { // or the broker crashes first
-                respond(receipt, "dlq");
+                respond({ack_of(receipt, "dlq")});
             }
         }
     }
@@ -110,7 +110,7 @@ protected:
             return "noop";
         }
         if (message.lease != ack.worker || (!unordered_ && message.visible_at <= now_)) {
-            return "stale";
+            return "lost";
         }
         const bool failed = ack.status == "failed";
         if (ack.status == "dlq" ||
@@ -128,20 +128,26 @@ protected:
         return "applied";
     }
 
-    void respond(const Receipt& receipt, const std::string& status) {
+    Ack ack_of(const Receipt& receipt, const std::string& status) {
         const bool delayed = status == "extend" || (status != "completed" && pick(0, 2) == 0);
-        const Ack ack{.offset = receipt.offset,
-                      .status = status,
-                      .worker = receipt.lease,
-                      .delay = delayed ? std::int64_t{1000} * pick(0, 6) : -1,
-                      .by_id = pick(0, 1) == 0};
-        const bool batched = status == "extend" || (status == "completed" && pick(0, 1) == 0);
-        const auto expected = apply(ack);
-        const auto outcome = batched ? change(ack) : settle(ack);
-        if (outcome == "invalid or expired lease") {
-            EXPECT_TRUE(expected == "stale" || (expected == "noop" && status != "completed"));
-        } else {
-            EXPECT_EQ(outcome, expected) << status << " of " << receipt.offset;
+        return {.offset = receipt.offset,
+                .status = status,
+                .worker = receipt.lease,
+                .delay = delayed ? std::int64_t{1000} * pick(0, 6) : -1,
+                .by_id = pick(0, 1) == 0};
+    }
+
+    void respond(const std::vector<Ack>& acks) {
+        const auto outcomes = settle_together(acks);
+        ASSERT_EQ(outcomes.size(), acks.size());
+        for (std::size_t i = 0; i < acks.size(); ++i) {
+            const auto expected = apply(acks[i]);
+            if (outcomes[i] == "invalid or expired lease") {
+                EXPECT_TRUE(expected == "lost" ||
+                            (expected == "noop" && acks[i].status != "completed"));
+            } else {
+                EXPECT_EQ(outcomes[i], expected) << acks[i].status << " of " << acks[i].offset;
+            }
         }
     }
 
@@ -149,10 +155,13 @@ protected:
         static const Strings statuses = {"completed", "completed", "completed", "failed", "failed",
                                          "retry",     "extend",    "extend",    "dlq"};
         const int last = static_cast<int>(receipts_.size()) - 1;
-        if (last >= 0) {
-            respond(receipts_[static_cast<std::size_t>(pick(std::max(last - 7, 0), last))],
-                    statuses[static_cast<std::size_t>(pick(0, 8))]);
+        std::vector<Ack> acks;
+        for (int i = pick(1, 3); i > 0 && last >= 0; --i) {
+            const auto receipt = static_cast<std::size_t>(pick(std::max(last - 7, 0), last));
+            acks.push_back(
+                ack_of(receipts_[receipt], statuses[static_cast<std::size_t>(pick(0, 8))]));
         }
+        respond(acks);
     }
 
     void compare() {
@@ -209,7 +218,7 @@ TEST_P(DeliveryModel, EveryMessageIsFinishedExactlyOnce) {
         receipts_.clear();
         consume();
         for (const auto& receipt : receipts_) {
-            respond(receipt, "completed");
+            respond({ack_of(receipt, "completed")});
         }
     }
     compare();

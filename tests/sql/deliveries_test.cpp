@@ -47,9 +47,9 @@ TEST_F(Individual, AnAckCompletesOnlyItsMessage) {
 TEST_F(Individual, DeliveryStopsAtTheFirstHiddenMessage) {
     fill(0, 4);
     take({.messages = 3, .lease = 10});
-    EXPECT_EQ(change({.offset = 1, .status = "extend", .delay = 30'000}), "applied");
+    EXPECT_EQ(settle({.offset = 1, .status = "extend", .delay = 30'000}), "applied");
     clock(11);
-    EXPECT_EQ(settle({.offset = 2}), "stale") << "its lease has ended";
+    EXPECT_EQ(settle({.offset = 2}), "lost") << "its lease has ended";
     EXPECT_EQ(take({.workers = {"x"}}), "x:0-0#2");
     EXPECT_EQ(settle({.offset = 0, .worker = "x"}), "applied");
     EXPECT_EQ(take({.workers = {"x"}}), "x:leased(19000)");
@@ -81,7 +81,7 @@ TEST_F(Unordered, PopsOfOneStatementShareAPartition) {
     fill(5, 1);
     EXPECT_TRUE(pending());
     EXPECT_EQ(depth(), "1/5/1/0");
-    EXPECT_EQ(settle({.offset = 3, .worker = "a"}), "stale");
+    EXPECT_EQ(settle({.offset = 3, .worker = "a"}), "lost");
     EXPECT_EQ(settle({.offset = 3, .worker = "b"}), "applied");
     EXPECT_EQ(settle({.offset = 2, .status = "retry", .worker = "b", .delay = 500}), "applied");
     EXPECT_EQ(depth(), "2/3/1/1");
@@ -163,11 +163,12 @@ TEST_F(Unordered, ATransactionAcknowledgesAMessageOnce) {
 TEST_F(Unordered, AnotherTenantChangesNothing) {
     fill(0, 1);
     take({});
-    EXPECT_EQ(
-        sql.integer("select count(*) from queen.log_ack_deliveries_v1(array[gen_random_uuid()], "
-                    "array[$1::uuid], '{g}', '{w}', null, '{0}', '{completed}', '{-1}')",
-                    {pid()}),
-        0);
+    EXPECT_EQ(sql.query(R"(select error from gen_random_uuid() t, queen.log_ack_v1(array[t, t],
+                               array[$1::uuid, $1], '{g,g}', '{w,w}', '{1,2}', '{null,null}', '{0,0}',
+                               '{completed,completed}', null, null, false))",
+                        {pid()})
+                  .column(0),
+              "partition not owned by tenant partition not owned by tenant");
     EXPECT_EQ(unfinished(), "0");
 }
 
@@ -215,7 +216,7 @@ TEST_F(Unordered, AnOldSnapshotDoesNotMakeLaterPopsDearer) {
         const auto before = sql.integer(read);
         const auto lease = std::to_string(offset);
         take({.workers = {lease}, .messages = 1, .lease = 1});
-        EXPECT_EQ(change({.offset = offset, .worker = lease}), "applied");
+        EXPECT_EQ(settle({.offset = offset, .worker = lease}), "applied");
         const auto used = sql.integer(read) - before;
         sql.script("commit");
         return used;
@@ -223,11 +224,10 @@ TEST_F(Unordered, AnOldSnapshotDoesNotMakeLaterPopsDearer) {
     buffers(1);
     for (int round = 1; round <= 5; ++round) {
         take({.messages = 500, .lease = 1});
-        sql.query(R"(select count(*) from (select array_agg($1::uuid) t, array_agg(partition_id) p,
-            array_agg(consumer_group) g, array_agg(lease) l, array_agg(hash) h, array_agg("offset") o,
+        sql.query(R"(select count(*) from (select array_agg(hash) h, array_agg("offset") o,
             array_agg('completed'::text) s from queen.log_deliveries where lease = 'w') a,
-            queen.log_ack_deliveries_v1(t, p, g, l, h, o, s, null))",
-                  {kTenant});
+            queen.log_ack_v1(array[$1::uuid], array[$2::uuid], '{g}', '{w}', '{500}', h, o, s, null, null, true))",
+                  {kTenant, pid()});
         clock(2.0 * round);
     }
     buffers(2502);

@@ -28,6 +28,7 @@ struct AckArgument {
     std::optional<Offset> offset;
     Text status;
     Text error;
+    std::optional<std::int32_t> delay_ms;
 };
 struct AckRow {
     AckEffect effect;
@@ -51,13 +52,13 @@ const Query<std::vector<ForItem<AckEffect>>(std::span<const CompletedRun>)> kCom
     {.lane = Lane::ack}};
 const Query<AckRows(Cursors, Arguments, bool wait)> kAck{
     "ack_by_hash",
-    "select * from queen.log_ack_v1($1, $2, $3, $4, $5, $6, $7, $8, $9, $10)" QUEEN_REPLICATED,
+    "select * from queen.log_ack_v1($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11)" QUEEN_REPLICATED,
     {.lane = Lane::ack}};
 const Query<AckRows(Cursors, Arguments, std::span<const FailedMessage>, bool final)>
     kAckDeadLetters{"ack_letters",
-                    "select * from queen.log_ack_v1($1, $2, $3, $4, $5, $6, $7, $8, $9, true, "
-                    "queen._failed_messages($10, $11, $12, $13, $14, $15, $16, $17, $18), "
-                    "$19)" QUEEN_REPLICATED,
+                    "select * from queen.log_ack_v1($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, true, "
+                    "queen._failed_messages($11, $12, $13, $14, $15, $16, $17, $18, $19), "
+                    "$20)" QUEEN_REPLICATED,
                     {.lane = Lane::ack, .growth = Growth::dead_letters}};
 const Query<std::vector<ForItem<Renewal>>(std::span<const Extension>, bool wait)> kRenew{
     "renew_lease", "select * from queen.log_renew_leases_v1($1, $2, $3, $4)", {.lane = Lane::ack}};
@@ -71,7 +72,7 @@ Bound<AckRows> bind_acks(std::span<const CursorAcks* const> sets, const FailedMe
             const AckItem& item = *set->items[i];
             const TxnHash& hash = set->hashes[i];
             acks.push_back({hash == TxnHash{} ? std::nullopt : std::optional<Bytea>(hash.view()),
-                            item.offset, name_of(item.status), item.error});
+                            item.offset, name_of(item.status), item.error, item.delay_ms()});
         }
         cursors.push_back({set->cursor, static_cast<std::int32_t>(acks.size())});
     }

@@ -5,7 +5,8 @@
 namespace queen::broker {
 
 std::string_view name_of(AckStatus status) {
-    constexpr std::array<std::string_view, 4> kNames{"completed", "failed", "retry", "dlq"};
+    constexpr std::array<std::string_view, 5> kNames{"completed", "failed", "retry", "dlq",
+                                                     "extend"};
     return kNames.at(static_cast<std::size_t>(status));
 }
 
@@ -29,6 +30,7 @@ std::string AckItem::warning() const {
 const char* ack_errors::of_outcome(std::string_view outcome) {
     static constexpr std::pair<std::string_view, const char*> kReasons[] = {
         {"noop", "already committed: the cursor moved past this message before this ack"},
+        {"lost", kLostLease},
         {"stale", "position beyond leased batch"},
         {"unresolved", "unresolvable: transaction not in the ack window (hash purged or never "
                        "pushed); if leased, the message redelivers"},

@@ -5,17 +5,24 @@
 
 #include <queen/plugin/types.hpp>
 
+#include <chrono>
 #include <optional>
 #include <string>
 #include <string_view>
 
 namespace queen::broker {
 
-enum class AckStatus { completed, failed, retry, dlq };
+enum class AckStatus {
+    completed,
+    failed,
+    retry,
+    dlq,
+    extend ///< moves the deadline of an individually leased message; not for transactions
+};
 
 /// The status as the API and the SQL functions spell it.
 std::string_view name_of(AckStatus status);
-/// The counter of an accepted ack.
+/// The counter of an accepted ack. There is none for `extend`.
 metrics::AckResult counter_of(AckStatus status);
 
 struct AckItem {
@@ -26,9 +33,14 @@ struct AckItem {
     std::string unknown_word;       ///< a status that was not recognized, and counts as failed
     std::string error;              ///< the consumer's reason, kept with a dead letter
     std::optional<Offset> offset{}; ///< names the message; transaction_id may then be empty
+    /// From now: the new deadline with `extend`, and otherwise the redelivery after a nack.
+    std::optional<std::chrono::duration<std::int32_t, std::milli>> delay{};
 
     /// The hash of transaction_id; zeros if only the offset names the message.
     TxnHash hash() const;
+    std::optional<std::int32_t> delay_ms() const {
+        return delay ? std::optional(delay->count()) : std::nullopt;
+    }
     /// The note that accompanies an accepted ack with an unknown status; otherwise empty.
     std::string warning() const;
 };

@@ -41,6 +41,9 @@ void announce_effect(Announcer& announcer, AckRegistry* registry, const LeasedCu
 }
 
 void AckTally::add(AckStatus status, bool accepted) {
+    if (status == AckStatus::extend) {
+        return;
+    }
     const auto counter = accepted ? counter_of(status) : metrics::AckResult::refused;
     if (counter != metrics::AckResult::completed) {
         ++messages.acks.at(static_cast<std::size_t>(counter));

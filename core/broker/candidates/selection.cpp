@@ -50,20 +50,20 @@ void HeldSelection::settle(const ClaimResult& result, bool auto_ack, SteadyTime 
         plugin::Verdict verdict{.partition = state.partition, .partition_id = state.partition_id};
         verdict.kind = state.kind == CandidateState::Kind::leased ? plugin::VerdictKind::leased
                                                                   : plugin::VerdictKind::empty;
-        verdict.until = asked + state.left;
+        verdict.until = verdict.kind == plugin::VerdictKind::leased ? asked + state.left : asked;
         verdict.backlog = state.backlog;
         known[state.partition] = verdict;
     }
     for (const auto& partition : result.partitions) {
         plugin::Verdict verdict{.partition = partition.partition,
                                 .partition_id = partition.partition_id};
-        verdict.kind =
-            auto_ack ? plugin::VerdictKind::took_acked : plugin::VerdictKind::took_leased;
+        const bool held = !auto_ack && partition.mode != ClaimedPartition::Mode::shared;
+        verdict.kind = held ? plugin::VerdictKind::took_leased : plugin::VerdictKind::took_acked;
         verdict.drained = partition.drained;
         for (const auto& segment : partition.segments) {
             verdict.frames += segment.take;
         }
-        if (partition.lease_left) {
+        if (held && partition.lease_left) {
             verdict.until = asked + *partition.lease_left;
         }
         auto& state = known[partition.partition];

@@ -30,12 +30,12 @@ struct MoveResult {
 };
 
 const Query<MoveResult(Tenant, Uuid letter, Text queue, Text partition, Bytea hash, Bytea segment,
-                       bool encrypted)>
+                       bool encrypted, bool to_group)>
     kMove{"dlq_move",
           R"sql(
 select r ->> 'result', (r ->> 'partitionId')::uuid, coalesce((r ->> 'offset')::int8, -1),
        (r ->> 'encrypted')::boolean is true
-from queen.log_dlq_move_v1($1, $2, $3, $4, $5, $6, $7) r)sql" QUEEN_REPLICATED,
+from queen.log_dlq_move_v1($1, $2, $3, $4, $5, $6, $7, $8) r)sql" QUEEN_REPLICATED,
           {.growth = Growth::data}};
 
 const Query<std::vector<ReplayKey>(
@@ -107,8 +107,9 @@ Task<Replay> Replayer::replay(std::string_view tenant, Uuid letter_id, ReplayTar
     return replay_found(tenant, find_dead_letter(database_, tenant, letter_id), std::move(target));
 }
 
-Task<Replay> Replayer::replay_newest(std::string_view tenant, const MessageAddress& address) {
-    return replay_found(tenant, newest_dead_letter(database_, tenant, address), {});
+Task<Replay> Replayer::replay_newest(std::string_view tenant, const MessageAddress& address,
+                                     bool to_group) {
+    return replay_found(tenant, newest_dead_letter(database_, tenant, address), {{}, {}, to_group});
 }
 
 Task<Replay> Replayer::replay_found(std::string_view tenant, Task<FoundDeadLetter> find,
@@ -131,10 +132,11 @@ Task<Replay> Replayer::replay_found(std::string_view tenant, Task<FoundDeadLette
     if (const auto allowed = check_replayable(tenant, letter, replay); !allowed) {
         co_return Replay{Status::rejected, allowed.error()};
     }
-    QUEEN_RETURN(store_message(tenant, letter, std::move(replay)));
+    QUEEN_RETURN(store_message(tenant, letter, std::move(replay), target.to_group));
 }
 
-Task<Replay> Replayer::store_message(std::string_view tenant, DeadLetter& letter, Replay replay) {
+Task<Replay> Replayer::store_message(std::string_view tenant, DeadLetter& letter, Replay replay,
+                                     bool to_group) {
     const TxnHash hash = hash_transaction_id(replay.transaction_id);
     SegmentForm form{.encrypted = letter.encrypted};
     for (int attempt = 1;; ++attempt) {
@@ -144,7 +146,7 @@ Task<Replay> Replayer::store_message(std::string_view tenant, DeadLetter& letter
         }
         QUEEN_AWAIT(const auto moved,
                     database_.run(kMove(tenant, letter.id, replay.queue, replay.partition,
-                                        hash.view(), *segment, letter.encrypted)));
+                                        hash.view(), *segment, letter.encrypted, to_group)));
         if (!moved) {
             const Error& error = moved.error();
             if (error.code == Errc::transient && !error.sqlstate.empty() &&
@@ -192,8 +194,9 @@ Task<BulkReplay> Replayer::replay_many(std::string_view tenant, const BulkReplay
         result.error = keys.error();
         co_return result;
     }
+    const ReplayTarget target{{}, {}, request.to_group};
     for (const ReplayKey& key : *keys) {
-        QUEEN_AWAIT(const Replay one, replay(tenant, key.id, {}));
+        QUEEN_AWAIT(const Replay one, replay(tenant, key.id, target));
         switch (one.status) {
         case Status::moved:
             ++result.replayed;

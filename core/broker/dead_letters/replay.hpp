@@ -11,6 +11,7 @@ class Encryption;
 /// Where a dead letter is replayed. The default is where it came from.
 struct ReplayTarget {
     std::optional<std::string> queue, partition;
+    bool to_group = false; ///< only the group that failed receives the message
 };
 
 struct Replay {
@@ -41,6 +42,7 @@ struct BulkReplayRequest {
     std::vector<Uuid> ids;
     std::optional<ReplayKey> after;
     std::int32_t limit = 0;
+    bool to_group = false; ///< see ReplayTarget
 };
 
 /// The result of one batch of a bulk replay.
@@ -65,7 +67,8 @@ public:
 
     Task<Replay> replay(std::string_view tenant, Uuid letter_id, ReplayTarget target);
     /// Replays the newest dead letter of a message.
-    Task<Replay> replay_newest(std::string_view tenant, const MessageAddress& address);
+    Task<Replay> replay_newest(std::string_view tenant, const MessageAddress& address,
+                               bool to_group);
     /// Replays dead letters one at a time, oldest first. Stops at the first failure, so that a
     /// retry keeps the order.
     Task<BulkReplay> replay_many(std::string_view tenant, const BulkReplayRequest& request);
@@ -73,7 +76,8 @@ public:
 private:
     Task<Replay> replay_found(std::string_view tenant, Task<FoundDeadLetter> find,
                               ReplayTarget target);
-    Task<Replay> store_message(std::string_view tenant, DeadLetter& letter, Replay replay);
+    Task<Replay> store_message(std::string_view tenant, DeadLetter& letter, Replay replay,
+                               bool to_group);
 
     store::Database& database_;
     Announcer& announcer_;

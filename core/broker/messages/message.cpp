@@ -12,30 +12,33 @@ namespace {
 constexpr std::array<std::string_view, 5> kStatusNames{"pending", "processing", "completed",
                                                        "dead_letter", "dropped"};
 
-bool holds(const GroupPosition& group, Offset offset) {
-    return group.leased_to && group.committed < offset && offset <= *group.leased_to;
+/// The end of the group's live lease on a message, if it has one.
+std::optional<WallTime> lease_end(const GroupPosition& group, Offset offset) {
+    if (group.leased_to && group.committed < offset && offset <= *group.leased_to) {
+        return group.lease_expires_at;
+    }
+    const auto found = group.unfinished.find(offset);
+    return found != group.unfinished.end() && found->second.leased ? found->second.visible_at
+                                                                   : std::nullopt;
 }
 
 } // namespace
 
 Progress progress_of(const PartitionState& partition, Offset offset) {
     Progress progress;
-    bool held = false;
     bool queue_mode_done = false;
     for (const GroupPosition& group : partition.groups) {
-        const bool done = offset <= group.committed;
-        if (holds(group, offset)) {
-            held = true;
-            if (group.lease_expires_at && (!progress.lease_expires_at ||
-                                           *group.lease_expires_at < *progress.lease_expires_at)) {
-                progress.lease_expires_at = group.lease_expires_at;
-            }
+        const bool done = group.has_finished(offset);
+        const auto leased_until = lease_end(group, offset);
+        if (leased_until) {
+            progress.lease_expires_at =
+                std::min(*leased_until, progress.lease_expires_at.value_or(*leased_until));
         }
         if (group.name == kQueueModeGroup) {
             queue_mode_done = done;
-            progress.queue_mode = done                   ? MessageStatus::completed
-                                  : holds(group, offset) ? MessageStatus::processing
-                                                         : MessageStatus::pending;
+            progress.queue_mode = done           ? MessageStatus::completed
+                                  : leased_until ? MessageStatus::processing
+                                                 : MessageStatus::pending;
         } else {
             ++progress.named_groups;
             progress.consumed_by += done ? 1 : 0;
@@ -47,7 +50,7 @@ Progress progress_of(const PartitionState& partition, Offset offset) {
         partition.dropped.contains(offset) ? MessageStatus::dropped : MessageStatus::completed;
     progress.status = partition.dead.contains(offset) ? MessageStatus::dead_letter
                       : completed                     ? consumed
-                      : held                          ? MessageStatus::processing
+                      : progress.lease_expires_at     ? MessageStatus::processing
                                                       : MessageStatus::pending;
     return progress;
 }

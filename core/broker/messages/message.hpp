@@ -5,6 +5,7 @@
 #include <queen/plugin/types.hpp>
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <set>
 #include <string>
@@ -25,12 +26,27 @@ struct MessageAddress {
     std::optional<Offset> offset; ///< chooses among messages with the same transaction id
 };
 
+/// A message that a group has received and not finished.
+struct UnfinishedDelivery {
+    std::int32_t attempts = 0;
+    std::int32_t failures = 0;
+    std::optional<std::int32_t> expiries; ///< of leases; known only with individual acks
+    bool leased = false;
+    std::optional<WallTime> visible_at; ///< the end of its lease or of its retry delay
+};
+
 /// One group's cursor in a partition.
 struct GroupPosition {
+    bool has_finished(Offset offset) const {
+        return offset <= committed || (offset <= delivered_to && !unfinished.contains(offset));
+    }
+
     std::string name;
     Offset committed{-1};
     std::optional<Offset> leased_to; ///< of a live lease
     std::optional<WallTime> lease_expires_at;
+    Offset delivered_to{-1}; ///< the last message that was delivered individually
+    std::map<Offset, UnfinishedDelivery> unfinished{}; ///< among the requested messages
 };
 
 struct PartitionState {

@@ -44,6 +44,24 @@ WallTime time_of(std::int64_t micros) {
     return WallTime{std::chrono::microseconds(micros)};
 }
 
+std::map<Offset, UnfinishedDelivery> read_unfinished(Value rows) {
+    std::map<Offset, UnfinishedDelivery> deliveries;
+    for (std::size_t i = 0; i < rows.size(); ++i) {
+        const Value row = rows.at(i);
+        const auto count = [row](std::size_t column) {
+            return static_cast<std::int32_t>(row.at(column).integer().value_or(0));
+        };
+        const auto visible = row.at(5).integer();
+        deliveries[Offset{row.at(0).integer().value_or(-1)}] = {
+            .attempts = count(1),
+            .failures = count(2),
+            .expiries = row.at(3).integer() ? std::optional(count(3)) : std::nullopt,
+            .leased = row.at(4).boolean().value_or(false),
+            .visible_at = visible ? Time(time_of(*visible)) : std::nullopt};
+    }
+    return deliveries;
+}
+
 /// Reads the result of queen._message_place.
 Result<PartitionState> read_partition(Value value) {
     const auto id = parse_uuid(value["id"].string());
@@ -65,7 +83,9 @@ Result<PartitionState> read_partition(Value value) {
         }
         state.groups.push_back({std::string(group["name"].string()), Offset{*committed},
                                 leased ? std::optional(Offset{*leased}) : std::nullopt,
-                                expires ? Time(time_of(*expires)) : std::nullopt});
+                                expires ? Time(time_of(*expires)) : std::nullopt,
+                                Offset{group["deliveredTo"].integer().value_or(-1)},
+                                read_unfinished(group["unfinished"])});
     }
     const Value dropped = value["dropped"];
     for (std::size_t i = 0; i < dropped.size(); ++i) {

@@ -53,6 +53,23 @@ void write_progress(json::Writer& out, const Progress& progress) {
     out.end_object();
 }
 
+void write_deliveries(json::Writer& out, const PartitionState& state, Offset offset) {
+    out.key("deliveries").begin_array();
+    for (const GroupPosition& group : state.groups) {
+        if (const auto found = group.unfinished.find(offset); found != group.unfinished.end()) {
+            const UnfinishedDelivery& delivery = found->second;
+            out.begin_object().key("consumerGroup").string(group.name);
+            out.key("attempts").integer(delivery.attempts);
+            out.key("failures").integer(delivery.failures).key("leaseExpiries");
+            delivery.expiries ? out.integer(*delivery.expiries) : out.null();
+            out.key("leased").boolean(delivery.leased);
+            write_time(out, "visibleAt", delivery.visible_at);
+            out.end_object();
+        }
+    }
+    out.end_array();
+}
+
 void write_failure(json::Writer& out, const DeadLetter* letter) {
     out.key("errorMessage");
     letter != nullptr && letter->error ? out.string(*letter->error) : out.null();
@@ -108,6 +125,7 @@ void write_message(json::Writer& out, const MessageSlice& slice, Offset offset, 
     out.key("frameIdx").integer(offset.value() - slice.base.value()).end_object();
     write_time(out, "createdAt", slice.created_at);
     write_time(out, "leaseExpiresAt", progress.lease_expires_at);
+    write_deliveries(out, *slice.partition, offset);
     write_payload(out, shown, frame != nullptr && with_payload, cipher);
     out.end_object();
 }
@@ -147,13 +165,14 @@ std::string describe_message(const DescribedMessage& message,
     write_progress(out, progress);
     write_failure(out, letter ? &*letter : nullptr);
     write_time(out, "leaseExpiresAt", progress.lease_expires_at);
+    write_deliveries(out, state, message.offset);
     out.key("queueConfig").raw(found ? found->options : "{}");
     write_mode(out, mode);
     out.key("consumerGroups").begin_array();
     for (const GroupPosition& group : state.groups) {
         out.begin_object().key("name").string(group.name);
         out.key("committed").integer(group.committed.value());
-        out.key("consumed").boolean(message.offset <= group.committed);
+        out.key("consumed").boolean(group.has_finished(message.offset));
         write_time(out, "leaseExpiresAt", group.lease_expires_at);
         out.end_object();
     }

@@ -16,11 +16,18 @@ struct ClaimedSegment {
     std::uint32_t start = 0; ///< the first claimed frame
     std::uint32_t take = 0;  ///< the number of claimed frames
     WallTime created_at{};
+    std::int32_t attempt = 1; ///< the number of deliveries of these frames, this one included
     std::string blob;
 };
 
 /// The batch that a claim took from one partition.
 struct ClaimedPartition {
+    enum class Mode {
+        cumulative, ///< the messages are consecutive
+        individual,
+        shared ///< individual, and other pops can go on claiming the partition
+    };
+
     std::size_t messages() const noexcept {
         std::size_t count = 0;
         for (const ClaimedSegment& segment : segments) {
@@ -32,7 +39,7 @@ struct ClaimedPartition {
     std::string queue;
     std::string partition;
     Uuid partition_id;
-    std::int32_t attempt = 1;
+    Mode mode = Mode::cumulative;
     std::optional<std::chrono::milliseconds> lease_left; ///< nullopt with auto-ack
     bool drained = false;                                ///< the batch ends with the last message
     std::vector<ClaimedSegment> segments;
@@ -43,13 +50,18 @@ struct CandidateState {
     enum class Kind { took, empty, leased } kind = Kind::empty;
     std::string partition;
     Uuid partition_id;
-    std::chrono::milliseconds left{0};        ///< leased: until that lease ends
+    /// The queue has no ordering, and messages of the partition are hidden. It is never `leased`.
+    bool shared = false;
+    std::chrono::milliseconds left{0};        ///< leased or shared: until a message may be visible
     std::optional<plugin::Backlog> backlog{}; ///< without the batch that was taken
 };
 
 struct ClaimResult {
     std::vector<ClaimedPartition> partitions;
     std::vector<CandidateState> states;
+    /// Leased messages that have reached maxDeliveries, and must not be delivered.
+    std::vector<ClaimedPartition> exhausted{};
+    bool unordered = false; ///< the claim has shown that the queue has no ordering
     bool registered = true; ///< the group, in this queue
     // The queue's settings; zero for a discovery.
     std::chrono::seconds delay{0}, window{0};

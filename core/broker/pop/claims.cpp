@@ -58,7 +58,7 @@ struct ListedPop {
     "bases, ends, times, blobs from "
 #define QUEEN_CLAIM                                                                                \
     QUEEN_SELECT_CLAIMS_FROM                                                                       \
-    "queen.log_claim_v1($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15)"
+    "queen.log_claim_v1($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, true)"
 
 using ListQuery = Query<std::vector<ClaimRow>(std::vector<Candidate>, std::vector<ListedPop>)>;
 const ListQuery kList{"pop_list", QUEEN_CLAIM, {.lane = Lane::pop}};
@@ -78,13 +78,14 @@ constexpr QueryOptions kRegisters{.lane = Lane::pop, .limit = StatementClass::se
 const Query<std::vector<ClaimRow>(Text queue, ClaimTerms, Text extent)> kScanQueue{
     "pop_wildcard",
     QUEEN_SELECT_CLAIMS_FROM
-    "queen.log_claim_queue_v1($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13)",
+    "queen.log_claim_queue_v1($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, true)",
     kRegisters};
 
 const Query<std::vector<ClaimRow>(Text ns, Text task, ClaimTerms, Text extent)> kScanLabels{
     "pop_discover",
     QUEEN_SELECT_CLAIMS_FROM
-    "queen.log_claim_labels_v1($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14)",
+    "queen.log_claim_labels_v1($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, "
+    "true)",
     kRegisters};
 
 const Query<void(Tenant, Text queue, Text partition, Text ns, Text task, Text group, Text mode,
@@ -93,11 +94,14 @@ const Query<void(Tenant, Text queue, Text partition, Text ns, Text task, Text gr
                kRegisters};
 
 /// The rows are sorted here, because sorting them in the database would copy the blobs.
-template <class Row, class Position>
-std::vector<Row*> by_candidate(std::vector<Row>& rows, Position position) {
+template <class Row, class Claim = std::identity>
+std::vector<Row*> by_candidate(std::vector<Row>& rows, Claim claim_of = {}) {
     std::vector<Row*> order(rows.size());
     std::ranges::transform(rows, order.begin(), [](Row& row) { return &row; });
-    std::ranges::sort(order, {}, position);
+    std::ranges::sort(order, {}, [&](const Row* row) {
+        const ClaimRow& claim = std::invoke(claim_of, *row);
+        return std::pair(claim.candidate, claim.batch_start);
+    });
     return order;
 }
 
@@ -110,13 +114,22 @@ ClaimResult settings_of(const ClaimRow& row) {
             .conflation_conflict = row.conflict};
 }
 
-ClaimedPartition take_batch(ClaimRow& row, bool auto_ack) {
-    const std::int64_t start = row.batch_start.value(), end = row.batch_end.value();
-    ClaimedPartition batch{.partition = std::move(row.partition).value(),
+/// Appends a row's messages to the batch of its partition. Individual delivery has a row for each
+/// run of consecutive messages.
+void add_run(std::vector<ClaimedPartition>& batches, ClaimRow& row, bool auto_ack) {
+    using Mode = ClaimedPartition::Mode;
+    if (batches.empty() || batches.back().partition_id != row.partition_id) {
+        batches.push_back({.queue = row.queue.value(),
+                           .partition = row.partition.value(),
                            .partition_id = row.partition_id,
-                           .attempt = row.attempt.value(),
-                           .lease_left = auto_ack ? std::nullopt : row.lease_left,
-                           .drained = end >= row.last_offset.value()};
+                           .mode = row.verdict == "took"     ? Mode::cumulative
+                                   : row.verdict == "shared" ? Mode::shared
+                                                             : Mode::individual,
+                           .lease_left = auto_ack ? std::nullopt : row.lease_left});
+    }
+    ClaimedPartition& batch = batches.back();
+    const std::int64_t start = row.batch_start.value(), end = row.batch_end.value();
+    batch.drained = end >= row.last_offset.value();
     for (std::size_t i = 0; i < row.blobs.size(); ++i) {
         const std::int64_t base = row.bases.at(i), first = std::max(base, start);
         batch.segments.push_back(
@@ -124,27 +137,39 @@ ClaimedPartition take_batch(ClaimRow& row, bool auto_ack) {
              .start = static_cast<std::uint32_t>(first - base),
              .take = static_cast<std::uint32_t>(std::min(row.ends.at(i), end) - first + 1),
              .created_at = row.times.at(i),
+             .attempt = row.attempt.value(),
              .blob = std::move(row.blobs[i])});
     }
-    return batch;
 }
 
+/// sql/functions/pop/claim.sql and sql/functions/deliveries/claim.sql explain the verdicts.
 void add_row(std::optional<ClaimResult>& result, ClaimRow& row, bool auto_ack,
              std::optional<plugin::Backlog> backlog = {}) {
     if (!result) {
         result = settings_of(row);
     }
+    const bool shared = row.verdict == "shared" || row.verdict == "hidden";
+    result->unordered = result->unordered || shared;
     if (row.candidate == 0) {
         return;
     }
-    CandidateState state{
-        .partition = row.partition.value(), .partition_id = row.partition_id, .backlog = backlog};
-    if (row.verdict == "took") {
-        state.kind = CandidateState::Kind::took;
-        result->partitions.push_back(take_batch(row, auto_ack));
-    } else if (row.verdict == "leased") {
+    if (row.verdict == "exhausted") {
+        add_run(result->exhausted, row, false);
+        return;
+    }
+    CandidateState state{.partition = row.partition.value(),
+                         .partition_id = row.partition_id,
+                         .shared = shared,
+                         .left = row.lease_left.value(),
+                         .backlog = backlog};
+    if (row.verdict == "leased") {
         state.kind = CandidateState::Kind::leased;
-        state.left = row.lease_left.value();
+    } else if (row.attempt) {
+        state.kind = CandidateState::Kind::took;
+        if (!result->states.empty() && result->states.back().partition_id == row.partition_id) {
+            result->states.pop_back();
+        }
+        add_run(result->partitions, row, auto_ack);
     }
     result->states.push_back(std::move(state));
 }
@@ -170,7 +195,7 @@ Task<Result<ClaimBatcher::Outcomes>> run_batch(Database& database, const ListQue
         QUEEN_TRY(auto rows, database.run(kListWithBacklogs(candidates, pops, backlogs)
                                               .until(deadline)
                                               .accepting_unreplicated(auto_ack)));
-        for (BacklogRow* row : by_candidate(rows, [](auto* r) { return r->claim.candidate; })) {
+        for (BacklogRow* row : by_candidate(rows, &BacklogRow::claim)) {
             const std::size_t pop = row->claim.pop - 1;
             auto& result = results.at(pop);
             add_row(result, row->claim, claims[pop].terms.auto_ack,
@@ -180,7 +205,7 @@ Task<Result<ClaimBatcher::Outcomes>> run_batch(Database& database, const ListQue
         QUEEN_TRY(
             auto rows,
             database.run(query(candidates, pops).until(deadline).accepting_unreplicated(auto_ack)));
-        for (ClaimRow* row : by_candidate(rows, &ClaimRow::candidate)) {
+        for (ClaimRow* row : by_candidate(rows)) {
             auto& result = results.at(row->pop - 1);
             add_row(result, *row, claims[row->pop - 1].terms.auto_ack);
         }
@@ -224,7 +249,7 @@ Task<Result<ClaimResult>> Claims::scan(const PopRequest& request, ClaimTerms ter
     while (!result) { // without a row, the pop was not served
         QUEEN_TRY(auto rows, database_.run(statement().until(deadline).accepting_unreplicated(
                                  terms.auto_ack)));
-        for (ClaimRow* row : by_candidate(rows, &ClaimRow::candidate)) {
+        for (ClaimRow* row : by_candidate(rows)) {
             if (extent != Scan::queues || row->candidate == 0) {
                 add_row(result, *row, terms.auto_ack);
                 continue;

@@ -14,6 +14,7 @@ namespace queen::broker {
 namespace {
 
 using namespace store;
+using Mode = ClaimedPartition::Mode;
 
 /// Returns the positions, from 1, of the partitions that the lease still held.
 const Query<std::vector<std::size_t>(std::vector<Uuid> partitions, Text group, Text lease_id)>
@@ -123,14 +124,14 @@ std::vector<std::string> Delivery::read(std::size_t index,
             const auto payload =
                 render_payload(frame.payload, frame.encrypted, options.cipher, decrypted);
             visit({frame.message_id, frame.trace_id, frame.transaction_id, frame.producer_sub,
-                   payload.json, offset, segment.created_at, batch.attempt});
-            if (!auto_ack && options.registry != nullptr) {
+                   payload.json, offset, segment.created_at, segment.attempt});
+            if (!auto_ack && options.registry != nullptr && batch.mode == Mode::cumulative) {
                 hashes_[index].push_back(hash_transaction_id(frame.transaction_id));
             }
         });
         if (!done) {
             damage.push_back(describe_damage(batch, segment, done.error(), auto_ack));
-            if (!auto_ack) {
+            if (!auto_ack && batch.mode != Mode::shared) {
                 break;
             }
         }

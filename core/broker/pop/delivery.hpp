@@ -58,8 +58,7 @@ public:
     /// Passes the messages of one partition to `visit`, in order.
     ///
     /// A leased batch ends before a damaged segment, because an ack of a later message would
-    /// complete the damaged ones. With auto-ack the cursor has moved, so every intact segment is
-    /// read.
+    /// complete the damaged ones. With auto-ack or without ordering, every intact segment is read.
     /// @return an error message for each damaged segment
     std::vector<std::string> read(std::size_t index,
                                   const std::function<void(const DeliveredMessage&)>& visit);

@@ -23,6 +23,7 @@ Polled poll_part(Poll& poll, std::string queue) {
     QUEEN_AWAIT(auto outcome,
                 poll.context.paused() ? poll_while_paused(part) : poll_queue(part, true));
     poll.pop.loading_until = part.loading_until;
+    poll.pop.removed_exhausted = poll.pop.removed_exhausted || part.removed_exhausted;
     for (auto& partition : part.partitions) {
         poll.add_to_batch(std::move(partition));
     }

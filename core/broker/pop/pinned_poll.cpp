@@ -26,8 +26,9 @@ Polled poll_partition(PopState& pop, bool again) {
               poll.claim(context.claims.pinned(
                   {poll.terms(), request.queue, {&request.partition, 1}}, poll.deadline())));
     if (!result.partitions.empty()) {
-        // A group holds one lease per partition, so only auto-ack leaves work for others there.
-        co_return poll.deliver(result, request.auto_ack && !result.partitions.front().drained);
+        // With ordering, a lease keeps the group's other pops out of the partition.
+        co_return poll.deliver(
+            result, result.unordered || (request.auto_ack && !result.partitions.front().drained));
     }
     const bool missing = !result.states.empty() && !result.states.front().partition_id.known();
     if (missing && !result.registered && poll.wants_only_new_messages()) {

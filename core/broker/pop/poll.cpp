@@ -1,5 +1,7 @@
 #include "broker/pop/poll.hpp"
 
+#include "base/json.hpp"
+#include "broker/ack/exhausted.hpp"
 #include "broker/candidates/sources.hpp"
 #include "broker/segments.hpp"
 #include "model/segment.hpp"
@@ -82,11 +84,31 @@ Task<Result<ClaimResult>> Poll::claim(Task<Result<ClaimResult>> statement) {
         for (const auto& entry : context.sources.all()) {
             entry.source->configured(scope().queue, config);
         }
+        context.shared.claimed(scope(), *result);
+    }
+    for (const ClaimedPartition& batch : result->exhausted) {
+        QUEEN_RUN(remove_exhausted(batch));
     }
     pop.info.conflates = result->conflates;
     pop.info.conflict = result->conflation_conflict;
     pop.conflation_known = true;
     co_return result;
+}
+
+Task<> Poll::remove_exhausted(const ClaimedPartition& batch) {
+    if (!context.options.remove_exhausted) {
+        co_return;
+    }
+    const Exhausted messages{request.tenant, request.group, pop.lease_id, batch};
+    QUEEN_AWAIT(const auto removed, context.options.remove_exhausted(messages));
+    if (removed) {
+        pop.removed_exhausted = true;
+        context.activity->pop.exhausted.add(batch.messages());
+    } else if (context.options.warn) {
+        context.options.warn("could not remove messages that reached maxDeliveries queue=" +
+                             json::quoted(batch.queue) + " group=" + json::quoted(request.group) +
+                             " reason=" + json::quoted(removed.error().message));
+    }
 }
 
 void Poll::add_to_batch(ClaimedPartition partition) {

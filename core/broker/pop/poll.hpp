@@ -37,7 +37,7 @@ public:
     SteadyTime deadline() const;
     /// The limits that remain for the next claim.
     ClaimTerms terms() const;
-    /// Runs a claim, and passes the queue's settings to the sources.
+    /// Runs a claim, and passes the queue's settings to the sources. Removes exhausted messages.
     Task<Result<ClaimResult>> claim(Task<Result<ClaimResult>> statement);
 
     /// Adds a partition to the pop's batch, and subtracts it from the limits of later claims.
@@ -59,6 +59,9 @@ public:
     const PopRequest& request;
     PopSize size;
     SteadyTime claimed_at{}; ///< when the latest claim was sent
+
+private:
+    Task<> remove_exhausted(const ClaimedPartition& batch);
 };
 
 } // namespace queen::broker

@@ -16,6 +16,8 @@ using Shape = PopRequest::Shape;
 /// How long a pop waits for the database after its own timeout has passed.
 constexpr std::chrono::seconds kOverdueGrace{2};
 constexpr std::chrono::seconds kWarningInterval{1};
+/// How often a poll starts again because it found only messages that had reached maxDeliveries.
+constexpr int kMaxExhaustedRounds = 16;
 
 WaitScope wait_scope(const PopState& pop) {
     WaitScope scope{.gate = pop.key, .group = pop.request.group};
@@ -42,11 +44,20 @@ void warn_of_failure(const PopState& pop, const Error& error) {
     }
 }
 
+Polled poll_scope(PopState& pop, bool again) {
+    return pop.context.paused()                   ? poll_while_paused(pop)
+           : pop.request.shape == Shape::wildcard ? poll_queue(pop, false)
+           : pop.request.shape == Shape::pinned   ? poll_partition(pop, again)
+                                                  : poll_labels(pop, again);
+}
+
 Polled poll_once(PopState& pop, bool again) {
-    QUEEN_AWAIT(auto outcome, pop.context.paused()                   ? poll_while_paused(pop)
-                              : pop.request.shape == Shape::wildcard ? poll_queue(pop, false)
-                              : pop.request.shape == Shape::pinned   ? poll_partition(pop, again)
-                                                                     : poll_labels(pop, again));
+    QUEEN_AWAIT(auto outcome, poll_scope(pop, again));
+    for (int round = 0; std::exchange(pop.removed_exhausted, false) && pop.partitions.empty() &&
+                        outcome && round < kMaxExhaustedRounds;
+         ++round) {
+        QUEEN_AWAIT(outcome, poll_scope(pop, again));
+    }
     if (!outcome) {
         warn_of_failure(pop, outcome.error());
     }
@@ -116,6 +127,9 @@ void count_delivered(const PopState& pop) {
         for (const auto& segment : partition.segments) {
             const auto lag = std::max<Nanoseconds>(now - segment.created_at, Nanoseconds::zero());
             counters.lag.observe(lag, segment.take);
+            if (segment.attempt > 1) {
+                counters.redeliveries.add(segment.take);
+            }
             figures.pop_messages += segment.take;
             figures.lag_sum += std::chrono::duration<double>(lag) * segment.take;
             figures.lag_max = std::max(figures.lag_max, lag);

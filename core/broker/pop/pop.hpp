@@ -28,6 +28,7 @@ class Announcer;
 class Parking;
 class Segments;
 class Sources;
+struct Exhausted;
 struct PopContext;
 
 /// Takes messages for consumers, and waits for them if there are none.
@@ -60,6 +61,8 @@ public:
         ResponseBudget* responses = nullptr; ///< may lower `max_bytes`; null: no total limit
         AckRegistry* registry = nullptr;     ///< learns the delivered batches; may be null
         const Cipher* cipher = nullptr;      ///< null: encrypted payloads stay envelopes
+        /// Takes the messages that have reached maxDeliveries. Without it, their leases expire.
+        std::function<Task<Result<void>>(const Exhausted&)> remove_exhausted{};
     };
     Pop(const Services& services, Options options);
     ~Pop();

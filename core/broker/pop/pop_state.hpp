@@ -7,6 +7,7 @@
 #include "broker/pop/pending_probe.hpp"
 #include "broker/pop/pop.hpp"
 #include "broker/pop/seeded_groups.hpp"
+#include "broker/pop/shared_partitions.hpp"
 #include "broker/pop/starvation_guard.hpp"
 #include "model/names.hpp"
 #include "model/uuid7.hpp"
@@ -29,6 +30,7 @@ struct PopContext : Pop::Services {
     StarvationGuard guard{database,    parking, workers, ticker, clock, options.starvation_limit,
                           options.warn};
     SeededGroups seeded{clock};
+    SharedPartitions shared{announcer, workers, ticker, clock};
     QueueConfigs configs{};
     Uuid7 ids{};
     std::atomic<SteadyTime> next_warning{};
@@ -36,8 +38,8 @@ struct PopContext : Pop::Services {
 
 /// One pop, across its polls and until its response is sent.
 struct PopState {
-    PopState(PopContext& shared, PopRequest pop, std::string lease)
-        : context(shared), request(std::move(pop)), lease_id(std::move(lease)) {}
+    PopState(PopContext& common, PopRequest pop, std::string lease)
+        : context(common), request(std::move(pop)), lease_id(std::move(lease)) {}
 
     /// The bytes that the batch can still take. The first call of a poll reserves their memory.
     std::int64_t byte_limit() {
@@ -65,8 +67,9 @@ struct PopState {
 
     std::vector<ClaimedPartition> partitions;
     Delivery::Info info;
-    bool conflation_known = false; ///< a claim has set the conflation flags of `info`
-    bool abandoned = false;        ///< the client left before anything was taken
+    bool conflation_known = false;  ///< a claim has set the conflation flags of `info`
+    bool removed_exhausted = false; ///< in this poll; other messages may have waited behind them
+    bool abandoned = false;         ///< the client left before anything was taken
 };
 
 } // namespace queen::broker

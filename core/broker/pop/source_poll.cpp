@@ -108,6 +108,7 @@ private:
                 note_selection(false);
                 QUEEN_RETURN(without_candidates(source_->peek(scope())));
             }
+            context.shared.offered(scope(), selection_->names());
             QUEEN_TRY(auto result, claim(context.claims.among(
                                        {terms(), request.queue, selection_->names(),
                                         source_waited_for_window(), source_->wants_backlog()},
@@ -163,9 +164,20 @@ private:
         co_return deliver(result, more_is_ready(reached_a_limit(result)));
     }
 
+    /// Without ordering, the source's candidates may only be out with other pops, and can be
+    /// shared.
+    ///
     /// Without a mesh, the source learns of a push to another broker only at its next reseed. A pop
     /// that does not wait therefore asks the database now and then.
     Polled without_candidates(plugin::Readiness ready) {
+        if (const auto open = context.shared.open(scope()); !open.empty()) {
+            QUEEN_TRY(auto result,
+                      claim(context.claims.among({terms(), request.queue, open}, deadline())));
+            record(result, Pick::names);
+            if (!result.partitions.empty()) {
+                co_return deliver(result, reached_a_limit(result));
+            }
+        }
         const bool suspect = known_pending_ || source_distrusted();
         if (!suspect &&
             (request.wait || !context.probe.due(request, context.options.probe_interval))) {

@@ -44,11 +44,12 @@ struct AcksAndLeases {
     std::vector<AckArguments> acks;
     std::span<const std::string> required_leases;
 };
-/// $32 to $44. The functions for keys and positions are skipped for NULL.
+/// $32 to $45. The functions for keys and positions are skipped for NULL.
 struct OtherOperations {
     std::vector<TimerArguments> timers;
     Text producer;
     std::optional<Jsonb> positions, kv;
+    std::vector<std::optional<std::int32_t>> ack_delays;
 };
 struct TransactionRow {
     std::string result; ///< JSON
@@ -62,7 +63,7 @@ constexpr const char* kTransactionText = "select t, queen.kv_apply_v1($1, $44) f
         "p_timer_kinds => $32, p_timer_queues => $33, p_timer_keys => $34, p_timer_txns => $35, "
         "p_timer_partitions => $36, p_timer_delays => $37, p_timer_ids => $38, "
         "p_timer_payloads => $39, p_timer_zstd => $40, p_timer_encrypted => $41, "
-        "p_timer_producer => $42, p_positions => $43") " t" QUEEN_REPLICATED;
+        "p_timer_producer => $42, p_positions => $43, p_ack_delays => $45") " t" QUEEN_REPLICATED;
 /// The metrics count the attempts that supply dead letters under a name of their own.
 const Query<TransactionRow(Messages, AcksAndLeases, OtherOperations)> //
     kTransaction{"transaction", kTransactionText},
@@ -132,18 +133,20 @@ Bound<TransactionRow> bind_transaction(const PreparedTransaction& transaction,
     const TransactionRequest& request = transaction.request;
     AcksAndLeases acks{{}, request.required_leases};
     std::vector<TxnHash> hashes(request.acks.size());
+    std::vector<std::optional<std::int32_t>> delays;
     for (std::size_t i = 0; i < request.acks.size(); ++i) {
         const auto& [item, group] = request.acks[i];
         hashes[i] = item.hash();
+        delays.push_back(item.delay_ms());
         acks.acks.push_back({transaction.ack_partitions[i], group, item.lease_id, hashes[i].view(),
                              name_of(item.status), item.error, item.offset});
     }
     const auto positions = request.positions.empty() ? "" : encode_positions(request.positions);
     const auto kv = request.kv.empty() ? "" : encode_ops(request.kv);
-    return (dead_letters ? kTransactionWithDeadLetters
-                         : kTransaction)(messages, acks,
-                                         {timer_arguments(request.timers), request.producer_sub,
-                                          unless_empty(positions), unless_empty(kv)});
+    return (dead_letters ? kTransactionWithDeadLetters : kTransaction)(
+        messages, acks,
+        {timer_arguments(request.timers), request.producer_sub, unless_empty(positions),
+         unless_empty(kv), std::move(delays)});
 }
 
 Bound<CycleRow> bind_cycle(const TransactionRequest& request, const Messages& messages) {

@@ -43,6 +43,13 @@ Result<void> read_field(std::string_view name, BodyValue value, BulkReplayReques
     if (name == "ids") {
         return read_ids(value, request.ids);
     }
+    if (name == "toGroup") {
+        if (!value.is(json::Kind::boolean)) {
+            return fail(Errc::invalid_argument, "toGroup must be a boolean");
+        }
+        request.to_group = value.bytes() == "true";
+        return {};
+    }
     if (name == "limit") {
         const std::int64_t limit = value.integer().value_or(0);
         if (limit < 1 || limit > kMaxReplayed) {
@@ -58,8 +65,8 @@ Result<void> read_field(std::string_view name, BodyValue value, BulkReplayReques
         }
         return {};
     }
-    return fail(
-        not_allowed("a field", "queue, consumerGroup, partition, ids, limit or after", name));
+    return fail(not_allowed("a field",
+                            "queue, consumerGroup, partition, ids, toGroup, limit or after", name));
 }
 
 Result<BulkReplayRequest> read_request(std::string_view body) {

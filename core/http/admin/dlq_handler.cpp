@@ -79,9 +79,10 @@ Result<broker::ReplayTarget> read_target(std::string_view tenant, std::string_vi
                         (root ? "expected an object with optional queue and partition fields"
                               : root.error().message));
     }
-    BodyObject body(root, {"queue", "partition"});
+    BodyObject body(root, {"queue", "partition", "toGroup"});
     broker::ReplayTarget target{read_name(body, "queue", read_queue),
-                                read_name(body, "partition", read_partition)};
+                                read_name(body, "partition", read_partition),
+                                body.boolean("toGroup", false)};
     body.check(check_fit(tenant, target.queue.value_or(""), {}, target.partition.value_or("")));
     return body.finish(std::move(target));
 }

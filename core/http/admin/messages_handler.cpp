@@ -1,7 +1,10 @@
 // Browsing messages, and the dead letters of one message.
 #include "base/text.hpp"
+#include "broker/messages/deliveries.hpp"
 #include "broker/messages/message_browser.hpp"
 #include "http/admin/browsing.hpp"
+#include "http/messaging/ack_fields.hpp"
+#include "http/parsing/request_names.hpp"
 #include "http/routing/call.hpp"
 #include "http/routing/error_map.hpp"
 #include "model/names.hpp"
@@ -87,9 +90,44 @@ Response delete_message(Call& call) {
     co_return json_reply(std::move(body), deleted > 0 ? 200 : missing.status);
 }
 
+std::string_view optional_body(Call& call) {
+    const std::string_view body = call.request().body;
+    return body.find_first_not_of(" \t\r\n") == std::string_view::npos ? "{}" : body;
+}
+
+Response post_dead_letter(Call& call) {
+    QUEEN_TRY(const auto address, read_address(call));
+    BodyObject fields(optional_body(call), {"consumerGroup", "error"});
+    const std::string group = fields.check(read_group(fields.string("consumerGroup")));
+    QUEEN_CHECK(bad_body(fields.finish()));
+    QUEEN_TRY(const Offset offset,
+              broker::dead_letter_message(call.engine(), call.tenant(), address, group,
+                                          read_reason(fields["error"])));
+    std::string body;
+    json::Writer out(body);
+    out.begin_object().key("success").boolean(true);
+    out.key("partitionId").string(to_string(address.partition_id));
+    out.key("offset").integer(offset.value()).key("consumerGroup").string(group).end_object();
+    co_return json_reply(std::move(body));
+}
+
+/// Released clients may send a body that is not a JSON object, which has never mattered.
+Result<bool> read_to_group(std::string_view text) {
+    const auto root = BodyValue::parse_object(text);
+    if (!root) {
+        return text.find("toGroup") == std::string_view::npos ? Result<bool>(false)
+                                                              : fail(root.error());
+    }
+    BodyObject fields(root, {"toGroup"});
+    const bool to_group = fields.boolean("toGroup", false);
+    return fields.finish(to_group);
+}
+
 Response post_retry(Call& call) {
     QUEEN_TRY(const auto address, read_address(call));
-    QUEEN_AWAIT(const auto replay, call.engine().replayer.replay_newest(call.tenant(), address));
+    QUEEN_TRY(const bool to_group, bad_body(read_to_group(call.request().body)));
+    QUEEN_AWAIT(const auto replay,
+                call.engine().replayer.replay_newest(call.tenant(), address, to_group));
     const std::string partition = to_string(address.partition_id);
     co_return replay_reply(replay,
                            {{"partitionId", partition}, {"transactionId", address.transaction_id}});
@@ -102,6 +140,8 @@ constexpr Route kRoutes[] = {
     {"DELETE", "/api/v1/messages/:partitionId/:transactionId", Level::read_write, delete_message,
      "delete failed"},
     {"POST", "/api/v1/messages/:partitionId/:transactionId/retry", Level::read_write, post_retry},
+    {"POST", "/api/v1/messages/:partitionId/:transactionId/dead-letter", Level::read_write,
+     post_dead_letter, "dead-letter failed"},
 };
 
 } // namespace

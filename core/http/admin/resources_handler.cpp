@@ -1,5 +1,6 @@
 // Queues as resources.
 #include "base/json.hpp"
+#include "broker/queues/operations.hpp"
 #include "broker/queues/queues.hpp"
 #include "broker/stats/statistics.hpp"
 #include "http/admin/configure_reader.hpp"
@@ -71,6 +72,32 @@ Response delete_queue(Call& call) {
         out.key("message").string("Queue not found, nothing was deleted");
     }
     out.end_object();
+    co_return json_reply(std::move(body));
+}
+
+Response set_paused(Call& call, bool paused) {
+    QUEEN_TRY(const auto queue, read_queue(call.parameter("queue")));
+    QUEEN_CHECK(broker::set_queue_paused(call.engine(), call.tenant(), queue, paused));
+    std::string body;
+    json::Writer out(body);
+    out.begin_object().key("queue").string(queue).key("paused").boolean(paused).end_object();
+    co_return json_reply(std::move(body));
+}
+
+Response post_pause(Call& call) {
+    return set_paused(call, true);
+}
+
+Response post_resume(Call& call) {
+    return set_paused(call, false);
+}
+
+Response post_purge(Call& call) {
+    QUEEN_TRY(const auto queue, read_queue(call.parameter("queue")));
+    QUEEN_TRY(const auto purged, broker::purge_queue(call.engine(), call.tenant(), queue));
+    std::string body;
+    json::Writer out(body);
+    out.begin_object().key("queue").string(queue).key("purged").integer(purged).end_object();
     co_return json_reply(std::move(body));
 }
 
@@ -151,6 +178,11 @@ constexpr Route kRoutes[] = {
     {"GET", "/api/v1/resources/queues", Level::read_only, get_queues, "list failed"},
     {"GET", "/api/v1/resources/queues/:queue", Level::read_only, get_detail, "queue detail failed"},
     {"DELETE", "/api/v1/resources/queues/:queue", Level::admin, delete_queue, "delete failed"},
+    {"POST", "/api/v1/resources/queues/:queue/pause", Level::read_write, post_pause,
+     "pause failed"},
+    {"POST", "/api/v1/resources/queues/:queue/resume", Level::read_write, post_resume,
+     "resume failed"},
+    {"POST", "/api/v1/resources/queues/:queue/purge", Level::admin, post_purge, "purge failed"},
     {"GET", "/api/v1/resources/queues/:queue/depth", Level::read_only, get_depth, "depth failed"},
     {"GET", "/api/v1/resources/queues/:queue/sizes", Level::read_only, get_sizes, "sizes failed"},
     {"GET", "/api/v1/resources/overview", Level::read_only, get_overview, "overview failed"},

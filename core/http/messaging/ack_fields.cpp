@@ -82,6 +82,17 @@ std::optional<Offset> read_ack_offset(BodyObject& ack) {
     return std::nullopt;
 }
 
+void read_ack_delay(BodyObject& ack, std::string_view name, broker::AckItem& item) {
+    constexpr std::int64_t kLongest = 604'800'000;
+    const auto delay = ack[name].integer();
+    if (delay && *delay >= 0 && *delay <= kLongest) {
+        item.delay.emplace(static_cast<std::int32_t>(*delay));
+    } else if (ack[name].given()) {
+        ack.reject(std::string(name) + " must be a whole number from 0 to " +
+                   std::to_string(kLongest));
+    }
+}
+
 std::string read_reason(BodyValue value) {
     if (!value.given()) {
         return {};

@@ -23,6 +23,8 @@ std::string read_lease_id(std::string_view text);
 void read_ack_status(BodyObject& ack, broker::AckItem& item);
 Error bad_ack_status();
 std::optional<Offset> read_ack_offset(BodyObject& ack);
+/// Reads an optional number of milliseconds, up to a week, as the item's delay.
+void read_ack_delay(BodyObject& ack, std::string_view name, broker::AckItem& item);
 
 /// The `error` of an ack, which is never rejected. A value that is not a string is kept as JSON,
 /// NUL becomes U+FFFD, and the result is cut to kMaxReasonBytes between characters.

@@ -110,6 +110,25 @@ Response post_extend(Call& call) {
     co_return reply;
 }
 
+Response post_lease_changes(Call& call) {
+    QUEEN_TRY(const auto request,
+              bad_body(read_lease_changes(call.tenant(), call.parameter("leaseId"),
+                                          call.request().body)));
+    QUEEN_AWAIT(const auto results, call.engine().acks.ack(request));
+    Reply reply = reply_for(results);
+    reply.body.clear();
+    json::Writer out(reply.body);
+    out.begin_object().key("results").begin_array();
+    for (std::size_t i = 0; i < results.size(); ++i) {
+        out.begin_object().key("index").integer(static_cast<std::int64_t>(i));
+        out.key("success").boolean(results[i].success).key("error");
+        results[i].success ? out.null() : out.string(results[i].error);
+        out.end_object();
+    }
+    out.end_array().end_object();
+    co_return reply;
+}
+
 constexpr Route kRoutes[] = {
     {.method = "POST",
      .pattern = "/api/v1/ack",
@@ -122,6 +141,7 @@ constexpr Route kRoutes[] = {
      .handle = post_ack_batch,
      .checks_body = true},
     {"POST", "/api/v1/lease/:leaseId/extend", Level::read_write, post_extend, "renew failed"},
+    {"POST", "/api/v1/lease/:leaseId/messages", Level::read_write, post_lease_changes},
 };
 
 } // namespace

@@ -28,18 +28,53 @@ Result<void> add_item(BodyValue value, broker::AckRequest& request) {
     if (!value.is(json::Kind::object)) {
         return fail(Errc::invalid_argument, "an acknowledgment is not an object");
     }
-    BodyObject ack(value, {"transactionId", "partitionId", "leaseId", "status", "offset", "error"});
+    BodyObject ack(
+        value, {"transactionId", "partitionId", "leaseId", "status", "offset", "error", "delayMs"});
     broker::AckItem& item = request.items.emplace_back();
     item.transaction_id = read_text(ack, "transactionId");
     item.partition_id = read_text(ack, "partitionId");
     item.lease_id = read_lease_id(read_text(ack, "leaseId"));
     read_ack_status(ack, item);
     item.offset = read_ack_offset(ack);
+    read_ack_delay(ack, "delayMs", item);
     item.error = read_reason(ack["error"]);
     return ack.finish();
 }
 
+Result<void> add_lease_change(BodyValue value, std::string_view lease_id,
+                              broker::AckRequest& request) {
+    BodyObject fields(value, {"partitionId", "offset", "transactionId", "leaseMs"});
+    broker::AckItem& item = request.items.emplace_back();
+    item.partition_id = fields.required("partitionId");
+    item.transaction_id = fields.string("transactionId");
+    item.offset = read_ack_offset(fields);
+    item.lease_id = lease_id;
+    item.status = broker::AckStatus::extend;
+    read_ack_delay(fields, "leaseMs", item);
+    if (!item.delay) {
+        fields.reject("leaseMs is required");
+    }
+    if (!item.offset && item.transaction_id.empty()) {
+        fields.reject("offset or transactionId is required");
+    }
+    return fields.finish();
+}
+
 } // namespace
+
+Result<broker::AckRequest> read_lease_changes(std::string_view tenant, std::string_view lease_id,
+                                              std::string_view body) {
+    constexpr std::size_t kMaxMessages = 10'000; // the largest batch
+    BodyObject root(parse_body(body, nullptr), {"consumerGroup", "messages"});
+    auto request = start_request(tenant, root);
+    const std::string lease = read_lease_id(lease_id);
+    if (lease.empty() || !root["messages"].given()) {
+        root.reject(lease.empty() ? "the lease id is empty" : "messages is required");
+    }
+    root.each("messages", kMaxMessages,
+              [&](BodyValue message) { return add_lease_change(message, lease, request); });
+    return root.finish(std::move(request));
+}
 
 Result<broker::AckRequest> read_ack(std::string_view tenant, std::string_view body,
                                     RequestCheck* check) {

@@ -21,4 +21,10 @@ Result<broker::AckRequest> read_ack(std::string_view tenant, std::string_view bo
 Result<broker::AckRequest> read_ack_batch(std::string_view tenant, std::string_view body,
                                           RequestCheck* check = nullptr);
 
+/// POST /lease/:leaseId/messages: `messages` with their new deadlines, as acks with the status
+/// extend.
+/// @errors as read_ack
+Result<broker::AckRequest> read_lease_changes(std::string_view tenant, std::string_view lease_id,
+                                              std::string_view body);
+
 } // namespace queen::http

@@ -70,6 +70,7 @@ Result<void> add_ack(BodyObject& fields, TransactionBody& body) {
     group = fields.check(read_group(group));
     item.offset = read_ack_offset(fields);
     read_ack_status(fields, item);
+    read_ack_delay(fields, "delayMs", item);
     item.error = read_reason(fields["error"]);
     return fields.finish();
 }
@@ -108,7 +109,7 @@ Result<void> add_operation(std::size_t index, BodyValue value, TransactionBody& 
     }
     BodyObject fields(value, {"type", "transactionId", "partitionId", "leaseId", "consumerGroup",
                               "status", "offset", "error", "items", "queue", "partition", "payload",
-                              "data", "traceId"});
+                              "data", "traceId", "delayMs"});
     const std::size_t room = kMaxTransactionItems - body.order.size();
     const auto items = list_items(index, fields["items"], room);
     if (!items) {

@@ -174,7 +174,7 @@ BEGIN
     SELECT p.name, p.log_start, p.last_offset,
            (SELECT q FROM queen.queues q WHERE q.id = p.queue_id) AS settings
     INTO v_found
-    FROM queen.log_partitions p WHERE p.id = p_pid;
+    FROM queen.log_partitions p WHERE p.id BETWEEN p_pid AND p_pid ORDER BY p.id DESC LIMIT 1;
     settings := v_found.settings;
     IF NOT FOUND THEN
         error := 'partition not found';
@@ -187,7 +187,8 @@ BEGIN
         log_start := v_found.log_start;
         dead_letters := settings.dead_letter_queue OR settings.dlq_after_max_retries;
         SELECT * INTO v_cursor FROM queen.log_consumers c
-        WHERE c.partition_id = p_pid AND c.consumer_group = p_group FOR UPDATE;
+        WHERE c.partition_id = p_pid AND c.consumer_group BETWEEN p_group AND p_group
+        ORDER BY c.consumer_group DESC LIMIT 1 FOR UPDATE;
         error := CASE WHEN NOT FOUND THEN 'consumer not found' END;
         cursor := v_cursor;
         -- A claim may have leased newer messages while this waited for the lock.
@@ -242,10 +243,16 @@ BEGIN
     IF error IS NOT NULL THEN
         RETURN;
     ELSIF queen._acks_individually(v_cursor, v_at.settings) THEN
-        SELECT a.*, 0 INTO error, outcomes, wanted, repeated, filed, acked, completed, released, covered,
-                           freed, conflated
-        FROM queen._ack_individually(v_cursor, v_at.settings, p_worker, p_hashes, p_offsets, p_statuses,
-                                     p_delays, p_errors, p_messages, p_final, p_once) a;
+        SELECT a.error, a.outcomes, a.wanted, a.repeated, a.filed, a.acked, a.completed, 0, a.released,
+               a.covered, a.freed
+        INTO error, outcomes, wanted, repeated, filed, acked, completed, conflated, released, covered, freed
+        FROM queen._ack_individually(
+            v_cursor, v_at.settings, array_fill(1, ARRAY[cardinality(p_statuses)]),
+            array_fill(p_worker, ARRAY[cardinality(p_statuses)]), p_hashes, p_offsets, p_statuses, p_delays,
+            p_errors, p_messages, p_final, p_once) a;
+        RETURN;
+    ELSIF 'extend' = ANY (p_statuses) THEN
+        error := 'the lease of one message can change only with ackMode individual';
         RETURN;
     END IF;
     v_offsets := queen._ack_offsets(

@@ -2,7 +2,7 @@
 --
 -- The arrays are parallel, and each result row has the position of its input, from 1. A statement
 -- that consumers share never waits. It returns no row for an input whose cursor is locked, and the
--- broker sends that input again on its own.
+-- broker sends that input again on its own. The one exception is _ack_shared_cursors.
 
 -- Whether the messages from p_first to p_last are unacknowledged and were delivered under the live
 -- lease p_worker. A conflated batch delivered only its last message.
@@ -105,14 +105,14 @@ BEGIN
 END $$;
 
 -- Calls _ack for each cursor in turn. The first five arrays have an element for each cursor, and the
--- next four one for each ack. The acks of cursor i end at position p_ends[i].
+-- next five one for each ack. The acks of cursor i end at position p_ends[i].
 --
 -- Without p_wait, it also skips acks without a lease on a cursor that nobody holds, because the
 -- search for their messages is not bounded.
 CREATE OR REPLACE FUNCTION queen.log_ack_v1(
     p_tenants uuid[], p_pids uuid[], p_groups text[], p_workers text[], p_ends integer[],
-    p_hashes bytea[], p_offsets bigint[], p_statuses text[], p_errors text[], p_wait boolean,
-    p_messages queen.failed_message[] DEFAULT '{}', p_final boolean DEFAULT false)
+    p_hashes bytea[], p_offsets bigint[], p_statuses text[], p_errors text[], p_delays integer[],
+    p_wait boolean, p_messages queen.failed_message[] DEFAULT '{}', p_final boolean DEFAULT false)
 RETURNS TABLE (n integer, queue text, partition text, completed bigint, conflated bigint,
                released boolean, covered boolean, freed boolean, error text, outcomes text[],
                wanted bigint[])
@@ -122,8 +122,19 @@ DECLARE
     v_from integer;
     v_to   integer;
     v_ack  record;
+    v_done boolean[] := '{}';
 BEGIN
+    IF cardinality(p_pids) > 1 THEN
+        FOR n, queue, partition, completed, conflated, released, covered, freed, error, outcomes, wanted IN
+            SELECT * FROM queen._ack_shared_cursors(p_tenants, p_pids, p_groups, p_workers, p_ends,
+                                                    p_hashes, p_offsets, p_statuses, p_errors, p_delays)
+        LOOP
+            v_done[n] := true;
+            RETURN NEXT;
+        END LOOP;
+    END IF;
     FOR i IN 1..cardinality(p_pids) LOOP
+        CONTINUE WHEN v_done[i];
         v_from := coalesce(p_ends[i - 1], 0) + 1;
         v_to := p_ends[i];
         IF NOT p_wait THEN
@@ -138,7 +149,7 @@ BEGIN
         END IF;
         v_ack := queen._ack(p_tenants[i], p_pids[i], p_groups[i], p_workers[i], p_hashes[v_from:v_to],
                             p_offsets[v_from:v_to], p_statuses[v_from:v_to], p_errors[v_from:v_to],
-                            p_messages, p_final, false);
+                            p_messages, p_final, false, p_delays[v_from:v_to]);
         n := i;
         queue := coalesce(v_ack.queue, '');
         partition := coalesce(v_ack.partition, '');

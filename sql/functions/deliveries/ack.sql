@@ -64,13 +64,13 @@ END $$;
 --
 -- Besides the statuses of _ack there is `extend`, which keeps the lease and moves its deadline. p_delays
 -- are milliseconds from now: that deadline, or the delay after a nack. The outcomes are those of _ack;
--- `stale` means that the lease does not hold the message. With `wanted` set, nothing was changed.
+-- `stale` means that the message was not delivered, and `lost` that the lease does not hold it. With
+-- `wanted` set, nothing was changed.
 CREATE OR REPLACE FUNCTION queen._ack_deliveries(
     p_cursor queen.log_consumers, p_queue queen.queues, p_workers text[], p_hashes bytea[],
     p_offsets bigint[], p_statuses text[], p_delays integer[], p_errors text[],
     p_messages queen.failed_message[], p_final boolean,
-    OUT outcomes text[], OUT wanted bigint[], OUT filed bigint[], OUT completed bigint,
-    OUT cursor queen.log_consumers)
+    OUT outcomes text[], OUT wanted bigint[], OUT filed bigint[], OUT cursor queen.log_consumers)
 LANGUAGE plpgsql AS $$
 DECLARE
     v_now       timestamptz := queen._clock();
@@ -88,7 +88,6 @@ DECLARE
     v_outcome   text;
 BEGIN
     filed := '{}';
-    completed := 0;
     cursor := p_cursor;
     outcomes := array_fill('unresolved'::text, ARRAY[cardinality(p_statuses)]);
     IF p_offsets IS NULL OR array_position(p_offsets, NULL) IS NOT NULL THEN
@@ -120,7 +119,7 @@ BEGIN
             WHEN v_row IS NULL THEN 'noop'
             WHEN v_ack.hash <> v_row.hash THEN 'mismatch'
             WHEN v_ack.worker <> '' AND (v_ack.worker IS DISTINCT FROM v_row.lease
-                                         OR v_row.visible_at <= v_now AND NOT p_cursor.shared) THEN 'stale'
+                                         OR v_row.visible_at <= v_now AND NOT p_cursor.shared) THEN 'lost'
             -- The message was not delivered since its last nack, so this one uses no retry.
             WHEN v_row.lease IS NULL AND v_status IN ('failed', 'retry') THEN 'undelivered'
             WHEN v_status = 'failed' AND v_row.failures < queen._retry_limit(p_queue, v_row.attempts)
@@ -144,7 +143,6 @@ BEGIN
             v_dropped := array_append(v_dropped, v_pos);
             v_row := NULL;
         ELSIF v_status = 'completed' THEN
-            completed := completed + 1;
             v_row := NULL;
         ELSE
             v_row.visible_at := v_now + coalesce(
@@ -183,42 +181,58 @@ LANGUAGE sql IMMUTABLE AS $$
     SELECT p_cursor.unfinished IS NOT NULL OR p_queue.ack_mode = 'individual' AND p_cursor.batch_end IS NULL
 $$;
 
--- _ack for a cursor that acknowledges individually. It has the same arguments and results.
+-- _ack for a cursor that acknowledges individually, and for several leases at once. p_sets numbers the
+-- set that each ack belongs to; the acks of a set have the same lease. Returns _ack's results for each set.
+--
+-- The broker offers the partition to its pops again after `released` or `freed`, unless it is `covered`.
+-- A shared partition stays on offer anyway, so it is covered unless a message becomes visible earlier.
 CREATE OR REPLACE FUNCTION queen._ack_individually(
-    p_cursor queen.log_consumers, p_queue queen.queues, p_worker text, p_hashes bytea[],
-    p_offsets bigint[], p_statuses text[], p_delays integer[], p_errors text[],
-    p_messages queen.failed_message[], p_final boolean, p_once boolean,
-    OUT error text, OUT outcomes text[], OUT wanted bigint[], OUT repeated boolean, OUT filed bigint[],
-    OUT acked bigint, OUT completed bigint, OUT released boolean, OUT covered boolean, OUT freed boolean)
+    p_cursor queen.log_consumers, p_queue queen.queues, p_sets integer[], p_workers text[],
+    p_hashes bytea[], p_offsets bigint[], p_statuses text[], p_delays integer[], p_errors text[],
+    p_messages queen.failed_message[], p_final boolean, p_once boolean)
+RETURNS TABLE (n integer, error text, outcomes text[], wanted bigint[], repeated boolean, filed bigint[],
+               acked bigint, completed bigint, released boolean, covered boolean, freed boolean)
 LANGUAGE plpgsql AS $$
 DECLARE
-    v_ack     record := queen._ack_deliveries(
-        p_cursor, p_queue, array_fill(p_worker, ARRAY[cardinality(p_statuses)]), p_hashes, p_offsets,
-        p_statuses, p_delays, p_errors, p_messages, p_final);
+    v_ack     record := queen._ack_deliveries(p_cursor, p_queue, p_workers, p_hashes, p_offsets,
+                                              p_statuses, p_delays, p_errors, p_messages, p_final);
     v_after   queen.log_consumers := v_ack.cursor;
     v_now     timestamptz := queen._clock();
-    v_applied boolean := v_ack.outcomes && '{applied,filed,dropped,rejected}';
-    v_holds   boolean := EXISTS (SELECT FROM queen._deliveries_of(p_worker) d
-                                 WHERE d.partition_id = p_cursor.partition_id
-                                   AND d.consumer_group = p_cursor.consumer_group
-                                   AND (d.visible_at > v_now OR p_cursor.shared));
+    v_shared  boolean := p_cursor.shared IS TRUE AND p_queue.ordering = 'none';
+    v_earlier boolean := (v_after.lease_expires_at < p_cursor.lease_expires_at) IS TRUE
+                         OR v_after.worker_id IS NULL AND p_cursor.worker_id IS NOT NULL AND NOT v_shared;
+    v_set     record;
 BEGIN
-    outcomes := CASE WHEN p_once THEN v_ack.outcomes
-                     ELSE array_replace(v_ack.outcomes, 'undelivered', 'applied') END;
     wanted := v_ack.wanted;
-    repeated := p_worker <> '' AND NOT v_applied AND NOT v_holds;
-    IF repeated AND NOT (outcomes <> '{}' AND 'noop' = ALL (outcomes) AND 'completed' = ALL (p_statuses)) THEN
-        error := 'invalid or expired lease';
-    ELSIF wanted IS NULL THEN
-        filed := v_ack.filed;
-        completed := v_ack.completed;
-        acked := v_after.total_consumed - p_cursor.total_consumed;
-        released := v_applied AND p_worker <> '' AND NOT v_holds;
-        covered := v_applied AND v_after.unfinished IS NULL;
-        freed := v_applied AND (v_after.lease_expires_at >= p_cursor.lease_expires_at) IS NOT TRUE;
-    END IF;
+    filed := v_ack.filed;
+    FOR v_set IN
+        SELECT a.set, a.worker, array_agg(a.outcome) AS outcomes,
+               bool_or(a.outcome IN ('applied', 'filed', 'dropped', 'rejected')) AS applied,
+               bool_and(a.outcome = 'noop' AND a.status = 'completed') AS resent,
+               count(*) FILTER (WHERE a.outcome = 'applied' AND a.status = 'completed') AS completed,
+               count(*) FILTER (WHERE a.outcome IN ('filed', 'dropped')) AS given_up,
+               (SELECT true FROM queen._deliveries_of(a.worker) d
+                WHERE d.partition_id = p_cursor.partition_id AND d.consumer_group = p_cursor.consumer_group
+                  AND (d.visible_at > v_now OR p_cursor.shared) LIMIT 1) IS NULL AND a.worker <> '' AS ended
+        FROM unnest(p_sets, p_workers, p_statuses, v_ack.outcomes) AS a (set, worker, status, outcome)
+        GROUP BY a.set, a.worker
+    LOOP
+        n := v_set.set;
+        outcomes := CASE WHEN p_once THEN v_set.outcomes
+                         ELSE array_replace(v_set.outcomes, 'undelivered', 'applied') END;
+        repeated := v_set.ended AND NOT v_set.applied;
+        error := CASE WHEN repeated AND NOT v_set.resent THEN 'invalid or expired lease' END;
+        completed := CASE WHEN error IS NULL AND wanted IS NULL THEN v_set.completed END;
+        acked := completed + v_set.given_up;
+        released := v_set.applied AND v_set.ended AND wanted IS NULL;
+        freed := v_set.applied AND v_earlier;
+        covered := v_set.applied AND CASE WHEN v_shared THEN NOT v_earlier
+                                          ELSE v_after.unfinished IS NULL AND NOT p_cursor.shared END;
+        RETURN NEXT;
+    END LOOP;
 END $$;
 
+<<<<<<< HEAD
 -- Completes, retries or extends individually delivered messages, for many consumers at once. The arrays
 -- have one element for each ack; see _given for missing offsets and ids, and -1 is no delay.
 --
@@ -235,48 +249,47 @@ LANGUAGE plpgsql
 SET plan_cache_mode = force_generic_plan SET jit = off SET enable_seqscan = off
 SET enable_bitmapscan = off SET enable_hashjoin = off SET enable_mergejoin = off
 SET enable_memoize = off AS $$
+=======
+-- The part of log_ack_v1 that applies all sets of one such cursor together. It has the same arguments and
+-- results. It leaves out a cursor that has only one set, that stays locked, or that needs dead letters.
+CREATE OR REPLACE FUNCTION queen._ack_shared_cursors(
+    p_tenants uuid[], p_pids uuid[], p_groups text[], p_workers text[], p_ends integer[],
+    p_hashes bytea[], p_offsets bigint[], p_statuses text[], p_errors text[], p_delays integer[])
+RETURNS TABLE (n integer, queue text, partition text, completed bigint, conflated bigint,
+               released boolean, covered boolean, freed boolean, error text, outcomes text[],
+               wanted bigint[])
+LANGUAGE plpgsql SET enable_bitmapscan = off SET enable_hashjoin = off SET enable_mergejoin = off AS $$
+>>>>>>> f618cec (Serve work queues over HTTP)
 DECLARE
-    v_set    record;
+    v_at     record;
     v_cursor queen.log_consumers;
-    v_after  queen.log_consumers;
-    v_ack    record;
 BEGIN
-    IF NOT p_statuses <@ '{completed,retry,extend}' THEN
-        RAISE EXCEPTION 'unknown status; allowed: completed, retry, extend' USING ERRCODE = '22023';
-    END IF;
-    FOR v_set IN
-        SELECT s.*, p.queue, p.partition,
-               (SELECT q FROM queen.queues q WHERE q.tenant_id = s.tenant AND q.name = p.queue) AS settings
-        FROM (SELECT a.pid, a.grp, a.tenant, array_agg(a.n::integer) AS items,
-                     array_agg(a.worker) AS workers, array_agg(a.hash) AS hashes,
-                     array_agg(a.pos) AS offsets, array_agg(a.status) AS statuses,
-                     array_agg(nullif(a.delay, -1)) AS delays
-              FROM unnest(p_tenants, p_pids, p_groups, p_workers, queen._given(p_hashes),
-                          queen._given(p_offsets), p_statuses, p_delays)
-                   WITH ORDINALITY AS a (tenant, pid, grp, worker, hash, pos, status, delay, n)
-              GROUP BY 1, 2, 3) s,
-             queen._partition_names(s.pid) p
+    FOR v_at IN
+        SELECT s.pid, s.grp, p.queue, p.partition, q.settings, a.*
+        FROM (SELECT a.pid, a.grp, a.tenant, array_agg(a.i::integer) AS sets
+              FROM unnest(p_tenants, p_pids, p_groups) WITH ORDINALITY AS a (tenant, pid, grp, i)
+              GROUP BY 1, 2, 3 HAVING count(*) > 1) s,
+             queen._partition_names(s.pid) p,
+             LATERAL (SELECT q AS settings FROM queen.queues q
+                      WHERE q.tenant_id = p.tenant_id AND q.name = p.queue AND q.ordering = 'none'
+                      LIMIT 1) q,
+             LATERAL (SELECT array_agg(i) AS sets, array_agg(p_workers[i]) AS workers,
+                             array_agg(p_hashes[k]) AS hashes, array_agg(p_offsets[k]) AS offsets,
+                             array_agg(p_statuses[k]) AS statuses, array_agg(p_delays[k]) AS delays,
+                             array_agg(p_errors[k]) AS errors
+                      FROM unnest(s.sets) i, generate_series(coalesce(p_ends[i - 1], 0) + 1, p_ends[i]) k) a
         WHERE p.tenant_id = s.tenant
         ORDER BY s.pid, s.grp
     LOOP
-        v_cursor := queen._try_lock_cursor(v_set.pid, v_set.grp, true);
-        CONTINUE WHEN v_cursor.partition_id IS NULL OR NOT queen._acks_individually(v_cursor, v_set.settings);
-        v_ack := queen._ack_deliveries(v_cursor, v_set.settings, v_set.workers, v_set.hashes, v_set.offsets,
-                                       v_set.statuses, v_set.delays, NULL, NULL, true);
-        v_after := v_ack.cursor;
+        v_cursor := queen._try_lock_cursor(v_at.pid, v_at.grp, true);
+        CONTINUE WHEN v_cursor.partition_id IS NULL OR NOT queen._acks_individually(v_cursor, v_at.settings);
         RETURN QUERY
-        SELECT unnest(a.items), unnest(a.outcomes), v_set.queue, v_set.partition,
-               v_cursor.shared IS TRUE AND (v_set.settings).ordering = 'none',
-               v_after.unfinished IS NULL,
-               CASE WHEN v_after.lease_expires_at < v_cursor.lease_expires_at THEN greatest(
-                   ceil(extract(epoch FROM v_after.lease_expires_at - queen._clock()) * 1000), 0)::bigint END,
-               a.released
-        FROM (SELECT array_agg(a.n) AS items, array_agg(a.outcome) AS outcomes,
-                     bool_or(a.outcome = 'applied') AND a.worker <> '' AND (
-                         SELECT true FROM queen._deliveries_of(a.worker) d
-                         WHERE d.partition_id = v_set.pid LIMIT 1) IS NULL AS released
-              FROM unnest(v_set.items, v_ack.outcomes, v_set.workers) AS a (n, outcome, worker)
-              GROUP BY a.worker) a;
+        SELECT r.n, v_at.queue, v_at.partition, coalesce(r.completed, 0), 0::bigint, r.released,
+               r.covered IS TRUE, r.freed, r.error, r.outcomes, r.wanted
+        FROM queen._ack_individually(v_cursor, v_at.settings, v_at.sets, v_at.workers, v_at.hashes,
+                                     v_at.offsets, v_at.statuses, v_at.delays, v_at.errors, NULL, false,
+                                     false) r
+        WHERE r.wanted IS NULL;
     END LOOP;
 END $$;
 

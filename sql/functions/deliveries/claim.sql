@@ -282,8 +282,8 @@ BEGIN
                            coalesce(v_at.conflates <> v_at.conflate, false), v_at.delay_s, v_at.window_s,
                            v_at.min_wait_ms, NULL, NULL, NULL, 0);
             v_cursor := NULL;
-            IF v_at.held_until IS NOT NULL AND NOT (v_at.pending AND v_at.shared) THEN
-                v_claim.verdict := 'leased';
+            IF v_at.held_until IS NOT NULL AND NOT (v_at.pending AND v_at.shared AND v_at.undelivered) THEN
+                v_claim.verdict := CASE WHEN v_at.shared THEN 'hidden' ELSE 'leased' END;
                 v_claim.lease_ms := ceil(extract(epoch FROM v_at.held_until - v_now) * 1000);
             ELSIF v_at.pending THEN
                 IF v_at.cursor_row IS NULL THEN

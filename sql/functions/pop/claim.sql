@@ -33,7 +33,7 @@ RETURNS TABLE (queue_id uuid, lease_time integer, delay_s integer, window_s inte
                min_wait_ms integer, due timestamptz, registered boolean, conflates boolean, id uuid,
                last_offset bigint, log_start bigint, cursor_row tid, held_until timestamptz,
                pending boolean, individual boolean, unordered boolean, shared boolean,
-               restricted boolean)
+               undelivered boolean, restricted boolean)
 LANGUAGE sql STABLE AS $$
     SELECT q.id, q.lease_time, q.delayed_processing, q.window_buffer, q.min_pop_wait_time,
            queen._older(p_now, q.delayed_processing), q.conflation IS NOT NULL,
@@ -46,7 +46,7 @@ LANGUAGE sql STABLE AS $$
                     OR p.newest_at <= queen._older(p_now, q.window_buffer)),
            c.delivered_to IS NOT NULL OR q.ack_mode = 'individual'
                AND NOT coalesce(q.conflation, queen._conflates(p_group, p_conflate)),
-           q.ordering = 'none', c.shared IS TRUE, q.restricted
+           q.ordering = 'none', c.shared IS TRUE, c.delivered_to < p.last_offset, q.restricted
     FROM (SELECT) one
     LEFT JOIN (SELECT q.id, q.lease_time, q.delayed_processing, q.window_buffer, q.min_pop_wait_time,
                       q.paused, q.ack_mode, q.ordering,

@@ -164,7 +164,8 @@ BEGIN
 END $$;
 
 -- Pops across the partitions of a queue, after registering the group. Returns a header row with the
--- settings of the queue and the group, and the rows of _claim_scanned.
+-- settings of the queue and the group, and the rows of _claim_scanned. The header's verdict is `shared`
+-- for a queue without ordering.
 CREATE OR REPLACE FUNCTION queen.log_claim_queue_v1(
     p_queue text,
     p_tenant uuid, p_group text, p_worker text, p_messages integer, p_max_partitions integer,
@@ -184,6 +185,7 @@ BEGIN
     v_header.claim.conflict := coalesce((v_header.claim).conflates <> p_conflate, false);
     v_header.claim.delay_s := (v_group.queue).delayed_processing;
     v_header.claim.window_s := (v_group.queue).window_buffer;
+    v_header.claim.verdict := CASE WHEN (v_group.queue).ordering = 'none' THEN 'shared' END;
     v_header.claim.min_wait_ms := (v_group.queue).min_pop_wait_time;
     RETURN NEXT v_header;
     IF v_group.conflates IS NOT NULL THEN

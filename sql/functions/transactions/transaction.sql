@@ -141,7 +141,7 @@ BEGIN
             queen._failed_messages(p_letter_pids, p_letter_offsets, p_letter_ids, p_letter_txns,
                                    p_letter_traces, p_letter_producers, p_letter_payloads,
                                    p_letter_encrypted, p_letter_times),
-            p_last, array_replace(p_ack_delays, -1, NULL));
+            p_last, p_ack_delays);
     END IF;
 
     IF p_positions IS NOT NULL THEN

@@ -1,0 +1,73 @@
+#include "broker/queues/operations.hpp"
+
+#include "broker/cluster/announce.hpp"
+#include "broker/groups/cursor_changes.hpp"
+#include "store/database.hpp"
+
+namespace queen::broker {
+namespace {
+
+using namespace store;
+
+struct Resumed {
+    std::vector<std::string> groups;
+};
+
+struct PurgePosition {
+    std::optional<WallTime> until;
+    std::optional<Uuid> next;
+};
+
+struct PurgeStep {
+    std::int64_t messages;
+    PurgePosition position;
+};
+
+const Query<std::optional<Resumed>(Tenant, Text queue, bool paused)> kPause{
+    "pause_queue", "select groups from queen.pause_queue_v1($1, $2, $3)" QUEEN_REPLICATED};
+const Query<std::optional<PurgeStep>(Tenant, Text queue, PurgePosition)> kPurge{
+    "purge_queue",
+    "select * from queen.purge_queue_step_v1($1, $2, $3, $4)" QUEEN_REPLICATED,
+    {.limit = StatementClass::maintenance}};
+
+auto no_such_queue() {
+    return fail(Errc::not_found, "Queue not found");
+}
+
+} // namespace
+
+Task<Result<void>> set_queue_paused(Engine& engine, std::string_view tenant, std::string_view queue,
+                                    bool paused) {
+    QUEEN_TRY(const auto resumed, engine.database.run(kPause(tenant, queue, paused)));
+    if (!resumed) {
+        co_return no_such_queue();
+    }
+    // The sources took the paused partitions for empty.
+    for (const std::string& group : resumed->groups) {
+        announce_cursor_change(engine.pop, engine.announcer,
+                               {std::string(tenant), std::string(queue), group});
+    }
+    if (!paused) {
+        engine.announcer.wake(tenant, queue, {}, {}); // groups of pinned pops are not registered
+    }
+    co_return Result<void>();
+}
+
+Task<Result<std::int64_t>> purge_queue(Engine& engine, std::string_view tenant,
+                                       std::string_view queue) {
+    std::int64_t messages = 0;
+    PurgePosition position;
+    do {
+        QUEEN_TRY(const auto step, engine.database.run(kPurge(tenant, queue, position)));
+        if (!step) {
+            co_return no_such_queue();
+        }
+        messages += step->messages;
+        position = step->position;
+    } while (position.next);
+    // Otherwise the sources would hold new messages back for leases that have ended.
+    engine.announcer.forget(tenant, queue, {});
+    co_return messages;
+}
+
+} // namespace queen::broker
