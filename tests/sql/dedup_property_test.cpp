@@ -9,6 +9,10 @@
 namespace queen::test {
 namespace {
 
+using broker::AppendMode;
+using broker::PushOutcome;
+using broker::PushSegment;
+
 // Leaving out the id alone changes nothing here, since no two segments bear one stamp: that both
 // are asked for is tested in push_vouch_test.cpp.
 const Breaks kBreaks{
