@@ -25,7 +25,7 @@ struct ClaimRow {
     std::optional<std::string> verdict;
     std::optional<milliseconds> lease_left;
     std::optional<std::int64_t> last_offset, batch_start, batch_end;
-    bool registered, conflates, conflict;
+    std::optional<bool> registered, conflates, conflict;
     std::optional<seconds> delay, window;
     std::optional<milliseconds> min_pop_wait;
     std::optional<std::int32_t> attempt;
@@ -106,12 +106,12 @@ std::vector<Row*> by_candidate(std::vector<Row>& rows, Claim claim_of = {}) {
 }
 
 ClaimResult settings_of(const ClaimRow& row) {
-    return {.registered = row.registered,
+    return {.registered = row.registered.value(),
             .delay = row.delay.value_or(seconds{0}),
             .window = row.window.value_or(seconds{0}),
             .min_pop_wait = row.min_pop_wait.value_or(milliseconds{0}),
-            .conflates = row.conflates,
-            .conflation_conflict = row.conflict};
+            .conflates = row.conflates.value(),
+            .conflation_conflict = row.conflict.value()};
 }
 
 /// Appends a row's messages to the batch of its partition. Individual delivery has a row for each

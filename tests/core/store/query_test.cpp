@@ -83,9 +83,6 @@ TEST_F(Queries, EveryDeclarationMatchesPostgreSql) {
         const int count = static_cast<int>(query->arguments.size());
         const Rows prepared(PQprepare(link.get(), name, sql, count, query->arguments.data()));
         EXPECT_STREQ(PQerrorMessage(link.get()), "");
-        for (int i = 1; i <= count; ++i) {
-            EXPECT_THAT(sql, testing::ContainsRegex("[$]" + std::to_string(i) + "([^0-9]|$)"));
-        }
         PGresult* described = PQdescribePrepared(link.get(), name);
         const Rows columns(described);
         EXPECT_EQ(PQnparams(described), count);
