@@ -59,7 +59,7 @@ Task<> AnalyticsRecorder::run(std::stop_token stop) {
 void AnalyticsRecorder::keep(std::string sample) {
     const std::lock_guard lock(mutex_);
     unsent_bytes_ += unsent_.emplace_back(std::move(sample)).size();
-    while (unsent_bytes_ > options_.max_unsent_bytes && unsent_.size() > 1) {
+    while (unsent_bytes_ > options_.max_unsent_bytes && unsent_.size() > 2) {
         unsent_bytes_ -= unsent_.front().size();
         unsent_.pop_front();
     }
@@ -69,18 +69,22 @@ void AnalyticsRecorder::keep(std::string sample) {
 Task<> AnalyticsRecorder::send(PendingJob::Request request) {
     QUEEN_AWAIT(const auto turn, sender_.lock());
     request.reset();
-    for (;; sending_.clear()) {
-        if (sending_.empty()) {
+    for (;;) {
+        std::string sample;
+        {
             const std::lock_guard lock(mutex_);
             if (unsent_.empty()) {
                 co_return;
             }
-            sending_ = std::move(unsent_.front());
+            sample = std::move(unsent_.front());
             unsent_.pop_front();
-            unsent_bytes_ -= sending_.size();
+            unsent_bytes_ -= sample.size();
         }
-        QUEEN_AWAIT(const auto stored, database_.run(kRecord(sending_)));
+        QUEEN_AWAIT(const auto stored, database_.run(kRecord(sample)));
         if (!stored) {
+            const std::lock_guard lock(mutex_);
+            unsent_bytes_ += sample.size();
+            unsent_.push_front(std::move(sample));
             co_return;
         }
     }

@@ -45,7 +45,6 @@ private:
     std::mutex mutex_;
     std::deque<std::string> unsent_;
     std::size_t unsent_bytes_ = 0;
-    std::string sending_; ///< older than all of `unsent_`, or empty; requires `sender_`
     PendingJob pending_send_;
     AsyncMutex sender_;
 };

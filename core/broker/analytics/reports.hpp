@@ -5,7 +5,6 @@
 
 namespace queen::broker {
 
-/// In the order of the statements in reports.cpp.
 enum class ReportKind {
     status,
     queues,
