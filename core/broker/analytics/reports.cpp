@@ -2,7 +2,6 @@
 
 #include "store/database.hpp"
 
-
 namespace queen::broker {
 namespace {
 
@@ -20,21 +19,31 @@ using ScopedReport = Query<Json(Tenant, Scope)>;
 
 #define QUEEN_SCOPE "queen.report_scope_v1($1, $2, $3, $4, $5, $6, $7)"
 
-const ScopedReport kStatus{"report_status", "select queen.report_status_v1(" QUEEN_SCOPE ")", kRead};
+const ScopedReport kStatus{"report_status", "select queen.report_status_v1(" QUEEN_SCOPE ")",
+                           kRead};
 const Query<Json(Tenant, Scope, Count limit, Count offset)> kQueues{
     "report_queues", "select queen.report_queues_v1(" QUEEN_SCOPE ", $8, $9)", kRead};
 const Query<Json(Tenant, Name queue, Name after, Count limit)> kQueue{
     "report_queue", "select queen.report_queue_v1($1, $2, $3, $4)", kRead};
-const Query<Json(Tenant, Scope, Text interval)> kPushes{"report_pushes",
-     "select queen.report_pushes_v1("
-     "queen.report_scope_v1($1, $2, $3, $4, $5, $6, $7, '24 hours'), $8)", kRead};
-const ScopedReport kQueueLag{"report_queue_lag", "select queen.report_queue_lag_v1(" QUEEN_SCOPE ")", kRead};
-const ScopedReport kQueueOps{"report_queue_ops", "select queen.report_queue_ops_v1(" QUEEN_SCOPE ")", kRead};
-const ScopedReport kParked{"report_parked", "select queen.report_parked_v1(" QUEEN_SCOPE ")", kRead};
-const ScopedReport kWorkload{"report_workload", "select queen.report_workload_v1(" QUEEN_SCOPE ")", kRead};
-const ScopedReport kWorkers{"report_workers", "select queen.report_workers_v1(" QUEEN_SCOPE ")", kRead};
-const ScopedReport kSystem{"report_system", "select queen.report_system_v1(" QUEEN_SCOPE ")", kRead};
-const ScopedReport kRetention{"report_retention", "select queen.report_retention_v1(" QUEEN_SCOPE ")", kRead};
+const Query<Json(Tenant, Scope, Text interval)> kPushes{
+    "report_pushes",
+    "select queen.report_pushes_v1("
+    "queen.report_scope_v1($1, $2, $3, $4, $5, $6, $7, '24 hours'), $8)",
+    kRead};
+const ScopedReport kQueueLag{"report_queue_lag",
+                             "select queen.report_queue_lag_v1(" QUEEN_SCOPE ")", kRead};
+const ScopedReport kQueueOps{"report_queue_ops",
+                             "select queen.report_queue_ops_v1(" QUEEN_SCOPE ")", kRead};
+const ScopedReport kParked{"report_parked", "select queen.report_parked_v1(" QUEEN_SCOPE ")",
+                           kRead};
+const ScopedReport kWorkload{"report_workload", "select queen.report_workload_v1(" QUEEN_SCOPE ")",
+                             kRead};
+const ScopedReport kWorkers{"report_workers", "select queen.report_workers_v1(" QUEEN_SCOPE ")",
+                            kRead};
+const ScopedReport kSystem{"report_system", "select queen.report_system_v1(" QUEEN_SCOPE ")",
+                           kRead};
+const ScopedReport kRetention{"report_retention",
+                              "select queen.report_retention_v1(" QUEEN_SCOPE ")", kRead};
 const Query<Json(Tenant, Name queue, Count limit)> kDlqSignatures{
     "report_dlq_signatures", "select queen.report_dlq_signatures_v1($1, $2, $3)", kRead};
 const Query<Json(Tenant, Scope, Count limit)> kLiveness{
@@ -45,7 +54,8 @@ const Query<bool(std::chrono::milliseconds max_age, std::int64_t max_rows)> kPru
     "analytics_prune", "select queen.analytics_prune_v1($1, $2)"};
 
 Bound<Json> statement_for(ReportKind kind, Tenant tenant, const ReportQuery& query) {
-    const Scope scope{query.queue, query.name_space, query.task, query.broker, query.from, query.to};
+    const Scope scope{query.queue,  query.name_space, query.task,
+                      query.broker, query.from,       query.to};
     switch (kind) {
     case ReportKind::status:
         return kStatus(tenant, scope);

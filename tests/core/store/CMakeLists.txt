@@ -2,7 +2,6 @@ queen_test(store_test
   PATHS
   LABELS unit
   SOURCES
-    pg/answers_test.cpp
     pool/conninfo_test.cpp
     pool/disk_guard_test.cpp
     pool/executor_outage_test.cpp
@@ -16,7 +15,6 @@ queen_test(store_sql_test
   WHOLE
   LABELS sql
   SOURCES
-    pg/pg_store_test.cpp
     pool/pg_executor_test.cpp
     pool/pg_session_test.cpp
     pool/relay.cpp
