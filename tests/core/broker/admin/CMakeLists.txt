@@ -1,5 +1,5 @@
 queen_test_objects(queen_admin_tests
-  SOURCES cursor_watcher_test.cpp dead_letters_test.cpp message_browser_test.cpp
+  SOURCES announce_test.cpp cursor_watcher_test.cpp dead_letters_test.cpp message_browser_test.cpp
   DEPENDS queen::broker queen_test_support)
 queen_test(admin_test WHOLE LABELS unit SOURCES $<TARGET_OBJECTS:queen_admin_tests>
   DEPENDS queen::broker queen_test_support)
