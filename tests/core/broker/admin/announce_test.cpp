@@ -47,7 +47,8 @@ protected:
         mesh_->told = [this](const std::string& line) { log_.push_back("tell " + line); };
         second_->listening = false;
         parking_.ticket(*place_);
-        EXPECT_TRUE(parking_.park(*place_, std::make_shared<LoggingWaiter>(log_), SteadyTime::max()));
+        EXPECT_TRUE(
+            parking_.park(*place_, std::make_shared<LoggingWaiter>(log_), SteadyTime::max()));
     }
     void arrive(plugin::Origin origin) {
         const std::vector<Arrival> arrivals{{"p", {}, 1}, {"r", {}, 1}};
@@ -74,7 +75,8 @@ protected:
 
 TEST_F(Announcements, MessagesAreMarkedThenWakeAPopThenReachThePeers) {
     arrive(plugin::Origin::push);
-    EXPECT_THAT(log_, ElementsAre("mark p", "mark r", "wake", "tell stored q p", "tell stored q r"));
+    EXPECT_THAT(log_,
+                ElementsAre("mark p", "mark r", "wake", "tell stored q p", "tell stored q r"));
     EXPECT_THAT(mesh_->tenants, Each(tenant_));
     EXPECT_EQ(mesh_->calls, 1);
     arrive(plugin::Origin::transaction);

@@ -45,14 +45,17 @@ struct World {
 
     void check() const {
         RC_ASSERT(running.size() <= SharedReads::kAtOnce);
-        RC_ASSERT(running.size() < 2 || running[0].key != running[1].key);
+        if (running.size() == 2) {
+            RC_ASSERT(running[0].key != running[1].key);
+        }
         for (std::size_t i = 0; i < callers.size(); ++i) {
             if (!callers[i].report.done()) {
                 RC_ASSERT(!running.empty());
             } else if (const Report& report = callers[i].report.result(); report && *report) {
                 RC_ASSERT(std::stoul(**report) > i);
             } else {
-                RC_ASSERT(!report && report.error().code == Errc::unavailable);
+                RC_ASSERT(!report.has_value());
+                RC_ASSERT(report.error().code == Errc::unavailable);
                 RC_ASSERT(clock.now() >= callers[i].deadline);
             }
         }
