@@ -56,6 +56,7 @@ queen_library(broker
     pop/starvation_guard.cpp
     push/append.cpp
     push/dedup_cache.cpp
+    push/delayed_push.cpp
     push/encryption.cpp
     push/flush_queue.cpp
     push/group_commit.cpp

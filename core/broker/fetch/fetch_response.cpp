@@ -3,6 +3,7 @@
 #include "base/json.hpp"
 #include "base/text.hpp"
 #include "model/frame.hpp"
+#include "model/headers.hpp"
 #include "model/segment.hpp"
 
 namespace queen::broker {
@@ -41,15 +42,18 @@ Written write_records(json::Writer& out, const LogSlice& slice, std::int64_t fro
         for (auto i = static_cast<std::size_t>(written.next - segment.base); i < frames->size();
              ++i) {
             const Frame& frame = (*frames)[i];
-            const auto payload =
-                render_payload(frame.payload, frame.encrypted, cipher, scratch).json;
-            const auto size =
-                std::ssize(payload) + std::ssize(frame.transaction_id) + kRecordOverhead;
+            const auto [payload, headers] = detach_headers(
+                render_payload(frame.payload, frame.encrypted, cipher, scratch).json);
+            const auto size = std::ssize(payload) + std::ssize(headers) +
+                              std::ssize(frame.transaction_id) + kRecordOverhead;
             if (written.next > from && written.bytes + size > max_bytes) {
                 return written;
             }
             out.begin_object().key("offset").integer(written.next++);
             out.key("transactionId").string(frame.transaction_id);
+            if (!headers.empty()) {
+                out.key("headers").raw(headers);
+            }
             out.key("payload").raw(payload).key("ts").string(time).end_object();
             written.bytes += size;
         }

@@ -3,6 +3,7 @@
 #include "base/text.hpp"
 #include "model/encryption.hpp"
 #include "model/hash.hpp"
+#include "model/headers.hpp"
 
 namespace queen::broker {
 namespace {
@@ -31,9 +32,12 @@ void write_origin(json::Writer& out, const Frame& frame) {
 /// The stored bytes are spliced in unchanged unless they are encrypted.
 void write_payload(json::Writer& out, const Frame& frame, bool available, const Cipher* cipher) {
     std::string scratch;
-    const std::string_view json =
-        available ? render_payload(frame.payload, frame.encrypted, cipher, scratch).json : "null";
+    const auto [json, headers] = detach_headers(
+        available ? render_payload(frame.payload, frame.encrypted, cipher, scratch).json : "null");
     out.key("data").raw(json).key("payload").raw(json);
+    if (!headers.empty()) {
+        out.key("headers").raw(headers);
+    }
     out.key("payloadAvailable").boolean(available).key("isEncrypted").boolean(frame.encrypted);
 }
 

@@ -7,6 +7,7 @@
 #include "broker/pop/pop_state.hpp"
 #include "model/encryption.hpp"
 #include "model/frame.hpp"
+#include "model/headers.hpp"
 #include "model/segment.hpp"
 #include "store/database.hpp"
 
@@ -121,10 +122,10 @@ std::vector<std::string> Delivery::read(std::size_t index,
     std::string decrypted;
     for (const ClaimedSegment& segment : batch.segments) {
         const auto done = read_frames(segment, [&](const Frame& frame, Offset offset) {
-            const auto payload =
-                render_payload(frame.payload, frame.encrypted, options.cipher, decrypted);
+            const auto content = detach_headers(
+                render_payload(frame.payload, frame.encrypted, options.cipher, decrypted).json);
             visit({frame.message_id, frame.trace_id, frame.transaction_id, frame.producer_sub,
-                   payload.json, offset, segment.created_at, segment.attempt});
+                   content.payload, content.headers, offset, segment.created_at, segment.attempt});
             if (!auto_ack && options.registry != nullptr && batch.mode == Mode::cumulative) {
                 hashes_[index].push_back(hash_transaction_id(frame.transaction_id));
             }

@@ -20,6 +20,7 @@ struct DeliveredMessage {
     std::string_view transaction_id;
     std::string_view producer_sub; ///< empty: none
     std::string_view payload;      ///< JSON
+    std::string_view headers;      ///< a JSON object; empty: none
     Offset offset;
     WallTime created_at;
     std::int32_t attempt;

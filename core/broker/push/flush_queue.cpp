@@ -18,8 +18,8 @@ constexpr std::size_t kMessageOverhead =
 std::size_t bytes_of(const SegmentPacker::Part& messages) {
     std::size_t bytes = 0;
     for (const auto i : messages.group.items) {
-        bytes += messages.items[i].payload.size() + messages.items[i].transaction_id.size() +
-                 kMessageOverhead;
+        bytes += messages.items[i].payload.size() + messages.items[i].headers.size() +
+                 messages.items[i].transaction_id.size() + kMessageOverhead;
     }
     return bytes;
 }

@@ -35,9 +35,11 @@ void fail_parts(FlushQueue::Flush& flush, FlushQueue::Segment& segment, const Er
     }
 }
 
-void mark_stored(FlushQueue::Flush& flush, FlushQueue::Segment& segment, Offset base) {
+void mark_stored(FlushQueue::Flush& flush, FlushQueue::Segment& segment,
+                 const PushOutcome& outcome) {
+    Offset base = outcome.base;
     for (const auto& part : segment.parts) {
-        part.job->set_stored(part.group, base);
+        part.job->set_stored(part.group, base, outcome.created_at);
         base = Offset{base.value() + static_cast<std::int64_t>(part.size())};
     }
     flush.finished.splice(flush.finished.end(), segment.parts);
@@ -218,7 +220,7 @@ void GroupCommit::apply(Flush& flush, Partition& partition, const PushSegment& s
     switch (outcome.status) {
     case Status::queued:
         learn();
-        mark_stored(flush, segment, outcome.base);
+        mark_stored(flush, segment, outcome);
         break;
     case Status::duplicate:
         learn();

@@ -1,6 +1,9 @@
 #include "broker/push/push.hpp"
 
+#include "broker/push/delayed_push.hpp"
 #include "broker/spool/spool.hpp"
+
+#include <algorithm>
 
 namespace queen::broker {
 
@@ -11,6 +14,9 @@ Task<Result<PushResults>> push(Engine& engine, PushRequest& request) {
     }
     if (request.items.empty()) {
         co_return PushResults();
+    }
+    if (std::ranges::any_of(request.items, is_delayed)) {
+        QUEEN_RETURN(push_with_delays(engine, request));
     }
     QUEEN_RETURN(engine.spool.push(request));
 }

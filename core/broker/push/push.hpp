@@ -33,9 +33,10 @@ struct PushItemResult {
     PushStatus status = PushStatus::error;
     Uuid message_id; ///< for a duplicate, that of the original; zeros if that has been deleted
     std::string transaction_id;
-    std::optional<Offset> offset; ///< if queued or a duplicate
+    std::optional<Offset> offset; ///< if queued or a duplicate, and not delayed
     std::string error;
     Errc cause = Errc::internal;
+    WallTime created_at{}; ///< of its segment, if it was queued without a delay
 };
 using PushResults = std::vector<PushItemResult>;
 

@@ -20,11 +20,12 @@ PushJob::PushJob(PushRequest& request, Uuid7& ids, SteadyTime arrived)
     }
 }
 
-void PushJob::set_stored(std::size_t group, Offset base) {
+void PushJob::set_stored(std::size_t group, Offset base, WallTime created_at) {
     auto offset = base.value();
     for (const auto i : layout_.groups[group].items) {
         results_[i].status = PushStatus::queued;
         results_[i].offset = Offset{offset++};
+        results_[i].created_at = created_at;
     }
 }
 

@@ -21,7 +21,7 @@ public:
         return {layout_.groups[group], request_.items, layout_};
     }
 
-    void set_stored(std::size_t group, Offset base);
+    void set_stored(std::size_t group, Offset base, WallTime created_at);
     void set_failed(std::size_t group, const Error& error);
     /// Takes duplicates out of the group. Its first message was frame `first_frame` of the segment.
     void set_duplicates(std::size_t group, std::size_t first_frame, const PushOutcome& outcome);

@@ -3,6 +3,7 @@
 #include "base/assert.hpp"
 #include "base/text.hpp"
 #include "model/frame.hpp"
+#include "model/headers.hpp"
 #include "model/names.hpp"
 #include "model/segment.hpp"
 
@@ -37,6 +38,10 @@ void remove_repeats(PushLayout::Group& group, std::vector<PushLayout::Slot>& slo
 }
 
 } // namespace
+
+std::string_view PushItem::content(std::string& buffer) const {
+    return headers.empty() ? payload : buffer = attach_headers(payload, headers);
+}
 
 PushLayout lay_out(std::vector<PushItem>& items, Uuid7& ids) {
     PushLayout layout;
@@ -81,21 +86,22 @@ PushSegment SegmentPacker::pack(const std::string& tenant, std::span<const Part>
     segment.encrypted = encrypted;
     segment.generated_ids = true;
     std::string frames;
-    std::string sealed;
+    std::string buffer;
     for (const auto& [group, items, layout] : parts) {
         for (const auto i : group.items) {
             const auto& item = items[i];
             const bool seal = encrypted || item.always_encrypt;
+            std::string_view content = item.content(buffer);
             if (seal) {
                 QUEEN_ASSERT(cipher_ != nullptr, "nothing is encrypted without a key");
-                sealed = cipher_->seal(item.payload);
+                content = buffer = cipher_->seal(content);
             }
             // This cannot fail: the lengths of id and subject were checked with the request.
             (void)append_frame(frames, {.message_id = layout.slots[i].message_id,
                                         .trace_id = item.trace_id,
                                         .transaction_id = item.transaction_id,
                                         .producer_sub = item.producer_sub,
-                                        .payload = seal ? sealed : item.payload,
+                                        .payload = content,
                                         .encrypted = seal});
             segment.hashes.append(layout.slots[i].hash.view());
             segment.generated_ids &= layout.slots[i].generated;

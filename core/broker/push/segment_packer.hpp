@@ -16,12 +16,17 @@ namespace queen::broker {
 struct PushItem {
     std::string queue;
     std::string partition;
-    std::string transaction_id;      ///< empty: the message id is used
-    std::string_view payload;        ///< points into the request, which outlives the item
-    Uuid trace_id{};                 ///< optional; only transactions set it
-    std::string_view producer_sub{}; ///< the subject of the request's token, never from its body
-    Uuid message_id{};               ///< unknown: the broker generates one
-    bool always_encrypt = false;     ///< even if the queue is not encrypted; needs a key
+    std::string transaction_id;         ///< empty: the message id is used
+    std::string_view payload;           ///< points into the request, which outlives the item
+    Uuid trace_id{};                    ///< optional; only transactions set it
+    std::string_view producer_sub{};    ///< the subject of the request's token, never from its body
+    Uuid message_id{};                  ///< unknown: the broker generates one
+    bool always_encrypt = false;        ///< even if the queue is not encrypted; needs a key
+    std::string_view headers{};         ///< a JSON object, held like the payload; empty for none
+    std::chrono::milliseconds delay{0}; ///< only for push(); see delayed_push.hpp
+
+    /// The payload with its headers, which `buffer` holds if there are any.
+    std::string_view content(std::string& buffer) const;
 };
 
 /// The messages of one request with their ids, grouped by the partition that they go to.

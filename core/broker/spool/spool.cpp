@@ -251,6 +251,7 @@ Result<Files::Records> Spool::encode(Job& job) {
     const auto layout = lay_out(request.items, ids_);
     Files::Records record;
     std::vector<Message> messages;
+    std::deque<std::string> buffers; // what the messages point to
     std::size_t bytes = 0;
     for (std::size_t i = 0; i < request.items.size(); ++i) {
         const auto& item = request.items[i];
@@ -274,17 +275,17 @@ Result<Files::Records> Spool::encode(Job& job) {
             }
         }
         result.status = PushStatus::buffered;
+        const auto content = item.content(buffers.emplace_back());
         messages.push_back({request.tenant, item.queue, item.partition,
                             Frame{result.message_id, item.trace_id, item.transaction_id,
-                                  request.producer_sub, item.payload}});
+                                  request.producer_sub, content}});
         record.partitions.push_back(job.partitions[i]);
         bytes += kMessageOverhead + item.queue.size() + item.partition.size() +
-                 item.transaction_id.size() + request.producer_sub.size() + item.payload.size();
+                 item.transaction_id.size() + request.producer_sub.size() + content.size();
     }
     if (bytes > kMaxRequestBytes) {
         return fail(Errc::too_large, "a request larger than 1 GiB cannot be spooled");
     }
-    std::deque<std::string> envelopes;
     if (with_.cipher != nullptr) {
         for (Message& message : messages) {
             std::string payload;
@@ -292,7 +293,7 @@ Result<Files::Records> Spool::encode(Job& job) {
                 payload += kEncryptedQueueMark;
             }
             payload += message.frame.payload;
-            message.frame.payload = envelopes.emplace_back(with_.cipher->seal(payload));
+            message.frame.payload = buffers.emplace_back(with_.cipher->seal(payload));
             message.frame.encrypted = true;
         }
     }

@@ -27,7 +27,7 @@ struct TimerOp {
     std::string payload;
     bool payload_zstd = false;
     bool encrypted = false; ///< what the client expects; after staging, what the payload is
-    Uuid message_id;        ///< assigned by staging
+    Uuid message_id;        ///< staging assigns one if it is unknown
 };
 
 /// The result of a TimerOp.

@@ -129,7 +129,9 @@ Task<Result<void>> Timers::stage(std::string_view tenant, std::span<TimerOp> ops
         if (!op.sets()) {
             continue;
         }
-        op.message_id = ids_.next();
+        if (!op.message_id.known()) {
+            op.message_id = ids_.next();
+        }
         const auto queue = static_cast<std::size_t>(
             std::lower_bound(queues.begin(), queues.end(), op.queue) - queues.begin());
         if (auto set = set_encryption_mode(op, encrypted.at(queue), encryption_.cipher()); !set) {

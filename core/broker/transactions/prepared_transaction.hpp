@@ -31,8 +31,15 @@ struct AppliedAcks {
     std::vector<std::size_t> positions{}, filed{}, dropped{}, redelivered{};
 };
 
+/// Where the first of a transaction's messages for one partition was stored.
+struct AppendedPushes {
+    Uuid partition_id{};
+    Offset first{-1};
+    WallTime created_at{};
+};
+
 struct CommittedTransaction {
-    std::vector<Uuid> push_partitions{}; ///< for each group of the layout
+    std::vector<AppendedPushes> pushes{}; ///< for each group of the layout
     std::vector<AppliedAcks> acks{};
     std::vector<TimerVerdict> timers{};
     std::vector<std::string> kv{};

@@ -139,8 +139,17 @@ private:
                                  .timers = std::move(committed.timers),
                                  .cycle = std::move(committed.cycle)};
         const auto& slots = prepared_.layout.slots;
+        result.pushes.resize(slots.size());
+        for (std::size_t g = 0; g < committed.pushes.size(); ++g) {
+            auto offset = committed.pushes[g].first.value();
+            for (const auto i : prepared_.layout.groups[g].items) {
+                result.pushes[i] = {slots[i].message_id, false, Offset{offset++},
+                                    committed.pushes[g].created_at};
+            }
+        }
         for (std::size_t i = 0; i < slots.size(); ++i) {
-            result.pushes.push_back({slots[slots[i].leader].message_id, slots[i].leader != i});
+            result.pushes[i] = result.pushes[slots[i].leader];
+            result.pushes[i].duplicate = slots[i].leader != i;
         }
         for (const AppliedAcks& acks : committed.acks) {
             for (const auto i : acks.filed) {
@@ -161,7 +170,7 @@ private:
         for (std::size_t i = 0; i < prepared_.layout.groups.size(); ++i) {
             const auto& group = prepared_.layout.groups[i];
             arrivals[group.queue].push_back(
-                {group.partition, committed.push_partitions[i], group.items.size()});
+                {group.partition, committed.pushes[i].partition_id, group.items.size()});
         }
         for (const auto& [queue, list] : arrivals) {
             parts_.announcer.arrived(request_.tenant, queue, plugin::Origin::transaction, list);

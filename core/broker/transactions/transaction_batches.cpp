@@ -141,12 +141,12 @@ public:
         const auto committed = [&](std::size_t member) {
             return std::ranges::count(row.failed, unit_of(member)) == 0;
         };
-        std::vector<Uuid> partition_ids(segments_.size());
+        std::vector<AppendedPushes> appended(segments_.size()); // the next part of each
         for (std::size_t i = 0, next = 0; i < segments_.size(); ++i) {
             if (committed(shared_[i].owner)) {
                 const PushOutcome outcome = row.push(next++);
                 writer.stored(segments_[i], outcome);
-                partition_ids[i] = outcome.partition_id;
+                appended[i] = {outcome.partition_id, outcome.base, outcome.created_at};
             }
         }
         Outcomes outcomes(members_.size());
@@ -157,8 +157,11 @@ public:
                 continue;
             }
             CommittedTransaction& result = outcome.emplace();
-            for (const auto segment : taken.segments) {
-                result.push_partitions.push_back(partition_ids[segment]);
+            const auto& groups = members_[taken.index]->transaction->layout.groups;
+            for (std::size_t g = 0; g < groups.size(); ++g) {
+                AppendedPushes& part = appended[taken.segments[g]];
+                result.pushes.push_back(part);
+                part.first = Offset{part.first.value() + std::ssize(groups[g].items)};
             }
             for (const CursorAcks& acks : members_[taken.index]->acks) {
                 const AckEffect effect = row.effect(next_run++);
@@ -295,7 +298,7 @@ std::size_t weight_of(const PreparedTransaction& transaction) {
     constexpr std::size_t kItemBytes = 128;
     std::size_t bytes = (request.pushes.size() + request.acks.size()) * kItemBytes;
     for (const PushItem& item : request.pushes) {
-        bytes += item.payload.size();
+        bytes += item.payload.size() + item.headers.size();
     }
     std::size_t weight = std::max<std::size_t>(transaction.layout.groups.size(), 1);
     if (request.cycle) {

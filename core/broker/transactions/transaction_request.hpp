@@ -70,6 +70,8 @@ struct TransactionResult {
     struct Push {
         Uuid message_id;
         bool duplicate = false; ///< repeats an earlier message of the same request
+        Offset offset{-1};
+        WallTime created_at{}; ///< of its segment
     };
     struct Ack {
         bool dlq = false;        ///< the message became a dead letter

@@ -254,7 +254,7 @@ Result<CommittedTransaction> read_committed(std::string_view text, const Segment
     for (std::size_t i = 0; i < segments.size(); ++i) {
         const PushOutcome outcome = read_push(root["pushes"].at(i));
         writer.stored(segments[i], outcome);
-        committed.push_partitions.push_back(outcome.partition_id);
+        committed.pushes.push_back({outcome.partition_id, outcome.base, outcome.created_at});
     }
     return committed;
 }

@@ -38,6 +38,9 @@ public:
         out_.append(R"(,"traceId":)")
             .append(message.trace_id.known() ? json::quoted(to_string(message.trace_id)) : "null");
         out_.append(R"(,"data":)").append(message.payload);
+        if (!message.headers.empty()) {
+            out_.append(R"(,"headers":)").append(message.headers);
+        }
         out_.append(R"(,"producerSub":)")
             .append(message.producer_sub.empty() ? "null" : json::quoted(message.producer_sub));
         out_.append(shared_).append(std::to_string(message.offset.value())).push_back('}');

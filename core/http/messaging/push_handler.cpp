@@ -78,9 +78,29 @@ Reply response_for(const broker::PushResults& results) {
     return reply;
 }
 
+/// A delayed message waits as a timer, so it has a timer's limits.
+Result<void> check_delays(const broker::PushRequest& request,
+                          const settings::TimerSettings& limits) {
+    for (std::size_t i = 0; i < request.items.size(); ++i) {
+        const broker::PushItem& item = request.items[i];
+        if (item.delay > limits.max_horizon) {
+            return fail(Errc::invalid_argument, "delayMs of item " + std::to_string(i) +
+                                                    " must not exceed " +
+                                                    std::to_string(limits.max_horizon.count()));
+        }
+        if (item.delay.count() > 0 && std::ssize(item.payload) > limits.max_payload) {
+            return fail(Errc::too_large, "the payload of the delayed item " + std::to_string(i) +
+                                             " must not exceed " +
+                                             std::to_string(limits.max_payload) + " bytes");
+        }
+    }
+    return {};
+}
+
 Response post_push(Call& call) {
     auto body = std::make_shared<const std::string>(std::move(call.request().body));
     QUEEN_TRY(auto request, bad_body(read_push(call.tenant(), std::move(body), &call.check())));
+    QUEEN_CHECK(bad_body(check_delays(request, call.services().settings.timers)));
     request.producer_sub = call.subject();
     QUEEN_TRY(const auto results, broker::push(call.engine(), request));
     Reply reply = response_for(results);

@@ -1,5 +1,7 @@
 #include "http/messaging/push_reader.hpp"
 
+#include "base/text.hpp"
+#include "http/messaging/message_headers.hpp"
 #include "http/parsing/body_events.hpp"
 #include "http/parsing/request_names.hpp"
 #include "model/names.hpp"
@@ -25,7 +27,7 @@ public:
 
 private:
     enum class Place { outside, root, items, item };
-    enum class Field { ignored, items, queue, partition, payload, transaction_id };
+    enum class Field { ignored, items, queue, partition, payload, transaction_id, headers, delay };
 
     std::string item_text() const { return "item " + std::to_string(items_.size()); }
 
@@ -37,6 +39,8 @@ private:
                      : name == "partition"     ? Field::partition
                      : name == "payload"       ? Field::payload
                      : name == "transactionId" ? Field::transaction_id
+                     : name == "headers"       ? Field::headers
+                     : name == "delayMs"       ? Field::delay
                                                : Field::ignored;
         }
     }
@@ -112,6 +116,13 @@ private:
         case Field::payload:
             payload_ = bytes;
             return true;
+        case Field::headers:
+            headers_ = bytes;
+            return true;
+        case Field::delay:
+            delay_ = kind == Scalar::null ? 0 : parse_int(bytes).value_or(-1);
+            return delay_ >= 0 ||
+                   stop("delayMs of " + item_text() + " must be a whole number, 0 or more");
         case Field::queue:
             return string_field(queue_, "queue", kind, text);
         case Field::partition:
@@ -140,14 +151,15 @@ private:
         if (place_ == Place::root && field_ == Field::items) {
             return stop("items is not an array");
         }
-        if (place_ == Place::item && field_ != Field::ignored && field_ != Field::payload) {
+        if (place_ == Place::item && field_ != Field::ignored && field_ != Field::payload &&
+            field_ != Field::headers) {
             return field_value({}, Scalar::other, {});
         }
         return skip(begin);
     }
     void skipped(std::string_view bytes) override {
-        if (place_ == Place::item && field_ == Field::payload) {
-            payload_ = bytes;
+        if (place_ == Place::item) {
+            field_value(bytes, Scalar::other, {});
         }
     }
 
@@ -160,6 +172,8 @@ private:
         partition_.reset();
         transaction_id_.reset();
         payload_.reset();
+        headers_ = {};
+        delay_ = 0;
         return true;
     }
 
@@ -190,8 +204,16 @@ private:
                 return stop_name(ok.error());
             }
         }
-        items_.push_back({std::move(*queue), std::move(*partition),
-                          std::move(transaction_id_).value_or(std::string()), *payload_});
+        const auto headers = read_headers(headers_);
+        if (!headers) {
+            return stop(item_text() + ": " + headers.error().message, headers.error().code);
+        }
+        items_.push_back({.queue = std::move(*queue),
+                          .partition = std::move(*partition),
+                          .transaction_id = std::move(transaction_id_).value_or(std::string()),
+                          .payload = *payload_,
+                          .headers = *headers,
+                          .delay = std::chrono::milliseconds(delay_)});
         return true;
     }
 
@@ -213,6 +235,8 @@ private:
     bool has_items_ = false;
     std::optional<std::string> queue_, partition_, transaction_id_;
     std::optional<std::string_view> payload_;
+    std::string_view headers_;
+    std::int64_t delay_ = 0;
     std::vector<broker::PushItem> items_;
 };
 

@@ -3,9 +3,11 @@
 #include "base/base64.hpp"
 #include "base/json.hpp"
 #include "broker/timers/timer_payload.hpp"
+#include "http/messaging/message_headers.hpp"
 #include "http/parsing/body_object.hpp"
 #include "http/parsing/request_names.hpp"
 #include "http/routing/error_map.hpp"
+#include "model/headers.hpp"
 #include "model/names.hpp"
 
 #include <algorithm>
@@ -142,6 +144,15 @@ void read_message(std::string_view tenant, BodyObject& fields,
     op.encrypted = fields.boolean("encrypted", false);
     op.payload =
         read_payload(fields, op.payload_zstd, static_cast<std::size_t>(limits.max_payload));
+    if (const auto headers = fields.check(read_headers(fields["headers"].bytes()));
+        !headers.empty() && fields.ok()) {
+        const bool compressed = std::exchange(op.payload_zstd, false);
+        op.payload = attach_headers(
+            compressed ? fields.check(broker::unpack_timer_payload(
+                             op.payload, static_cast<std::size_t>(limits.max_payload)))
+                       : op.payload,
+            headers);
+    }
 }
 
 /// @param reason empty for the general one
@@ -269,7 +280,7 @@ read_timer_ops(std::string_view tenant, BodyValue array, const settings::TimerSe
                                                          " operations in one request"});
         }
         BodyObject fields(element.value, {"op", "queue", "timerKey", "txn", "partition", "delayMs",
-                                          "payload", "payloadZstd", "encrypted"});
+                                          "payload", "payloadZstd", "encrypted", "headers"});
         TimerOp& op = ops.emplace_back();
         op.kind = read_kind(fields);
         reject_server_owned(element.value, fields);

@@ -2,6 +2,7 @@
 
 #include "base/base64.hpp"
 #include "base/text.hpp"
+#include "model/headers.hpp"
 
 namespace queen::http {
 namespace {
@@ -39,7 +40,12 @@ void write_waiting_timer(json::Writer& writer, std::string_view queue,
     write_text_or_null(writer, "txn", timer.transaction_id);
     writer.key("messageId").string(to_string(timer.message_id));
     if (with_payload) {
-        writer.key("payload").string(to_base64(timer.payload));
+        const auto content =
+            timer.payload_zstd ? Content{timer.payload, {}} : detach_headers(timer.payload);
+        writer.key("payload").string(to_base64(content.payload));
+        if (!content.headers.empty()) {
+            writer.key("headers").raw(content.headers);
+        }
     }
     writer.key("payloadZstd").boolean(timer.payload_zstd);
     writer.key("encrypted").boolean(timer.encrypted);

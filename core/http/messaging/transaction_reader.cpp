@@ -2,6 +2,7 @@
 
 #include "base/text.hpp"
 #include "http/messaging/ack_fields.hpp"
+#include "http/messaging/message_headers.hpp"
 #include "http/messaging/position_reader.hpp"
 #include "http/parsing/request_names.hpp"
 #include "model/names.hpp"
@@ -50,6 +51,7 @@ Result<void> add_push(BodyObject& fields, TransactionBody& body) {
         fields.check(check_transaction_id("transactionId", item.transaction_id));
     }
     item.payload = read_payload(fields);
+    item.headers = fields.check(read_headers(fields["headers"].bytes()));
     item.trace_id = parse_uuid(fields["traceId"].text()).value_or(Uuid{});
     return fields.finish();
 }
@@ -94,8 +96,8 @@ Result<std::vector<BodyValue>> list_items(std::size_t operation, BodyValue array
 Result<void> add_items(std::size_t operation, std::span<const BodyValue> items,
                        TransactionBody& body) {
     for (std::size_t i = 0; i < items.size(); ++i) {
-        BodyObject fields(items[i],
-                          {"queue", "partition", "transactionId", "payload", "data", "traceId"});
+        BodyObject fields(items[i], {"queue", "partition", "transactionId", "payload", "data",
+                                     "traceId", "headers"});
         if (const auto added = add_push(fields, body); !added) {
             return fail_at(operation, i, added.error().message, added.error().code);
         }
@@ -109,7 +111,7 @@ Result<void> add_operation(std::size_t index, BodyValue value, TransactionBody& 
     }
     BodyObject fields(value, {"type", "transactionId", "partitionId", "leaseId", "consumerGroup",
                               "status", "offset", "error", "items", "queue", "partition", "payload",
-                              "data", "traceId", "delayMs"});
+                              "data", "traceId", "delayMs", "headers"});
     const std::size_t room = kMaxTransactionItems - body.order.size();
     const auto items = list_items(index, fields["items"], room);
     if (!items) {

@@ -58,6 +58,13 @@ DECLARE
     v_step  record;
     v_bytes bigint := 0;
 BEGIN
+    IF p_until IS NULL THEN  -- delayed pushes wait as timers
+        DELETE FROM queen.log_timers t
+        WHERE t.ctid = ANY (ARRAY(SELECT d.ctid FROM queen.log_timers d
+                                  WHERE d.tenant_id = p_tenant AND d.queue = p_queue
+                                    AND d.timer_key >= 'delay:' AND d.timer_key < 'delay;'
+                                  ORDER BY d.timer_key FOR UPDATE));
+    END IF;
     SELECT q.id INTO v_qid FROM queen.queues q
     WHERE q.tenant_id = p_tenant AND q.name = p_queue FOR KEY SHARE;
     IF NOT FOUND THEN

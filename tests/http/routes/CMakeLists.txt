@@ -9,6 +9,7 @@ queen_test(http_routes_test WHOLE LABELS http
     encryption_test.cpp
     error_map_test.cpp
     groups_test.cpp
+    headers_test.cpp
     lease_test.cpp
     letters_test.cpp
     metrics_test.cpp
