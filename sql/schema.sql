@@ -369,6 +369,8 @@ CREATE TABLE log_timers (
     visible_at timestamp with time zone NOT NULL GENERATED ALWAYS AS ( CASE WHEN ((claimed_until IS NULL) OR (claimed_until < deliver_at)) THEN deliver_at ELSE claimed_until END) STORED,
     created_at timestamp with time zone NOT NULL DEFAULT now(),
     updated_at timestamp with time zone NOT NULL DEFAULT now(),
+    recurrence jsonb,
+    series_txn text,
     PRIMARY KEY (tenant_id, queue, timer_key)
 ) WITH (autovacuum_vacuum_cost_delay=0,
         autovacuum_vacuum_scale_factor=0,

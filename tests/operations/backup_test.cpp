@@ -145,6 +145,19 @@ TEST_F(Backup, UnderLoadRestoresEveryMessageConfirmedBeforeItBegan) {
     EXPECT_EQ(push(consumer, "a", 0), "duplicate");
 }
 
+TEST_F(Backup, ARecurringTimerContinuesAfterARestore) {
+    const BrokerProcess original(source.broker());
+    Api(original.port()).http.post("/api/v1/timers",
+        R"([{"op":"schedule","queue":"q","timerKey":"k","everyMs":3600000,"txn":"t","payload":"MQ=="}])");
+    ASSERT_THAT(source.queenctl({"backup", backup}), Succeeds());
+    ASSERT_THAT(restore(), Succeeds());
+
+    target.sql("update queen.log_timers set deliver_at = deliver_at - interval '1 day'");
+    const BrokerProcess restored(target.broker());
+    EXPECT_THAT(Api(restored.port()).pop("q", "autoAck=true&wait=true").ids(), Contains(StartsWith("t@")));
+    EXPECT_EQ(target.sql("select recurrence ->> 'everyMs' from queen.log_timers"), "3600000");
+}
+
 TEST_F(Backup, ALockTokenFromAfterTheBackupIsNotIssuedAgain) {
     const auto acquire = [](const BrokerProcess& broker, const std::string& name) {
         const auto body = Api(broker.port())

@@ -105,10 +105,10 @@ TEST_F(TimersPlan, ThousandsThatBackOffCostNothing) {
 TEST_F(TimersPlan, ListsAndCountsReadTheirOwnRange) {
     fill(1, 30000);
     const auto told = nested_plans(driver, [&] {
-        SqlCall{"select * from queen.log_timers_list_v1($1, 'q3', 'k2', 10)", {kTenant}}.run(
+        SqlCall{"select * from queen.log_timers_list_v2($1, 'q3', 'k2', 10)", {kTenant}}.run(
             driver);
         SqlCall{"select queen.log_timers_count_v1($1, 'q3', 'k299')", {kTenant}}.run(driver);
-        SqlCall{"select * from queen.log_timers_peek_v1($1, 'q3', 'k3')", {kTenant}}.run(driver);
+        SqlCall{"select * from queen.log_timers_peek_v2($1, 'q3', 'k3')", {kTenant}}.run(driver);
     });
     EXPECT_EQ(forbidden(told), "");
     const auto read = visited(told);

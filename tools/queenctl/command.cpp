@@ -190,7 +190,8 @@ std::span<const Command> commands() {
         Command{"timers schedule", "QUEUE KEY [MESSAGE|-]",
                 "Schedule a message for later delivery.",
                 "Valid JSON is sent unchanged. Any other message becomes a JSON string.\n"
-                "A pending timer with the same key is replaced.",
+                "A pending timer with the same key is replaced. With --every or --cron the timer\n"
+                "repeats until it is cancelled, and --in or --at sets its start.",
                 kScheduleFlags, timers_schedule},
         Command{"timers cancel", "QUEUE KEY", "Cancel a pending timer.",
                 "Exit status: 0 cancelled, 1 the timer is firing or does not exist (it may have "

@@ -15,7 +15,11 @@ namespace queen::ctl {
 namespace {
 
 constexpr std::array kSchedule{
-    Flag{"in", "TIME", "Delay before delivery, such as 5m (required)."},
+    Flag{"in", "TIME", "Delay before delivery, such as 5m."},
+    Flag{"at", "DATE", "Time of delivery, such as 2030-01-31T09:00:00Z."},
+    Flag{"every", "TIME", "Repeat with this period, such as 1h."},
+    Flag{"cron", "EXPRESSION", "Repeat by a cron expression, such as '0 9 * * mon-fri'."},
+    Flag{"timezone", "ZONE", "Time zone of --cron, such as Europe/Rome (default: UTC)."},
     Flag{"file", "FILE", "Read the message from FILE, or from standard input if FILE is -."},
     Flag{"partition", "NAME", "Partition of the message (default: set by the broker)."},
     Flag{"txn", "ID", "Transaction id of the message (default: generated)."},
@@ -99,6 +103,15 @@ std::string shown_payload(json::Value timer) {
     return bytes ? printable(*bytes) : "(unreadable)";
 }
 
+/// How a timer recurs; "" if it fires once.
+std::string recurrence_of(json::Value timer) {
+    if (const auto every = timer["everyMs"].integer()) {
+        return "every " + settings::format_duration(std::chrono::milliseconds(*every));
+    }
+    const std::string cron(timer["cron"].string());
+    return cron.empty() ? cron : printable(cron + " " + std::string(timer["timezone"].string()));
+}
+
 } // namespace
 
 constinit const std::span<const Flag> kScheduleFlags = kSchedule;
@@ -109,11 +122,12 @@ Result<Exit> timers_schedule(Session& session) {
     const Arguments& arguments = session.arguments;
     const auto words = arguments.expect(2, 3, "QUEUE, KEY and the message");
     const auto in = arguments.duration("in");
-    if (const Error* error = first_error(words, in)) {
+    const auto every = arguments.duration("every");
+    if (const Error* error = first_error(words, in, every)) {
         return fail(*error);
     }
-    if (!*in) {
-        return fail(Errc::invalid_argument, "--in is missing: specify a delay, such as 5m");
+    if (!*in && !*every && !arguments.has("at") && !arguments.has("cron")) {
+        return fail(Errc::invalid_argument, "specify when the timer is due with --in, --at, --every or --cron");
     }
     auto payload = payload_of(session);
     if (!payload) {
@@ -127,10 +141,17 @@ Result<Exit> timers_schedule(Session& session) {
     json::Writer out(body);
     out.begin_array().begin_object().key("op").string("schedule");
     out.key("queue").string(arguments.words()[0]).key("timerKey").string(arguments.words()[1]);
-    if (arguments.has("partition")) {
-        out.key("partition").string(arguments.text("partition"));
+    for (const char* name : {"partition", "at", "cron", "timezone"}) {
+        if (arguments.has(name)) {
+            out.key(name).string(arguments.text(name));
+        }
     }
-    out.key("delayMs").number(std::chrono::duration<double, std::milli>(**in).count());
+    if (const auto& delay = *in) {
+        out.key("delayMs").number(std::chrono::duration<double, std::milli>(*delay).count());
+    }
+    if (const auto& period = *every) {
+        out.key("everyMs").integer(std::chrono::ceil<std::chrono::milliseconds>(*period).count());
+    }
     out.key("txn").string(txn).key("payload").string(to_base64(*payload));
     out.end_object().end_array();
     const auto reply = ask(session, "POST", "/api/v1/timers", {}, body);
@@ -183,6 +204,9 @@ Result<Exit> timers_get(Session& session) {
                                            {"set", "updatedAt"}}) {
             table.add({name, printable(to_plain(root[member]))});
         }
+        if (const std::string recurrence = recurrence_of(root); !recurrence.empty()) {
+            table.add({"repeats", recurrence});
+        }
         table.add({"payload", shown_payload(root)});
         table.print(session.terminal.out);
     }
@@ -208,11 +232,11 @@ Result<Exit> timers_list(Session& session) {
         return Exit::ok;
     }
     const json::Value rows = reply->document.root()["rows"];
-    TextTable table({{"KEY"}, {"FOR"}, {"PARTITION"}, {"TRANSACTION"}, {"ATTEMPTS", true}});
+    TextTable table({{"KEY"}, {"FOR"}, {"PARTITION"}, {"TRANSACTION"}, {"ATTEMPTS", true}, {"REPEATS"}});
     for (std::size_t i = 0; i < rows.size(); ++i) {
         const json::Value row = rows.at(i);
         table.add({to_plain(row["timerKey"]), to_plain(row["deliverAt"]),
-                   to_plain(row["partition"]), to_plain(row["txn"]), to_plain(row["attempts"])});
+                   to_plain(row["partition"]), to_plain(row["txn"]), to_plain(row["attempts"]), recurrence_of(row)});
     }
     table.print(session.terminal.out);
     const json::Value next = reply->document.root()["nextAfter"];

@@ -14,6 +14,9 @@ interface Timer {
   timerKey: string;
   partition: string;
   deliverAt: string;
+  everyMs?: number;
+  cron?: string;
+  timezone?: string;
   txn: string;
   attempts: number;
   lastError: string | null;
@@ -37,13 +40,15 @@ const toBase64 = (text: string) =>
 const fromBase64 = (text: string) =>
   new TextDecoder().decode(Uint8Array.from(atob(text), (char) => char.charCodeAt(0)));
 
-async function schedule({ delay, payload = '', ...names }: Values) {
+async function schedule({ delay, every, cron, timezone, payload = '', ...names }: Values) {
   const txn = `console-${crypto.getRandomValues(new BigUint64Array(1)).join()}`;
   const operation = {
     op: 'schedule',
     ...names,
     txn,
     delayMs: Number(delay) * 1000,
+    ...(every ? { everyMs: Number(every) * 1000 } : {}),
+    ...(cron ? { cron, timezone } : {}),
     payload: toBase64(validPayload(payload)),
   };
   const { results } = await send<{ results: [Result] }>('POST', v1`timers`, [operation]);
@@ -54,12 +59,15 @@ async function schedule({ delay, payload = '', ...names }: Values) {
 function Schedule({ queue }: { queue?: string }) {
   return (
     <Action label="Schedule timer" run={schedule}>
-      <p>A timer replaces any pending timer with the same queue and key.</p>
+      <p>A timer replaces any pending timer with the same queue and key. Repeats start after the delay.</p>
       <div class="pairs">
         <Field label="Queue" name="queue" defaultValue={queue} required />
         <Field label="Partition" name="partition" defaultValue="Default" required />
         <Field label="Key" name="timerKey" required />
         <Field label="Delay (s)" name="delay" type="number" min={0} defaultValue="60" required />
+        <Field label="Repeat every (s)" name="every" type="number" min={1} />
+        <Field label="Or repeat by cron" name="cron" placeholder="0 9 * * mon-fri" />
+        <Field label="Time zone of cron" name="timezone" defaultValue="UTC" required />
       </div>
       <PayloadField />
     </Action>
@@ -108,6 +116,11 @@ function RowActions({ queue, timerKey }: { queue: string; timerKey: string }) {
   );
 }
 
+function recurrence({ everyMs, cron, timezone }: Timer) {
+  if (everyMs) return `Every ${everyMs / 1000} s`;
+  return cron ? `${cron} (${timezone})` : 'No';
+}
+
 function state({ claimed, attempts }: Timer) {
   if (claimed) return <Badge tone="info">Firing</Badge>;
   return attempts > 0 ? <Badge tone="warn">Retrying</Badge> : <Badge>Waiting</Badge>;
@@ -122,6 +135,7 @@ function QueueTimers({ queue, start }: { queue: string; start?: string }) {
     { title: 'Key', cell: (row) => row.timerKey },
     { title: 'Partition', cell: (row) => row.partition },
     { title: 'Due', cell: (row) => time(row.deliverAt) },
+    { title: 'Repeats', cell: recurrence },
     { title: 'State', cell: state },
     { title: '', kind: 'controls', cell: (row) => <RowActions queue={queue} timerKey={row.timerKey} /> },
   ];

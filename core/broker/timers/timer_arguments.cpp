@@ -5,16 +5,63 @@
 #include <algorithm>
 
 namespace queen::broker {
+namespace {
+
+bool has_schedule(const TimerOp& op) {
+    return op.at || op.recurs();
+}
+
+std::optional<std::int64_t> delay_of(const TimerOp& op) {
+    if (op.delay) {
+        return op.delay->count();
+    }
+    return has_schedule(op) ? std::nullopt : std::optional<std::int64_t>(0);
+}
+
+void write_schedule(json::Writer& writer, const TimerOp& op) {
+    writer.begin_object();
+    if (op.at) {
+        writer.key("at").string(format_micros(*op.at));
+    }
+    if (op.every) {
+        writer.key("recurrence").begin_object().key("everyMs").integer(op.every->count()).end_object();
+    } else if (const auto& cron = op.cron) {
+        writer.key("recurrence").begin_object();
+        writer.key("cron").string(cron->expression).key("timezone").string(op.timezone);
+        for (const auto& [name, bits] : {std::pair{"minutes", cron->minutes}, {"hours", cron->hours}, {"days", cron->days},
+                                         {"months", cron->months}, {"weekdays", cron->weekdays}}) {
+            writer.key(name).integer(static_cast<std::int64_t>(bits));
+        }
+        writer.key("eitherDay").boolean(cron->either_day).end_object();
+    }
+    writer.end_object();
+}
+
+} // namespace
 
 std::vector<TimerArguments> timer_arguments(std::span<const TimerOp> ops) {
     std::vector<TimerArguments> arguments;
     arguments.reserve(ops.size());
     for (const TimerOp& op : ops) {
         arguments.push_back({TimerOp::kNames.at(static_cast<std::size_t>(op.kind)), op.queue,
-                             op.key, op.transaction_id, op.partition, op.delay.count(),
+                             op.key, op.transaction_id, op.partition, delay_of(op),
                              op.message_id, op.payload, op.payload_zstd, op.encrypted});
     }
     return arguments;
+}
+
+std::optional<std::string> timer_schedules(std::span<const TimerOp> ops) {
+    if (std::ranges::none_of(ops, has_schedule)) {
+        return std::nullopt;
+    }
+    std::string schedules;
+    json::Writer writer(schedules);
+    writer.begin_array();
+    for (const TimerOp& op : ops) {
+        write_schedule(writer, op);
+    }
+    writer.end_array();
+    return schedules;
 }
 
 store::Growth growth_of(std::span<const TimerOp> ops) {

@@ -9,13 +9,15 @@ namespace queen::broker {
 /// One element of each array of log_timers_apply_v1. It refers to a TimerOp.
 struct TimerArguments {
     store::Text kind, queue, key, transaction_id, partition;
-    std::int64_t delay_us;
+    std::optional<std::int64_t> delay_us;
     Uuid message_id;
     store::Bytea payload;
     bool payload_zstd, encrypted;
 };
 
 std::vector<TimerArguments> timer_arguments(std::span<const TimerOp> ops);
+/// The argument p_schedules; nullopt if every timer has only a delay.
+std::optional<std::string> timer_schedules(std::span<const TimerOp> ops);
 store::Growth growth_of(std::span<const TimerOp> ops);
 
 /// @errors internal: an unknown status

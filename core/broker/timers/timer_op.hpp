@@ -1,9 +1,11 @@
 #pragma once
 #include "base/clock.hpp"
+#include "broker/timers/cron.hpp"
 #include "model/uuid7.hpp"
 
 #include <array>
 #include <chrono>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -16,6 +18,7 @@ struct TimerOp {
     static constexpr std::array<std::string_view, 3> kNames{"schedule", "reschedule", "cancel"};
 
     bool sets() const noexcept { return kind != Kind::cancel; }
+    bool recurs() const noexcept { return every || cron; }
 
     Kind kind = Kind::schedule;
     std::string queue, key;
@@ -23,7 +26,13 @@ struct TimerOp {
 
     // A cancel does not use the rest.
     std::string partition;
-    std::chrono::microseconds delay{0}; ///< from now; negative means already due
+    // At most one of these says when the timer is due, or when it starts to recur.
+    std::optional<std::chrono::microseconds> delay; ///< from now; negative means already due
+    std::optional<WallTime> at;
+    // At most one of these makes it recur.
+    std::optional<std::chrono::milliseconds> every;
+    std::optional<Cron> cron;
+    std::string timezone; ///< of `cron`
     std::string payload;
     bool payload_zstd = false;
     bool encrypted = false; ///< what the client expects; after staging, what the payload is

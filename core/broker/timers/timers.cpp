@@ -7,6 +7,7 @@
 #include "store/database.hpp"
 
 #include <algorithm>
+#include <set>
 
 namespace queen::broker {
 namespace {
@@ -24,17 +25,20 @@ struct VerdictRow {
     std::optional<std::chrono::microseconds> left;
 };
 
-const Query<std::vector<VerdictRow>(Tenant, std::vector<TimerArguments>, Text producer)> kApply{
+const Query<std::vector<VerdictRow>(Tenant, std::vector<TimerArguments>, Text producer, std::optional<Jsonb> schedules)> kApply{
     "timers_apply",
     "select * from queen.log_timers_apply_v1($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, "
-    "$12)" QUEEN_REPLICATED,
+    "$12, $13)" QUEEN_REPLICATED,
     {.lane = Lane::push}};
 const Query<std::optional<WaitingTimer>(Tenant, Text queue, Text key)> kPeek{
-    "timers_peek", "select * from queen.log_timers_peek_v1($1, $2, $3)", kRead};
+    "timers_peek", "select * from queen.log_timers_peek_v2($1, $2, $3)", kRead};
 const Query<std::vector<WaitingTimer>(Tenant, Text queue, Text after, std::int32_t limit)> kList{
-    "timers_list", "select * from queen.log_timers_list_v1($1, $2, $3, $4)", kRead};
+    "timers_list", "select * from queen.log_timers_list_v2($1, $2, $3, $4)", kRead};
 const Query<std::int64_t(Tenant, Text queue, Text prefix)> kCount{
     "timers_count", "select queen.log_timers_count_v1($1, $2, $3)", kRead};
+/// Fails if the database does not know one of the zones.
+const Query<void(std::set<Text> zones)> kUseTimeZones{
+    "timers_time_zones", "select now() at time zone z from unnest($1) z", {.lane = Lane::push, .repeat = Repeat::once}};
 
 Result<std::vector<TimerVerdict>> read_verdicts(std::vector<VerdictRow>& rows, std::size_t count) {
     if (rows.size() != count) {
@@ -92,6 +96,23 @@ std::vector<std::string> queues_of(std::span<const TimerOp> ops) {
     return queues;
 }
 
+Task<Result<void>> check_time_zones(Database& database, std::span<const TimerOp> ops) {
+    std::set<Text> zones;
+    for (const TimerOp& op : ops) {
+        if (op.cron) {
+            zones.insert(op.timezone);
+        }
+    }
+    if (zones.empty()) {
+        co_return {};
+    }
+    QUEEN_AWAIT(auto known, database.run(kUseTimeZones(zones)));
+    if (!known && known.error().sqlstate == "22023") { // invalid_parameter_value
+        co_return fail(Errc::not_found, known.error().message);
+    }
+    co_return known;
+}
+
 } // namespace
 
 bool Timers::accepts(std::span<const TimerOp> ops) const {
@@ -102,11 +123,12 @@ Task<Result<std::vector<TimerVerdict>>>
 Timers::apply(std::string_view tenant, std::string_view producer, std::span<TimerOp> ops) {
     QUEEN_CHECK(stage(tenant, ops));
     const auto arguments = timer_arguments(ops);
+    const auto schedules = timer_schedules(ops);
     for (int attempt = 1;; ++attempt) {
         QUEEN_AWAIT(
             auto rows,
             database_.run(
-                kApply(tenant, arguments, producer).owned_by(tenant).adding(growth_of(ops))));
+                kApply(tenant, arguments, producer, schedules).owned_by(tenant).adding(growth_of(ops))));
         if (rows) {
             QUEEN_TRY(auto verdicts, read_verdicts(*rows, ops.size()));
             notify_driver(verdicts);
@@ -123,6 +145,7 @@ Task<Result<void>> Timers::stage(std::string_view tenant, std::span<TimerOp> ops
     if (queues.empty()) {
         co_return {};
     }
+    QUEEN_CHECK(check_time_zones(database_, ops));
     QUEEN_TRY(const std::vector<bool> encrypted, encryption_.look_up(database_, tenant, queues));
     for (std::size_t i = 0; i < ops.size(); ++i) {
         TimerOp& op = ops[i];

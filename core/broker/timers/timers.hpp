@@ -13,7 +13,7 @@ namespace queen::broker {
 
 class Encryption;
 
-/// A timer that has not fired yet. The fields are the columns of log_timers_peek_v1.
+/// A timer that has not fired yet. The fields are the columns of log_timers_peek_v2.
 struct WaitingTimer {
     std::string key, partition;
     WallTime deliver_at{};
@@ -26,6 +26,8 @@ struct WaitingTimer {
     std::optional<std::string> last_error;
     bool claimed = false; ///< a broker is firing it now
     WallTime created_at{}, updated_at{};
+    std::optional<std::chrono::milliseconds> every;
+    std::optional<std::string> cron, timezone;
 };
 
 struct TimerPage {
@@ -41,7 +43,7 @@ struct TimerPage {
 /// @thread any
 class Timers {
 public:
-    static constexpr std::int32_t kMaxPage = 1'000; ///< as in log_timers_list_v1
+    static constexpr std::int32_t kMaxPage = 1'000; ///< as in log_timers_list_v2
 
     struct Hooks {
         std::function<bool()> enabled;                      ///< whether timers may be set
@@ -64,7 +66,7 @@ public:
 
     /// Gives each new timer its message id, and encrypts its payload if its queue is encrypted.
     /// @errors conflict, without a SQLSTATE: the queue is encrypted and there is no key, or the
-    /// client expects encryption and the queue has none
+    /// client expects encryption and the queue has none; not_found, likewise: an unknown time zone
     Task<Result<void>> stage(std::string_view tenant, std::span<TimerOp> ops);
     /// Tells the timer driver when the earliest new timer is due. Call it after the commit.
     void notify_driver(std::span<const TimerVerdict> verdicts) const;

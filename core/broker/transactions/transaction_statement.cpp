@@ -44,12 +44,13 @@ struct AcksAndLeases {
     std::vector<AckArguments> acks;
     std::span<const std::string> required_leases;
 };
-/// $32 to $45. The functions for keys and positions are skipped for NULL.
+/// $32 to $46. The functions for keys and positions are skipped for NULL.
 struct OtherOperations {
     std::vector<TimerArguments> timers;
     Text producer;
     std::optional<Jsonb> positions, kv;
     std::vector<std::optional<std::int32_t>> ack_delays;
+    std::optional<Jsonb> timer_schedules;
 };
 struct TransactionRow {
     std::string result; ///< JSON
@@ -63,7 +64,8 @@ constexpr const char* kTransactionText = "select t, queen.kv_apply_v1($1, $44) f
         "p_timer_kinds => $32, p_timer_queues => $33, p_timer_keys => $34, p_timer_txns => $35, "
         "p_timer_partitions => $36, p_timer_delays => $37, p_timer_ids => $38, "
         "p_timer_payloads => $39, p_timer_zstd => $40, p_timer_encrypted => $41, "
-        "p_timer_producer => $42, p_positions => $43, p_ack_delays => $45") " t" QUEEN_REPLICATED;
+        "p_timer_producer => $42, p_positions => $43, p_ack_delays => $45, "
+        "p_timer_schedules => $46") " t" QUEEN_REPLICATED;
 /// The metrics count the attempts that supply dead letters under a name of their own.
 const Query<TransactionRow(Messages, AcksAndLeases, OtherOperations)> //
     kTransaction{"transaction", kTransactionText},
@@ -146,7 +148,7 @@ Bound<TransactionRow> bind_transaction(const PreparedTransaction& transaction,
     return (dead_letters ? kTransactionWithDeadLetters : kTransaction)(
         messages, acks,
         {timer_arguments(request.timers), request.producer_sub, unless_empty(positions),
-         unless_empty(kv), std::move(delays)});
+         unless_empty(kv), std::move(delays), timer_schedules(request.timers)});
 }
 
 Bound<CycleRow> bind_cycle(const TransactionRequest& request, const Messages& messages) {

@@ -2,6 +2,7 @@
 
 #include "base/base64.hpp"
 #include "base/json.hpp"
+#include "base/text.hpp"
 #include "broker/timers/timer_payload.hpp"
 #include "http/messaging/message_headers.hpp"
 #include "http/parsing/body_object.hpp"
@@ -32,6 +33,16 @@ constexpr std::array<std::string_view, 16> kServerOwned{
 constexpr std::string_view kBadName = "timers_bad_name";
 constexpr std::string_view kBeyondHorizon = "timers_horizon";
 constexpr std::string_view kPayloadTooLarge = "timers_payload_too_large";
+
+constexpr std::string_view kBadSchedule = "timers_bad_schedule";
+constexpr std::string_view kBadTimeZone = "timers_bad_timezone";
+
+/// Other brokers find a timer within a second, so shorter periods could not be kept.
+constexpr std::int64_t kMinEveryMs = 1'000;
+
+std::int64_t horizon_ms(const settings::TimerSettings& limits) {
+    return std::chrono::floor<std::chrono::milliseconds>(limits.max_horizon).count();
+}
 
 TimerOp::Kind read_kind(BodyObject& fields) {
     const std::string word = fields["op"].text();
@@ -86,17 +97,67 @@ std::chrono::microseconds read_delay(BodyObject& fields, const settings::TimerSe
                          "delayMs must be a JSON number: the delay in milliseconds");
         return {};
     }
-    const auto horizon_ms =
-        std::chrono::floor<std::chrono::milliseconds>(limits.max_horizon).count();
-    const auto horizon = static_cast<double>(horizon_ms);
+    const auto horizon = static_cast<double>(horizon_ms(limits));
     // Unlike BodyValue::number(), strtod returns infinity for a number beyond a double.
     const double delay = std::strtod(std::string(fields["delayMs"].bytes()).c_str(), nullptr);
     if (delay > horizon) {
-        fields.reject_as(kBeyondHorizon, "delayMs must not exceed " + std::to_string(horizon_ms));
+        fields.reject_as(kBeyondHorizon, "delayMs must not exceed " + std::to_string(horizon_ms(limits)));
         return {};
     }
     return std::chrono::microseconds(
         static_cast<std::int64_t>(std::ceil(std::max(delay, -horizon) * 1000)));
+}
+
+std::optional<WallTime> read_at(BodyObject& fields, const settings::TimerSettings& limits) {
+    const std::string text = fields["at"].text();
+    // The offset is required, so that nobody takes the time for a local one.
+    constexpr std::size_t kDateLength = 10;
+    const bool has_offset = text.find_first_of("Zz+-", kDateLength) != std::string::npos;
+    const auto at = has_offset ? parse_time(text) : std::nullopt;
+    if (!at || *at < WallTime{}) {
+        fields.reject_as(kBadSchedule, "at must be a time since 1970 with a UTC offset, such as 2030-01-31T09:00:00Z");
+    } else if (*at - SystemClock::wall() > std::chrono::floor<std::chrono::microseconds>(limits.max_horizon)) {
+        fields.reject_as(kBeyondHorizon, "at must not be more than " + std::to_string(horizon_ms(limits)) + " ms from now");
+    }
+    return at;
+}
+
+void read_recurrence(BodyObject& fields, const settings::TimerSettings& limits, TimerOp& op) {
+    if (fields["everyMs"].given() && fields["cron"].given()) {
+        fields.reject_as(kBadSchedule, "everyMs and cron cannot be combined");
+    } else if (fields["everyMs"].given()) {
+        const std::int64_t every = parse_int(fields["everyMs"].bytes()).value_or(0);
+        if (every < kMinEveryMs) {
+            fields.reject_as(kBadSchedule, "everyMs must be a whole number of at least " + std::to_string(kMinEveryMs));
+        } else if (every > horizon_ms(limits)) {
+            fields.reject_as(kBeyondHorizon, "everyMs must not exceed " + std::to_string(horizon_ms(limits)));
+        }
+        op.every = std::chrono::milliseconds(every);
+    } else if (fields["cron"].given()) {
+        op.cron = fields.check(broker::parse_cron(fields["cron"].text()), "timers_bad_cron");
+        op.timezone = fields["timezone"].given() ? fields["timezone"].text() : "UTC";
+        if (!broker::is_time_zone_name(op.timezone)) {
+            fields.reject_as(kBadTimeZone, "timezone must be UTC or an IANA name such as Europe/Rome");
+        }
+    }
+    if (fields["timezone"].given() && !op.cron) {
+        fields.reject_as(kBadSchedule, "timezone requires cron");
+    }
+    constexpr std::size_t kMaxSeriesBytes = kMaxTransactionIdBytes - std::string_view("@2030-01-31T09:00:00.000Z").size();
+    if (op.recurs() && op.transaction_id.size() > kMaxSeriesBytes) {
+        fields.reject_as("timers_bad_txn", "txn of a recurring timer must not exceed " + std::to_string(kMaxSeriesBytes) + " bytes");
+    }
+}
+
+void read_schedule(BodyObject& fields, const settings::TimerSettings& limits, TimerOp& op) {
+    read_recurrence(fields, limits, op);
+    if (fields["at"].given() && fields["delayMs"].given()) {
+        fields.reject_as(kBadSchedule, "at and delayMs cannot be combined");
+    } else if (fields["at"].given()) {
+        op.at = read_at(fields, limits);
+    } else if (fields["delayMs"].given() || !op.recurs()) {
+        op.delay = read_delay(fields, limits);
+    }
 }
 
 /// The payload must be JSON, because a pop copies it into its response.
@@ -139,7 +200,7 @@ void read_message(std::string_view tenant, BodyObject& fields,
     if (op.transaction_id.empty()) {
         fields.reject_as("timers_txn_required", "txn must be a non-empty string");
     }
-    op.delay = read_delay(fields, limits);
+    read_schedule(fields, limits, op);
     op.payload_zstd = fields.boolean("payloadZstd", false);
     op.encrypted = fields.boolean("encrypted", false);
     op.payload =
@@ -228,11 +289,15 @@ TimerRefusal timer_refusal(const Error& error) {
             return {.reason = "timers_encrypted_conflict", .detail = error.message};
         }
         break;
+    case Errc::not_found:
+        if (error.sqlstate.empty()) {
+            return {.reason = std::string(kBadTimeZone), .detail = error.message};
+        }
+        break;
     case Errc::invalid_argument:
     case Errc::bad_body:
         return {.reason = error.message};
     case Errc::name_too_long:
-    case Errc::not_found:
     case Errc::store_failed:
     case Errc::corrupt:
     case Errc::unsupported:
@@ -279,7 +344,7 @@ read_timer_ops(std::string_view tenant, BodyValue array, const settings::TimerSe
                                                          std::to_string(limits.max_ops) +
                                                          " operations in one request"});
         }
-        BodyObject fields(element.value, {"op", "queue", "timerKey", "txn", "partition", "delayMs",
+        BodyObject fields(element.value, {"op", "queue", "timerKey", "txn", "partition", "delayMs", "at", "everyMs", "cron", "timezone",
                                           "payload", "payloadZstd", "encrypted", "headers"});
         TimerOp& op = ops.emplace_back();
         op.kind = read_kind(fields);

@@ -37,6 +37,11 @@ void write_waiting_timer(json::Writer& writer, std::string_view queue,
     writer.key("queue").string(queue).key("timerKey").string(timer.key);
     writer.key("partition").string(timer.partition);
     writer.key("deliverAt").string(format_micros(timer.deliver_at));
+    if (timer.every) {
+        writer.key("everyMs").integer(timer.every->count());
+    } else if (timer.cron) {
+        writer.key("cron").string(*timer.cron).key("timezone").string(timer.timezone.value_or(""));
+    }
     write_text_or_null(writer, "txn", timer.transaction_id);
     writer.key("messageId").string(to_string(timer.message_id));
     if (with_payload) {

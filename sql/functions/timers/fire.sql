@@ -2,7 +2,7 @@
 -- The table is described in functions/timers/schedule.sql.
 --
 -- Nobody waits for a timer's row here: what somebody else has locked is skipped, and counts as lost
--- where it was in hand (see the cancelled FOR UPDATE in functions/timers/schedule.sql).
+-- where it was in hand.
 -- Lock order: log_timers, then what a push takes; a dead letter: log_timers, queues, leaves.
 -- Isolation: READ COMMITTED. Time: queen._clock().
 -- Errors: 22023 for arguments that do not fit together (QTIMER), before anything is written; those
@@ -102,9 +102,8 @@ BEGIN
     UPDATE queen.log_timers t SET claim_token = NULL, claimed_until = NULL
     WHERE t.ctid = ANY (ARRAY(SELECT r.tid FROM unnest(p_row_segments, v_held) AS r (seg, tid)
                               WHERE NOT v_whole[r.seg]));
-    DELETE FROM queen.log_timers t
-    WHERE t.ctid = ANY (ARRAY(SELECT r.tid FROM unnest(p_row_segments, v_held) AS r (seg, tid)
-                              WHERE v_whole[r.seg]));
+    PERFORM queen._finish_timers(ARRAY(
+        SELECT r.tid FROM unnest(p_row_segments, v_held) AS r (seg, tid) WHERE v_whole[r.seg]));
 
     -- The append comes last, because pushes to these partitions wait from here to the commit.
     RETURN QUERY
@@ -211,22 +210,21 @@ BEGIN
     END IF;
     PERFORM queen._provision_queues(array_agg(t.tenant_id), array_agg(t.queue COLLATE "default"))
     FROM queen.log_timers t WHERE t.ctid = ANY (v_ok);
-    WITH gone AS (
-        DELETE FROM queen.log_timers t WHERE t.ctid = ANY (v_ok)
-        RETURNING t.*)
     INSERT INTO queen.log_dlq
         (queue_id, partition_id, partition_name, timer_key, consumer_group, "offset", message_id,
          transaction_id, producer_sub, payload, encrypted, error, retry_count, created_at,
          failed_at)
     SELECT q.id, q.id, g."partition", g.timer_key, '__timer__', -1, g.message_id, g.txn,
            g.producer_sub, l.payload, l.encrypted, g.last_error, g.attempts, g.created_at, v_now
-    FROM gone g
+    FROM queen.log_timers g
     CROSS JOIN LATERAL (SELECT q.id FROM queen.queues q WHERE q.tenant_id = g.tenant_id
                           AND q.name = g.queue COLLATE "default" OFFSET 0) q
-    CROSS JOIN LATERAL queen._timer_letter(g.payload, g.payload_zstd, g.encrypted) l;
+    CROSS JOIN LATERAL queen._timer_letter(g.payload, g.payload_zstd, g.encrypted) l
+    WHERE g.ctid = ANY (v_ok);
     GET DIAGNOSTICS v_n = ROW_COUNT;
     IF v_n <> cardinality(v_ok) THEN
         RAISE EXCEPTION 'QVANISHED: a queue was deleted' USING ERRCODE = '40001';
     END IF;
+    PERFORM queen._finish_timers(v_ok);
     RETURN v_n;
 END $$;

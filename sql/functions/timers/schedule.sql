@@ -1,69 +1,43 @@
--- Messages that wait outside the log for their time: the table, setting,
--- cancelling and showing them. Their way into the log is in functions/timers/fire.sql.
+-- Sets, cancels and reads timers. claim.sql and fire.sql move them into the log.
 --
--- A timer is a message that is not in the log yet. It cannot wait inside of it: a pop reads offsets
--- without gaps, so a frame whose time is to come would stop every consumer of its partition or be
--- skipped for good; a row of a compressed segment cannot be deleted, so nothing could be cancelled;
--- and a frame that waits 90 days would keep 90 days of segments behind it. So it waits in a row of
--- its own, and the fire stores the frame and deletes the row in one transaction: exactly once,
--- without a dedup probe, a status or a tombstone (TM-4). The price: a cancel that comes after the
--- fire finds nothing, and says "absent", which never means "not delivered".
+-- A timer cannot wait inside the log. A pop reads offsets without gaps, so a message that is not due
+-- would block its partition; a message in a compressed segment cannot be cancelled; and it would keep
+-- all later segments from expiring. So a timer waits in a row of its own. Firing stores the message
+-- and deletes the row in one transaction, which needs no deduplication or tombstone. The price is
+-- that a cancel after the fire reports "absent", which does not mean "not delivered".
 --
--- Keyed by names, without a queue or partition id:
---   - the queue may not exist yet. It is made by the fire as by a push. Setting a timer never
---     writes to queues: two statements of one transaction that write to it, each in its own order,
---     would wait for each other on its unique index (TM-5);
---   - no row names a partition, so log_partition_dead_v1 must not read this table: every cleanup
---     would get slower with the number of timers. A test checks that it does not.
+-- Rows are keyed by names, without a queue or partition id:
+--   - The queue may not exist until the timer fires. Setting a timer never writes to `queues`, where
+--     two statements of one transaction could deadlock on the unique index.
+--   - Partition cleanup does not read this table, so it does not slow down as timers grow.
 --
--- In somebody's hands is a row with claim_token IS NOT NULL AND claimed_until > now, and nothing
--- else. A row that waits for another try has claimed_until ahead and no token: not visible to the
--- claim, and still free to be cancelled. One column for both would make a poisoned timer
--- uncancellable for as long as it backs off (TM-8).
+-- A timer is claimed if claim_token is set and claimed_until is in the future. One that waits for
+-- another attempt has no token, so it cannot be claimed yet but can be cancelled.
 --
--- Lock order: rows here by (tenant, queue, timer_key) in byte order come before all others
--- (LK-1). Those who wait for them are the applies, alone or at the head of a transaction, and the
--- delete of a queue. Claim, fire, fail and dead letter never wait here: SKIP LOCKED.
--- A plain FOR UPDATE in the fire ahead of its last DELETE was prescribed once and is cancelled, for
--- both ways in which it fails: it named a column "id", which this table does not have, so that the
--- boot died of it; and without SKIP LOCKED the fire becomes a waiter here, so that one slow cancel
--- inside of a long transaction stops the fire of a whole broker, which holds the lease of every
--- other timer of its batch meanwhile.
+-- Lock order: these rows come before all others, by tenant, queue and key in byte order. Only
+-- log_timers_apply_v1 and the deletion of a queue wait for them. Firing uses SKIP LOCKED, because one
+-- cancel in a long transaction would otherwise stop a broker's whole batch.
 --
--- Measured (queen-bench vacuum; PostgreSQL 15 with autovacuum_naptime 10 s; 2 cores, others at work
--- on them; timers set over HTTP, due after 0.5 s to 3 s; the runs are in docs/performance.md):
--- 2026-11-30  fillfactor 70, once taken over from log_partitions. Symptom: the table is larger and
---   nothing is won. 3,866 to 94,491 updates a run, one a timer, its claim: none was HOT, at 70 or at
---   100. Heap 4.4 MiB against 3.1 MiB after 80 s of 600 timers/s beside 10,000 that stay, 34.1
---   against 23.3 after 50 s beside 100,000; indexes the same; PostgreSQL's CPU 402 us a timer
---   against 409, and 152 against 143. 70 is kept as it was prescribed; 100 cost nothing that was
---   seen.
--- 2026-11-30  timers a second before autovacuum shows in a profile. Symptom looked for: the index
---   on visible_at, right for failures and wrong for load, becoming dear. At 50, 200 and 600 timers/s
---   beside 10,000 that stay vacuum and analyze took 0.3 % to 0.7 % of PostgreSQL's CPU, and 0.006 s
---   to 0.016 s a run; at 1,714 and 1,890/s beside 100,000 that stay 5.5 % and 5.1 %, and 0.33 s and
---   0.37 s a run: there it shows, and the index stays affordable.
--- 2026-11-30  autovacuum workers that the table has, of autovacuum_max_workers 3. Symptom looked
---   for: other tables waiting for one. More than one was never seen, of any table; one was on this
---   table 0.1 % to 0.3 % of the time at 50 to 600 timers/s, 7 % at the two highest rates. From 50
---   timers/s on each naptime brought one vacuum and one analyze, so naptime paces them, and not the
---   threshold of 500.
+-- A claim is never a HOT update, so the table's fillfactor made no measurable difference.
+-- docs/performance.md has the cost of vacuuming.
 --
--- Isolation: READ COMMITTED. Time: queen._clock(); times on the wire are relative (TM-2).
--- Errors: 22023 for arguments that make no sense (QTIMER), raised before anything is written.
+-- Errors: 22023 (QTIMER) for invalid arguments, raised before anything is written.
 
--- Sets and cancels timers: all of it or nothing, each (queue, key) at most once (TM-3, TM-9).
--- p_kinds: schedule, reschedule (the same) and cancel, for which only queue, key and transaction id
--- count. p_delays in microseconds from now; what is past fires with the next cycle.
--- Result, by place in the call: scheduled, rescheduled, cancelled; absent, with the caller's own
--- transaction id, when nothing waits under that key; too_late when the fire has it in its hands.
--- left_us: until deliver_at, as this returns.
--- Names that belong to the server (attempts, claim token and so on) have no argument here; the
--- route refuses them.
+-- Sets and cancels timers, all or none. Each queue and key may occur once.
+--
+-- p_kinds: schedule, its synonym reschedule, or cancel, which uses only queue, key and transaction id.
+-- p_delays: microseconds from now. p_schedules: null, or a JSON array with an object for each
+-- operation, which may have `at` (in place of the delay) and `recurrence` (see recurrence.sql).
+-- A recurring timer needs neither `at` nor a delay.
+--
+-- Returns a row for each operation. Its status is scheduled, rescheduled, cancelled, absent (with the
+-- caller's transaction id) or too_late, for a claimed timer. A recurring timer is never too late,
+-- because it would go on recurring; its fire then finds the claim gone. left_us is the time until
+-- deliver_at.
 CREATE OR REPLACE FUNCTION queen.log_timers_apply_v1(
     p_tenant uuid, p_kinds text[], p_queues text[], p_keys text[], p_txns text[],
     p_partitions text[], p_delays bigint[], p_ids uuid[], p_payloads bytea[], p_zstd boolean[],
-    p_encrypted boolean[], p_producer text)
+    p_encrypted boolean[], p_producer text, p_schedules jsonb DEFAULT NULL)
 RETURNS TABLE (status text, txn text, message_id uuid, deliver_at timestamptz, left_us bigint)
 LANGUAGE plpgsql
 SET enable_seqscan = off AS $$
@@ -78,6 +52,8 @@ DECLARE
     v_op       record;
     v_row      record;
     v_now      timestamptz;
+    v_at       timestamptz;
+    v_txn      text;
 BEGIN
     IF p_tenant IS NULL THEN
         RAISE EXCEPTION 'QTIMER: no tenant' USING ERRCODE = '22023';
@@ -103,7 +79,8 @@ BEGIN
               WHEN o.kind = 'cancel' THEN NULL
               WHEN coalesce(o.part, '') = '' THEN 'empty partition name'
               WHEN coalesce(o.txn, '') = '' THEN 'empty transaction id'
-              WHEN o.delay IS NULL THEN 'no delay'
+              WHEN o.delay IS NULL AND coalesce(p_schedules -> (o.n::integer - 1), '{}') = '{}'
+                  THEN 'no delay'
               WHEN o.delay > c_longest THEN 'delay of more than a century'
               WHEN o.id IS NULL THEN 'no message id'
               WHEN o.payload IS NULL THEN 'no payload'
@@ -121,57 +98,71 @@ BEGIN
 
     FOR v_op IN
         SELECT o.n::integer AS n, o.kind, o.queue, o.key,
-               greatest(o.delay, -c_longest) AS delay
+               CASE WHEN o.delay < -c_longest THEN -c_longest ELSE o.delay END AS delay,
+               (p_schedules -> (o.n::integer - 1) ->> 'at')::timestamptz AS at,
+               p_schedules -> (o.n::integer - 1) -> 'recurrence' AS recurrence
         FROM unnest(p_kinds, p_queues, p_keys, p_delays) WITH ORDINALITY
              AS o (kind, queue, key, delay, n)
         ORDER BY o.queue COLLATE "C", o.key COLLATE "C" -- the order of locks
     LOOP
         LOOP
-            SELECT t.txn, t.claim_token, t.claimed_until INTO v_row FROM queen.log_timers t
+            SELECT t.txn, t.claim_token, t.claimed_until, t.deliver_at, t.recurrence INTO v_row
+            FROM queen.log_timers t
             WHERE t.tenant_id = p_tenant AND t.queue = v_op.queue AND t.timer_key = v_op.key
             FOR UPDATE;
-            IF NOT FOUND THEN
-                IF v_op.kind = 'cancel' THEN
-                    v_statuses[v_op.n] := 'absent';
-                    v_txns[v_op.n] := p_txns[v_op.n];
-                    EXIT;
-                END IF;
-                v_now := queen._clock();
-                v_times[v_op.n] := v_now + v_op.delay * interval '1 microsecond';
-                INSERT INTO queen.log_timers
-                    (tenant_id, queue, timer_key, "partition", deliver_at, txn, message_id, payload,
-                     payload_zstd, encrypted, producer_sub, created_at, updated_at)
-                VALUES (p_tenant, v_op.queue, v_op.key, p_partitions[v_op.n], v_times[v_op.n],
-                        p_txns[v_op.n], p_ids[v_op.n], p_payloads[v_op.n], p_zstd[v_op.n],
-                        p_encrypted[v_op.n], nullif(p_producer, ''), v_now, v_now)
-                ON CONFLICT (tenant_id, queue, timer_key) DO NOTHING;
-                CONTINUE WHEN NOT FOUND; -- somebody was faster: there is a row to look at now
-                v_statuses[v_op.n] := 'scheduled';
-                v_txns[v_op.n] := p_txns[v_op.n];
-                EXIT;
-            END IF;
-            v_now := queen._clock(); -- now that the row is ours
-            IF v_row.claim_token IS NOT NULL AND v_row.claimed_until > v_now THEN
+            v_now := queen._clock(); -- after any wait for the lock
+            IF v_row.claim_token IS NOT NULL AND v_row.claimed_until > v_now
+               AND v_row.recurrence IS NULL THEN
                 v_statuses[v_op.n] := 'too_late';
                 v_txns[v_op.n] := v_row.txn;
+                EXIT;
+            ELSIF v_op.kind = 'cancel' AND NOT FOUND THEN
+                v_statuses[v_op.n] := 'absent';
+                v_txns[v_op.n] := p_txns[v_op.n];
+                EXIT;
             ELSIF v_op.kind = 'cancel' THEN
                 DELETE FROM queen.log_timers t
                 WHERE t.tenant_id = p_tenant AND t.queue = v_op.queue AND t.timer_key = v_op.key;
                 v_statuses[v_op.n] := 'cancelled';
                 v_txns[v_op.n] := v_row.txn;
-            ELSE
-                v_times[v_op.n] := v_now + v_op.delay * interval '1 microsecond';
+                EXIT;
+            END IF;
+
+            v_at := coalesce(v_op.at, v_now + v_op.delay * interval '1 microsecond');
+            v_txn := p_txns[v_op.n];
+            IF v_op.recurrence IS NOT NULL THEN
+                v_at := queen._first_occurrence(
+                    v_op.recurrence, v_at,
+                    CASE WHEN v_row.recurrence = v_op.recurrence THEN v_row.deliver_at END, v_now);
+                v_txn := queen._occurrence_txn(v_txn, v_at);
+            END IF;
+            IF FOUND THEN
                 UPDATE queen.log_timers t SET
-                    "partition" = p_partitions[v_op.n], deliver_at = v_times[v_op.n],
-                    txn = p_txns[v_op.n], message_id = p_ids[v_op.n],
+                    "partition" = p_partitions[v_op.n], deliver_at = v_at, txn = v_txn,
+                    message_id = p_ids[v_op.n],
                     payload = p_payloads[v_op.n], payload_zstd = p_zstd[v_op.n],
                     encrypted = p_encrypted[v_op.n], producer_sub = nullif(p_producer, ''),
+                    recurrence = v_op.recurrence,
+                    series_txn = CASE WHEN v_op.recurrence IS NOT NULL THEN p_txns[v_op.n] END,
                     attempts = 0, last_error = NULL, claimed_until = NULL, claim_token = NULL,
                     updated_at = v_now
                 WHERE t.tenant_id = p_tenant AND t.queue = v_op.queue AND t.timer_key = v_op.key;
                 v_statuses[v_op.n] := 'rescheduled';
-                v_txns[v_op.n] := p_txns[v_op.n];
+            ELSE
+                INSERT INTO queen.log_timers
+                    (tenant_id, queue, timer_key, "partition", deliver_at, txn, message_id, payload,
+                     payload_zstd, encrypted, producer_sub, created_at, updated_at, recurrence,
+                     series_txn)
+                VALUES (p_tenant, v_op.queue, v_op.key, p_partitions[v_op.n], v_at, v_txn,
+                        p_ids[v_op.n], p_payloads[v_op.n], p_zstd[v_op.n], p_encrypted[v_op.n],
+                        nullif(p_producer, ''), v_now, v_now, v_op.recurrence,
+                        CASE WHEN v_op.recurrence IS NOT NULL THEN p_txns[v_op.n] END)
+                ON CONFLICT (tenant_id, queue, timer_key) DO NOTHING;
+                CONTINUE WHEN NOT FOUND; -- a concurrent call inserted the row; lock it
+                v_statuses[v_op.n] := 'scheduled';
             END IF;
+            v_times[v_op.n] := v_at;
+            v_txns[v_op.n] := v_txn;
             EXIT;
         END LOOP;
     END LOOP;
@@ -188,34 +179,36 @@ BEGIN
 END $$;
 
 -- One timer as it waits; no row when there is none.
-CREATE OR REPLACE FUNCTION queen.log_timers_peek_v1(p_tenant uuid, p_queue text, p_key text)
+CREATE OR REPLACE FUNCTION queen.log_timers_peek_v2(p_tenant uuid, p_queue text, p_key text)
 RETURNS TABLE (timer_key text, "partition" text, deliver_at timestamptz, txn text, message_id uuid,
                payload bytea, payload_zstd boolean, encrypted boolean, producer_sub text,
                attempts integer, last_error text, claimed boolean, created_at timestamptz,
-               updated_at timestamptz)
+               updated_at timestamptz, every_ms bigint, cron text, timezone text)
 LANGUAGE sql VOLATILE AS $$
     SELECT t.timer_key, t."partition", t.deliver_at, t.txn, t.message_id, t.payload,
            t.payload_zstd, t.encrypted, t.producer_sub, t.attempts, t.last_error,
            t.claim_token IS NOT NULL AND t.claimed_until > queen._clock(),
-           t.created_at, t.updated_at
+           t.created_at, t.updated_at, (t.recurrence -> 'everyMs')::bigint,
+           t.recurrence ->> 'cron', t.recurrence ->> 'timezone'
     FROM queen.log_timers t
     WHERE t.tenant_id = p_tenant AND t.queue = p_queue AND t.timer_key = p_key
 $$;
 
 -- A page of a queue's timers from behind a key, in byte order, without payloads: p_limit rows, 1 to
 -- 1000, and one more when there are more.
-CREATE OR REPLACE FUNCTION queen.log_timers_list_v1(
+CREATE OR REPLACE FUNCTION queen.log_timers_list_v2(
     p_tenant uuid, p_queue text, p_after text, p_limit integer)
 RETURNS TABLE (timer_key text, "partition" text, deliver_at timestamptz, txn text, message_id uuid,
                payload bytea, payload_zstd boolean, encrypted boolean, producer_sub text,
                attempts integer, last_error text, claimed boolean, created_at timestamptz,
-               updated_at timestamptz)
+               updated_at timestamptz, every_ms bigint, cron text, timezone text)
 LANGUAGE sql VOLATILE
 SET enable_seqscan = off SET enable_bitmapscan = off SET enable_sort = off AS $$
     SELECT t.timer_key, t."partition", t.deliver_at, t.txn, t.message_id, ''::bytea,
            t.payload_zstd, t.encrypted, t.producer_sub, t.attempts, t.last_error,
            t.claim_token IS NOT NULL AND t.claimed_until > queen._clock(),
-           t.created_at, t.updated_at
+           t.created_at, t.updated_at, (t.recurrence -> 'everyMs')::bigint,
+           t.recurrence ->> 'cron', t.recurrence ->> 'timezone'
     FROM queen.log_timers t
     WHERE t.tenant_id = p_tenant AND t.queue = p_queue AND t.timer_key > coalesce(p_after, '')
     ORDER BY t.timer_key

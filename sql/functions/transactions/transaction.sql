@@ -83,7 +83,7 @@ CREATE OR REPLACE FUNCTION queen.log_transaction_v1(
     p_timer_zstd boolean[] DEFAULT '{}', p_timer_encrypted boolean[] DEFAULT '{}',
     p_timer_producer text DEFAULT NULL, p_suspects text[] DEFAULT NULL,
     p_positions jsonb DEFAULT NULL, p_ack_offsets bigint[] DEFAULT NULL,
-    p_ack_delays integer[] DEFAULT NULL)
+    p_ack_delays integer[] DEFAULT NULL, p_timer_schedules jsonb DEFAULT NULL)
 RETURNS jsonb
 LANGUAGE plpgsql
 -- A plan made while the tables are small stays when they have grown. Joins are left alone: those
@@ -110,7 +110,7 @@ BEGIN
         FROM queen.log_timers_apply_v1(
                  p_tenant, p_timer_kinds, p_timer_queues, p_timer_keys, p_timer_txns,
                  p_timer_partitions, p_timer_delays, p_timer_ids, p_timer_payloads, p_timer_zstd,
-                 p_timer_encrypted, p_timer_producer)
+                 p_timer_encrypted, p_timer_producer, p_timer_schedules)
              WITH ORDINALITY AS t (status, txn, message_id, deliver_at, left_us, n);
     END IF;
     IF p_positions IS NOT NULL THEN

@@ -48,6 +48,48 @@ TEST_F(TimerRoutes, AClaimedTimerCannotBeReplaced) {
     EXPECT_EQ(at(reply.body, "results.0.status"), "too_late");
 }
 
+TEST_F(TimerRoutes, ATimerMayBeDueAtAGivenTime) {
+    const auto reply = post(array({OpText{.delay = "", .more = R"("at":"2020-01-01T02:00:00.5+02:00")"}}));
+    EXPECT_EQ(at(reply.body, "results.0.deliverAt"), "2020-01-01T00:00:00.500000Z");
+    expect_refusal(array({OpText{.delay = "", .more = R"("at":"9999-01-01T00:00:00Z")"}}), 403,
+                   "timer_horizon_exceeded", "timers_horizon");
+}
+
+TEST_F(TimerRoutes, RecurrencesAreSetAloneOrInATransactionAndShown) {
+    post(array({OpText{.key = R"("every")", .delay = "", .more = R"("everyMs":60000)"}}));
+    const auto reply = api.ask("POST", "/api/v1/transaction",
+        R"({"timers":)" + array({OpText{.key = R"("once")"},
+                                 OpText{.key = R"("cron")", .delay = "", .more = R"("cron":"@yearly","timezone":"Asia/Tokyo")"}}) + "}");
+    EXPECT_THAT(at(reply.body, "results.1.txn"), testing::MatchesRegex("t@.*-12-31T15:00:00.000Z")) << reply.body;
+    const auto rows = api.ask("GET", "/api/v1/timers/q").body;
+    EXPECT_EQ(at(rows, "rows.0.cron"), "@yearly");
+    EXPECT_EQ(at(rows, "rows.0.timezone"), "Asia/Tokyo");
+    EXPECT_EQ(at(rows, "rows.1.everyMs"), "60000");
+    EXPECT_EQ(at(rows, "rows.2.everyMs"), "<missing>");
+}
+
+TEST_F(TimerRoutes, InvalidSchedulesAreRejected) {
+    for (const auto& [members, reason] : std::vector<std::pair<std::string, std::string>>{
+             {R"("at":"2020-01-01T00:00:00Z","delayMs":1)", "timers_bad_schedule"},
+             {R"("at":"2020-01-01T00:00:00")", "timers_bad_schedule"},
+             {R"("at":"1969-01-01T00:00:00Z")", "timers_bad_schedule"},
+             {R"("at":7)", "timers_bad_schedule"},
+             {R"("everyMs":999)", "timers_bad_schedule"},
+             {R"("everyMs":"1000")", "timers_bad_schedule"},
+             {R"("everyMs":1000,"cron":"@daily")", "timers_bad_schedule"},
+             {R"("everyMs":1000,"timezone":"UTC")", "timers_bad_schedule"},
+             {R"("cron":7)", "timers_bad_cron"},
+             {R"("cron":"* * * * *\u0000")", "timers_bad_cron"},
+             {R"("cron":"@daily","timezone":"CET")", "timers_bad_timezone"},
+             {R"("cron":"@daily","timezone":"Europe/Rome+3")", "timers_bad_timezone"},
+             {R"("cron":"@daily","timezone":"UTC\u0000")", "timers_bad_timezone"},
+             {R"("cron":"@daily","timezone":"Europe/Atlantis")", "timers_bad_timezone"}}) {
+        const OpText op{.delay = "", .more = members};
+        expect_bad(array({op}), reason);
+        EXPECT_EQ(api.ask("POST", "/api/v1/transaction", R"({"timers":)" + array({op}) + "}").status, 400) << members;
+    }
+}
+
 TEST_F(TimerRoutes, BodiesAreAnArrayOrAnObjectWithOne) {
     for (const auto& body :
          {std::string("[]"), std::string(R"({"operations":[]})"),

@@ -60,6 +60,18 @@ TEST(TimerCommands, AScheduleSendsTheMessageAsItWasGiven) {
     EXPECT_EQ(from_base64(sent(server.seen().at(4), "payload")), "8");
 }
 
+TEST(TimerCommands, ARecurrenceIsSentAndShown) {
+    ScriptedServer server(in_order({kScheduled, kScheduled,
+        {200, R"({"rows":[{"everyMs":90000},{"cron":"@daily","timezone":"Europe/Rome"}]})", {}, false}}));
+    at(server, {"timers", "schedule", "q", "k", "1", "--every", "90s", "--at", "2030-01-01T00:00Z"});
+    EXPECT_THAT(server.seen().at(0).body, HasSubstr(R"("k","at":"2030-01-01T00:00Z","everyMs":90000,"txn")"));
+    at(server, {"timers", "schedule", "q", "k", "1", "--cron", "@daily", "--timezone", "Europe/Rome"});
+    EXPECT_THAT(server.seen().at(1).body, HasSubstr(R"("k","cron":"@daily","timezone":"Europe/Rome","txn")"));
+    const std::string table = at(server, {"timers", "list", "q"}).out;
+    EXPECT_THAT(table, HasSubstr("every 90s\n"));
+    EXPECT_THAT(table, HasSubstr("@daily Europe/Rome\n"));
+}
+
 TEST(TimerCommands, WhatIsIncompleteIsNotSent) {
     ScriptedServer server(in_order({}));
     for (const std::vector<std::string>& words : std::vector<std::vector<std::string>>{
@@ -148,7 +160,7 @@ TEST(TimerCommands, ListsAndCounts) {
     const Outcome outcome =
         at(server, {"timers", "list", "q", "--limit", "1", "--after", "\xC3\xBC&"});
     EXPECT_EQ(outcome.exit, Exit::ok) << outcome.err;
-    EXPECT_EQ(outcome.out, "KEY  FOR   PARTITION  TRANSACTION  ATTEMPTS\n"
+    EXPECT_EQ(outcome.out, "KEY  FOR   PARTITION  TRANSACTION  ATTEMPTS  REPEATS\n"
                            "a    then  p          t                   2\n"
                            "more with --after a\n");
     EXPECT_EQ(server.seen().at(0).target, "/api/v1/timers/q?limit=1&after=%C3%BC%26");

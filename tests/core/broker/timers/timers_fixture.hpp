@@ -29,15 +29,16 @@ protected:
         op.key = key;
         op.transaction_id = "t-" + key;
         op.partition = std::move(partition);
-        op.delay = std::chrono::minutes(-1);
         op.payload = R"({"k":")" + key + R"("})";
         return op;
     }
 
-    /// Sets the timers so that they are due in this order.
+    /// Sets the timers. Those without a delay are overdue, in this order.
     void schedule(std::vector<TimerOp> ops) {
         for (std::size_t i = 0; i < ops.size(); ++i) {
-            ops[i].delay += std::chrono::milliseconds(i);
+            if (!ops[i].delay) {
+ ops[i].at = WallTime(std::chrono::seconds(i));
+}
         }
         const test::Started applied(timers_.apply(kDefaultTenant, "alice", ops));
         database_.complete_all();

@@ -16,7 +16,7 @@ TEST_F(TimersTest, ALostRaceIsRetriedAndTheDriverIsNotifiedAfterTheCommit) {
     EXPECT_THAT(notified_, testing::IsEmpty());
     database_.complete("timers_apply");
     EXPECT_EQ(applied.result().value().at(0).kind, TimerVerdict::Kind::scheduled);
-    EXPECT_THAT(notified_, testing::ElementsAre(testing::Lt(clock_.now())));
+    EXPECT_THAT(notified_, testing::ElementsAre(testing::Le(clock_.now())));
 }
 
 TEST_F(TimersTest, AStatementThatMayHaveCommittedIsNotRetried) {
