@@ -36,8 +36,8 @@
 #include "broker/spool/spool.hpp"
 #include "broker/stats/cluster_metrics.hpp"
 #include "broker/stats/statistics.hpp"
+#include "broker/timers/active_driver.hpp"
 #include "broker/timers/firing_metrics.hpp"
-#include "broker/timers/timer_firing.hpp"
 #include "broker/timers/timers.hpp"
 #include "broker/transactions/transaction.hpp"
 #include "http/routing/router.hpp"
@@ -167,11 +167,9 @@ void BrokerApp::stop(std::chrono::milliseconds grace) {
     if (parts.spool) {
         queen::start(parts.spool->stop()).wait_for(std::min(grace, kLastCalls));
     }
-    if (parts.timer_driver) { // what it asked for is answered while there are workers
-        parts.timer_driver->stop();
-    }
-    if (parts.timer_firing) { // other brokers fire what this one has in hand
-        queen::start(parts.timer_firing->stop()).wait_for(std::min(grace, kLastCalls));
+    if (parts.timer_driver) { // other brokers fire the timers that this one has claimed
+        parts.timer_driver->replace(nullptr, {});
+        parts.timer_driver->await_stopped(std::min(grace, kLastCalls));
     }
     if (parts.meshes) { // peers are told of what was answered, as far as they read
         for (const auto& entry : parts.meshes->all()) {

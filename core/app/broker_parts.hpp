@@ -23,6 +23,7 @@ class Verifier;
 namespace queen::broker {
 class AckRegistry;
 class Acks;
+class ActiveDriver;
 class AnalyticsRecorder;
 class Announcer;
 class ClusterMetricsCache;
@@ -50,7 +51,6 @@ class Sources;
 class Spool;
 class Statistics;
 class Switches;
-class TimerFiring;
 class Timers;
 class Transactions;
 } // namespace queen::broker
@@ -61,9 +61,7 @@ class Routes;
 namespace queen::metrics {
 struct Activity;
 }
-namespace queen::plugin {
-class TimerDriver;
-}
+namespace queen::plugin {}
 namespace queen::pluginhost {
 class PluginHost;
 }
@@ -150,9 +148,8 @@ struct BrokerApp::Parts {
     std::unique_ptr<broker::AckRegistry> ack_registry; ///< null when switched off
     std::unique_ptr<broker::Acks> acks;
     std::unique_ptr<broker::Transactions> transactions;
-    std::shared_ptr<plugin::TimerDriver> timer_driver; ///< null: timers wait
-    std::shared_ptr<broker::TimerFiring> timer_firing; ///< likewise
     std::unique_ptr<broker::FiringMetrics> firing_metrics;
+    std::unique_ptr<broker::ActiveDriver> timer_driver;
     std::unique_ptr<broker::Timers> timers;
     std::unique_ptr<broker::KeyValues> kv;
     std::unique_ptr<broker::Readiness> readiness;

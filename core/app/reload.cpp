@@ -6,6 +6,7 @@
 #include "broker/candidates/sources.hpp"
 #include "broker/pop/parking.hpp"
 #include "broker/pop/pop.hpp"
+#include "broker/timers/active_driver.hpp"
 #include "http/server/front.hpp"
 #include "pluginhost/plugin_check.hpp"
 #include "pluginhost/plugin_host.hpp"
@@ -23,6 +24,9 @@ using settings::Change;
 
 /// Name prefixes of the options that a reload applies, apart from the TLS certificates.
 constexpr std::string_view kReloadable[] = {"candidates.", "plugins.", "plugin_folders"};
+
+/// A guess. A timer driver that needs longer to stop finishes in the background.
+constexpr std::chrono::seconds kDriverStopTimeout{2};
 
 Poco::Logger& logger() {
     return Poco::Logger::get("queend");
@@ -170,6 +174,8 @@ Result<std::string> BrokerApp::Parts::reload(const Configuration& loaded) {
     }
     route_sources(loaded->settings);
     parking->wake_each_scope(); // a new source learns of a scope from its first pop
+    open_timers();
+    timer_driver->await_stopped(kDriverStopTimeout);
     // Turning TLS on or off changes every client's URL, so it needs a restart.
     const bool renews_tls = settings.tls.enabled() && loaded->settings.tls.enabled();
     if (renews_tls) {

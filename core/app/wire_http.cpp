@@ -18,6 +18,7 @@
 #include "broker/maintenance/scheduler.hpp"
 #include "broker/pop/pop.hpp"
 #include "broker/push/group_commit.hpp"
+#include "broker/timers/active_driver.hpp"
 #include "broker/transactions/transaction.hpp"
 #include "console_files.hpp"
 #include "http/routing/router.hpp"
@@ -87,8 +88,8 @@ void BrokerApp::Parts::make_metrics() {
                              .retention = [this] { return retention->stats(); },
                              .timers =
                                  [this](metrics::Page& page) {
-                                     if (timer_firing) {
-                                         collect_timers(page, *firing_metrics, *timer_driver);
+                                     if (const auto driver = timer_driver->get()) {
+                                         collect_timers(page, *firing_metrics, *driver);
                                      }
                                  },
                              .permits = permits,
@@ -153,7 +154,7 @@ void BrokerApp::Parts::make_routes() {
                 write_mesh(writer, *meshes, peer_hints->stats(), peer_hints->waiting(),
                            missed_hints->pending(), plugins->status());
             },
-        .timers_fired = [this] { return timer_driver && switches->timers_fire(); },
+        .timers_fired = [this] { return timer_driver->get() && switches->timers_fire(); },
         .metrics = [this](json::Writer& writer) { metrics->write_json(writer); },
         .prometheus = [this] { return scrape(*metrics, *cluster_metrics); },
         .can_encrypt = cipher != nullptr,

@@ -14,6 +14,7 @@
 #include "broker/push/encryption.hpp"
 #include "broker/push/group_commit.hpp"
 #include "broker/spool/spool.hpp"
+#include "broker/timers/active_driver.hpp"
 #include "broker/timers/timers.hpp"
 #include "broker/transactions/transaction.hpp"
 #include "store/pool/executor.hpp"
@@ -106,9 +107,20 @@ void BrokerApp::Parts::make_pop_and_ack() {
 
 void BrokerApp::Parts::make_transactions_and_timers() {
     const auto wait = settings.database.statement_timeout;
+    firing_metrics = std::make_unique<broker::FiringMetrics>();
+    timer_driver = std::make_unique<broker::ActiveDriver>(broker::TimerFiring::Services{
+        .database = *database,
+        .announcer = *announcer,
+        .activity = *activity,
+        .metrics = *firing_metrics,
+        .ticker = *ticker,
+        .workers = *executor,
+        .clock = clock,
+        .zstd_level = static_cast<int>(settings.zstd_level),
+        .enabled = [this] { return switches->timers_fire() && !disk->status().full; }});
     const auto wake_driver = [this](SteadyTime earliest) {
-        if (timer_driver) {
-            timer_driver->scheduled(earliest);
+        if (const auto driver = timer_driver->get()) {
+            driver->scheduled(earliest);
         }
     };
     timers = std::make_unique<broker::Timers>(

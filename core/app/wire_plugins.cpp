@@ -5,8 +5,7 @@
 #include "broker/cluster/meshes.hpp"
 #include "broker/cluster/switches.hpp"
 #include "broker/pop/parking.hpp"
-#include "broker/timers/firing_metrics.hpp"
-#include "broker/timers/timer_firing.hpp"
+#include "broker/timers/active_driver.hpp"
 #include "pluginhost/plugin_check.hpp"
 #include "pluginhost/plugin_host.hpp"
 #include "store/pool/database_address.hpp"
@@ -72,27 +71,10 @@ Result<void> BrokerApp::Parts::load_plugins(const std::stop_token&) {
     return {};
 }
 
-/// The driver has had nothing to call until now, so it is told to poll at once.
+/// Starts the timer driver that the plugin host has now, in place of any earlier one.
 void BrokerApp::Parts::open_timers() {
-    timer_driver = plugins->timer_driver();
-    if (!timer_driver) {
-        return;
-    }
-    firing_metrics = std::make_unique<broker::FiringMetrics>();
-    timer_firing = std::make_shared<broker::TimerFiring>(
-        broker::TimerFiring::Services{
-            .database = *database,
-            .announcer = *announcer,
-            .activity = *activity,
-            .metrics = *firing_metrics,
-            .ticker = *ticker,
-            .workers = *executor,
-            .clock = clock,
-            .zstd_level = static_cast<int>(settings.zstd_level),
-            .enabled = [this] { return switches->timers_fire() && !disk->status().full; }},
-        timer_driver);
-    plugins->serve_timers(timer_firing);
-    timer_driver->scheduled(clock.now());
+    timer_driver->replace(plugins->timer_driver(),
+                          [this](auto host) { plugins->serve_timers(std::move(host)); });
 }
 
 /// Runs when pops are being served, so that hints reach the waiting ones.

@@ -77,6 +77,7 @@ queen_library(broker
     stats/statistics.cpp
     streams/streams.cpp
     tenants/tenants.cpp
+    timers/active_driver.cpp
     timers/cron.cpp
     timers/timer_arguments.cpp
     timers/timer_firing.cpp

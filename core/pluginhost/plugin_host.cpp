@@ -91,9 +91,10 @@ PluginHost::prepare(const settings::PluginSettings& settings,
 }
 
 tl::expected<PluginHost::Plugin, settings::Problems>
-PluginHost::create(Instance::Parts parts) const {
+PluginHost::create(Instance::Parts parts, std::shared_ptr<TimerStoreSlot> timer_store) const {
     const std::string kind = parts.library->kind();
     Plugin plugin{parts.name, parts.place, {}, {}, {}, {}};
+    plugin.timer_store = std::move(timer_store);
     plugin.reseeds = std::make_shared<ReseedGate>(services_.reseed);
     parts.services.reseed = std::bind_front(&ReseedGate::request, plugin.reseeds);
     /// Keeps what was made, and says why nothing was.
@@ -111,9 +112,10 @@ PluginHost::create(Instance::Parts parts) const {
             plugin.mesh = std::make_shared<MeshAdapter>(std::move(made));
         });
     } else if (kind == QUEEN_TIMERS) {
-        refusal = keep(TimersInstance::create(std::move(parts), timer_store_), [&](auto made) {
-            plugin.driver = std::make_shared<TimersAdapter>(std::move(made));
-        });
+        refusal =
+            keep(TimersInstance::create(std::move(parts), plugin.timer_store), [&](auto made) {
+                plugin.driver = std::make_shared<TimersAdapter>(std::move(made));
+            });
     } else {
         refusal = keep(CandidateInstance::create(std::move(parts)), [&](auto made) {
             plugin.source = std::make_shared<CandidateAdapter>(std::move(made));
@@ -151,7 +153,7 @@ settings::Problems PluginHost::load(const std::vector<settings::PluginSettings>&
     for (const settings::PluginSettings& settings : plugins) {
         auto loaded =
             prepare(settings, config_.folders, plugins_).and_then([this](Instance::Parts parts) {
-                return create(std::move(parts));
+                return create(std::move(parts), timer_store_);
             });
         if (loaded) {
             loaded->reseeds->open();
@@ -189,8 +191,7 @@ PluginHost::reload(const settings::Settings& settings) {
         return tl::unexpected(std::move(all));
     }
     for (const Plugin& plugin : plugins_) {
-        if ((plugin.mesh || plugin.driver) &&
-            std::ranges::count(next, plugin.name, &Plugin::name) == 0) {
+        if (plugin.mesh && std::ranges::count(next, plugin.name, &Plugin::name) == 0) {
             next.push_back(plugin);
             result.fixed.push_back(plugin.name);
         }
@@ -211,8 +212,8 @@ PluginHost::reload(const settings::Settings& settings) {
 settings::Problems PluginHost::stage(Instance::Parts parts, std::vector<Plugin>& next,
                                      Reloaded& result) const {
     const Library& library = *parts.library;
-    const bool is_source = library.kind() == QUEEN_CANDIDATES;
-    if (!is_source) {
+    const bool reloadable = library.kind() != QUEEN_MESH;
+    if (!reloadable) {
         result.fixed.push_back(parts.name);
     }
     if (const auto old = std::ranges::find(plugins_, parts.name, &Plugin::name);
@@ -228,13 +229,13 @@ settings::Problems PluginHost::stage(Instance::Parts parts, std::vector<Plugin>&
             result.rebuilt.push_back(
                 {parts.name, loaded.stamp().plugin_version, library.stamp().plugin_version});
         }
-        if (!is_source || (same_file && same_values(old->instance->options(), parts.options))) {
+        if (!reloadable || (same_file && same_values(old->instance->options(), parts.options))) {
             next.push_back(*old);
             return {};
         }
     }
-    if (is_source) {
-        auto created = create(std::move(parts));
+    if (reloadable) {
+        auto created = create(std::move(parts), std::make_shared<TimerStoreSlot>());
         if (!created) {
             return created.error();
         }
@@ -252,6 +253,11 @@ void PluginHost::commit(std::vector<Plugin> next) {
     {
         const std::lock_guard lock(mutex_);
         plugins_.swap(next);
+        for (const Plugin& plugin : plugins_) {
+            if (plugin.driver) {
+                timer_store_ = plugin.timer_store;
+            }
+        }
     }
     for (const Plugin& plugin : plugins_) {
         plugin.reseeds->open();
@@ -318,6 +324,7 @@ std::shared_ptr<plugin::TimerDriver> PluginHost::timer_driver() const {
 }
 
 void PluginHost::serve_timers(std::weak_ptr<plugin::TimerHost> store) {
+    const std::lock_guard lock(mutex_);
     timer_store_->set(std::move(store));
 }
 

@@ -81,11 +81,12 @@ public:
             std::string name, old_version, new_version;
         };
         std::vector<Rebuilt> rebuilt;
-        /// The meshes and timer drivers, loaded or listed. A reload leaves them as they are.
+        /// The meshes, loaded or listed. A reload leaves them as they are.
         std::vector<std::string> fixed;
     };
-    /// Makes the candidate sources match `settings`. A source whose library and options are
-    /// unchanged keeps its instance. A replaced one lives until its last selection has settled.
+    /// Makes the candidate sources and the timer driver match `settings`. A plugin whose library
+    /// and options are unchanged keeps its instance. A replaced source lives until its last
+    /// selection has settled. A replaced driver keeps its host; a new one needs serve_timers().
     /// @errors all problems, ready to print; nothing has changed then
     tl::expected<Reloaded, settings::Problems> reload(const settings::Settings& settings);
 
@@ -126,12 +127,14 @@ private:
         std::shared_ptr<plugin::TimerDriver> driver;
         PluginStatus refused = {}; ///< when there is no instance
         std::shared_ptr<ReseedGate> reseeds = {};
+        std::shared_ptr<TimerStoreSlot> timer_store = {}; ///< used by a driver
     };
     /// Opens the library and validates the options of a plugin that is to join `others`.
     tl::expected<Instance::Parts, settings::Problems>
     prepare(const settings::PluginSettings& settings, const std::vector<std::string>& folders,
             const std::vector<Plugin>& others) const;
-    tl::expected<Plugin, settings::Problems> create(Instance::Parts parts) const;
+    tl::expected<Plugin, settings::Problems>
+    create(Instance::Parts parts, std::shared_ptr<TimerStoreSlot> timer_store) const;
     /// Adds one plugin to `next`, the list that reload() is building.
     settings::Problems stage(Instance::Parts parts, std::vector<Plugin>& next,
                              Reloaded& result) const;
@@ -142,8 +145,9 @@ private:
 
     const Config config_;
     const HostServices services_;
-    const std::shared_ptr<TimerStoreSlot> timer_store_ = std::make_shared<TimerStoreSlot>();
     mutable std::mutex mutex_;
+    /// That of the current driver.
+    std::shared_ptr<TimerStoreSlot> timer_store_ = std::make_shared<TimerStoreSlot>();
     std::vector<Plugin> plugins_;
 };
 

@@ -147,14 +147,17 @@ TEST_F(Backup, UnderLoadRestoresEveryMessageConfirmedBeforeItBegan) {
 
 TEST_F(Backup, ARecurringTimerContinuesAfterARestore) {
     const BrokerProcess original(source.broker());
-    Api(original.port()).http.post("/api/v1/timers",
-        R"([{"op":"schedule","queue":"q","timerKey":"k","everyMs":3600000,"txn":"t","payload":"MQ=="}])");
+    Api(original.port())
+        .http.post(
+            "/api/v1/timers",
+            R"([{"op":"schedule","queue":"q","timerKey":"k","everyMs":3600000,"txn":"t","payload":"MQ=="}])");
     ASSERT_THAT(source.queenctl({"backup", backup}), Succeeds());
     ASSERT_THAT(restore(), Succeeds());
 
     target.sql("update queen.log_timers set deliver_at = deliver_at - interval '1 day'");
     const BrokerProcess restored(target.broker());
-    EXPECT_THAT(Api(restored.port()).pop("q", "autoAck=true&wait=true").ids(), Contains(StartsWith("t@")));
+    EXPECT_THAT(Api(restored.port()).pop("q", "autoAck=true&wait=true").ids(),
+                Contains(StartsWith("t@")));
     EXPECT_EQ(target.sql("select recurrence ->> 'everyMs' from queen.log_timers"), "3600000");
 }
 

@@ -1,10 +1,12 @@
 // Reloads a running queend as an operator does: edit the file, then signal, POST or queenctl.
 #include "base/clock.hpp"
 #include "base/descriptor.hpp"
+#include "cluster/timers_bed.hpp"
 #include "reload/verified_load.hpp"
 #include "support/broker_process.hpp"
 #include "support/exposition.hpp"
 #include "support/postgres.hpp"
+#include "support/sql_session.hpp"
 
 #include <fcntl.h>
 
@@ -244,10 +246,58 @@ TEST_F(Reload, TheDiffSeparatesAppliedChangesFromThoseThatNeedARestart) {
     EXPECT_TRUE(queenctl({"config", "check", file_}).succeeded());
 
     write("plugins: [{name: hotlist, path: hotlist.so, options: {shards: 2}}]\n");
-    EXPECT_THAT(command("reload").output, HasSubstr("Needs a restart:\n- plugins.timers.path"));
+    EXPECT_THAT(command("reload").output, testing::Not(HasSubstr("Needs a restart")));
     EXPECT_EQ(cost("hotlist"), 0);
-    EXPECT_THAT(api().http.get("/status").body, HasSubstr("queen.timers"));
+    EXPECT_THAT(api().http.get("/status").body, HasSubstr(R"("firing":false)"));
     EXPECT_THAT(queenctl({"config", "check", file_}).output, HasSubstr("warning: no timer plugin"));
+}
+
+TEST_F(Reload, TheTimerDriverIsSwappedWhileTimersFire) {
+    // The lease outlasts the test, so a timer that an old driver failed to release never fires.
+    const std::string drivers[] = {
+        ", {name: timers, path: timers.so, options: {lease: 10m, parallelism: 2}}",
+        ", {name: other, path: timers.so, options: {lease: 10m}}", "",
+        ", {name: timers, path: timers.so, options: {lease: 10m}}"};
+    const auto plugins = [&](std::size_t swap) {
+        return "plugins: [{name: hotlist, path: hotlist.so}" + drivers[swap % 4] + "]\n";
+    };
+    start(plugins(3));
+    SqlSession sql(database_);
+    const auto stored = [&] {
+        return sql.integer(
+            "select coalesce(sum(last_offset + 1), 0)::bigint from queen.log_partitions");
+    };
+    std::vector<std::string> scheduled;
+    std::jthread producer([&](const std::stop_token& stop) {
+        for (Api client = api(); !stop.stop_requested();) {
+            std::vector<TimerOpText> ops;
+            for (int i = 0; i < 20; ++i) {
+                const auto& id = scheduled.emplace_back(std::to_string(scheduled.size()));
+                ops.push_back(
+                    {.key = id, .transaction_id = id, .partition = "p" + std::to_string(i % 4)});
+            }
+            timer_ops(client, "jobs", ops);
+        }
+    });
+    for (std::size_t swap = 0; swap < 20; ++swap) {
+        const auto response = reload(plugins(swap));
+        ASSERT_THAT(response.body, HasSubstr(R"("restartRequired":[])"));
+        const auto before = stored();
+        ASSERT_TRUE(drivers[swap % 4].empty() ||
+                    eventually([&] { return stored() >= before + 40; }))
+            << swap;
+    }
+    producer = {};
+    sql.wait_for(kNoTimer);
+
+    std::vector<std::string> received;
+    for (std::vector<std::string> ids;
+         !(ids = api().pop("jobs", "autoAck=true&batch=1000&partitions=4").ids()).empty();) {
+        received.insert(received.end(), ids.begin(), ids.end());
+    }
+    std::ranges::sort(received);
+    std::ranges::sort(scheduled);
+    EXPECT_EQ(received, scheduled);
 }
 
 TEST_F(Reload, AReplacedLibraryFileIsLoaded) {

@@ -140,14 +140,13 @@ std::span<const Command> commands() {
                 "the /s column, the rate since the previous sample. With --json, each sample is "
                 "one line.",
                 kCandidatesFlags, candidates},
-        Command{
-            "reload",
-            "",
-            "Make the broker reload its configuration file.",
-            "Applies changes to routes and candidate sources, and lists the changes that need a\n"
-            "restart. An invalid file changes nothing.",
-            {},
-            reload},
+        Command{"reload",
+                "",
+                "Make the broker reload its configuration file.",
+                "Applies changes to routes, candidate sources and the timer plugin, and lists the\n"
+                "changes that need a restart. An invalid file changes nothing.",
+                {},
+                reload},
         Command{"mesh",
                 "",
                 "Show the mesh peers and their traffic.",

@@ -127,7 +127,8 @@ Result<Exit> timers_schedule(Session& session) {
         return fail(*error);
     }
     if (!*in && !*every && !arguments.has("at") && !arguments.has("cron")) {
-        return fail(Errc::invalid_argument, "specify when the timer is due with --in, --at, --every or --cron");
+        return fail(Errc::invalid_argument,
+                    "specify when the timer is due with --in, --at, --every or --cron");
     }
     auto payload = payload_of(session);
     if (!payload) {
@@ -232,11 +233,13 @@ Result<Exit> timers_list(Session& session) {
         return Exit::ok;
     }
     const json::Value rows = reply->document.root()["rows"];
-    TextTable table({{"KEY"}, {"FOR"}, {"PARTITION"}, {"TRANSACTION"}, {"ATTEMPTS", true}, {"REPEATS"}});
+    TextTable table(
+        {{"KEY"}, {"FOR"}, {"PARTITION"}, {"TRANSACTION"}, {"ATTEMPTS", true}, {"REPEATS"}});
     for (std::size_t i = 0; i < rows.size(); ++i) {
         const json::Value row = rows.at(i);
         table.add({to_plain(row["timerKey"]), to_plain(row["deliverAt"]),
-                   to_plain(row["partition"]), to_plain(row["txn"]), to_plain(row["attempts"]), recurrence_of(row)});
+                   to_plain(row["partition"]), to_plain(row["txn"]), to_plain(row["attempts"]),
+                   recurrence_of(row)});
     }
     table.print(session.terminal.out);
     const json::Value next = reply->document.root()["nextAfter"];

@@ -73,7 +73,8 @@ std::uint64_t parse_item(const Field& field, std::string_view item) {
 bool matches_some_date(const Cron& cron) {
     constexpr std::array kDaysOfMonth{0, 31, 29, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31};
     for (std::size_t month = 1; month < kDaysOfMonth.size(); ++month) {
-        if ((cron.months >> month & 1U) != 0 && std::countr_zero(cron.days) <= kDaysOfMonth.at(month)) {
+        if ((cron.months >> month & 1U) != 0 &&
+            std::countr_zero(cron.days) <= kDaysOfMonth.at(month)) {
             return true;
         }
     }
@@ -84,7 +85,8 @@ bool matches_some_date(const Cron& cron) {
 
 Result<Cron> parse_cron(std::string_view expression) {
     if (expression.size() > kMaxExpressionBytes) {
-        return fail(Errc::invalid_argument, "cron must not exceed " + std::to_string(kMaxExpressionBytes) + " bytes");
+        return fail(Errc::invalid_argument,
+                    "cron must not exceed " + std::to_string(kMaxExpressionBytes) + " bytes");
     }
     Cron cron{std::string(expression)};
     std::string text = Poco::toLower(Poco::trim(cron.expression));
@@ -95,7 +97,9 @@ Result<Cron> parse_cron(std::string_view expression) {
     }
     const Poco::StringTokenizer words(text, " \t", Poco::StringTokenizer::TOK_IGNORE_EMPTY);
     if (words.count() != kFields.size()) {
-        return fail(Errc::invalid_argument, "cron must have five fields: minute, hour, day of month, month and day of week");
+        return fail(
+            Errc::invalid_argument,
+            "cron must have five fields: minute, hour, day of month, month and day of week");
     }
     for (std::size_t i = 0; i < kFields.size(); ++i) {
         const Field& field = kFields.at(i);
@@ -119,7 +123,8 @@ Result<Cron> parse_cron(std::string_view expression) {
 }
 
 bool is_time_zone_name(std::string_view name) {
-    static const Poco::RegularExpression kForm("UTC|Etc/GMT[+-][0-9]{1,2}|[A-Za-z]+(/[A-Za-z_-]+){1,2}");
+    static const Poco::RegularExpression kForm(
+        "UTC|Etc/GMT[+-][0-9]{1,2}|[A-Za-z]+(/[A-Za-z_-]+){1,2}");
     return name.size() <= kMaxZoneBytes && kForm.match(std::string(name));
 }
 

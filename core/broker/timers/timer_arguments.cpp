@@ -24,12 +24,19 @@ void write_schedule(json::Writer& writer, const TimerOp& op) {
         writer.key("at").string(format_micros(*op.at));
     }
     if (op.every) {
-        writer.key("recurrence").begin_object().key("everyMs").integer(op.every->count()).end_object();
+        writer.key("recurrence")
+            .begin_object()
+            .key("everyMs")
+            .integer(op.every->count())
+            .end_object();
     } else if (const auto& cron = op.cron) {
         writer.key("recurrence").begin_object();
         writer.key("cron").string(cron->expression).key("timezone").string(op.timezone);
-        for (const auto& [name, bits] : {std::pair{"minutes", cron->minutes}, {"hours", cron->hours}, {"days", cron->days},
-                                         {"months", cron->months}, {"weekdays", cron->weekdays}}) {
+        for (const auto& [name, bits] : {std::pair{"minutes", cron->minutes},
+                                         {"hours", cron->hours},
+                                         {"days", cron->days},
+                                         {"months", cron->months},
+                                         {"weekdays", cron->weekdays}}) {
             writer.key(name).integer(static_cast<std::int64_t>(bits));
         }
         writer.key("eitherDay").boolean(cron->either_day).end_object();
@@ -44,8 +51,8 @@ std::vector<TimerArguments> timer_arguments(std::span<const TimerOp> ops) {
     arguments.reserve(ops.size());
     for (const TimerOp& op : ops) {
         arguments.push_back({TimerOp::kNames.at(static_cast<std::size_t>(op.kind)), op.queue,
-                             op.key, op.transaction_id, op.partition, delay_of(op),
-                             op.message_id, op.payload, op.payload_zstd, op.encrypted});
+                             op.key, op.transaction_id, op.partition, delay_of(op), op.message_id,
+                             op.payload, op.payload_zstd, op.encrypted});
     }
     return arguments;
 }

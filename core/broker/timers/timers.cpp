@@ -25,11 +25,12 @@ struct VerdictRow {
     std::optional<std::chrono::microseconds> left;
 };
 
-const Query<std::vector<VerdictRow>(Tenant, std::vector<TimerArguments>, Text producer, std::optional<Jsonb> schedules)> kApply{
-    "timers_apply",
-    "select * from queen.log_timers_apply_v1($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, "
-    "$12, $13)" QUEEN_REPLICATED,
-    {.lane = Lane::push}};
+const Query<std::vector<VerdictRow>(Tenant, std::vector<TimerArguments>, Text producer,
+                                    std::optional<Jsonb> schedules)>
+    kApply{"timers_apply",
+           "select * from queen.log_timers_apply_v1($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, "
+           "$12, $13)" QUEEN_REPLICATED,
+           {.lane = Lane::push}};
 const Query<std::optional<WaitingTimer>(Tenant, Text queue, Text key)> kPeek{
     "timers_peek", "select * from queen.log_timers_peek_v2($1, $2, $3)", kRead};
 const Query<std::vector<WaitingTimer>(Tenant, Text queue, Text after, std::int32_t limit)> kList{
@@ -38,7 +39,9 @@ const Query<std::int64_t(Tenant, Text queue, Text prefix)> kCount{
     "timers_count", "select queen.log_timers_count_v1($1, $2, $3)", kRead};
 /// Fails if the database does not know one of the zones.
 const Query<void(std::set<Text> zones)> kUseTimeZones{
-    "timers_time_zones", "select now() at time zone z from unnest($1) z", {.lane = Lane::push, .repeat = Repeat::once}};
+    "timers_time_zones",
+    "select now() at time zone z from unnest($1) z",
+    {.lane = Lane::push, .repeat = Repeat::once}};
 
 Result<std::vector<TimerVerdict>> read_verdicts(std::vector<VerdictRow>& rows, std::size_t count) {
     if (rows.size() != count) {
@@ -125,10 +128,9 @@ Timers::apply(std::string_view tenant, std::string_view producer, std::span<Time
     const auto arguments = timer_arguments(ops);
     const auto schedules = timer_schedules(ops);
     for (int attempt = 1;; ++attempt) {
-        QUEEN_AWAIT(
-            auto rows,
-            database_.run(
-                kApply(tenant, arguments, producer, schedules).owned_by(tenant).adding(growth_of(ops))));
+        QUEEN_AWAIT(auto rows, database_.run(kApply(tenant, arguments, producer, schedules)
+                                                 .owned_by(tenant)
+                                                 .adding(growth_of(ops))));
         if (rows) {
             QUEEN_TRY(auto verdicts, read_verdicts(*rows, ops.size()));
             notify_driver(verdicts);

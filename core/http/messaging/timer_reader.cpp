@@ -101,7 +101,8 @@ std::chrono::microseconds read_delay(BodyObject& fields, const settings::TimerSe
     // Unlike BodyValue::number(), strtod returns infinity for a number beyond a double.
     const double delay = std::strtod(std::string(fields["delayMs"].bytes()).c_str(), nullptr);
     if (delay > horizon) {
-        fields.reject_as(kBeyondHorizon, "delayMs must not exceed " + std::to_string(horizon_ms(limits)));
+        fields.reject_as(kBeyondHorizon,
+                         "delayMs must not exceed " + std::to_string(horizon_ms(limits)));
         return {};
     }
     return std::chrono::microseconds(
@@ -115,9 +116,13 @@ std::optional<WallTime> read_at(BodyObject& fields, const settings::TimerSetting
     const bool has_offset = text.find_first_of("Zz+-", kDateLength) != std::string::npos;
     const auto at = has_offset ? parse_time(text) : std::nullopt;
     if (!at || *at < WallTime{}) {
-        fields.reject_as(kBadSchedule, "at must be a time since 1970 with a UTC offset, such as 2030-01-31T09:00:00Z");
-    } else if (*at - SystemClock::wall() > std::chrono::floor<std::chrono::microseconds>(limits.max_horizon)) {
-        fields.reject_as(kBeyondHorizon, "at must not be more than " + std::to_string(horizon_ms(limits)) + " ms from now");
+        fields.reject_as(
+            kBadSchedule,
+            "at must be a time since 1970 with a UTC offset, such as 2030-01-31T09:00:00Z");
+    } else if (*at - SystemClock::wall() >
+               std::chrono::floor<std::chrono::microseconds>(limits.max_horizon)) {
+        fields.reject_as(kBeyondHorizon, "at must not be more than " +
+                                             std::to_string(horizon_ms(limits)) + " ms from now");
     }
     return at;
 }
@@ -128,24 +133,29 @@ void read_recurrence(BodyObject& fields, const settings::TimerSettings& limits, 
     } else if (fields["everyMs"].given()) {
         const std::int64_t every = parse_int(fields["everyMs"].bytes()).value_or(0);
         if (every < kMinEveryMs) {
-            fields.reject_as(kBadSchedule, "everyMs must be a whole number of at least " + std::to_string(kMinEveryMs));
+            fields.reject_as(kBadSchedule, "everyMs must be a whole number of at least " +
+                                               std::to_string(kMinEveryMs));
         } else if (every > horizon_ms(limits)) {
-            fields.reject_as(kBeyondHorizon, "everyMs must not exceed " + std::to_string(horizon_ms(limits)));
+            fields.reject_as(kBeyondHorizon,
+                             "everyMs must not exceed " + std::to_string(horizon_ms(limits)));
         }
         op.every = std::chrono::milliseconds(every);
     } else if (fields["cron"].given()) {
         op.cron = fields.check(broker::parse_cron(fields["cron"].text()), "timers_bad_cron");
         op.timezone = fields["timezone"].given() ? fields["timezone"].text() : "UTC";
         if (!broker::is_time_zone_name(op.timezone)) {
-            fields.reject_as(kBadTimeZone, "timezone must be UTC or an IANA name such as Europe/Rome");
+            fields.reject_as(kBadTimeZone,
+                             "timezone must be UTC or an IANA name such as Europe/Rome");
         }
     }
     if (fields["timezone"].given() && !op.cron) {
         fields.reject_as(kBadSchedule, "timezone requires cron");
     }
-    constexpr std::size_t kMaxSeriesBytes = kMaxTransactionIdBytes - std::string_view("@2030-01-31T09:00:00.000Z").size();
+    constexpr std::size_t kMaxSeriesBytes =
+        kMaxTransactionIdBytes - std::string_view("@2030-01-31T09:00:00.000Z").size();
     if (op.recurs() && op.transaction_id.size() > kMaxSeriesBytes) {
-        fields.reject_as("timers_bad_txn", "txn of a recurring timer must not exceed " + std::to_string(kMaxSeriesBytes) + " bytes");
+        fields.reject_as("timers_bad_txn", "txn of a recurring timer must not exceed " +
+                                               std::to_string(kMaxSeriesBytes) + " bytes");
     }
 }
 
@@ -344,8 +354,9 @@ read_timer_ops(std::string_view tenant, BodyValue array, const settings::TimerSe
                                                          std::to_string(limits.max_ops) +
                                                          " operations in one request"});
         }
-        BodyObject fields(element.value, {"op", "queue", "timerKey", "txn", "partition", "delayMs", "at", "everyMs", "cron", "timezone",
-                                          "payload", "payloadZstd", "encrypted", "headers"});
+        BodyObject fields(element.value, {"op", "queue", "timerKey", "txn", "partition", "delayMs",
+                                          "at", "everyMs", "cron", "timezone", "payload",
+                                          "payloadZstd", "encrypted", "headers"});
         TimerOp& op = ops.emplace_back();
         op.kind = read_kind(fields);
         reject_server_owned(element.value, fields);

@@ -49,7 +49,8 @@ TEST_F(TimerRoutes, AClaimedTimerCannotBeReplaced) {
 }
 
 TEST_F(TimerRoutes, ATimerMayBeDueAtAGivenTime) {
-    const auto reply = post(array({OpText{.delay = "", .more = R"("at":"2020-01-01T02:00:00.5+02:00")"}}));
+    const auto reply =
+        post(array({OpText{.delay = "", .more = R"("at":"2020-01-01T02:00:00.5+02:00")"}}));
     EXPECT_EQ(at(reply.body, "results.0.deliverAt"), "2020-01-01T00:00:00.500000Z");
     expect_refusal(array({OpText{.delay = "", .more = R"("at":"9999-01-01T00:00:00Z")"}}), 403,
                    "timer_horizon_exceeded", "timers_horizon");
@@ -57,10 +58,16 @@ TEST_F(TimerRoutes, ATimerMayBeDueAtAGivenTime) {
 
 TEST_F(TimerRoutes, RecurrencesAreSetAloneOrInATransactionAndShown) {
     post(array({OpText{.key = R"("every")", .delay = "", .more = R"("everyMs":60000)"}}));
-    const auto reply = api.ask("POST", "/api/v1/transaction",
-        R"({"timers":)" + array({OpText{.key = R"("once")"},
-                                 OpText{.key = R"("cron")", .delay = "", .more = R"("cron":"@yearly","timezone":"Asia/Tokyo")"}}) + "}");
-    EXPECT_THAT(at(reply.body, "results.1.txn"), testing::MatchesRegex("t@.*-12-31T15:00:00.000Z")) << reply.body;
+    const auto reply =
+        api.ask("POST", "/api/v1/transaction",
+                R"({"timers":)" +
+                    array({OpText{.key = R"("once")"},
+                           OpText{.key = R"("cron")",
+                                  .delay = "",
+                                  .more = R"("cron":"@yearly","timezone":"Asia/Tokyo")"}}) +
+                    "}");
+    EXPECT_THAT(at(reply.body, "results.1.txn"), testing::MatchesRegex("t@.*-12-31T15:00:00.000Z"))
+        << reply.body;
     const auto rows = api.ask("GET", "/api/v1/timers/q").body;
     EXPECT_EQ(at(rows, "rows.0.cron"), "@yearly");
     EXPECT_EQ(at(rows, "rows.0.timezone"), "Asia/Tokyo");
@@ -86,7 +93,9 @@ TEST_F(TimerRoutes, InvalidSchedulesAreRejected) {
              {R"("cron":"@daily","timezone":"Europe/Atlantis")", "timers_bad_timezone"}}) {
         const OpText op{.delay = "", .more = members};
         expect_bad(array({op}), reason);
-        EXPECT_EQ(api.ask("POST", "/api/v1/transaction", R"({"timers":)" + array({op}) + "}").status, 400) << members;
+        EXPECT_EQ(
+            api.ask("POST", "/api/v1/transaction", R"({"timers":)" + array({op}) + "}").status, 400)
+            << members;
     }
 }
 

@@ -61,12 +61,21 @@ TEST(TimerCommands, AScheduleSendsTheMessageAsItWasGiven) {
 }
 
 TEST(TimerCommands, ARecurrenceIsSentAndShown) {
-    ScriptedServer server(in_order({kScheduled, kScheduled,
-        {200, R"({"rows":[{"everyMs":90000},{"cron":"@daily","timezone":"Europe/Rome"}]})", {}, false}}));
-    at(server, {"timers", "schedule", "q", "k", "1", "--every", "90s", "--at", "2030-01-01T00:00Z"});
-    EXPECT_THAT(server.seen().at(0).body, HasSubstr(R"("k","at":"2030-01-01T00:00Z","everyMs":90000,"txn")"));
-    at(server, {"timers", "schedule", "q", "k", "1", "--cron", "@daily", "--timezone", "Europe/Rome"});
-    EXPECT_THAT(server.seen().at(1).body, HasSubstr(R"("k","cron":"@daily","timezone":"Europe/Rome","txn")"));
+    ScriptedServer server(
+        in_order({kScheduled,
+                  kScheduled,
+                  {200,
+                   R"({"rows":[{"everyMs":90000},{"cron":"@daily","timezone":"Europe/Rome"}]})",
+                   {},
+                   false}}));
+    at(server,
+       {"timers", "schedule", "q", "k", "1", "--every", "90s", "--at", "2030-01-01T00:00Z"});
+    EXPECT_THAT(server.seen().at(0).body,
+                HasSubstr(R"("k","at":"2030-01-01T00:00Z","everyMs":90000,"txn")"));
+    at(server,
+       {"timers", "schedule", "q", "k", "1", "--cron", "@daily", "--timezone", "Europe/Rome"});
+    EXPECT_THAT(server.seen().at(1).body,
+                HasSubstr(R"("k","cron":"@daily","timezone":"Europe/Rome","txn")"));
     const std::string table = at(server, {"timers", "list", "q"}).out;
     EXPECT_THAT(table, HasSubstr("every 90s\n"));
     EXPECT_THAT(table, HasSubstr("@daily Europe/Rome\n"));

@@ -26,10 +26,28 @@ TEST(Cron, ReadsListsRangesStepsAndNames) {
 }
 
 TEST(Cron, RejectsInvalidExpressionsAndThoseThatNeverMatch) {
-    for (const char* text : {"", "* * * *", "* * * * * *", "60 * * * *", "* 24 * * *", "* * 0 * *", "* * * 13 *",
-                             "* * * * 8", "5-1 * * * *", "-1 * * * *", "1, * * * *", ",1 * * * *", "*/0 * * * *",
-                             "*/60 * * * *", "*/ * * * *", "*-5 * * * *", "1/2/3 * * * *", "jan * * * *",
-                             "* * L * *", "@reboot", "0 0 30 2 *", "0 0 31 4,6 */2"}) {
+    for (const char* text : {"",
+                             "* * * *",
+                             "* * * * * *",
+                             "60 * * * *",
+                             "* 24 * * *",
+                             "* * 0 * *",
+                             "* * * 13 *",
+                             "* * * * 8",
+                             "5-1 * * * *",
+                             "-1 * * * *",
+                             "1, * * * *",
+                             ",1 * * * *",
+                             "*/0 * * * *",
+                             "*/60 * * * *",
+                             "*/ * * * *",
+                             "*-5 * * * *",
+                             "1/2/3 * * * *",
+                             "jan * * * *",
+                             "* * L * *",
+                             "@reboot",
+                             "0 0 30 2 *",
+                             "0 0 31 4,6 */2"}) {
         EXPECT_FALSE(parse_cron(text)) << text;
     }
     EXPECT_TRUE(parse_cron("0 0 30 2 mon")) << "every Monday in February";

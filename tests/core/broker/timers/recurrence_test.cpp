@@ -16,7 +16,9 @@ protected:
     ~Recurrence() override { database_.sql(real_clock_); }
 
     void set_clock(const std::string& time) {
-        database_.sql("create or replace function queen._clock() returns timestamptz language sql as $$ select timestamptz '" + time + "' $$");
+        database_.sql("create or replace function queen._clock() returns timestamptz language sql "
+                      "as $$ select timestamptz '" +
+                      time + "' $$");
     }
     static TimerOp every(std::chrono::milliseconds period) {
         TimerOp op = timer("k");
@@ -38,7 +40,9 @@ protected:
         return database_.sql("select " + expression + " from queen.log_timers");
     }
     /// In UTC.
-    std::string due() { return column("to_char(deliver_at at time zone 'UTC', 'YYYY-MM-DD HH24:MI')"); }
+    std::string due() {
+        return column("to_char(deliver_at at time zone 'UTC', 'YYYY-MM-DD HH24:MI')");
+    }
 
     /// Sets a timer at `now`, and fires it each time that it is due.
     std::vector<std::string> occurrences(TimerOp op, const std::string& now, int count) {
@@ -54,7 +58,8 @@ protected:
         return times;
     }
 
-    const std::string real_clock_ = database_.sql("select pg_get_functiondef('queen._clock'::regproc)");
+    const std::string real_clock_ =
+        database_.sql("select pg_get_functiondef('queen._clock'::regproc)");
 };
 
 TEST_F(Recurrence, EachOccurrenceFiresOnceAcrossBrokersWithItsOwnIds) {
@@ -81,9 +86,11 @@ TEST_F(Recurrence, ABrokerWhoseLeaseEndedCannotFireTheOccurrenceAgain) {
     database_.complete("timers_due");
     database_.commit("timers_claim");
     set_clock("2030-01-01 01:01Z");
-    database_.sql("select count(*) from queen.log_timers_claim_v1(-1, 30000, 1, 1) c, "
-                  "queen.log_timers_fire_v1(array[c.tenant_id], array[c.queue], array[c.partition], '{1}', "
-                  "array[decode(md5(c.txn), 'hex')], '{x}', '{1}', array[c.timer_key], array[c.claim_token])");
+    database_.sql(
+        "select count(*) from queen.log_timers_claim_v1(-1, 30000, 1, 1) c, "
+        "queen.log_timers_fire_v1(array[c.tenant_id], array[c.queue], array[c.partition], '{1}', "
+        "array[decode(md5(c.txn), 'hex')], '{x}', '{1}', array[c.timer_key], "
+        "array[c.claim_token])");
     database_.complete_all();
     EXPECT_EQ(metrics_.stale.value(), 1U);
     EXPECT_EQ(stored(), "1");
@@ -101,7 +108,8 @@ TEST_F(Recurrence, AfterAnOutageOnlyTheFirstAndThoseOfTheLastMinuteFire) {
 TEST_F(Recurrence, AStartAlignsThePeriodsAndThePastDoesNotFire) {
     TimerOp op = every(1h);
     op.at = parse_time("2020-01-01T00:10Z");
-    EXPECT_THAT(occurrences(op, "2030-01-01 05:30", 2), ElementsAre("2030-01-01 06:10", "2030-01-01 07:10"));
+    EXPECT_THAT(occurrences(op, "2030-01-01 05:30", 2),
+                ElementsAre("2030-01-01 06:10", "2030-01-01 07:10"));
     op.at = parse_time("2030-02-01T00:10Z");
     EXPECT_THAT(occurrences(op, "2030-01-01 05:30", 1), ElementsAre("2030-02-01 00:10"));
     op = cron("@daily");
@@ -149,7 +157,8 @@ TEST_F(Recurrence, ADeadLetteredOccurrenceDoesNotEndTheSeries) {
     set_clock("2030-01-01 01:00Z");
     fail_appends("22023");
     run_cycles(5);
-    EXPECT_EQ(database_.sql("select transaction_id from queen.log_dlq"), "t-k@2030-01-01T01:00:00.000Z");
+    EXPECT_EQ(database_.sql("select transaction_id from queen.log_dlq"),
+              "t-k@2030-01-01T01:00:00.000Z");
     EXPECT_EQ(due(), "2030-01-01 02:00");
     EXPECT_EQ(column("attempts"), "0");
 }
@@ -163,35 +172,45 @@ TEST_F(Recurrence, AZoneThatIsNoLongerKnownFallsBackToUtc) {
 }
 
 TEST_F(Recurrence, CronFollowsTheCalendar) {
-    EXPECT_THAT(occurrences(cron("0 0 29 2 *"), "2093-01-01 00:00", 2), ElementsAre("2096-02-29 00:00", "2104-02-29 00:00"));
+    EXPECT_THAT(occurrences(cron("0 0 29 2 *"), "2093-01-01 00:00", 2),
+                ElementsAre("2096-02-29 00:00", "2104-02-29 00:00"));
     EXPECT_THAT(occurrences(cron("59 23 13 * fri"), "2030-01-10 00:00", 3),
                 ElementsAre("2030-01-11 23:59", "2030-01-13 23:59", "2030-01-18 23:59"));
-    EXPECT_THAT(occurrences(cron("0 0 */2 * fri"), "2030-01-01 00:00", 2), ElementsAre("2030-01-11 00:00", "2030-01-25 00:00"));
+    EXPECT_THAT(occurrences(cron("0 0 */2 * fri"), "2030-01-01 00:00", 2),
+                ElementsAre("2030-01-11 00:00", "2030-01-25 00:00"));
 }
 
-// In Rome, 02:00 becomes 03:00 on 31 March 2030, and 03:00 becomes 02:00 on 27 October, at 01:00 UTC.
+// In Rome, 02:00 becomes 03:00 on 31 March 2030, and 03:00 becomes 02:00 on 27 October, at 01:00
+// UTC.
 TEST_F(Recurrence, ASkippedOrRepeatedLocalTimeFiresOnce) {
     const TimerOp nightly = cron("30 2 * * *", "Europe/Rome");
-    EXPECT_THAT(occurrences(nightly, "2030-03-30 00:00", 3), ElementsAre("2030-03-30 01:30", "2030-03-31 01:30", "2030-04-01 00:30"));
-    EXPECT_THAT(occurrences(nightly, "2030-10-26 00:00", 3), ElementsAre("2030-10-26 00:30", "2030-10-27 00:30", "2030-10-28 01:30"));
+    EXPECT_THAT(occurrences(nightly, "2030-03-30 00:00", 3),
+                ElementsAre("2030-03-30 01:30", "2030-03-31 01:30", "2030-04-01 00:30"));
+    EXPECT_THAT(occurrences(nightly, "2030-10-26 00:00", 3),
+                ElementsAre("2030-10-26 00:30", "2030-10-27 00:30", "2030-10-28 01:30"));
     EXPECT_THAT(occurrences(cron("30 * * * *", "Europe/Rome"), "2030-10-27 00:00", 3),
                 ElementsAre("2030-10-27 00:30", "2030-10-27 01:30", "2030-10-27 02:30"));
 }
 
-// The model tests every fifth minute. The changes are of an hour, half an hour, at midnight and of a day.
+// The model tests every fifth minute. The changes are of an hour, half an hour, at midnight and of
+// a day.
 TEST_F(Recurrence, CronAgreesWithAModelAroundChangesOfTheClocks) {
-    for (const auto& [zone, day] : std::vector<std::pair<std::string, std::string>>{
-             {"America/New_York", "2021-03-14"}, {"Europe/Dublin", "2021-10-31"},
-             {"Australia/Lord_Howe", "2021-04-04"}, {"Australia/Lord_Howe", "2021-10-03"},
-             {"America/Sao_Paulo", "2018-02-18"}, {"America/Sao_Paulo", "2018-11-04"},
-             {"Pacific/Apia", "2011-12-30"}}) {
+    for (const auto& [zone, day] :
+         std::vector<std::pair<std::string, std::string>>{{"America/New_York", "2021-03-14"},
+                                                          {"Europe/Dublin", "2021-10-31"},
+                                                          {"Australia/Lord_Howe", "2021-04-04"},
+                                                          {"Australia/Lord_Howe", "2021-10-03"},
+                                                          {"America/Sao_Paulo", "2018-02-18"},
+                                                          {"America/Sao_Paulo", "2018-11-04"},
+                                                          {"Pacific/Apia", "2011-12-30"}}) {
         for (const char* expression : {"15,40 0-3,23 * * *", "0,45 * * * *", "30 1 * * *"}) {
             apply(cron(expression, zone));
             EXPECT_EQ(database_.sql(R"sql(
                 with recursive test as materialized (
                     select recurrence as rule, recurrence ->> 'timezone' as zone,
                            (recurrence -> 'hours')::bigint as hours, (recurrence -> 'minutes')::bigint as minutes,
-                           timestamptz ')sql" + day + R"sql( 00:00Z' as day from queen.log_timers),
+                           timestamptz ')sql" +
+                                    day + R"sql( 00:00Z' as day from queen.log_timers),
                 locals as (
                     select l, l at time zone zone as shifted, hours from test,
                     generate_series((day at time zone 'UTC') - '3 days'::interval, (day at time zone 'UTC') + '3 days', '5 min') l
@@ -206,7 +225,9 @@ TEST_F(Recurrence, CronAgreesWithAModelAroundChangesOfTheClocks) {
                     union all select queen._cron_after(rule, zone, t) from actual, test where t < day + '24 h')
                 select (array(select t from actual order by t offset 1) =
                         array(select t from model where t > (select min(t) from actual) and t <= (select max(t) from actual) order by t))::text
-            )sql"), "true") << expression << " in " << zone << " on " << day;
+            )sql"),
+                      "true")
+                << expression << " in " << zone << " on " << day;
         }
     }
 }

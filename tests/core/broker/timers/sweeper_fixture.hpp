@@ -50,7 +50,8 @@ protected:
     }
     /// @param state the SQLSTATE of appends to these queues; "" lets them succeed again
     void fail_appends(const std::string& state, const std::string& queues = "%") {
-        database_.sql("set client_min_messages = error; drop function if exists fail_append cascade");
+        database_.sql(
+            "set client_min_messages = error; drop function if exists fail_append cascade");
         if (!state.empty()) {
             database_.sql(
                 "create function fail_append() returns trigger language plpgsql as $$ begin "

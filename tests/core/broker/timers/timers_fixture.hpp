@@ -37,8 +37,8 @@ protected:
     void schedule(std::vector<TimerOp> ops) {
         for (std::size_t i = 0; i < ops.size(); ++i) {
             if (!ops[i].delay) {
- ops[i].at = WallTime(std::chrono::seconds(i));
-}
+                ops[i].at = WallTime(std::chrono::seconds(i));
+            }
         }
         const test::Started applied(timers_.apply(kDefaultTenant, "alice", ops));
         database_.complete_all();
