@@ -232,24 +232,6 @@ BEGIN
     END LOOP;
 END $$;
 
-<<<<<<< HEAD
--- Completes, retries or extends individually delivered messages, for many consumers at once. The arrays
--- have one element for each ack; see _given for missing offsets and ids, and -1 is no delay.
---
--- Returns a row for each ack, numbered from 1, unless its cursor is missing, stays locked or acknowledges
--- cumulatively. The broker then calls log_ack_v1, which waits. `idle` says that the
--- cursor has no unfinished message left. `visible_ms` is set if the call brought the cursor's next
--- redelivery forward, and is the time until then.
-CREATE OR REPLACE FUNCTION queen.log_ack_deliveries_v1(
-    p_tenants uuid[], p_pids uuid[], p_groups text[], p_workers text[], p_hashes bytea[],
-    p_offsets bigint[], p_statuses text[], p_delays integer[])
-RETURNS TABLE (n integer, outcome text, queue text, partition text, shared boolean, idle boolean,
-               visible_ms bigint, lease_released boolean)
-LANGUAGE plpgsql
-SET plan_cache_mode = force_generic_plan SET jit = off SET enable_seqscan = off
-SET enable_bitmapscan = off SET enable_hashjoin = off SET enable_mergejoin = off
-SET enable_memoize = off AS $$
-=======
 -- The part of log_ack_v1 that applies all sets of one such cursor together. It has the same arguments and
 -- results. It leaves out a cursor that has only one set, that stays locked, or that needs dead letters.
 CREATE OR REPLACE FUNCTION queen._ack_shared_cursors(
@@ -259,7 +241,6 @@ RETURNS TABLE (n integer, queue text, partition text, completed bigint, conflate
                released boolean, covered boolean, freed boolean, error text, outcomes text[],
                wanted bigint[])
 LANGUAGE plpgsql SET enable_bitmapscan = off SET enable_hashjoin = off SET enable_mergejoin = off AS $$
->>>>>>> f618cec (Serve work queues over HTTP)
 DECLARE
     v_at     record;
     v_cursor queen.log_consumers;
