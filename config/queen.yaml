@@ -106,6 +106,11 @@ groups:
   # 1h]
   repair_interval: 5s
 
+enqueue:
+  # Interval between checks for messages from queen.enqueue. With 0s, this broker leaves them to
+  # other brokers. [0s to 1h]
+  poll_interval: 50ms
+
 segments:
   # Compression level of stored segments: 1 is fastest, 19 is smallest. [1 to 19]
   # Environment: QUEEN_V2_ZSTD_LEVEL

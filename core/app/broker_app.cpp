@@ -21,6 +21,7 @@
 #include "broker/dead_letters/dead_letters.hpp"
 #include "broker/dead_letters/replay.hpp"
 #include "broker/engine.hpp"
+#include "broker/enqueue/relay.hpp"
 #include "broker/fetch/fetcher.hpp"
 #include "broker/groups/cursor_changes.hpp"
 #include "broker/kv/kv.hpp"
@@ -32,6 +33,7 @@
 #include "broker/push/dedup_cache.hpp"
 #include "broker/push/encryption.hpp"
 #include "broker/push/group_commit.hpp"
+#include "broker/push/pending_limits.hpp"
 #include "broker/segments.hpp"
 #include "broker/spool/spool.hpp"
 #include "broker/stats/cluster_metrics.hpp"
@@ -83,6 +85,7 @@ Result<void> BrokerApp::Parts::open_network(const std::stop_token&) {
     make_switches();
     make_push();
     make_spool();
+    make_relay();
     make_pop_and_ack();
     make_transactions_and_timers();
     make_admin();
@@ -106,9 +109,13 @@ Result<void> BrokerApp::Parts::open_network(const std::stop_token&) {
     metrics->start();
     start_recording();
     cursor_job.start(cursor_watcher->run(cursor_job.token()));
+    pending_limits_job.start(pending_limits->run(*ticker, *executor, pending_limits_job.token()));
     front->start();
     if (auto started = start_meshes(); !started) {
         return started;
+    }
+    if (settings.enqueue.poll_interval.count() > 0) {
+        relay_job.start(relay->run(relay_job.token()));
     }
     scheduler_job.start(scheduler->run(scheduler_job.token()));
     return {};
@@ -157,6 +164,8 @@ void BrokerApp::stop(std::chrono::milliseconds grace) {
         parts.pop->close(); // parked pops look once more; their answers are among those in flight
     }
     parts.cursor_job.stop();
+    parts.pending_limits_job.stop();
+    parts.relay_job.stop(std::min(grace, kLastCalls)); // its last batch is announced to the peers
     if (parts.peer_hints) {
         parts.peer_hints->stop();
         parts.missed_hints->stop();

@@ -31,6 +31,7 @@ std::string BrokerMetrics::prometheus(const broker::ClusterMetrics* cluster) con
     }
     collect_switches(page, parts_.switches.known());
     collect_spool(page, parts_.spool.status());
+    collect_relay(page, parts_.relay.stats());
     collect_parking(page, parts_.parking);
     if (parts_.ack_registry != nullptr) {
         collect_ack_registry(page, parts_.ack_registry->stats());

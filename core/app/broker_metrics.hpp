@@ -23,6 +23,7 @@ public:
         const broker::Parking& parking;
         const broker::Switches& switches;
         const broker::Spool& spool;
+        const broker::Relay& relay;
         const broker::AckRegistry* ack_registry; ///< null when switched off
         const broker::DedupCache* dedup;         ///< null when switched off
         const broker::Sources& sources;

@@ -41,8 +41,10 @@ class MessageBrowser;
 class MissedHints;
 class Parking;
 class PeerHints;
+class PendingLimits;
 class Pop;
 class Readiness;
+class Relay;
 class Replayer;
 class Retention;
 class Scheduler;
@@ -95,6 +97,7 @@ struct BrokerApp::Parts {
     void make_switches();
     void make_push();
     void make_spool();
+    void make_relay();
     void make_pop_and_ack();
     void make_transactions_and_timers();
     void make_admin();
@@ -144,6 +147,10 @@ struct BrokerApp::Parts {
     std::unique_ptr<broker::GroupCommit> group_commit;
     std::unique_ptr<TickerThread> spool_thread;
     std::unique_ptr<broker::Spool> spool;
+    std::unique_ptr<broker::PendingLimits> pending_limits;
+    BackgroundJob pending_limits_job;
+    std::unique_ptr<broker::Relay> relay;
+    BackgroundJob relay_job;
     std::unique_ptr<broker::Pop> pop;
     std::unique_ptr<broker::AckRegistry> ack_registry; ///< null when switched off
     std::unique_ptr<broker::Acks> acks;

@@ -203,6 +203,13 @@ void collect_spool(Page& page, const broker::SpoolStatus& status) {
     page.add(m::kSpoolWriteFailures, number(status.not_buffered));
 }
 
+void collect_relay(Page& page, const broker::Relay::Stats& relay) {
+    page.add(m::kEnqueueStaged, static_cast<double>(relay.backlog.messages));
+    page.add(m::kEnqueueOldest, seconds(relay.backlog.oldest));
+    page.add(m::kEnqueueRelayed, number(relay.relayed));
+    page.add(m::kEnqueueFailures, number(relay.failures));
+}
+
 void collect_parking(Page& page, const broker::Parking& parking) {
     page.add(m::kParked, number(parking.parked()));
     for (const auto& [queue, parked] : m::bounded(parking.parked_by_queue())) {

@@ -9,6 +9,7 @@
 #include "broker/cluster/meshes.hpp"
 #include "broker/cluster/peer_hints.hpp"
 #include "broker/cluster/switches.hpp"
+#include "broker/enqueue/relay.hpp"
 #include "broker/maintenance/retention.hpp"
 #include "broker/maintenance/scheduler.hpp"
 #include "broker/pop/parking.hpp"
@@ -44,6 +45,7 @@ void collect_cluster(metrics::Page& page, const broker::ClusterMetrics& figures)
 std::vector<std::pair<std::string, std::uint64_t>>
 cluster_counts(const metrics::Activity& activity, const store::StatementCounters& statements);
 void collect_spool(metrics::Page& page, const broker::SpoolStatus& status);
+void collect_relay(metrics::Page& page, const broker::Relay::Stats& relay);
 void collect_switches(metrics::Page& page, const broker::SwitchStates& switches);
 void collect_parking(metrics::Page& page, const broker::Parking& parking);
 void collect_ack_registry(metrics::Page& page, const broker::AckRegistry::Stats& registry);

@@ -77,6 +77,7 @@ void BrokerApp::Parts::make_metrics() {
                              .parking = *parking,
                              .switches = *switches,
                              .spool = *spool,
+                             .relay = *relay,
                              .ack_registry = ack_registry.get(),
                              .dedup = dedup.get(),
                              .sources = *sources,
@@ -115,6 +116,7 @@ void BrokerApp::Parts::make_routes() {
         .announcer = *announcer,
 
         .spool = *spool,
+        .pending_limits = *pending_limits,
 
         .pop = *pop,
 

@@ -6,6 +6,7 @@
 #include "broker/ack/ack_registry.hpp"
 #include "broker/ack/exhausted.hpp"
 #include "broker/cluster/switches.hpp"
+#include "broker/enqueue/relay.hpp"
 #include "broker/groups/cursor_changes.hpp"
 #include "broker/kv/kv.hpp"
 #include "broker/pop/pop.hpp"
@@ -13,10 +14,12 @@
 #include "broker/push/dedup_cache.hpp"
 #include "broker/push/encryption.hpp"
 #include "broker/push/group_commit.hpp"
+#include "broker/push/pending_limits.hpp"
 #include "broker/spool/spool.hpp"
 #include "broker/timers/active_driver.hpp"
 #include "broker/timers/timers.hpp"
 #include "broker/transactions/transaction.hpp"
+#include "store/pool/disk_guard.hpp"
 #include "store/pool/executor.hpp"
 #include "store/pool/pooled_database.hpp"
 
@@ -48,6 +51,7 @@ void BrokerApp::Parts::make_push() {
             .zstd_level = static_cast<int>(settings.zstd_level),
             .wait = wait,
             .limits = {.max_flushes = max_batches(session_count(settings))}});
+    pending_limits = std::make_unique<broker::PendingLimits>(*database, clock);
 }
 
 void BrokerApp::Parts::make_spool() {
@@ -70,6 +74,23 @@ void BrokerApp::Parts::make_spool() {
         broker::Spool::Options{.directory = settings.spool.directory,
                                .on_outage = settings.spool.on_outage,
                                .max_bytes = static_cast<std::uint64_t>(settings.spool.max_bytes)});
+}
+
+void BrokerApp::Parts::make_relay() {
+    relay = std::make_unique<broker::Relay>(
+        broker::Relay::Dependencies{
+            .database = *database,
+            .announcer = *announcer,
+            .activity = *activity,
+            .ticker = *ticker,
+            .workers = *executor,
+            .clock = clock,
+            .cipher = cipher.get(),
+            .dedup = dedup.get(),
+            .enabled = [this] { return !switches->push_maintenance() && !disk->status().full; },
+            .warn = warn},
+        broker::Relay::Options{.interval = settings.enqueue.poll_interval,
+                               .zstd_level = static_cast<int>(settings.zstd_level)});
 }
 
 void BrokerApp::Parts::make_pop_and_ack() {

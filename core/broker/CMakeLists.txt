@@ -22,6 +22,8 @@ queen_library(broker
     cluster/switches.cpp
     dead_letters/dead_letters.cpp
     dead_letters/replay.cpp
+    enqueue/relay.cpp
+    enqueue/staging.cpp
     fetch/fetch_response.cpp
     fetch/fetcher.cpp
     fetch/positions.cpp
@@ -61,6 +63,7 @@ queen_library(broker
     push/flush_queue.cpp
     push/group_commit.cpp
     push/hash_window.cpp
+    push/pending_limits.cpp
     push/push.cpp
     push/push_job.cpp
     push/segment_packer.cpp

@@ -17,6 +17,7 @@ class Encryption;
 class Fetcher;
 class KeyValues;
 class MessageBrowser;
+class PendingLimits;
 class Pop;
 class Readiness;
 class Replayer;
@@ -39,6 +40,7 @@ struct Engine {
     Announcer& announcer;
 
     Spool& spool; ///< every push goes through it
+    PendingLimits& pending_limits;
 
     Pop& pop;
 

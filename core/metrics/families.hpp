@@ -145,6 +145,15 @@ inline constexpr Family kSpoolWritten{"queen_file_buffer_written_total", Kind::c
 inline constexpr Family kSpoolWriteFailures{"queen_file_buffer_write_failures_total", Kind::counter, "",
     "Messages rejected because the spool was full or not writable."};
 
+inline constexpr Family kEnqueueStaged{"queen_enqueue_staged", Kind::gauge, "",
+    "Messages from queen.enqueue that wait for a relay, counted up to 100,000."};
+inline constexpr Family kEnqueueOldest{"queen_enqueue_oldest_seconds", Kind::gauge, "",
+    "Age of the oldest message from queen.enqueue that waits for a relay."};
+inline constexpr Family kEnqueueRelayed{"queen_enqueue_relayed_total", Kind::counter, "",
+    "Messages from queen.enqueue that this broker stored."};
+inline constexpr Family kEnqueueFailures{"queen_enqueue_failures_total", Kind::counter, "",
+    "Failed attempts to relay a batch or a partition."};
+
 // Timers.
 inline constexpr Family kTimersRefused{"queen_timers_schedule_rejected_total", Kind::counter, "reason",
     "Rejected requests to schedule timers, by reason."};

@@ -74,6 +74,7 @@ constexpr auto kOptions = std::to_array<QueueOption>({
     {.name = "retryBackoff", .fallback = 1, .min = 1, .max = 100, .fractional = true,
      .kept_by_replace = true},
     {.name = "retryDelayMax", .unit = "ms", .kept_by_replace = true},
+    {.name = "maxPending", .kept_by_replace = true},
 });
 // clang-format on
 

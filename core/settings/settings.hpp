@@ -82,6 +82,10 @@ struct GroupSettings {
     std::chrono::milliseconds repair_interval{5'000};
 };
 
+struct EnqueueSettings {
+    std::chrono::milliseconds poll_interval{50}; ///< 0: this broker does not relay
+};
+
 struct PopSettings {
     std::chrono::milliseconds default_timeout{30'000};
     std::chrono::milliseconds backoff_initial{100};
@@ -183,6 +187,7 @@ struct Settings {
     LimitSettings limits;
     PopSettings pop;
     GroupSettings groups;
+    EnqueueSettings enqueue;
     std::int64_t zstd_level = 3;
     AckSettings ack;
     DedupSettings dedup;

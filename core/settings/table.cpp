@@ -358,6 +358,18 @@ constexpr std::array kOptions{
            {},
            [](Settings& s, Value v) { s.groups.repair_interval = milliseconds(v.number); }},
 
+    Option{"enqueue.poll_interval",
+           Type::duration,
+           "",
+           "50ms",
+           0,
+           kHour,
+           "",
+           "Interval between checks for messages from queen.enqueue. With 0s, this broker leaves "
+           "them to other brokers.",
+           {},
+           [](Settings& s, Value v) { s.enqueue.poll_interval = milliseconds(v.number); }},
+
     Option{"segments.zstd_level",
            Type::whole,
            "",

@@ -127,6 +127,14 @@ groups:
           summary: The oldest due timer is {{ $value | humanizeDuration }} late.
           description: Check `queenctl timers switch` and the log.
 
+      - alert: QueenEnqueueNotDraining
+        expr: max(queen_enqueue_oldest_seconds) > 60
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A message from queen.enqueue has waited {{ $value | humanizeDuration }} in the staging table.
+          description: Check push maintenance, the disk and the log. See docs/enqueue.md.
+
       - alert: QueenSpoolNotDraining
         expr: queen_file_buffer_pending > 0
         for: 15m

@@ -161,6 +161,20 @@ TEST_F(Backup, ARecurringTimerContinuesAfterARestore) {
     EXPECT_EQ(target.sql("select recurrence ->> 'everyMs' from queen.log_timers"), "3600000");
 }
 
+TEST_F(Backup, RestoresStagedMessagesAndKeepsEnqueueClosedToOtherRoles) {
+    BrokerProcess(source.broker()).stop();
+    source.sql("select queen.enqueue('q', '1', 'p', 'before')");
+    ASSERT_THAT(source.queenctl({"backup", backup}), Succeeds());
+    ASSERT_THAT(restore(), Succeeds());
+    EXPECT_EQ(
+        target.sql("select string_agg(has_function_privilege('public', oid, 'execute')::text, "
+                   "' ') from pg_proc where proname like 'enqueue%'"),
+        "false false false");
+    target.sql("select queen.enqueue('q', '2', 'p', 'after')");
+    const BrokerProcess restored(target.broker());
+    EXPECT_THAT(Api(restored.port()).pop("q", "wait=true").ids(), ElementsAre("before", "after"));
+}
+
 TEST_F(Backup, ALockTokenFromAfterTheBackupIsNotIssuedAgain) {
     const auto acquire = [](const BrokerProcess& broker, const std::string& name) {
         const auto body = Api(broker.port())

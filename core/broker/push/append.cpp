@@ -12,22 +12,7 @@ using namespace store;
 using Status = PushOutcome::Status;
 
 /// Values of p_verified in log_append_v1.
-constexpr std::int64_t kCheckAll = -1, kGeneratedIds = -2;
-
-struct AppendRow {
-    std::size_t position; ///< of the segment, from 1
-    std::string status;
-    Uuid partition_id;
-    Offset base;
-    WallTime created_at;
-    std::chrono::seconds window;
-    bool trusted;
-    Offset tip;
-    std::optional<WallTime> tip_at;
-    std::optional<std::string> above, below;
-    std::vector<std::uint32_t> repeated_frames;
-    std::vector<Offset> original_offsets;
-};
+constexpr std::int64_t kCheckAll = -1, kGeneratedIds = -2, kRepeatedIds = 0;
 
 const Query<std::vector<AppendRow>(std::vector<SegmentArguments>, std::vector<Tenant>, bool wait)>
     kAppend{"push_multi",
@@ -105,7 +90,9 @@ std::vector<SegmentArguments> segment_arguments(std::span<const PushSegment> seg
         arguments.push_back({.queue = segment.queue,
                              .partition = segment.partition,
                              .hashes = segment.hashes,
-                             .verified = segment.generated_ids ? kGeneratedIds : kCheckAll,
+                             .verified = segment.repeats_ids     ? kRepeatedIds
+                                         : segment.generated_ids ? kGeneratedIds
+                                                                 : kCheckAll,
                              .blob = segment.blob,
                              .range_partition = range.partition_id,
                              .range_from = range.from,
@@ -126,22 +113,27 @@ std::vector<std::int32_t> segment_counts(std::span<const PushSegment> segments) 
     return counts;
 }
 
-Task<Result<std::vector<PushOutcome>>>
-append_segments(Database& database, std::span<const PushSegment> segments, AppendMode mode) {
-    QUEEN_TRY(auto statement, bind_append(segments, mode));
-    QUEEN_TRY(auto rows, database.run(std::move(statement)));
-    std::vector<PushOutcome> outcomes(segments.size());
+Result<std::vector<PushOutcome>> append_outcomes(std::vector<AppendRow> rows,
+                                                 std::size_t segments) {
+    std::vector<PushOutcome> outcomes(segments);
     for (auto& outcome : outcomes) {
         outcome.status = Status::locked; // a segment without a row was skipped
     }
     for (auto& row : rows) {
         if (row.position - 1 >= outcomes.size()) {
-            co_return fail(Errc::internal, "the database returned a row for an unknown input");
+            return fail(Errc::internal, "the database returned a row for an unknown input");
         }
         auto& outcome = outcomes[row.position - 1];
         outcome = outcome_of(std::move(row));
     }
-    co_return outcomes;
+    return outcomes;
+}
+
+Task<Result<std::vector<PushOutcome>>>
+append_segments(Database& database, std::span<const PushSegment> segments, AppendMode mode) {
+    QUEEN_TRY(auto statement, bind_append(segments, mode));
+    QUEEN_TRY(auto rows, database.run(std::move(statement)));
+    co_return append_outcomes(std::move(rows), segments.size());
 }
 
 Task<Result<bool>> purge_dedup_index(Database& database) {

@@ -2,6 +2,7 @@
 
 #include "base/await.hpp"
 #include "broker/cluster/announce.hpp"
+#include "broker/push/append.hpp"
 #include "broker/push/dedup_cache.hpp"
 #include "broker/push/lost_race.hpp"
 
@@ -15,7 +16,6 @@ namespace {
 using Status = PushOutcome::Status;
 
 constexpr int kMaxLostRaces = 3;
-constexpr std::string_view kLockNotAvailable = "55P03";
 
 const Error kOverloaded{Errc::overloaded,
                         "too many messages are waiting to be stored; try again later"};
@@ -62,11 +62,6 @@ void remove_duplicates(FlushQueue::Flush& flush, FlushQueue::Segment& segment,
     if (left == frames) {
         fail_parts(flush, segment, kBadResult);
     }
-}
-
-/// Whether one bad segment can be the cause.
-bool is_permanent(const Error& error) {
-    return error.code == Errc::store_failed || error.code == Errc::invalid_argument;
 }
 
 void count(metrics::Activity& activity, const PushRequest& request, const PushResults& results) {

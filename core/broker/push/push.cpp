@@ -1,6 +1,7 @@
 #include "broker/push/push.hpp"
 
 #include "broker/push/delayed_push.hpp"
+#include "broker/push/pending_limits.hpp"
 #include "broker/spool/spool.hpp"
 
 #include <algorithm>
@@ -14,6 +15,9 @@ Task<Result<PushResults>> push(Engine& engine, PushRequest& request) {
     }
     if (request.items.empty()) {
         co_return PushResults();
+    }
+    if (engine.pending_limits.any()) {
+        QUEEN_CHECK(engine.pending_limits.admit(request));
     }
     if (std::ranges::any_of(request.items, is_delayed)) {
         QUEEN_RETURN(push_with_delays(engine, request));

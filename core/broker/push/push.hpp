@@ -45,7 +45,8 @@ using PushResults = std::vector<PushItemResult>;
 /// independently. Stored messages are announced before the task ends.
 ///
 /// The transaction ids move from the request into the results, which are in the order of the items.
-/// @errors too_large: more than kMaxPushItems. Every other failure is in the result of an item.
+/// @errors too_large: more than kMaxPushItems. overloaded: a queue has reached its maxPending.
+/// Nothing is stored in either case. Every other failure is in the result of an item.
 Task<Result<PushResults>> push(Engine& engine, PushRequest& request);
 
 struct SpoolStatus {

@@ -45,6 +45,7 @@ struct PushSegment {
     std::optional<VerifiedRange> verified; ///< nullopt: the broker has no dedup cache
     bool encrypted = false;                ///< whether the payloads are
     bool generated_ids = false; ///< all transaction ids were just generated, so none can repeat
+    bool repeats_ids = false;   ///< frames share an id; only for a queue without a dedup window
 };
 
 /// Whether an append may take long.

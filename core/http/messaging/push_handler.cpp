@@ -97,12 +97,22 @@ Result<void> check_delays(const broker::PushRequest& request,
     return {};
 }
 
+Reply queue_full(const Error& error) {
+    Reply reply = error_reply(429, "queue_full", error.message);
+    reply.headers.emplace_back("Retry-After", "1");
+    return reply;
+}
+
 Response post_push(Call& call) {
     auto body = std::make_shared<const std::string>(std::move(call.request().body));
     QUEEN_TRY(auto request, bad_body(read_push(call.tenant(), std::move(body), &call.check())));
     QUEEN_CHECK(bad_body(check_delays(request, call.services().settings.timers)));
     request.producer_sub = call.subject();
-    QUEEN_TRY(const auto results, broker::push(call.engine(), request));
+    QUEEN_AWAIT(auto pushed, broker::push(call.engine(), request));
+    if (!pushed && pushed.error().code == Errc::overloaded) {
+        co_return queue_full(pushed.error());
+    }
+    QUEEN_TRY(const auto results, std::move(pushed));
     Reply reply = response_for(results);
     reply.body = render(request.items, results);
     co_return reply;

@@ -9,7 +9,7 @@
 CREATE OR REPLACE FUNCTION queen._queue_options()
 RETURNS TABLE (option text, kind text, fallback jsonb, low bigint, high bigint, clamped boolean,
                ord integer)
-LANGUAGE sql IMMUTABLE ROWS 27 AS $$
+LANGUAGE sql IMMUTABLE ROWS 28 AS $$
     VALUES
     ('namespace', 'text', '""'::jsonb, 0::bigint, 255::bigint, false, 1),
     ('task', 'text', '""', 0, 255, false, 2),
@@ -37,7 +37,8 @@ LANGUAGE sql IMMUTABLE ROWS 27 AS $$
     ('maxDeliveries', 'integer', '0', 0, 2147483647, false, 24),
     ('redriveQueue', 'text', '""', 0, 255, false, 25),
     ('retryBackoff', 'number', '1', 1, 100, false, 26),
-    ('retryDelayMax', 'integer', '0', 0, 2147483647, false, 27)
+    ('retryDelayMax', 'integer', '0', 0, 2147483647, false, 27),
+    ('maxPending', 'integer', '0', 0, 2147483647, false, 28)
 $$;
 
 -- Released clients know the options up to this position. A call that does not name a later one keeps
@@ -67,7 +68,8 @@ LANGUAGE sql STABLE AS $$
         'retentionSinkHoldMaxSeconds', p_queue.retention_sink_hold_max_seconds,
         'ackMode', p_queue.ack_mode, 'ordering', p_queue.ordering,
         'maxDeliveries', p_queue.max_deliveries, 'redriveQueue', p_queue.redrive_queue,
-        'retryBackoff', p_queue.retry_backoff, 'retryDelayMax', p_queue.retry_delay_max)
+        'retryBackoff', p_queue.retry_backoff, 'retryDelayMax', p_queue.retry_delay_max,
+        'maxPending', p_queue.max_pending)
 $$;
 
 -- The options whose reported default does not apply, because nobody has set them.
@@ -237,7 +239,8 @@ BEGIN
         max_deliveries = (v_opt ->> 'maxDeliveries')::numeric,
         redrive_queue = v_opt ->> 'redriveQueue',
         retry_backoff = (v_opt ->> 'retryBackoff')::numeric,
-        retry_delay_max = (v_opt ->> 'retryDelayMax')::numeric
+        retry_delay_max = (v_opt ->> 'retryDelayMax')::numeric,
+        max_pending = (v_opt ->> 'maxPending')::numeric
     WHERE q.id = v_queue.id
     RETURNING * INTO v_queue;
     v_opt := queen._options_of(v_queue);

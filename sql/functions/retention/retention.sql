@@ -30,6 +30,7 @@ DECLARE
     v_qid  uuid;
     v_pids uuid[];
     v_rows tid[] := '{}';
+    v_staged boolean;
 BEGIN
     -- First of all (LK-1). During the boot that makes that table there is none yet.
     IF to_regclass('queen.log_timers') IS NOT NULL THEN
@@ -38,12 +39,15 @@ BEGIN
                         ORDER BY t.timer_key FOR UPDATE);
         DELETE FROM queen.log_timers t WHERE t.ctid = ANY (v_rows);
     END IF;
+    -- The relay would create the queue again for its staged messages.
+    DELETE FROM queen.log_staged s WHERE s.tenant_id = p_tenant AND s.queue = p_name;
+    v_staged := FOUND;
     PERFORM pg_advisory_xact_lock(queen._queue_lock(p_tenant, p_name));
     SELECT q.id INTO v_qid FROM queen.queues q
     WHERE q.tenant_id = p_tenant AND q.name = p_name
     FOR UPDATE;
     IF NOT FOUND THEN
-        RETURN cardinality(v_rows) > 0;
+        RETURN cardinality(v_rows) > 0 OR v_staged;
     END IF;
     v_pids := ARRAY(SELECT p.id FROM queen.log_partitions p WHERE p.queue_id = v_qid
                     ORDER BY p.id FOR UPDATE);

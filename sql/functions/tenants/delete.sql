@@ -1,12 +1,15 @@
 -- Deleting a tenant. The broker deletes the queues one at a time, and then the
 -- remaining rows in batches, so that no transaction is long and an interrupted delete can be repeated.
 
--- The tenant's queues, including those that so far exist only as the target of a timer.
+-- The tenant's queues, including those that so far exist only as the target of a timer or of a
+-- staged message.
 CREATE OR REPLACE FUNCTION queen.tenant_queues_v1(p_tenant uuid) RETURNS SETOF text
 LANGUAGE sql STABLE AS $$
     SELECT q.name::text COLLATE "C" FROM queen.queues q WHERE q.tenant_id = p_tenant
     UNION
     SELECT t.queue COLLATE "C" FROM queen.log_timers t WHERE t.tenant_id = p_tenant
+    UNION
+    SELECT s.queue COLLATE "C" FROM queen.log_staged s WHERE s.tenant_id = p_tenant
 $$;
 
 -- The tables that tenant_purge_v1 empties. They come from the catalog, so that a new feature only

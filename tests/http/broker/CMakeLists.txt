@@ -68,6 +68,6 @@ queen_test(http_security_test WHOLE LABELS http
 add_dependencies(http_security_test queend sqlscan hotlist timers)
 
 queen_test(http_isolation_test WHOLE LABELS http
-  SOURCES isolation_test.cpp
+  SOURCES enqueue_test.cpp isolation_test.cpp
   DEPENDS queen_test_support)
 add_dependencies(http_isolation_test queend shipped_plugins)

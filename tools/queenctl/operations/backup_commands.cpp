@@ -30,6 +30,16 @@ do $$ begin
 end $$)sql",
                              store::StatementClass::maintenance};
 
+/// A restore drops all privileges, and by default every role may call a function.
+constexpr Statement kRevokeEnqueue{"restore_revoke_enqueue", R"sql(
+do $$ declare f regprocedure; begin
+    for f in select oid from pg_proc where pronamespace = 'queen'::regnamespace
+                                       and proname in ('enqueue', 'enqueue_batch', 'enqueue_for_tenant') loop
+        execute format('revoke all on function %s from public', f);
+    end loop;
+end $$)sql",
+                                   store::StatementClass::maintenance};
+
 void report(Session& session, const std::string& line) {
     session.terminal.err << printable(line) << std::endl;
 }
@@ -230,6 +240,11 @@ Result<Exit> restore(Session& session) {
     });
     if (!restored) {
         return fail(Errc::store_failed, restored.error().message);
+    }
+    if (const auto revoked = database->text(kRevokeEnqueue); !revoked) {
+        return fail(Errc::store_failed, "the data is restored, but every role may still call "
+                                        "queen.enqueue: " +
+                                            revoked.error().message);
     }
     if (const auto analyzed = database->text(kAnalyze); !analyzed) {
         report(session, "warning: ANALYZE failed: " + analyzed.error().message);

@@ -1,0 +1,286 @@
+#include "broker/enqueue/relay.hpp"
+
+#include "base/await.hpp"
+#include "base/json.hpp"
+#include "broker/cluster/announce.hpp"
+#include "broker/push/append.hpp"
+#include "broker/push/dedup_cache.hpp"
+#include "metrics/activity.hpp"
+
+#include <algorithm>
+#include <numeric>
+
+namespace queen::broker {
+namespace {
+
+using namespace std::chrono_literals;
+using Status = PushOutcome::Status;
+
+// These times are guesses.
+constexpr std::chrono::seconds kAfterFailure = 1s; ///< also for a partition that stays locked
+constexpr std::chrono::seconds kAfterRejection = 10s;
+/// A partition that was set aside is retried once the others have caught up, but at most this late.
+constexpr std::chrono::seconds kMaxOverdue = 30s;
+constexpr std::chrono::seconds kMeasureEvery = 5s, kWarnEvery = 60s;
+/// An empty poll is slow if it has to pass rows that are set aside, or deleted rows that an old
+/// snapshot keeps. Polls then start this many times their duration apart.
+constexpr int kSlowPollSpacing = 4;
+
+StagingTarget target_of(const PushSegment& segment) {
+    return {segment.tenant, segment.queue, segment.partition};
+}
+
+} // namespace
+
+Relay::Relay(Dependencies dependencies, Options options)
+    : with_(std::move(dependencies)), options_(options), packer_(options.zstd_level, with_.cipher) {
+}
+
+Task<> Relay::run(std::stop_token stop) {
+    while (!stop.stop_requested()) {
+        SteadyTime next = with_.clock.now() + kAfterFailure;
+        try {
+            QUEEN_AWAIT(next, run_round());
+        } catch (const std::exception& error) {
+            report_failure(std::string("cannot relay enqueued messages: ") + error.what());
+        }
+        QUEEN_RUN(sleep_until(with_.ticker, with_.workers, next, stop));
+    }
+}
+
+/// @return when the next round starts
+Task<SteadyTime> Relay::run_round() {
+    if (with_.clock.now() >= next_measurement_) {
+        QUEEN_RUN(measure_backlog());
+    }
+    const SteadyTime start = with_.clock.now();
+    if (!with_.enabled()) {
+        co_return start + options_.interval;
+    }
+    QUEEN_AWAIT(const auto progress, relay_once());
+    const SteadyTime end = with_.clock.now();
+    if (!progress) {
+        // The pool reports an outage itself.
+        if (const Errc code = progress.error().code;
+            code != Errc::unavailable && code != Errc::shutting_down) {
+            report_failure("cannot relay enqueued messages: " + progress.error().message);
+        }
+        co_return end + kAfterFailure;
+    }
+    switch (*progress) {
+    case Progress::idle: {
+        const Nanoseconds spacing =
+            std::min<Nanoseconds>(kSlowPollSpacing * (end - start), kAfterFailure);
+        co_return start + std::max<Nanoseconds>(options_.interval, spacing);
+    }
+    case Progress::caught_up:
+        co_return start + options_.interval;
+    case Progress::lost:
+        co_return end + options_.interval;
+    case Progress::more:
+        break;
+    }
+    co_return end;
+}
+
+Task<> Relay::measure_backlog() {
+    next_measurement_ = with_.clock.now() + kMeasureEvery;
+    QUEEN_AWAIT(const auto backlog, read_staging_backlog(with_.database));
+    if (backlog) {
+        const std::lock_guard lock(mutex_);
+        stats_.backlog = *backlog;
+    }
+}
+
+Task<Result<Relay::Progress>> Relay::relay_once() {
+    std::vector<StagingTarget> skipped;
+    for (const auto& entry : set_aside_) {
+        skipped.push_back(entry.first);
+    }
+    QUEEN_TRY(const StagedBatch staged,
+              read_staged(with_.database, options_.batch_messages, options_.batch_bytes, skipped));
+    // Retrying only after catching up keeps any number of failing partitions from starving others.
+    const SteadyTime due = with_.clock.now() - (staged.truncated ? kMaxOverdue : 0s);
+    std::erase_if(set_aside_, [due](const auto& entry) { return entry.second <= due; });
+    if (staged.partitions.empty()) {
+        co_return Progress::idle;
+    }
+
+    std::vector<Packed> batch;
+    for (const StagedPartition& partition : staged.partitions) {
+        if (partition.encrypted && with_.cipher == nullptr) {
+            set_aside({partition.target.tenant, partition.target.queue, {}}, kAfterRejection,
+                      "the queue is encrypted and this broker has no encryption key");
+        } else {
+            batch.push_back(pack(partition));
+        }
+    }
+    std::vector<Packed> to_wait_for;
+    QUEEN_TRY(Progress progress, append(batch, AppendMode::immediate, to_wait_for));
+    if (progress != Progress::lost) {
+        std::vector<Packed> left; // stays empty, because a waiting append skips nothing
+        QUEEN_TRY(const Progress waited, append(to_wait_for, AppendMode::waiting, left));
+        progress = std::max(progress, waited);
+    }
+    co_return std::max(progress, staged.truncated ? Progress::more : Progress::caught_up);
+}
+
+Relay::Packed Relay::pack(const StagedPartition& partition) {
+    const StagingTarget& target = partition.target;
+    std::vector<PushItem> items;
+    items.reserve(partition.messages.size());
+    for (const StagedMessage& message : partition.messages) {
+        items.push_back({.queue = target.queue,
+                         .partition = target.partition,
+                         .transaction_id = message.transaction_id,
+                         .payload = message.payload,
+                         .headers = message.headers});
+    }
+    PushLayout layout = lay_out(items, ids_);
+    std::vector<std::size_t>& framed = layout.groups.front().items;
+    // Without a dedup window, messages that share an id are distinct, as in separate pushes.
+    const bool keep_repeats = !partition.deduplicates && framed.size() < items.size();
+    if (keep_repeats) {
+        framed.resize(items.size());
+        std::iota(framed.begin(), framed.end(), std::size_t{0});
+    }
+    Packed packed{
+        packer_.pack(target.tenant, layout.groups.front(), items, layout, partition.encrypted), {}};
+    packed.segment.repeats_ids = keep_repeats;
+    if (with_.dedup != nullptr && !keep_repeats) {
+        packed.segment.verified =
+            with_.dedup->verify(partition_key(target.tenant, target.queue, target.partition),
+                                packed.segment.hashes, packed.segment.generated_ids);
+    }
+    for (std::size_t i = 0; i < items.size(); ++i) {
+        const auto frame =
+            std::ranges::lower_bound(framed, keep_repeats ? i : layout.slots[i].leader);
+        packed.rows.push_back(
+            {partition.messages[i].id, 0, static_cast<std::int32_t>(frame - framed.begin())});
+    }
+    return packed;
+}
+
+/// One statement, unless that has to be halved until a segment that the database rejects is alone.
+Task<Result<Relay::Progress>> Relay::append(std::span<const Packed> batch, AppendMode mode,
+                                            std::vector<Packed>& to_wait_for) {
+    Progress progress = Progress::caught_up;
+    std::vector<std::span<const Packed>> statements(batch.empty() ? 0 : 1, batch);
+    while (!statements.empty()) {
+        const std::span<const Packed> part = statements.back();
+        statements.pop_back();
+        std::vector<PushSegment> segments;
+        std::vector<StagedRow> rows;
+        for (const Packed& packed : part) {
+            segments.push_back(packed.segment);
+            for (const StagedRow& row : packed.rows) {
+                rows.push_back({row.id, static_cast<std::int32_t>(segments.size()), row.frame});
+            }
+        }
+        QUEEN_AWAIT(const auto outcomes, append_staged(with_.database, rows, segments, mode));
+        if (outcomes && !*outcomes) {
+            co_return Progress::lost;
+        }
+        if (outcomes) {
+            progress = std::max(progress, apply(part, **outcomes, to_wait_for));
+            continue;
+        }
+        const Error& error = outcomes.error();
+        const bool permanent = is_permanent(error);
+        if (permanent && part.size() > 1) {
+            statements.push_back(part.subspan(part.size() / 2));
+            statements.push_back(part.first(part.size() / 2));
+        } else if (permanent || error.sqlstate == kLockNotAvailable ||
+                   error.code == Errc::timeout) {
+            for (const PushSegment& segment : segments) {
+                set_aside(target_of(segment), permanent ? kAfterRejection : kAfterFailure,
+                          error.message);
+            }
+        } else {
+            co_return fail(error);
+        }
+    }
+    co_return progress;
+}
+
+/// Announces what was stored. The next round reads the rows that are left again.
+Relay::Progress Relay::apply(std::span<const Packed> batch, std::span<const PushOutcome> outcomes,
+                             std::vector<Packed>& to_wait_for) {
+    Progress progress = Progress::caught_up;
+    std::map<std::pair<std::string_view, std::string_view>, std::vector<Arrival>> by_queue;
+    for (std::size_t i = 0; i < batch.size(); ++i) {
+        const PushSegment& sent = batch[i].segment;
+        const PushOutcome& outcome = outcomes[i];
+        const auto learn = [&] {
+            return sent.verified &&
+                   with_.dedup->learn(partition_key(sent.tenant, sent.queue, sent.partition),
+                                      sent.hashes, *sent.verified, outcome);
+        };
+        switch (outcome.status) {
+        case Status::queued:
+            learn();
+            by_queue[{sent.tenant, sent.queue}].push_back(
+                {sent.partition, outcome.partition_id, sent.count});
+            with_.activity.push.duplicates.add(batch[i].rows.size() - sent.count);
+            break;
+        case Status::duplicate:
+            learn();
+            with_.activity.push.duplicates.add(outcome.repeats.size());
+            progress = Progress::more;
+            break;
+        case Status::deferred:
+            // Without new hashes for the cache, the database has to compare and index the rest.
+            if (learn() && !(outcome.update.above.empty() && outcome.update.below.empty())) {
+                progress = Progress::more;
+            } else {
+                to_wait_for.push_back(batch[i]);
+            }
+            break;
+        case Status::locked:
+            to_wait_for.push_back(batch[i]);
+            break;
+        case Status::wrong_form:
+            progress = Progress::more;
+            break;
+        }
+    }
+    for (const auto& [queue, arrivals] : by_queue) {
+        std::uint64_t messages = 0;
+        for (const Arrival& arrival : arrivals) {
+            messages += arrival.frames;
+        }
+        with_.activity.push.messages.add(messages);
+        with_.activity.count(queue.first, queue.second, {.push_messages = messages});
+        {
+            const std::lock_guard lock(mutex_);
+            stats_.relayed += messages;
+        }
+        with_.announcer.arrived(queue.first, queue.second, plugin::Origin::push, arrivals);
+    }
+    return progress;
+}
+
+void Relay::set_aside(StagingTarget target, std::chrono::seconds time, std::string_view reason) {
+    std::string line = "enqueued messages for queue " + json::quoted(target.queue);
+    if (!target.partition.empty()) {
+        line += ", partition " + json::quoted(target.partition) + ",";
+    }
+    report_failure(line.append(" stay in the staging table: ").append(reason));
+    set_aside_.insert_or_assign(std::move(target), with_.clock.now() + time);
+}
+
+void Relay::report_failure(const std::string& line) {
+    if (const SteadyTime now = with_.clock.now(); now >= next_warning_) {
+        next_warning_ = now + kWarnEvery;
+        with_.warn(line);
+    }
+    const std::lock_guard lock(mutex_);
+    ++stats_.failures;
+}
+
+Relay::Stats Relay::stats() const {
+    const std::lock_guard lock(mutex_);
+    return stats_;
+}
+
+} // namespace queen::broker

@@ -1,0 +1,99 @@
+#include "broker/enqueue/staging.hpp"
+
+#include "broker/push/append.hpp"
+#include "store/database.hpp"
+
+#include <map>
+
+namespace queen::broker {
+namespace {
+
+using namespace store;
+
+struct Skipped {
+    Tenant tenant;
+    Text queue, partition;
+};
+
+struct ReadRow {
+    std::int64_t id;
+    StagingTarget target;
+    std::optional<std::string> transaction_id, headers;
+    std::string payload;
+    bool encrypted, deduplicates, is_last;
+};
+
+const Query<std::vector<ReadRow>(std::int32_t, std::int64_t, std::vector<Skipped>)> kReadStaged{
+    "staged_read",
+    R"sql(
+select id, tenant_id::text, queue, partition, transaction_id, headers, payload, encrypted,
+       deduplicates, is_last
+from queen.log_staged_read_v1($1, $2, $3, $4, $5))sql",
+    {.lane = Lane::push, .repeat = Repeat::once}};
+
+const Query<std::vector<AppendRow>(std::vector<SegmentArguments>, std::vector<Tenant>, bool wait,
+                                   std::span<const StagedRow>)>
+    kAppendStaged{"staged_append",
+                  R"sql(
+select * from queen.log_staged_append_v1($14, $15, $16, $12, $1, $2, $3, $5, $10, $6, $7, $8, $9,
+                                         $11, $13, '100ms', $4))sql",
+                  {.lane = Lane::push, .growth = Growth::data}};
+
+const Query<StagingBacklog()> kBacklog{
+    "staged_backlog", "select messages, age_ms from queen.log_staged_backlog_v1(100000)", kRead};
+
+/// The relay takes turns with flushes and transactions under this name.
+constexpr std::string_view kOwner = "relay";
+
+StagedBatch group_by_partition(std::vector<ReadRow> rows) {
+    StagedBatch batch;
+    std::map<StagingTarget, std::size_t> places;
+    for (ReadRow& row : rows) {
+        const auto [place, added] = places.try_emplace(row.target, batch.partitions.size());
+        if (added) {
+            batch.partitions.push_back({std::move(row.target), row.encrypted, row.deduplicates});
+        }
+        batch.partitions[place->second].messages.push_back(
+            {row.id, std::move(row.transaction_id).value_or(""),
+             std::move(row.headers).value_or(""), std::move(row.payload)});
+        batch.truncated = row.is_last;
+    }
+    return batch;
+}
+
+} // namespace
+
+Task<Result<StagedBatch>> read_staged(Database& database, std::int32_t messages, std::int64_t bytes,
+                                      std::span<const StagingTarget> skipped) {
+    std::vector<Skipped> names;
+    for (const StagingTarget& target : skipped) {
+        names.push_back({target.tenant, target.queue, target.partition});
+    }
+    QUEEN_TRY(auto rows, database.run(kReadStaged(messages, bytes, names).owned_by(kOwner)));
+    co_return group_by_partition(std::move(rows));
+}
+
+Task<Result<std::optional<std::vector<PushOutcome>>>>
+append_staged(Database& database, std::span<const StagedRow> rows,
+              std::span<const PushSegment> segments, AppendMode mode) {
+    std::vector<Tenant> tenants;
+    for (const PushSegment& segment : segments) {
+        tenants.emplace_back(segment.tenant);
+    }
+    const bool wait = mode == AppendMode::waiting;
+    QUEEN_TRY(
+        auto appended,
+        database.run(
+            kAppendStaged(segment_arguments(segments), tenants, wait, rows).owned_by(kOwner)));
+    if (!appended.empty() && appended.front().position == 0) {
+        co_return std::nullopt;
+    }
+    QUEEN_TRY(auto outcomes, append_outcomes(std::move(appended), segments.size()));
+    co_return std::optional(std::move(outcomes));
+}
+
+Task<Result<StagingBacklog>> read_staging_backlog(Database& database) {
+    return database.run(kBacklog());
+}
+
+} // namespace queen::broker

@@ -1,0 +1,62 @@
+#pragma once
+#include "base/task.hpp"
+#include "base/workers.hpp"
+#include "broker/push/push.hpp"
+
+#include <atomic>
+#include <mutex>
+#include <stop_token>
+#include <unordered_map>
+
+namespace queen::broker {
+
+/// Enforces the queue option maxPending.
+///
+/// The broker polls which queues have a limit. It counts the pending messages only of those that it
+/// has pushed to recently. The first push after a pause waits for a count; others use the last one.
+/// If the database cannot be asked, the last result stands.
+///
+/// Locks: `mutex_` is a leaf.
+/// @thread any
+class PendingLimits {
+public:
+    /// Half of the documented lag, which leaves time for the count.
+    static constexpr std::chrono::milliseconds kInterval{500};
+    /// How long after its last push a queue is still counted. A guess.
+    static constexpr std::chrono::seconds kActiveFor{5};
+
+    struct Name {
+        std::string tenant, queue;
+    };
+
+    PendingLimits(store::Database& database, const Clock& clock)
+        : database_(database), clock_(clock) {}
+
+    /// Calls refresh() at the interval until a stop is requested.
+    Task<> run(Ticker& ticker, Workers& workers, std::stop_token stop);
+    Task<Result<void>> refresh();
+
+    /// Whether any queue has a limit. If not, there is no need to call admit().
+    bool any() const { return any_.load(std::memory_order_relaxed); }
+    /// @errors overloaded: a queue of the request has reached its limit
+    Task<Result<void>> admit(const PushRequest& request);
+
+private:
+    struct Queue {
+        Name name;
+        SteadyTime active_until = SteadyTime::min();
+        bool full = false;
+    };
+
+    std::vector<Name> replace_queues(std::vector<Name> limited);
+    std::vector<Name> activate(const PushRequest& request, std::vector<std::string>& keys);
+    Task<Result<void>> count(std::vector<Name> names);
+
+    store::Database& database_;
+    const Clock& clock_;
+    std::atomic<bool> any_{false};
+    std::mutex mutex_;
+    std::unordered_map<std::string, Queue> queues_; ///< those with a limit, by queue_key()
+};
+
+} // namespace queen::broker

@@ -1,0 +1,140 @@
+-- The functions that applications call to enqueue messages in their own transactions. They insert
+-- into log_staged, from where brokers relay the messages (relay.sql).
+--
+-- They are public API: their names, arguments and SQLSTATEs are documented, and a changed signature
+-- would drop the grants. They run as their owner, so a caller needs no access to any table. They
+-- take no row lock, and work at every isolation level.
+-- Errors: 22023 for invalid input, 55000 for an encrypted queue.
+
+-- Why a message is invalid, or null. The rules for names are those of core/model/names.hpp. The
+-- planner inlines this function.
+CREATE OR REPLACE FUNCTION queen._enqueue_error(
+    p_queue text, p_partition text, p_transaction_id text, p_payload jsonb, p_text text, p_headers jsonb)
+RETURNS text
+LANGUAGE sql IMMUTABLE AS $$
+    SELECT CASE
+        WHEN p_queue IS NULL OR octet_length(p_queue) NOT BETWEEN 1 AND 255
+            THEN 'queue must have 1 to 255 bytes'
+        WHEN octet_length(p_partition) > 255 THEN 'partition must have at most 255 bytes'
+        WHEN octet_length(p_queue) + octet_length(p_partition) > 411
+            THEN 'queue and partition together must have at most 411 bytes'
+        WHEN p_queue IN ('.', '..') OR p_partition IN ('.', '..')
+            THEN 'queue and partition must not be "." or ".."'
+        WHEN octet_length(p_transaction_id) NOT BETWEEN 1 AND 65535
+            THEN 'the transaction id must have 1 to 65535 bytes'
+        WHEN (p_queue || p_partition || coalesce(p_transaction_id, '')) COLLATE "C"
+             ~ E'[\\u0001-\\u001f\\u007f-\\u009f]'
+            THEN 'queue, partition and transaction id must not contain control characters'
+        WHEN p_text IS NULL THEN 'payload is required'
+        WHEN octet_length(p_text) > 16777216 THEN 'payload must have at most 16 MiB'
+        WHEN octet_length(p_text) > 1000 AND p_payload @? 'strict $.**{501}'
+            THEN 'payload must have at most 500 levels of nesting'
+        WHEN p_headers IS NULL THEN NULL
+        WHEN jsonb_typeof(p_headers) <> 'object' THEN 'headers must be a JSON object'
+        WHEN octet_length(p_headers::text) > 65536 THEN 'headers must have at most 64 KiB'
+        WHEN p_headers @? 'strict $.**{501}' THEN 'headers must have at most 500 levels of nesting'
+    END
+$$;
+
+CREATE OR REPLACE FUNCTION queen._reject_encrypted(p_queue text) RETURNS void
+LANGUAGE plpgsql AS $$
+BEGIN
+    RAISE object_not_in_prerequisite_state
+        USING MESSAGE = format('cannot enqueue to the encrypted queue "%s"', p_queue),
+              DETAIL = 'The payload would be written to the database in plaintext.',
+              HINT = 'Push the message to a broker instead.';
+END $$;
+
+-- Enqueues one message for the default tenant. It does not call the batch form, which costs more.
+CREATE OR REPLACE FUNCTION queen.enqueue(
+    queue text, payload jsonb, partition text DEFAULT 'Default', transaction_id text DEFAULT NULL,
+    headers jsonb DEFAULT NULL)
+RETURNS void
+LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+    v_payload text := payload::text;
+    v_names   text := queue || E'\n' || partition || E'\n' || coalesce(transaction_id, '-');
+    v_headers text;
+    v_error   text;
+BEGIN
+    -- Each transaction compiles the expressions that it reaches, and the full check would add a third
+    -- of an INSERT. A small message with plain ASCII names is certainly valid.
+    IF (headers IS NULL AND octet_length(v_payload) <= 1000 AND octet_length(v_names) <= 255
+        AND v_names COLLATE "C" ~ E'^\\w[ -~]*\n\\w[ -~]*\n[ -~]+$') IS NOT TRUE THEN
+        partition := coalesce(nullif(partition, ''), 'Default');
+        headers := nullif(headers, 'null');
+        v_headers := headers::text;
+        v_error := queen._enqueue_error(queue, partition, transaction_id, payload, v_payload, headers);
+        IF v_error IS NOT NULL THEN
+            RAISE invalid_parameter_value USING MESSAGE = v_error;
+        END IF;
+    END IF;
+    IF EXISTS (SELECT FROM queen.queues q
+               WHERE q.tenant_id = '00000000-0000-0000-0000-000000000001'
+                 AND q.name = queue COLLATE "default" AND q.encryption_enabled) THEN
+        PERFORM queen._reject_encrypted(queue);
+    END IF;
+    INSERT INTO queen.log_staged (created_at, tenant_id, queue, partition, transaction_id, headers, payload)
+    VALUES (queen._clock(), '00000000-0000-0000-0000-000000000001', queue, partition, transaction_id,
+            v_headers, v_payload);
+END $$;
+REVOKE ALL ON FUNCTION queen.enqueue(text, jsonb, text, text, jsonb) FROM PUBLIC;
+
+-- The elements of a batch as columns, numbered from 0.
+CREATE OR REPLACE FUNCTION queen._enqueue_items(p_items jsonb)
+RETURNS TABLE (n bigint, item jsonb, queue text, partition text, transaction_id text, payload jsonb,
+               headers jsonb)
+LANGUAGE sql IMMUTABLE AS $$
+    SELECT e.n - 1, e.item, e.item ->> 'queue', coalesce(nullif(e.item ->> 'partition', ''), 'Default'),
+           e.item ->> 'transactionId', e.item -> 'payload', nullif(e.item -> 'headers', 'null')
+    FROM jsonb_array_elements(p_items) WITH ORDINALITY AS e (item, n)
+$$;
+
+-- Enqueues an array of push items for any tenant, in order. Null, which jsonb_agg returns for no
+-- rows, is an empty batch.
+CREATE OR REPLACE FUNCTION queen.enqueue_for_tenant(tenant uuid, items jsonb) RETURNS void
+LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off AS $$
+DECLARE
+    c_fields CONSTANT text[] := ARRAY['queue', 'payload', 'partition', 'transactionId', 'headers'];
+    v_error  text;
+BEGIN
+    IF tenant IS NULL THEN
+        RAISE invalid_parameter_value USING MESSAGE = 'tenant is required';
+    ELSIF jsonb_typeof(items) <> 'array' THEN
+        RAISE invalid_parameter_value USING MESSAGE = 'items must be a JSON array';
+    END IF;
+    SELECT format('item %s: %s', c.n, c.error) INTO v_error
+    FROM (SELECT i.n, CASE
+              WHEN jsonb_typeof(i.item) <> 'object' THEN 'it must be a JSON object'
+              WHEN i.item - c_fields <> '{}'
+                  THEN format('unknown field "%s"; allowed: %s',
+                              (SELECT min(k) FROM jsonb_object_keys(i.item - c_fields) k),
+                              array_to_string(c_fields, ', '))
+              WHEN jsonb_typeof(i.item -> 'queue') NOT IN ('string', 'null')
+                   OR jsonb_typeof(i.item -> 'partition') NOT IN ('string', 'null')
+                   OR jsonb_typeof(i.item -> 'transactionId') NOT IN ('string', 'null')
+                  THEN 'queue, partition and transactionId must be strings'
+              ELSE queen._enqueue_error(i.queue, i.partition, i.transaction_id, i.payload, i.text,
+                                        i.headers) END AS error
+          FROM (SELECT e.*, e.payload::text AS text FROM queen._enqueue_items(items) e OFFSET 0) i
+          OFFSET 0) c
+    WHERE c.error IS NOT NULL LIMIT 1;
+    IF FOUND THEN
+        RAISE invalid_parameter_value USING MESSAGE = v_error;
+    END IF;
+    PERFORM queen._reject_encrypted(q.name) FROM queen.queues q
+    WHERE q.tenant_id = tenant AND q.encryption_enabled
+      AND q.name = ANY (ARRAY(SELECT DISTINCT i.queue FROM queen._enqueue_items(items) i));
+    INSERT INTO queen.log_staged (created_at, tenant_id, queue, partition, transaction_id, headers, payload)
+    SELECT queen._clock(), tenant, i.queue, i.partition, i.transaction_id, i.headers::text, i.payload::text
+    FROM queen._enqueue_items(items) i ORDER BY i.n;
+END $$;
+REVOKE ALL ON FUNCTION queen.enqueue_for_tenant(uuid, jsonb) FROM PUBLIC;
+
+-- Enqueues an array of push items for the default tenant.
+CREATE OR REPLACE FUNCTION queen.enqueue_batch(items jsonb) RETURNS void
+LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+    PERFORM queen.enqueue_for_tenant('00000000-0000-0000-0000-000000000001', items);
+END $$;
+REVOKE ALL ON FUNCTION queen.enqueue_batch(jsonb) FROM PUBLIC;
