@@ -16,6 +16,7 @@ QUEEN_TEST_PACKAGES=(
     chromium
     curl jq libfaketime openssl pgbouncer
     postgresql-15-plpgsql-check
+    mypy flake8 python3-psycopg eslint
     haproxy nginx libnss-wrapper
 )
 QUEEN_SLOW_TEST_PACKAGES=(patroni etcd-server python3-etcd buildah mmdebstrap dpkg-dev file iproute2)

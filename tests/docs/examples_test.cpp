@@ -1,6 +1,9 @@
 // Runs the manual's shell commands and checks its configuration examples.
 #include "docs/manual.hpp"
+#include "support/api.hpp"
 #include "support/broker_process.hpp"
+#include "support/postgres.hpp"
+#include "support/sql_session.hpp"
 #include "support/temp_directory.hpp"
 
 #include <Poco/String.h>
@@ -29,20 +32,22 @@ protected:
             .value();
     }
 
+    std::string data_directory() const { return directory_.path() + "/data"; }
+
     void write(const std::string& name, const std::string& text) const {
         std::ofstream(directory_.path() + "/" + name) << text;
     }
 
     /// Starts a broker and expects the page's `sh` blocks to print its `text` blocks.
     void follow(const std::string& page, const std::string& config) const {
-        const test::BrokerProcess broker(
-            {.config = config, .data_directory = directory_.path() + "/data"});
+        const test::BrokerProcess broker({.config = config, .data_directory = data_directory()});
         const std::string address = "127.0.0.1:" + std::to_string(broker.port());
         const std::string commands = concatenate(code_blocks(page, "sh"));
-        ASSERT_THAT(commands, HasSubstr("curl"));
+        ASSERT_NE(commands, "");
 
-        const auto result = shell("export QUEEN_URL=http://" + address + "\n" +
-                                  Poco::replace(commands, "127.0.0.1:6632", address.c_str()));
+        const auto result =
+            shell("export PYTHONDONTWRITEBYTECODE=1 QUEEN_URL=http://" + address + "\n" +
+                  Poco::replace(commands, "127.0.0.1:6632", address.c_str()));
         EXPECT_TRUE(result.succeeded());
         EXPECT_EQ(result.output, concatenate(code_blocks(page, "text")));
     }
@@ -60,6 +65,38 @@ TEST_F(ManualExamples, TutorialWorksBeforeAndAfterSwappingTheStrategy) {
     follow(tutorial, "");
     SCOPED_TRACE("after the restart");
     follow(tutorial, code_blocks(tutorial, "yaml").at(0));
+}
+
+TEST_F(ManualExamples, WorkersPageRunsItsExamplesAndQuotesThemExactly) {
+    const std::string& page = pages().at("docs/workers.md");
+    const auto sources =
+        shell("ln -s " QUEEN_SOURCE_DIR "/examples; cat examples/workers/*.{py,mjs}");
+    for (const std::string language : {"python", "js"}) {
+        for (const std::string& code : code_blocks(page, language)) {
+            EXPECT_THAT(sources.output, HasSubstr(code));
+        }
+    }
+    follow(page, "");
+}
+
+TEST_F(ManualExamples, SignUpEnqueuesOnlyIfItsTransactionCommits) {
+    auto& server = test::TestPostgres::shared();
+    const std::string database = server.create_database();
+    const test::BrokerProcess broker(
+        {.config = "database: {url: \"" + server.conninfo(database) + "\"}",
+         .data_directory = data_directory()});
+    server.execute(database, "CREATE TABLE users (email text PRIMARY KEY)");
+    // psycopg is installed for Debian's Python.
+    const std::string sign_up = "/usr/bin/python3 " QUEEN_SOURCE_DIR
+                                "/examples/workers/sign_up.py \"" +
+                                server.conninfo(database) + "\" ada@example.com";
+    EXPECT_TRUE(shell(sign_up).succeeded());
+    EXPECT_THAT(shell(sign_up).output, HasSubstr("UniqueViolation"));
+    test::SqlSession(server.conninfo(database))
+        .wait_for("not exists (select from queen.log_staged)");
+    EXPECT_THAT(
+        test::Api(broker.port()).pop("mail", "wait=true").messages,
+        testing::ElementsAre(testing::Field(&test::Message::data, R"({"to": "ada@example.com"})")));
 }
 
 TEST_F(ManualExamples, YamlExamplesPassConfigCheckAndKeepTheTimerDriver) {
