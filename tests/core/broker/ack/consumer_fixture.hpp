@@ -116,7 +116,7 @@ protected:
                              "p join queen.queues q on q.id = p.queue_id where q.name = 'out'");
     }
     void lock_cursor(const Batch& batch) {
-        database_.sql("begin; select from queen.log_consumers where partition_id = '" +
+        database_.sql("begin; select 1 from queen.log_consumers where partition_id = '" +
                       batch.partition_id + "' for update");
     }
     void unlock() { database_.sql("rollback"); }

@@ -131,7 +131,7 @@ TEST_F(TransactionBatchesTest, ALockedRowDelaysOnlyItsOwnTransaction) {
                                   request({batches[1].item(0)}, {output("", "x")}),
                                   request({batches[2].item(0)}, {output("", "y")})});
     lock_cursor(batches[0]);
-    database_.sql("select from queen.log_partitions where name = 'x' for update");
+    database_.sql("select 1 from queen.log_partitions where name = 'x' for update");
     database_.complete();
     workers_.run_all();
     EXPECT_TRUE(all[2].done());
