@@ -1,5 +1,5 @@
 queen_test(pop_test WHOLE LABELS unit
-  SOURCES pop_fill_test.cpp pop_test.cpp source_order_test.cpp
+  SOURCES pop_fill_test.cpp pop_test.cpp reseed_pages_test.cpp source_order_test.cpp
   DEPENDS queen::broker queen_test_support)
 
 queen_test(parking_test LABELS unit SOURCES parking_test.cpp DEPENDS queen::broker)

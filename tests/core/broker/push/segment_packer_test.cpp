@@ -1,6 +1,5 @@
 #include "base/text.hpp"
 #include "broker/push/segment_packer.hpp"
-#include "core/broker/broker_parts.hpp"
 #include "model/frame.hpp"
 #include "model/segment.hpp"
 
