@@ -1,6 +1,7 @@
 // /api/v1/resources...
 #include "base/text.hpp"
 #include "http/conformance/conformance.hpp"
+#include "model/queue_options.hpp"
 
 namespace queen::test {
 namespace {
@@ -67,7 +68,7 @@ TEST_F(ResourcesContract, DetailHasEveryFieldOfTheContract) {
     EXPECT_EQ(answer.at("segments.segments"), "2");
     EXPECT_EQ(answer.at("segments.messages"), "4");
     EXPECT_NE(answer.at("retainedBytes"), "0");
-    EXPECT_EQ(answer.size("options"), 19u);
+    EXPECT_EQ(answer.size("options"), queue_options().size());
     const auto missing = get("/api/v1/resources/queues/" + queue("-none"));
     EXPECT_EQ(missing.status(), 404);
     EXPECT_EQ(missing.at("error"), "Queue not found");

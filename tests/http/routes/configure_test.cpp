@@ -97,10 +97,12 @@ TEST_F(ConfigureRoute, EveryOptionIsTypedAndBounded) {
         };
         EXPECT_EQ(at(refused(body("[1]")).body, "invalid"), name);
         EXPECT_EQ(at(refused(body("{}")).body, "invalid"), name);
-        EXPECT_EQ(at(refused(body("1.5")).body, "invalid"), name);
+        EXPECT_EQ(at(refused(body(option.fractional ? "0.5" : "1.5")).body, "invalid"), name);
         switch (option.type) {
         case QueueOption::Type::integer:
-            EXPECT_THAT(error(body("\"5\"")), StartsWith(name + " must be an integer from"));
+            EXPECT_THAT(error(body("\"5\"")),
+                        StartsWith(name + (option.fractional ? " must be a number from"
+                                                             : " must be an integer from")));
             EXPECT_EQ(at(refused(body("true")).body, "invalid"), name);
             EXPECT_EQ(at(refused(body("99999999999999999999")).body, "invalid"), name);
             if (!option.clamps) {
@@ -115,7 +117,15 @@ TEST_F(ConfigureRoute, EveryOptionIsTypedAndBounded) {
         case QueueOption::Type::text:
             EXPECT_EQ(at(refused(body("7")).body, "invalid"), name);
             EXPECT_EQ(at(refused(body("\"a b\"")).body, "invalid"), name);
-            EXPECT_EQ(at(refused(body("\"" + std::string(65, 'x') + "\"")).body, "invalid"), name);
+            EXPECT_EQ(at(refused(body("\"" +
+                                      std::string(option.choices.empty()
+                                                      ? static_cast<std::size_t>(option.max) + 1
+                                                      : 1,
+                                                  'x') +
+                                      "\""))
+                             .body,
+                         "invalid"),
+                      name);
             break;
         }
     }
