@@ -18,6 +18,7 @@ QUEEN_TEST_PACKAGES=(
     postgresql-15-plpgsql-check
     mypy flake8 python3-psycopg eslint
     haproxy nginx libnss-wrapper
+    awscli python3-boto3 python3-celery python3-pycurl
 )
 QUEEN_SLOW_TEST_PACKAGES=(patroni etcd-server python3-etcd buildah mmdebstrap dpkg-dev file iproute2)
 # The packages that come with a service, and its name. The tests start their own instances.

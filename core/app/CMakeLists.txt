@@ -35,8 +35,9 @@ queen_library(app
     wire_messaging.cpp
     wire_plugins.cpp
     wire_security.cpp
+    wire_sqs.cpp
   DEPENDS queen::base queen::settings queen::pluginhost queen::broker queen::metrics queen::store Threads::Threads
-  PRIVATE_DEPENDS queen::auth queen::console queen::http queen::http_front Poco::Foundation PostgreSQL::PostgreSQL)
+  PRIVATE_DEPENDS queen::auth queen::console queen::http queen::http_front queen::sqs Poco::Foundation PostgreSQL::PostgreSQL)
 target_compile_definitions(queen_app PRIVATE QUEEN_VERSION="${PROJECT_VERSION}")
 
 add_executable(queend main.cpp)

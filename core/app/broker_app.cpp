@@ -100,7 +100,7 @@ Result<void> BrokerApp::Parts::open_network(const std::stop_token&) {
     }
     open_timers();
     auto listening = http::Front::listen(settings.listen_address, settings.port,
-                                         front_limits(settings.limits), *routes);
+                                         front_limits(settings.limits), make_sqs());
     if (!listening) {
         return fail(std::move(listening).error());
     }

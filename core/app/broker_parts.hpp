@@ -39,6 +39,7 @@ class KeyValues;
 class Meshes;
 class MessageBrowser;
 class MissedHints;
+class Moves;
 class Parking;
 class PeerHints;
 class PendingLimits;
@@ -58,6 +59,7 @@ class Transactions;
 } // namespace queen::broker
 namespace queen::http {
 class Front;
+class Handler;
 class Routes;
 } // namespace queen::http
 namespace queen::metrics {
@@ -104,6 +106,9 @@ struct BrokerApp::Parts {
     void make_analytics();
     void make_metrics();
     void make_routes();
+    /// @return the handler of the listener: the SQS service in front of the routes, if it is
+    /// enabled
+    http::Handler& make_sqs();
     void open_system();
     void open_mesh();
     void open_timers();
@@ -183,6 +188,8 @@ struct BrokerApp::Parts {
     std::unique_ptr<BrokerMetrics> metrics;
     std::unique_ptr<broker::Engine> engine;
     std::unique_ptr<http::Routes> routes;
+    std::shared_ptr<broker::Moves> moves; ///< null without the SQS API
+    std::shared_ptr<http::Handler> sqs_service;
     std::unique_ptr<http::Front> front;
 };
 

@@ -40,6 +40,7 @@ queen_library(broker
     messages/message_queries.cpp
     messages/message_view.cpp
     messages/page_cursor.cpp
+    messages/stored_message.cpp
     pop/claims.cpp
     pop/delivery.cpp
     pop/discovery_poll.cpp
@@ -67,8 +68,11 @@ queen_library(broker
     push/push.cpp
     push/push_job.cpp
     push/segment_packer.cpp
+    queues/moves.cpp
     queues/operations.cpp
+    queues/queue_records.cpp
     queues/queues.cpp
+    queues/redrive_origin.cpp
     queues/search.cpp
     segments.cpp
     shared_reads.cpp

@@ -4,3 +4,4 @@ foreach(folder base model settings auth metrics broker spool store pluginhost ht
     add_subdirectory(${folder})
   endif()
 endforeach()
+add_subdirectory(sqs)

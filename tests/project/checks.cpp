@@ -24,6 +24,7 @@ const std::map<std::string, std::set<std::string>> kArrows{
     {"metrics", {"base", "model", "settings"}},
     {"pluginhost", {"base", "model", "settings", "metrics"}},
     {"http", {"base", "model", "settings", "broker", "auth", "metrics"}},
+    {"sqs", {"base", "model", "settings", "broker", "auth", "http"}},
 };
 
 /// Compiled into several of our plugins, seeing no more than they do. No plugin itself.

@@ -1,4 +1,4 @@
-# A client that behaves as the SDKs do, in Node. Its one package comes from npm into the build tree.
+# A client that behaves as the SDKs do, in Node. Its packages come from npm into the build tree.
 set(queen_sdk_folder "${CMAKE_CURRENT_BINARY_DIR}")
 file(GLOB queen_sdk_files CONFIGURE_DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/*.mjs")
 list(FILTER queen_sdk_files INCLUDE REGEX "\\.test\\.mjs$")

@@ -2,9 +2,11 @@
 
 #include "base/text.hpp"
 #include "broker/ack/ack.hpp"
+#include "broker/queues/redrive_origin.hpp"
 #include "broker/transactions/transaction.hpp"
 #include "model/encryption.hpp"
 #include "model/frame.hpp"
+#include "model/headers.hpp"
 #include "model/names.hpp"
 #include "model/segment.hpp"
 #include "store/database.hpp"
@@ -71,6 +73,10 @@ std::optional<TransactionRequest> redrive_of(const Exhausted& messages, const st
             if (payload.sealed) {
                 return std::nullopt;
             }
+            const Content content = detach_headers(payload.json);
+            const auto earlier = origin_in(content.headers).value_or(RedriveOrigin{}).deliveries;
+            const auto headers =
+                with_origin(content.headers, {batch.queue, earlier + segment.attempt});
             // The ack makes the move happen once, so the id only has to be new.
             request.pushes.push_back(
                 {.queue = target,
@@ -78,7 +84,7 @@ std::optional<TransactionRequest> redrive_of(const Exhausted& messages, const st
                  .transaction_id = "redrive:" + std::string(messages.lease_id) + ":" +
                                    to_string(batch.partition_id) + ":" +
                                    std::to_string(segment.base.value() + i),
-                 .payload = payload.json,
+                 .payload = storage.emplace_back(attach_headers(content.payload, headers)),
                  .trace_id = frame.trace_id,
                  .producer_sub = frame.producer_sub,
                  .message_id = frame.message_id,

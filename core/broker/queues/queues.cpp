@@ -45,9 +45,8 @@ std::optional<QueueSettings> pop_settings(std::string_view configuration) {
 
 } // namespace
 
-Task<Result<std::string>> configure_queue(Engine& engine, std::string_view tenant,
-                                          std::string_view queue, std::string_view options) {
-    QUEEN_TRY(auto configuration, engine.database.run(kConfigure(queue, options, tenant)));
+void announce_configuration(Engine& engine, std::string_view tenant, std::string_view queue,
+                            std::string_view configuration) {
     engine.spool.queues_changed();
     if (auto settings = pop_settings(configuration)) {
         // The time is taken after the commit: a reseed that started earlier may hold old settings.
@@ -57,6 +56,12 @@ Task<Result<std::string>> configure_queue(Engine& engine, std::string_view tenan
         engine.announcer.tell_peers(
             {.kind = plugin::HintKind::configured, .tenant = tenant, .queue = queue});
     }
+}
+
+Task<Result<std::string>> configure_queue(Engine& engine, std::string_view tenant,
+                                          std::string_view queue, std::string_view options) {
+    QUEEN_TRY(auto configuration, engine.database.run(kConfigure(queue, options, tenant)));
+    announce_configuration(engine, tenant, queue, configuration);
     co_return configuration;
 }
 

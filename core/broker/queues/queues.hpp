@@ -26,6 +26,9 @@ enum class Label { name_space, task };
 /// @return the resulting configuration as JSON
 Task<Result<std::string>> configure_queue(Engine& engine, std::string_view tenant,
                                           std::string_view queue, std::string_view options);
+/// Makes pops, candidate sources and other brokers use a configuration that has been committed.
+void announce_configuration(Engine& engine, std::string_view tenant, std::string_view queue,
+                            std::string_view configuration);
 /// @return whether the queue existed
 Task<Result<bool>> delete_queue(Engine& engine, std::string_view tenant, std::string_view queue);
 

@@ -84,8 +84,8 @@ bool has_trusted_origin(const Request& request, std::span<const std::string> all
 
 } // namespace
 
-std::optional<Reply> reject_foreign_page(const Request& request, const Route& route,
-                                         auth::Roles roles, const settings::Settings& settings) {
+std::optional<std::string_view> foreign_page_problem(const Request& request, bool only_reads,
+                                                     const settings::Settings& settings) {
     const auto& allowed_origins = settings.auth.allowed_origins;
     const bool browser = is_browser(request);
     // Some HTTP libraries look like a disguised browser, and on a network they use host names.
@@ -93,22 +93,26 @@ std::optional<Reply> reject_foreign_page(const Request& request, const Route& ro
                       settings::Address{settings.listen_address}.loopback())) {
         return std::nullopt;
     }
-    if (const auto level = route.level; level == auth::Level::page || roles.may(level)) {
-        return std::nullopt;
-    }
     if (!has_trusted_host(request, allowed_origins)) {
-        return error_reply(403, "cross_origin",
-                           "browsers may not use this host name without a token; add "
-                           "http://HOST:PORT to auth.allowed_origins, or use an IP address");
+        return "browsers may not use this host name without a token; add "
+               "http://HOST:PORT to auth.allowed_origins, or use an IP address";
     }
     // A browser does not let a page read a response from another origin.
-    const bool only_reads = route.method == "GET" && route.head;
     if (browser && !only_reads && !has_trusted_origin(request, allowed_origins)) {
-        return error_reply(403, "cross_origin",
-                           "a browser may send this request only from the console, or from a page "
-                           "whose origin is in auth.allowed_origins");
+        return "a browser may send this request only from the console, or from a page "
+               "whose origin is in auth.allowed_origins";
     }
     return std::nullopt;
+}
+
+std::optional<Reply> reject_foreign_page(const Request& request, const Route& route,
+                                         auth::Roles roles, const settings::Settings& settings) {
+    if (route.level == auth::Level::page || roles.may(route.level)) {
+        return std::nullopt;
+    }
+    const auto problem =
+        foreign_page_problem(request, route.method == "GET" && route.head, settings);
+    return problem ? std::optional(error_reply(403, "cross_origin", *problem)) : std::nullopt;
 }
 
 } // namespace queen::http

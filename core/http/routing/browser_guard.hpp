@@ -14,4 +14,8 @@ namespace queen::http {
 std::optional<Reply> reject_foreign_page(const Request& request, const Route& route,
                                          auth::Roles roles, const settings::Settings& settings);
 
+/// The same check for a request without a token, in any protocol. @return why it is rejected
+std::optional<std::string_view> foreign_page_problem(const Request& request, bool only_reads,
+                                                     const settings::Settings& settings);
+
 } // namespace queen::http

@@ -1,0 +1,51 @@
+"""The AWS command line and a Celery worker."""
+import json
+import os
+import subprocess
+import sys
+
+from support import Broker, SqsTest, eventually
+
+
+def setUpModule():
+    SqsTest.broker = Broker()
+    SqsTest.sqs = SqsTest.broker.client()
+    os.environ["QUEEN_ADDRESS"] = SqsTest.broker.address
+
+
+class Tools(SqsTest):
+    def aws(self, *arguments):
+        command = ["/usr/bin/aws", "--endpoint-url", self.broker.url, "sqs", *arguments]
+        return json.loads(subprocess.check_output(command) or "{}")
+
+    def start_worker(self):
+        worker = subprocess.Popen([sys.executable, "-B", "-m", "celery", "--quiet", "--app",
+                                   "celery_app", "worker", "--pool", "solo"])
+        self.addCleanup(worker.wait)
+        self.addCleanup(worker.kill)
+        return worker
+
+    def test_the_command_line_sends_receives_and_deletes(self):
+        url = self.aws("create-queue", "--queue-name", "cli")["QueueUrl"]
+        self.aws("send-message", "--queue-url", url, "--message-body", "hello")
+        [message] = self.aws("receive-message", "--queue-url", url, "--wait-time-seconds", "20")["Messages"]
+        self.assertEqual(message["Body"], "hello")
+        self.aws("delete-message", "--queue-url", url, "--receipt-handle", message["ReceiptHandle"])
+        self.assertEqual(self.counts(url), (0, 0, 0))
+
+    def test_celery_finishes_the_tasks_of_a_killed_worker(self):
+        from celery_app import record
+
+        folder = self.broker.folder
+        names = ["first", "fatal", "third", "fourth"]
+        for name in names:
+            record.delay(str(folder), name)
+        worker = self.start_worker()
+        eventually((folder / "started").exists)
+        worker.kill()
+        self.assertFalse((folder / "fatal.done").exists())
+
+        self.start_worker()
+        eventually(lambda: all((folder / f"{name}.done").exists() for name in names))
+        url = self.sqs.get_queue_url(QueueName="celery")["QueueUrl"]
+        eventually(lambda: self.counts(url) == (0, 0, 0))
