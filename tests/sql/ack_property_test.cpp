@@ -437,10 +437,12 @@ RC_GTEST_PROP(AckSql, ABatchAckedWholeByItsPositionIsAsByItsHashes, ()) {
 
 RC_GTEST_PROP(AckSql, ARunOfKnownOffsetsHasTheEffectOfTheGeneralAck, ()) {
     World world;
+    world.run(Push{20});
     for (const auto& step : *rc::gen::container<std::vector<Step>>(any_step())) {
+        world.run(Take{*rc::gen::element(2, 4, 6), 8, false});
         world.run(step);
-        world.compare_run(*below(4), *rc::gen::inRange(1, 4), *any_who(),
-                          *rc::gen::arbitrary<bool>());
+        world.compare_run(*rc::gen::element(0, 1, 1, 2, 3), *rc::gen::element(1, 1, 2, 3),
+                          *any_who(), *rc::gen::arbitrary<bool>());
     }
 }
 
