@@ -8,12 +8,14 @@ add_library(queen_ctl STATIC
   complete_command.cpp
   config_commands.cpp
   csv_reader.cpp
+  delivery_commands.cpp
   format_check.cpp
   groups_commands.cpp
   dlq_commands.cpp
   json_text.cpp
   line_reader.cpp
   mesh_command.cpp
+  message_cells.cpp
   message_commands.cpp
   messages.cpp
   operations/backup_commands.cpp

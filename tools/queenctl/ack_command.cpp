@@ -14,6 +14,7 @@ constexpr std::array kFlags{
     Flag{"lease", "ID", "Lease id returned by the pop. If omitted, the lease is not checked."},
     Flag{"group", "NAME", "Consumer group (default: queue mode)."},
     Flag{"status", "WORD", "completed (the default), failed, retry or dlq."},
+    Flag{"delay", "TIME", "Delay before the redelivery, with --status failed or retry."},
     Flag{"error", "TEXT", "Reason for the failure, stored with the dead letter."},
 };
 
@@ -29,7 +30,8 @@ Result<Exit> ack(Session& session) {
     const auto words = by_offset ? arguments.expect(1, 2, "PARTITION_ID")
                                  : arguments.expect(2, SIZE_MAX, "PARTITION_ID or TRANSACTION");
     const auto offset = arguments.whole("offset", 0, 0, INT64_MAX);
-    if (const Error* error = first_error(words, offset)) {
+    const auto delay = arguments.milliseconds("delay");
+    if (const Error* error = first_error(words, offset, delay)) {
         return fail(*error);
     }
     std::vector<std::string> ids(arguments.words().begin() + 1, arguments.words().end());
@@ -38,6 +40,9 @@ Result<Exit> ack(Session& session) {
     if (std::find(kStatuses.begin(), kStatuses.end(), status) == kStatuses.end()) {
         return fail(Errc::invalid_argument,
                     "--status " + status + ": must be completed, failed, retry or dlq");
+    }
+    if (*delay && status != "failed" && status != "retry") {
+        return fail(Errc::invalid_argument, "--delay needs --status failed or retry");
     }
     std::string body;
     json::Writer out(body);
@@ -54,6 +59,9 @@ Result<Exit> ack(Session& session) {
         }
         out.key("partitionId").string(arguments.words()[0]);
         out.key("status").string(status);
+        if (*delay) {
+            out.key("delayMs").integer((*delay)->count());
+        }
         if (arguments.has("lease")) {
             out.key("leaseId").string(arguments.text("lease"));
         }

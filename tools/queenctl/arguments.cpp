@@ -1,5 +1,6 @@
 #include "queenctl/arguments.hpp"
 
+#include "base/json.hpp"
 #include "settings/values.hpp"
 
 #include <Poco/Util/OptionException.h>
@@ -115,6 +116,24 @@ Result<std::optional<std::chrono::nanoseconds>> Arguments::duration(std::string_
         return usage("--" + std::string(name) + " " + time.error().message);
     }
     return *time;
+}
+
+Result<std::optional<std::chrono::milliseconds>>
+Arguments::milliseconds(std::string_view name) const {
+    return duration(name).map([](const std::optional<std::chrono::nanoseconds>& time) {
+        return time ? std::optional(std::chrono::ceil<std::chrono::milliseconds>(*time))
+                    : std::nullopt;
+    });
+}
+
+Result<std::string> Arguments::json_object(std::string_view name) const {
+    std::string value = text(name);
+    const auto document = json::Document::parse(value);
+    if (has(name) && !(document && document->root().is(json::Kind::object))) {
+        return fail(Errc::invalid_argument,
+                    "--" + std::string(name) + R"( must be a JSON object, such as '{"a": "b"}')");
+    }
+    return value;
 }
 
 Result<void> Arguments::expect(std::size_t min, std::size_t max, std::string_view what) const {

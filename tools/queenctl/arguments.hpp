@@ -33,6 +33,10 @@ public:
                                std::int64_t max) const;
     /// `30s`; nullopt when not given.
     Result<std::optional<std::chrono::nanoseconds>> duration(std::string_view name) const;
+    /// A duration, rounded up; nullopt when not given.
+    Result<std::optional<std::chrono::milliseconds>> milliseconds(std::string_view name) const;
+    /// The text of a JSON object; empty when not given.
+    Result<std::string> json_object(std::string_view name) const;
     /// Fails unless between `min` and `max` words were given; `what` names them.
     Result<void> expect(std::size_t min, std::size_t max, std::string_view what) const;
     /// Fails when more than one of the options was given.

@@ -93,6 +93,10 @@ std::span<const Command> commands() {
             "With --offset, it acknowledges one message.\n"
             "Exit status: 0 all accepted, 1 some rejected, 2 usage error, 3 broker unreachable.",
             kAckFlags, ack},
+        Command{"lease", "ID PARTITION_ID TRANSACTION...", "Change the lease of messages.",
+                "Extends, shortens or ends the lease. The queue must acknowledge individually.\n"
+                "Exit status: 0 all changed, 1 some rejected, 2 usage error, 3 broker unreachable.",
+                kLeaseFlags, change_lease},
         Command{"queues", "", "List the queues.", "", {}, queues},
         Command{"queue", "QUEUE", "Show one queue and its partitions.", "", kPageFlags, queue},
         Command{
@@ -172,14 +176,22 @@ std::span<const Command> commands() {
                 "",
                 {},
                 stats_refresh},
-        Command{"messages", "QUEUE", "List messages, newest first, without consuming them.",
-                "Lists the last hour unless --from or --to is given.", kMessagesFlags, messages},
+        Command{
+            "messages", "QUEUE", "List messages, newest first, without consuming them.",
+            "Lists the last hour unless --from or --to is given. DELIVERIES counts the attempts\n"
+            "of each consumer group that has received a message and not finished it.",
+            kMessagesFlags, messages},
         Command{"tail", "QUEUE", "Print messages as they arrive, without consuming them.",
                 "Runs until Ctrl-C. With --json, each message is one line.", kTailFlags, tail},
         Command{"dlq list", "[QUEUE]", "List dead letters, newest first.", "", kDlqListFlags,
                 dlq_list},
+        Command{"dlq add", "PARTITION_ID TRANSACTION", "Dead-letter a stuck message.",
+                "Applies to one consumer group, whoever holds the lease. In a cumulative queue,\n"
+                "the message must be the group's next one.",
+                kDlqAddFlags, dlq_add},
         Command{"dlq replay", "ID...", "Requeue dead letters.",
-                "Each dead letter becomes a new message that every consumer group receives.\n"
+                "Each dead letter becomes a new message that every consumer group receives,\n"
+                "unless --to-group is given.\n"
                 "Exit status: 0 all moved, 1 some not moved, 2 usage error, 3 broker unreachable.",
                 kDlqReplayFlags, dlq_replay},
         Command{"dlq delete", "PARTITION_ID TRANSACTION", "Delete the dead letters of one message.",
@@ -219,6 +231,20 @@ std::span<const Command> commands() {
             "first, and asks for confirmation on a terminal. namespace=TEXT and task=TEXT set the\n"
             "labels. See docs/api/admin.md for the options.",
             kConfigureFlags, configure},
+        Command{"pause",
+                "QUEUE",
+                "Stop delivering the messages of a queue.",
+                "Pops behave as if the queue were empty. Pushes and acks continue.",
+                {},
+                pause_queue},
+        Command{"resume", "QUEUE", "Resume delivery from a paused queue.", "", {}, resume_queue},
+        Command{"purge",
+                "QUEUE",
+                "Delete all messages of a queue.",
+                "Leased and delayed messages are deleted too. Settings, consumer groups and dead\n"
+                "letters stay.",
+                {},
+                purge_queue},
         Command{"delete",
                 "QUEUE",
                 "Delete a queue with all its messages, cursors and settings.",

@@ -43,6 +43,10 @@ std::span<const Flag> global_flags();
 Result<Exit> push(Session& session);
 Result<Exit> pop(Session& session);
 Result<Exit> ack(Session& session);
+Result<Exit> change_lease(Session& session);
+Result<Exit> pause_queue(Session& session);
+Result<Exit> resume_queue(Session& session);
+Result<Exit> purge_queue(Session& session);
 Result<Exit> queues(Session& session);
 Result<Exit> queue(Session& session);
 Result<Exit> depth(Session& session);
@@ -63,6 +67,7 @@ Result<Exit> subscription(Session& session);
 Result<Exit> messages(Session& session);
 Result<Exit> tail(Session& session);
 Result<Exit> dlq_list(Session& session);
+Result<Exit> dlq_add(Session& session);
 Result<Exit> dlq_replay(Session& session);
 Result<Exit> dlq_delete(Session& session);
 Result<Exit> dlq_purge(Session& session);
@@ -91,6 +96,7 @@ Result<Exit> plugin_inspect(Session& session);
 Result<Exit> plugin_list(Session& session);
 
 extern const std::span<const Flag> kBackupFlags, kRestoreFlags, kDoctorFlags, kCompactFlags;
+extern const std::span<const Flag> kLeaseFlags, kDlqAddFlags;
 extern const std::span<const Flag> kPushFlags, kPopFlags, kAckFlags, kConfigureFlags, kPageFlags,
     kDepthFlags, kCandidatesFlags, kOverviewFlags, kLaggingFlags, kSeekFlags, kDeleteGroupFlags,
     kMessagesFlags, kTailFlags, kDlqListFlags, kDlqReplayFlags, kDlqDeleteFlags, kDlqPurgeFlags,

@@ -1,5 +1,6 @@
 #include "queenctl/command.hpp"
 #include "queenctl/json_text.hpp"
+#include "queenctl/message_cells.hpp"
 #include "queenctl/text_table.hpp"
 
 #include <array>
@@ -22,6 +23,7 @@ constexpr std::array kList{
 constexpr std::array kReplay{
     Flag{"queue", "NAME", "Replay into this queue instead, creating it if necessary."},
     Flag{"partition", "NAME", "Replay into this partition instead."},
+    Flag{"to-group", "", "Deliver only to the consumer group that failed."},
 };
 constexpr std::array kDelete{
     Flag{"offset", "N", "Offset of the message, if several have the transaction id."},
@@ -38,6 +40,9 @@ std::string replay_body(const Arguments& arguments) {
         if (arguments.has(name)) {
             out.key(name).string(arguments.text(name));
         }
+    }
+    if (arguments.has("to-group")) {
+        out.key("toGroup").boolean(true);
     }
     out.end_object();
     return body;
@@ -106,7 +111,8 @@ Result<Exit> dlq_list(Session& session) {
                      {"TRANSACTION"},
                      {"ERROR"},
                      {"ID"},
-                     {"OFFSET", true}});
+                     {"OFFSET", true},
+                     TextTable::if_used("HEADERS")});
     for (std::size_t i = 0; i < rows.size(); ++i) {
         const json::Value row = rows.at(i);
         const std::string error = printable(to_plain(row["errorMessage"]));
@@ -114,7 +120,7 @@ Result<Exit> dlq_list(Session& session) {
                    to_plain(row["consumerGroup"]), to_plain(row["retryCount"]),
                    to_plain(row["transactionId"]),
                    session.full() ? error : cut_to(error, kErrorColumns), to_plain(row["id"]),
-                   to_plain(row["offset"])});
+                   to_plain(row["offset"]), headers_cell(row, session.full())});
     }
     std::ostream& out = session.terminal.out;
     table.print(out);

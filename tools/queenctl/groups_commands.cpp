@@ -156,8 +156,10 @@ Result<Exit> groups(Session& session) {
                      {"BEGINS"}});
     for (const json::Value one : rows) {
         const std::string mode = to_plain(one["subscriptionMode"]);
+        // The API calls a group that has consumed nothing "Dead", even while it polls.
+        const std::string state = one["state"].string() == "Dead" ? "New" : to_plain(one["state"]);
         table.add(
-            {to_plain(one["name"]), to_plain(one["queueName"]), to_plain(one["state"]),
+            {to_plain(one["name"]), to_plain(one["queueName"]), state,
              to_plain(one["partitionCursors"]), to_plain(one["partitionsWithLag"]),
              to_plain(one["totalLag"]), to_plain(one["maxTimeLag"]),
              mode.empty() || mode == "all" ? "start" : to_plain(one["subscriptionTimestamp"])});

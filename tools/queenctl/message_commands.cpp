@@ -2,6 +2,7 @@
 #include "base/text.hpp"
 #include "queenctl/command.hpp"
 #include "queenctl/json_text.hpp"
+#include "queenctl/message_cells.hpp"
 #include "queenctl/text_table.hpp"
 
 #include <algorithm>
@@ -141,9 +142,10 @@ private:
         if (session_.json()) {
             return to_json(row);
         }
+        const std::string headers = headers_cell(row, full_);
         return printable(to_plain(row["createdAt"]) + "  " + to_plain(row["partition"]) + "  " +
                          to_plain(row["offset"]) + "  " + to_plain(row["transactionId"])) +
-               "  " + data_of(row, full_);
+               "  " + data_of(row, full_) + (headers.empty() ? "" : "  headers " + headers);
     }
 
     Session& session_;
@@ -187,12 +189,15 @@ Result<Exit> messages(Session& session) {
                      {"STATUS"},
                      {"TRANSACTION"},
                      {"DATA"},
-                     {"PARTITION ID"}});
+                     {"PARTITION ID"},
+                     TextTable::if_used("HEADERS"),
+                     TextTable::if_used("DELIVERIES")});
     for (std::size_t i = 0; i < rows.size(); ++i) {
         const json::Value row = rows.at(i);
         table.add({to_plain(row["createdAt"]), to_plain(row["partition"]), to_plain(row["offset"]),
                    to_plain(row["status"]), to_plain(row["transactionId"]),
-                   data_of(row, session.full()), to_plain(row["partitionId"])});
+                   data_of(row, session.full()), to_plain(row["partitionId"]),
+                   headers_cell(row, session.full()), deliveries_cell(row)});
     }
     std::ostream& out = session.terminal.out;
     table.print(out);

@@ -1,5 +1,6 @@
 #include "queenctl/command.hpp"
 #include "queenctl/json_text.hpp"
+#include "queenctl/message_cells.hpp"
 #include "queenctl/text_table.hpp"
 
 #include <array>
@@ -121,13 +122,15 @@ void print_messages(std::ostream& out, json::Value root, bool full) {
                      {"TRY", true},
                      {"CREATED"},
                      {"TRANSACTION"},
-                     {"DATA"}});
+                     {"DATA"},
+                     TextTable::if_used("HEADERS")});
     for (std::size_t i = 0; i < messages.size(); ++i) {
         const json::Value m = messages.at(i);
         const std::string data = printable(to_json(m["data"]));
         table.add({to_plain(m["partitionId"]), to_plain(m["partition"]), to_plain(m["offset"]),
                    to_plain(m["deliveryAttempt"]), to_plain(m["createdAt"]),
-                   to_plain(m["transactionId"]), full ? data : cut_to(data, kDataColumns)});
+                   to_plain(m["transactionId"]), full ? data : cut_to(data, kDataColumns),
+                   headers_cell(m, full)});
     }
     table.print(out);
 }

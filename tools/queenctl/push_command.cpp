@@ -30,6 +30,8 @@ constexpr std::array kFlags{
     Flag{"txn-line", "", "Use --txn-prefix plus the line number as the transaction id."},
     Flag{"txn-prefix", "TEXT",
          "Prefix for --txn-line (default: FILE and a colon; required for a pipe)."},
+    Flag{"headers", "JSON", "Headers for all messages, as a JSON object."},
+    Flag{"delay", "TIME", "Delay before delivery, such as 5m. Delayed messages have no order."},
     Flag{"batch", "N", "Messages per request (default: 100)."},
     Flag{"raw", "", "Send every line as a string, even if it is valid JSON."},
     Flag{"retries", "N", "Maximum retries per request (default: 5)."},
@@ -293,7 +295,9 @@ Result<Exit> push(Session& session) {
     const auto retries = arguments.whole("retries", 5, 0, 1'000);
     auto rules = rules_of(arguments, file);
     const auto format = format_of(arguments);
-    if (const Error* error = first_error(batch, retries, rules, format)) {
+    const auto headers = arguments.json_object("headers");
+    const auto delay = arguments.milliseconds("delay");
+    if (const Error* error = first_error(batch, retries, rules, format, headers, delay)) {
         return fail(*error);
     }
     const bool own_ids = !rules->transaction_line && rules->transaction_field.empty() &&
@@ -312,7 +316,8 @@ Result<Exit> push(Session& session) {
     }
     Terminal& terminal = session.terminal;
     Pusher pusher(*client, terminal,
-                  {arguments.words()[0], *retries, own_ids, arguments.has("keep-going")});
+                  {arguments.words()[0], *retries, own_ids, arguments.has("keep-going"), *headers,
+                   delay->value_or(std::chrono::milliseconds::zero())});
     LineReader reader(file == "-" ? terminal.in : opened->get());
     Batcher batcher(session, *maker, pusher, static_cast<std::size_t>(*batch), *format);
     const auto done = batcher.send_all(reader);

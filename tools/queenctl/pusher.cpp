@@ -144,6 +144,12 @@ std::string Pusher::body_of(const Batch& batch) const {
         }
         out.key("transactionId").string(message->transaction);
         out.key("payload").raw(message->payload);
+        if (!options_.headers.empty()) {
+            out.key("headers").raw(options_.headers);
+        }
+        if (options_.delay.count() > 0) {
+            out.key("delayMs").integer(options_.delay.count());
+        }
         out.end_object();
     }
     out.end_array().end_object();

@@ -29,6 +29,8 @@ public:
         std::int64_t retries = 5; ///< after the first try
         bool own_ids = false;     ///< ids minted here: a duplicate on a retry is our own message
         bool keep_going = false;  ///< a batch that failed whole does not stop the input
+        std::string headers{};    ///< a JSON object for every message; empty for none
+        std::chrono::milliseconds delay{0};
     };
     Pusher(Client& client, Terminal& terminal, Options options)
         : client_(client), terminal_(terminal), options_(std::move(options)) {}

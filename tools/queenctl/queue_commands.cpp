@@ -129,13 +129,14 @@ Result<Exit> queues(Session& session) {
                      {"TOTAL", true},
                      {"PENDING", true},
                      {"PROCESSING", true},
-                     {"CREATED"}});
+                     {"CREATED"},
+                     TextTable::if_used("STATE")});
     for (std::size_t i = 0; i < list.size(); ++i) {
         const json::Value q = list.at(i);
         const json::Value messages = q["messages"];
         table.add({to_plain(q["name"]), to_plain(q["partitions"]), to_plain(messages["total"]),
                    to_plain(messages["pending"]), to_plain(messages["processing"]),
-                   to_plain(q["createdAt"])});
+                   to_plain(q["createdAt"]), q["paused"].boolean() == true ? "paused" : ""});
     }
     if (!session.json()) {
         table.print(session.terminal.out);
@@ -166,6 +167,9 @@ Result<Exit> queue(Session& session) {
          {std::pair{"namespace", "namespace"}, std::pair{"task", "task"},
           std::pair{"created", "createdAt"}, std::pair{"bytes", "retainedBytes"}}) {
         facts.add({title, to_plain(root[name])});
+    }
+    if (root["paused"].boolean() == true) {
+        facts.add({"state", "paused"});
     }
     add_option_rows(facts, root);
     facts.print(out);

@@ -133,6 +133,9 @@ Result<Exit> depth(Session& session) {
                          << printable(to_plain(root["partitionsPending"]))
                          << ", with ready messages " << printable(to_plain(root["partitionsReady"]))
                          << "\n";
+    if (const auto delayed = root["delayed"].integer().value_or(0); delayed > 0) {
+        session.terminal.out << "delayed: " << delayed << " of the pending messages\n";
+    }
     print_rest(session, root);
     return Exit::ok;
 }

@@ -118,19 +118,24 @@ void TextTable::add(std::vector<std::string> cells) {
 
 void TextTable::print(std::ostream& out) const {
     std::vector<std::size_t> widths;
+    std::vector<std::size_t> shown;
     for (std::size_t i = 0; i < columns_.size(); ++i) {
-        std::size_t width = display_width(columns_[i].title);
+        std::size_t width = 0;
         for (const auto& row : rows_) {
             width = std::max(width, display_width(row[i]));
         }
-        widths.push_back(width);
+        const bool omitted = columns_[i].optional && width == 0;
+        if (!omitted) {
+            shown.push_back(i);
+        }
+        widths.push_back(std::max(width, display_width(columns_[i].title)));
     }
     const auto line = [&](const auto& cell) {
         std::string text;
-        for (std::size_t i = 0; i < columns_.size(); ++i) {
+        for (const std::size_t i : shown) {
             const std::string& content = cell(i);
             const std::string blanks(widths[i] - display_width(content), ' ');
-            text += i == 0 ? "" : "  ";
+            text += i == shown.front() ? "" : "  ";
             text += columns_[i].number ? blanks + content : content + blanks;
         }
         text.erase(text.find_last_not_of(' ') + 1);

@@ -23,8 +23,10 @@ class TextTable {
 public:
     struct Column {
         std::string title;
-        bool number = false; ///< aligned to the right
+        bool number = false;   ///< aligned to the right
+        bool optional = false; ///< omitted if all its cells are empty
     };
+    static Column if_used(std::string title) { return {std::move(title), false, true}; }
     explicit TextTable(std::vector<Column> columns) : columns_(std::move(columns)) {}
     void add(std::vector<std::string> cells); ///< made printable; missing cells are empty
     bool empty() const noexcept { return rows_.empty(); }

@@ -23,6 +23,7 @@ constexpr std::array kSchedule{
     Flag{"file", "FILE", "Read the message from FILE, or from standard input if FILE is -."},
     Flag{"partition", "NAME", "Partition of the message (default: set by the broker)."},
     Flag{"txn", "ID", "Transaction id of the message (default: generated)."},
+    Flag{"headers", "JSON", "Headers of the message, as a JSON object."},
     Flag{"raw", "", "Send the message as a string, even if it is valid JSON."},
 };
 constexpr std::array kCancel{
@@ -123,7 +124,8 @@ Result<Exit> timers_schedule(Session& session) {
     const auto words = arguments.expect(2, 3, "QUEUE, KEY and the message");
     const auto in = arguments.duration("in");
     const auto every = arguments.duration("every");
-    if (const Error* error = first_error(words, in, every)) {
+    const auto headers = arguments.json_object("headers");
+    if (const Error* error = first_error(words, in, every, headers)) {
         return fail(*error);
     }
     if (!*in && !*every && !arguments.has("at") && !arguments.has("cron")) {
@@ -152,6 +154,9 @@ Result<Exit> timers_schedule(Session& session) {
     }
     if (const auto& period = *every) {
         out.key("everyMs").integer(std::chrono::ceil<std::chrono::milliseconds>(*period).count());
+    }
+    if (!headers->empty()) {
+        out.key("headers").raw(*headers);
     }
     out.key("txn").string(txn).key("payload").string(to_base64(*payload));
     out.end_object().end_array();
@@ -207,6 +212,9 @@ Result<Exit> timers_get(Session& session) {
         }
         if (const std::string recurrence = recurrence_of(root); !recurrence.empty()) {
             table.add({"repeats", recurrence});
+        }
+        if (root["headers"].is(json::Kind::object)) {
+            table.add({"headers", to_json(root["headers"])});
         }
         table.add({"payload", shown_payload(root)});
         table.print(session.terminal.out);

@@ -21,6 +21,7 @@ queen_test(queenctl_http_test
     candidates_command_test.cpp
     client_test.cpp
     csv_push_test.cpp
+    delivery_commands_test.cpp
     groups_commands_test.cpp
     dlq_commands_test.cpp
     mesh_command_test.cpp
