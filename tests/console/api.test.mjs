@@ -29,6 +29,13 @@ describe('the API behind the console', () => {
     assert.deepEqual(await names('queues', { q: "_' or true --" }), []);
   });
 
+  it('sorts the number at the end of a partition name by its value', async () => {
+    const sorted = ['1', '2', '10', 'a', 'p9', 'p10'];
+    for (const partition of [...sorted].reverse()) await api.push('numbered', [1], { partition });
+    for (const sort of ['name', 'pending'])
+      assert.deepEqual(await names('partitions', { queue: 'numbered', sort, limit: 4, offset: 1 }), sorted.slice(1, 5));
+  });
+
   it('reports the backlog of partitions and groups', async () => {
     const queue = 'lag';
     for (const [partition, size] of Object.entries({ a: 1, b: 3, c: 2 }))

@@ -67,9 +67,8 @@ Result<Exit> purge_queue(Session& session) {
 Result<Exit> change_lease(Session& session) {
     const Arguments& arguments = session.arguments;
     const bool by_offset = arguments.has("offset");
-    const auto words = by_offset
-                           ? arguments.expect(2, 3, "ID or PARTITION_ID")
-                           : arguments.expect(3, SIZE_MAX, "ID, PARTITION_ID or TRANSACTION");
+    const auto words = by_offset ? arguments.expect(2, 3, "ID or PARTITION_ID")
+                                 : arguments.expect(3, SIZE_MAX, "ID, PARTITION_ID or TRANSACTION");
     const auto offset = arguments.whole("offset", 0, 0, INT64_MAX);
     const auto duration = arguments.milliseconds("for");
     if (const Error* error = first_error(words, offset, duration)) {

@@ -10,6 +10,10 @@
 CREATE OR REPLACE FUNCTION queen._contains(p_name text, p_text text) RETURNS boolean
 LANGUAGE sql IMMUTABLE AS $$ SELECT p_text IS NULL OR strpos(lower(p_name), lower(p_text)) > 0 $$;
 
+-- A name without the digits at its end.
+CREATE OR REPLACE FUNCTION queen._stem(p_name text) RETURNS text
+LANGUAGE sql IMMUTABLE AS $$ SELECT rtrim(p_name, '0123456789') $$;
+
 -- Queues with their cached statistics.
 CREATE OR REPLACE FUNCTION queen.search_queues_v1(
     p_tenant uuid, p_queue text, p_group text, p_text text, p_sort text, p_limit integer,
@@ -17,7 +21,7 @@ CREATE OR REPLACE FUNCTION queen.search_queues_v1(
 RETURNS jsonb
 LANGUAGE sql STABLE SET enable_seqscan = off SET jit = off AS $$
     WITH matches AS MATERIALIZED (
-        SELECT q.id, q.name, CASE WHEN p_sort <> 'name' THEN coalesce((
+        SELECT q.id, q.name, q.paused, CASE WHEN p_sort <> 'name' THEN coalesce((
                    SELECT CASE p_sort
                        WHEN 'partitions' THEN s.partitions
                        WHEN 'pending' THEN s.backlog - s.processing
@@ -36,7 +40,7 @@ LANGUAGE sql STABLE SET enable_seqscan = off SET jit = off AS $$
         'total', (SELECT count(*) FROM matches),
         'statsAge', queen._stats_age(queen._clock(), p_tenant),
         'rows', coalesce(jsonb_agg(jsonb_build_object(
-            'name', m.name, 'partitions', coalesce(s.partitions, 0),
+            'name', m.name, 'paused', m.paused, 'partitions', coalesce(s.partitions, 0),
             'pending', coalesce(s.backlog - s.processing, 0),
             'processing', coalesce(s.processing, 0), 'deadLetter', coalesce(s.dead, 0),
             'total', coalesce(s.total, 0), 'retainedBytes', coalesce(s.bytes, 0),
@@ -48,6 +52,8 @@ $$;
 
 -- The partitions of p_queue with live counts, for p_group or for the queue as a whole. Returns null
 -- if the queue does not exist. A custom plan lets PostgreSQL hash the array of ids.
+-- A number at the end of a name sorts by its value. Numbers elsewhere would need a regular
+-- expression for every partition, or an ICU collation that not every server has.
 CREATE OR REPLACE FUNCTION queen.search_partitions_v1(
     p_tenant uuid, p_queue text, p_group text, p_text text, p_sort text, p_limit integer,
     p_offset integer)
@@ -72,7 +78,8 @@ BEGIN
         FROM queen.log_partitions p WHERE p.queue_id = v_qid AND queen._contains(p.name, p_text))
     SELECT (SELECT count(*) FROM matches),
            CASE WHEN p_sort NOT IN ('pending', 'processing') THEN ARRAY(
-               SELECT id FROM matches ORDER BY rank DESC, name LIMIT p_limit OFFSET p_offset) END
+               SELECT id FROM matches ORDER BY rank DESC, queen._stem(name), length(name), name
+               LIMIT p_limit OFFSET p_offset) END
     INTO v_total, v_page;
 
     WITH page AS (
@@ -86,14 +93,14 @@ BEGIN
               FROM queen._queue_figures(v_qids, v_now) w WHERE p_group IS NULL) f
         WHERE CASE WHEN v_page IS NULL THEN queen._contains(f.name, p_text)
                    ELSE f.pid = ANY (v_page) END
-        ORDER BY rank DESC, f.name
+        ORDER BY rank DESC, queen._stem(f.name), length(f.name), f.name
         LIMIT p_limit OFFSET CASE WHEN v_page IS NULL THEN p_offset ELSE 0 END)
     SELECT jsonb_agg(jsonb_build_object(
                'name', f.name, 'id', f.pid, 'pending', f.backlog - f.processing,
                'processing', f.processing, 'total', p.last_offset - p.log_start + 1,
                'retainedBytes', p.stored_bytes, 'newestMessage', queen._iso_ms(p.newest_at),
                'lagSeconds', queen._seconds_since(oldest.created_at, v_now))
-               ORDER BY f.rank DESC, f.name)
+               ORDER BY f.rank DESC, queen._stem(f.name), length(f.name), f.name)
     INTO v_rows
     FROM page f
     CROSS JOIN LATERAL (SELECT * FROM queen.log_partitions p WHERE p.id = f.pid OFFSET 0) p
