@@ -65,7 +65,6 @@ class Routes;
 namespace queen::metrics {
 struct Activity;
 }
-namespace queen::plugin {}
 namespace queen::pluginhost {
 class PluginHost;
 }

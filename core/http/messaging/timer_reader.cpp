@@ -250,7 +250,6 @@ TimerRefusal bad_body(std::string detail) {
     return {.reason = "timers_bad_body", .detail = std::move(detail)};
 }
 
-/// What keeps the store from answering now.
 TimerRefusal unavailable(std::string reason, std::string detail) {
     return {.status = 503,
             .error = "timers_unavailable",
@@ -295,7 +294,7 @@ TimerRefusal timer_refusal(const Error& error) {
     case Errc::shutting_down:
         return unavailable(error.message, {});
     case Errc::conflict:
-        if (error.sqlstate.empty()) { // of Timers itself
+        if (error.sqlstate.empty()) { // from Timers::stage()
             return {.reason = "timers_encrypted_conflict", .detail = error.message};
         }
         break;
@@ -315,7 +314,7 @@ TimerRefusal timer_refusal(const Error& error) {
     case Errc::too_large:
         break;
     }
-    if (error.sqlstate == "22023") { // invalid_parameter_value: what the procedure calls a mistake
+    if (error.sqlstate == "22023") { // invalid_parameter_value
         return {.reason = error.message};
     }
     const bool schema = error.sqlstate.starts_with("42");

@@ -1,5 +1,4 @@
-// http/messaging/timer_reader.hpp - timers as requests name them: in a body of their own, riding on
-// a transaction, or by queue and key in a path.
+// Reads timer operations, alone or in a transaction, and describes their errors.
 #pragma once
 #include "broker/timers/timer_op.hpp"
 #include "http/parsing/body_value.hpp"
@@ -15,21 +14,21 @@
 
 namespace queen::http {
 
-/// Why a request about timers is not done, in the contract's words.
+/// An error response of the timer API.
 struct TimerRefusal {
     int status = 400;
     std::string_view error = "timers_bad_request";
     std::string reason;
-    std::string detail; ///< for people
+    std::string detail;
     metrics::TimerRefused why = metrics::TimerRefused::shape;
-    bool retry = false; ///< not now: the answer says when to come again
+    bool retry = false; ///< adds Retry-After
 };
 
-/// {error, code, reason, detail}; `code` repeats `error`, which is a word here.
+/// The body is {error, code, reason, detail}, where `code` repeats `error`.
 Reply timer_refusal_reply(const TimerRefusal& refusal);
-/// An error of Timers as the contract names it.
+/// For an error of broker::Timers.
 TimerRefusal timer_refusal(const Error& error);
-/// A name that is not one, in a path or an op. @param where goes before the text: "timer 3: "
+/// For an invalid name. @param where precedes the message, as in "operation 3: "
 TimerRefusal timer_name_refusal(const Error& error, const std::string& where = {});
 
 /// An array of timer operations, from either route.
@@ -40,7 +39,6 @@ read_timer_ops(std::string_view tenant, BodyValue array, const settings::TimerSe
 tl::expected<std::vector<broker::TimerOp>, TimerRefusal>
 read_timers(std::string_view tenant, std::string_view body, const settings::TimerSettings& limits);
 
-/// The key of a timer.
 /// @errors invalid_argument, name_too_long
 Result<void> check_timer_key(std::string_view key);
 
