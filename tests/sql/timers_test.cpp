@@ -293,7 +293,8 @@ TEST_F(Timers, TheTableIsAsDescribed) {
               "encrypted boolean not null, producer_sub text, attempts integer not null, "
               "last_error text, claimed_until timestamp with time zone, claim_token uuid, shard "
               "smallint not null, visible_at timestamp with time zone not null, created_at "
-              "timestamp with time zone not null, updated_at timestamp with time zone not null");
+              "timestamp with time zone not null, updated_at timestamp with time zone not null, "
+              "recurrence jsonb, series_txn text");
     EXPECT_EQ(sql.one("select string_agg(a.attname, ' ' order by a.attnum) from pg_attribute a "
                       "join pg_collation c on c.oid = a.attcollation and c.collname = 'C' where "
                       "a.attrelid = 'queen.log_timers'::regclass and a.attnum > 0"),
