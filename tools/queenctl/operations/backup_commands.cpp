@@ -241,12 +241,12 @@ Result<Exit> restore(Session& session) {
     if (!restored) {
         return fail(Errc::store_failed, restored.error().message);
     }
-    if (const auto revoked = database->text(kRevokeEnqueue); !revoked) {
+    if (const auto revoked = database->connection->run(kRevokeEnqueue, {}); !revoked) {
         return fail(Errc::store_failed, "the data is restored, but every role may still call "
                                         "queen.enqueue: " +
                                             revoked.error().message);
     }
-    if (const auto analyzed = database->text(kAnalyze); !analyzed) {
+    if (const auto analyzed = database->connection->run(kAnalyze, {}); !analyzed) {
         report(session, "warning: ANALYZE failed: " + analyzed.error().message);
     }
     return print_result(session, "restored", *directory, *manifest);
