@@ -46,6 +46,7 @@ add_executable(queen-bench
   acked.cpp
   chaos/background_traffic.cpp
   chaos/chaos.cpp
+  chaos/enqueuer.cpp
   chaos/faults.cpp
   chaos/link.cpp
   chaos/replicated_postgres.cpp

@@ -1,5 +1,6 @@
 #include "chaos/chaos.hpp"
 
+#include "chaos/enqueuer.hpp"
 #include "load/report.hpp"
 #include "pause.hpp"
 #include "queenctl/text_table.hpp"
@@ -20,11 +21,13 @@ Workload chaos_workload(std::int64_t rate) {
             .push_batch = 3,
             .scatter = true,
             .rate = rate,
-            .consumers = 4,
+            .consumers = 2,
             .pop_batch = 50,
             .pop_partitions = 4,
-            .stages = 2,
-            .resend = true};
+            .groups = 2, // one forwards in transactions, and the other sends plain acks
+            .stages = 3,
+            .resend = true,
+            .modes = {DeliveryMode::cumulative, DeliveryMode::individual, DeliveryMode::unordered}};
 }
 
 std::vector<FaultKind> plan(const std::vector<FaultKind>& kinds, std::int64_t faults,
@@ -92,16 +95,18 @@ std::string log_tails(Testbed& testbed) {
 ChaosResult run_chaos(const ChaosOptions& options, std::ostream& progress) {
     progress << "starting a primary, a standby and two brokers\n";
     Testbed testbed(options.queend);
+    Enqueuer first(testbed.application.conninfo()), second(testbed.application.conninfo());
     Traffic traffic(chaos_workload(options.rate),
                     {testbed.brokers[0].endpoint(), testbed.brokers[1].endpoint()},
                     options.run.seed, options.run.stall_timeout);
     ChaosResult result{.seed = options.run.seed};
     try {
         traffic.prepare();
-        traffic.start();
+        traffic.start(std::array{first.transport(), second.transport()});
         inject_faults(options, testbed, traffic, result, progress);
         traffic.stop();
         result.statistics = traffic.statistics();
+        result.enqueues = first.commits() + second.commits();
         progress << "verifying\n";
         traffic.add_audit_groups();
         result.verification = traffic.verify();
@@ -130,7 +135,9 @@ void print(std::ostream& out, const ChaosResult& result) {
         << " acknowledged during the faults\n  " << statistics.errors << " requests failed, "
         << statistics.throttled << " of them with status 429; the brokers deduplicated "
         << statistics.deduplicated << " resent messages\n  " << statistics.resent
-        << " acks and transactions were sent again after their response\n";
+        << " acks and transactions were sent again after their response\n  " << result.enqueues
+        << " batches went through queen.enqueue; " << statistics.withheld
+        << " messages were left out of an individual ack\n";
     print(out, result.verification);
 }
 
@@ -149,6 +156,8 @@ void write(json::Writer& json, const ChaosResult& result) {
     json.key("spooled").integer(result.statistics.buffered);
     json.key("deduplicated").integer(result.statistics.deduplicated);
     json.key("resent").integer(result.statistics.resent);
+    json.key("enqueues").integer(result.enqueues);
+    json.key("withheld").integer(result.statistics.withheld);
     json.key("errors").integer(result.statistics.errors);
     json.key("throttled").integer(result.statistics.throttled);
     write(json.key("verification"), result.verification);

@@ -42,6 +42,7 @@ Testbed::Testbed(const std::string& queend)
 void Testbed::restore_links() {
     const std::string primary = postgres.socket_directory();
     postgres.replication().route_to(primary);
+    application.route_to(primary);
     for (LinkedBroker& broker : brokers) {
         broker.link().route_to(primary);
     }

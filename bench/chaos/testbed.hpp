@@ -41,6 +41,7 @@ struct Testbed {
     test::SmallDisk spool_disk;
     ReplicatedPostgres postgres;
     std::array<LinkedBroker, 2> brokers;
+    Link application{directory.path() + "/application-link"}; ///< for queen.enqueue; never stalled
 };
 
 } // namespace queen::bench

@@ -8,6 +8,8 @@ namespace {
 // Much shorter than any Retry-After, so that an overloaded broker stays under pressure.
 constexpr std::chrono::milliseconds kRetryDelay{25};
 constexpr std::chrono::milliseconds kBacklogCheckInterval{2};
+// Each withheld message stops an ordered partition until its lease expires, so they must be rare.
+constexpr std::uint32_t kWithholdEvery = 41;
 
 } // namespace
 
@@ -84,13 +86,18 @@ void Producer::push() {
         messages_.push_back({id_, sent, partition_, options_.noisy});
     }
     write_push(body_, options_.queue, messages_);
-    connection_.send("POST", "/api/v1/push", body_, [this](const Response& r) { pushed(r); });
-}
-
-void Producer::pushed(const Response& response) {
-    if (!push_succeeded(response)) {
+    if (options_.transport) {
+        options_.transport(context_, body_, [this] { pushed(); });
         return;
     }
+    connection_.send("POST", "/api/v1/push", body_, [this](const Response& response) {
+        if (push_succeeded(response)) {
+            pushed();
+        }
+    });
+}
+
+void Producer::pushed() {
     context_.producers[id_].confirmed = context_.producers[id_].sent;
     context_.statistics.pushed += std::ssize(messages_);
     context_.statistics.push.add(now() - due_);
@@ -132,6 +139,10 @@ void Consumer::popped(const Response& response) {
     }
     context_.statistics.pop.add(received - sent_);
     verify(received);
+    if (deliveries_.empty()) {
+        pop();
+        return;
+    }
     // The ack is written now because the deliveries point into the response.
     acked_ = 0;
     if (options_.ack_each) {
@@ -141,7 +152,8 @@ void Consumer::popped(const Response& response) {
         }
         ack_items_ = 1;
     } else {
-        ack_items_ = write_ack(ack_body_, group_.name, deliveries_, options_.ack_last_only);
+        const bool last_only = options_.ack_last_only && !group_.verifier.acks_individually();
+        ack_items_ = write_ack(ack_body_, group_.name, deliveries_, last_only);
     }
     ++context_.open_batches;
     after(options_.work_time, group_.forward_to.empty() ? &Consumer::ack : &Consumer::forward);
@@ -155,18 +167,33 @@ void Consumer::after(Nanoseconds delay, void (Consumer::*step)()) {
     }
 }
 
+/// Also removes the deliveries that are not to be acknowledged.
 void Consumer::verify(SteadyTime received) {
+    std::size_t kept = 0;
     for (const Delivery& delivery : deliveries_) {
-        if (!group_.verifier.delivered(delivery, sent_) || !group_.last_stage) {
-            continue;
+        const bool first = group_.verifier.delivered(delivery, sent_);
+        if (first && group_.last_stage) {
+            ++context_.producers[delivery.message.producer].received;
+            const PushTimes& times = context_.push_times[delivery.message.producer];
+            if (!times.due.empty()) {
+                const SteadyTime due = times.due[delivery.message.sequence / times.batch];
+                context_.statistics.end_to_end.add(received - due);
+            }
         }
-        ++context_.producers[delivery.message.producer].received;
-        const PushTimes& times = context_.push_times[delivery.message.producer];
-        if (!times.due.empty()) {
-            const SteadyTime due = times.due[delivery.message.sequence / times.batch];
-            context_.statistics.end_to_end.add(received - due);
+        if (first && withholds(delivery)) {
+            group_.verifier.withheld(delivery);
+            ++context_.statistics.withheld;
+        } else {
+            deliveries_[kept++] = delivery;
         }
     }
+    deliveries_.resize(kept);
+}
+
+/// A group that forwards withholds nothing, because that would reorder the next queue.
+bool Consumer::withholds(const Delivery& delivery) const {
+    return group_.resend && group_.forward_to.empty() && group_.verifier.acks_individually() &&
+           (delivery.message.sequence + 1) % kWithholdEvery == 0;
 }
 
 /// The messages keep their transaction ids, so the next queue deduplicates a redelivered batch.

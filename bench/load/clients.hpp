@@ -15,6 +15,7 @@ struct Statistics {
     std::int64_t buffered = 0;     ///< messages that the broker accepted into its disk spool
     std::int64_t deduplicated = 0; ///< resent messages that the broker had already stored
     std::int64_t resent = 0;       ///< acks and transactions that were sent again on purpose
+    std::int64_t withheld = 0;     ///< deliveries that were left out of their batch's ack
     std::int64_t requests = 0;
     std::int64_t empty_pops = 0;
     std::int64_t errors = 0;    ///< failed requests
@@ -79,6 +80,10 @@ protected:
 
 class Producer final : public Client {
 public:
+    /// Stores the items of a push request in another way than over HTTP, and then calls `stored`.
+    using Transport =
+        std::function<void(ClientContext&, const std::string& push, std::function<void()> stored)>;
+
     struct Options {
         std::string queue;
         std::int64_t batch = 1;
@@ -89,6 +94,7 @@ public:
         bool timed = false;           ///< its messages count towards the end-to-end latency
         std::int64_t max_backlog = 0; ///< pause at this many undelivered messages; 0 for never
         bool noisy = false;           ///< see Message
+        Transport transport{};        ///< null: HTTP
     };
 
     Producer(ClientContext& context, const Endpoint& endpoint, Options options);
@@ -96,7 +102,7 @@ public:
 
 private:
     void push();
-    void pushed(const Response& response);
+    void pushed();
 
     Options options_;
     const std::uint32_t id_;
@@ -126,6 +132,7 @@ private:
     void pop();
     void popped(const Response& response);
     void verify(SteadyTime received);
+    bool withholds(const Delivery& delivery) const;
     void after(Nanoseconds delay, void (Consumer::*step)());
     void forward();
     void ack();

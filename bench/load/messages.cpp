@@ -36,6 +36,15 @@ Payload payload_of(const Message& message) {
     return payload;
 }
 
+/// The payload as queen.enqueue stores it: the text of a jsonb value has spaces.
+std::string as_jsonb(std::string_view payload) {
+    std::string text;
+    for (const char c : payload) {
+        text.append(1, c).append(c == ':' || c == ',' ? " " : "");
+    }
+    return text;
+}
+
 void append_number(std::string& out, std::uint32_t number) {
     std::array<char, 10> digits;
     const char* end = std::to_chars(digits.begin(), digits.end(), number).ptr;
@@ -176,8 +185,9 @@ void read_pop(std::string_view response, std::vector<Delivery>& deliveries) {
         scanner.after("p").number(delivery.message.partition);
         delivery.lease_id = scanner.after(R"(leaseId":")").string();
         scanner.after(R"(offset":)").number(delivery.offset);
-        delivery.intact = payload.starts_with(
-            std::string_view(payload_of(delivery.message).data(), kPayloadBytes));
+        const Payload sent = payload_of(delivery.message);
+        const std::string_view expected(sent.data(), sent.size());
+        delivery.intact = payload.starts_with(expected) || payload.starts_with(as_jsonb(expected));
     }
 }
 

@@ -54,8 +54,12 @@ void Traffic::add_group(std::size_t stage, std::string name, bool forwards) {
     groups_.push_back(
         {queues_[stage], std::move(name), forwards && !last ? queues_[stage + 1] : "", last,
          Verifier(context_.producers,
-                  static_cast<std::size_t>(workload_.partitions + workload_.noisy_partitions)),
+                  static_cast<std::size_t>(workload_.partitions + workload_.noisy_partitions), mode_of(stage)),
          workload_.resend});
+}
+
+DeliveryMode Traffic::mode_of(std::size_t stage) const {
+    return stage < workload_.modes.size() ? workload_.modes[stage] : DeliveryMode::cumulative;
 }
 
 void Traffic::add_audit_groups() {
@@ -74,10 +78,20 @@ void Traffic::configure_queues() {
                             "}");
         }
     }
-    for (std::size_t stage = 1; workload_.resend && stage < queues_.size(); ++stage) {
-        client.call("POST", "/api/v1/configure",
-                    R"({"mode":"merge","options":{"dedupWindowSeconds":0},"queue":")" +
-                        queues_[stage] + R"("})");
+    for (std::size_t stage = 0; stage < queues_.size(); ++stage) {
+        const auto merge = [&](const std::string& option) {
+            client.call("POST", "/api/v1/configure",
+                        R"({"mode":"merge","queue":")" + queues_[stage] + R"(","options":{)" +
+                            option + "}}");
+        };
+        if (workload_.resend && stage > 0) {
+            merge(R"("dedupWindowSeconds":0)");
+        }
+        if (mode_of(stage) == DeliveryMode::individual) {
+            merge(R"("ackMode":"individual")");
+        } else if (mode_of(stage) == DeliveryMode::unordered) {
+            merge(R"("ordering":"none")");
+        }
     }
 }
 
@@ -108,10 +122,10 @@ void Traffic::store(std::int64_t messages, std::int64_t segment, std::int64_t pa
     require_clients();
 }
 
-void Traffic::start() {
+void Traffic::start(std::span<const Producer::Transport> transports) {
     context_.statistics = {};
     start_consumers();
-    start_producers();
+    start_producers(transports);
 }
 
 bool Traffic::burst(Nanoseconds duration, Nanoseconds grace, std::uint64_t seed) {
@@ -151,7 +165,7 @@ void Traffic::start_consumers() {
     }
 }
 
-void Traffic::start_producers() {
+void Traffic::start_producers(std::span<const Producer::Transport> transports) {
     Producer::Options options{.queue = queues_.front(),
                               .batch = workload_.push_batch,
                               .segment = workload_.scatter ? 1 : workload_.push_batch,
@@ -169,6 +183,8 @@ void Traffic::start_producers() {
             const Nanoseconds gap = Nanoseconds(1s) * workload_.push_batch / workload_.rate;
             options.schedule = Schedule(start + gap * i, gap * workload_.producers);
         }
+        options.transport =
+            i < std::ssize(transports) ? transports[static_cast<std::size_t>(i)] : nullptr;
         clients_.push_back(std::make_unique<Producer>(context_, next_broker(), options));
     }
     if (workload_.noisy_partitions > 0) {

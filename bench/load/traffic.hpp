@@ -24,7 +24,8 @@ public:
     /// The first step of prepare(), for a caller that creates the partitions itself.
     void configure_queues();
     /// Resets the statistics and starts the workload's producers and consumers.
-    void start();
+    /// @param transports one for each of the first producers; the others use HTTP
+    void start(std::span<const Producer::Transport> transports = {});
     bool run_until(SteadyTime deadline, const std::function<bool()>& done) {
         return context_.loop.run_until(deadline, done);
     }
@@ -58,7 +59,8 @@ private:
     void add_group(std::size_t stage, std::string name, bool forwards);
     void store(std::int64_t messages, std::int64_t segment, std::int64_t partitions);
     void start_consumers();
-    void start_producers();
+    void start_producers(std::span<const Producer::Transport> transports = {});
+    DeliveryMode mode_of(std::size_t stage) const;
     void start_noisy_producer();
     void start_drain();
     bool await_clients();

@@ -32,8 +32,9 @@ Verification& Verification::operator+=(const Verification& other) {
     return *this;
 }
 
-Verifier::Verifier(const std::vector<ProducerProgress>& producers, std::size_t partitions)
-    : producers_(producers), partitions_(partitions) {}
+Verifier::Verifier(const std::vector<ProducerProgress>& producers, std::size_t partitions,
+                   DeliveryMode mode)
+    : producers_(producers), mode_(mode), partitions_(partitions) {}
 
 bool Verifier::delivered(const Delivery& delivery, SteadyTime requested) {
     const Message& message = delivery.message;
@@ -49,29 +50,60 @@ bool Verifier::delivered(const Delivery& delivery, SteadyTime requested) {
 
     auto seen = grow_to(grow_to(seen_, message.producer), message.sequence);
     if (seen) {
-        // A pop that was sent before the ack returned may have claimed the message before it.
-        const bool after_ack =
-            delivery.offset <= partition.acknowledged && requested >= partition.acknowledged_at;
-        if (new_offset) {
-            violation(counts_.duplicated, "was stored twice", delivery);
-        } else if (after_ack) {
-            violation(counts_.duplicated, "was delivered again after its ack", delivery);
-        } else {
-            ++counts_.redelivered;
-        }
+        check_repeat(delivery, requested, new_offset);
         return false;
     }
     seen = true;
     ++counts_.verified;
     std::uint32_t& last = grow_to(partition.last_sequence, message.producer);
-    if (!new_offset || message.sequence < last) {
+    const bool stored_in_order = !acks_individually() || record(delivery);
+    if (mode_ != DeliveryMode::unordered && (!new_offset || message.sequence < last)) {
         violation(counts_.out_of_order, "arrived after a later message", delivery);
+    } else if (!stored_in_order) {
+        violation(counts_.out_of_order, "was stored out of its producer's order", delivery);
     }
     last = std::max(last, message.sequence);
     return true;
 }
 
+/// @return whether the offset lies between those of the producer's neighbouring messages
+bool Verifier::record(const Delivery& delivery) {
+    const Message& message = delivery.message;
+    const auto added = records_.emplace(key_of(message), Record{delivery.offset}).first;
+    const auto first = records_.lower_bound({message.partition, message.producer, 0});
+    const auto end = records_.lower_bound({message.partition, message.producer + 1, 0});
+    return (added == first || std::prev(added)->second.offset < delivery.offset) &&
+           (std::next(added) == end || std::next(added)->second.offset > delivery.offset);
+}
+
+void Verifier::check_repeat(const Delivery& delivery, SteadyTime requested, bool new_offset) {
+    // A pop that was sent before the ack returned may have claimed the message before it.
+    const Partition& partition = partitions_[delivery.message.partition];
+    bool after_ack =
+        delivery.offset <= partition.acknowledged && requested >= partition.acknowledged_at;
+    if (const auto known = records_.find(key_of(delivery.message)); known != records_.end()) {
+        new_offset = delivery.offset != known->second.offset;
+        after_ack = requested >= known->second.acknowledged_at;
+        withheld_.erase(known->first);
+    }
+    if (new_offset) {
+        violation(counts_.duplicated, "was stored twice", delivery);
+    } else if (after_ack) {
+        violation(counts_.duplicated, "was delivered again after its ack", delivery);
+    } else {
+        ++counts_.redelivered;
+    }
+}
+
+void Verifier::withheld(const Delivery& delivery) {
+    withheld_.insert(key_of(delivery.message));
+}
+
 void Verifier::acknowledged(const Delivery& delivery, SteadyTime time) {
+    if (const auto known = records_.find(key_of(delivery.message)); known != records_.end()) {
+        known->second.acknowledged_at = std::min(known->second.acknowledged_at, time);
+        return;
+    }
     if (delivery.message.partition >= partitions_.size()) {
         return;
     }
@@ -94,6 +126,12 @@ Verification Verifier::result() const {
             if (result.first_violation.empty()) {
                 result.first_violation = name_of(producer, sequence) + " was never delivered";
             }
+        }
+    }
+    for (const auto& [partition, producer, sequence] : withheld_) {
+        ++result.lost;
+        if (result.first_violation.empty()) {
+            result.first_violation = name_of(producer, sequence) + " never came back without an ack";
         }
     }
     return result;

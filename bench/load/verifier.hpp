@@ -1,8 +1,11 @@
 #pragma once
 #include "load/messages.hpp"
+#include "load/workload.hpp"
 
 #include <queen/plugin/types.hpp>
 
+#include <map>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -32,10 +35,17 @@ struct Verification {
 /// Checks that one consumer group receives every confirmed message once and in order. Within a
 /// partition, both the offsets and each producer's sequence numbers must increase. Memory use is
 /// one bit per message plus one counter per partition and producer.
+///
+/// With individual acks, an ack covers only its own message, so a message that was left out must
+/// come back. An unordered queue may deliver in any order, but its offsets must still follow each
+/// producer's sequence. These modes keep a record for each message.
 class Verifier {
 public:
     /// @param producers is read at every call and may grow
-    Verifier(const std::vector<ProducerProgress>& producers, std::size_t partitions);
+    Verifier(const std::vector<ProducerProgress>& producers, std::size_t partitions,
+             DeliveryMode mode = DeliveryMode::cumulative);
+
+    bool acks_individually() const noexcept { return mode_ != DeliveryMode::cumulative; }
 
     /// @param requested when the pop was sent
     /// @return whether this is the first delivery of a valid message
@@ -43,7 +53,11 @@ public:
     /// Records that the broker confirmed the ack of a delivery at `time`.
     void acknowledged(const Delivery& delivery, SteadyTime time);
 
-    std::int64_t verified() const noexcept { return counts_.verified; }
+    /// Records that the first delivery of a message will not be acknowledged.
+    void withheld(const Delivery& delivery);
+
+    /// The distinct messages that were delivered, without those that have to come back.
+    std::int64_t verified() const noexcept { return counts_.verified - std::ssize(withheld_); }
     /// Counts every confirmed message that has not been delivered yet as lost.
     Verification result() const;
 
@@ -55,10 +69,24 @@ private:
         std::vector<std::uint32_t> last_sequence; ///< by producer
     };
 
+    struct Record {
+        std::int64_t offset = 0;
+        SteadyTime acknowledged_at = SteadyTime::max();
+    };
+    using Key = std::tuple<std::uint32_t, std::uint32_t, std::uint32_t>; ///< see key_of()
+
+    static Key key_of(const Message& message) {
+        return {message.partition, message.producer, message.sequence};
+    }
+    bool record(const Delivery& delivery);
+    void check_repeat(const Delivery& delivery, SteadyTime requested, bool new_offset);
     void violation(std::int64_t& counter, std::string_view what, const Delivery& delivery);
 
     const std::vector<ProducerProgress>& producers_;
+    DeliveryMode mode_;
     std::vector<Partition> partitions_;
+    std::map<Key, Record> records_; ///< only with individual acks
+    std::set<Key> withheld_;
     std::vector<std::vector<bool>> seen_; ///< by producer and sequence
     Verification counts_;
 };

@@ -9,6 +9,9 @@
 
 namespace queen::bench {
 
+/// How a queue delivers: the defaults, `ackMode: individual` or `ordering: none`.
+enum class DeliveryMode { cumulative, individual, unordered };
+
 /// One entry of a workload file. bench/workloads.yaml documents the fields.
 struct Workload {
     std::string name;
@@ -45,6 +48,8 @@ struct Workload {
     bool transact = false;
     /// Consumers send each ack again, and forward in transactions to queues without deduplication.
     bool resend = false;
+    /// The mode of each stage's queue, if any is not cumulative. Only the last may be unordered.
+    std::vector<DeliveryMode> modes{};
 
     /// The number of partitions that the producers write to.
     std::int64_t active() const { return active_partitions > 0 ? active_partitions : partitions; }

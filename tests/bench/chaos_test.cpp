@@ -11,10 +11,12 @@ TEST(Chaos, NoFaultLosesDuplicatesOrReordersAMessage) {
     EXPECT_EQ(report["faults"].size() + report["skipped"].size(), 10U);
     EXPECT_GT(report["errors"].integer(), 0) << "the faults did not affect any request";
     EXPECT_GT(report["resent"].integer(), 0);
+    EXPECT_GT(report["enqueues"].integer(), 0);
+    EXPECT_GT(report["withheld"].integer(), 0);
 
-    // Two groups read each of two queues, including the message that created each of 32 partitions.
+    // Three groups read each of three queues, including the first message of 32 partitions.
     const json::Value verification = report["verification"];
-    EXPECT_EQ(verification["verified"].integer(), 4 * (32 + report["pushed"].integer().value()));
+    EXPECT_EQ(verification["verified"].integer(), 9 * (32 + report["pushed"].integer().value()));
     EXPECT_EQ(verification["firstViolation"].string(), "");
 }
 

@@ -45,6 +45,37 @@ TEST_F(VerifierTest, OnlyConfirmedMessagesCanBeLost) {
     EXPECT_EQ(verifier.result().first_violation, "message 0-1 was never delivered");
 }
 
+TEST_F(VerifierTest, AnIndividualAckCoversOnlyItsOwnMessage) {
+    Verifier individual(producers, 2, DeliveryMode::individual);
+    individual.delivered({first, 0}, {});
+    individual.delivered({second, 1}, {});
+    individual.withheld({first, 0});
+    individual.acknowledged({second, 1}, SteadyTime(5s));
+    EXPECT_EQ(individual.result().lost, 1);
+    individual.delivered({first, 0}, SteadyTime(6s));
+    EXPECT_TRUE(individual.result().clean());
+    individual.delivered({second, 1}, SteadyTime(6s));
+    EXPECT_EQ(individual.result().duplicated, 1);
+}
+
+TEST_F(VerifierTest, OnlyAnUnorderedQueueMayDeliverALaterOffsetFirst) {
+    for (const DeliveryMode mode : {DeliveryMode::individual, DeliveryMode::unordered}) {
+        Verifier checked(producers, 2, mode);
+        checked.delivered({second, 1}, {});
+        checked.delivered({first, 0}, {});
+        EXPECT_EQ(checked.result().out_of_order, mode == DeliveryMode::unordered ? 0 : 1);
+    }
+}
+
+TEST_F(VerifierTest, AnUnorderedQueueStillStoresEachMessageOnceAndInOrder) {
+    Verifier unordered(producers, 2, DeliveryMode::unordered);
+    unordered.delivered({first, 2}, {});
+    unordered.delivered({second, 1}, {});
+    unordered.delivered({first, 0}, {});
+    EXPECT_EQ(unordered.result().out_of_order, 1);
+    EXPECT_EQ(unordered.result().duplicated, 1);
+}
+
 TEST_F(VerifierTest, AMessageAtTwoOffsetsIsDuplicated) {
     deliver(first, 0);
     EXPECT_FALSE(deliver(first, 1));
