@@ -25,6 +25,8 @@ constexpr std::chrono::seconds kMeasureEvery = 5s, kWarnEvery = 60s;
 /// An empty poll is slow if it has to pass rows that are set aside, or deleted rows that an old
 /// snapshot keeps. Polls then start this many times their duration apart.
 constexpr int kSlowPollSpacing = 4;
+/// Most installations never call queen.enqueue. Their polls are this many intervals apart.
+constexpr int kUnusedSpacing = 5;
 
 StagingTarget target_of(const PushSegment& segment) {
     return {segment.tenant, segment.queue, segment.partition};
@@ -57,7 +59,8 @@ Task<SteadyTime> Relay::run_round() {
     if (!with_.enabled()) {
         co_return start + options_.interval;
     }
-    QUEEN_AWAIT(const auto progress, relay_once());
+    QUEEN_AWAIT(const auto progress, poll());
+    idle_ = progress && *progress <= Progress::idle;
     const SteadyTime end = with_.clock.now();
     if (!progress) {
         // The pool reports an outage itself.
@@ -68,6 +71,8 @@ Task<SteadyTime> Relay::run_round() {
         co_return end + kAfterFailure;
     }
     switch (*progress) {
+    case Progress::unused:
+        co_return start + kUnusedSpacing* options_.interval;
     case Progress::idle: {
         const Nanoseconds spacing =
             std::min<Nanoseconds>(kSlowPollSpacing * (end - start), kAfterFailure);
@@ -83,6 +88,16 @@ Task<SteadyTime> Relay::run_round() {
     co_return end;
 }
 
+Task<Result<Relay::Progress>> Relay::poll() {
+    if (idle_) {
+        QUEEN_TRY(const StagingProbe probe, probe_staging(with_.database));
+        if (!probe.any) {
+            co_return probe.used ? Progress::idle : Progress::unused;
+        }
+    }
+    QUEEN_RETURN(relay_once());
+}
+
 Task<> Relay::measure_backlog() {
     next_measurement_ = with_.clock.now() + kMeasureEvery;
     QUEEN_AWAIT(const auto backlog, read_staging_backlog(with_.database));
@@ -94,6 +109,7 @@ Task<> Relay::measure_backlog() {
 
 Task<Result<Relay::Progress>> Relay::relay_once() {
     std::vector<StagingTarget> skipped;
+    skipped.reserve(set_aside_.size());
     for (const auto& entry : set_aside_) {
         skipped.push_back(entry.first);
     }

@@ -51,6 +51,7 @@ public:
     };
     /// What a round found, in ascending order of precedence.
     enum class Progress {
+        unused,    ///< no application calls queen.enqueue
         idle,      ///< no message that it could relay
         caught_up, ///< it has dealt with all that it read, and there were no more
         more,      ///< another round should follow at once
@@ -73,6 +74,7 @@ private:
     };
 
     Task<SteadyTime> run_round();
+    Task<Result<Progress>> poll();
     Task<> measure_backlog();
     Packed pack(const StagedPartition& partition);
     Task<Result<Progress>> append(std::span<const Packed> batch, AppendMode mode,
@@ -88,6 +90,7 @@ private:
     Uuid7 ids_;
     std::map<StagingTarget, SteadyTime> set_aside_; ///< until when
     SteadyTime next_measurement_{}, next_warning_{};
+    bool idle_ = false; ///< the last round found nothing
 
     mutable std::mutex mutex_;
     Stats stats_;

@@ -23,6 +23,14 @@ struct ReadRow {
     bool encrypted, deduplicates, is_last;
 };
 
+// An idle broker runs this all the time, and a function would double its cost. The order makes it
+// use the index, because the empty table may be large.
+const Query<StagingProbe()> kProbe{"staged_probe",
+                                   R"sql(
+select (select id from queen.log_staged order by id limit 1) is not null,
+       pg_relation_size('queen.log_staged') > 0)sql",
+                                   {.lane = Lane::push, .repeat = Repeat::once}};
+
 const Query<std::vector<ReadRow>(std::int32_t, std::int64_t, std::vector<Skipped>)> kReadStaged{
     "staged_read",
     R"sql(
@@ -63,9 +71,14 @@ StagedBatch group_by_partition(std::vector<ReadRow> rows) {
 
 } // namespace
 
+Task<Result<StagingProbe>> probe_staging(Database& database) {
+    return database.run(kProbe().owned_by(kOwner));
+}
+
 Task<Result<StagedBatch>> read_staged(Database& database, std::int32_t messages, std::int64_t bytes,
                                       std::span<const StagingTarget> skipped) {
     std::vector<Skipped> names;
+    names.reserve(skipped.size());
     for (const StagingTarget& target : skipped) {
         names.push_back({target.tenant, target.queue, target.partition});
     }
@@ -77,6 +90,7 @@ Task<Result<std::optional<std::vector<PushOutcome>>>>
 append_staged(Database& database, std::span<const StagedRow> rows,
               std::span<const PushSegment> segments, AppendMode mode) {
     std::vector<Tenant> tenants;
+    tenants.reserve(segments.size());
     for (const PushSegment& segment : segments) {
         tenants.emplace_back(segment.tenant);
     }

@@ -38,6 +38,14 @@ struct StagedBatch {
     bool truncated = false; ///< a limit ended it, so more messages may be waiting
 };
 
+struct StagingProbe {
+    bool any;  ///< a message is visible
+    bool used; ///< the table has had a row since it was created, restored or compacted
+};
+
+/// Costs much less than a read that finds nothing.
+Task<Result<StagingProbe>> probe_staging(store::Database& database);
+
 /// Reads the oldest visible messages, except those for `skipped`. It locks nothing.
 /// @param bytes the last message may exceed it
 Task<Result<StagedBatch>> read_staged(store::Database& database, std::int32_t messages,

@@ -16,11 +16,6 @@ LANGUAGE plpgsql STABLE
 SET plan_cache_mode = force_generic_plan SET jit = off SET enable_seqscan = off
 SET enable_bitmapscan = off SET enable_sort = off AS $$
 BEGIN
-    -- Nearly every call ends here, at a fraction of the cost of starting the plan below.
-    PERFORM FROM queen.log_staged s ORDER BY s.id LIMIT 1;
-    IF NOT FOUND THEN
-        RETURN;
-    END IF;
     RETURN QUERY
     WITH skipped AS (
         SELECT * FROM unnest(p_skip_tenants, p_skip_queues, p_skip_partitions) AS k (tenant, queue, part))

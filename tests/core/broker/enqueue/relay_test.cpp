@@ -266,11 +266,33 @@ TEST_F(RelayTest, TheLoopWaitsWhileDisabledAndOutlastsAFailure) {
     node.advance(5s);
     EXPECT_EQ(node.relay.stats().backlog.messages, 0);
 
+    const auto reads = node.database.submitted("staged_read");
+    node.advance(50ms);
+    EXPECT_EQ(node.database.submitted("staged_read"), reads) << "an idle relay only probes";
+    enqueue(2);
+    node.advance(50ms);
+    EXPECT_THAT(stored(), ElementsAre("1", "2"));
+
     stop.request_stop();
     node.advance(0ms);
-    const auto polls = node.database.submitted("staged_read");
+    enqueue(3);
     node.advance(1s);
-    EXPECT_EQ(node.database.submitted("staged_read"), polls);
+    EXPECT_EQ(staged(), 1);
+}
+
+TEST_F(RelayTest, PollsLessOftenUntilTheFirstMessage) {
+    spawn(node.relay.run({}));
+    const auto probes_in_a_second = [this] {
+        const auto before = node.database.submitted("staged_probe");
+        for (int i = 0; i < 20; ++i) {
+            node.advance(50ms);
+        }
+        return node.database.submitted("staged_probe") - before;
+    };
+    EXPECT_EQ(probes_in_a_second(), 4U);
+    enqueue(1);
+    probes_in_a_second();
+    EXPECT_EQ(probes_in_a_second(), 20U);
 }
 
 /// Two applications hold transactions open while three brokers relay and lose responses.
