@@ -9,7 +9,7 @@ namespace {
 constexpr std::chrono::milliseconds kRetryDelay{25};
 constexpr std::chrono::milliseconds kBacklogCheckInterval{2};
 // Each withheld message stops an ordered partition until its lease expires, so they must be rare.
-constexpr std::uint32_t kWithholdEvery = 41;
+constexpr std::int64_t kWithholdEvery = 41;
 
 } // namespace
 
@@ -110,6 +110,7 @@ Consumer::Consumer(ClientContext& context, const Endpoint& endpoint, Group& grou
       pop_target_("/api/v1/pop/queue/" + group.queue + "?consumerGroup=" + group.name +
                   "&subscriptionMode=all&batch=" + std::to_string(options_.batch) +
                   "&partitions=" + std::to_string(options_.partitions) +
+                  (options_.draining ? "&leaseSeconds=60" : "") +
                   (options_.poll_interval.count() > 0
                        ? "&wait=false"
                        : "&wait=true&timeout=" + std::to_string(options_.wait.count()))) {
@@ -193,7 +194,7 @@ void Consumer::verify(SteadyTime received) {
 /// A group that forwards withholds nothing, because that would reorder the next queue.
 bool Consumer::withholds(const Delivery& delivery) const {
     return group_.resend && group_.forward_to.empty() && group_.verifier.acks_individually() &&
-           (delivery.message.sequence + 1) % kWithholdEvery == 0;
+           !options_.draining && delivery.offset % kWithholdEvery == 1;
 }
 
 /// The messages keep their transaction ids, so the next queue deduplicates a redelivered batch.

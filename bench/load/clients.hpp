@@ -124,6 +124,7 @@ public:
         Nanoseconds work_time{}; ///< between receiving a batch and acknowledging it
         bool ack_each = false;   ///< see Workload
         bool transact = false;
+        bool draining = false; ///< takes long leases for its large batches, and withholds no ack
     };
 
     Consumer(ClientContext& context, const Endpoint& endpoint, Group& group, Options options);

@@ -54,7 +54,8 @@ void Traffic::add_group(std::size_t stage, std::string name, bool forwards) {
     groups_.push_back(
         {queues_[stage], std::move(name), forwards && !last ? queues_[stage + 1] : "", last,
          Verifier(context_.producers,
-                  static_cast<std::size_t>(workload_.partitions + workload_.noisy_partitions), mode_of(stage)),
+                  static_cast<std::size_t>(workload_.partitions + workload_.noisy_partitions),
+                  mode_of(stage)),
          workload_.resend});
 }
 
@@ -224,8 +225,12 @@ void Traffic::stop() {
 
 /// The consumers continue until a pop is empty, so they also find a duplicate at the very end.
 void Traffic::start_drain() {
-    const Consumer::Options options{kBulkPop, kBulkPartitions, true, 50ms,
-                                    [this] { return drained(); }};
+    const Consumer::Options options{.batch = kBulkPop,
+                                    .partitions = kBulkPartitions,
+                                    .ack_last_only = true,
+                                    .wait = 50ms,
+                                    .done = [this] { return drained(); },
+                                    .draining = true};
     for (Group& group : groups_) {
         for (std::int64_t i = 0; i < kBulkConnections; ++i) {
             clients_.push_back(std::make_unique<Consumer>(context_, next_broker(), group, options));

@@ -131,7 +131,8 @@ Verification Verifier::result() const {
     for (const auto& [partition, producer, sequence] : withheld_) {
         ++result.lost;
         if (result.first_violation.empty()) {
-            result.first_violation = name_of(producer, sequence) + " never came back without an ack";
+            result.first_violation =
+                name_of(producer, sequence) + " never came back without an ack";
         }
     }
     return result;
