@@ -7,6 +7,7 @@ import { useStore } from './lib/store';
 import { Brokers } from './pages/brokers';
 import { DeadLetters } from './pages/dead-letters';
 import { Group, Groups } from './pages/groups';
+import { Keys } from './pages/keys';
 import { Message, Messages } from './pages/messages';
 import { Overview } from './pages/overview';
 import { Queue } from './pages/queue';
@@ -30,6 +31,7 @@ const PAGES: { name: string; View: ComponentType; label?: string; parent?: strin
   { name: 'traces', View: Traces, label: 'Traces' },
   { name: 'dead-letters', View: DeadLetters, label: 'Dead letters' },
   { name: 'timers', View: Timers, label: 'Timers' },
+  { name: 'keys', View: Keys, label: 'Keys and locks' },
   { name: 'brokers', View: Brokers, label: 'Brokers' },
   { name: 'strategies', View: Strategies, label: 'Strategies' },
 ];

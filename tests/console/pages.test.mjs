@@ -51,6 +51,7 @@ describe('the console', () => {
       traces: /No consumer has recorded/,
       'dead-letters': /No dead letters/,
       timers: /No timers/,
+      keys: /No lock is held/,
       brokers: /No mesh plugin/,
       strategies: /To compare two sources/,
       nowhere: /Page not found/,
@@ -169,6 +170,126 @@ describe('the console', () => {
     await tab.button('Close').click();
     await tab.act('Delete');
     await tab.sees('No timers match.');
+  });
+
+  it('schedules a recurring timer with headers', async () => {
+    await tab.open('timers', { queue: 'reports' });
+    await tab.act('Schedule timer', {
+      Key: 'monthly',
+      'by cron': '0 9 1 * *',
+      'Time zone': 'Europe/Rome',
+      Headers: '{"a":1}',
+      Payload: '1',
+    });
+    await tab.sees('0 9 1 * * (Europe/Rome)');
+    await tab.button('View').click();
+    await tab.sees('{"a":1}');
+    await tab.button('Close').click();
+  });
+
+  it('configures, pauses and purges a work queue', async () => {
+    const queue = 'work';
+    await api.push(queue, range(3));
+    await tab.open('queue', { queue });
+    await tab.sees('hotlist', tab.tile('Strategy'));
+    await tab.act('Change options', {
+      Ordering: { label: 'None' },
+      'Retry backoff': '1.5',
+      'Delivery limit': '5',
+      'Redrive queue': '007',
+    });
+    await tab.sees('Individual', tab.card('Options'));
+    const { options } = await api.get('resources/queues/work');
+    assert.deepEqual(
+      [options.ordering, options.retryBackoff, options.maxDeliveries, options.redriveQueue],
+      ['none', 1.5, 5, '007'],
+    );
+
+    await tab.act('Push message', { Delay: '3600', Payload: '1' });
+    await tab.sees('1', tab.tile('Delayed pushes'));
+    await tab.act('Pause');
+    await tab.sees('Paused');
+    assert.deepEqual(await api.consume(queue), []);
+    await tab.open('queues');
+    await tab.sees('Paused', tab.row(queue));
+    await tab.follow(queue);
+    await tab.act('Resume');
+    await tab.sees('Resumed queue work.');
+    await tab.act('Purge', { 'to confirm': queue });
+    await tab.sees('Purged 3 messages from work.');
+  });
+
+  it('finds a stuck message, intervenes, and replays it to its group', async () => {
+    const queue = 'stuck';
+    await api.post('configure', { queue, options: { ordering: 'none' } });
+    await api.push(queue, [0], { partition: 'a' });
+    await api.push(queue, [1], { partition: 'b', transactionId: MARKUP, headers: { origin: 'shop' } });
+    await api.consume(queue, { partition: 'b', consumerGroup: 'billing' });
+    const pop = () => api.get('pop/queue/stuck/partition/b?consumerGroup=mail');
+    const { leaseId } = await pop();
+
+    await tab.open('messages', { queue });
+    await tab.act('Find by id', { 'Transaction id': 'missing' });
+    await tab.sees('No stored message has this transaction id.');
+    await tab.button('Cancel').click();
+    await tab.act('Find by id', { 'Transaction id': MARKUP });
+    await tab.sees('{ "origin": "shop" }', tab.card('Headers'));
+    await tab.act('Change lease', { 'Lease id': leaseId, 'Remaining time': '0' });
+    await tab.sees('Awaiting redelivery');
+    assert.equal((await pop()).messages[0].deliveryAttempt, 2);
+    await tab.button('Refresh').click();
+    await tab.sees('2', tab.row('mail'));
+    await tab.act('Redeliver', { Delay: '3600' });
+    await tab.sees('Delayed', tab.row('mail'));
+    await tab.act('Dead-letter', { Reason: 'crashes the worker' });
+    await tab.sees('Finished', tab.row('mail'));
+
+    await tab.open('dead-letters', { queue });
+    await tab.sees('crashes the worker');
+    await tab.act('Replay all', { 'Deliver to': { label: 'Only the group that failed' } });
+    await tab.sees('Replayed 1 dead letter.');
+    assert.deepEqual(await api.consume(queue, { partition: 'b', consumerGroup: 'billing' }), []);
+    assert.deepEqual(payloads(await api.consume(queue, { partition: 'b', consumerGroup: 'mail' })), [1]);
+  });
+
+  it('offers to intervene only in the next message of a cumulative queue', async () => {
+    await api.push('ordered', range(2));
+    const [first, second] = (await api.get('pop/queue/ordered?batch=2')).messages;
+    await tab.open('message', { partitionId: second.partitionId, transactionId: second.transactionId });
+    await tab.sees('Leased');
+    assert.ok(await tab.button('Redeliver').isDisabled());
+    assert.ok(await tab.button('Dead-letter').isDisabled());
+    await tab.open('messages', { queue: 'ordered' });
+    await tab.follow(first.transactionId);
+    await tab.act('Redeliver');
+    await tab.sees('The message will be delivered to (queue mode) again.');
+    await tab.act('Dead-letter');
+    await tab.sees('Finished');
+    assert.deepEqual(payloads((await api.get('pop/queue/ordered?batch=2')).messages), [1]);
+  });
+
+  it('browses and deletes keys, and releases a lock', async () => {
+    await api.post('kv', [{ op: 'put', ns: 'carts', key: MARKUP, value: { items: 2 }, forever: true }]);
+    await api.post('locks', [{ op: 'acquire', name: 'nightly', owner: MARKUP, ttlSeconds: 3600 }]);
+    await tab.open('keys');
+    await tab.sees(MARKUP, tab.row('nightly'));
+    await tab.act('Release');
+    await tab.sees('No lock is held.');
+    await tab.follow('carts');
+    await tab.sees('{"items":2}', tab.row(MARKUP));
+    await tab.act('Delete');
+    await tab.sees('The namespace has no keys.');
+  });
+
+  it('leaves room for errors and buttons beside long names', async () => {
+    const long = 'long.'.repeat(30);
+    await api.push(long, [1], { partition: long });
+    await api.consume(long, { partition: long, consumerGroup: long, status: 'dlq', error: long });
+    await page.setViewportSize({ width: 1366, height: 768 });
+    await tab.open('dead-letters', { queue: long });
+    const button = await tab.button('Delete').boundingBox();
+    assert.ok(button.x + button.width <= 1366);
+    assert.ok((await page.locator('td.fill').boundingBox()).width >= 300);
   });
 
   it('renders names, payloads, errors and traces as text', async () => {

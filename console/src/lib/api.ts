@@ -70,9 +70,9 @@ export async function signIn(token = sessionStorage.getItem(TOKEN) ?? '') {
   }
 }
 
-export type Role = 'read-write' | 'admin';
+export type Role = 'read-only' | 'read-write' | 'admin';
 
 export function useRole(needed: Role): boolean {
   const role = useStore(session).identity?.role;
-  return role === 'admin' || role === needed;
+  return role === 'admin' || role === needed || (role === 'read-write' && needed === 'read-only');
 }

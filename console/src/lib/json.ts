@@ -10,6 +10,26 @@ export function parseExact(text: string): unknown {
   );
 }
 
+/**
+ * Serializes `fields`, which must not be empty, followed by the members of `texts`. Those are JSON already and stay as
+ * they were typed, because the broker delivers them byte for byte. Empty texts are left out.
+ */
+export function withVerbatim(fields: object, texts: Record<string, string>): string {
+  const members = Object.entries(texts).map(([name, text]) => text && `,${JSON.stringify(name)}:${text}`);
+  return `${JSON.stringify(fields).slice(0, -1)}${members.join('')}}`;
+}
+
+/** Returns `text`, which may be empty, or throws an error for the user. */
+export function validHeaders(text = ''): string {
+  try {
+    if (text.trim().startsWith('{')) JSON.parse(text);
+    else if (text.trim()) throw new Error('it must start with “{”');
+  } catch (error) {
+    throw new Error(`The headers are not a JSON object: ${(error as Error).message}`);
+  }
+  return text.trim();
+}
+
 /** Returns `text` unchanged, or throws an error for the user. */
 export function validPayload(text: string): string {
   try {

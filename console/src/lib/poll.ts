@@ -28,37 +28,46 @@ interface Options {
   resolve?: (url: string) => string;
   /** The shortest interval in milliseconds. With Infinity, only refresh() repeats the request. */
   atLeast?: number;
+  /** Makes the request a POST, for the routes that read with one. */
+  body?: string;
 }
 
-/** Fetches `url`, and repeats the request while the tab is visible. */
-export function usePoll<T>(url: string, { parse = JSON.parse, resolve, atLeast = 0 }: Options = {}): Resource<T> {
-  const [state, setState] = useState<Resource<T> & { url: string }>({ url });
+/** Fetches `url`, and repeats the request while the tab is visible. A null `url` fetches nothing. */
+export function usePoll<T>(
+  url: string | null,
+  { parse = JSON.parse, resolve, atLeast = 0, body }: Options = {},
+): Resource<T> {
+  const key = `${url} ${body}`;
+  const [state, setState] = useState<Resource<T> & { key: string }>({ key });
   const every = Math.max(useStore(interval) || Infinity, atLeast);
   const round = useStore(refreshes);
   useEffect(() => {
+    if (url === null) return undefined;
     const controller = new AbortController();
     let timer: number | undefined;
-    async function load() {
+    const load = async () => {
       const start = performance.now();
       let result: Resource<T>;
       try {
         const signal = AbortSignal.any([controller.signal, AbortSignal.timeout(TIMEOUT_MS)]);
-        result = { data: parse(await request(resolve?.(url) ?? url, { signal })) as T };
+        result = {
+          data: parse(await request(resolve?.(url) ?? url, { signal, body, method: body ? 'POST' : 'GET' })) as T,
+        };
       } catch (error) {
         result = { error: error as Error };
       }
       if (controller.signal.aborted) return;
-      setState((last) => ({ url, data: last.url === url ? last.data : undefined, ...result }));
+      setState((last) => ({ key, data: last.key === key ? last.data : undefined, ...result }));
       const pause = Math.max(every, Math.min(BACKOFF * (performance.now() - start), TIMEOUT_MS));
       if (pause < Infinity && !document.hidden) timer = setTimeout(() => void load(), pause);
-    }
+    };
     void load();
     return () => {
       controller.abort();
       clearTimeout(timer);
     };
-  }, [url, parse, resolve, every, round]);
-  return state.url === url ? state : {};
+  }, [key, url, body, parse, resolve, every, round]);
+  return state.key === key ? state : {};
 }
 
 export interface Sample<T> {

@@ -5,8 +5,8 @@ import { usePoll } from '../lib/poll';
 import { href, useParams } from '../lib/router';
 import { query, v1 } from '../lib/url';
 import { Action, type Progress } from '../ui/dialog';
-import { Field, Filters } from '../ui/form';
-import { Card, Facts, Json, Loaded, MessageLink, Page, type MessageAddress } from '../ui/layout';
+import { Choice, Field, Filters, type Values } from '../ui/form';
+import { Card, Facts, Headers, Json, Loaded, MessageLink, Page, type MessageAddress } from '../ui/layout';
 import { PAGE_SIZE, Table, useCursor, type Column } from '../ui/table';
 import { BROWSING } from './messages';
 
@@ -20,6 +20,7 @@ interface DeadLetter extends MessageAddress {
   retryCount: number;
   failedAt: string;
   data: unknown;
+  headers?: object;
   payloadAvailable: boolean;
 }
 
@@ -34,12 +35,13 @@ type Filter = Partial<Record<'queue' | 'consumerGroup' | 'partition', string>>;
 /** Small enough to show progress and to stop soon after the dialog is closed. */
 const BATCH_SIZE = 100;
 
-async function replay(selection: Filter | { ids: string[] }, { report, cancelled }: Progress) {
+async function replay(selection: Filter | { ids: string[] }, values: Values, { report, cancelled }: Progress) {
+  const toGroup = values.toGroup === 'true';
   let replayed = 0;
   const skipped = [];
   let after: string | null = null;
   do {
-    const batch: Batch = await send('POST', v1`dlq/replay`, { ...selection, after, limit: BATCH_SIZE });
+    const batch: Batch = await send('POST', v1`dlq/replay`, { ...selection, toGroup, after, limit: BATCH_SIZE });
     replayed += batch.replayed;
     skipped.push(...batch.skipped);
     after = batch.next;
@@ -54,10 +56,15 @@ async function remove(url: string) {
   return `Deleted ${plural(deleted, 'dead letter')}.`;
 }
 
+const RECIPIENTS = Object.entries({ false: 'Every consumer group', true: 'Only the group that failed' });
+
 function BulkActions({ filter, total, ids }: { filter: Filter; total: number; ids: string[] }) {
   const needsQueue = filter.queue ? undefined : 'Filter by a queue first';
   const effect = (
-    <p>The messages return to the end of their partitions, oldest first. Every consumer group receives them again.</p>
+    <>
+      <p>The messages return to the end of their partitions, oldest first.</p>
+      <Choice label="Deliver to" name="toGroup" options={RECIPIENTS} initial="false" />
+    </>
   );
   return (
     <>
@@ -65,7 +72,7 @@ function BulkActions({ filter, total, ids }: { filter: Filter; total: number; id
         label="Replay selected"
         title={`Replay ${plural(ids.length, 'dead letter')}`}
         unavailable={ids.length > 0 ? undefined : 'Select dead letters first'}
-        run={(_, progress) => replay({ ids }, progress)}
+        run={(values, progress) => replay({ ids }, values, progress)}
       >
         {effect}
       </Action>
@@ -73,7 +80,7 @@ function BulkActions({ filter, total, ids }: { filter: Filter; total: number; id
         label="Replay all"
         title={`Replay ${plural(total, 'dead letter')} of ${filter.queue}`}
         unavailable={needsQueue}
-        run={(_, progress) => replay(filter, progress)}
+        run={(values, progress) => replay(filter, values, progress)}
       >
         {effect}
       </Action>
@@ -97,8 +104,17 @@ function RowActions({ letter }: { letter: DeadLetter }) {
     <>
       <Action label="View" title="Dead letter">
         <Facts
-          items={{ Message: <MessageLink to={letter} />, Retries: letter.retryCount, Error: letter.errorMessage }}
+          items={{
+            Message: <MessageLink to={letter} />,
+            Queue: letter.queue,
+            Partition: letter.partition,
+            Offset: count(letter.offset < 0 ? null : letter.offset),
+            Group: groupName(letter.consumerGroup),
+            Retries: letter.retryCount,
+            Error: letter.errorMessage,
+          }}
         />
+        <Headers value={letter.headers} />
         {letter.payloadAvailable ? <Json value={letter.data} /> : <p>Open the message to see its payload.</p>}
       </Action>
       <Action
@@ -118,16 +134,16 @@ function RowActions({ letter }: { letter: DeadLetter }) {
 
 const columns: Column<DeadLetter>[] = [
   { title: 'Failed', cell: (row) => time(row.failedAt) },
-  { title: 'Queue', cell: ({ queue }) => <a href={href('dead-letters', { queue })}>{queue}</a> },
-  { title: 'Partition', cell: (row) => row.partition },
-  { title: 'Offset', kind: 'number', cell: ({ offset }) => count(offset < 0 ? null : offset) },
+  { title: 'Queue', kind: 'name', cell: ({ queue }) => <a href={href('dead-letters', { queue })}>{queue}</a> },
+  { title: 'Partition', kind: 'name', cell: (row) => row.partition },
   {
     title: 'Group',
+    kind: 'name',
     cell: ({ queue, consumerGroup }) => (
       <a href={href('dead-letters', { queue, consumerGroup })}>{groupName(consumerGroup)}</a>
     ),
   },
-  { title: 'Error', kind: 'fill', cell: (row) => clip(row.errorMessage ?? '', 200) },
+  { title: 'Error', kind: 'fill', cell: (row) => <span class="two-lines">{clip(row.errorMessage ?? '', 200)}</span> },
   { title: '', kind: 'controls', cell: (row) => <RowActions letter={row} /> },
 ];
 

@@ -63,7 +63,10 @@ function DeleteGroup({ group, queue }: { group: string; queue: string }) {
   );
 }
 
-type Depth = Record<'pending' | 'processing' | 'ready' | 'partitionsPending' | 'partitionsReady', number> & {
+type Depth = Record<
+  'pending' | 'processing' | 'ready' | 'delayed' | 'partitionsPending' | 'partitionsReady',
+  number
+> & {
   conflation: boolean;
 };
 
@@ -94,6 +97,7 @@ export function Group() {
               items={{
                 Pending: count(counts.pending),
                 Deliverable: count(counts.ready),
+                Delayed: count(counts.delayed),
                 Processing: count(counts.processing),
                 'Partitions behind': count(counts.partitionsPending),
                 'Partitions ready': count(counts.partitionsReady),

@@ -4,21 +4,10 @@ import { usePoll } from '../lib/poll';
 import { href, useParams } from '../lib/router';
 import { query, v1 } from '../lib/url';
 import { Choice, Field, Filters } from '../ui/form';
-import {
-  Badge,
-  Card,
-  Facts,
-  GroupLink,
-  Json,
-  Loaded,
-  MessageLink,
-  Page,
-  Preview,
-  QueueLink,
-  type MessageAddress,
-  type Tone,
-} from '../ui/layout';
+import { Badge, Card, Facts, Json, Loaded, MessageLink, Page, Preview, QueueLink, type Tone } from '../ui/layout';
 import { PAGE_SIZE, Table, useCursor, type Column } from '../ui/table';
+import { Deliveries, isDelayed, type Delivery, type Tracked } from './deliveries';
+import { FindMessage } from './find-message';
 import { PushMessage } from './queue-actions';
 import { TraceEvents } from './traces';
 
@@ -31,29 +20,36 @@ const STATUSES: Record<string, [label: string, tone?: Tone]> = {
 };
 const STATUS_OPTIONS = [['', 'Any'], ...Object.entries(STATUSES).map(([value, [label]]) => [value, label])];
 
-function StatusBadge({ status }: { status: string }) {
+function StatusBadge({ message: { status, deliveries } }: { message: StoredMessage }) {
+  if (status === 'pending' && deliveries?.some(isDelayed)) return <Badge tone="warn">Delayed</Badge>;
   const [label, tone] = STATUSES[status] ?? [status];
   return <Badge tone={tone}>{label}</Badge>;
 }
 
-interface StoredMessage extends MessageAddress {
+interface StoredMessage extends Tracked {
   id: string;
-  queue: string;
   partition: string;
-  offset: number;
   status: string;
   createdAt: string;
   data: unknown;
+  headers?: object;
   payloadAvailable: boolean;
+}
+
+/** The deliveries of the group that has received the message most often without finishing it. */
+function mostDeliveries(deliveries: Delivery[] = []) {
+  const [most] = [...deliveries].sort((a, b) => b.attempts - a.attempts);
+  return count(most?.attempts) + (most?.leaseExpiries ? ` (${count(most.leaseExpiries)} expired)` : '');
 }
 
 const columns: Column<StoredMessage>[] = [
   { title: 'Stored', cell: (row) => time(row.createdAt) },
-  { title: 'Transaction id', cell: (row) => <MessageLink to={row} /> },
-  { title: 'Queue', cell: (row) => <QueueLink queue={row.queue} /> },
-  { title: 'Partition', cell: (row) => row.partition },
+  { title: 'Transaction id', kind: 'name', cell: (row) => <MessageLink to={row} /> },
+  { title: 'Queue', kind: 'name', cell: (row) => <QueueLink queue={row.queue} /> },
+  { title: 'Partition', kind: 'name', cell: (row) => row.partition },
   { title: 'Offset', kind: 'number', cell: (row) => count(row.offset) },
-  { title: 'Status', cell: (row) => <StatusBadge status={row.status} /> },
+  { title: 'Status', cell: (row) => <StatusBadge message={row} /> },
+  { title: 'Deliveries', kind: 'number', cell: (row) => mostDeliveries(row.deliveries) },
   {
     title: 'Payload',
     kind: 'fill',
@@ -73,7 +69,16 @@ export function Messages() {
     BROWSING,
   );
   return (
-    <Page title="Messages" note="Browsing does not consume messages." actions={<PushMessage queue={queue} />}>
+    <Page
+      title="Messages"
+      note="Browsing does not consume messages."
+      actions={
+        <>
+          <FindMessage queue={queue} partition={partition} />
+          <PushMessage queue={queue} />
+        </>
+      }
+    >
       <Filters>
         <Field label="Queue" name="queue" defaultValue={queue} />
         <Field label="Partition" name="partition" defaultValue={partition} />
@@ -104,7 +109,6 @@ interface Detail extends StoredMessage {
   traceId: string | null;
   producerSub: string | null;
   errorMessage?: string | null;
-  consumerGroups?: { name: string; consumed: boolean; leaseExpiresAt: string | null }[];
 }
 
 function Properties({ message }: { message: Detail }) {
@@ -113,7 +117,7 @@ function Properties({ message }: { message: Detail }) {
     <Card title="Properties">
       <Facts
         items={{
-          Status: <StatusBadge status={message.status} />,
+          Status: <StatusBadge message={message} />,
           Queue: <QueueLink queue={queue} />,
           Partition: <a href={href('messages', { queue, partition })}>{partition}</a>,
           Offset: count(message.offset),
@@ -143,17 +147,12 @@ export function Message() {
                 <Json value={message.data} />
               </Card>
             </div>
-            <Card title="Consumer groups">
-              <Table
-                rows={message.consumerGroups ?? []}
-                empty="No group reads this partition yet."
-                columns={[
-                  { title: 'Group', cell: (row) => <GroupLink group={row.name} queue={message.queue} /> },
-                  { title: 'Consumed', cell: (row) => (row.consumed ? 'Yes' : 'No') },
-                  { title: 'Leased until', cell: (row) => time(row.leaseExpiresAt) },
-                ]}
-              />
-            </Card>
+            {message.headers && (
+              <Card title="Headers">
+                <Json value={message.headers} />
+              </Card>
+            )}
+            <Deliveries message={message} />
           </>
         )}
       </Loaded>

@@ -1,16 +1,19 @@
-import { bytes, count, time } from '../lib/format';
+import { bytes, count, perSecond, time } from '../lib/format';
 import { usePoll } from '../lib/poll';
+import { RATE_MINUTES, useRates, useStrategies } from '../lib/queue-facts';
 import { href, useParams } from '../lib/router';
 import { v1 } from '../lib/url';
-import { Card, Facts, Loaded, Page, Tiles } from '../ui/layout';
+import { Badge, Loaded, Page, Tiles } from '../ui/layout';
 import { BacklogChart } from './backlog';
 import { GroupTable } from './groups';
 import { Partitions } from './partitions';
-import { DeleteQueue, EditOptions, OPTION_LABELS, PushMessage, type QueueOptions } from './queue-actions';
+import { DeleteQueue, PauseQueue, PurgeQueue, PushMessage } from './queue-actions';
+import { Options, type QueueOptions } from './queue-options';
 import { Traffic } from './traffic';
 
 interface Detail {
   createdAt: string;
+  paused: boolean;
   partitionCount: number;
   retainedBytes: number;
   totals: Record<'pending' | 'processing' | 'completed' | 'dropped' | 'deadLetter', number>;
@@ -18,27 +21,22 @@ interface Detail {
   unsetOptions: string[];
 }
 
-/** Blanks the options whose reported default has no effect. */
-function OptionsCard({ queue, detail }: { queue: string; detail: Detail }) {
-  const options: QueueOptions = {
-    ...detail.options,
-    ...Object.fromEntries(detail.unsetOptions.map((name) => [name, ''])),
-    deadLetterQueue: Boolean(detail.options.deadLetterQueue || detail.options.dlqAfterMaxRetries),
-  };
+function Activity({ queue }: { queue: string }) {
+  const rates = useRates(queue)(queue);
+  const strategyOf = useStrategies();
+  const held = usePoll<{ delayed: number }>(v1`resources/queues/${queue}/depth?limit=1`, { atLeast: 10_000 });
+  const pushes = usePoll<{ count: number }>(v1`timers/${queue}?mode=count&prefix=delay:`, { atLeast: 10_000 });
   return (
-    <Card title="Options" actions={<EditOptions queue={queue} options={options} />}>
-      <div class="dense">
-        <Facts items={Object.fromEntries(OPTION_LABELS.map(([name, label]) => [label, showOption(options, name)]))} />
-      </div>
-    </Card>
+    <Tiles
+      items={{
+        [`Pushed, last ${RATE_MINUTES} min`]: perSecond(rates.pushPerSecond),
+        [`Delivered, last ${RATE_MINUTES} min`]: perSecond(rates.popPerSecond),
+        'Pending but delayed': count(held.data?.delayed),
+        'Delayed pushes': <a href={href('timers', { queue, start: 'delay:' })}>{count(pushes.data?.count)}</a>,
+        ...(strategyOf && { Strategy: <a href={href('strategies')}>{strategyOf(queue)}</a> }),
+      }}
+    />
   );
-}
-
-function showOption(options: QueueOptions, name: string) {
-  const value = options[name];
-  if (typeof value !== 'number') return value ? 'On' : 'Off';
-  const needsRetention = name === 'retentionSeconds' || name === 'completedRetentionSeconds';
-  return needsRetention && value && !options.retentionEnabled ? `${count(value)} (retention is off)` : count(value);
 }
 
 export function Queue() {
@@ -51,17 +49,25 @@ export function Queue() {
         Browse messages
       </a>
       <PushMessage queue={queue} />
+      <PauseQueue queue={queue} paused={!!detail.data?.paused} />
+      <PurgeQueue queue={queue} />
       <DeleteQueue queue={queue} />
     </>
   );
   return (
     <Page
       title={queue}
-      note={detail.data && `Queue, created ${time(detail.data.createdAt)}`}
+      note={
+        detail.data && (
+          <>
+            Queue, created {time(detail.data.createdAt)} {detail.data.paused && <Badge tone="warn">Paused</Badge>}
+          </>
+        )
+      }
       actions={detail.data && actions}
     >
       <Loaded from={detail}>
-        {({ partitionCount, retainedBytes, totals }) => (
+        {({ partitionCount, retainedBytes, totals, options, unsetOptions }) => (
           <>
             <Tiles
               items={{
@@ -74,12 +80,13 @@ export function Queue() {
                 Size: bytes(retainedBytes),
               }}
             />
+            <Activity queue={queue} />
             <Traffic queue={queue}>
               <BacklogChart counts={totals} />
             </Traffic>
             <GroupTable queue={queue} />
             <Partitions queue={queue} />
-            {detail.data && <OptionsCard queue={queue} detail={detail.data} />}
+            <Options queue={queue} reported={options} unset={unsetOptions} />
           </>
         )}
       </Loaded>

@@ -1,13 +1,15 @@
-import { bytes, seconds } from '../lib/format';
-import { Page, QueueLink } from '../ui/layout';
+import { bytes, perSecond, seconds } from '../lib/format';
+import { RATE_MINUTES, useRates, useStrategies } from '../lib/queue-facts';
+import { Badge, Page, QueueLink } from '../ui/layout';
 import { SearchTable } from '../ui/search-table';
 import { numeric, type Column } from '../ui/table';
 import { CreateQueue } from './queue-actions';
 
 type Count = 'partitions' | 'pending' | 'processing' | 'deadLetter' | 'total' | 'retainedBytes' | 'lagSeconds';
 
-const columns: Column<{ name: string } & Record<Count, number>>[] = [
-  { title: 'Name', sort: 'name', cell: (row) => <QueueLink queue={row.name} /> },
+type Row = { name: string; paused: boolean } & Record<Count, number>;
+
+const counts: Column<Row>[] = [
   numeric('Partitions', 'partitions'),
   numeric('Pending', 'pending'),
   numeric('Processing', 'processing'),
@@ -18,8 +20,29 @@ const columns: Column<{ name: string } & Record<Count, number>>[] = [
 ];
 
 export function Queues() {
+  const ratesOf = useRates();
+  const strategyOf = useStrategies();
+  const columns: Column<Row>[] = [
+    {
+      title: 'Name',
+      sort: 'name',
+      cell: ({ name, paused }) => (
+        <>
+          {paused && <Badge tone="warn">Paused</Badge>} <QueueLink queue={name} />
+        </>
+      ),
+    },
+    { title: 'Pushed', kind: 'number', cell: ({ name }) => perSecond(ratesOf(name).pushPerSecond) },
+    { title: 'Delivered', kind: 'number', cell: ({ name }) => perSecond(ratesOf(name).popPerSecond) },
+    ...counts,
+  ];
+  if (strategyOf) columns.push({ title: 'Strategy', kind: 'name', cell: ({ name }) => strategyOf(name) });
   return (
-    <Page title="Queues" actions={<CreateQueue />}>
+    <Page
+      title="Queues"
+      note={`Rates cover the last ${RATE_MINUTES} minutes on all brokers.`}
+      actions={<CreateQueue />}
+    >
       <SearchTable
         title="All queues"
         list="queues"

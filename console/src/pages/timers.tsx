@@ -1,12 +1,12 @@
 import { send } from '../lib/api';
-import { time } from '../lib/format';
-import { parseExact, validPayload } from '../lib/json';
+import { seconds, time, toIso } from '../lib/format';
+import { parseExact, validHeaders, validPayload, withVerbatim } from '../lib/json';
 import { usePoll } from '../lib/poll';
 import { href, useParams } from '../lib/router';
 import { query, v1 } from '../lib/url';
 import { Action } from '../ui/dialog';
-import { Field, Filters, PayloadField, type Values } from '../ui/form';
-import { Badge, Card, Facts, Json, Loaded, Page } from '../ui/layout';
+import { Field, Filters, HeadersField, milliseconds, PayloadField, type Values } from '../ui/form';
+import { Badge, Card, Facts, Headers, Json, Loaded, Page } from '../ui/layout';
 import { SearchTable } from '../ui/search-table';
 import { numeric, PAGE_SIZE, Table, useCursor, type Column } from '../ui/table';
 
@@ -40,18 +40,21 @@ const toBase64 = (text: string) =>
 const fromBase64 = (text: string) =>
   new TextDecoder().decode(Uint8Array.from(atob(text), (char) => char.charCodeAt(0)));
 
-async function schedule({ delay, every, cron, timezone, payload = '', ...names }: Values) {
+async function schedule({ at, delay, every, cron, timezone, headers, payload = '', ...names }: Values) {
+  if (!at && !delay && !every && !cron) throw new Error('Give a delay, a time or a way to repeat.');
   const txn = `console-${crypto.getRandomValues(new BigUint64Array(1)).join()}`;
   const operation = {
     op: 'schedule',
     ...names,
     txn,
-    delayMs: Number(delay) * 1000,
-    ...(every ? { everyMs: Number(every) * 1000 } : {}),
+    at: toIso(at) || undefined,
+    delayMs: milliseconds(delay),
+    everyMs: milliseconds(every),
     ...(cron ? { cron, timezone } : {}),
     payload: toBase64(validPayload(payload)),
   };
-  const { results } = await send<{ results: [Result] }>('POST', v1`timers`, [operation]);
+  const body = `[${withVerbatim(operation, { headers: validHeaders(headers) })}]`;
+  const { results } = await send<{ results: [Result] }>('POST', v1`timers`, body);
   check(results[0]);
   return `The timer is ${results[0].status} for ${time(results[0].deliverAt)}.`;
 }
@@ -59,15 +62,20 @@ async function schedule({ delay, every, cron, timezone, payload = '', ...names }
 function Schedule({ queue }: { queue?: string }) {
   return (
     <Action label="Schedule timer" run={schedule}>
-      <p>A timer replaces any pending timer with the same queue and key. Repeats start after the delay.</p>
+      <p>
+        A timer replaces any pending timer with the same queue and key. For one that repeats, the delay or time is an
+        optional start.
+      </p>
+      <Field label="Key" name="timerKey" required />
       <div class="pairs">
         <Field label="Queue" name="queue" defaultValue={queue} required />
         <Field label="Partition" name="partition" defaultValue="Default" required />
-        <Field label="Key" name="timerKey" required />
-        <Field label="Delay (s)" name="delay" type="number" min={0} defaultValue="60" required />
+        <Field label="Delay (s)" name="delay" type="number" min={0} />
+        <Field label="Or at local time" name="at" type="datetime-local" />
         <Field label="Repeat every (s)" name="every" type="number" min={1} />
         <Field label="Or repeat by cron" name="cron" placeholder="0 9 * * mon-fri" />
         <Field label="Time zone of cron" name="timezone" defaultValue="UTC" required />
+        <HeadersField />
       </div>
       <PayloadField />
     </Action>
@@ -75,13 +83,21 @@ function Schedule({ queue }: { queue?: string }) {
 }
 
 function TimerDetail({ url }: { url: string }) {
-  type Detail = Timer & { found: boolean; payload: string; payloadZstd: boolean; encrypted: boolean };
+  type Detail = Timer & { found: boolean; payload: string; payloadZstd: boolean; encrypted: boolean; headers?: object };
   return (
-    <Loaded from={usePoll<Detail>(url, { atLeast: Infinity })}>
+    <Loaded from={usePoll<Detail>(url, { atLeast: Infinity, parse: parseExact })}>
       {(timer) =>
         timer.found ? (
           <>
-            <Facts items={{ Due: time(timer.deliverAt), 'Transaction id': timer.txn, 'Last error': timer.lastError }} />
+            <Facts
+              items={{
+                Due: time(timer.deliverAt),
+                Repeats: recurrence(timer),
+                'Transaction id': timer.txn,
+                'Last error': timer.lastError,
+              }}
+            />
+            <Headers value={timer.headers} />
             {timer.encrypted || timer.payloadZstd ? (
               <p>The payload is {timer.encrypted ? 'encrypted' : 'compressed'}.</p>
             ) : (
@@ -109,7 +125,7 @@ function RowActions({ queue, timerKey }: { queue: string; timerKey: string }) {
       </Action>
       <Action label="Delete" danger run={run}>
         <p>
-          This cancels the timer <b>{timerKey}</b>. Its message will not be delivered.
+          This cancels the timer <b>{timerKey}</b>. It will not fire again.
         </p>
       </Action>
     </>
@@ -117,7 +133,7 @@ function RowActions({ queue, timerKey }: { queue: string; timerKey: string }) {
 }
 
 function recurrence({ everyMs, cron, timezone }: Timer) {
-  if (everyMs) return `Every ${everyMs / 1000} s`;
+  if (everyMs) return `Every ${seconds(everyMs / 1000)}`;
   return cron ? `${cron} (${timezone})` : 'No';
 }
 
@@ -133,7 +149,7 @@ function QueueTimers({ queue, start }: { queue: string; start?: string }) {
   );
   const columns: Column<Timer>[] = [
     { title: 'Key', cell: (row) => row.timerKey },
-    { title: 'Partition', cell: (row) => row.partition },
+    { title: 'Partition', kind: 'name', cell: (row) => row.partition },
     { title: 'Due', cell: (row) => time(row.deliverAt) },
     { title: 'Repeats', cell: recurrence },
     { title: 'State', cell: state },

@@ -1,5 +1,5 @@
 import type { ComponentChildren, InputHTMLAttributes } from 'preact';
-import { useState } from 'preact/hooks';
+import { useId, useState } from 'preact/hooks';
 import { refresh } from '../lib/poll';
 import { setParams, useParams } from '../lib/router';
 import { query } from '../lib/url';
@@ -14,14 +14,33 @@ export function submitted(handle: (values: Values) => unknown) {
   };
 }
 
-export function Field({ label, ...input }: { label: string } & InputHTMLAttributes) {
+/** Converts the value of a field in seconds. An empty field gives undefined. */
+export const milliseconds = (seconds?: string) => (seconds ? Math.round(Number(seconds) * 1000) : undefined);
+
+/** The help is outside the label, so that it describes the control and is not part of its name. */
+function WithHelp({ id, help, children }: { id: string; help?: string; children: ComponentChildren }) {
+  if (!help) return <>{children}</>;
   return (
-    <label>
-      {label}
-      <input autocomplete="off" spellcheck={false} {...input} />
-    </label>
+    <div class="field">
+      {children}
+      <small id={id}>{help}</small>
+    </div>
   );
 }
+
+export function Field({ label, help, ...input }: { label: string; help?: string } & InputHTMLAttributes) {
+  const id = useId();
+  return (
+    <WithHelp id={id} help={help}>
+      <label>
+        {label}
+        <input autocomplete="off" spellcheck={false} aria-describedby={help && id} {...input} />
+      </label>
+    </WithHelp>
+  );
+}
+
+export const HeadersField = () => <Field label="Headers (JSON object)" name="headers" placeholder="None" />;
 
 export function PayloadField() {
   return (
@@ -35,25 +54,35 @@ export function PayloadField() {
 /** `options` are pairs of value and label. */
 export function Choice({
   label,
+  help,
   name,
   options,
   initial,
 }: {
   label: string;
+  help?: string;
   name: string;
   options: string[][];
   initial: string;
 }) {
   const [value, setValue] = useState(initial);
+  const id = useId();
   return (
-    <label>
-      {label}
-      <select name={name} value={value} onInput={(event) => setValue(event.currentTarget.value)}>
-        {options.map(([option, text]) => (
-          <option value={option}>{text}</option>
-        ))}
-      </select>
-    </label>
+    <WithHelp id={id} help={help}>
+      <label>
+        {label}
+        <select
+          aria-describedby={help && id}
+          name={name}
+          value={value}
+          onInput={(event) => setValue(event.currentTarget.value)}
+        >
+          {options.map(([option, text]) => (
+            <option value={option}>{text}</option>
+          ))}
+        </select>
+      </label>
+    </WithHelp>
   );
 }
 

@@ -85,12 +85,13 @@ export function Tiles({ items }: Labelled) {
   );
 }
 
-export function Facts({ items }: Labelled) {
+/** `help` holds a tooltip for each label. */
+export function Facts({ items, help }: Labelled & { help?: Record<string, string> }) {
   return (
     <dl class="facts">
       {Object.entries(items).map(([label, value]) => (
         <Fragment key={label}>
-          <dt>{label}</dt>
+          <dt title={help?.[label]}>{label}</dt>
           <dd>{value ?? NONE}</dd>
         </Fragment>
       ))}
@@ -109,6 +110,11 @@ const MAX_SHOWN = 200_000;
 
 export function Json({ value }: { value: unknown }) {
   return <pre>{clip(JSON.stringify(value ?? null, null, 2), MAX_SHOWN)}</pre>;
+}
+
+/** The headers of a message, if it has any. */
+export function Headers({ value }: { value?: object }) {
+  return value ? <Facts items={{ Headers: <code>{JSON.stringify(value)}</code> }} /> : null;
 }
 
 export function Preview({ value }: { value: unknown }) {

@@ -6,8 +6,8 @@ import { Empty } from './layout';
 export interface Column<Row> {
   title: ComponentChildren;
   cell: (row: Row) => ComponentChildren;
-  /** A 'fill' column takes the width that the others leave. */
-  kind?: 'number' | 'controls' | 'fill';
+  /** A 'fill' column takes the width that the others leave. A 'name' column stays narrow, for tables with several. */
+  kind?: 'number' | 'controls' | 'fill' | 'name';
   /** The API's sort key, if the column has one. */
   sort?: string;
 }
