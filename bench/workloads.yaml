@@ -12,6 +12,7 @@
 #                                written, in addition to the active ones.
 #   zipf                0        Zipf exponent for choosing a partition; 0 means uniform.
 #   queue_options                A map that is sent to POST /api/v1/configure.
+#   delivery            cumulative  Or individual (ackMode), or unordered (ordering: none; one stage).
 #   hold_snapshot       false    Holds a database snapshot open after the first tenth of the run.
 #   producers           0        Connections that push.
 #   kv_put              false    The producers put one new key per request instead of pushing.
@@ -264,3 +265,20 @@ snapshot:
   producers: 16
   consumers: 10
   pop_batch: 100
+
+# Compare these two with pop-1.
+work-queue:
+  description: pop 1 and ack, 64 connections, one partition without ordering
+  delivery: unordered
+  backlog_per_second: 20000
+  backlog_segment: 10
+  consumers: 64
+
+work-queue-snapshot:
+  description: the same for two minutes, while another session holds a snapshot
+  duration: 120s
+  hold_snapshot: true
+  delivery: unordered
+  backlog_per_second: 10000
+  backlog_segment: 10
+  consumers: 64

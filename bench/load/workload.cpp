@@ -24,6 +24,16 @@ tl::unexpected<Error> invalid(const Node& member, const std::string& reason) {
     return invalid(settings::to_string(member.key_place) + ": " + reason);
 }
 
+Result<void> set_delivery(Workload& workload, const std::string& text) {
+    if (text != "cumulative" && text != "individual" && text != "unordered") {
+        return invalid("must be cumulative, individual or unordered, not " + settings::shown(text));
+    }
+    workload.modes = {text == "unordered"    ? DeliveryMode::unordered
+                      : text == "individual" ? DeliveryMode::individual
+                                             : DeliveryMode::cumulative};
+    return {};
+}
+
 template <class T>
 Setter in_range(T Workload::*field, Result<T> (*parse)(std::string_view), T min, T max,
                 const std::string& expected) {
@@ -73,6 +83,7 @@ const std::map<std::string_view, Setter>& setters() {
         {"recent_percent", integer(&Workload::recent_percent, 0, 100)},
         {"zipf", number(&Workload::zipf, 10)},
         {"hold_snapshot", boolean(&Workload::hold_snapshot)},
+        {"delivery", set_delivery},
         {"producers", integer(&Workload::producers, 0, kMaxConnections)},
         {"kv_put", boolean(&Workload::kv_put)},
         {"push_batch", integer(&Workload::push_batch, 1, 10'000)},
