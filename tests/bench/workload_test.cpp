@@ -7,10 +7,11 @@
 namespace queen::bench {
 namespace {
 
-TEST(Workloads, TheBuiltInFileHasEightSuiteRows) {
+TEST(Workloads, TheBuiltInFileHasTenSuiteRows) {
     const auto workloads = read_workloads("built-in", std::string(built_in_workloads()));
     ASSERT_TRUE(workloads) << workloads.error().message;
-    EXPECT_EQ(std::ranges::count_if(*workloads, [](const Workload& w) { return w.target > 0; }), 8);
+    EXPECT_EQ(std::ranges::count_if(*workloads, [](const Workload& w) { return w.target > 0; }),
+              10);
 }
 
 TEST(Workloads, LineEndingsAndAByteOrderMarkDoNotMatter) {
