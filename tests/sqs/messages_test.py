@@ -2,12 +2,13 @@
 import hashlib
 from concurrent.futures import ThreadPoolExecutor
 
-from support import Broker, SqsTest, eventually, name_of
+from support import MESH, Broker, SqsTest, eventually, name_of
 
 
 def setUpModule():
-    SqsTest.broker = Broker("maintenance: {retention_interval: 1s}")
-    SqsTest.other = Broker(beside=SqsTest.broker)
+    config = "maintenance: {retention_interval: 1s}\n" + MESH
+    SqsTest.broker = Broker(config)
+    SqsTest.other = Broker(config, beside=SqsTest.broker)
     SqsTest.sqs = SqsTest.broker.client()
 
 

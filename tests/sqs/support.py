@@ -26,6 +26,9 @@ import boto3  # noqa: E402
 from botocore.config import Config  # noqa: E402
 from botocore.exceptions import ClientError  # noqa: E402
 
+# Without it, a broker learns late of the messages that another one has stored.
+MESH = "extra_plugins: [{name: mesh, path: meshpg.so}]"
+
 
 def eventually(probe):
     """Repeats `probe` until it returns something. The deadline can only fail a test."""
