@@ -1,6 +1,8 @@
 """Queues, their attributes and tags, redrive and move tasks."""
 import json
+import re
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 from glob import glob
 
 from support import Broker, SqsTest, eventually, name_of
@@ -23,6 +25,16 @@ class Queues(SqsTest):
         self.sqs.delete_queue(QueueUrl=url)
         self.assert_fails("NonExistentQueue", self.send, url, "m")
         self.assert_fails("QueueDeletedRecently", self.sqs.create_queue, **again)
+
+    def test_a_waiting_receive_does_not_bring_a_deleted_queue_back(self):
+        url = self.create()
+        with ThreadPoolExecutor() as pool:
+            waiting = pool.submit(self.poll, url, WaitTimeSeconds=3)
+            eventually(lambda: waiting.done() or re.search(
+                r"^queen_parked_pops 1$", self.broker.http("GET", "/metrics/prometheus")[1], re.M))
+            self.sqs.delete_queue(QueueUrl=url)
+            self.assertEqual(waiting.result(), [])
+        self.assertNotIn("QueueUrls", self.sqs.list_queues(QueueNamePrefix=name_of(url)))
 
     def test_bad_input_creates_nothing(self):
         for code, name, attributes in [

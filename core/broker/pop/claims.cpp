@@ -75,10 +75,10 @@ const Query<std::vector<BacklogRow>(std::vector<Candidate>, std::vector<ListedPo
 /// A group's first pop creates its cursors in the whole queue, which may take long.
 constexpr QueryOptions kRegisters{.lane = Lane::pop, .limit = StatementClass::seed};
 
-const Query<std::vector<ClaimRow>(Text queue, ClaimTerms, Text extent)> kScanQueue{
+const Query<std::vector<ClaimRow>(Text queue, ClaimTerms, Text extent, bool create)> kScanQueue{
     "pop_wildcard",
     QUEEN_SELECT_CLAIMS_FROM
-    "queen.log_claim_queue_v1($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, true)",
+    "queen.log_claim_queue_v1($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, true, $14)",
     kRegisters};
 
 const Query<std::vector<ClaimRow>(Text ns, Text task, ClaimTerms, Text extent)> kScanLabels{
@@ -243,7 +243,7 @@ Task<Result<ClaimResult>> Claims::scan(const PopRequest& request, ClaimTerms ter
         if (request.shape == PopRequest::Shape::discovery) {
             return kScanLabels(request.ns, request.task, terms, word);
         }
-        return kScanQueue(request.queue, terms, word);
+        return kScanQueue(request.queue, terms, word, request.creates_queue);
     };
     std::optional<ClaimResult> result;
     while (!result) { // without a row, the pop was not served

@@ -41,6 +41,7 @@ PopRequest next_pop(const Move& move) {
         {move.total - move.moved, kMaxBatch, move.per_second > 0 ? move.per_second : kMaxBatch}));
     request.partitions = request.batch;
     request.lease_seconds = kLeaseSeconds;
+    request.creates_queue = false;
     request.wait = true; // a candidate source may still be loading the queue
     request.timeout = 2s;
     return request;

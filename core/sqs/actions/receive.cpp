@@ -75,6 +75,7 @@ broker::PopRequest to_pop(const Call& call, const Options& options) {
     request.batch = request.partitions = static_cast<std::int32_t>(options.max_messages);
     request.wait = options.wait.count() > 0;
     request.timeout = options.wait;
+    request.creates_queue = false;
     request.lease_seconds =
         static_cast<std::int32_t>(std::max(options.visibility, seconds(1)).count());
     return request;

@@ -173,7 +173,7 @@ END $$;
 -- it does neither, and `conflates` is null unless the group is registered already.
 CREATE OR REPLACE FUNCTION queen._join_queue(
     p_tenant uuid, p_queue text, p_group text, p_sub_mode text, p_sub_from text, p_conflate boolean,
-    OUT queue queen.queues, OUT conflates boolean)
+    p_create boolean DEFAULT true, OUT queue queen.queues, OUT conflates boolean)
 LANGUAGE plpgsql AS $$
 DECLARE
     v_sub record;
@@ -187,7 +187,7 @@ BEGIN
     v_sub := queen._subscription(p_sub_mode, p_sub_from);
     FOR v_try IN 1..2 LOOP
         SELECT * INTO queue FROM queen.queues q WHERE q.tenant_id = p_tenant AND q.name = p_queue;
-        EXIT WHEN FOUND OR v_try = 2;
+        EXIT WHEN FOUND OR v_try = 2 OR NOT p_create;
         PERFORM queen._provision_queues(ARRAY[p_tenant], ARRAY[p_queue], false);
     END LOOP;
     IF queue.id IS NOT NULL THEN

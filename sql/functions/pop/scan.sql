@@ -165,17 +165,18 @@ END $$;
 
 -- Pops across the partitions of a queue, after registering the group. Returns a header row with the
 -- settings of the queue and the group, and the rows of _claim_scanned. The header's verdict is `shared`
--- for a queue without ordering.
+-- for a queue without ordering. Without p_create, a missing queue is empty and the group is not registered.
 CREATE OR REPLACE FUNCTION queen.log_claim_queue_v1(
     p_queue text,
     p_tenant uuid, p_group text, p_worker text, p_messages integer, p_max_partitions integer,
     p_bytes bigint, p_lease_s integer, p_auto_ack boolean, p_sub_mode text, p_sub_from text,
-    p_conflate boolean, p_scan text DEFAULT 'full', p_extended boolean DEFAULT false)
+    p_conflate boolean, p_scan text DEFAULT 'full', p_extended boolean DEFAULT false,
+    p_create boolean DEFAULT true)
 RETURNS SETOF queen.claim_result
 LANGUAGE plpgsql SET work_mem = '256MB' AS $$
 DECLARE
     v_group  record := queen._join_queue(p_tenant, p_queue, p_group, p_sub_mode, p_sub_from,
-                                         p_conflate);
+                                         p_conflate, p_create);
     v_header queen.claim_result;
 BEGIN
     v_header.claim.pop := 1;
