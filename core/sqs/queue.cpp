@@ -243,6 +243,9 @@ ApiResult<void> Queue::set_attribute(const std::string& attribute_name, std::str
     } else if (attribute_name == "DelaySeconds" && is_fifo()) {
         options_["delayedProcessing"] = value;
     }
+    if (attribute_name == "KmsDataKeyReusePeriodSeconds" && value == "300") {
+        value.clear(); // AWS does not report this default
+    }
     metadata_[attribute_name] = std::move(value);
     return {};
 }

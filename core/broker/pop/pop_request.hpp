@@ -25,7 +25,7 @@ struct PopRequest {
     Subscription subscription;
     std::optional<bool> conflation;     ///< nullopt: the group's setting
     std::optional<Autopilot> autopilot; ///< the sizes that the broker chooses
-    bool creates_queue = true; ///< false: a wildcard pop finds a missing queue empty
+    bool creates_queue = true;          ///< false: a wildcard pop finds a missing queue empty
 };
 
 } // namespace queen::broker
