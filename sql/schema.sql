@@ -349,6 +349,21 @@ CREATE TABLE log_segments (
         toast.vacuum_truncate=false,
         vacuum_truncate=false);
 
+CREATE TABLE log_staged (
+    id bigint NOT NULL GENERATED ALWAYS AS IDENTITY,
+    created_at timestamp with time zone NOT NULL,
+    tenant_id uuid NOT NULL,
+    queue text NOT NULL,
+    partition text NOT NULL,
+    transaction_id text,
+    headers text,
+    payload text NOT NULL,
+    PRIMARY KEY (id)
+) WITH (autovacuum_vacuum_cost_delay=0,
+        autovacuum_vacuum_scale_factor=0,
+        autovacuum_vacuum_threshold=5000,
+        vacuum_truncate=false);
+
 CREATE TABLE log_timers (
     tenant_id uuid NOT NULL DEFAULT '00000000-0000-0000-0000-000000000001'::uuid,
     queue text COLLATE "C" NOT NULL,
@@ -426,6 +441,14 @@ CREATE TABLE position_metadata (
     PRIMARY KEY (partition_id, consumer_group)
 );
 
+CREATE TABLE queue_metadata (
+    queue_id uuid NOT NULL,
+    version bigint NOT NULL,
+    entries jsonb NOT NULL,
+    FOREIGN KEY (queue_id) REFERENCES queues(id) ON DELETE CASCADE,
+    PRIMARY KEY (queue_id)
+);
+
 CREATE TABLE queue_minutes (
     queue_id uuid NOT NULL,
     minute timestamp with time zone NOT NULL,
@@ -448,6 +471,23 @@ CREATE TABLE queue_minutes (
     PRIMARY KEY (queue_id, minute, broker)
 ) WITH (vacuum_truncate=false);
 CREATE INDEX queue_minutes_minute ON queen.queue_minutes USING btree (minute);
+
+CREATE TABLE queue_moves (
+    id uuid NOT NULL DEFAULT gen_random_uuid(),
+    queue_id uuid NOT NULL,
+    started_at timestamp with time zone NOT NULL,
+    lease_until timestamp with time zone NOT NULL,
+    total bigint NOT NULL,
+    moved bigint NOT NULL DEFAULT 0,
+    per_second integer NOT NULL,
+    destination text NOT NULL,
+    status text NOT NULL DEFAULT 'running'::text,
+    failure text NOT NULL DEFAULT ''::text,
+    FOREIGN KEY (queue_id) REFERENCES queues(id) ON DELETE CASCADE,
+    PRIMARY KEY (id)
+);
+CREATE INDEX queue_moves_queue ON queen.queue_moves USING btree (queue_id, started_at);
+CREATE UNIQUE INDEX queue_moves_running ON queen.queue_moves USING btree (queue_id) WHERE (status = 'running'::text);
 
 CREATE TABLE queue_stats (
     queue_id uuid NOT NULL,
@@ -518,10 +558,13 @@ CREATE TABLE queues (
     retry_delay_max integer NOT NULL DEFAULT 0,
     paused boolean NOT NULL DEFAULT false,
     has_group_segments boolean NOT NULL DEFAULT false,
+    max_pending integer NOT NULL DEFAULT 0,
     CHECK (((name)::text <> ''::text)),
     PRIMARY KEY (id),
     UNIQUE (tenant_id, name)
 );
+CREATE INDEX queues_encrypted ON queen.queues USING btree (tenant_id, name) WHERE encryption_enabled;
+CREATE INDEX queues_max_pending ON queen.queues USING btree (tenant_id, name) WHERE (max_pending > 0);
 CREATE INDEX queues_namespace ON queen.queues USING btree (namespace, tenant_id);
 CREATE INDEX queues_task ON queen.queues USING btree (task, tenant_id);
 

@@ -2,6 +2,7 @@
 #include "broker/push/segment_packer.hpp"
 #include "model/frame.hpp"
 #include "model/segment.hpp"
+#include "support/recording_source.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
