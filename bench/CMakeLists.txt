@@ -10,6 +10,7 @@ add_library(queen_load STATIC
   load/kv_writer.cpp
   load/latency.cpp
   load/messages.cpp
+  load/sqs_messages.cpp
   load/traffic.cpp
   load/verifier.cpp
   load/workload.cpp

@@ -44,6 +44,7 @@ constexpr Flag kRatioFlags[] = {
     {"duration", "TIME", "dedup: time limit per case (5s)"},
 };
 constexpr Flag kChaosFlags[] = {
+    {"sqs", "", "use a FIFO queue through the SQS API"},
     {"faults", "N", "number of faults to inject (100)"},
     {"kinds", "A,B", "kinds of fault to choose from (all)"},
     {"list", "", "list the kinds of fault and exit"},
@@ -173,6 +174,7 @@ int chaos(const Arguments& arguments) {
     if (options.kinds.empty()) {
         options.kinds.assign(all.begin(), all.end());
     }
+    options.sqs = arguments.has("sqs");
     const ChaosResult result = run_chaos(options, progress(arguments));
     report(arguments, result);
     return result.verification.clean() ? 0 : 1;

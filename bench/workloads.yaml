@@ -13,6 +13,8 @@
 #   zipf                0        Zipf exponent for choosing a partition; 0 means uniform.
 #   queue_options                A map that is sent to POST /api/v1/configure.
 #   delivery            cumulative  Or individual (ackMode), or unordered (ordering: none; one stage).
+#   sqs                 false    Uses the SQS API: a FIFO queue with individual delivery, and a standard
+#                                queue with unordered delivery.
 #   hold_snapshot       false    Holds a database snapshot open after the first tenth of the run.
 #   producers           0        Connections that push.
 #   kv_put              false    The producers put one new key per request instead of pushing.
@@ -282,3 +284,42 @@ work-queue-snapshot:
   backlog_per_second: 10000
   backlog_segment: 10
   consumers: 64
+
+# Each pair compares the SQS API with the native API on the same kind of queue.
+sqs-native-1:
+  description: push, pop and ack 1 on one unordered partition
+  delivery: unordered
+  producers: 16
+  push_batch: 1
+  max_backlog: 1000
+  consumers: 32
+  pop_batch: 1
+
+sqs-1:
+  description: send, receive and delete 1 on one unordered partition
+  delivery: unordered
+  sqs: true
+  producers: 16
+  push_batch: 1
+  max_backlog: 1000
+  consumers: 32
+  pop_batch: 1
+
+sqs-native-10:
+  description: push, pop and ack 10 on one unordered partition
+  delivery: unordered
+  producers: 16
+  push_batch: 10
+  max_backlog: 1000
+  consumers: 32
+  pop_batch: 10
+
+sqs-10:
+  description: send, receive and delete 10 on one unordered partition
+  delivery: unordered
+  sqs: true
+  producers: 16
+  push_batch: 10
+  max_backlog: 1000
+  consumers: 32
+  pop_batch: 10

@@ -2,6 +2,7 @@
 
 #include "chaos/enqueuer.hpp"
 #include "load/report.hpp"
+#include "load/sqs_messages.hpp"
 #include "pause.hpp"
 #include "queenctl/text_table.hpp"
 #include "subject.hpp"
@@ -28,6 +29,17 @@ Workload chaos_workload(std::int64_t rate) {
             .stages = 3,
             .resend = true,
             .modes = {DeliveryMode::cumulative, DeliveryMode::individual, DeliveryMode::unordered}};
+}
+
+/// A FIFO queue with queue-wide deduplication.
+Workload sqs_workload(std::int64_t rate) {
+    Workload workload = chaos_workload(rate);
+    workload.consumers = 4;
+    workload.pop_batch = kMaxSqsBatch;
+    workload.groups = workload.stages = 1;
+    workload.modes = {DeliveryMode::individual};
+    workload.sqs = true;
+    return workload;
 }
 
 std::vector<FaultKind> plan(const std::vector<FaultKind>& kinds, std::int64_t faults,
@@ -96,7 +108,7 @@ ChaosResult run_chaos(const ChaosOptions& options, std::ostream& progress) {
     progress << "starting a primary, a standby and two brokers\n";
     Testbed testbed(options.queend);
     Enqueuer first(testbed.application.conninfo()), second(testbed.application.conninfo());
-    Traffic traffic(chaos_workload(options.rate),
+    Traffic traffic((options.sqs ? sqs_workload : chaos_workload)(options.rate),
                     {testbed.brokers[0].endpoint(), testbed.brokers[1].endpoint()},
                     options.run.seed, options.run.stall_timeout);
     ChaosResult result{.seed = options.run.seed};
@@ -108,7 +120,9 @@ ChaosResult run_chaos(const ChaosOptions& options, std::ostream& progress) {
         result.statistics = traffic.statistics();
         result.enqueues = first.commits() + second.commits();
         progress << "verifying\n";
-        traffic.add_audit_groups();
+        if (!options.sqs) { // SQS has no consumer groups
+            traffic.add_audit_groups();
+        }
         result.verification = traffic.verify();
     } catch (const std::runtime_error& error) {
         throw std::runtime_error(error.what() + log_tails(testbed));

@@ -11,6 +11,7 @@ struct ChaosOptions {
     std::int64_t rate = 0; ///< messages per second
     std::vector<FaultKind> kinds;
     std::string queend;
+    bool sqs = false;
 };
 
 struct ChaosResult {

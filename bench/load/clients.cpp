@@ -1,5 +1,7 @@
 #include "load/clients.hpp"
 
+#include "load/sqs_messages.hpp"
+
 #include <stdexcept>
 
 namespace queen::bench {
@@ -11,6 +13,12 @@ constexpr std::chrono::milliseconds kBacklogCheckInterval{2};
 // Each withheld message stops an ordered partition until its lease expires, so they must be rare.
 constexpr std::int64_t kWithholdEvery = 41;
 
+bool is_throttled(const Response& response) {
+    return response.status == 429 ||
+           (response.status == 403 &&
+            response.body.find("#RequestThrottled") != std::string_view::npos);
+}
+
 } // namespace
 
 Client::Client(ClientContext& context, const Endpoint& endpoint)
@@ -21,7 +29,7 @@ bool Client::succeeded(const Response& response, bool all_items) {
     if (response.ok() && all_items) {
         return true;
     }
-    if (response.status >= 300 && response.status < 500 && response.status != 429) {
+    if (response.status >= 300 && response.status < 500 && !is_throttled(response)) {
         throw std::runtime_error("the broker rejected a request: " + response.describe());
     }
     count_error(response);
@@ -38,7 +46,7 @@ bool Client::push_succeeded(const Response& response) {
 
 void Client::count_error(const Response& response) {
     ++context_.statistics.errors;
-    context_.statistics.throttled += response.status == 429;
+    context_.statistics.throttled += is_throttled(response) ? 1 : 0;
     context_.statistics.last_error = response.describe();
 }
 
@@ -85,6 +93,16 @@ void Producer::push() {
         }
         messages_.push_back({id_, sent, partition_, options_.noisy});
     }
+    if (options_.sqs) {
+        write_sqs_send(body_, options_.queue, messages_);
+        const auto sent_batch = [this](const Response& response) {
+            if (succeeded(response, read_sqs_batch(response.body) == messages_.size())) {
+                pushed();
+            }
+        };
+        connection_.send("POST", "/", body_, sent_batch, kSqsSend);
+        return;
+    }
     write_push(body_, options_.queue, messages_);
     if (options_.transport) {
         options_.transport(context_, body_, [this] { pushed(); });
@@ -107,13 +125,15 @@ void Producer::pushed() {
 
 Consumer::Consumer(ClientContext& context, const Endpoint& endpoint, Group& group, Options options)
     : Client(context, endpoint), group_(group), options_(std::move(options)),
-      pop_target_("/api/v1/pop/queue/" + group.queue + "?consumerGroup=" + group.name +
-                  "&subscriptionMode=all&batch=" + std::to_string(options_.batch) +
-                  "&partitions=" + std::to_string(options_.partitions) +
-                  (options_.draining ? "&leaseSeconds=60" : "") +
-                  (options_.poll_interval.count() > 0
-                       ? "&wait=false"
-                       : "&wait=true&timeout=" + std::to_string(options_.wait.count()))) {
+      pop_target_(
+          group.sqs ? sqs_receive(group.queue, options_.batch, options_.poll_interval.count() == 0)
+                    : "/api/v1/pop/queue/" + group.queue + "?consumerGroup=" + group.name +
+                          "&subscriptionMode=all&batch=" + std::to_string(options_.batch) +
+                          "&partitions=" + std::to_string(options_.partitions) +
+                          (options_.draining ? "&leaseSeconds=60" : "") +
+                          (options_.poll_interval.count() > 0
+                               ? "&wait=false"
+                               : "&wait=true&timeout=" + std::to_string(options_.wait.count()))) {
     pop();
 }
 
@@ -123,7 +143,9 @@ void Consumer::pop() {
         return;
     }
     sent_ = now();
-    connection_.send("GET", pop_target_, {}, [this](const Response& r) { popped(r); });
+    const auto handler = [this](const Response& response) { popped(response); };
+    group_.sqs ? connection_.send("POST", "/", pop_target_, handler, kSqsReceive)
+               : connection_.send("GET", pop_target_, {}, handler);
 }
 
 void Consumer::popped(const Response& response) {
@@ -131,7 +153,7 @@ void Consumer::popped(const Response& response) {
         return;
     }
     const SteadyTime received = now();
-    read_pop(response.body, deliveries_);
+    (group_.sqs ? read_sqs_messages : read_pop)(response.body, deliveries_);
     if (deliveries_.empty()) {
         ++context_.statistics.empty_pops;
         stopping_ = stopping_ || options_.done();
@@ -146,7 +168,9 @@ void Consumer::popped(const Response& response) {
     }
     // The ack is written now because the deliveries point into the response.
     acked_ = 0;
-    if (options_.ack_each) {
+    if (group_.sqs) {
+        ack_items_ = write_sqs_delete(ack_body_, group_.queue, deliveries_);
+    } else if (options_.ack_each) {
         single_acks_.resize(deliveries_.size());
         for (std::size_t i = 0; i < deliveries_.size(); ++i) {
             write_single_ack(single_acks_[i], group_.name, deliveries_[i]);
@@ -217,10 +241,12 @@ void Consumer::forward() {
     });
 }
 
-std::string_view Consumer::ack_target() const {
-    return transacts()         ? "/api/v1/transaction"
-           : options_.ack_each ? "/api/v1/ack"
-                               : "/api/v1/ack/batch";
+void Consumer::send_ack(std::string_view body, HttpConnection::Handler handler) {
+    const std::string_view target = group_.sqs          ? "/"
+                                    : transacts()       ? "/api/v1/transaction"
+                                    : options_.ack_each ? "/api/v1/ack"
+                                                        : "/api/v1/ack/batch";
+    connection_.send("POST", target, body, std::move(handler), group_.sqs ? kSqsDelete : "");
 }
 
 void Consumer::ack() {
@@ -228,7 +254,7 @@ void Consumer::ack() {
         ack_body_.swap(single_acks_[acked_]);
     }
     sent_ = now();
-    connection_.send("POST", ack_target(), ack_body_, [this](const Response& r) { acked(r); });
+    send_ack(ack_body_, [this](const Response& r) { acked(r); });
 }
 
 void Consumer::acked(const Response& response) {
@@ -237,7 +263,7 @@ void Consumer::acked(const Response& response) {
     }
     const auto named =
         std::span(deliveries_).subspan(acked_, options_.ack_each ? 1 : deliveries_.size());
-    if (read_ack(response.body) == ack_items_) {
+    if ((group_.sqs ? read_sqs_batch : read_ack)(response.body) == ack_items_) {
         const SteadyTime time = now();
         for (const Delivery& delivery : named) {
             group_.verifier.acknowledged(delivery, time);
@@ -265,7 +291,7 @@ void Consumer::resend() {
     if (++context_.statistics.resent % 2 == 0 || earlier_ack_body_.empty()) {
         earlier_ack_body_ = ack_body_;
     }
-    connection_.send("POST", ack_target(), earlier_ack_body_, [this](const Response&) { pop(); });
+    send_ack(earlier_ack_body_, [this](const Response&) { pop(); });
     earlier_ack_body_ = ack_body_;
 }
 

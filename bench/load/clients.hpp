@@ -50,6 +50,7 @@ struct Group {
     bool last_stage = true;
     Verifier verifier;
     bool resend = false; ///< see Workload
+    bool sqs = false;
 };
 
 class Client {
@@ -95,6 +96,7 @@ public:
         std::int64_t max_backlog = 0; ///< pause at this many undelivered messages; 0 for never
         bool noisy = false;           ///< see Message
         Transport transport{};        ///< null: HTTP
+        bool sqs = false;
     };
 
     Producer(ClientContext& context, const Endpoint& endpoint, Options options);
@@ -142,11 +144,11 @@ private:
     bool transacts() const {
         return (options_.transact || group_.resend) && !group_.forward_to.empty();
     }
-    std::string_view ack_target() const;
+    void send_ack(std::string_view body, HttpConnection::Handler handler);
 
     Group& group_;
     const Options options_;
-    const std::string pop_target_;
+    const std::string pop_target_; ///< with SQS, the body of the request
     std::vector<Delivery> deliveries_;
     std::string ack_body_;
     std::string earlier_ack_body_;

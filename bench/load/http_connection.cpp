@@ -53,10 +53,10 @@ HttpConnection::HttpConnection(EventLoop& loop, Endpoint endpoint)
       input_(kMaxHeadBytes, '\0') {}
 
 void HttpConnection::send(std::string_view method, std::string_view target, std::string_view body,
-                          Handler handler) {
+                          Handler handler, std::string_view headers) {
     handler_ = std::move(handler);
     output_.assign(method).append(" ").append(endpoint_.path).append(target);
-    output_.append(" HTTP/1.1\r\nHost: ").append(endpoint_.authority);
+    output_.append(" HTTP/1.1\r\nHost: ").append(endpoint_.authority).append(headers);
     if (!body.empty()) {
         output_.append("\r\nContent-Type: application/json\r\nContent-Length: ");
         output_.append(std::to_string(body.size()));

@@ -40,8 +40,9 @@ public:
     HttpConnection& operator=(const HttpConnection&) = delete;
 
     /// The loop calls `handler` once for this request and once for each resend().
+    /// @param headers further header lines, each preceded by CRLF
     void send(std::string_view method, std::string_view target, std::string_view body,
-              Handler handler);
+              Handler handler, std::string_view headers = {});
     void resend();
     /// Closes the socket. A request in flight fails with this reason.
     void close(std::string reason);

@@ -1,6 +1,7 @@
 #include "load/traffic.hpp"
 
 #include "load/kv_writer.hpp"
+#include "load/sqs_messages.hpp"
 
 #include <algorithm>
 #include <cmath>
@@ -42,6 +43,9 @@ Traffic::Traffic(Workload workload, std::vector<Endpoint> brokers, std::uint64_t
     : workload_(std::move(workload)), brokers_(std::move(brokers)), stall_timeout_(stall_timeout),
       random_(seed), queues_(static_cast<std::size_t>(workload_.stages)) {
     std::ranges::generate(queues_, unique_name);
+    if (workload_.sqs && mode_of(0) == DeliveryMode::individual) {
+        queues_.front() += ".fifo";
+    }
     for (std::size_t stage = 0; stage < queues_.size(); ++stage) {
         for (std::int64_t group = 0; group < workload_.groups; ++group) {
             add_group(stage, "group" + std::to_string(group), group == 0);
@@ -56,7 +60,7 @@ void Traffic::add_group(std::size_t stage, std::string name, bool forwards) {
          Verifier(context_.producers,
                   static_cast<std::size_t>(workload_.partitions + workload_.noisy_partitions),
                   mode_of(stage)),
-         workload_.resend});
+         workload_.resend, workload_.sqs});
 }
 
 DeliveryMode Traffic::mode_of(std::size_t stage) const {
@@ -114,10 +118,13 @@ void Traffic::store(std::int64_t messages, std::int64_t segment, std::int64_t pa
         Producer::Options options{
             .queue = queues_.front(),
             // One push must not reach a partition twice, or its segments would be merged.
-            .batch = segment * std::clamp<std::int64_t>(kBulkPush / segment, 1, partitions),
+            .batch = workload_.sqs
+                         ? kMaxSqsBatch
+                         : segment * std::clamp<std::int64_t>(kBulkPush / segment, 1, partitions),
             .segment = segment,
             .next_partition = [=] { return static_cast<std::uint32_t>((*next)++ % partitions); },
-            .limit = (segments + i) / kBulkConnections * segment};
+            .limit = (segments + i) / kBulkConnections * segment,
+            .sqs = workload_.sqs};
         clients_.push_back(std::make_unique<Producer>(context_, next_broker(), std::move(options)));
     }
     require_clients();
@@ -172,7 +179,8 @@ void Traffic::start_producers(std::span<const Producer::Transport> transports) {
                               .segment = workload_.scatter ? 1 : workload_.push_batch,
                               .next_partition = partition_chooser(workload_, random_),
                               .timed = workload_.consumers > 0,
-                              .max_backlog = workload_.max_backlog};
+                              .max_backlog = workload_.max_backlog,
+                              .sqs = workload_.sqs};
     const SteadyTime start = now();
     for (std::int64_t i = 0; i < workload_.producers; ++i) {
         if (workload_.kv_put) {

@@ -1,6 +1,7 @@
 #include "load/workload.hpp"
 
 #include "base/json.hpp"
+#include "load/sqs_messages.hpp"
 #include "settings/values.hpp"
 #include "settings/yaml.hpp"
 
@@ -101,6 +102,7 @@ const std::map<std::string_view, Setter>& setters() {
         {"ack_last_only", boolean(&Workload::ack_last_only)},
         {"ack_each", boolean(&Workload::ack_each)},
         {"transact", boolean(&Workload::transact)},
+        {"sqs", boolean(&Workload::sqs)},
         {"groups", integer(&Workload::groups, 1, 100)},
         {"stages", integer(&Workload::stages, 1, 100)},
     };
@@ -201,6 +203,14 @@ Result<void> validate(const Workload& workload) {
     }
     if (workload.ack_each && (workload.ack_last_only || workload.transact)) {
         return invalid(name + " cannot combine ack_each with ack_last_only or transact");
+    }
+    if (workload.sqs &&
+        (workload.modes.empty() || workload.modes.front() == DeliveryMode::cumulative ||
+         workload.push_batch > kMaxSqsBatch || workload.pop_batch > kMaxSqsBatch ||
+         workload.groups * workload.stages > 1 || workload.ack_each ||
+         workload.noisy_partitions > 0)) {
+        return invalid(name + " needs, for sqs, individual acks, batches of at most 10, one group "
+                              "and stage, and neither ack_each nor noisy_partitions");
     }
     if (workload.active_partitions > workload.partitions) {
         return invalid(name + " has more active_partitions than partitions");

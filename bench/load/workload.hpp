@@ -50,6 +50,7 @@ struct Workload {
     bool resend = false;
     /// The mode of each stage's queue, if any is not cumulative. Only the last may be unordered.
     std::vector<DeliveryMode> modes{};
+    bool sqs = false;
 
     /// The number of partitions that the producers write to.
     std::int64_t active() const { return active_partitions > 0 ? active_partitions : partitions; }
