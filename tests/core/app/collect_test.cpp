@@ -89,7 +89,8 @@ protected:
                                .groups = {{"q", "g", 12, 13.5s}},
                                .age = 14s});
         collect_switches(page, {.pop_maintenance = true});
-        collect_spool(page, {{2, 3, 4, 5, 6}, 7, 8, false, true});
+        collect_spool(page, {2, 3, 4, 5, 6, 7, 8, false, true});
+        collect_relay(page, {.relayed = 41, .failures = 42});
         const broker::Sources sources({{"mine", std::make_shared<ChattySource>()}}, "mine");
         static_cast<void>(sources.serving({})->source->peek({}));
         collect_sources(page, *sources.table());
@@ -140,10 +141,10 @@ protected:
         executor.timeouts = 1;
         executor.outage = true;
         executor.tasks_waiting = 8;
-        executor.lanes[static_cast<std::size_t>(Lane::admin)].running = 1;
-        executor.lanes[static_cast<std::size_t>(Lane::pop)].waiting = 9;
-        executor.lanes[static_cast<std::size_t>(Lane::push)].expired = 3;
-        executor.lanes[static_cast<std::size_t>(Lane::ack)].refused = 6;
+        executor.lanes[static_cast<std::size_t>(store::Lane::admin)].running = 1;
+        executor.lanes[static_cast<std::size_t>(store::Lane::pop)].waiting = 9;
+        executor.lanes[static_cast<std::size_t>(store::Lane::push)].expired = 3;
+        executor.lanes[static_cast<std::size_t>(store::Lane::ack)].refused = 6;
         broker::Scheduler::TaskStats task{
             .name = "sweep", .runs = 90, .failures = 91, .held = true, .late = 1500ms};
         collect_tasks(page, {{.name = "retention", .runs = 3, .held = true}, task});
@@ -170,19 +171,17 @@ protected:
                 out.add("Not a name", 1);
             }
         } driver;
-        broker::TimerFiring::Stats firing{.results = {113, 114, 115},
-                                          .failures = {116, 117, 118},
-                                          .dead_letters = 119,
-                                          .poisoned = 121,
-                                          .due = 122,
-                                          .due_capped = true,
-                                          .oldest_late = std::chrono::milliseconds(1500),
-                                          .tenants_dropped = 123,
-                                          .lag = {}};
-        LatencyHistogram lag;
-        lag.observe(std::chrono::milliseconds(4), 90);
-        lag.observe(std::chrono::milliseconds(40), 10);
-        firing.lag.emplace("t", lag.snapshot());
+        broker::FiringMetrics firing;
+        firing.fired.add(113);
+        firing.config_failures.add(118);
+        firing.dead_letters.add(119);
+        firing.poisoned.add(121);
+        firing.due = 122;
+        firing.due_capped = true;
+        firing.oldest_late = 1500ms;
+        firing.without_lag.add(123);
+        firing.record_lag("t", std::vector<Nanoseconds>(90, 4ms), 0ms);
+        firing.record_lag("t", std::vector<Nanoseconds>(10, 40ms), 0ms);
         collect_timers(page, firing, driver);
         collect_executor(page, executor);
 
@@ -304,7 +303,7 @@ TEST_F(Collect, EveryFigureStandsUnderItsName) {
         {"queen_maintenance_turns_total{task=\"sweep\",result=\"failed\"}", "91"},
         {"queen_maintenance_held{task=\"sweep\"}", "1"},
         {"queen_maintenance_late_seconds{task=\"sweep\"}", "1.5"},
-        {"queen_timers_fired_total{result=\"duplicate\"}", "114"},
+        {"queen_timers_fired_total{result=\"fired\"}", "113"},
         {"queen_timers_fire_failures_total{class=\"config\"}", "118"},
         {"queen_timers_dlq_total", "119"},
         {"queen_timers_poisoned_total", "121"},

@@ -7,6 +7,7 @@
 #include "support/manual_database.hpp"
 #include "support/manual_workers.hpp"
 #include "support/started.hpp"
+#include "support/temp_directory.hpp"
 
 #include <gtest/gtest.h>
 
