@@ -29,7 +29,7 @@ const Query<StagingProbe()> kProbe{"staged_probe",
                                    R"sql(
 select (select id from queen.log_staged order by id limit 1) is not null,
        pg_relation_size('queen.log_staged') > 0)sql",
-                                   {.lane = Lane::push, .repeat = Repeat::once}};
+                                   kRead};
 
 const Query<std::vector<ReadRow>(std::int32_t, std::int64_t, std::vector<Skipped>)> kReadStaged{
     "staged_read",
