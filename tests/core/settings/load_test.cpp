@@ -120,11 +120,12 @@ TEST(Load, WhatIsNotYamlNamesTheLine) {
     EXPECT_EQ(faults("listen: [::1]:6632\n"), "q.yaml:1:14: invalid YAML: end of map not found\n");
     EXPECT_EQ(faults("- a\n"),
               "q.yaml:1:1: is a list; allowed: a map of listen, data, server_id, database, limits, "
-              "pop, groups, segments, ack, dedup, statistics, metrics, switches, maintenance, "
+              "pop, groups, enqueue, segments, ack, dedup, statistics, metrics, switches, "
+"maintenance, "
               "compat, log, plugins, extra_plugins, candidates, plugin_folders, timers, spool, "
               "analytics, traces, "
               "tls, encryption, auth, "
-              "tenancy\n");
+              "tenancy, sqs\n");
 }
 
 TEST(Load, ValuesThatContradictEachOtherAreFoundWhereSomebodyWroteOne) {

@@ -209,7 +209,8 @@ TEST(Table, EveryOptionReachesItsField) {
                  {static_cast<std::int64_t>(s.auth.enabled), s.auth.jwks_refresh.count(),
                   s.auth.jwks_timeout.count(), s.auth.clock_skew.count(),
                   static_cast<std::int64_t>(s.tenancy.header),
-                  static_cast<std::int64_t>(s.tenancy.trusted_proxy)}) {
+                  static_cast<std::int64_t>(s.tenancy.trusted_proxy),
+static_cast<std::int64_t>(s.sqs.enabled), s.enqueue.poll_interval.count()}) {
                 out += "|" + std::to_string(number);
             }
             for (const std::string& origin : s.auth.allowed_origins) {
@@ -218,6 +219,9 @@ TEST(Table, EveryOptionReachesItsField) {
             for (const std::string& path : s.auth.skip_paths) {
                 out += "|" + path;
             }
+            for (const SqsKey& key : s.sqs.keys) {
+ out += "|" + key.id;
+}
             for (const std::string& folder : s.plugin_folders) {
                 out += "|" + folder;
             }
