@@ -1,11 +1,14 @@
 #include "support/postgres.hpp"
 
+#include "app/embedded/child_process.hpp"
 #include "app/embedded/cluster_directory.hpp"
 
 #include <libpq-fe.h>
 #include <unistd.h>
 
+#include <csignal>
 #include <filesystem>
+#include <fstream>
 #include <stdexcept>
 
 namespace queen::test {
@@ -128,10 +131,22 @@ pid_t TestPostgres::pid() const {
     return server_->pid();
 }
 
+// A backend outlives the postmaster until it next waits, and can serve statements meanwhile.
 void TestPostgres::kill9() {
-    const auto killed = server_->stop(app::EmbeddedPostgres::Shutdown::kill);
-    if (!killed) {
-        throw std::runtime_error(killed.error().message);
+    const std::string postmaster = std::to_string(pid());
+    std::vector<app::Process> backends;
+    std::ifstream children("/proc/" + postmaster + "/task/" + postmaster + "/children");
+    for (pid_t child = 0; children >> child;) {
+        if (auto backend = app::Process::open(child, false)) {
+            backends.push_back(std::move(*backend));
+        }
+    }
+    checked(server_->stop(app::EmbeddedPostgres::Shutdown::kill));
+    for (app::Process& backend : backends) {
+        backend.signal(SIGKILL);
+        if (!backend.wait(std::chrono::minutes(1))) {
+            throw std::runtime_error("a PostgreSQL backend did not die");
+        }
     }
 }
 
