@@ -121,7 +121,7 @@ TEST(Load, WhatIsNotYamlNamesTheLine) {
     EXPECT_EQ(faults("- a\n"),
               "q.yaml:1:1: is a list; allowed: a map of listen, data, server_id, database, limits, "
               "pop, groups, enqueue, segments, ack, dedup, statistics, metrics, switches, "
-"maintenance, "
+              "maintenance, "
               "compat, log, plugins, extra_plugins, candidates, plugin_folders, timers, spool, "
               "analytics, traces, "
               "tls, encryption, auth, "

@@ -210,7 +210,7 @@ TEST(Table, EveryOptionReachesItsField) {
                   s.auth.jwks_timeout.count(), s.auth.clock_skew.count(),
                   static_cast<std::int64_t>(s.tenancy.header),
                   static_cast<std::int64_t>(s.tenancy.trusted_proxy),
-static_cast<std::int64_t>(s.sqs.enabled), s.enqueue.poll_interval.count()}) {
+                  static_cast<std::int64_t>(s.sqs.enabled), s.enqueue.poll_interval.count()}) {
                 out += "|" + std::to_string(number);
             }
             for (const std::string& origin : s.auth.allowed_origins) {
@@ -220,8 +220,8 @@ static_cast<std::int64_t>(s.sqs.enabled), s.enqueue.poll_interval.count()}) {
                 out += "|" + path;
             }
             for (const SqsKey& key : s.sqs.keys) {
- out += "|" + key.id;
-}
+                out += "|" + key.id;
+            }
             for (const std::string& folder : s.plugin_folders) {
                 out += "|" + folder;
             }

@@ -30,6 +30,7 @@ struct Probe {
     std::string query{};
     std::string body{};
     std::string own{};
+    std::string ack_mode = "cumulative"; ///< of the queue
 };
 
 const std::map<std::string, Probe>& probes() {
@@ -46,6 +47,15 @@ const std::map<std::string, Probe>& probes() {
         {"POST /api/v1/ack/batch",
          {"", R"({"consumerGroup":"g","acknowledgments":[)" + ack + "]}"}},
         {"POST /api/v1/lease/:leaseId/extend", {"", R"({"seconds":7200})"}},
+        {"POST /api/v1/lease/:leaseId/messages",
+         {.body = R"({"consumerGroup":"g","messages":[{"partitionId":"$pid","offset":0,)"
+                  R"("leaseMs":7200000}]})",
+          .ack_mode = "individual"}},
+        {"POST /api/v1/resources/queues/:queue/pause", {}},
+        {"POST /api/v1/resources/queues/:queue/resume", {"", "", R"("paused")"}},
+        {"POST /api/v1/resources/queues/:queue/purge", {}},
+        {"POST /api/v1/messages/:partitionId/:transactionId/dead-letter",
+         {"", R"({"consumerGroup":"g"})"}},
         {"POST /api/v1/configure", {"", R"({"queue":"$queue","options":{"leaseTime":7}})"}},
         {"GET /api/v1/resources/queues", {}},
         {"GET /api/v1/resources/queues/:queue", {}},
@@ -189,7 +199,8 @@ std::string rows_of(SqlSession& sql, const std::string& tenant) {
                    {tenant});
     out += sql.one("select array_agg(k order by version) from queen.kv k where tenant_id = $1",
                    {tenant});
-    for (const std::string table : {"log_segments", "log_consumers", "log_txns", "stream_state"}) {
+    for (const std::string table :
+         {"log_segments", "log_consumers", "log_deliveries", "log_txns", "stream_state"}) {
         out += sql.one("select coalesce(string_agg(t::text, E'\\n' order by t::text), '') from "
                        "queen." +
                            table +
@@ -208,12 +219,19 @@ protected:
     TenantsTest() : broker_(start({"QUEEN_TENANCY_HEADER=1", "QUEEN_KV_TRUSTED_PROXY=1"})) {}
 
     /// A queue of tenant one with a message under lease, which is a dead letter of the group too.
-    Learnt learn(const std::string& queue) {
+    Learnt learn(const std::string& queue, const std::string& ack_mode = "cumulative") {
         Learnt learnt;
         learnt.queue = queue;
         learnt.name_space = queue.substr(0, queue.find('.'));
         learnt.task = queue.substr(queue.find('.') + 1);
         learnt.partition = "mine";
+        if (ack_mode != "cumulative") {
+            const std::string options = R"({"ackMode":")" + ack_mode + R"("})";
+            EXPECT_EQ(http.request("POST", "/api/v1/configure",
+                                   R"({"queue":")" + queue + R"(","options":)" + options + "}", one)
+                          .status,
+                      200);
+        }
         const auto pushed =
             http.request("POST", "/api/v1/push",
                          R"({"items":[{"queue":")" + queue +
@@ -294,7 +312,7 @@ TEST_F(TenantsTest, TEN3_WhatOneTenantLearntDoesNothingForAnother) {
         ASSERT_NE(found, probes().end()) << "how does another tenant try it?";
         const Probe& probe = found->second;
         const std::string step = std::to_string(++walked);
-        const Learnt learnt = learn("walk" + step + ".step" + step);
+        const Learnt learnt = learn("walk" + step + ".step" + step, probe.ack_mode);
         const auto before = rows_of(session, kOne);
         ASSERT_THAT(before, HasSubstr(learnt.queue));
 
