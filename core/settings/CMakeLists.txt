@@ -15,6 +15,7 @@ queen_library(settings
     environment.cpp
     layers.cpp
     load.cpp
+    log_options.cpp
     option_value.cpp
     plugin_options.cpp
     routes.cpp

@@ -1,6 +1,7 @@
 #include "settings/table.hpp"
 
 #include "settings/analytics_options.hpp"
+#include "settings/log_options.hpp"
 #include "settings/plugin_options.hpp"
 #include "settings/security_options.hpp"
 #include "settings/spool_options.hpp"
@@ -553,27 +554,6 @@ constexpr std::array kOptions{
            "options, and merge keeps them.",
            {},
            [](Settings& s, Value v) { s.configure_merges = v.text == "merge"; }},
-
-    Option{"log.level",
-           Type::choice,
-           "",
-           "information",
-           0,
-           0,
-           "fatal|critical|error|warning|notice|information|debug|trace",
-           "Minimum severity of logged messages.",
-           {"LOG_LEVEL"},
-           [](Settings& s, Value v) { s.log_level = std::move(v.text); }},
-    Option{"log.json",
-           Type::boolean,
-           "",
-           "false",
-           0,
-           0,
-           "",
-           "Write log lines as JSON objects instead of key=value pairs.",
-           {"QUEEN_LOG_JSON"},
-           [](Settings& s, Value v) { s.log_json = v.flag; }},
 };
 
 } // namespace
@@ -581,6 +561,7 @@ constexpr std::array kOptions{
 std::span<const Option> options() {
     static const std::vector<Option> kAll = [] {
         std::vector<Option> all(kOptions.begin(), kOptions.end());
+        all.insert(all.end(), log_options().begin(), log_options().end());
         all.insert(all.end(), plugin_options().begin(), plugin_options().end());
         all.insert(all.end(), timer_options().begin(), timer_options().end());
         all.insert(all.end(), spool_options().begin(), spool_options().end());
