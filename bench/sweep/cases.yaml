@@ -241,6 +241,7 @@ cases:
     before: [*pop, *bury]
   - request: POST /api/v1/messages/${batch.partitionId}/${batch.messages.0.transactionId}/dead-letter?offset=${batch.messages.0.offset} {"consumerGroup":"g"}
     before: [*supply, *pop]
+    linear: [groups]  # it first reads the message, with the progress of every group
   - request: POST /api/v1/dlq/${letters.messages.0.id}/replay
     before: [*letters]
   - request: POST /api/v1/dlq/replay {"queue":"main","limit":${items}}
