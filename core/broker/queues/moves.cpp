@@ -98,7 +98,8 @@ Task<Result<std::int64_t>> move_batch(Engine& engine, const Move& move) {
         if (valid) {
             QUEEN_TRY(record, read_queue_record(engine, move.tenant, queue));
         }
-        if (!record) {
+        // A newer queue of that name is what the previous batch left if it raced with the deletion.
+        if (!record || record->created_at > move.started_at) {
             co_return fail(Errc::conflict, std::string(Move::kNoDestination));
         }
     }
@@ -118,9 +119,13 @@ Task<Result<std::optional<Uuid>>> Moves::start(Move move) {
     move.total = counts.waiting;
     QUEEN_TRY(const auto id, engine_.database.run(kStart(move.tenant, move.source, move.destination,
                                                          move.per_second, move.total)));
-    if (id) {
-        move.id = *id;
-        spawn(run(std::move(move)));
+    if (!id) {
+        co_return id;
+    }
+    QUEEN_TRY(auto recorded, list(move.tenant, move.source));
+    if (const auto started = std::ranges::find(recorded, *id, &Move::id);
+        started != recorded.end()) {
+        spawn(run(std::move(*started)));
     }
     co_return id;
 }
