@@ -90,7 +90,7 @@ private:
     Uuid7 ids_;
     std::map<StagingTarget, SteadyTime> set_aside_; ///< until when
     SteadyTime next_measurement_{}, next_warning_{};
-    bool idle_ = false; ///< the last round found nothing
+    bool idle_ = true; ///< the last round found nothing
 
     mutable std::mutex mutex_;
     Stats stats_;
