@@ -258,6 +258,7 @@ TEST_F(RelayTest, TheLoopWaitsWhileDisabledAndOutlastsAFailure) {
     node.enabled = true;
     node.parts.ticker.advance(50ms);
     node.parts.workers.run_all();
+    node.database.complete("staged_probe");
     node.database.complete("staged_read");
     node.database.fail("staged_append", {Errc::overloaded, "the disk is full", "53100"});
     EXPECT_THAT(node.warnings, ElementsAre(HasSubstr("the disk is full")));
