@@ -160,7 +160,7 @@ Result<broker::StatePartitions> read_state_partitions(std::string_view body) {
     constexpr auto kAny = std::numeric_limits<std::int32_t>::max();
     page.limit = std::clamp(read_count(root, "limit", kMaxPartitions, kAny), 1, kMaxPartitions);
     page.untouched = std::chrono::milliseconds(read_count(root, "untouched_for_ms", 0, kAny));
-    return root.finish(std::move(page));
+    return root.finish(page);
 }
 
 Result<broker::StreamClaim> read_stream_claim(std::string_view body) {
