@@ -44,6 +44,9 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
   set(CMAKE_CXX_COMPILE_OPTIONS_USE_PCH -Xclang -include-pch -Xclang <PCH_FILE>)
   add_compile_options("SHELL:-Xclang -fno-pch-timestamp")
   target_compile_options(queen_warnings INTERFACE -Wno-overlength-strings) # embedded files
+  if(QUEEN_SANITIZE MATCHES "undefined")
+    add_compile_options(-fno-sanitize=function) # Clang 14 cannot assemble a coroutine with this check
+  endif()
   if(QUEEN_SANITIZE MATCHES "address")
     add_compile_options(-g1 -D__SANITIZE_ADDRESS__) # GCC defines the macro itself
     add_compile_options(-fsanitize-ignorelist=${PROJECT_SOURCE_DIR}/tests/fuzz/sanitizer_ignorelist.txt)
