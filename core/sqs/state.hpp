@@ -3,6 +3,8 @@
 #include "broker/engine.hpp"
 #include "sqs/protocol/value.hpp"
 
+#include <chrono>
+
 namespace queen::sqs {
 
 inline constexpr std::string_view kStateNamespace = "queen-sqs";
