@@ -24,12 +24,13 @@ struct ReadRow {
 };
 
 // An idle broker runs this all the time, and a function would double its cost. The order makes it
-// use the index, because the empty table may be large.
+// use the index, because the empty table may be large. In the admin lane, one slow report would
+// hold up every enqueued message.
 const Query<StagingProbe()> kProbe{"staged_probe",
                                    R"sql(
 select (select id from queen.log_staged order by id limit 1) is not null,
        pg_relation_size('queen.log_staged') > 0)sql",
-                                   kRead};
+                                   {.lane = Lane::push, .repeat = Repeat::once}};
 
 const Query<std::vector<ReadRow>(std::int32_t, std::int64_t, std::vector<Skipped>)> kReadStaged{
     "staged_read",

@@ -21,7 +21,7 @@ using testing::HasSubstr;
 using testing::IsEmpty;
 
 /// A broker of its own for each test, so that figures are exact. Its backoff is a minute and nobody
-/// looks for timers: nothing happens but what the test does.
+/// looks for timers or enqueued messages: nothing happens but what the test does.
 class MetricsTest : public testing::Test {
 protected:
     void start(const TestPostgres& postgres, const std::string& database,
@@ -30,6 +30,7 @@ protected:
             BrokerOptions{.config = "database: {url: \"" + postgres.conninfo(database) +
                                     "\", sessions: 4}\n"
                                     "pop: {backoff_initial: 60s, backoff_max: 60s}\n"
+                                    "enqueue: {poll_interval: 0s}\n"
                                     "plugins:\n"
                                     "  - {name: hotlist, path: hotlist.so}\n"
                                     "  - {name: sqlscan, path: sqlscan.so}\n" +
