@@ -97,6 +97,8 @@ pop:
   backoff_max: 1s
   # Time within which the broker serves a partition that its source skips; 0s: never. [0s to 1h]
   starvation_limit: 1m
+  # Longest time for which a source may withhold a partition on purpose. [0s to 1d]
+  withhold_limit: 10m
   # Check the database for pending messages before a waiting pop attempts a claim.
   # Environment: QUEEN_POP_PENDING_GATE
   pending_gate: true

@@ -58,6 +58,10 @@ pluginhost::HostServices PluginServices::services() {
                              std::uint64_t ready) {
         parking_.wake_wildcards(queue.key, group, ready);
     };
+    const auto wake_consumer = [this](const plugin::Scope& scope, std::string_view consumer) {
+        parking_.wake_consumer(scope.queue.key, scope.group, consumer);
+        parking_.wake_consumer(broker::discovery_gate(scope.queue.tenant), scope.group, consumer);
+    };
     const auto reseed = [this](std::string_view source, const plugin::Scope& scope,
                                plugin::Ticket ticket, Nanoseconds window) {
         reseeder_.reseed(source, scope, ticket, window);
@@ -80,7 +84,8 @@ pluginhost::HostServices PluginServices::services() {
                         peers->missed();
                     }
                 },
-            .conninfo = conninfo_};
+            .conninfo = conninfo_,
+            .wake_consumer = wake_consumer};
 }
 
 void PluginServices::attach(pluginhost::PluginHost& host) {

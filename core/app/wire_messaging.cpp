@@ -111,6 +111,7 @@ void BrokerApp::Parts::make_pop_and_ack() {
                              .activity = activity,
                              .max_bytes = settings.limits.answer_bytes,
                              .starvation_limit = settings.pop.starvation_limit,
+                             .withhold_limit = settings.pop.withhold_limit,
                              .warn = warn,
                              .responses = &responses,
                              .registry = ack_registry.get(),

@@ -221,10 +221,15 @@ plugin::Selection CandidateAdapter::take(const plugin::Take& take, plugin::Names
                             std::min(take.limit, kMostNames)};
     const queen_name_sink c_sink = sink.as_c();
     queen_selection made{};
-    if (guard.run(
-            Call::take,
-            [&] { return instance_->table().take(instance_->self(), &c_take, &c_sink, &made); }, 0,
-            budgeted(*instance_, c_take.limit)) != 0) {
+    std::uint64_t max_messages = 0;
+    const auto call = [&] {
+        const queen_candidates& table = instance_->table();
+        return table.take_v2 != nullptr
+                   ? table.take_v2(instance_->self(), &c_take, to_c(take.consumer), &c_sink, &made,
+                                   &max_messages)
+                   : table.take(instance_->self(), &c_take, &c_sink, &made);
+    };
+    if (guard.run(Call::take, call, 0, budgeted(*instance_, c_take.limit)) != 0) {
         return scan(); // a failed take hands nothing over, so there is nothing to settle
     }
     if (made.cookie != nullptr || sink.accepted() > 0) {
@@ -245,6 +250,7 @@ plugin::Selection CandidateAdapter::take(const plugin::Take& take, plugin::Names
             return selection;
         }
         selection.pick = Pick::names;
+        selection.max_messages = max_messages;
         break;
     default:
         guard.count(Fault::bad_answer, "take");
@@ -270,6 +276,20 @@ void CandidateAdapter::settle(const plugin::Scope& /*scope*/,
     auto* held = dynamic_cast<HeldCookie*>(cookie.get());
     QUEEN_ASSERT(held != nullptr, "a selection settles with a source that the host loaded");
     held->settle(verdicts);
+}
+
+SteadyTime CandidateAdapter::withheld_until(const plugin::Scope& scope,
+                                            std::string_view partition) {
+    if (instance_->table().withheld_until == nullptr || instance_->guard().paused()) {
+        return SteadyTime::min();
+    }
+    const queen_scope c_scope = to_c(scope);
+    std::int64_t until = INT64_MIN;
+    const auto failed = instance_->guard().run(Call::withheld_until, [&] {
+        return instance_->table().withheld_until(instance_->self(), &c_scope, to_c(partition),
+                                                 &until);
+    });
+    return failed != 0 ? SteadyTime::min() : plugin::time_from_c(until);
 }
 
 /// The source may have lost a mark or a release: what it holds is no longer true in excess only.
@@ -416,7 +436,7 @@ void CandidateAdapter::stats(plugin::Stats& out) {
 // ---- the instance, and what it calls -----------------------------------------------------------
 
 const queen_host_candidates CandidateInstance::kHostCandidates{
-    sizeof(queen_host_candidates), 0, host_wake, host_reseed, host_tick_at};
+    sizeof(queen_host_candidates), 0, host_wake, host_reseed, host_tick_at, host_wake_consumer};
 
 tl::expected<std::shared_ptr<CandidateInstance>, std::string>
 CandidateInstance::create(Parts parts) {
@@ -425,6 +445,11 @@ CandidateInstance::create(Parts parts) {
         CandidateInstance& made = **instance;
         made.unmeasured("wants_backlog: an exception of unknown type",
                         [&] { made.wants_backlog_ = made.table_.wants_backlog(made.self()) != 0; });
+    }
+    if (instance && (*instance)->table_.withholds != nullptr) {
+        CandidateInstance& made = **instance;
+        made.unmeasured("withholds: an exception of unknown type",
+                        [&] { made.withholds_ = made.table_.withholds(made.self()) != 0; });
     }
     // The first tick is due at once: only the plugin knows when it wants the next.
     if (instance && (*instance)->table_.tick != nullptr) {
@@ -443,6 +468,15 @@ void CandidateInstance::host_wake(const queen_host* host, const queen_queue* que
         if (self.services().wake) {
             self.services().wake(from_c(*queue),
                                  group == nullptr ? std::string_view{} : from_c(*group), ready);
+        }
+    });
+}
+
+void CandidateInstance::host_wake_consumer(const queen_host* host, const queen_scope* scope,
+                                           queen_str consumer) noexcept {
+    serve<CandidateInstance>(host, [&](CandidateInstance& self) {
+        if (self.services().wake_consumer) {
+            self.services().wake_consumer(from_c(*scope), from_c(consumer));
         }
     });
 }

@@ -28,6 +28,7 @@ public:
 
     const queen_candidates& table() const noexcept { return table_; }
     bool wants_backlog() const noexcept { return wants_backlog_; }
+    bool withholds() const noexcept { return withholds_; }
     void tick_if_due(SteadyTime now) override { run_tick(table_.tick, now); }
     void stats(plugin::Stats& out) { collect(table_.stats, out); }
 
@@ -41,10 +42,13 @@ private:
                           uint64_t ready) noexcept;
     static void host_reseed(const queen_host* host, const queen_scope* scope, uint64_t ticket,
                             int64_t window) noexcept;
+    static void host_wake_consumer(const queen_host* host, const queen_scope* scope,
+                                   queen_str consumer) noexcept;
     static const queen_host_candidates kHostCandidates;
 
     const queen_candidates table_;
     bool wants_backlog_ = false;
+    bool withholds_ = false;
 };
 
 /// The port. Copies nothing but names and scopes; one call costs two readings of the clock more
@@ -78,6 +82,9 @@ public:
     /// comes to it.
     bool missed() override;
     bool wants_backlog() const override { return instance_->wants_backlog(); }
+    bool withholds_partitions() const override { return instance_->withholds(); }
+    /// A plugin that fails or is paused withholds nothing.
+    SteadyTime withheld_until(const plugin::Scope& scope, std::string_view partition) override;
 
 private:
     bool left_alone(const plugin::Scope& scope);

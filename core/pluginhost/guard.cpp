@@ -72,6 +72,8 @@ std::string_view to_string(Call call) noexcept {
         return "reseed_page";
     case Call::reseed_done:
         return "reseed_done";
+    case Call::withheld_until:
+        return "withheld_until";
     case Call::tick:
         return "tick";
     case Call::stats:

@@ -69,6 +69,7 @@ enum class Call {
     configured,
     reseed_page,
     reseed_done,
+    withheld_until,
     tick,
     stats,
     listened,
@@ -78,7 +79,7 @@ enum class Call {
     answered,
     missed,
 };
-inline constexpr std::size_t kCalls = 18;
+inline constexpr std::size_t kCalls = 19;
 std::string_view to_string(Call call) noexcept;
 
 struct GuardLimits {

@@ -42,6 +42,8 @@ struct HostServices {
     /// The current libpq connection string, for plugins that open their own connections. Null:
     /// plugins have no database access. @thread any
     std::function<std::string()> conninfo = {};
+    /// Wakes one waiting pop of the scope that carries this consumer id.
+    std::function<void(const plugin::Scope&, std::string_view consumer)> wake_consumer = {};
 };
 
 } // namespace queen::pluginhost

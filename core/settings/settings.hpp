@@ -96,6 +96,7 @@ struct PopSettings {
     std::int64_t default_batch = 200;
     bool pending_gate = true;
     std::chrono::milliseconds starvation_limit{60'000}; ///< 0: no limit
+    std::chrono::milliseconds withhold_limit{600'000};
 };
 
 /// PEM text; empty if not set.

@@ -73,6 +73,10 @@ public:
     void stats(plugin::Stats& out) override { source_->stats(out); }
     bool missed() override { return source_->missed(); }
     bool wants_backlog() const override { return source_->wants_backlog(); }
+    bool withholds_partitions() const override { return source_->withholds_partitions(); }
+    SteadyTime withheld_until(const plugin::Scope& scope, std::string_view partition) override {
+        return source_->withheld_until(scope, partition);
+    }
 
 private:
     const SourcePtr source_;

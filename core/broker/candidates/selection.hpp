@@ -23,6 +23,8 @@ public:
 
     plugin::Pick pick() const noexcept { return selection_.pick; }
     bool loading() const noexcept { return selection_.loading; }
+    /// The source's limit on the messages of the claim; 0 for none.
+    std::uint64_t max_messages() const noexcept { return selection_.max_messages; }
     const std::vector<std::string>& names() const noexcept { return names_; }
     /// The windowBuffer that every name has waited for in memory; nullopt: the store has to.
     std::optional<Nanoseconds> window_held() const noexcept {

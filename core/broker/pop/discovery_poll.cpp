@@ -47,6 +47,7 @@ Polled poll_labels(PopState& pop, bool again) {
                                                                   Scan::queues, poll.deadline())));
         queues = std::move(listed.pending_queues);
     }
+    SteadyTime next_due = SteadyTime::max();
     for (; !queues.empty() && !poll.batch_is_full(); queues.pop_back()) {
         QUEEN_TRY(const PollOutcome outcome, poll_part(poll, queues.back()));
         if (outcome.hold_until || outcome.over) {
@@ -54,8 +55,9 @@ Polled poll_labels(PopState& pop, bool again) {
             pop.info.paused = outcome.over && pop.partitions.empty();
             co_return outcome;
         }
+        next_due = std::min(next_due, outcome.next_due);
     }
-    co_return PollOutcome();
+    co_return PollOutcome{.next_due = next_due};
 }
 
 } // namespace queen::broker

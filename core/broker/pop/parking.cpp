@@ -76,7 +76,8 @@ struct Parking::Scope {
     std::uint64_t version = 0;                                ///< moved by each wake
     std::map<std::uint64_t, std::shared_ptr<Waiter>> waiters; ///< by seat
     std::map<std::pair<std::uint64_t, std::uint64_t>, std::shared_ptr<Waiter>>
-        held; ///< by need and seat
+        held;                                                               ///< by need and seat
+    std::map<std::pair<std::string_view, std::uint64_t>, Place*> consumers; ///< by id and seat
     std::int64_t attempt = 1;
     bool source_idle = false; ///< as of the last pop that parked
     Ticker::Id timer = 0;     ///< 0: none
@@ -218,7 +219,12 @@ std::unique_ptr<Parking::Place> Parking::enter(const WaitScope& wanted) {
         }
     }
     ++scope->places;
-    return std::unique_ptr<Place>(new Place(*this, shard, *gate, *scope, shard.next_seat++));
+    std::unique_ptr<Place> place(new Place(*this, shard, *gate, *scope, shard.next_seat++));
+    if (!wanted.consumer.empty()) {
+        place->consumer_ = wanted.consumer;
+        scope->consumers[{place->consumer_, place->seat_}] = place.get();
+    }
+    return place;
 }
 
 void Parking::exit(Place& place) {
@@ -230,6 +236,7 @@ void Parking::exit(Place& place) {
     {
         const std::lock_guard lock(shard.mutex);
         left = remove(place);
+        scope.consumers.erase({place.consumer_, place.seat_});
         if (--scope.places > 0) {
             return;
         }
@@ -257,6 +264,7 @@ void Parking::exit(Place& place) {
 void Parking::ticket(Place& place) {
     const std::lock_guard lock(place.shard_.mutex);
     place.ticket_ = place.scope_.version;
+    place.called_ = false;
 }
 
 Nanoseconds Parking::floor_of(const Scope& scope) const noexcept {
@@ -272,7 +280,7 @@ bool Parking::park(Place& place, std::shared_ptr<Waiter> waiter, SteadyTime next
     Ticker::Id replaced = 0;
     {
         const std::lock_guard lock(place.shard_.mutex);
-        if (closed() || scope.version != place.ticket_) {
+        if (closed() || scope.version != place.ticket_ || place.called_) {
             park_refused_.add();
             return false;
         }
@@ -298,7 +306,7 @@ bool Parking::park(Place& place, std::shared_ptr<Waiter> waiter, SteadyTime next
 
 bool Parking::hold(Place& place, std::shared_ptr<Waiter> waiter, std::uint64_t need) {
     const std::lock_guard lock(place.shard_.mutex);
-    if (closed() || place.scope_.version != place.ticket_) {
+    if (closed() || place.scope_.version != place.ticket_ || place.called_) {
         park_refused_.add();
         return false;
     }
@@ -393,6 +401,31 @@ void Parking::wake_wildcards(std::string_view key, std::string_view group, std::
             return;
         }
         gate->each_wide(group, [&](Scope& scope) { left(*gate, touch(scope, count, resumes)); });
+    }
+    woken_.add(resumes.size());
+    resume_all(resumes);
+}
+
+void Parking::wake_consumer(std::string_view key, std::string_view group,
+                            std::string_view consumer) {
+    auto& shard = shard_of(key);
+    Resumes resumes;
+    {
+        const std::lock_guard lock(shard.mutex);
+        auto* gate = shard.find(key);
+        if (gate == nullptr) {
+            return;
+        }
+        gate->each_wide(group, [&](Scope& scope) {
+            for (auto at = scope.consumers.lower_bound({consumer, 0});
+                 at != scope.consumers.end() && at->first.first == consumer; ++at) {
+                if (auto waiter = remove(*at->second)) {
+                    resumes.push_back(std::move(waiter));
+                    return;
+                }
+                at->second->called_ = true;
+            }
+        });
     }
     woken_.add(resumes.size());
     resume_all(resumes);

@@ -54,6 +54,7 @@ struct WaitScope {
     std::string group;
     std::optional<std::string> partition;                      ///< pinned
     std::optional<std::pair<std::string, std::string>> labels; ///< discovery: namespace, task
+    std::string consumer{}; ///< for Parking::wake_consumer(); not a part of the scope
 };
 
 std::string discovery_gate(std::string_view tenant);
@@ -111,6 +112,9 @@ public:
         const std::uint64_t seat_;
         std::uint64_t ticket_ = 0;
         std::uint64_t need_ = 0; ///< while held
+        std::string consumer_;
+        bool called_ =
+            false; ///< by wake_consumer(), since the ticket; guarded by the shard's mutex
     };
 
     Parking(Ticker& ticker, const Clock& clock, Backoff backoff);
@@ -147,6 +151,10 @@ public:
     /// every group), at once. Pinned pops ask no source, so there is nothing new for them.
     /// @thread any, without locks that waiters may need
     void wake_wildcards(std::string_view gate, std::string_view group, std::uint64_t count);
+
+    /// Resumes one wildcard or discovery pop of the consumer, or makes one that is polling poll
+    /// again. Other pops are not disturbed. @thread any, without locks that waiters may need
+    void wake_consumer(std::string_view gate, std::string_view group, std::string_view consumer);
 
     /// One waiter of each scope looks, as if its floor had come, many of them together; who is
     /// about to park looks again instead. @thread any, without locks that waiters may need

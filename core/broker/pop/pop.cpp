@@ -20,7 +20,8 @@ constexpr std::chrono::seconds kWarningInterval{1};
 constexpr int kMaxExhaustedRounds = 16;
 
 WaitScope wait_scope(const PopState& pop) {
-    WaitScope scope{.gate = pop.key, .group = pop.request.group};
+    WaitScope scope{
+        .gate = pop.key, .group = pop.request.group, .consumer = pop.request.consumer_id};
     if (pop.request.shape == Shape::pinned) {
         scope.partition = pop.request.partition;
     } else if (pop.request.shape == Shape::discovery) {

@@ -56,6 +56,7 @@ public:
         std::shared_ptr<metrics::Activity> activity{};   ///< null: counters of its own
         std::int64_t max_bytes = std::int64_t{64} << 20; ///< of one batch, uncompressed
         std::chrono::milliseconds starvation_limit{0};   ///< see StarvationGuard; 0: none
+        std::chrono::milliseconds withhold_limit{0};     ///< see GroupWatch::take_overdue()
         /// Reports failures that a waiting client does not see. Called at most once a second.
         std::function<void(const std::string&)> warn{};
         ResponseBudget* responses = nullptr; ///< may lower `max_bytes`; null: no total limit

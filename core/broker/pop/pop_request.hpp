@@ -26,6 +26,7 @@ struct PopRequest {
     std::optional<bool> conflation;     ///< nullopt: the group's setting
     std::optional<Autopilot> autopilot; ///< the sizes that the broker chooses
     bool creates_queue = true;          ///< false: a wildcard pop finds a missing queue empty
+    std::string consumer_id{};          ///< chosen by the client; may be empty
 };
 
 } // namespace queen::broker

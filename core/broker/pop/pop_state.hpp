@@ -27,7 +27,13 @@ struct PopContext : Pop::Services {
     const LongPoll long_poll{parking, workers, burst, ticker, clock, options.parked};
     Claims claims{database, workers, clock, options.max_batches};
     PendingProbe probe{database, clock, activity->pop};
-    StarvationGuard guard{database,    parking, workers, ticker, clock, options.starvation_limit,
+    StarvationGuard guard{database,
+                          parking,
+                          workers,
+                          ticker,
+                          clock,
+                          options.starvation_limit,
+                          options.withhold_limit,
                           options.warn};
     SeededGroups seeded{clock};
     SharedPartitions shared{announcer, workers, ticker, clock};

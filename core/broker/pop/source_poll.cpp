@@ -43,8 +43,7 @@ public:
         for (std::uint32_t round = 0; round < kMaxRounds && pop.watch; ++round) {
             const bool idle =
                 ready.state == ReadyState::nothing || pop.watch->source_found_nothing();
-            const auto overdue =
-                pop.watch->take_overdue(static_cast<std::size_t>(size.partitions), idle);
+            const auto overdue = take_overdue(idle);
             if (overdue.empty()) {
                 break;
             }
@@ -110,12 +109,16 @@ private:
             }
             context.shared.offered(scope(), selection_->names());
             QUEEN_TRY(auto result, claim(context.claims.among(
-                                       {terms(), request.queue, selection_->names(),
+                                       {selected_terms(), request.queue, selection_->names(),
                                         source_waited_for_window(), source_->wants_backlog()},
                                        deadline())));
             record(result, Pick::names);
             if (result.partitions.empty()) {
                 continue;
+            }
+            if (withholds_) { // the next pop finds out when it has to wake
+                note_delivery();
+                co_return deliver(result, true);
             }
             if (!known_pending_ || !source_is_new_ || reached_a_limit(result)) {
                 co_return deliver(result, more_is_ready(true));
@@ -169,7 +172,15 @@ private:
     ///
     /// Without a mesh, the source learns of a push to another broker only at its next reseed. A pop
     /// that does not wait therefore asks the database now and then.
+    ///
+    /// Either would deliver partitions that a source withholds, so neither applies to such a
+    /// source.
     Polled without_candidates(plugin::Readiness ready) {
+        const PollOutcome empty{.next_due = ready.next_due,
+                                .source_idle = ready.state == ReadyState::nothing};
+        if (withholds_ && !source_distrusted()) {
+            co_return empty;
+        }
         if (const auto open = context.shared.open(scope()); !open.empty()) {
             QUEEN_TRY(auto result,
                       claim(context.claims.among({terms(), request.queue, open}, deadline())));
@@ -181,8 +192,7 @@ private:
         const bool suspect = known_pending_ || source_distrusted();
         if (!suspect &&
             (request.wait || !context.probe.due(request, context.options.probe_interval))) {
-            co_return PollOutcome{.next_due = ready.next_due,
-                                  .source_idle = ready.state == ReadyState::nothing};
+            co_return empty;
         }
         if (!known_pending_ && !probed_) {
             QUEEN_TRY(const bool pending, probe(!suspect));
@@ -191,6 +201,24 @@ private:
             }
         }
         QUEEN_RETURN(scan(suspect ? Scan::full : Scan::recent));
+    }
+
+    std::vector<std::string> take_overdue(bool source_idle) const {
+        return pop.watch->take_overdue(static_cast<std::size_t>(size.partitions), source_idle,
+                                       context.clock.now(), [this](std::string_view partition) {
+                                           return withholds_
+                                                      ? source_->withheld_until(scope(), partition)
+                                                      : SteadyTime::min();
+                                       });
+    }
+
+    ClaimTerms selected_terms() const {
+        ClaimTerms selected = terms();
+        if (const auto limit = selection_->max_messages();
+            limit > 0 && std::cmp_less(limit, selected.messages)) {
+            selected.messages = static_cast<std::int32_t>(limit);
+        }
+        return selected;
     }
 
     Task<Result<bool>> probe(bool recent_only) const {
@@ -222,7 +250,8 @@ private:
                 // Later rounds ask for more, so that many stale candidates do not hide a good one.
                 .limit = round_ > 0 ? kMaxCandidates
                                     : std::clamp(std::uint64_t{8} * partitions, kMinCandidates,
-                                                 kMaxCandidates)};
+                                                 kMaxCandidates),
+                .consumer = request.consumer_id};
     }
 
     PollOutcome nothing_taken() const {
@@ -254,7 +283,17 @@ private:
         }
     }
 
-    bool source_distrusted() const { return pop.watch && pop.watch->source_distrusted(); }
+    void note_delivery() const {
+        if (pop.watch) {
+            pop.watch->note_delivery();
+        }
+    }
+
+    /// A source that withholds is often idle on purpose, so it is trusted while it delivers at all.
+    bool source_distrusted() const {
+        return pop.watch && pop.watch->source_distrusted() &&
+               !(withholds_ && pop.watch->source_delivers());
+    }
 
     /// @param guess the result if the source does not know
     bool more_is_ready(bool guess) const {
@@ -283,6 +322,7 @@ private:
 
     const ServingPtr serving_ = context.sources.serving(scope());
     const SourcePtr& source_ = serving_->source;
+    const bool withholds_ = source_->withholds_partitions();
     std::optional<HeldSelection> selection_; ///< requeues its candidates if the claim fails
     std::uint32_t round_ = 0;
     bool conflates_ = false;

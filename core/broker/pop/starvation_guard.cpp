@@ -36,14 +36,34 @@ std::vector<Item> take_last(std::vector<Item>& items, std::size_t count) {
 
 } // namespace
 
-std::vector<std::string> GroupWatch::take_overdue(std::size_t count, bool source_idle) {
-    const std::lock_guard lock(mutex_);
+std::vector<std::string> GroupWatch::take_overdue(std::size_t count, bool source_idle,
+                                                  SteadyTime now, const WithheldUntil& withheld) {
+    std::unique_lock lock(mutex_);
     if (overdue_.empty() || (!source_idle && std::exchange(sources_turn_, !sources_turn_))) {
         return {};
     }
-    auto taken = take_last(overdue_, count);
-    std::ranges::reverse(taken);
+    std::vector<std::string> taken;
+    while (taken.size() < count && !overdue_.empty()) {
+        Overdue next = std::move(overdue_.back());
+        overdue_.pop_back();
+        lock.unlock();
+        const SteadyTime until = withheld(next.name);
+        lock.lock();
+        if (!excused(next, until, now)) {
+            taken.push_back(std::move(next.name));
+        }
+    }
     return taken;
+}
+
+bool GroupWatch::excused(const Overdue& partition, SteadyTime until, SteadyTime now) {
+    if (until <= now - interval_) {
+        return false;
+    }
+    // An overdue partition was already claimable at the previous audit.
+    const auto entry =
+        withheld_.try_emplace(partition.fingerprint, Withheld{now - interval_}).first;
+    return now - entry->second.since < withhold_limit_;
 }
 
 bool GroupWatch::record(AuditPage page) {
@@ -56,27 +76,42 @@ bool GroupWatch::record(AuditPage page) {
     std::vector<std::size_t> order(page.claimable.size());
     std::iota(order.begin(), order.end(), 0);
     std::ranges::stable_sort(order, {}, audits);
-    std::vector<std::string> overdue;
+    std::vector<Overdue> overdue;
     for (const std::size_t i : order) {
         if (audits(i) > 1) {
-            overdue.push_back(std::move(page.claimable[i]));
+            overdue.push_back({std::move(page.claimable[i]), page.fingerprints[i]});
         }
     }
-    if (std::exchange(page_seen_, !page_seen_)) {
+    const bool page_done = std::exchange(page_seen_, !page_seen_);
+    if (page_done) {
         query_.after = page.end;
     }
     if (source_distrusted()) {
         --distrusted_audits_;
     }
+    if (source_delivers()) {
+        ++quiet_audits_;
+    }
     const std::lock_guard lock(mutex_);
+    // In a large queue, a withheld partition returns only once per pass, and must keep its start.
+    for (auto& [fingerprint, entry] : withheld_) {
+        entry.seen |= waited_.contains(fingerprint);
+    }
+    if (page_done && !page.end.known()) {
+        std::erase_if(withheld_, [](const auto& entry) { return !entry.second.seen; });
+        for (auto& [fingerprint, entry] : withheld_) {
+            entry.seen = false;
+        }
+    }
     overdue_ = std::move(overdue);
     return !overdue_.empty();
 }
 
 StarvationGuard::StarvationGuard(store::Database& database, Parking& parking, Workers& workers,
-                                 Ticker& ticker, const Clock& clock, Nanoseconds limit, Warn warn)
+                                 Ticker& ticker, const Clock& clock, Nanoseconds limit,
+                                 Nanoseconds withhold_limit, Warn warn)
     : database_(database), parking_(parking), workers_(workers), ticker_(ticker), clock_(clock),
-      interval_(limit / 2), warn_(std::move(warn)) {}
+      interval_(limit / 2), withhold_limit_(withhold_limit), warn_(std::move(warn)) {}
 
 std::shared_ptr<GroupWatch> StarvationGuard::watch(const std::string& tenant,
                                                    const std::string& queue,
@@ -88,7 +123,8 @@ std::shared_ptr<GroupWatch> StarvationGuard::watch(const std::string& tenant,
     std::unique_lock lock(mutex_);
     auto& entry = watches_[key];
     if (!entry) {
-        entry = std::make_shared<GroupWatch>(AuditQuery{tenant, queue, group});
+        entry = std::make_shared<GroupWatch>(AuditQuery{tenant, queue, group}, interval_,
+                                             withhold_limit_);
     }
     entry->polled_ = true;
     auto watch = entry;

@@ -2,7 +2,7 @@
 //
 // Twice per limit, the guard asks the database for the claimable partitions of every group that is
 // polling. A partition that two audits in a row return, with no delivery in between, is overdue,
-// and the group's pops claim it without the source.
+// and the group's pops claim it without the source. A source may withhold it for a limited time.
 #pragma once
 #include "base/task.hpp"
 #include "base/workers.hpp"
@@ -40,11 +40,20 @@ struct AuditPage {
 /// @thread any
 class GroupWatch {
 public:
-    explicit GroupWatch(AuditQuery query) : query_(std::move(query)) {}
+    /// CandidateSource::withheld_until() for this group.
+    using WithheldUntil = std::function<SteadyTime(std::string_view partition)>;
+
+    /// @param interval between two audits
+    GroupWatch(AuditQuery query, Nanoseconds interval, Nanoseconds withhold_limit)
+        : interval_(interval), withhold_limit_(withhold_limit), query_(std::move(query)) {}
 
     /// Removes and returns up to `count` overdue partitions. While the source has candidates of its
     /// own, every second call returns none, so the source keeps half of the pops.
-    std::vector<std::string> take_overdue(std::size_t count, bool source_idle);
+    ///
+    /// A withheld partition is overdue only one interval after the time that the source states, or
+    /// once it has waited for the withhold limit. `withheld` is called with no lock held.
+    std::vector<std::string> take_overdue(std::size_t count, bool source_idle, SteadyTime now,
+                                          const WithheldUntil& withheld);
     /// Whether the source has recently reported nothing while a partition was overdue. Pops then
     /// check its reports against the database.
     bool source_distrusted() const noexcept { return distrusted_audits_.load() > 0; }
@@ -53,11 +62,30 @@ public:
         found_nothing_.store(!useful, std::memory_order_relaxed);
     }
     bool source_found_nothing() const noexcept { return found_nothing_.load(); }
+    /// Notes that the source's own candidates have delivered messages.
+    void note_delivery() noexcept { quiet_audits_.store(0, std::memory_order_relaxed); }
+    /// Whether they have done so within the last two intervals.
+    bool source_delivers() const noexcept { return quiet_audits_.load() < kQuiet; }
 
 private:
     friend class StarvationGuard;
+    struct Overdue {
+        std::string name;
+        std::int64_t fingerprint;
+    };
+    struct Withheld {
+        SteadyTime since;
+        bool seen = true; ///< during the current pass over the pages
+    };
+    static constexpr int kQuiet = 2;
+
     /// @return whether a partition is overdue
     bool record(AuditPage page);
+    /// Whether the source may keep the partition waiting. Requires `mutex_`.
+    bool excused(const Overdue& partition, SteadyTime until, SteadyTime now);
+
+    const Nanoseconds interval_;
+    const Nanoseconds withhold_limit_;
 
     // Only one audit runs at a time, so these need no lock.
     AuditQuery query_;
@@ -67,9 +95,11 @@ private:
     bool polled_ = true; ///< since the previous audit; guarded by StarvationGuard::mutex_
     std::atomic<int> distrusted_audits_{0};
     std::atomic<bool> found_nothing_{false};
+    std::atomic<int> quiet_audits_{kQuiet};
 
     std::mutex mutex_;
-    std::vector<std::string> overdue_; ///< the longest wait last
+    std::vector<Overdue> overdue_;                        ///< the longest wait last
+    std::unordered_map<std::int64_t, Withheld> withheld_; ///< by fingerprint
     bool sources_turn_ = false;
 };
 
@@ -82,7 +112,7 @@ public:
 
     /// @param limit zero turns the guard off
     StarvationGuard(store::Database& database, Parking& parking, Workers& workers, Ticker& ticker,
-                    const Clock& clock, Nanoseconds limit, Warn warn);
+                    const Clock& clock, Nanoseconds limit, Nanoseconds withhold_limit, Warn warn);
 
     /// The group is audited while the result is held, and once more. Null if the guard is off.
     std::shared_ptr<GroupWatch> watch(const std::string& tenant, const std::string& queue,
@@ -104,6 +134,7 @@ private:
     Ticker& ticker_;
     const Clock& clock_;
     const Nanoseconds interval_;
+    const Nanoseconds withhold_limit_;
     const Warn warn_;
 
     std::mutex mutex_;

@@ -114,20 +114,23 @@ Result<void> read_group_and_subscription(const Query& query, const settings::Set
     return {};
 }
 
-Result<void> read_labels(const Query& query, broker::PopRequest& request) {
-    for (const auto& [name, label] :
-         {std::pair{"namespace", &request.ns}, {"task", &request.task}}) {
-        const auto text = query.text(name);
-        if (!text) {
-            return fail(text.error());
-        }
-        auto read = read_label(name, text->value_or(std::string_view()));
-        if (!read) {
-            return fail(read.error());
-        }
-        *label = std::move(*read);
+Result<void> read_name(const Query& query, std::string_view parameter, std::string& name) {
+    const auto text = query.text(parameter);
+    if (!text) {
+        return fail(text.error());
     }
+    auto read = read_label(parameter, text->value_or(std::string_view()));
+    if (!read) {
+        return fail(read.error());
+    }
+    name = std::move(*read);
     return {};
+}
+
+Result<void> read_labels(const Query& query, broker::PopRequest& request) {
+    return read_name(query, "namespace", request.ns).and_then([&] {
+        return read_name(query, "task", request.task);
+    });
 }
 
 } // namespace
@@ -146,6 +149,9 @@ Result<broker::PopRequest> read_pop(const PopTarget& target, const Query& query,
         return fail(ok.error());
     }
     if (auto ok = read_group_and_subscription(query, settings, request); !ok) {
+        return fail(ok.error());
+    }
+    if (auto ok = read_name(query, "consumerId", request.consumer_id); !ok) {
         return fail(ok.error());
     }
     if (request.shape == broker::PopRequest::Shape::discovery) {

@@ -194,6 +194,7 @@ TEST(Table, EveryOptionReachesItsField) {
                                               static_cast<std::int64_t>(s.database.apply_schema),
                                               static_cast<std::int64_t>(s.pop.pending_gate),
                                               s.pop.starvation_limit.count(),
+                                              s.pop.withhold_limit.count(),
                                               static_cast<std::int64_t>(s.configure_merges),
                                               static_cast<std::int64_t>(s.log_json)}) {
                 out += "|" + std::to_string(number);

@@ -32,7 +32,7 @@
 
 #define QUEEN_ABI_MAGIC 0x4E455551u /* the bytes "QUEN" on a little-endian machine */
 #define QUEEN_ABI_MAJOR 1u
-#define QUEEN_ABI_MINOR 2u
+#define QUEEN_ABI_MINOR 3u
 
 /* The lowest ABI minor version that supports each plugin kind. A plugin declares this version
  * unless it uses newer features. */
@@ -260,6 +260,10 @@ typedef struct queen_host_candidates {
                    int64_t window);
     /* [any] Moves the next tick() to `when` if that is earlier. */
     void (*tick_at)(const queen_host* host, int64_t when);
+
+    /* ABI 1.3. [any, no plugin lock held] Wakes one waiting pop of the scope that carries this
+     * consumer id, if there is one. */
+    void (*wake_consumer)(const queen_host* host, const queen_scope* scope, queen_str consumer);
 } queen_host_candidates;
 
 /* The first five functions are required. The rest may be NULL. */
@@ -322,6 +326,22 @@ typedef struct queen_candidates {
     /* [worker] Scans report the queue's `priority`. It is NULL in other calls. */
     int32_t (*configured_v2)(void* self, const queen_queue* queue, const queen_queue_config* config,
                              const int32_t* priority);
+
+    /* ABI 1.3. [worker] Called in place of take(). `consumer` is the pop's consumerId, or empty.
+     * `*max_messages` is 0 on entry. With QUEEN_PICK_NAMES, another value limits the claim to that
+     * many messages. */
+    int32_t (*take_v2)(void* self, const queen_take* take, queen_str consumer,
+                       const queen_name_sink* sink, queen_selection* out, uint64_t* max_messages);
+    /* [main] Called once, after create(). Non-zero declares that the source holds claimable
+     * partitions back on purpose. A pop that it gives nothing then does not search the database,
+     * and the host calls withheld_until() before it overrides the source. */
+    int32_t (*withholds)(void* self);
+    /* [worker] Called for a claimable partition that has had no delivery for a long time. Set
+     * `*until`, which is INT64_MIN on entry, to the time until which the partition is or was
+     * withheld. Only a wait after that time counts as starvation, up to the broker's
+     * pop.withhold_limit. To wake waiting pops, report the same time in `next_due`. */
+    int32_t (*withheld_until)(void* self, const queen_scope* scope, queen_str partition,
+                              int64_t* until);
 } queen_candidates;
 
 /* ---- Mesh: carries hints between brokers that share a database ---- */

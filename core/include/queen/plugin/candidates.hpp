@@ -47,6 +47,7 @@ struct Take {
     std::uint32_t partitions = 1; ///< maximum number of partitions to claim
     std::uint64_t messages = 1;   ///< maximum number of messages to deliver
     std::uint64_t limit = 16;     ///< maximum number of names to offer
+    std::string_view consumer{};  ///< the pop's consumerId, or empty; needs ABI 1.3
 };
 
 /// Receives the partition names that take() offers.
@@ -73,6 +74,8 @@ struct Selection {
     /// With Pick::none: the source is loading the scope and will call wake(). Even a non-waiting
     /// pop waits for that, for up to kMaxLoadingWait, before the database selects the partitions.
     bool loading = false;
+    /// With Pick::names: unless 0, the claim delivers at most this many messages. Needs ABI 1.3.
+    std::uint64_t max_messages = 0;
 };
 
 inline constexpr std::chrono::seconds kMaxLoadingWait{2};
@@ -135,6 +138,11 @@ public:
     virtual void reseed(const Scope& scope, Ticket ticket, Nanoseconds window) = 0;
     /// Moves the next tick() to `when` if that is earlier.
     virtual void tick_at(SteadyTime when) = 0;
+    /// Wakes one waiting pop of the scope that carries this consumer id, if there is one. A host
+    /// older than ABI 1.3 wakes all pops of the scope.
+    virtual void wake_consumer(const Scope& scope, std::string_view /*consumer*/) {
+        wake(scope.queue, scope.group, UINT32_MAX);
+    }
 };
 
 /// Selects candidate partitions for pops. Candidates are advisory: only the database grants leases,
@@ -180,14 +188,28 @@ public:
     /// Return true to receive Verdict::backlog, ReseedRow::backlog and QueueConfig::priority, at
     /// the cost of a few index lookups per partition. The result must not change. @thread any
     virtual bool wants_backlog() const { return false; }
+    /// Return true if the source holds claimable partitions back on purpose. A pop that it gives
+    /// nothing then does not search the database, and the host calls withheld_until() before it
+    /// overrides the source. The result must not change. Needs ABI 1.3. @thread any
+    virtual bool withholds_partitions() const { return false; }
+    /// Called for a claimable partition that has had no delivery for a long time. Only a wait after
+    /// the returned time counts as starvation, up to the broker's pop.withhold_limit. To wake
+    /// waiting pops, report the same time in Readiness::next_due. @thread worker
+    /// @return the time until which the partition is or was withheld, or min() if it never was
+    virtual SteadyTime withheld_until(const Scope&, std::string_view /*partition*/) {
+        return SteadyTime::min();
+    }
 };
 
-// Four structs gained a member in ABI 1.2. A structured binding must name every member, so these
-// declarations limit it to the original ones and keep older plugin source compiling.
+// Five structs have gained members since ABI 1.1. A structured binding must name every member, so
+// these declarations limit it to the original ones and keep older plugin source compiling.
 namespace detail {
 
 template <class T>
 inline constexpr std::tuple<> kBoundMembers;
+template <>
+inline constexpr std::tuple kBoundMembers<Take>{&Take::scope, &Take::round, &Take::partitions,
+                                                &Take::messages, &Take::limit};
 template <>
 inline constexpr std::tuple kBoundMembers<Selection>{&Selection::pick, &Selection::holds_window,
                                                      &Selection::window, &Selection::cookie};

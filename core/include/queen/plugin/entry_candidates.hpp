@@ -10,7 +10,9 @@ class Host final : public HostView, public CandidateHost {
 public:
     /// @errors throws if the broker does not support candidate sources
     explicit Host(const queen_host* host)
-        : HostView(host), candidates_(offered<queen_host_candidates>(QUEEN_HOST_CANDIDATES)) {}
+        : HostView(host),
+          candidates_(offered<queen_host_candidates>(
+              QUEEN_HOST_CANDIDATES, offsetof(queen_host_candidates, wake_consumer))) {}
 
     void wake(const Queue& queue, std::string_view group, std::uint64_t ready) override {
         const queen_queue c_queue = to_c(queue);
@@ -22,6 +24,14 @@ public:
         candidates_.reseed(raw(), &c_scope, ticket, window.count());
     }
     void tick_at(SteadyTime when) override { candidates_.tick_at(raw(), to_c(when)); }
+    void wake_consumer(const Scope& scope, std::string_view consumer) override {
+        if (candidates_.size <= offsetof(queen_host_candidates, wake_consumer)) {
+            CandidateHost::wake_consumer(scope, consumer);
+            return;
+        }
+        const queen_scope c_scope = to_c(scope);
+        candidates_.wake_consumer(raw(), &c_scope, to_c(consumer));
+    }
 
 private:
     const queen_host_candidates& candidates_;
@@ -51,18 +61,27 @@ inline std::int32_t peek(void* self, const queen_scope* scope, queen_readiness* 
     });
 }
 
-inline std::int32_t take(void* self, const queen_take* take, const queen_name_sink* sink,
-                         queen_selection* out) noexcept {
+inline std::int32_t take_v2(void* self, const queen_take* take, queen_str consumer,
+                            const queen_name_sink* sink, queen_selection* out,
+                            std::uint64_t* max_messages) noexcept {
     return guarded([&] {
         SinkNames names(sink);
-        Selection made = SourceInstance::of(self).take(
-            {from_c(take->scope), take->round, take->partitions, take->messages, take->limit},
-            names);
+        Selection made =
+            SourceInstance::of(self).take({from_c(take->scope), take->round, take->partitions,
+                                           take->messages, take->limit, from_c(consumer)},
+                                          names);
         // Nothing may throw after this point, so that the cookie always has exactly one owner.
         *out = {static_cast<std::int32_t>(made.pick),
                 (made.holds_window ? QUEEN_HOLDS_WINDOW : 0u) | (made.loading ? QUEEN_LOADING : 0u),
                 made.window.count(), made.cookie.release()};
+        *max_messages = made.max_messages;
     });
+}
+
+inline std::int32_t take(void* self, const queen_take* take, const queen_name_sink* sink,
+                         queen_selection* out) noexcept {
+    std::uint64_t ignored = 0;
+    return take_v2(self, take, {}, sink, out, &ignored);
 }
 
 inline std::int32_t settle_v2(void* self, const queen_scope* scope, void* cookie,
@@ -166,6 +185,19 @@ inline std::int32_t wants_backlog(void* self) noexcept {
     return wanted ? 1 : 0;
 }
 
+inline std::int32_t withholds(void* self) noexcept {
+    bool declared = false;
+    guarded([&] { declared = SourceInstance::of(self).withholds_partitions(); });
+    return declared ? 1 : 0;
+}
+
+inline std::int32_t withheld_until(void* self, const queen_scope* scope, queen_str partition,
+                                   std::int64_t* until) noexcept {
+    return guarded([&] {
+        *until = to_c(SourceInstance::of(self).withheld_until(from_c(*scope), from_c(partition)));
+    });
+}
+
 } // namespace source
 } // namespace detail
 
@@ -194,6 +226,9 @@ inline constexpr queen_candidates candidates{
     detail::source::settle_v2,
     detail::source::reseed_page_v2,
     detail::source::configured_v2,
+    detail::source::take_v2,
+    detail::source::withholds,
+    detail::source::withheld_until,
 };
 
 } // namespace queen::plugin
