@@ -120,19 +120,10 @@ Ring::Taken Ring::take(std::size_t limit, std::uint64_t messages, SteadyTime now
 
 std::size_t Ring::reseed(std::span<const Interner::Index> indices, SteadyTime now,
                          const Rules& rules) {
-    std::vector<std::vector<Local>> parts(shards_.size());
-    for (std::vector<Local>& part : parts) {
-        part.reserve(indices.size() / shards_.size() + 16);
-    }
-    const auto divisor = static_cast<Interner::Index>(shards_.size());
-    for (const Interner::Index index : indices) {
-        parts[index % divisor].push_back(index / divisor);
-    }
     std::size_t made_ready = 0;
-    for (std::size_t at = 0; at < shards_.size(); ++at) {
-        if (!parts[at].empty()) {
-            made_ready += shard(at).reseed(parts[at], now, rules, order_);
-        }
+    for (const Interner::Index index : indices) { // one by one, to keep their order across shards
+        const Local local = local_of(index);
+        made_ready += shard(index % shards_.size()).reseed({&local, 1}, now, rules, order_);
     }
     return made_ready;
 }

@@ -252,8 +252,14 @@ void SubRing::found(Local local, const Verdict& verdict, SteadyTime now, const R
         }
         break;
     case State::ready:
+        // A reseed ran beside the scan. The partition has had its turn, so the others go first.
+        if (local == first_ && verdict.kind == VerdictKind::took_leased) {
+            unlink_head();
+            make_ready(local, now, one.held_ms, order);
+        }
+        break;
     case State::in_flight:
-        break; // looked at soon anyway, or by somebody now
+        break; // another pop is claiming it
     }
     publish();
 }

@@ -74,12 +74,15 @@ SET enable_incremental_sort = off SET max_parallel_workers_per_gather = 0 AS $$
 DECLARE
     v_now      timestamptz := queen._clock();
     v_examined bigint;
+    v_sorted   boolean;
+    c_most_sorted CONSTANT integer := 1000;  -- bounds the lookups of a page; a guess
     -- FETCH computes one page at a time, whereas a FOR loop would read ahead of the budget.
     pages NO SCROLL CURSOR FOR
         SELECT i, q.*, p.*
         FROM generate_subscripts(p_queues, 1) i
         LEFT JOIN LATERAL (
-            SELECT q.id, q.delayed_processing, q.window_buffer, q.priority, q.partitions_deleted
+            SELECT q.id, q.delayed_processing, q.window_buffer, q.priority, q.partitions_deleted,
+                   queen._offers_in_order(q)
             FROM queen.queues q
             WHERE q.tenant_id = p_tenants[i] AND q.name = p_queues[i] LIMIT 1) q ON true
         CROSS JOIN LATERAL queen._reseed_page(
@@ -91,9 +94,14 @@ DECLARE
 BEGIN
     OPEN pages;
     WHILE p_budget > 0 LOOP
-        FETCH pages INTO n, queue_id, delay_s, window_s, priority, deleted, names, ids, next_id,
-                         next_write, v_examined;
+        FETCH pages INTO n, queue_id, delay_s, window_s, priority, deleted, v_sorted, names, ids,
+                         next_id, next_write, v_examined;
         EXIT WHEN NOT FOUND;
+        IF v_sorted AND cardinality(ids) BETWEEN 2 AND c_most_sorted THEN
+            SELECT array_agg(s.name), array_agg(s.id) INTO names, ids
+            FROM (SELECT * FROM unnest(names, ids) AS c (name, id)
+                  ORDER BY queen._waiting_since(c.id, p_groups[n])) s;
+        END IF;
         messages := NULL;
         oldest := NULL;
         IF p_backlogs[n] THEN

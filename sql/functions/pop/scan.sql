@@ -102,7 +102,22 @@ LANGUAGE sql STABLE AS $$
                 FROM queen._next_segment(p.id, coalesce(c.committed + 1, 0)) n)) IS NOT TRUE
 $$;
 
--- Scans queues that the group is registered with for candidates. Random order spreads consumers over
+-- Whether scans offer the longest-waiting partition of a queue first, as Amazon SQS does with the
+-- message groups of a FIFO queue. That costs two index lookups for each candidate.
+CREATE OR REPLACE FUNCTION queen._offers_in_order(q queen.queues) RETURNS boolean
+LANGUAGE sql IMMUTABLE AS $$ SELECT q.ack_mode = 'individual' AND q.ordering <> 'none' $$;
+
+-- When the group's next message in a partition arrived or, if it has been delivered, is visible again.
+CREATE OR REPLACE FUNCTION queen._waiting_since(p_pid uuid, p_group text) RETURNS timestamptz
+LANGUAGE plpgsql STABLE SET enable_seqscan = off AS $$
+BEGIN
+    RETURN (SELECT greatest(s.created_at, c.lease_expires_at)
+            FROM (SELECT) one
+            LEFT JOIN queen._cursor(p_pid, p_group) c ON true
+            CROSS JOIN LATERAL queen._next_segment(p_pid, coalesce(c.committed + 1, 0)) s);
+END $$;
+
+-- Scans queues that the group is registered with for candidates. A random sample spreads consumers over
 -- the partitions. The watermark keeps a consumer that has caught up from reading every partition.
 --
 --   p_scan  full    claims among the candidates
@@ -121,22 +136,28 @@ DECLARE
                              THEN greatest(p_max_partitions * 4, 64) ELSE 512 END;
     v_queues text[];
     v_names  text[];
+    v_ids    uuid[];
+    v_sorted boolean;
     v_row    queen.claim_result;
 BEGIN
     -- OFFSET 0 makes the planner scan each queue's own index range.
-    SELECT array_agg(s.queue), array_agg(s.name) INTO v_queues, v_names
-    FROM (SELECT q.name AS queue, l.name
+    SELECT array_agg(s.queue), array_agg(s.name), array_agg(s.id), bool_and(s.sorted)
+    INTO v_queues, v_names, v_ids, v_sorted
+    FROM (SELECT q.name AS queue, l.name, l.id, q.sorted
           FROM unnest(p_qids) AS u (qid),
                LATERAL (SELECT q.name, q.delayed_processing AS delay, q.window_buffer AS wait,
+                               queen._offers_in_order(q) AS sorted,
                                greatest(queen._scan_floor(q.id, p_group, v_now),
                                         CASE p_scan WHEN 'recent' THEN queen._recent_floor(q.id) END)
                                    AS floor
                         FROM queen.queues q WHERE q.id = u.qid OFFSET 0) q,
-               LATERAL ((SELECT c.name FROM queen._claimable(u.qid, q.delay, q.wait, p_group, v_now) c
+               LATERAL ((SELECT c.name, c.id
+                         FROM queen._claimable(u.qid, q.delay, q.wait, p_group, v_now) c
                          WHERE p_scan <> 'queues' AND c.last_write_at >= q.floor OFFSET 0)
                         UNION ALL
                         -- One candidate is enough, and the latest write is the likeliest.
-                        (SELECT c.name FROM queen._claimable(u.qid, q.delay, q.wait, p_group, v_now) c
+                        (SELECT c.name, c.id
+                         FROM queen._claimable(u.qid, q.delay, q.wait, p_group, v_now) c
                          WHERE p_scan = 'queues' AND c.last_write_at >= q.floor
                          ORDER BY c.last_write_at DESC LIMIT 1)) l
           ORDER BY random()
@@ -151,6 +172,10 @@ BEGIN
         END LOOP;
         RETURN;
     ELSIF v_names IS NOT NULL THEN
+        IF v_sorted AND cardinality(p_qids) = 1 THEN
+            v_names := ARRAY(SELECT c.name FROM unnest(v_names, v_ids) AS c (name, id)
+                             ORDER BY queen._waiting_since(c.id, p_group));
+        END IF;
         RETURN QUERY
         SELECT * FROM queen.log_claim_v1(
             v_queues, v_names, ARRAY[cardinality(v_names)], ARRAY[p_tenant], ARRAY[p_group],

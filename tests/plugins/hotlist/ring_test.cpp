@@ -72,6 +72,21 @@ TEST_F(RingTest, SubRingsAreServedInOneLine) {
     EXPECT_EQ(take(3), (std::vector<Interner::Index>{24, 5})) << "it goes on where it stopped";
 }
 
+TEST_F(RingTest, AReseedKeepsTheOrderOfItsRows) {
+    const std::vector<Interner::Index> rows{5, 16, 3, 8, 13};
+    ring->reseed(rows, now, rules);
+    EXPECT_EQ(take(10), rows);
+}
+
+TEST_F(RingTest, APartitionThatAScanTookGoesBehindTheOtherReseededOnes) {
+    ring->reseed(std::vector<Interner::Index>{5, 16, 13}, now, rules);
+    Verdict verdict;
+    verdict.kind = VerdictKind::took_leased;
+    verdict.until = now + 60s;
+    ring->found(5, verdict, now, rules);
+    EXPECT_EQ(take(10), (std::vector<Interner::Index>{16, 13, 5}));
+}
+
 TEST_F(RingTest, HL20_EntriesOfSubRingsOfAllSizesComeRoundEquallyOften) {
     std::size_t entries = 0;
     for (Interner::Index i = 0; i < 400; ++i) {
