@@ -14,6 +14,9 @@ namespace queen::sqs {
 namespace {
 
 constexpr std::string_view kTagPrefix = "tag:";
+/// The maxReceiveCount of a queue that is its own dead-letter target. Its messages stay where they
+/// are, so the engine gets no limit.
+constexpr const char* kOwnTargetCount = "ownTargetCount";
 constexpr std::size_t kMaxTags = 50, kMaxTagKey = 128, kMaxTagValue = 256;
 constexpr std::int64_t kMaxDocument = 20'480;
 constexpr std::int64_t kMaxReceives = 1'000;
@@ -148,6 +151,10 @@ Queue::Queue(std::string queue_name, const broker::QueueRecord& record)
     individual_ = option("ackMode") == "individual";
     max_receives = parse_int(option("maxDeliveries")).value_or(0);
     redrive_queue = max_receives > 0 ? option("redriveQueue") : "";
+    if (max_receives == 0 && metadata_.contains(kOwnTargetCount)) {
+        max_receives = parse_int(metadata_[kOwnTargetCount]).value_or(0);
+        redrive_queue = name;
+    }
     if (attribute("VisibilityTimeout") != "0" || option("leaseTime") != "1") {
         metadata_["VisibilityTimeout"] = option("leaseTime");
     }
@@ -260,8 +267,14 @@ ApiResult<void> Queue::set_redrive_policy(std::string_view policy) {
                                   "It needs a queue's ARN in deadLetterTargetArn, and a "
                                   "maxReceiveCount from 1 to 1000."));
     }
-    options_["redriveQueue"] = json::quoted(redrive_queue);
-    options_["maxDeliveries"] = std::to_string(max_receives);
+    const bool own_target = redrive_queue == name;
+    options_["redriveQueue"] = json::quoted(own_target ? "" : redrive_queue);
+    options_["maxDeliveries"] = std::to_string(own_target ? 0 : max_receives);
+    if (own_target) {
+        metadata_[kOwnTargetCount] = std::to_string(max_receives);
+    } else {
+        metadata_.erase(kOwnTargetCount);
+    }
     return {};
 }
 

@@ -66,8 +66,9 @@ auth::Roles roles_of(const settings::SqsKey& key) {
                                                         : Role::read_only);
 }
 
-http::Reply render(const ApiResult<Value>& result, bool json, std::string_view action,
-                   const std::string& request_id) {
+http::Reply render(const ApiResult<Value>& result, const http::Request& request,
+                   std::string_view action, const std::string& request_id) {
+    const bool json = speaks_json(request);
     http::Reply reply;
     reply.status = result ? 200 : result.error().type->status;
     reply.content_type = json ? "application/x-amz-json-1.0" : "text/xml";
@@ -82,7 +83,11 @@ http::Reply render(const ApiResult<Value>& result, bool json, std::string_view a
                                        (type.caused_by_sender() ? ";Sender" : ";Receiver"));
     } else {
         reply.headers.emplace_back("Cache-Control", "no-store"); // a GET may change state
-        if (!result && result.error().is(kUnknownOperation)) {
+        if (request.header("accept") == "application/json") {
+            reply.content_type = "application/json";
+            reply.body = result ? write_query_json(action, *result, request_id)
+                                : write_query_json_error(result.error(), request_id);
+        } else if (!result && result.error().is(kUnknownOperation)) {
             reply.body = "<UnknownOperationException/>";
         } else {
             reply.body = result ? write_xml(action, *result, request_id)
@@ -122,12 +127,12 @@ Task<> Service::serve(http::Request request, std::shared_ptr<http::Exchange> exc
         Poco::Logger::get("sqs").error(action + " failed request_id=" + request_id + " reason=\"" +
                                        result.error().message + "\"");
     }
-    http::Reply reply = render(result, speaks_json(request), action, request_id);
+    http::Reply reply = render(result, request, action, request_id);
     if (std::ssize(reply.body) > ResponseBudget::kSmall) {
         reply.charge = parts_.responses.try_charge(std::ssize(reply.body));
         if (!reply.charge) { // only receives and lists are this large, and both can be repeated
             reply = render(fail(kServiceUnavailable, "Too many responses are waiting to be read."),
-                           speaks_json(request), action, request_id);
+                           request, action, request_id);
             if (call.undelivered) {
                 std::exchange(call.undelivered, nullptr)();
             }

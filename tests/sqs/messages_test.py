@@ -1,5 +1,7 @@
 """Sending, receiving and deleting, on two brokers that share a database."""
 import hashlib
+import json
+import uuid
 from concurrent.futures import ThreadPoolExecutor
 
 from support import MESH, Broker, SqsTest, eventually, name_of
@@ -60,6 +62,34 @@ class StandardQueue(SqsTest):
         self.assert_fails("InvalidParameterValue", self.hide, url, c, 5)
         self.hide(url, a, 1)
         self.assertEqual(bodies(self.receive(url)), ["a"])
+
+    def test_an_old_handle_changes_the_visibility_of_the_latest_delivery(self):
+        url = self.create(VisibilityTimeout="600")
+        self.send(url, "m")
+        [old] = self.receive(url, VisibilityTimeout=0)
+        self.receive(url)
+        self.hide(url, old, 0)
+        [latest] = self.receive(url)
+        self.hide(url, old, 900)
+        self.delete(url, latest)  # the change has not taken its lease away
+        self.assertEqual(self.counts(url), (0, 0, 0))
+        self.assert_fails("InvalidParameterValue", self.hide, url, old, 0)
+
+    def test_a_query_request_can_ask_for_json(self):
+        url = self.create()
+        self.send(url, 'a\r"b"')
+
+        def get(query):
+            status, body = self.broker.http("GET", f"/000000000000/{name_of(url)}?{query}",
+                                            headers={"Accept": "application/json"})
+            return status, json.loads(body)
+
+        response = get("Action=ReceiveMessage&WaitTimeSeconds=20")[1]["ReceiveMessageResponse"]
+        self.assertEqual(bodies(response["ReceiveMessageResult"]["messages"]), ['a\r"b"'])
+        self.assertIn("RequestId", response["ResponseMetadata"])
+        self.assertEqual(get("Action=ReceiveMessage")[1]["ReceiveMessageResponse"]["ReceiveMessageResult"], {})
+        status, failure = get("Action=SendMessage")
+        self.assertEqual((status, failure["Error"]["Code"]), (400, "MissingParameter"))
 
     def test_a_delay_holds_back_only_its_message(self):
         url = self.create(DelaySeconds="900")
@@ -187,6 +217,21 @@ class FifoQueue(SqsTest):
         self.hide(url, b, 0)
         self.assert_fails("InvalidParameterValue", self.delete, url, b)
         self.assertEqual(bodies(self.receive(url, 2)), ["b", "c"])
+
+    def test_a_backlog_is_received_from_the_group_that_has_waited_longest(self):
+        url = self.create_fifo(ContentBasedDeduplication="true", VisibilityTimeout="600")
+        groups = list("qwertyuiopasdfghjklz")
+        for group in groups + groups[:3]:
+            self.send_to(url, group, group, MessageDeduplicationId=uuid.uuid4().hex)
+        self.assertEqual([self.receive(url)[0]["Body"] for _ in groups], groups)
+
+    def test_an_old_handle_changes_nothing(self):
+        url = self.create_fifo(ContentBasedDeduplication="true", VisibilityTimeout="600")
+        self.send_to(url, "g", "m")
+        [old] = self.receive(url, VisibilityTimeout=0)
+        self.receive(url)
+        self.assert_fails("InvalidParameterValue", self.hide, url, old, 0)
+        self.assertEqual(self.counts(url), (0, 1, 0))
 
     def test_the_scope_of_deduplication(self):
         for scope, stored in [("queue", 2), ("messageGroup", 3)]:

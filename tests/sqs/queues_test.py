@@ -109,6 +109,16 @@ class Redrive(SqsTest):
                        self.policy(closed).replace(name_of(closed), "missing")]:
             self.assert_fails("InvalidParameterValue", self.create, RedrivePolicy=policy)
 
+    def test_a_queue_that_is_its_own_target_keeps_its_messages(self):
+        url = self.create(VisibilityTimeout="0")
+        self.sqs.set_queue_attributes(QueueUrl=url, Attributes={"RedrivePolicy": self.policy(url)})
+        self.assertEqual(json.loads(self.attributes(url)["RedrivePolicy"]), json.loads(self.policy(url)))
+        self.send(url, "m")
+        for count in "123":
+            self.assertEqual(self.receive(url)[0]["Attributes"]["ApproximateReceiveCount"], count)
+        self.sqs.set_queue_attributes(QueueUrl=url, Attributes={"RedrivePolicy": ""})
+        self.assertNotIn("RedrivePolicy", self.attributes(url))
+
     def test_a_move_returns_messages_to_their_source(self):
         source, target = self.dead_letters(3)
         self.broker.act("StartMessageMoveTask", SourceArn=self.arn(target))

@@ -37,8 +37,7 @@ Task<ApiResult<void>> check_redrive_target(Call& call, const Queue& queue,
     }
     QUEEN_TRY(const QueuePtr target, call.queues.find(call.tenant, queue.redrive_queue));
     const std::string_view problem =
-        !target                      ? "Dead letter target does not exist."
-        : target->name == queue.name ? "Dead letter target must be another queue."
+        !target ? "Dead letter target does not exist."
         : target->is_fifo() != queue.is_fifo()
             ? "Dead-letter queue must be same type of queue as the source."
         : !target->accepts_redrive_from(queue.name)

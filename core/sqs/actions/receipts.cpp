@@ -52,6 +52,26 @@ ApiResult<Value> result_of(const broker::AckItemResult& ack, AckStatus status, c
     return Value{};
 }
 
+/// On a standard queue, an old handle changes the visibility of the message's latest delivery.
+Task<> extend_later_deliveries(Call& call, const broker::AckRequest& first,
+                               std::vector<broker::AckItemResult>& acks) {
+    broker::AckRequest request{first.tenant, first.group, {}};
+    std::vector<std::size_t> positions;
+    for (std::size_t i = 0; i < acks.size(); ++i) {
+        if (!acks[i].success && !acks[i].cause) {
+            request.items.emplace_back(first.items[i]).lease_id.clear();
+            positions.push_back(i);
+        }
+    }
+    if (positions.empty()) {
+        co_return;
+    }
+    QUEEN_AWAIT(auto results, call.engine.acks.ack(request));
+    for (std::size_t i = 0; i < positions.size(); ++i) {
+        acks[positions[i]] = std::move(results[i]);
+    }
+}
+
 template <AckStatus status>
 Task<ApiResult<Results>> acknowledge(Call& call, Entries entries) {
     QUEEN_CHECK(call.queue->check_receivable());
@@ -67,7 +87,10 @@ Task<ApiResult<Results>> acknowledge(Call& call, Entries entries) {
     if (request.items.empty()) {
         co_return results;
     }
-    QUEEN_AWAIT(const auto acks, call.engine.acks.ack(request));
+    QUEEN_AWAIT(auto acks, call.engine.acks.ack(request));
+    if (status == AckStatus::extend && !call.queue->is_fifo()) {
+        QUEEN_RUN(extend_later_deliveries(call, request, acks));
+    }
     auto next = acks.begin();
     for (std::size_t i = 0; i < results.size(); ++i) {
         if (results[i]) {

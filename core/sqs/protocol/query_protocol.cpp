@@ -2,6 +2,7 @@
 
 #include "base/text.hpp"
 #include "sqs/protocol/characters.hpp"
+#include "sqs/protocol/json_protocol.hpp"
 
 #include <algorithm>
 
@@ -276,6 +277,33 @@ std::string write_xml_error(const ApiError& error, std::string_view request_id) 
     xml.text("RequestId", request_id);
     xml.close("ErrorResponse");
     return std::move(xml).finish();
+}
+
+std::string write_query_json(std::string_view action, Value result, std::string_view request_id) {
+    result.name = std::string(action) + "Result";
+    for (Value& member : result.children) {
+        if (member.name == "Messages") {
+            member.name = "messages";
+        }
+    }
+    // write_json() leaves out an empty member, but the envelope always has the result.
+    result.text = write_json(result);
+    result.kind = Kind::literal;
+    Value root;
+    Value& response = root.add(std::string(action) + "Response", Kind::object);
+    response.children.push_back(std::move(result));
+    response.add("ResponseMetadata", Kind::object).add_string("RequestId", std::string(request_id));
+    return write_json(root);
+}
+
+std::string write_query_json_error(const ApiError& error, std::string_view request_id) {
+    Value root;
+    Value& fields = root.add("Error", Kind::object);
+    fields.add_string("Type", error.type->caused_by_sender() ? "Sender" : "Receiver");
+    fields.add_string("Code", std::string(error.type->code));
+    fields.add_string("Message", error.message);
+    root.add_string("RequestId", std::string(request_id));
+    return write_json(root);
 }
 
 } // namespace queen::sqs

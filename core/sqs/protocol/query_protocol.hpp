@@ -1,4 +1,4 @@
-// The Query protocol: form parameters in, XML out.
+// The Query protocol: form parameters in, XML out, or JSON for a client that asks for it.
 #pragma once
 #include "sqs/protocol/value.hpp"
 
@@ -16,5 +16,9 @@ ApiResult<Value> read_form(Form form);
 
 std::string write_xml(std::string_view action, const Value& result, std::string_view request_id);
 std::string write_xml_error(const ApiError& error, std::string_view request_id);
+
+/// The XML document's envelope, as JSON.
+std::string write_query_json(std::string_view action, Value result, std::string_view request_id);
+std::string write_query_json_error(const ApiError& error, std::string_view request_id);
 
 } // namespace queen::sqs
