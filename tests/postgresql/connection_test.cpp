@@ -84,7 +84,9 @@ TEST_F(Connection, ASilentFirstHostIsNotTriedAgain) {
                                               socket_directory(server) +
                                               " port=" + std::to_string(proxy.port()) + ",5432"));
     proxy.pass(); // an attempt would now succeed and show up in the pooler
-    disconnect_brokers();
+    // A connection that fails during its set-up rightly tries the other host, so those are spared.
+    sql.script("select pg_terminate_backend(pid, 30000) from pg_stat_activity where datname = "
+               "current_database() and query like '%queen.%' and pid <> pg_backend_pid()");
     expect_concurrent_traffic_succeeds(broker);
     const std::unique_ptr<PGconn, decltype(&PQfinish)> console(
         PQconnectdb(first.conninfo("pgbouncer").c_str()), PQfinish);
