@@ -32,6 +32,32 @@ CREATE TYPE claim_result AS (
     blobs bytea[]
 );
 
+CREATE TYPE consume_result AS (
+    pop integer,
+    candidate integer,
+    queue text,
+    partition text,
+    partition_id uuid,
+    verdict text,
+    lease_ms bigint,
+    last_offset bigint,
+    batch_start bigint,
+    batch_end bigint,
+    registered boolean,
+    conflates boolean,
+    conflict boolean,
+    delay_s integer,
+    window_s integer,
+    min_wait_ms integer,
+    attempt integer,
+    bases bigint[],
+    ends bigint[],
+    times timestamp with time zone[],
+    blobs bytea[],
+    completed bigint,
+    conflated bigint
+);
+
 CREATE TYPE failed_message AS (
     partition_id uuid,
     "offset" bigint,

@@ -18,6 +18,7 @@
 #include "broker/cluster/peer_hints.hpp"
 #include "broker/cluster/readiness.hpp"
 #include "broker/cluster/switches.hpp"
+#include "broker/consumer_batches.hpp"
 #include "broker/dead_letters/dead_letters.hpp"
 #include "broker/dead_letters/replay.hpp"
 #include "broker/engine.hpp"

@@ -27,6 +27,7 @@ class ActiveDriver;
 class AnalyticsRecorder;
 class Announcer;
 class ClusterMetricsCache;
+class ConsumerBatches;
 class CursorWatcher;
 class DeadLetterBrowser;
 class DedupCache;
@@ -49,6 +50,7 @@ class Relay;
 class Replayer;
 class Retention;
 class Scheduler;
+class SegmentCache;
 class Segments;
 class Sources;
 class Spool;
@@ -133,6 +135,8 @@ struct BrokerApp::Parts {
     broker::SharedReads reads{clock, settings.database.statement_timeout};
 
     std::unique_ptr<broker::Segments> segments;
+    std::unique_ptr<broker::SegmentCache> segment_cache;
+    std::unique_ptr<broker::ConsumerBatches> consumer_batches;
     std::unique_ptr<TickerThread> ticker;
     std::unique_ptr<broker::Parking> parking;
     broker::ReadReseedPage read_reseed_page;

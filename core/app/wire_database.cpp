@@ -3,6 +3,7 @@
 #include "app/embedded/disk_keeper.hpp"
 #include "app/embedded/embedded_postgres.hpp"
 #include "app/part_options.hpp"
+#include "broker/segment_cache.hpp"
 #include "broker/segments.hpp"
 #include "settings/secrets.hpp"
 #include "store/pool/conninfo.hpp"
@@ -85,6 +86,7 @@ Result<void> BrokerApp::Parts::open_database(const std::stop_token& stop) {
     segments = std::make_unique<broker::Segments>(*database, *executor, clock,
                                                   settings.database.statement_timeout,
                                                   static_cast<int>(settings.zstd_level));
+    segment_cache = std::make_unique<broker::SegmentCache>(clock, std::size_t{64} << 20);
     Poco::Logger::get("queend").information("database " + store::describe_conninfo(*complete) +
                                             " sessions=" + std::to_string(sessions));
     return {};

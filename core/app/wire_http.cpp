@@ -12,6 +12,7 @@
 #include "broker/cluster/missed_hints.hpp"
 #include "broker/cluster/peer_hints.hpp"
 #include "broker/cluster/switches.hpp"
+#include "broker/consumer_batches.hpp"
 #include "broker/engine.hpp"
 #include "broker/kv/kv.hpp"
 #include "broker/maintenance/retention.hpp"
@@ -55,8 +56,16 @@ void BrokerApp::Parts::make_metrics() {
         all.push_back({"transaction_multi", store::Lane::push, transactions->permits()});
         all.push_back({"push_multi", store::Lane::push, group_commit->permits()});
         all.push_back({"kv_put_multi", store::Lane::push, kv->put_permits()});
-        all.push_back({"pop_list", store::Lane::pop, pop->list_permits()});
-        all.push_back({"pop_specific", store::Lane::pop, pop->pinned_permits()});
+        using Kind = broker::ConsumerBatches::Kind;
+        // The first three share their permits, and their waiting requests count once.
+        auto ordered = consumer_batches->permits(Kind::ordered);
+        all.push_back({"pop_list", store::Lane::pop, ordered});
+        ordered.waiting = 0;
+        all.push_back({"ack_multi", store::Lane::ack, ordered});
+        all.push_back({"pop_specific", store::Lane::pop, ordered});
+        all.push_back({"pop_unordered", store::Lane::pop, consumer_batches->permits(Kind::shared)});
+        all.push_back(
+            {"pop_separate", store::Lane::pop, consumer_batches->permits(Kind::separate)});
         return all;
     };
     const auto permits = [batches](metrics::Page& page) {

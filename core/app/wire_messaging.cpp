@@ -6,6 +6,7 @@
 #include "broker/ack/ack_registry.hpp"
 #include "broker/ack/exhausted.hpp"
 #include "broker/cluster/switches.hpp"
+#include "broker/consumer_batches.hpp"
 #include "broker/enqueue/relay.hpp"
 #include "broker/groups/cursor_changes.hpp"
 #include "broker/kv/kv.hpp"
@@ -46,7 +47,7 @@ void BrokerApp::Parts::make_push() {
     group_commit = std::make_unique<broker::GroupCommit>(
         broker::GroupCommit::Dependencies{
             std::bind_front(broker::append_segments, std::ref(*database)), *segments, *announcer,
-            *encryption, *activity, clock, dedup.get()},
+            *encryption, *activity, clock, dedup.get(), segment_cache.get()},
         broker::GroupCommit::Options{
             .zstd_level = static_cast<int>(settings.zstd_level),
             .wait = wait,
@@ -100,13 +101,14 @@ void BrokerApp::Parts::make_pop_and_ack() {
             clock, broker::AckRegistry::Options{
                        .bytes = static_cast<std::size_t>(settings.ack.registry_bytes)});
     }
+    consumer_batches = std::make_unique<broker::ConsumerBatches>(
+        *database, *segment_cache, *executor, clock, max_batches(session_count(settings)));
     pop = std::make_unique<broker::Pop>(
-        broker::Pop::Services{*database, *segments, *sources, *announcer, *parking, *executor,
-                              *ticker, clock},
+        broker::Pop::Services{*database, *consumer_batches, *segments, *sources, *announcer,
+                              *parking, *executor, *ticker, clock},
         broker::Pop::Options{.wait = wait,
                              .pending_gate = settings.pop.pending_gate,
                              .parked = static_cast<std::size_t>(settings.limits.parked),
-                             .max_batches = max_batches(session_count(settings)),
                              .paused = [this] { return switches->pops_paused(); },
                              .activity = activity,
                              .max_bytes = settings.limits.answer_bytes,
@@ -122,8 +124,8 @@ void BrokerApp::Parts::make_pop_and_ack() {
                                          *database, *acks, *transactions, cipher.get(), messages);
                                  }});
     acks = std::make_unique<broker::Acks>(
-        broker::Acks::Dependencies{*database, *segments, *announcer, *executor, clock, *activity,
-                                   ack_registry.get()},
+        broker::Acks::Dependencies{*database, *consumer_batches, *segments, *announcer, *executor,
+                                   clock, *activity, ack_registry.get()},
         broker::Acks::Options{.wait = wait, .max_batches = max_batches(session_count(settings))});
 }
 

@@ -20,6 +20,7 @@ queen_library(broker
     cluster/peer_hints.cpp
     cluster/readiness.cpp
     cluster/switches.cpp
+    consumer_batches.cpp
     dead_letters/dead_letters.cpp
     dead_letters/replay.cpp
     enqueue/relay.cpp
@@ -41,6 +42,8 @@ queen_library(broker
     messages/message_view.cpp
     messages/page_cursor.cpp
     messages/stored_message.cpp
+    pop/claim_rows.cpp
+    pop/claimed_segments.cpp
     pop/claims.cpp
     pop/delivery.cpp
     pop/discovery_poll.cpp
@@ -74,6 +77,7 @@ queen_library(broker
     queues/queues.cpp
     queues/redrive_origin.cpp
     queues/search.cpp
+    segment_cache.cpp
     segments.cpp
     shared_reads.cpp
     spool/encrypted_queues.cpp

@@ -129,7 +129,7 @@ std::string pack_segments(std::string_view frames, int level) {
     if (pieces.size() < 2) {
         return compress_segment(frames, level);
     }
-    std::string header = "QSEG";
+    std::string header(kBundleMagic);
     append_big_endian(header, pieces.size());
     std::string bundle(header.size() + pieces.size() * kEntryBytes, '\0');
     std::size_t first_frame = 0;

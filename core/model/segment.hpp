@@ -13,6 +13,8 @@ inline constexpr std::size_t kMaxSegmentBytes = std::size_t{1} << 30; ///< decom
 /// message pays for its whole segment, and at this size that is less than the claim costs.
 inline constexpr std::size_t kSegmentBytes = std::size_t{64} << 10;
 
+inline constexpr std::string_view kBundleMagic = "QSEG"; ///< see pack_segments()
+
 /// zstd over the frames of one segment; contexts are kept, one set per thread (FMT-1, FMT-2).
 /// @thread any
 std::string compress_segment(std::string_view frames, int level = kDefaultZstdLevel);

@@ -12,6 +12,12 @@
 
 namespace queen::store {
 
+/// When a request may start a batch.
+enum class Start {
+    now,
+    later ///< with the next request, or at start_batches()
+};
+
 /// Lets concurrent requests share one statement and one commit. A request starts at once if a
 /// permit is free. Otherwise it joins the batch that starts when a running one ends. If a batch is
 /// rolled back by an error that one request may have caused, each of its requests is retried alone.
@@ -44,10 +50,24 @@ public:
           permits_(clock, options_.max_batches) {}
 
     /// @errors those of the batch; overloaded; unavailable if it has not started by `deadline`
-    Task<Result<Outcome>> submit(Request request, SteadyTime deadline) {
+    Task<Result<Outcome>> submit(Request request, SteadyTime deadline, Start start = Start::now) {
         QUEEN_RETURN(suspend<Result<Outcome>>([&, this](Reply reply) {
-            enqueue({std::move(request), {deadline, std::move(reply)}});
+            enqueue({std::move(request), {deadline, std::move(reply)}}, start);
         }));
+    }
+
+    /// Starts the waiting requests, as far as the permits allow.
+    void start_batches() {
+        for (Batch batch = take(); batch.permit; batch = take()) {
+            for (auto& reply : batch.expired) {
+                post(std::move(reply),
+                     fail(Errc::unavailable, "no database connection became free in time"));
+            }
+            if (!batch.requests.empty()) {
+                spawn(run(std::move(batch)));
+            }
+            batch = {}; // releases the permit of a batch whose requests have all expired
+        }
     }
 
     Permits::Stats permits() const {
@@ -77,7 +97,7 @@ private:
         SteadyTime deadline = SteadyTime::min();
     };
 
-    void enqueue(Call call) {
+    void enqueue(Call call, Start start) {
         std::unique_lock lock(mutex_);
         if (waiting_.size() >= kMaxWaiting) {
             lock.unlock();
@@ -88,6 +108,9 @@ private:
         }
         waiting_.push_back(std::move(call));
         lock.unlock();
+        if (start == Start::later) {
+            return;
+        }
         if (!options_.background) {
             start_batches();
         } else if (!start_posted_.exchange(true)) {
@@ -95,19 +118,6 @@ private:
                 start_posted_ = false;
                 start_batches();
             });
-        }
-    }
-
-    void start_batches() {
-        for (Batch batch = take(); batch.permit; batch = take()) {
-            for (auto& reply : batch.expired) {
-                post(std::move(reply),
-                     fail(Errc::unavailable, "no database connection became free in time"));
-            }
-            if (!batch.requests.empty()) {
-                spawn(run(std::move(batch)));
-            }
-            batch = {}; // releases the permit of a batch whose requests have all expired
         }
     }
 

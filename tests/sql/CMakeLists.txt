@@ -17,6 +17,7 @@ queen_test(sql_test WHOLE LABELS sql TIMEOUT 1500 ENVIRONMENT "GTEST_FILTER=-${m
     cleanup_test.cpp
     compat_test.cpp
     configure_test.cpp
+    consume_test.cpp
     dedup_index_test.cpp
     deliveries_model_test.cpp
     deliveries_test.cpp

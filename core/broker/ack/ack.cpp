@@ -4,6 +4,7 @@
 #include "base/text.hpp"
 #include "broker/ack/cursor_acks.hpp"
 #include "broker/ack/failed_messages.hpp"
+#include "broker/consumer_batches.hpp"
 #include "store/row_batcher.hpp"
 
 namespace queen::broker {
@@ -11,8 +12,7 @@ namespace {
 
 using namespace store;
 
-// The sizes of batches bound how long their cursors stay locked. These four are guesses.
-constexpr std::size_t kMaxRuns = 512;
+// The sizes of batches bound how long their cursors stay locked. These three are guesses.
 constexpr std::size_t kMaxCursors = 64;
 /// More acks of one cursor run alone, so that they do not delay other consumers.
 constexpr std::size_t kMaxSharedAcks = 1000;
@@ -46,10 +46,6 @@ using AckRows = std::vector<ForItem<AckRow>>;
 using Cursors = std::span<const CursorArgument>;
 using Arguments = std::span<const AckArgument>;
 
-const Query<std::vector<ForItem<AckEffect>>(std::span<const CompletedRun>)> kComplete{
-    "ack_multi",
-    "select * from queen.log_complete_v1($1, $2, $3, $4, $5, $6)",
-    {.lane = Lane::ack}};
 const Query<AckRows(Cursors, Arguments, bool wait)> kAck{
     "ack_by_hash",
     "select * from queen.log_ack_v1($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11)" QUEEN_REPLICATED,
@@ -95,10 +91,22 @@ AckItemResult result_of(const AckItem& item, std::string_view outcome, const Ack
             .redelivery = outcome == "redelivered"};
 }
 
+Task<> keep_results(Task<std::vector<AckItemResult>> acks, std::vector<AckItemResult>& results,
+                    std::stop_source failed) {
+    results = co_await acks;
+    if (std::ranges::any_of(results, [](const auto& result) { return result.cause.has_value(); })) {
+        failed.request_stop();
+    }
+}
+
+Task<> start_waiting(ConsumerBatches& batches) {
+    batches.start_waiting();
+    co_return;
+}
+
 } // namespace
 
 struct Acks::Batchers {
-    RowBatcher<CompletedRun, AckEffect> runs;
     RowBatcher<const CursorAcks*, AckRow> acks;
     RowBatcher<Extension, Renewal> extensions;
 };
@@ -106,8 +114,10 @@ struct Acks::Batchers {
 /// One request. Each step passes on the sets of acks that it could not apply.
 class Acks::Operation {
 public:
-    Operation(Acks& owner, const AckRequest& request)
-        : owner_(owner), parts_(owner.parts_), request_(request), results_(request.items.size()) {}
+    /// @param start of the first statement
+    Operation(Acks& owner, const AckRequest& request, Start start)
+        : owner_(owner), parts_(owner.parts_), request_(request), results_(request.items.size()),
+          start_(start) {}
 
     Task<std::vector<AckItemResult>> run() {
         const std::vector<CursorAcks> sets = group();
@@ -127,6 +137,11 @@ public:
 
 private:
     using Sets = std::vector<const CursorAcks*>;
+    struct Located {
+        ConsumerBatches::Kind kind;
+        Sets sets{};
+        std::vector<CompletedRun> runs{}; ///< one for each set
+    };
     struct Alone {
         const CursorAcks* set;
         std::vector<Offset> wanted{};
@@ -151,28 +166,47 @@ private:
     }
 
     Task<Sets> complete_runs(const std::vector<CursorAcks>& sets) {
-        std::vector<CompletedRun> runs;
-        Sets located;
+        Located ordered{ConsumerBatches::Kind::ordered};
+        Located shared{ConsumerBatches::Kind::shared};
         Sets others;
         for (const CursorAcks& set : sets) {
-            const auto found = set.locate(parts_.registry);
-            (found ? located : others).push_back(&set);
-            if (found) {
-                runs.push_back(*found);
+            if (const auto found = set.locate(parts_.registry)) {
+                Located& located = found->shared ? shared : ordered;
+                located.sets.push_back(&set);
+                located.runs.push_back(*found);
+            } else {
+                others.push_back(&set);
             }
         }
-        QUEEN_AWAIT(auto effects, owner_.batchers_->runs.submit(runs, deadline()));
-        for (std::size_t i = 0; i < located.size(); ++i) {
-            if (auto& effect = effects[i]; !effect) {
-                finish(*located[i], fail(effect.error()));
-            } else if (*effect) {
-                finish(*located[i], AckRow{.effect = std::move(**effect)});
-            } else {
-                parts_.registry->refused();
-                others.push_back(located[i]);
+        for (const Located* located : {&ordered, &shared}) {
+            if (!located->runs.empty()) {
+                QUEEN_RUN(complete(*located, others));
             }
         }
         co_return others;
+    }
+
+    Task<> complete(const Located& located, Sets& skipped) {
+        for (std::size_t done = 0; done < located.runs.size();) {
+            const std::size_t count =
+                std::min(located.runs.size() - done, ConsumerBatches::kMaxRuns);
+            QUEEN_AWAIT(auto effects,
+                        parts_.batches.complete(std::span(located.runs).subspan(done, count),
+                                                located.kind, deadline(),
+                                                std::exchange(start_, Start::now)));
+            // After a failure, the remaining runs fail without an attempt.
+            for (std::size_t i = 0; effects ? i < count : done < located.runs.size(); ++i) {
+                const CursorAcks* set = located.sets[done++];
+                if (!effects) {
+                    finish(*set, fail(effects.error()));
+                } else if (auto& effect = (*effects)[i]) {
+                    finish(*set, AckRow{.effect = std::move(*effect)});
+                } else {
+                    parts_.registry->refused();
+                    skipped.push_back(set);
+                }
+            }
+        }
     }
 
     Task<> apply_shared(const Sets& sets) {
@@ -256,27 +290,40 @@ private:
     const Dependencies& parts_;
     const AckRequest& request_;
     std::vector<AckItemResult> results_;
+    Start start_;
     std::vector<Alone> alone_;
     std::atomic<std::size_t> next_alone_{0};
 };
 
 Acks::Acks(Dependencies dependencies, Options options)
     : parts_(dependencies), options_(options),
-      batchers_(new Batchers{
-          {parts_.database, parts_.workers, parts_.clock, [](auto runs) { return kComplete(runs); },
-           kMaxRuns, options.max_batches},
-          {parts_.database, parts_.workers, parts_.clock,
-           [](auto sets) { return bind_acks(sets, nullptr); }, kMaxCursors, options.max_batches},
-          {parts_.database, parts_.workers, parts_.clock,
-           [](auto extensions) { return kRenew(extensions, false); }, kMaxCursors,
-           options.max_batches}}) {}
+      batchers_(new Batchers{{parts_.database, parts_.workers, parts_.clock,
+                              [](auto sets) { return bind_acks(sets, nullptr); }, kMaxCursors,
+                              options.max_batches},
+                             {parts_.database, parts_.workers, parts_.clock,
+                              [](auto extensions) { return kRenew(extensions, false); },
+                              kMaxCursors, options.max_batches}}) {}
 
 Acks::~Acks() = default;
 
 Task<std::vector<AckItemResult>> Acks::ack(const AckRequest& request) {
     parts_.activity.ack.requests.add();
-    Operation operation(*this, request);
+    Operation operation(*this, request, Start::now);
     QUEEN_RETURN(operation.run());
+}
+
+Task<std::vector<AckItemResult>> Acks::ack_beside(const AckRequest& request, Task<> pop,
+                                                  std::stop_source failed) {
+    parts_.activity.ack.requests.add();
+    Operation operation(*this, request, Start::later);
+    std::vector<AckItemResult> results;
+    // Each task starts when the one before it waits. A pop that claims takes the acks along.
+    std::vector<Task<>> tasks;
+    tasks.push_back(keep_results(operation.run(), results, std::move(failed)));
+    tasks.push_back(std::move(pop));
+    tasks.push_back(start_waiting(parts_.batches));
+    QUEEN_RUN(when_all(std::move(tasks)));
+    co_return results;
 }
 
 Task<Result<Renewal>> Acks::extend(std::string_view tenant, Uuid lease_id,
@@ -297,8 +344,7 @@ Task<Result<Renewal>> Acks::extend(std::string_view tenant, Uuid lease_id,
 }
 
 std::vector<std::pair<std::string_view, Permits::Stats>> Acks::permits() const {
-    return {{kComplete.statement.name, batchers_->runs.permits()},
-            {kAck.statement.name, batchers_->acks.permits()},
+    return {{kAck.statement.name, batchers_->acks.permits()},
             {kRenew.statement.name, batchers_->extensions.permits()}};
 }
 

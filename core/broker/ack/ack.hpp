@@ -9,10 +9,12 @@
 #include "metrics/activity.hpp"
 
 #include <memory>
+#include <stop_token>
 #include <vector>
 
 namespace queen::broker {
 
+class ConsumerBatches;
 class Segments;
 
 struct AckRequest {
@@ -41,7 +43,7 @@ struct Renewal {
 /// Acknowledges messages and extends leases. The items of one partition and lease succeed or fail
 /// together, and take the first of these paths that can serve them. All have the same result.
 ///
-/// 1. Consecutive completed messages whose offsets the registry knows share a simple statement.
+/// 1. Consecutive completed messages whose offsets the registry knows go to ConsumerBatches.
 /// 2. Other acks share a general statement, which finds their messages and applies nacks.
 /// 3. An ack runs alone if it has to wait for a lock or supply messages for dead letters.
 ///
@@ -50,6 +52,7 @@ class Acks {
 public:
     struct Dependencies {
         store::Database& database;
+        ConsumerBatches& batches;
         Segments& segments;
         Announcer& announcer;
         Workers& workers;
@@ -67,6 +70,10 @@ public:
 
     /// @return the results in item order
     Task<std::vector<AckItemResult>> ack(const AckRequest& request);
+    /// Acknowledges while `pop` runs, so that both can share a statement.
+    /// @param failed stopped if the database fails to record an ack, to end the pop's wait
+    Task<std::vector<AckItemResult>> ack_beside(const AckRequest& request, Task<> pop,
+                                                std::stop_source failed);
     /// Extends a live lease to `time` from now. It never shortens one.
     Task<Result<Renewal>> extend(std::string_view tenant, Uuid lease_id, std::chrono::seconds time);
 

@@ -28,6 +28,10 @@ std::string text_of(const AckRegistry::Key& key) {
     return text.append(key.group);
 }
 
+void add_lease(std::string& key, std::string_view worker) {
+    key.append(1, kKeySeparator).append(worker);
+}
+
 std::size_t bytes_of(const std::string& key, std::size_t worker, std::size_t hashes) {
     return kNodeBytes + key.size() + worker + hashes * (sizeof(TxnHash) + sizeof(std::uint32_t));
 }
@@ -77,7 +81,7 @@ AckRegistry::Entry::span_of(const std::vector<TxnHash>& named,
 
 void AckRegistry::remember(const Key& key, std::string_view worker, Span span,
                            std::vector<TxnHash> hashes,
-                           std::optional<std::chrono::milliseconds> lease) {
+                           std::optional<std::chrono::milliseconds> lease, bool shared) {
     if (hashes.empty() || std::ssize(hashes) != span.last.value() - span.first.value() + 1) {
         return;
     }
@@ -92,6 +96,9 @@ void AckRegistry::remember(const Key& key, std::string_view worker, Span span,
     hashes.shrink_to_fit();
     const auto now = clock_.now();
     auto text = text_of(key);
+    if (shared) {
+        add_lease(text, worker);
+    }
     const std::lock_guard lock(mutex_);
     if (const auto old = entries_.find(text); old != entries_.end()) {
         drop(old);
@@ -113,36 +120,51 @@ void AckRegistry::remember(const Key& key, std::string_view worker, Span span,
         now + (lease ? SteadyTime::duration(*lease) + kGrace : SteadyTime::duration(kUnknownLease));
     place->second = {.worker = std::string(worker),
                      .span = span,
+                     .shared = shared,
                      .hashes = std::move(hashes),
                      .by_hash = std::move(by_hash),
                      .expiry = by_expiry_.emplace(expires, &place->first)};
     stats_.bytes += bytes;
 }
 
-std::optional<AckRegistry::Span> AckRegistry::take(const Key& key, std::string_view worker,
-                                                   const std::vector<TxnHash>& hashes,
-                                                   const std::vector<Offset>& offsets) {
+std::optional<AckRegistry::Found> AckRegistry::take(const Key& key, std::string_view worker,
+                                                    const std::vector<TxnHash>& hashes,
+                                                    const std::vector<Offset>& offsets) {
     const auto now = clock_.now();
-    const auto text = text_of(key);
+    auto text = text_of(key);
     const std::lock_guard lock(mutex_);
-    const auto found = entries_.find(text);
+    const auto found = find(std::move(text), worker);
     const bool leased = found != entries_.end() && found->second.worker == worker &&
                         found->second.expiry->first > now;
     const auto span = leased ? found->second.span_of(hashes, offsets) : std::nullopt;
     ++(span ? stats_.hits : stats_.misses);
-    if (span && span->last == found->second.span.last) {
+    if (!span) {
+        return std::nullopt;
+    }
+    const Entry& entry = found->second;
+    const Found result{*span, entry.shared};
+    if (entry.shared ? *span == entry.span : span->last == entry.span.last) {
         drop(found);
     }
-    return span;
+    return result;
 }
 
 void AckRegistry::forget(const Key& key, std::string_view worker) {
-    const auto text = text_of(key);
+    auto text = text_of(key);
     const std::lock_guard lock(mutex_);
-    const auto found = entries_.find(text);
-    if (found != entries_.end() && (worker.empty() || found->second.worker == worker)) {
+    if (const auto found = find(std::move(text), worker); found != entries_.end()) {
         drop(found);
     }
+}
+
+/// @param worker empty for any lease of a cursor with ordering
+AckRegistry::Entries::iterator AckRegistry::find(std::string key, std::string_view worker) {
+    const auto found = entries_.find(key);
+    if (found != entries_.end() && (worker.empty() || found->second.worker == worker)) {
+        return found;
+    }
+    add_lease(key, worker);
+    return entries_.find(key);
 }
 
 void AckRegistry::refused() {

@@ -20,8 +20,9 @@ namespace queen::broker {
 /// The registry only saves work. The database validates the lease and the offsets, and an ack that
 /// it rejects is sent again by hash. A stale or missing entry therefore never changes a result.
 ///
-/// A cursor has one entry. It is removed when its last message is acknowledged, when its lease ends
-/// or has long expired, or to make room, in which case the entry that expires first goes.
+/// A cursor has one entry, and a cursor without ordering has one for each lease. An entry is
+/// removed when its lease ends or has long expired, when an ack is about to end it, or to make
+/// room, in which case the entry that expires first goes.
 ///
 /// Locks: `mutex_` is a leaf.
 /// @thread any
@@ -51,20 +52,24 @@ public:
         friend bool operator==(const Span&, const Span&) = default;
     };
 
+    struct Found : Span {
+        bool shared = false; ///< the cursor has no ordering
+    };
+
     AckRegistry(const Clock& clock, Options options) : clock_(clock), options_(options) {}
 
     /// Records a batch that is about to be delivered.
     /// @param hashes one for each offset, in order; the batch is ignored unless they are distinct
     /// @param lease the time that is left; nullopt if unknown
     void remember(const Key& key, std::string_view worker, Span span, std::vector<TxnHash> hashes,
-                  std::optional<std::chrono::milliseconds> lease);
+                  std::optional<std::chrono::milliseconds> lease, bool shared = false);
     /// Finds the messages that some acks name, if they are consecutive messages of this worker's
-    /// batch. Removes the entry if they include its last one.
+    /// batch.
     /// @param hashes one for each ack; zeros if it names only an offset
     /// @param offsets one for each ack, or none
-    std::optional<Span> take(const Key& key, std::string_view worker,
-                             const std::vector<TxnHash>& hashes,
-                             const std::vector<Offset>& offsets = {});
+    std::optional<Found> take(const Key& key, std::string_view worker,
+                              const std::vector<TxnHash>& hashes,
+                              const std::vector<Offset>& offsets = {});
     /// Removes the entry of a lease that has ended. @param worker empty for any lease
     void forget(const Key& key, std::string_view worker);
     /// Counts a span that the database rejected.
@@ -76,6 +81,7 @@ private:
     struct Entry {
         std::string worker;
         Span span;
+        bool shared = false;
         std::vector<TxnHash> hashes;        ///< by offset
         std::vector<std::uint32_t> by_hash; ///< the indexes of `hashes`, in their sort order
         std::multimap<SteadyTime, const std::string*>::iterator expiry;
@@ -87,6 +93,7 @@ private:
     using Entries = std::unordered_map<std::string, Entry>;
 
     // These require mutex_.
+    Entries::iterator find(std::string key, std::string_view worker);
     void drop(Entries::iterator place);
     void sweep(SteadyTime now);
 

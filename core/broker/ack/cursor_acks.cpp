@@ -2,7 +2,7 @@
 
 namespace queen::broker {
 
-std::optional<CompletedRun> CursorAcks::locate(AckRegistry* registry) const {
+std::optional<LocatedRun> CursorAcks::locate(AckRegistry* registry) const {
     if (registry == nullptr || cursor.lease.empty()) {
         return std::nullopt;
     }
@@ -16,7 +16,8 @@ std::optional<CompletedRun> CursorAcks::locate(AckRegistry* registry) const {
         }
     }
     const auto span = registry->take(cursor.key(), cursor.lease, hashes, offsets);
-    return span ? std::optional(CompletedRun{cursor, *span}) : std::nullopt;
+    return span ? std::optional(LocatedRun{{cursor, {span->first, span->last}}, span->shared})
+                : std::nullopt;
 }
 
 void AckGrouper::add(const LeasedCursor& cursor, std::size_t position, const AckItem& item) {

@@ -27,6 +27,10 @@ struct CompletedRun {
     AckRegistry::Span span;
 };
 
+struct LocatedRun : CompletedRun {
+    bool shared = false; ///< the cursor has no ordering
+};
+
 /// What acks did to a cursor.
 struct AckEffect {
     std::string queue, partition; ///< empty unless the tenant has the partition
@@ -45,7 +49,7 @@ struct CursorAcks {
     std::vector<TxnHash> hashes;
 
     /// The run that the acks complete, if the registry knows it. @param registry may be null
-    std::optional<CompletedRun> locate(AckRegistry* registry) const;
+    std::optional<LocatedRun> locate(AckRegistry* registry) const;
 };
 
 /// Groups the acks of one tenant by cursor and lease, in the order of their first items.

@@ -8,7 +8,6 @@
 #include "model/frame.hpp"
 #include "model/headers.hpp"
 #include "model/names.hpp"
-#include "model/segment.hpp"
 #include "store/database.hpp"
 
 #include <deque>
@@ -45,11 +44,15 @@ std::vector<AckItem> acks_of(const Exhausted& messages, AckStatus status) {
     return items;
 }
 
-/// @param storage receives the strings that the pushes refer to
+/// Holds what the pushes of a redrive refer to.
+struct Storage {
+    std::deque<std::string> strings;
+    std::vector<std::shared_ptr<const DecodedSegment>> segments;
+};
+
 /// @return nullopt if a message cannot be read, or the names are not valid
 std::optional<TransactionRequest> redrive_of(const Exhausted& messages, const std::string& target,
-                                             const Cipher* cipher,
-                                             std::deque<std::string>& storage) {
+                                             const Cipher* cipher, Storage& storage) {
     const ClaimedPartition& batch = messages.batch;
     if (!check_name("queue", target) ||
         !check_names_fit(messages.tenant, target, batch.partition)) {
@@ -58,18 +61,15 @@ std::optional<TransactionRequest> redrive_of(const Exhausted& messages, const st
     TransactionRequest request;
     request.tenant = messages.tenant;
     for (const ClaimedSegment& segment : batch.segments) {
-        auto bytes = decompress_segment(segment.blob);
-        if (!bytes) {
+        const auto decoded = segment.decode();
+        if (!decoded || (*decoded)->frames.size() < std::size_t{segment.start} + segment.take) {
             return std::nullopt;
         }
-        const auto frames = parse_frames(storage.emplace_back(std::move(*bytes)));
-        if (!frames || frames->size() < std::size_t{segment.start} + segment.take) {
-            return std::nullopt;
-        }
+        const auto& frames = storage.segments.emplace_back(*decoded)->frames;
         for (std::uint32_t i = segment.start; i < segment.start + segment.take; ++i) {
-            const Frame& frame = (*frames)[i];
-            const auto payload =
-                render_payload(frame.payload, frame.encrypted, cipher, storage.emplace_back());
+            const Frame& frame = frames[i];
+            const auto payload = render_payload(frame.payload, frame.encrypted, cipher,
+                                                storage.strings.emplace_back());
             if (payload.sealed) {
                 return std::nullopt;
             }
@@ -84,7 +84,7 @@ std::optional<TransactionRequest> redrive_of(const Exhausted& messages, const st
                  .transaction_id = "redrive:" + std::string(messages.lease_id) + ":" +
                                    to_string(batch.partition_id) + ":" +
                                    std::to_string(segment.base.value() + i),
-                 .payload = storage.emplace_back(attach_headers(content.payload, headers)),
+                 .payload = storage.strings.emplace_back(attach_headers(content.payload, headers)),
                  .trace_id = frame.trace_id,
                  .producer_sub = frame.producer_sub,
                  .message_id = frame.message_id,
@@ -103,7 +103,7 @@ Task<Result<void>> remove_exhausted(Database& database, Acks& acks, Transactions
                                     const Cipher* cipher, Exhausted messages) {
     QUEEN_TRY(const auto target,
               database.run(kRedriveQueue(messages.tenant, messages.batch.queue)));
-    std::deque<std::string> storage;
+    Storage storage;
     auto redrive =
         target && !target->empty() ? redrive_of(messages, *target, cipher, storage) : std::nullopt;
     if (redrive) {

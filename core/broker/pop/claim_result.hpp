@@ -1,5 +1,7 @@
 #pragma once
 #include "base/clock.hpp"
+#include "broker/segment_cache.hpp"
+#include "model/segment.hpp"
 
 #include <queen/plugin/candidates.hpp>
 
@@ -16,8 +18,15 @@ struct ClaimedSegment {
     std::uint32_t start = 0; ///< the first claimed frame
     std::uint32_t take = 0;  ///< the number of claimed frames
     WallTime created_at{};
-    std::int32_t attempt = 1; ///< the number of deliveries of these frames, this one included
-    std::string blob;
+    std::int32_t attempt = 1;  ///< the number of deliveries of these frames, this one included
+    bool ends_segment = false; ///< its last frame is among them
+    std::string blob;          ///< unless it is `shared`
+    SegmentPtr shared{};
+
+    std::size_t size() const noexcept {
+        return shared ? shared->size() : stated_segment_size(blob);
+    }
+    Decoded decode() const { return shared ? shared->decode() : decode_segment(blob); }
 };
 
 /// The batch that a claim took from one partition.

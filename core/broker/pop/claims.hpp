@@ -1,8 +1,9 @@
+// The arguments of a claim, and the claims that scan. ConsumerBatches runs the others.
 #pragma once
+#include "base/task.hpp"
 #include "broker/pop/claim_result.hpp"
 #include "broker/pop/pop_request.hpp"
 #include "store/arguments.hpp"
-#include "store/batcher.hpp"
 
 namespace queen::store {
 class Database;
@@ -30,6 +31,8 @@ struct ListClaim {
     std::span<const std::string> partitions; ///< distinct; at least one
     bool skip_window = false;                ///< the source has already waited for windowBuffer
     bool backlog = false;                    ///< also read CandidateState::backlog
+    bool pinned = false;                     ///< the client named the partition; for metrics
+    bool shared = false;                     ///< the queue probably has no ordering
 };
 
 /// What a scan does after it has registered the group.
@@ -39,30 +42,13 @@ enum class Scan {
     queues  ///< claims nothing, and fills ClaimResult::pending_queues
 };
 
-/// The statements that take leases. Concurrent claims among named partitions share one.
-/// @thread any
-class Claims {
-public:
-    Claims(store::Database& database, Workers& workers, const Clock& clock,
-           std::size_t max_batches);
+/// Lets the database find the candidates, in the request's queue or under its labels.
+Task<Result<ClaimResult>> claim_by_scan(store::Database& database, const PopRequest& request,
+                                        ClaimTerms terms, Scan extent, SteadyTime deadline);
 
-    Task<Result<ClaimResult>> among(ListClaim claim, SteadyTime deadline);
-    /// Like among(), for a partition that the client named. It has metrics of its own.
-    Task<Result<ClaimResult>> pinned(ListClaim claim, SteadyTime deadline);
-    /// Lets the database find the candidates, in the request's queue or under its labels.
-    Task<Result<ClaimResult>> scan(const PopRequest& request, ClaimTerms terms, Scan extent,
-                                   SteadyTime deadline);
-    /// Records where the group starts, without claiming. Creates the partition of a pinned pop.
-    /// @param mode "all" or "new"
-    Task<Result<void>> subscribe(const PopRequest& request, std::string_view mode,
-                                 SteadyTime deadline);
-
-    Permits::Stats list_permits() const { return listed_.permits(); }
-    Permits::Stats pinned_permits() const { return pinned_.permits(); }
-
-private:
-    store::Database& database_;
-    store::Batcher<ListClaim, ClaimResult> listed_, pinned_;
-};
+/// Records where the group starts, without claiming. Creates the partition of a pinned pop.
+/// @param mode "all" or "new"
+Task<Result<void>> subscribe(store::Database& database, const PopRequest& request,
+                             std::string_view mode, SteadyTime deadline);
 
 } // namespace queen::broker

@@ -42,22 +42,19 @@ Task<> release_batches(PopContext& context, std::string tenant, std::string grou
 
 template <class Visit>
 Result<void> read_frames(const ClaimedSegment& segment, Visit visit) {
-    const auto bytes = decompress_segment(segment.blob);
-    if (!bytes) {
-        return fail(bytes.error());
+    const auto decoded = segment.decode();
+    if (!decoded) {
+        return fail(decoded.error());
     }
-    const auto frames = parse_frames(*bytes);
-    if (!frames) {
-        return fail(frames.error());
-    }
+    const std::vector<Frame>& frames = (*decoded)->frames;
     const std::size_t end = std::size_t{segment.start} + segment.take;
-    if (end > frames->size()) {
+    if (end > frames.size()) {
         return fail(Errc::corrupt, "the segment at offset " + std::to_string(segment.base.value()) +
-                                       " has " + std::to_string(frames->size()) +
+                                       " has " + std::to_string(frames.size()) +
                                        " frames, the claim covers " + std::to_string(end));
     }
     for (std::size_t i = segment.start; i < end; ++i) {
-        visit((*frames)[i], Offset{segment.base.value() + static_cast<std::int64_t>(i)});
+        visit(frames[i], Offset{segment.base.value() + static_cast<std::int64_t>(i)});
     }
     return {};
 }
@@ -126,7 +123,7 @@ std::vector<std::string> Delivery::read(std::size_t index,
                 render_payload(frame.payload, frame.encrypted, options.cipher, decrypted).json);
             visit({frame.message_id, frame.trace_id, frame.transaction_id, frame.producer_sub,
                    content.payload, content.headers, offset, segment.created_at, segment.attempt});
-            if (!auto_ack && options.registry != nullptr && batch.mode == Mode::cumulative) {
+            if (!auto_ack && options.registry != nullptr && batch.mode != Mode::individual) {
                 hashes_[index].push_back(hash_transaction_id(frame.transaction_id));
             }
         });
@@ -152,7 +149,7 @@ void Delivery::confirm(std::size_t count) {
                 {pop_->request.tenant, batch.partition_id, pop_->request.group}, pop_->lease_id,
                 {Offset{first.base.value() + first.start},
                  Offset{last.base.value() + last.start + last.take - 1}},
-                std::move(hashes_[i]), batch.lease_left);
+                std::move(hashes_[i]), batch.lease_left, batch.mode == Mode::shared);
         }
         batch.segments.clear(); // a slow client may keep the delivery alive for long
     }

@@ -43,8 +43,7 @@ Polled poll_labels(PopState& pop, bool again) {
         }
     }
     if (queues.empty()) {
-        QUEEN_TRY(auto listed, poll.claim(pop.context.claims.scan(pop.request, poll.terms(),
-                                                                  Scan::queues, poll.deadline())));
+        QUEEN_TRY(auto listed, poll.claim_by_scan(poll.terms(), Scan::queues));
         queues = std::move(listed.pending_queues);
     }
     SteadyTime next_due = SteadyTime::max();

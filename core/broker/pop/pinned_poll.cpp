@@ -22,9 +22,7 @@ Polled poll_partition(PopState& pop, bool again) {
         co_return *hold;
     }
 
-    QUEEN_TRY(auto result,
-              poll.claim(context.claims.pinned(
-                  {poll.terms(), request.queue, {&request.partition, 1}}, poll.deadline())));
+    QUEEN_TRY(auto result, poll.claim_among({&request.partition, 1}, poll.terms()));
     if (!result.partitions.empty()) {
         // With ordering, a lease keeps the group's other pops out of the partition.
         co_return poll.deliver(
@@ -33,7 +31,7 @@ Polled poll_partition(PopState& pop, bool again) {
     const bool missing = !result.states.empty() && !result.states.front().partition_id.known();
     if (missing && !result.registered && poll.wants_only_new_messages()) {
         // Every message that this partition will ever have is new to the group.
-        QUEEN_CHECK(context.claims.subscribe(request, "all", poll.deadline()));
+        QUEEN_CHECK(subscribe(context.database, request, "all", poll.deadline()));
     }
     co_return PollOutcome();
 }

@@ -4,7 +4,6 @@
 #include "broker/ack/exhausted.hpp"
 #include "broker/candidates/sources.hpp"
 #include "broker/segments.hpp"
-#include "model/segment.hpp"
 
 #include <algorithm>
 
@@ -21,7 +20,7 @@ Polled poll_while_paused(PopState& pop) {
     const Poll poll(pop);
     if (poll.wants_only_new_messages() &&
         !pop.context.seeded.conflates(pop.key, pop.request.group).has_value()) {
-        QUEEN_CHECK(pop.context.claims.subscribe(pop.request, "new", poll.deadline()));
+        QUEEN_CHECK(subscribe(pop.context.database, pop.request, "new", poll.deadline()));
     }
     pop.info.paused = true;
     co_return PollOutcome{.over = true};
@@ -95,6 +94,23 @@ Task<Result<ClaimResult>> Poll::claim(Task<Result<ClaimResult>> statement) {
     co_return result;
 }
 
+Task<Result<ClaimResult>> Poll::claim_among(std::span<const std::string> partitions,
+                                            ClaimTerms wanted, bool skip_window, bool backlog) {
+    return claim(context.batches.claim({.terms = std::move(wanted),
+                                        .queue = request.queue,
+                                        .partitions = partitions,
+                                        .skip_window = skip_window,
+                                        .backlog = backlog,
+                                        .pinned = request.shape == PopRequest::Shape::pinned,
+                                        .shared = context.shared.knows(scope())},
+                                       deadline()));
+}
+
+Task<Result<ClaimResult>> Poll::claim_by_scan(ClaimTerms wanted, Scan extent) {
+    return claim(
+        broker::claim_by_scan(context.database, request, std::move(wanted), extent, deadline()));
+}
+
 Task<> Poll::remove_exhausted(const ClaimedPartition& batch) {
     if (!context.options.remove_exhausted) {
         co_return;
@@ -115,7 +131,7 @@ void Poll::add_to_batch(ClaimedPartition partition) {
     --size.partitions;
     for (const auto& segment : partition.segments) {
         size.batch -= static_cast<std::int32_t>(segment.take);
-        pop.max_bytes -= static_cast<std::int64_t>(stated_segment_size(segment.blob));
+        pop.max_bytes -= static_cast<std::int64_t>(segment.size());
     }
     pop.partitions.push_back(std::move(partition));
 }

@@ -37,8 +37,11 @@ public:
     SteadyTime deadline() const;
     /// The limits that remain for the next claim.
     ClaimTerms terms() const;
-    /// Runs a claim, and passes the queue's settings to the sources. Removes exhausted messages.
-    Task<Result<ClaimResult>> claim(Task<Result<ClaimResult>> statement);
+    /// Claims among partitions of the request's queue. See ListClaim for the arguments.
+    Task<Result<ClaimResult>> claim_among(std::span<const std::string> partitions,
+                                          ClaimTerms wanted, bool skip_window = false,
+                                          bool backlog = false);
+    Task<Result<ClaimResult>> claim_by_scan(ClaimTerms wanted, Scan extent);
 
     /// Adds a partition to the pop's batch, and subtracts it from the limits of later claims.
     void add_to_batch(ClaimedPartition partition);
@@ -61,6 +64,8 @@ public:
     SteadyTime claimed_at{}; ///< when the latest claim was sent
 
 private:
+    /// Runs a claim, and passes the queue's settings to the sources. Removes exhausted messages.
+    Task<Result<ClaimResult>> claim(Task<Result<ClaimResult>> statement);
     Task<> remove_exhausted(const ClaimedPartition& batch);
 };
 

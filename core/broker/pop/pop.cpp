@@ -199,12 +199,4 @@ void Pop::forget(std::string_view tenant, std::string_view queue, std::string_vi
     context_->seeded.forget(queue_key(tenant, queue), std::string(group));
 }
 
-Permits::Stats Pop::list_permits() const {
-    return context_->claims.list_permits();
-}
-
-Permits::Stats Pop::pinned_permits() const {
-    return context_->claims.pinned_permits();
-}
-
 } // namespace queen::broker

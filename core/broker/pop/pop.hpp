@@ -1,5 +1,4 @@
 #pragma once
-#include "base/permits.hpp"
 #include "base/task.hpp"
 #include "base/workers.hpp"
 #include "broker/pop/delivery.hpp"
@@ -25,6 +24,7 @@ namespace queen::broker {
 
 class AckRegistry;
 class Announcer;
+class ConsumerBatches;
 class Parking;
 class Segments;
 class Sources;
@@ -37,6 +37,7 @@ class Pop {
 public:
     struct Services {
         store::Database& database;
+        ConsumerBatches& batches;
         Segments& segments;
         const Sources& sources;
         Announcer& announcer;
@@ -51,7 +52,6 @@ public:
         std::chrono::milliseconds probe_interval{1'000};
         bool pending_gate = true;
         std::size_t parked = 0;                          ///< the most parked pops; 0: no limit
-        std::size_t max_batches = Permits::kMinLimit;    ///< concurrent claim statements
         std::function<bool()> paused{};                  ///< pops return nothing while it is true
         std::shared_ptr<metrics::Activity> activity{};   ///< null: counters of its own
         std::int64_t max_bytes = std::int64_t{64} << 20; ///< of one batch, uncompressed
@@ -83,9 +83,6 @@ public:
     void forget(std::string_view tenant, std::string_view queue);
     /// Makes the group's next pop register it again.
     void forget(std::string_view tenant, std::string_view queue, std::string_view group);
-
-    Permits::Stats list_permits() const;
-    Permits::Stats pinned_permits() const;
 
 private:
     const std::unique_ptr<PopContext> context_;

@@ -1,7 +1,7 @@
 #pragma once
 #include "base/burst_workers.hpp"
 #include "base/response_budget.hpp"
-#include "broker/pop/claims.hpp"
+#include "broker/consumer_batches.hpp"
 #include "broker/pop/fill_wait.hpp"
 #include "broker/pop/long_poll.hpp"
 #include "broker/pop/pending_probe.hpp"
@@ -25,7 +25,6 @@ struct PopContext : Pop::Services {
         metrics::Activity::or_own(options.activity, clock);
     BurstWorkers burst{workers, ticker, clock};
     const LongPoll long_poll{parking, workers, burst, ticker, clock, options.parked};
-    Claims claims{database, workers, clock, options.max_batches};
     PendingProbe probe{database, clock, activity->pop};
     StarvationGuard guard{database,
                           parking,

@@ -37,6 +37,14 @@ SharedPartitions::Group* SharedPartitions::find(const plugin::Scope& scope) {
     return found != groups_.end() ? &found->second : nullptr;
 }
 
+bool SharedPartitions::knows(const plugin::Scope& scope) {
+    if (!in_use_) {
+        return false;
+    }
+    const std::lock_guard lock(mutex_);
+    return find(scope) != nullptr;
+}
+
 void SharedPartitions::offered(const plugin::Scope& scope,
                                std::span<const std::string> partitions) {
     if (!in_use_) {

@@ -28,6 +28,8 @@ public:
     SharedPartitions(Announcer& announcer, Workers& workers, Ticker& ticker, const Clock& clock)
         : announcer_(announcer), workers_(workers), ticker_(ticker), clock_(clock) {}
 
+    /// Whether a recent claim has shown that the queue has no ordering.
+    bool knows(const plugin::Scope& scope);
     /// Notes the candidates that a pop has taken from its source.
     void offered(const plugin::Scope& scope, std::span<const std::string> partitions);
     /// The partitions that other pops are claiming, or that had more messages at their last claim.

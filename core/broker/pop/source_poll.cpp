@@ -47,8 +47,7 @@ public:
             if (overdue.empty()) {
                 break;
             }
-            QUEEN_TRY(auto result,
-                      claim(context.claims.among({terms(), request.queue, overdue}, deadline())));
+            QUEEN_TRY(auto result, claim_among(overdue, terms()));
             record(result, Pick::names);
             if (!result.partitions.empty()) {
                 serving_->counted.count_starved(result.partitions.size());
@@ -85,8 +84,7 @@ private:
         context.activity->pop.first_contacts.add();
         source_is_new_ = true;
         choose_size({}, conflates_);
-        QUEEN_TRY(const auto result,
-                  claim(context.claims.scan(request, terms(), Scan::queues, deadline())));
+        QUEEN_TRY(const auto result, claim_by_scan(terms(), Scan::queues));
         record(result, Pick::scan);
         co_return !result.pending_queues.empty();
     }
@@ -108,10 +106,9 @@ private:
                 QUEEN_RETURN(without_candidates(source_->peek(scope())));
             }
             context.shared.offered(scope(), selection_->names());
-            QUEEN_TRY(auto result, claim(context.claims.among(
-                                       {selected_terms(), request.queue, selection_->names(),
-                                        source_waited_for_window(), source_->wants_backlog()},
-                                       deadline())));
+            QUEEN_TRY(auto result,
+                      claim_among(selection_->names(), selected_terms(), source_waited_for_window(),
+                                  source_->wants_backlog()));
             record(result, Pick::names);
             if (result.partitions.empty()) {
                 continue;
@@ -154,8 +151,7 @@ private:
             wanted.subscription_mode =
                 "none"; // a queue or group that was deleted meanwhile stays deleted
         }
-        QUEEN_TRY(auto result,
-                  claim(context.claims.scan(request, std::move(wanted), extent, deadline())));
+        QUEEN_TRY(auto result, claim_by_scan(std::move(wanted), extent));
         const bool source_asked = selection_.has_value();
         record(result, Pick::scan);
         if (result.partitions.empty()) {
@@ -182,8 +178,7 @@ private:
             co_return empty;
         }
         if (const auto open = context.shared.open(scope()); !open.empty()) {
-            QUEEN_TRY(auto result,
-                      claim(context.claims.among({terms(), request.queue, open}, deadline())));
+            QUEEN_TRY(auto result, claim_among(open, terms()));
             record(result, Pick::names);
             if (!result.partitions.empty()) {
                 co_return deliver(result, reached_a_limit(result));

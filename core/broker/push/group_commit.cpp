@@ -5,6 +5,7 @@
 #include "broker/push/append.hpp"
 #include "broker/push/dedup_cache.hpp"
 #include "broker/push/lost_race.hpp"
+#include "broker/segment_cache.hpp"
 
 #include <map>
 #include <new>
@@ -215,6 +216,11 @@ void GroupCommit::apply(Flush& flush, Partition& partition, const PushSegment& s
     switch (outcome.status) {
     case Status::queued:
         learn();
+        if (with_.cache != nullptr) {
+            with_.cache->written({sent.tenant, sent.queue, sent.partition},
+                                 {outcome.partition_id, outcome.base, outcome.created_at},
+                                 sent.blob);
+        }
         mark_stored(flush, segment, outcome);
         break;
     case Status::duplicate:

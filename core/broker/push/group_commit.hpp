@@ -7,6 +7,8 @@ namespace queen::broker {
 class Announcer;
 class DedupCache;
 
+class SegmentCache;
+
 /// Stores pushed messages in the database. Concurrent requests share segments, statements and
 /// commits. Each flush of the FlushQueue packs one segment per partition, appends them in one
 /// statement, and decides for each whether it is stored, has failed or is sent again.
@@ -26,6 +28,7 @@ public:
         metrics::Activity& activity;
         const Clock& clock;
         DedupCache* dedup; ///< null: the database compares every message with the whole window
+        SegmentCache* cache = nullptr; ///< is offered the committed segments
     };
     struct Options {
         int zstd_level = 3;

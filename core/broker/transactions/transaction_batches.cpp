@@ -352,7 +352,7 @@ std::optional<Member> TransactionBatches::admit(const PreparedTransaction& trans
     std::set<std::string_view> unproven(required.begin(), required.end());
     for (const CursorAcks& acks : member.acks) {
         const auto run = acks.locate(parts_.registry);
-        if (!run) {
+        if (!run || run->shared) {
             return std::nullopt;
         }
         member.runs.push_back(*run);

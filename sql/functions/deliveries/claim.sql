@@ -239,7 +239,7 @@ CREATE OR REPLACE FUNCTION queen._claim_individually(
     p_from queen.claim[], p_queues text[], p_partitions text[], p_ends integer[], p_tenants uuid[],
     p_groups text[], p_workers text[], p_messages integer[], p_max_partitions integer[], p_bytes bigint[],
     p_lease_s integer[], p_auto_ack boolean[], p_sub_modes text[], p_sub_from text[],
-    p_conflate boolean[], p_skip_window boolean[], p_room bigint)
+    p_conflate boolean[], p_skip_window boolean[], p_room bigint, p_cached bytea)
 RETURNS SETOF queen.claim_result
 LANGUAGE plpgsql AS $$
 DECLARE
@@ -334,5 +334,6 @@ BEGIN
             END IF;
         END LOOP;
     END LOOP;
-    RETURN QUERY SELECT r.claim, r.attempt, s.* FROM unnest(v_results) r, queen._claimed_segments(r.claim) s;
+    RETURN QUERY SELECT r.claim, r.attempt, s.*
+                 FROM unnest(v_results) r, queen._claimed_segments(r.claim, p_cached) s;
 END $$;

@@ -1,7 +1,7 @@
 -- The claim. It decides which offsets a pop receives and writes the lease.
 --
--- Every pop ends in log_claim_v1. Pops differ only in who picks the candidate partitions: the
--- client, a candidate source, or the scans of functions/pop/scan.sql.
+-- Every pop ends in log_claim_v1, unless functions/consume has a shortcut for it. Pops differ only in
+-- who picks the candidate partitions: the client, a candidate source, or the scans of functions/pop/scan.sql.
 --
 -- A claim never waits for another transaction. It skips a cursor that is locked, and it locks only
 -- the cursors that it reaches. The one exception is in functions/deliveries/claim.sql. Assumes
@@ -142,11 +142,23 @@ BEGIN
     END IF;
 END $$;
 
+-- A segment's blob, or an empty one if the broker has it. p_cached lists the broker's copies, with 32 bytes
+-- for each. The time tells a segment from one that had its offsets before a failover or a restore.
+CREATE OR REPLACE FUNCTION queen._blob_to_send(
+    p_pid uuid, p_base bigint, p_at timestamptz, p_blob bytea, p_cached bytea)
+RETURNS bytea
+LANGUAGE sql IMMUTABLE AS $$
+    SELECT CASE WHEN p_cached <> ''
+                     AND position(uuid_send(p_pid) || int8send(p_base) || timestamptz_send(p_at) IN p_cached) > 0
+                THEN '' ELSE p_blob END
+$$;
+
 -- The segments that hold a claimed batch. The planner inlines this.
-CREATE OR REPLACE FUNCTION queen._claimed_segments(c queen.claim)
+CREATE OR REPLACE FUNCTION queen._claimed_segments(c queen.claim, p_cached bytea)
 RETURNS TABLE (bases bigint[], ends bigint[], times timestamptz[], blobs bytea[])
 LANGUAGE sql STABLE AS $$
-    SELECT array_agg(g.base_offset), array_agg(g.end_offset), array_agg(g.created_at), array_agg(g.blob)
+    SELECT array_agg(g.base_offset), array_agg(g.end_offset), array_agg(g.created_at),
+           array_agg(queen._blob_to_send(g.partition_id, g.base_offset, g.created_at, g.blob, p_cached))
     FROM (SELECT * FROM queen.log_segments g
           WHERE g.partition_id = c.partition_id AND g.base_offset BETWEEN c.base_offset AND c.batch_end
             AND g.end_offset >= c.batch_start  -- it may just have been split
@@ -156,7 +168,8 @@ $$;
 -- Writes the decisions of log_claim_v1 and returns them with their segments. If two pops took the
 -- same cursor, the update applies to one of them, and the other gets no row for that candidate.
 CREATE OR REPLACE FUNCTION queen._apply_claims(
-    p_claims queen.claim[], p_workers text[], p_auto_ack boolean[], p_now timestamptz)
+    p_claims queen.claim[], p_workers text[], p_auto_ack boolean[], p_now timestamptz,
+    p_cached bytea DEFAULT '')
 RETURNS SETOF queen.claim_result
 LANGUAGE plpgsql AS $$
 BEGIN
@@ -190,7 +203,7 @@ BEGIN
     FROM (SELECT l.c, l.attempt_count FROM leased l
           UNION ALL SELECT a.c, 1 FROM consumed a
           UNION ALL SELECT c, NULL FROM unnest(p_claims) c WHERE c.verdict <> 'took') t,
-         queen._claimed_segments(t.c) s;
+         queen._claimed_segments(t.c, p_cached) s;
 END $$;
 
 -- Claims messages for a batch of pops. p_queues and p_partitions list the candidates of all pops,
@@ -214,7 +227,8 @@ CREATE OR REPLACE FUNCTION queen.log_claim_v1(
     p_queues text[], p_partitions text[], p_ends integer[], p_tenants uuid[], p_groups text[],
     p_workers text[], p_messages integer[], p_max_partitions integer[], p_bytes bigint[],
     p_lease_s integer[], p_auto_ack boolean[], p_sub_modes text[], p_sub_from text[],
-    p_conflate boolean[], p_skip_window boolean[], p_extended boolean DEFAULT false)
+    p_conflate boolean[], p_skip_window boolean[], p_extended boolean DEFAULT false,
+    p_cached bytea DEFAULT '')
 RETURNS SETOF queen.claim_result
 LANGUAGE plpgsql
 SET plan_cache_mode = force_generic_plan SET jit = off SET enable_seqscan = off
@@ -313,12 +327,12 @@ BEGIN
         RETURN QUERY SELECT * FROM queen._apply_restricted_claims(v_claims, p_tenants, p_workers,
                                                                   p_auto_ack, p_extended, v_now);
     ELSIF v_claims IS NOT NULL THEN
-        RETURN QUERY SELECT * FROM queen._apply_claims(v_claims, p_workers, p_auto_ack, v_now);
+        RETURN QUERY SELECT * FROM queen._apply_claims(v_claims, p_workers, p_auto_ack, v_now, p_cached);
     END IF;
     IF v_individual IS NOT NULL THEN
         RETURN QUERY SELECT * FROM queen._claim_individually(
             v_individual, p_queues, p_partitions, p_ends, p_tenants, p_groups, p_workers, p_messages,
             p_max_partitions, p_bytes, p_lease_s, p_auto_ack, p_sub_modes, p_sub_from, p_conflate,
-            p_skip_window, c_result_bytes - v_bytes);
+            p_skip_window, c_result_bytes - v_bytes, p_cached);
     END IF;
 END $$;

@@ -6,6 +6,7 @@ queen_test(broker_test LABELS unit
     pop/fill_wait_test.cpp
     pop/pop_size_test.cpp
     pop/queue_configs_test.cpp
+    pop/segment_cache_test.cpp
     push/dedup_cache_test.cpp
     push/hash_window_test.cpp
     push/segment_packer_test.cpp

@@ -1,6 +1,6 @@
 // ranked.so in a real broker: backlogs travel from PostgreSQL through the C ABI.
 #include "broker/candidates/reseed_pages.hpp"
-#include "broker/pop/claims.hpp"
+#include "broker/consumer_batches.hpp"
 #include "model/names.hpp"
 #include "support/api.hpp"
 #include "support/broker_process.hpp"
@@ -84,11 +84,12 @@ TEST_F(RankedBroker, TheStoreReadsBacklogsOnlyOnRequest) {
         }
         return started.result().value();
     };
-    broker::Claims claims(database, workers, clock, 2);
+    broker::SegmentCache cache(clock, 0);
+    broker::ConsumerBatches claims(database, cache, workers, clock);
     const std::vector<std::string> names{"absent", "a"};
     const auto claim = [&](std::string_view group, bool backlog) {
         const broker::ClaimTerms terms{kDefaultTenant, group, "w", 2, 1, 1 << 20, 0, false, "all"};
-        return finish(claims.among({terms, "q", names, false, backlog}, SteadyTime::max())).states;
+        return finish(claims.claim({terms, "q", names, false, backlog}, SteadyTime::max())).states;
     };
     const auto took = claim("g", true);
     EXPECT_EQ(took.at(0).backlog.value().messages, 0U);

@@ -1,6 +1,7 @@
 #pragma once
 #include "base/text.hpp"
 #include "broker/ack/ack.hpp"
+#include "broker/consumer_batches.hpp"
 #include "broker/push/dedup_cache.hpp"
 #include "broker/push/encryption.hpp"
 #include "broker/segments.hpp"
@@ -130,6 +131,8 @@ protected:
     Parking parking_{ticker_, clock_, {}};
     Announcer announcer_{sources_, parking_};
     metrics::Activity activity_{clock_};
+    SegmentCache segment_cache_{clock_, 1 << 20};
+    ConsumerBatches batches_{database_, segment_cache_, workers_, clock_};
     Segments segments_{database_, workers_, clock_, std::chrono::seconds(30), 1};
     Encryption encryption_;
     DedupCache dedup_{ticker_, clock_, {}};
@@ -141,7 +144,8 @@ protected:
         activity_,
         clock_,
         {[] { return true; }, [this](SteadyTime earliest) { scheduled_.push_back(earliest); }}};
-    Acks acks_{{database_, segments_, announcer_, workers_, clock_, activity_, &registry_}, {}};
+    Acks acks_{
+        {database_, batches_, segments_, announcer_, workers_, clock_, activity_, &registry_}, {}};
     Transactions transactions_{{database_, segments_, announcer_, encryption_, timers_, workers_,
                                 clock_, activity_, &dedup_, &registry_},
                                {}};

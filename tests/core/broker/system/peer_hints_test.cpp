@@ -1,4 +1,5 @@
 #include "broker/cluster/peer_hints.hpp"
+#include "broker/consumer_batches.hpp"
 #include "broker/pop/parking.hpp"
 #include "broker/segments.hpp"
 #include "core/broker/system/system_fixture.hpp"
@@ -130,8 +131,11 @@ protected:
     Parking parking_{ticker_, clock_, {}};
     std::vector<std::unique_ptr<Parking::Place>> places_;
     Announcer announcer_{listening_, parking_, &meshes_};
+    SegmentCache segment_cache_{clock_, 1 << 20};
+    ConsumerBatches batches_{database_, segment_cache_, workers_, clock_};
     Segments segments_{database_, workers_, clock_, 30s, 1};
-    Pop pops_{{database_, segments_, listening_, announcer_, parking_, workers_, ticker_, clock_},
+    Pop pops_{{database_, batches_, segments_, listening_, announcer_, parking_, workers_, ticker_,
+               clock_},
               {}};
     Encryption encryption_{std::make_shared<const Cipher>(*Cipher::from_hex(std::string(64, 'a')))};
     std::deque<std::pair<std::string, PageResult>> reads_; ///< with the queue's name

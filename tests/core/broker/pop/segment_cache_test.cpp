@@ -1,0 +1,94 @@
+#include "broker/pop/claimed_segments.hpp"
+#include "support/manual_clock.hpp"
+
+#include <gtest/gtest.h>
+
+namespace queen::broker {
+namespace {
+
+using namespace std::chrono_literals;
+
+class SegmentCacheTest : public testing::Test {
+protected:
+    static constexpr std::size_t kLimit = 64 << 10;
+    static constexpr SegmentCache::Partition kPartition{"t", "q", "p"};
+
+    /// Ten messages with this many bytes each.
+    static std::string blob(std::size_t bytes = 1000) {
+        const std::string payload(bytes, '1');
+        std::string frames;
+        for (int i = 0; i < 10; ++i) {
+            EXPECT_TRUE(append_frame(frames, {.transaction_id = "id", .payload = payload}));
+        }
+        return compress_segment(frames);
+    }
+    static SegmentId id(std::int64_t base) { return {Uuid(), Offset{base}, WallTime()}; }
+
+    std::size_t entries(const SegmentCache::Partition& partition = kPartition) const {
+        std::vector<SegmentPtr> found;
+        cache_.find(partition, found);
+        return found.size();
+    }
+    static ClaimResult claimed(std::string stored, bool ends_segment, bool drained = false) {
+        ClaimedPartition batch{.queue = "q", .partition = "p", .drained = drained};
+        batch.segments.push_back({.base = Offset{0},
+                                  .take = 1,
+                                  .ends_segment = ends_segment,
+                                  .blob = std::move(stored)});
+        return {.partitions = {std::move(batch)}};
+    }
+    void read(ClaimResult result) { ClaimedSegments(cache_).keep("t", result); }
+
+    test::ManualClock clock_;
+    SegmentCache cache_{clock_, kLimit};
+};
+
+TEST_F(SegmentCacheTest, KeepsOnlyALargeSegmentThatWasReadInPart) {
+    read(claimed(blob(), true));
+    read(claimed(blob(10), false));
+    read(claimed(blob(10'000), false));
+    EXPECT_EQ(entries(), 0U);
+    read(claimed(blob(), false));
+    EXPECT_EQ(entries(), 1U);
+}
+
+TEST_F(SegmentCacheTest, KeepsWritesWhileConsumersKeepUp) {
+    clock_.advance(1s);
+    cache_.written(kPartition, id(0), blob());
+    EXPECT_EQ(entries(), 0U);
+    read(claimed(blob(), true, true));
+    cache_.written(kPartition, id(10), blob());
+    EXPECT_EQ(entries(), 1U);
+    clock_.advance(1min);
+    cache_.written(kPartition, id(20), blob());
+    EXPECT_EQ(entries(), 1U);
+}
+
+TEST_F(SegmentCacheTest, ASegmentThatAClaimListedSurvivesItsEviction) {
+    read(claimed(blob(), false));
+    ClaimedSegments segments(cache_);
+    segments.expect(kPartition);
+    EXPECT_EQ(segments.listing().size(), 32U);
+    for (int i = 1; i < 100; ++i) {
+        cache_.add({"t", "q", std::to_string(i)}, std::make_shared<SharedSegment>(id(i), blob()));
+        EXPECT_LE(cache_.stats().bytes, kLimit);
+    }
+    EXPECT_EQ(entries(), 0U);
+
+    auto result = claimed("", false);
+    segments.fill(result);
+    EXPECT_EQ(result.partitions[0].segments[0].decode().value()->frames.size(), 10U);
+    EXPECT_EQ(cache_.stats().hits, 1U);
+}
+
+TEST_F(SegmentCacheTest, ADamagedSegmentIsReadAgain) {
+    std::string damaged = blob();
+    damaged.back() ^= 1;
+    const auto segment = std::make_shared<SharedSegment>(id(0), damaged);
+    cache_.add(kPartition, segment);
+    EXPECT_FALSE(segment->decode());
+    EXPECT_EQ(entries(), 0U);
+}
+
+} // namespace
+} // namespace queen::broker

@@ -1,0 +1,292 @@
+// The shortcuts of log_consume_v1 against the general functions.
+#include "sql/deliveries_fixture.hpp"
+
+#include <algorithm>
+#include <array>
+#include <random>
+
+namespace queen::test {
+namespace {
+
+class Consume : public DeliveryTest {
+protected:
+    struct Run {
+        std::string partition_id, worker;
+        std::int64_t first, last;
+    };
+    struct Pop {
+        std::string worker;
+        Strings partitions = {"p"};
+        int messages = 1;
+        int max_partitions = 1;
+        int bytes = 1 << 20;
+    };
+    struct Request {
+        std::vector<Run> runs;
+        std::vector<Pop> pops;
+        bool shared = false;
+        std::string cached = "''";
+    };
+
+    template <class T, class Field>
+    static std::string array(const std::vector<T>& items, Field field, const char* type) {
+        std::string text;
+        for (const T& item : items) {
+            text += text.empty() ? "" : ",";
+            if constexpr (std::is_integral_v<std::decay_t<std::invoke_result_t<Field, T>>>) {
+                text += std::to_string(std::invoke(field, item));
+            } else {
+                text += std::invoke(field, item);
+            }
+        }
+        return "'{" + text + "}'::" + type + "[]";
+    }
+    template <class T>
+    static std::string same(const std::vector<T>& items, std::string_view value, const char* type) {
+        return array(
+            items, [value](const T&) { return value; }, type);
+    }
+
+    static std::string claim_arguments(const std::vector<Pop>& pops) {
+        Strings names;
+        std::vector<std::size_t> ends;
+        for (const Pop& one : pops) {
+            names.insert(names.end(), one.partitions.begin(), one.partitions.end());
+            ends.push_back(names.size());
+        }
+        return same(names, "q", "text") + "," + array(names, std::identity(), "text") + "," +
+               array(ends, std::identity(), "int") + "," + same(pops, kTenant, "uuid") + "," +
+               same(pops, "g", "text") + "," + array(pops, &Pop::worker, "text") + "," +
+               array(pops, &Pop::messages, "int") + "," + array(pops, &Pop::max_partitions, "int") +
+               "," + array(pops, &Pop::bytes, "bigint") + "," + same(pops, "0", "int") + "," +
+               same(pops, "f", "bool") + "," + same(pops, "all", "text") + "," +
+               same(pops, R"("")", "text") + "," + same(pops, "NULL", "bool") + "," +
+               same(pops, "f", "bool");
+    }
+
+    /// Runs the statement, and leaves its rows in the table `result`.
+    void consume(const Request& request) {
+        const auto& runs = request.runs;
+        sql.script("create temporary table if not exists result of queen.consume_result; "
+                   "delete from result; insert into result select * from queen.log_consume_v1(" +
+                   same(runs, kTenant, "uuid") + "," + array(runs, &Run::partition_id, "uuid") +
+                   "," + same(runs, "g", "text") + "," + array(runs, &Run::worker, "text") + "," +
+                   array(runs, &Run::first, "bigint") + "," + array(runs, &Run::last, "bigint") +
+                   "," + claim_arguments(request.pops) + (request.shared ? ",true," : ",false,") +
+                   request.cached + ")");
+    }
+    /// "pop:verdict" for a run, and "pop:verdict first-last" for a pop.
+    std::string summary() {
+        return sql
+            .query("select pop || ':' || verdict || coalesce(' ' || batch_start || '-' || "
+                   "batch_end, '') from result order by candidate, pop")
+            .column(0);
+    }
+    /// Until the rollback, a statement that needs the general claim fails.
+    void begin_without_general_claim() {
+        sql.script("begin; alter function queen.log_claim_v1 rename to absent");
+    }
+    void register_group() {
+        sql.query("select queen.log_subscribe_v1($1, 'q', '', '', '', 'g', 'all', null)",
+                  {kTenant});
+    }
+
+    void TearDown() override { sql.script("rollback"); }
+};
+
+TEST_F(Consume, AnAckFreesItsPartitionForAPopOfTheSameStatement) {
+    fill(0, 3);
+    register_group();
+    consume({.pops = {{"first"}}});
+    begin_without_general_claim();
+    consume({.runs = {{pid(), "first", 0, 0}}, .pops = {{"second", {"p"}, 5}}});
+    EXPECT_EQ(summary(), "1:released 1:took 1-2");
+    EXPECT_EQ(cursor("worker_id"), "second");
+    EXPECT_EQ(sql.one("select renewed from queen.log_renew_leases_v1($1, '{second}', '{9}', true)",
+                      {Strings{std::string(kTenant)}}),
+              "1");
+}
+
+TEST_F(Consume, OnlyOneOfTwoPopsGetsAnOrderedPartition) {
+    fill(0, 3);
+    register_group();
+    consume({.pops = {{"first"}}});
+    consume({.runs = {{pid(), "first", 0, 0}}, .pops = {{"second"}, {"third"}}});
+    EXPECT_EQ(summary(), "1:released 1:took 1-1 2:leased");
+}
+
+TEST_F(Consume, ConsumersOfAnUnorderedPartitionShareOneWrite) {
+    configure("q", R"({"ordering":"none"})");
+    fill(0, 5);
+    register_group();
+    consume({.pops = {{"a", {"p"}, 2}, {"b"}}, .shared = true});
+    begin_without_general_claim();
+    consume({.runs = {{pid(), "b", 2, 2},
+                      {pid(), "b", 2, 2},
+                      {pid(), "a", 1, 1},
+                      {pid(), "stranger", 0, 0}},
+             .pops = {{"c"}, {"d", {"p"}, 9}, {"e"}},
+             .shared = true});
+    EXPECT_EQ(summary(), "1:released 3:acked 1:shared 3-3 2:shared 4-4 3:hidden");
+    EXPECT_EQ(unfinished(), "0 3 4");
+    EXPECT_EQ(sql.one("select count(*) from result where blobs[1] <> ''"), "1");
+}
+
+TEST_F(Consume, ASegmentThatTheBrokerHasIsLeftOutUnlessItWasReplaced) {
+    fill(0, 9);
+    register_group();
+    const auto listing = [](const std::string& shift) {
+        return "(select uuid_send(partition_id) || int8send(base_offset) || "
+               "timestamptz_send(created_at + interval '" +
+               shift + "') from queen.log_segments)";
+    };
+    std::vector<Run> runs;
+    std::int64_t offset = 0;
+    for (const Strings& candidates : {Strings{"p"}, Strings{"absent", "p"}}) {
+        for (const std::string shift : {"0", "1 us"}) {
+            consume({runs, {{"w", candidates}}, false, listing(shift)});
+            EXPECT_EQ(sql.yes("select blobs[1] = '' from result where verdict = 'took'"),
+                      shift == "0");
+            runs = {{pid(), "w", offset, offset}};
+            ++offset;
+        }
+    }
+}
+
+class ConsumeHistory : public Consume, public testing::WithParamInterface<unsigned> {
+protected:
+    int below(std::size_t limit) { return static_cast<int>(random_() % limit); }
+
+    void change_queue() {
+        static constexpr std::array kOptions{
+            R"({"delayedProcessing":5})",  R"({"windowBuffer":5})",  R"({"maxDeliveries":2})",
+            R"({"dedupWindowSeconds":0})", R"({"leaseTime":7})",     R"({"ackMode":"individual"})",
+            R"({"ordering":"none"})",      R"({"minPopWaitTime":9})"};
+        const char* usual = shared_ ? R"({"ordering":"none"})"
+                                    : R"({"ordering":"partition","ackMode":"cumulative"})";
+        sql.query(
+            "select queen.configure_queue_v1('q', '{\"maxDeliveries\":0}'::jsonb || $1::jsonb "
+            "|| $2::jsonb)",
+            {usual, below(2) == 0 ? "{}" : kOptions.at(random_() % kOptions.size())});
+    }
+
+    Request random_request() {
+        Request request{.shared = below(10) == 0 ? !shared_ : shared_};
+        for (int i = below(4); i > 0 && !held_.empty(); --i) {
+            const auto place = held_.end() - 1 - below(std::min<std::size_t>(held_.size(), 4));
+            Run run = *place;
+            if (below(3) == 0) {
+                run.first = run.last = run.first + below(3);
+            } else if (below(4) > 0) {
+                held_.erase(place);
+            }
+            request.runs.push_back(run);
+        }
+        Strings names{"a", "b", "c"};
+        std::ranges::shuffle(names, random_);
+        const int pops = below(4);
+        for (int i = 0; i < pops; ++i) {
+            Pop one{"w" + std::to_string(++workers_), names, below(2) == 0 ? 1 : 1 + below(8),
+                    below(3), below(8) == 0 ? 3 : 1 << 20};
+            if (pops > 1) { // which of two pops gets an ordered partition is not defined
+                one.partitions = {names.at(shared_ ? 0 : static_cast<std::size_t>(i))};
+            }
+            request.pops.push_back(std::move(one));
+        }
+        return request;
+    }
+
+    /// The deliveries in `result`, and the stored state. A shared cursor's time is only a bound,
+    /// and only the change of its attempt count matters.
+    std::string outcome() {
+        return sql.one(R"(select concat_ws(e'\n',
+            (select string_agg((pop, candidate, partition, verdict, lease_ms, batch_start, batch_end,
+                                registered, conflates, conflict, delay_s, window_s, min_wait_ms, attempt,
+                                bases, ends, times)::text, e'\n' order by candidate, batch_start)
+             from result where attempt is not null),
+            (select string_agg((to_jsonb(c) - '{created_at}'::text[] - case when shared
+                                then '{lease_expires_at,worker_id,attempt_count}'::text[] else '{}' end)::text,
+                               e'\n' order by partition_id) from queen.log_consumers c),
+            (select string_agg(d::text, e'\n' order by d) from queen.log_deliveries d),
+            (select string_agg(l::text, e'\n' order by l) from queen.log_leases l)))");
+    }
+
+    void ack_in_general(const Run& run, const std::string& expected) {
+        EXPECT_EQ(sql.one(R"(select concat_ws(' ', error, completed, conflated) from
+            cast($4::int - $3::int + 1 as int) size, queen.log_ack_v1(
+                array[$5::uuid], array[$1::uuid], '{g}', array[$2], array[size],
+                array_fill(null::bytea, array[size]), array(select generate_series($3::bigint, $4)),
+                array_fill('completed'::text, array[size]), array_fill(''::text, array[size]),
+                array_fill(null::int, array[size]), true))",
+                          {run.partition_id, run.worker, run.first, run.last, kTenant}),
+                  expected);
+    }
+
+    void compare(const Request& request) {
+        sql.script("begin");
+        consume(request);
+        const std::string actual = outcome();
+        const auto acked = sql.query(
+            "select pop, completed || ' ' || conflated from result where completed is not null");
+        sql.script("rollback; delete from result");
+
+        for (std::size_t i = 0; i < acked.size(); ++i) {
+            ack_in_general(request.runs.at(static_cast<std::size_t>(acked.integer(i, 0)) - 1),
+                           acked.get(i, 1));
+        }
+        sql.script("insert into result select (claim).pop, (claim).candidate, null, "
+                   "(claim).partition, (claim).partition_id, (claim).verdict, (claim).lease_ms, "
+                   "null, (claim).batch_start, (claim).batch_end, (claim).registered, "
+                   "(claim).conflates, (claim).conflict, (claim).delay_s, (claim).window_s, "
+                   "(claim).min_wait_ms, attempt, bases, ends, times from queen.log_claim_v1(" +
+                   claim_arguments(request.pops) + ", true)");
+        ASSERT_EQ(actual, outcome());
+
+        const auto taken = sql.query("select partition_id, pop, batch_start, batch_end from result "
+                                     "where attempt is not null order by candidate, batch_start");
+        for (std::size_t i = 0; i < taken.size(); ++i) {
+            held_.push_back(
+                {taken.get(i, 0),
+                 request.pops.at(static_cast<std::size_t>(taken.integer(i, 1)) - 1).worker,
+                 taken.integer(i, 2), taken.integer(i, 3)});
+        }
+        completed_ += acked.size();
+    }
+
+    std::mt19937 random_{GetParam()};
+    const bool shared_ = GetParam() % 2 == 0;
+    std::vector<Run> held_;
+    int workers_ = 0;
+    std::size_t completed_ = 0;
+};
+
+TEST_P(ConsumeHistory, HasTheEffectOfTheGeneralFunctions) {
+    configure("q", shared_ ? R"({"ordering":"none"})" : "{}");
+    register_group();
+    consume({});
+    int now = 0;
+    int ids = 0;
+    for (int step = 0; step < 250 && !HasFailure(); ++step) {
+        SCOPED_TRACE(step);
+        const int choice = below(20);
+        if (choice < 6) {
+            Strings batch;
+            for (int i = below(8); i >= 0; --i) {
+                batch.push_back("m" + std::to_string(ids++));
+            }
+            push("q", std::string(1, static_cast<char>('a' + below(3))), batch);
+        } else if (choice < 8) {
+            clock(now += below(2) == 0 ? 4 : 61);
+        } else if (choice < 9) {
+            change_queue();
+        } else {
+            compare(random_request());
+        }
+    }
+    EXPECT_GT(completed_, 5U);
+}
+
+INSTANTIATE_TEST_SUITE_P(Seeds, ConsumeHistory, testing::Range(1U, 7U));
+
+} // namespace
+} // namespace queen::test
