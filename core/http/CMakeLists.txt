@@ -42,6 +42,7 @@ queen_library(http
     admin/search_handler.cpp
     messaging/pop_handler.cpp
     messaging/pop_reader.cpp
+    messaging/pop_reply.cpp
     messaging/pop_writer.cpp
     messaging/push_handler.cpp
     messaging/push_reader.cpp

@@ -1,8 +1,10 @@
 // Acks and lease extensions.
 #include "base/text.hpp"
 #include "broker/ack/ack.hpp"
+#include "broker/pop/pop.hpp"
 #include "http/messaging/ack_reader.hpp"
 #include "http/messaging/pop_reader.hpp"
+#include "http/messaging/pop_reply.hpp"
 #include "http/routing/call.hpp"
 #include "http/routing/error_map.hpp"
 
@@ -53,8 +55,53 @@ Reply reply_for(const std::vector<AckItemResult>& results) {
     return json_reply("");
 }
 
-Response acknowledge(Call& call, Result<broker::AckRequest> read) {
-    QUEEN_TRY(const auto request, bad_body(std::move(read)));
+Task<> pop_into(std::optional<Result<broker::Delivery>>& delivery, broker::Pop& pops,
+                broker::PopRequest request, std::stop_token stop) {
+    QUEEN_AWAIT(auto popped, pops.pop(std::move(request), std::move(stop)));
+    delivery.emplace(std::move(popped));
+}
+
+// The acks stand even if the pop fails. If they fail, the pop's lease is released.
+Response acknowledge_and_pop(Call& call, const broker::AckRequest& request, BodyValue fields) {
+    QUEEN_TRY(const auto next,
+              read_next_pop(fields, request.tenant, request.group, call.services().settings));
+    if (const auto reason = contradiction_in(next)) {
+        co_return fail(Errc::invalid_argument, "next: " + std::string(*reason));
+    }
+    call.set_repeatable(true);
+    const std::stop_source stop;
+    if (next.wait) {
+        call.exchange().watch([stop] { stop.request_stop(); });
+    }
+    broker::Engine& engine = call.engine();
+    std::optional<Result<broker::Delivery>> delivery;
+    QUEEN_AWAIT(const auto results,
+                engine.acks.ack_beside(
+                    request, pop_into(delivery, engine.pop, next, stop.get_token()), stop));
+    Reply reply = reply_for(results);
+    reply.body = R"({"results":)" + render(request, results);
+    if (reply.status != 200) {
+        reply.body += R"(,"next":null})";
+        co_return reply;
+    }
+    // The acks may have freed the only partition with messages. That wakes only a waiting pop.
+    if (!next.wait && delivery.value() && delivery.value()->partitions() == 0) {
+        QUEEN_RUN(pop_into(delivery, engine.pop, next, {}));
+    }
+    const Reply popped = pop_reply(call, std::move(delivery.value()));
+    reply.body += popped.status >= 400 ? R"(,"next":null,"nextError":)" : R"(,"next":)";
+    reply.body.append(popped.body.empty() ? "null" : std::string_view(popped.body)).push_back('}');
+    co_return reply;
+}
+
+template <auto read>
+Response acknowledge(Call& call) {
+    BodyValue next;
+    QUEEN_TRY(const auto request,
+              bad_body(read(call.tenant(), call.request().body, &call.check(), &next)));
+    if (next.given()) {
+        QUEEN_RETURN(acknowledge_and_pop(call, request, next));
+    }
     if (request.items.empty()) {
         co_return json_reply("[]");
     }
@@ -62,14 +109,6 @@ Response acknowledge(Call& call, Result<broker::AckRequest> read) {
     Reply reply = reply_for(results);
     reply.body = render(request, results);
     co_return reply;
-}
-
-Response post_ack(Call& call) {
-    return acknowledge(call, read_ack(call.tenant(), call.request().body, &call.check()));
-}
-
-Response post_ack_batch(Call& call) {
-    return acknowledge(call, read_ack_batch(call.tenant(), call.request().body, &call.check()));
 }
 
 // A body that is missing or not JSON means the default. An unusable `seconds` is rejected, because
@@ -133,12 +172,12 @@ constexpr Route kRoutes[] = {
     {.method = "POST",
      .pattern = "/api/v1/ack",
      .level = Level::read_write,
-     .handle = post_ack,
+     .handle = acknowledge<read_ack>,
      .checks_body = true},
     {.method = "POST",
      .pattern = "/api/v1/ack/batch",
      .level = Level::read_write,
-     .handle = post_ack_batch,
+     .handle = acknowledge<read_ack_batch>,
      .checks_body = true},
     {"POST", "/api/v1/lease/:leaseId/extend", Level::read_write, post_extend, "renew failed"},
     {"POST", "/api/v1/lease/:leaseId/messages", Level::read_write, post_lease_changes},

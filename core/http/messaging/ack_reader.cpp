@@ -17,7 +17,11 @@ Result<BodyValue> parse_body(std::string_view body, RequestCheck* check) {
     return BodyValue::parse_object(body, check);
 }
 
-broker::AckRequest start_request(std::string_view tenant, BodyObject& root) {
+broker::AckRequest start_request(std::string_view tenant, BodyObject& root,
+                                 BodyValue* next = nullptr) {
+    if (next != nullptr) {
+        *next = root["next"];
+    }
     broker::AckRequest request;
     request.tenant = tenant;
     request.group = root.check(read_group(read_text(root, "consumerGroup")));
@@ -77,18 +81,18 @@ Result<broker::AckRequest> read_lease_changes(std::string_view tenant, std::stri
 }
 
 Result<broker::AckRequest> read_ack(std::string_view tenant, std::string_view body,
-                                    RequestCheck* check) {
+                                    RequestCheck* check, BodyValue* next) {
     const auto value = parse_body(body, check);
-    BodyObject root(value, {"consumerGroup"});
-    auto request = start_request(tenant, root);
+    BodyObject root(value, {"consumerGroup", "next"});
+    auto request = start_request(tenant, root, next);
     root.check(add_item(value.value_or(BodyValue()), request));
     return root.finish(std::move(request));
 }
 
 Result<broker::AckRequest> read_ack_batch(std::string_view tenant, std::string_view body,
-                                          RequestCheck* check) {
-    BodyObject root(parse_body(body, check), {"consumerGroup", "acknowledgments"});
-    auto request = start_request(tenant, root);
+                                          RequestCheck* check, BodyValue* next) {
+    BodyObject root(parse_body(body, check), {"consumerGroup", "acknowledgments", "next"});
+    auto request = start_request(tenant, root, next);
     const BodyValue items = root["acknowledgments"];
     if (!items.is(json::Kind::array)) {
         root.reject(items.given() ? "acknowledgments is not an array"

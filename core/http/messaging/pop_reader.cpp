@@ -1,6 +1,7 @@
 #include "http/messaging/pop_reader.hpp"
 
 #include "base/text.hpp"
+#include "http/parsing/body_object.hpp"
 #include "http/parsing/request_names.hpp"
 #include "model/names.hpp"
 
@@ -167,6 +168,55 @@ Result<broker::PopRequest> read_pop(const PopTarget& target, const Query& query,
         request.timeout = milliseconds{0};
     }
     return request;
+}
+
+Result<broker::PopRequest> read_next_pop(BodyValue next, std::string_view tenant,
+                                         std::string_view group,
+                                         const settings::Settings& settings) {
+    using Shape = broker::PopRequest::Shape;
+    if (!next.is(json::Kind::object)) {
+        return fail(Errc::invalid_argument, "next is not an object");
+    }
+    const BodyObject::Names names{"queue",
+                                  "partition",
+                                  "namespace",
+                                  "task",
+                                  "batch",
+                                  "partitions",
+                                  "wait",
+                                  "timeout",
+                                  "leaseSeconds",
+                                  "consumerId",
+                                  "conflation",
+                                  "autopilot",
+                                  "subscriptionMode",
+                                  "subscriptionFrom"};
+    BodyObject fields(next, names);
+    Query::Parameters parameters{{"consumerGroup", std::string(group)}};
+    for (const std::string_view name : names) {
+        if (const BodyValue value = fields[name]; value.given()) {
+            parameters.emplace_back(
+                name, value.is(json::Kind::string) ? value.text() : std::string(value.bytes()));
+        }
+    }
+    const bool pinned = fields["partition"].given();
+    const bool named = pinned || fields["queue"].given();
+    const std::string queue = named ? fields.check(read_queue(fields.required("queue"))) : "";
+    const std::string partition =
+        pinned ? fields.check(read_partition(fields.string("partition"))) : "";
+    const Shape shape = pinned ? Shape::pinned : named ? Shape::wildcard : Shape::discovery;
+    if (!named && !fields["namespace"].given() && !fields["task"].given()) {
+        fields.reject("queue, namespace or task is required");
+    }
+    return fields.finish()
+        .and_then([&] {
+            return read_pop({shape, tenant, queue, partition}, Query(std::move(parameters)),
+                            settings);
+        })
+        .map_error([](Error error) {
+            error.message.insert(0, "next: ");
+            return error;
+        });
 }
 
 } // namespace queen::http

@@ -1,6 +1,7 @@
 #pragma once
 #include "base/result.hpp"
 #include "broker/pop/pop_request.hpp"
+#include "http/parsing/body_value.hpp"
 #include "http/parsing/query.hpp"
 #include "settings/settings.hpp"
 
@@ -27,5 +28,12 @@ struct PopTarget {
 /// @source POP-1, K19, K29
 Result<broker::PopRequest> read_pop(const PopTarget& target, const Query& query,
                                     const settings::Settings& settings);
+
+/// Reads the `next` object of an ack: the parameters of a pop, with `queue` and `partition` instead
+/// of its path. The pop is in the ack's group and takes a lease.
+/// @errors as read_pop
+Result<broker::PopRequest> read_next_pop(BodyValue next, std::string_view tenant,
+                                         std::string_view group,
+                                         const settings::Settings& settings);
 
 } // namespace queen::http

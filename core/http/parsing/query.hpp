@@ -16,6 +16,11 @@ namespace queen::http {
 /// @source QRY-1
 class Query {
 public:
+    using Parameters = std::vector<std::pair<std::string, std::string>>;
+
+    Query() = default;
+    explicit Query(Parameters decoded) : parameters_(std::move(decoded)) {}
+
     /// @errors invalid_argument on a bad escape or bytes that are not UTF-8
     static Result<Query> parse(std::string_view text);
 
@@ -28,12 +33,10 @@ public:
     /// Only `true` and `false`.
     Result<std::optional<bool>> boolean(std::string_view name) const;
 
-    const std::vector<std::pair<std::string, std::string>>& parameters() const noexcept {
-        return parameters_;
-    }
+    const Parameters& parameters() const noexcept { return parameters_; }
 
 private:
-    std::vector<std::pair<std::string, std::string>> parameters_;
+    Parameters parameters_;
 };
 
 /// "<name> must be <allowed>, got \"<value>\"", long values cut.
