@@ -37,6 +37,7 @@
 #   work_time           0s       Time that a consumer holds each batch before it acknowledges it.
 #   ack_last_only       false    Acknowledges only the last message of each partition in a batch.
 #   ack_each            false    Acknowledges each message in a request of its own.
+#   ack_next            false    Each ack also asks for the next batch.
 #   groups              1        Consumer groups. Each receives every message.
 #   stages              1        Queues in a chain. The first group of a stage pushes each batch to
 #                                the next queue and then acknowledges it.
@@ -74,8 +75,15 @@ pop-1:
   target: 0.3
   partitions: 1000
   backlog_per_second: 20000
-  backlog_segment: 10
   consumers: 64
+
+pop-1-next:
+  description: ack 1 and pop the next in one request, 64 connections
+  target: 0.5
+  partitions: 1000
+  backlog_per_second: 40000
+  consumers: 64
+  ack_next: true
 
 pop-100:
   description: pop 100 and ack, 16 connections
@@ -124,8 +132,14 @@ latency-pop:
   description: pop 1 and ack, one connection
   partitions: 10
   backlog_per_second: 5000
-  backlog_segment: 10
   consumers: 1
+
+latency-next:
+  description: ack 1 and pop the next in one request, one connection
+  partitions: 10
+  backlog_per_second: 5000
+  consumers: 1
+  ack_next: true
 
 latency-delivery:
   description: 200 messages per second to one waiting consumer
@@ -273,7 +287,6 @@ work-queue:
   description: pop 1 and ack, 64 connections, one partition without ordering
   delivery: unordered
   backlog_per_second: 20000
-  backlog_segment: 10
   consumers: 64
 
 work-queue-snapshot:
@@ -282,7 +295,6 @@ work-queue-snapshot:
   hold_snapshot: true
   delivery: unordered
   backlog_per_second: 10000
-  backlog_segment: 10
   consumers: 64
 
 # Each pair compares the SQS API with the native API on the same kind of queue.

@@ -133,7 +133,10 @@ Consumer::Consumer(ClientContext& context, const Endpoint& endpoint, Group& grou
                           (options_.draining ? "&leaseSeconds=60" : "") +
                           (options_.poll_interval.count() > 0
                                ? "&wait=false"
-                               : "&wait=true&timeout=" + std::to_string(options_.wait.count()))) {
+                               : "&wait=true&timeout=" + std::to_string(options_.wait.count()))),
+      next_(R"(,"next":{"queue":")" + group.queue + R"(","batch":)" +
+            std::to_string(options_.batch) + R"(,"partitions":)" +
+            std::to_string(options_.partitions) + "}}") {
     pop();
 }
 
@@ -149,19 +152,22 @@ void Consumer::pop() {
 }
 
 void Consumer::popped(const Response& response) {
-    if (!succeeded(response)) {
-        return;
+    if (succeeded(response)) {
+        received(response.body);
     }
-    const SteadyTime received = now();
-    (group_.sqs ? read_sqs_messages : read_pop)(response.body, deliveries_);
+}
+
+void Consumer::received(std::string_view batch) {
+    const SteadyTime time = now();
+    (group_.sqs ? read_sqs_messages : read_pop)(batch, deliveries_);
     if (deliveries_.empty()) {
         ++context_.statistics.empty_pops;
         stopping_ = stopping_ || options_.done();
         after(options_.poll_interval, &Consumer::pop);
         return;
     }
-    context_.statistics.pop.add(received - sent_);
-    verify(received);
+    context_.statistics.pop.add(time - sent_);
+    verify(time);
     if (deliveries_.empty()) {
         pop();
         return;
@@ -253,6 +259,9 @@ void Consumer::ack() {
     if (options_.ack_each) {
         ack_body_.swap(single_acks_[acked_]);
     }
+    if (options_.ack_next && !stopping_) {
+        ack_body_.replace(ack_body_.size() - 1, 1, next_);
+    }
     sent_ = now();
     send_ack(ack_body_, [this](const Response& r) { acked(r); });
 }
@@ -263,7 +272,9 @@ void Consumer::acked(const Response& response) {
     }
     const auto named =
         std::span(deliveries_).subspan(acked_, options_.ack_each ? 1 : deliveries_.size());
-    if ((group_.sqs ? read_sqs_batch : read_ack)(response.body) == ack_items_) {
+    const std::size_t next =
+        options_.ack_next ? response.body.find(R"("next":{)") : std::string_view::npos;
+    if ((group_.sqs ? read_sqs_batch : read_ack)(response.body.substr(0, next)) == ack_items_) {
         const SteadyTime time = now();
         for (const Delivery& delivery : named) {
             group_.verifier.acknowledged(delivery, time);
@@ -279,7 +290,9 @@ void Consumer::acked(const Response& response) {
         count_error(response); // the lease has ended, so a retry cannot succeed
     }
     --context_.open_batches;
-    if (group_.resend) {
+    if (next != std::string_view::npos) {
+        received(response.body.substr(next));
+    } else if (group_.resend) {
         resend();
     } else {
         pop();

@@ -125,6 +125,7 @@ public:
         Nanoseconds poll_interval{};
         Nanoseconds work_time{}; ///< between receiving a batch and acknowledging it
         bool ack_each = false;   ///< see Workload
+        bool ack_next = false;
         bool transact = false;
         bool draining = false; ///< takes long leases for its large batches, and withholds no ack
     };
@@ -134,6 +135,7 @@ public:
 private:
     void pop();
     void popped(const Response& response);
+    void received(std::string_view batch);
     void verify(SteadyTime received);
     bool withholds(const Delivery& delivery) const;
     void after(Nanoseconds delay, void (Consumer::*step)());
@@ -149,6 +151,7 @@ private:
     Group& group_;
     const Options options_;
     const std::string pop_target_; ///< with SQS, the body of the request
+    const std::string next_;       ///< with ack_next, the end of an ack's body
     std::vector<Delivery> deliveries_;
     std::string ack_body_;
     std::string earlier_ack_body_;

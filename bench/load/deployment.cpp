@@ -101,6 +101,14 @@ CpuTimes Deployment::cpu() const {
     return times;
 }
 
+std::optional<double> Deployment::wal_bytes() const {
+    if (conninfo().empty()) {
+        return std::nullopt;
+    }
+    return std::stod(
+        test::SqlSession(conninfo()).one("SELECT pg_current_wal_insert_lsn() - '0/0'"));
+}
+
 std::optional<double> Deployment::broker_rss_mib() const {
     const pid_t pid = brokers_.empty() ? options_.broker_pid : brokers_.front()->pid();
     return pid == 0 ? std::nullopt

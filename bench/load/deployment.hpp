@@ -60,6 +60,8 @@ public:
     /// The brokers and the PostgreSQL processes, as far as they are known.
     std::vector<pid_t> processes() const;
     CpuTimes cpu() const;
+    /// The bytes of WAL that the database server has written so far, if it is known.
+    std::optional<double> wal_bytes() const;
     std::optional<double> broker_rss_mib() const;
 
 private:

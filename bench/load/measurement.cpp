@@ -23,6 +23,7 @@ void run_timed_phase(const Deployment& deployment, Traffic& traffic, Measurement
     }
 
     result.timeline.push_back({.broker_rss_mib = deployment.broker_rss_mib()});
+    const auto wal = deployment.wal_bytes();
     const CpuTimes cpu = deployment.cpu();
     const SteadyTime start = now();
     traffic.start();
@@ -40,6 +41,9 @@ void run_timed_phase(const Deployment& deployment, Traffic& traffic, Measurement
     }
     traffic.request_stop();
     result.cpu = deployment.cpu() - cpu;
+    if (wal) {
+        result.wal_bytes = deployment.wal_bytes().value_or(*wal) - *wal;
+    }
     traffic.stop();
     result.statistics = statistics;
 }

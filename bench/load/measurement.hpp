@@ -20,6 +20,7 @@ struct Measurement {
     std::vector<Sample> timeline;
     Statistics statistics; ///< includes the requests that were in flight at the end
     CpuTimes cpu;
+    std::optional<double> wal_bytes{};
     Verification verification;
 
     /// The headline count: delivered messages, or pushed ones if the workload has no consumers.

@@ -48,6 +48,10 @@ void write_cpu(json::Writer& json, std::string_view name, const CpuTimes& cpu, d
     json.end_object();
 }
 
+Number wal_per_message(const Measurement& measurement) {
+    return divide(measurement.wal_bytes, measurement.messages(measurement.timeline.back()));
+}
+
 /// Prints throughput and memory for each tenth of the run.
 void print_timeline(std::ostream& out, const Measurement& measurement) {
     const std::vector<Sample>& timeline = measurement.timeline;
@@ -123,7 +127,7 @@ void print(std::ostream& out, const Measurement& measurement) {
          cpu_microseconds(measurement.cpu, measurement.messages(end))) {
         out << std::exchange(separator, ", ") << process << " " << text(microseconds, 2);
     }
-    out << "\n";
+    out << "\n  WAL per message: " << text(wal_per_message(measurement), 0, " bytes") << "\n";
     print_timeline(out, measurement);
     if (statistics.unsent > 0) {
         out << "  " << statistics.unsent << " pushes were overdue and unsent at the end\n";
@@ -159,6 +163,7 @@ void write(json::Writer& json, const Measurement& measurement) {
     json.end_object();
     write_cpu(json, "cpuUsPerMessage", measurement.cpu,
               measurement.messages(measurement.timeline.back()));
+    field(json, "walBytesPerMessage", wal_per_message(measurement));
     json.key("timeline").begin_array();
     for (const Sample& sample : measurement.timeline) {
         field(json.begin_object(), "seconds", sample.seconds);

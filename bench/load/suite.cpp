@@ -10,7 +10,8 @@ void add_baselines(Suite& suite, const std::string& conninfo) {
     std::map<SqlOperation, std::optional<double>> limits, pgmq;
     for (SuiteRow& row : suite.rows) {
         const Workload& workload = row.measurement.workload;
-        if (row.mixed() || workload.kv_put || workload.ack_each || workload.transact) {
+        if (row.mixed() || workload.kv_put || workload.ack_each || workload.ack_next ||
+            workload.transact) {
             continue; // no baseline does the same work
         }
         const bool push = workload.producers > 0;

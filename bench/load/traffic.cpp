@@ -162,6 +162,7 @@ void Traffic::start_consumers() {
                                     .poll_interval = workload_.poll_interval,
                                     .work_time = workload_.work_time,
                                     .ack_each = workload_.ack_each,
+                                    .ack_next = workload_.ack_next,
                                     .transact = workload_.transact};
     for (Group& group : groups_) {
         if (!timed(group)) {

@@ -101,6 +101,7 @@ const std::map<std::string_view, Setter>& setters() {
         {"work_time", delay(&Workload::work_time)},
         {"ack_last_only", boolean(&Workload::ack_last_only)},
         {"ack_each", boolean(&Workload::ack_each)},
+        {"ack_next", boolean(&Workload::ack_next)},
         {"transact", boolean(&Workload::transact)},
         {"sqs", boolean(&Workload::sqs)},
         {"groups", integer(&Workload::groups, 1, 100)},
@@ -200,6 +201,9 @@ Result<void> validate(const Workload& workload) {
     }
     if (workload.transact && (workload.stages < 2 || workload.producers > 0)) {
         return invalid(name + " needs at least two stages and no producers for transact");
+    }
+    if (workload.ack_next && (workload.ack_each || workload.transact || workload.sqs)) {
+        return invalid(name + " cannot combine ack_next with ack_each, transact or sqs");
     }
     if (workload.ack_each && (workload.ack_last_only || workload.transact)) {
         return invalid(name + " cannot combine ack_each with ack_last_only or transact");

@@ -43,6 +43,7 @@ struct Workload {
     Nanoseconds work_time{};
     bool ack_last_only = false;
     bool ack_each = false;
+    bool ack_next = false;
     std::int64_t groups = 1;
     std::int64_t stages = 1;
     bool transact = false;
