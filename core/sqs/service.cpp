@@ -83,12 +83,12 @@ http::Reply render(const ApiResult<Value>& result, const http::Request& request,
                                        (type.caused_by_sender() ? ";Sender" : ";Receiver"));
     } else {
         reply.headers.emplace_back("Cache-Control", "no-store"); // a GET may change state
-        if (request.header("accept") == "application/json") {
+        if (!result && result.error().is(kUnknownOperation)) {
+            reply.body = "<UnknownOperationException/>";
+        } else if (request.header("accept") == "application/json") {
             reply.content_type = "application/json";
             reply.body = result ? write_query_json(action, *result, request_id)
                                 : write_query_json_error(result.error(), request_id);
-        } else if (!result && result.error().is(kUnknownOperation)) {
-            reply.body = "<UnknownOperationException/>";
         } else {
             reply.body = result ? write_xml(action, *result, request_id)
                                 : write_xml_error(result.error(), request_id);

@@ -90,6 +90,8 @@ class StandardQueue(SqsTest):
         self.assertEqual(get("Action=ReceiveMessage")[1]["ReceiveMessageResponse"]["ReceiveMessageResult"], {})
         status, failure = get("Action=SendMessage")
         self.assertEqual((status, failure["Error"]["Code"]), (400, "MissingParameter"))
+        self.assertEqual(self.broker.http("POST", "/", "", {"Accept": "application/json"})[1],
+                         "<UnknownOperationException/>")
 
     def test_a_delay_holds_back_only_its_message(self):
         url = self.create(DelaySeconds="900")
