@@ -42,10 +42,17 @@ function mostDeliveries(deliveries: Delivery[] = []) {
   return count(most?.attempts) + (most?.leaseExpiries ? ` (${count(most.leaseExpiries)} expired)` : '');
 }
 
-const columns: Column<StoredMessage>[] = [
+const queueColumn: Column<StoredMessage> = {
+  title: 'Queue',
+  kind: 'name',
+  cell: (row) => <QueueLink queue={row.queue} />,
+};
+
+/** In a list of one queue, the id gets the room of the queue's column. */
+const columns = (oneQueue: boolean): Column<StoredMessage>[] => [
   { title: 'Stored', cell: (row) => time(row.createdAt) },
-  { title: 'Transaction id', kind: 'name', cell: (row) => <MessageLink to={row} /> },
-  { title: 'Queue', kind: 'name', cell: (row) => <QueueLink queue={row.queue} /> },
+  { title: 'Transaction id', kind: oneQueue ? undefined : 'name', cell: (row) => <MessageLink to={row} /> },
+  ...(oneQueue ? [] : [queueColumn]),
   { title: 'Partition', kind: 'name', cell: (row) => row.partition },
   { title: 'Offset', kind: 'number', cell: (row) => count(row.offset) },
   { title: 'Status', cell: (row) => <StatusBadge message={row} /> },
@@ -95,7 +102,7 @@ export function Messages() {
         <Loaded from={page}>
           {({ messages, pagination }) => (
             <>
-              <Table rows={messages} columns={columns} empty="No messages match." />
+              <Table rows={messages} columns={columns(!!queue)} empty="No messages match." />
               {pager(pagination.next)}
             </>
           )}

@@ -23,10 +23,18 @@ const traceLink = (name: string) => <a href={href('traces', { name })}>{name}</a
 
 const eventColumns: Column<TraceEvent>[] = [
   { title: 'Time', cell: (row) => time(row.createdAt) },
-  { title: 'Event', cell: (row) => <Badge tone={row.eventType === 'error' ? 'bad' : 'info'}>{row.eventType}</Badge> },
-  { title: 'Message', cell: (row) => <MessageLink to={row} /> },
-  { title: 'Group', cell: (row) => groupName(row.consumerGroup) },
-  { title: 'Traces', cell: (row) => row.names.map((name, index) => [index > 0 && ', ', traceLink(name)]) },
+  {
+    title: 'Event',
+    kind: 'name',
+    cell: (row) => <Badge tone={row.eventType === 'error' ? 'bad' : 'info'}>{row.eventType}</Badge>,
+  },
+  { title: 'Message', kind: 'name', cell: (row) => <MessageLink to={row} /> },
+  { title: 'Group', kind: 'name', cell: (row) => groupName(row.consumerGroup) },
+  {
+    title: 'Traces',
+    kind: 'name',
+    cell: (row) => row.names.map((name, index) => [index > 0 && ', ', traceLink(name)]),
+  },
   { title: 'Data', kind: 'fill', cell: (row) => <Preview value={row.data} /> },
   {
     title: '',

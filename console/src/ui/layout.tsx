@@ -11,6 +11,8 @@ interface Section {
   children?: ComponentChildren;
 }
 
+const LONG_TITLE = 40;
+
 export function Page({ title, note, actions, children }: Section) {
   useEffect(() => {
     document.title = `${title} · Queen`;
@@ -19,7 +21,7 @@ export function Page({ title, note, actions, children }: Section) {
     <main>
       <header>
         <div>
-          <h1>{title}</h1>
+          <h1 class={title.length > LONG_TITLE ? 'long' : undefined}>{title}</h1>
           {note && <p class="muted">{note}</p>}
         </div>
         <div class="actions">{actions}</div>

@@ -36,14 +36,18 @@ interface Props<Row> {
 
 export function Table<Row>({ rows, columns, empty, sorted, onSort }: Props<Row>) {
   if (rows.length === 0) return <Empty>{empty}</Empty>;
-  const direction = sorted === 'name' ? 'ascending' : 'descending';
+  const direction = sorted === 'name' || sorted === 'nextDue' ? 'ascending' : 'descending';
   return (
     <div class="scroll">
       <table>
         <thead>
           <tr>
             {columns.map(({ title, kind, sort }) => (
-              <th class={kind} aria-sort={sort && sort === sorted ? direction : undefined}>
+              <th
+                class={kind}
+                data-control={(sort && onSort) || typeof title !== 'string' ? '' : undefined}
+                aria-sort={sort && sort === sorted ? direction : undefined}
+              >
                 {sort && onSort ? <button onClick={() => onSort(sort)}>{title}</button> : title}
               </th>
             ))}
@@ -52,8 +56,12 @@ export function Table<Row>({ rows, columns, empty, sorted, onSort }: Props<Row>)
         <tbody>
           {rows.map((row) => (
             <tr>
-              {columns.map(({ cell, kind }) => (
-                <td class={kind} onMouseEnter={revealClipped}>
+              {columns.map(({ title, cell, kind }) => (
+                <td
+                  class={kind}
+                  data-label={(typeof title === 'string' && title) || undefined}
+                  onMouseEnter={revealClipped}
+                >
                   {cell(row)}
                 </td>
               ))}
