@@ -291,6 +291,7 @@ cases:
   - request: POST /api/v1/timers [<${items}:{"op":"schedule","queue":"main","timerKey":"t${i}","delayMs":86400000,"txn":"t","payload":"MQ=="}>]
     max_items: 250
   - {request: 'GET /api/v1/timers/main?limit=${items}', max_items: 250}
+  - {variant: by due time, request: 'GET /api/v1/timers/main?order=due&limit=10', linear: [records]}
   - request: GET /api/v1/timers/main/timer
   - {request: DELETE /api/v1/timers/main/timer, after: [*timer]}
   - request: POST /api/v1/kv [<${items}:{"op":"incr","ns":"ns","key":"k${i}","delta":1,"forever":true}>]

@@ -45,6 +45,7 @@ queen_library(broker
     pop/claim_rows.cpp
     pop/claimed_segments.cpp
     pop/claims.cpp
+    pop/consumers.cpp
     pop/delivery.cpp
     pop/discovery_poll.cpp
     pop/fill_wait.cpp
@@ -76,6 +77,7 @@ queen_library(broker
     queues/queue_records.cpp
     queues/queues.cpp
     queues/redrive_origin.cpp
+    queues/consumer_search.cpp
     queues/search.cpp
     segment_cache.cpp
     segments.cpp

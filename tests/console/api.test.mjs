@@ -71,6 +71,58 @@ describe('the API behind the console', () => {
     assert.equal(Number(scans), 25);
   });
 
+  it('lists the consumers that have popped, with and without an id', async () => {
+    const queue = 'seen.jobs';
+    const pop = (params, path = `/queue/${queue}`) =>
+      api.request('GET', `pop${path}?${new URLSearchParams({ consumerGroup: 'g', autoAck: true, ...params })}`);
+    await api.push(queue, range(6));
+    await pop({ consumerId: 'Ada', batch: 1 });
+    await pop({ batch: 1 });
+    await pop({ batch: 1 });
+    await pop({ consumerId: 'labels', namespace: 'seen' }, '');
+    const waiting = pop({ consumerId: 'late', wait: true, timeout: 60_000 });
+    let rows;
+    do ({ rows } = await search('consumers', { queue, sort: 'messages' }));
+    while (rows.length < 4);
+    assert.deepEqual(
+      rows.map((row) => [row.name, row.openPops, row.pops, row.messages, row.secondsSinceDelivery !== null]),
+      [
+        ['labels', 0, 1, 3, true],
+        ['', 0, 2, 2, true],
+        ['Ada', 0, 1, 1, true],
+        ['late', 1, 1, 0, false],
+      ],
+    );
+    assert.deepEqual(await names('consumers', { q: 'aDA' }), ['Ada']);
+    assert.deepEqual(await names('consumers', { queue, offset: 2, limit: 1 }), ['labels']);
+    assert.deepEqual(await names('consumers', { queue, consumerGroup: 'other' }), []);
+    await api.push(queue, [1]);
+    await waiting;
+    await api.call('DELETE', `resources/queues/${queue}`);
+    assert.deepEqual(await names('consumers', { queue }), []);
+  });
+
+  it('pages through timers by due time', async () => {
+    const at = (hours) => new Date(Date.now() - (Date.now() % 1000) + hours * 3_600_000).toISOString();
+    const [soon, sooner, late] = [2, 1, 3].map(at);
+    const timer = (queue, timerKey, at) => ({ op: 'schedule', queue, timerKey, at, txn: timerKey, payload: 'MQ==' });
+    const times = { a: late, 'b c': soon, 'b d': soon, z: sooner };
+    await api.post('timers', [
+      timer('due.a', 'k', late),
+      ...Object.entries(times).map((each) => timer('due.b', ...each)),
+    ]);
+    const keys = [];
+    for (let after = ''; after !== null;) {
+      const page = await api.get(`timers/due.b?${new URLSearchParams({ order: 'due', limit: 1, after })}`);
+      keys.push(...page.rows.map(({ timerKey }) => timerKey));
+      after = page.nextAfter;
+    }
+    assert.deepEqual(keys, ['z', 'b c', 'b d', 'a']);
+    assert.deepEqual(await names('timers', { q: 'due.', sort: 'nextDue' }), ['due.b', 'due.a']);
+    for (const query of ['order=size', 'order=due&after=z', `order=due&after=${soon}`])
+      assert.equal((await api.request('GET', `timers/due.b?${query}`)).status, 400, query);
+  });
+
   it('rejects an invalid search', async () => {
     const cases = {
       nothing: 404,

@@ -172,6 +172,73 @@ describe('the console', () => {
     await tab.sees('No timers match.');
   });
 
+  it('lists timers by due time or by key', async () => {
+    const timer = (timerKey, delayMs) => ({
+      op: 'schedule',
+      queue: 'agenda',
+      timerKey,
+      delayMs,
+      txn: 't',
+      payload: 'MQ==',
+    });
+    await api.post('timers', [timer('a', 7_200_000), timer('b', 3_600_000)]);
+    const firstRow = page.locator('tbody tr').first();
+    await tab.open('timers', { queue: 'agenda' });
+    await tab.sees('b', firstRow);
+    await page.getByLabel('Order').selectOption('key');
+    await tab.button('Filter').click();
+    await tab.sees('a', firstRow);
+  });
+
+  it('keeps every value and action in sight with long names, on a laptop and on a phone', async () => {
+    const [queue, partition, group] = ['q', 'p', 'g'].map((letter) => letter.repeat(150));
+    const [{ transaction_id: transactionId }] = await api.push(queue, ['v'.repeat(500)], { partition });
+    const [{ partitionId }] = await api.consume(queue, {
+      partition,
+      consumerGroup: group,
+      status: 'dlq',
+      error: 'e'.repeat(500),
+    });
+    await api.post('traces', { partitionId, transactionId, data: queue, consumerGroup: group, traceNames: partition });
+    const pages = {
+      queue: { queue },
+      group: { queue, group },
+      messages: { queue },
+      message: { partitionId, transactionId },
+      'dead-letters': { queue },
+    };
+    const clipped = () =>
+      [document.documentElement, ...document.querySelectorAll('.scroll')].filter(
+        (each) => each.scrollWidth > each.clientWidth,
+      ).length;
+    const size = page.viewportSize();
+    for (const [name, params] of Object.entries(pages)) {
+      await tab.open(name, params);
+      await page
+        .locator(name === 'message' ? 'td[data-label=Traces]' : `td:has-text("${partition}")`)
+        .first()
+        .waitFor();
+      for (const width of [1366, 390]) {
+        await page.setViewportSize({ width, height: 768 });
+        assert.equal(await page.evaluate(clipped), 0, `${name} at ${width} px`);
+      }
+    }
+    await page.setViewportSize(size);
+    await api.call('DELETE', `resources/queues/${queue}`);
+  });
+
+  it('shows the active consumers of a group', async () => {
+    const pop = (params) => api.get(`pop/queue/watched?${new URLSearchParams({ consumerGroup: 'g', ...params })}`);
+    await api.push('watched', [1]);
+    await pop({ autoAck: true });
+    const waiting = pop({ consumerId: MARKUP, wait: true, timeout: 60_000 });
+    await tab.open('group', { queue: 'watched', group: 'g' });
+    await tab.sees('Polling', tab.row(MARKUP));
+    await tab.sees('(all without an id)', tab.card('Active consumers'));
+    await api.push('watched', [2]);
+    await waiting;
+  });
+
   it('schedules a recurring timer with headers', async () => {
     await tab.open('timers', { queue: 'reports' });
     await tab.act('Schedule timer', {
@@ -304,7 +371,7 @@ describe('the console', () => {
       eventType: 'charged',
       data: { text: MARKUP },
     });
-    const link = (card, index = 0) => tab.card(card).getByRole('link', { name: MARKUP }).nth(index).click();
+    const link = (card) => tab.card(card).getByRole('link', { name: MARKUP }).first().click();
     await tab.open('traces');
     await link('All traces');
     await link('Trace events');
@@ -312,7 +379,8 @@ describe('the console', () => {
     await tab.sees('charged');
     await link('Consumer groups');
     await link('Partitions');
-    await link('Newest first', 1);
+    await link('Newest first');
+    await link('Properties');
     await tab.tile('Dead letters').getByRole('link').click();
     await tab.sees(MARKUP, page.locator('td.fill'));
     assert.equal(await page.locator('main img').count(), 0);

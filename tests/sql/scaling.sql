@@ -133,6 +133,7 @@ CREATE VIEW operations (linear, call) AS VALUES
     (true,  $$log_partition_cleanup_step_v1('2000-01-01', 100000)$$),
 
     (false, $$log_timers_list_v2(tenant(), 'deep', null, 10)$$),
+    (true,  $$log_timers_by_due_v1(tenant(), 'deep', null, '', 10)$$),
     (true,  $$log_timers_claim_v1(-1, 1000, 100000, 100000)$$),
     (false, $$log_timers_dlq_v1(ARRAY[tenant()], '{deep}', '{k1}', 0)$$);
 

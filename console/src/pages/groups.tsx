@@ -8,6 +8,7 @@ import { GroupLink, Loaded, Page, QueueLink, Tiles } from '../ui/layout';
 import { SearchTable } from '../ui/search-table';
 import { numeric, type Column } from '../ui/table';
 import { BacklogChart } from './backlog';
+import { Consumers } from './consumers';
 import { Partitions } from './partitions';
 import { Seek } from './seek';
 
@@ -31,7 +32,7 @@ export function GroupTable({ queue }: { queue?: string }) {
       title={queue ? 'Consumer groups' : 'All groups'}
       list="groups"
       filter={{ queue }}
-      columns={groupColumns}
+      columns={groupColumns.filter(({ title }) => !queue || title !== 'Queue')}
       empty="A group appears here shortly after its first pop."
     />
   );
@@ -41,6 +42,7 @@ export function Groups() {
   return (
     <Page title="Consumer groups">
       <GroupTable />
+      <Consumers />
     </Page>
   );
 }
@@ -107,6 +109,7 @@ export function Group() {
             <div class="card charts">
               <BacklogChart counts={counts} />
             </div>
+            <Consumers queue={queue} group={group} />
             <Partitions queue={queue} group={group} />
           </>
         )}

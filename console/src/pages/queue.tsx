@@ -5,6 +5,7 @@ import { href, useParams } from '../lib/router';
 import { v1 } from '../lib/url';
 import { Badge, Loaded, Page, Tiles } from '../ui/layout';
 import { BacklogChart } from './backlog';
+import { Consumers } from './consumers';
 import { GroupTable } from './groups';
 import { Partitions } from './partitions';
 import { DeleteQueue, PauseQueue, PurgeQueue, PushMessage } from './queue-actions';
@@ -32,7 +33,9 @@ function Activity({ queue }: { queue: string }) {
         [`Pushed, last ${RATE_MINUTES} min`]: perSecond(rates.pushPerSecond),
         [`Delivered, last ${RATE_MINUTES} min`]: perSecond(rates.popPerSecond),
         'Pending but delayed': count(held.data?.delayed),
-        'Delayed pushes': <a href={href('timers', { queue, start: 'delay:' })}>{count(pushes.data?.count)}</a>,
+        'Delayed pushes': (
+          <a href={href('timers', { queue, order: 'key', start: 'delay:' })}>{count(pushes.data?.count)}</a>
+        ),
         ...(strategyOf && { Strategy: <a href={href('strategies')}>{strategyOf(queue)}</a> }),
       }}
     />
@@ -85,6 +88,7 @@ export function Queue() {
               <BacklogChart counts={totals} />
             </Traffic>
             <GroupTable queue={queue} />
+            <Consumers queue={queue} />
             <Partitions queue={queue} />
             <Options queue={queue} reported={options} unset={unsetOptions} />
           </>

@@ -5,7 +5,7 @@ import { usePoll } from '../lib/poll';
 import { href, useParams } from '../lib/router';
 import { query, v1 } from '../lib/url';
 import { Action } from '../ui/dialog';
-import { Field, Filters, HeadersField, milliseconds, PayloadField, type Values } from '../ui/form';
+import { Choice, Field, Filters, HeadersField, milliseconds, PayloadField, type Values } from '../ui/form';
 import { Badge, Card, Facts, Headers, Json, Loaded, Page } from '../ui/layout';
 import { SearchTable } from '../ui/search-table';
 import { numeric, PAGE_SIZE, Table, useCursor, type Column } from '../ui/table';
@@ -142,10 +142,13 @@ function state({ claimed, attempts }: Timer) {
   return attempts > 0 ? <Badge tone="warn">Retrying</Badge> : <Badge>Waiting</Badge>;
 }
 
-function QueueTimers({ queue, start }: { queue: string; start?: string }) {
-  const { after = start, pager } = useCursor(query({ queue, start }));
+const ORDERS = Object.entries({ due: 'Due time', key: 'Key' });
+
+function QueueTimers({ queue, order, start }: { queue: string; order: string; start?: string }) {
+  const byKey = order === 'key';
+  const { after = byKey ? start : undefined, pager } = useCursor(query({ queue, order, start }));
   const page = usePoll<{ rows: Timer[]; truncated: boolean; nextAfter: string | null }>(
-    v1`timers/${queue}` + query({ after, limit: PAGE_SIZE }),
+    v1`timers/${queue}` + query({ order, after, limit: PAGE_SIZE }),
   );
   const columns: Column<Timer>[] = [
     { title: 'Key', cell: (row) => row.timerKey },
@@ -159,9 +162,10 @@ function QueueTimers({ queue, start }: { queue: string; start?: string }) {
     <>
       <Filters>
         <Field label="Queue" name="queue" defaultValue={queue} />
-        <Field label="Keys after" name="start" defaultValue={start} />
+        <Choice label="Order" name="order" options={ORDERS} initial={order} />
+        {byKey && <Field label="Keys after" name="start" defaultValue={start} />}
       </Filters>
-      <Card title="Pending timers" note="By key">
+      <Card title="Pending timers" note={byKey ? 'By key' : 'Next due first'}>
         <Loaded from={page}>
           {({ rows, truncated, nextAfter }) => (
             <>
@@ -178,17 +182,23 @@ function QueueTimers({ queue, start }: { queue: string; start?: string }) {
 const queueColumns: Column<{ name: string; timers: number; nextDue: string }>[] = [
   { title: 'Queue', sort: 'name', cell: ({ name }) => <a href={href('timers', { queue: name })}>{name}</a> },
   numeric('Timers', 'timers'),
-  { title: 'Next due', kind: 'number', cell: (row) => time(row.nextDue) },
+  { title: 'Next due', kind: 'number', sort: 'nextDue', cell: (row) => time(row.nextDue) },
 ];
 
 export function Timers() {
-  const { queue, start } = useParams();
+  const { queue, start, order = start ? 'key' : 'due' } = useParams();
   return (
     <Page title="Timers" actions={<Schedule queue={queue} />}>
       {queue ? (
-        <QueueTimers queue={queue} start={start} />
+        <QueueTimers queue={queue} order={order} start={start} />
       ) : (
-        <SearchTable title="Queues with timers" list="timers" columns={queueColumns} empty="No timers are pending." />
+        <SearchTable
+          title="Queues with timers"
+          list="timers"
+          defaultSort="nextDue"
+          columns={queueColumns}
+          empty="No timers are pending."
+        />
       )}
     </Page>
   );

@@ -22,17 +22,19 @@ const TYPING_PAUSE_MS = 200;
 
 interface Props<Row> {
   title: string;
-  list: 'queues' | 'partitions' | 'groups' | 'timers';
+  note?: string;
+  list: 'queues' | 'partitions' | 'groups' | 'timers' | 'consumers';
+  defaultSort?: string;
   filter?: Params;
   columns: Column<Row>[];
   empty: ComponentChildren;
 }
 
 /** A list that the broker searches, sorts and pages. Its state is in the URL, prefixed with the list's name. */
-export function SearchTable<Row>({ title, list, filter, columns, empty }: Props<Row>) {
+export function SearchTable<Row>({ title, note, list, defaultSort = 'name', filter, columns, empty }: Props<Row>) {
   const params = useParams();
   const q = params[`${list}.q`] ?? '';
-  const sort = params[`${list}.sort`] ?? 'name';
+  const sort = params[`${list}.sort`] ?? defaultSort;
   const offset = Number(params[`${list}.offset`]) || 0;
   const result = usePoll<SearchResult<Row>>(
     v1`resources/search/${list}` + query({ ...filter, q, sort, offset, limit: PAGE_SIZE }),
@@ -51,7 +53,7 @@ export function SearchTable<Row>({ title, list, filter, columns, empty }: Props<
   return (
     <Card
       title={title}
-      note={describeAge(result.data?.statsAge)}
+      note={note ?? describeAge(result.data?.statsAge)}
       actions={
         <input
           type="search"

@@ -141,6 +141,20 @@ void count_delivered(const PopState& pop) {
     }
 }
 
+/// A discovery pop has no `open` pop. It counts for each queue that it has received from.
+void credit_consumer(const PopState& pop, std::optional<Consumers::OpenPop>& open) {
+    std::string_view queue = pop.request.queue;
+    for (const auto& partition : pop.partitions) {
+        if (pop.request.shape == Shape::discovery && partition.queue != queue) {
+            queue = partition.queue;
+            open.emplace(pop.context.consumers, pop.request, queue);
+        }
+        if (open) {
+            open->delivered(partition.messages());
+        }
+    }
+}
+
 void count_empty(const PopState& pop) {
     pop.context.activity->pop.empty.add();
     if (pop.request.shape != Shape::discovery) {
@@ -161,6 +175,10 @@ Task<Result<Delivery>> Pop::pop(PopRequest request, std::stop_token client_gone)
     auto state =
         std::make_unique<PopState>(context, std::move(request), to_string(context.ids.next()));
     PopState& pop = *state;
+    std::optional<Consumers::OpenPop> open;
+    if (pop.request.shape != Shape::discovery) {
+        open.emplace(context.consumers, pop.request, pop.request.queue);
+    }
     auto task = collect(Delivery(std::move(state)), pop, std::move(client_gone));
     if (!pop.request.auto_ack) { // an auto-ack claim cannot be undone, so its pop must wait for it
         task = within(context, pop.deadline + kOverdueGrace, std::move(task));
@@ -170,9 +188,11 @@ Task<Result<Delivery>> Pop::pop(PopRequest request, std::stop_token client_gone)
         context.activity->pop.failed.add();
     } else if (!pop.partitions.empty()) {
         count_delivered(pop);
+        credit_consumer(pop, open);
     } else if (!pop.abandoned) {
         count_empty(pop);
     }
+    open.reset(); // the coroutine's frame may outlive the response
     co_return std::move(delivery);
 }
 
@@ -189,7 +209,12 @@ QueueConfigs& Pop::configs() noexcept {
     return context_->configs;
 }
 
+const Consumers& Pop::consumers() const noexcept {
+    return context_->consumers;
+}
+
 void Pop::forget(std::string_view tenant, std::string_view queue) {
+    context_->consumers.forget(tenant, queue);
     const auto key = queue_key(tenant, queue);
     context_->seeded.forget(key);
     context_->configs.forget(key);

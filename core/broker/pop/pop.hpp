@@ -25,6 +25,7 @@ namespace queen::broker {
 class AckRegistry;
 class Announcer;
 class ConsumerBatches;
+class Consumers;
 class Parking;
 class Segments;
 class Sources;
@@ -79,6 +80,7 @@ public:
     /// Waiting pops use these settings from their next poll on.
     void configured(std::string_view tenant, std::string_view queue, const QueueSettings& settings);
     QueueConfigs& configs() noexcept;
+    const Consumers& consumers() const noexcept;
     /// Drops what is cached about a deleted queue.
     void forget(std::string_view tenant, std::string_view queue);
     /// Makes the group's next pop register it again.

@@ -2,6 +2,7 @@
 #include "base/burst_workers.hpp"
 #include "base/response_budget.hpp"
 #include "broker/consumer_batches.hpp"
+#include "broker/pop/consumers.hpp"
 #include "broker/pop/fill_wait.hpp"
 #include "broker/pop/long_poll.hpp"
 #include "broker/pop/pending_probe.hpp"
@@ -36,6 +37,7 @@ struct PopContext : Pop::Services {
                           options.warn};
     SeededGroups seeded{clock};
     SharedPartitions shared{announcer, workers, ticker, clock};
+    Consumers consumers{clock};
     QueueConfigs configs{};
     Uuid7 ids{};
     std::atomic<SteadyTime> next_warning{};

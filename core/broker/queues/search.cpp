@@ -1,5 +1,6 @@
 #include "broker/queues/search.hpp"
 
+#include "broker/queues/consumer_search.hpp"
 #include "store/database.hpp"
 
 namespace queen::broker {
@@ -7,7 +8,7 @@ namespace {
 
 using namespace store;
 
-/// Indexed by Resource.
+/// Indexed by Resource. Consumers are not in the database.
 const Query<std::optional<std::string>(Tenant, Search)> kSearches[] = {
     {"search_queues", "select queen.search_queues_v1($1, $2, $3, $4, $5, $6, $7)", kRead},
     {"search_partitions", "select queen.search_partitions_v1($1, $2, $3, $4, $5, $6, $7)", kRead},
@@ -18,7 +19,11 @@ const Query<std::optional<std::string>(Tenant, Search)> kSearches[] = {
 
 Task<Report> search_resources(Engine& engine, std::string_view tenant, Resource resource,
                               const Search& search) {
-    return engine.database.run(kSearches[static_cast<std::size_t>(resource)](tenant, search));
+    if (resource == Resource::consumers) {
+        co_return search_consumers(engine, tenant, search);
+    }
+    const auto& query = kSearches[static_cast<std::size_t>(resource)];
+    QUEEN_RETURN(engine.database.run(query(tenant, search)));
 }
 
 } // namespace queen::broker

@@ -9,7 +9,7 @@
 
 namespace queen::broker {
 
-enum class Resource { queues, partitions, groups, timers };
+enum class Resource { queues, partitions, groups, timers, consumers };
 
 /// One page of a list. An absent filter matches everything.
 struct Search {

@@ -35,6 +35,10 @@ const Query<std::optional<WaitingTimer>(Tenant, Text queue, Text key)> kPeek{
     "timers_peek", "select * from queen.log_timers_peek_v2($1, $2, $3)", kRead};
 const Query<std::vector<WaitingTimer>(Tenant, Text queue, Text after, std::int32_t limit)> kList{
     "timers_list", "select * from queen.log_timers_list_v2($1, $2, $3, $4)", kRead};
+const Query<std::vector<WaitingTimer>(Tenant, Text queue, std::optional<WallTime> due, Text key,
+                                      std::int32_t limit)>
+    kListByDue{"timers_by_due", "select * from queen.log_timers_by_due_v1($1, $2, $3, $4, $5)",
+               kRead};
 const Query<std::int64_t(Tenant, Text queue, Text prefix)> kCount{
     "timers_count", "select queen.log_timers_count_v1($1, $2, $3)", kRead};
 /// Fails if the database does not know one of the zones.
@@ -185,10 +189,14 @@ Timers::peek(std::string_view tenant, std::string_view queue, std::string_view k
 }
 
 Task<Result<TimerPage>> Timers::list(std::string_view tenant, std::string_view queue,
-                                     std::string_view after, std::int32_t limit) {
+                                     const TimerCursor& after, std::int32_t limit) {
     limit = std::clamp(limit, 1, kMaxPage);
     TimerPage page;
-    QUEEN_TRY(page.rows, database_.run(kList(tenant, queue, after, limit)));
+    if (after.by_due) {
+        QUEEN_TRY(page.rows, database_.run(kListByDue(tenant, queue, after.due, after.key, limit)));
+    } else {
+        QUEEN_TRY(page.rows, database_.run(kList(tenant, queue, after.key, limit)));
+    }
     page.truncated = std::ssize(page.rows) > limit; // the function returns one extra row
     if (page.truncated) {
         page.rows.pop_back();

@@ -31,8 +31,15 @@ struct WaitingTimer {
 };
 
 struct TimerPage {
-    std::vector<WaitingTimer> rows; ///< in byte order of their keys
-    bool truncated = false;         ///< more follow the last row
+    std::vector<WaitingTimer> rows;
+    bool truncated = false; ///< more follow the last row
+};
+
+/// Where a page of timers starts. Keys are in byte order.
+struct TimerCursor {
+    bool by_due = false;           ///< the order is due time and key, instead of key
+    std::optional<WallTime> due{}; ///< of the last timer of the previous page, if `by_due`
+    std::string key{};             ///< of that timer
 };
 
 /// Sets, cancels and reads timers, which are messages that wait outside the log until they are due.
@@ -75,7 +82,7 @@ public:
                                                    std::string_view key);
     /// @param limit clamped to between 1 and kMaxPage
     Task<Result<TimerPage>> list(std::string_view tenant, std::string_view queue,
-                                 std::string_view after, std::int32_t limit);
+                                 const TimerCursor& after, std::int32_t limit);
     /// Counts the timers whose keys begin with `prefix`.
     Task<Result<std::int64_t>> count(std::string_view tenant, std::string_view queue,
                                      std::string_view prefix);

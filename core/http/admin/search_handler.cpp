@@ -26,7 +26,8 @@ const List* find_list(std::string_view name) {
            "lagSeconds"}}},
         {"partitions", {Resource::partitions, {"pending", "processing", "total", "retainedBytes"}}},
         {"groups", {Resource::groups, {"lag", "lagSeconds"}}},
-        {"timers", {Resource::timers, {"timers"}}}};
+        {"timers", {Resource::timers, {"timers", "nextDue"}}},
+        {"consumers", {Resource::consumers, {"openPops", "pops", "messages"}}}};
     const auto found = kLists.find(name);
     return found == kLists.end() ? nullptr : &found->second;
 }
@@ -55,7 +56,7 @@ Response get_list(Call& call) {
     const List* list = find_list(call.parameter("list"));
     if (list == nullptr) {
         co_return fail(Errc::not_found,
-                       "unknown list; allowed: queues, partitions, groups, timers");
+                       "unknown list; allowed: queues, partitions, groups, timers, consumers");
     }
     broker::Search search;
     QUEEN_TRY(const PageQuery page, read_page(call.query(), kDefaultRows));

@@ -1,3 +1,4 @@
+#include "base/text.hpp"
 #include "http/messaging/timer_reader.hpp"
 #include "http/messaging/timer_writer.hpp"
 #include "http/routing/call.hpp"
@@ -174,7 +175,35 @@ Response count_timers(Call& call) {
                     : failure(count.error());
 }
 
-Reply page_reply(std::string_view queue, const broker::TimerPage& page) {
+/// In the order of due time, a cursor is that time, a space and the key.
+std::string cursor_after(const broker::WaitingTimer& timer, bool by_due) {
+    return by_due ? format_micros(timer.deliver_at) + " " + timer.key : timer.key;
+}
+
+Result<broker::TimerCursor> read_cursor(const Query& query) {
+    const auto order = query.text("order").map([](auto given) { return given.value_or("key"); });
+    const auto after = query.text("after").map([](auto given) { return given.value_or(""); });
+    if (!order || (*order != "key" && *order != "due")) {
+        return fail(Errc::invalid_argument, "order must be key or due");
+    }
+    if (!after) {
+        return fail(after.error());
+    }
+    if (after->find('\0') != std::string_view::npos) {
+        return fail(Errc::invalid_argument, "after must not contain a NUL byte");
+    }
+    if (*order == "key" || after->empty()) {
+        return broker::TimerCursor{.by_due = *order == "due", .key = std::string(*after)};
+    }
+    const auto space = after->find(' ');
+    const auto due = parse_time(after->substr(0, space));
+    if (!due || space == std::string_view::npos) {
+        return fail(Errc::invalid_argument, "with order=due, after must be a nextAfter");
+    }
+    return broker::TimerCursor{true, due, std::string(after->substr(space + 1))};
+}
+
+Reply page_reply(std::string_view queue, const broker::TimerPage& page, bool by_due) {
     Reply reply;
     json::Writer writer(reply.body);
     writer.begin_object().key("rows").begin_array();
@@ -183,7 +212,8 @@ Reply page_reply(std::string_view queue, const broker::TimerPage& page) {
         writer.end_object();
     }
     writer.end_array().key("truncated").boolean(page.truncated);
-    writer.key("nextAfter").raw(page.truncated ? json::quoted(page.rows.back().key) : "null");
+    writer.key("nextAfter")
+        .raw(page.truncated ? json::quoted(cursor_after(page.rows.back(), by_due)) : "null");
     writer.end_object();
     return reply;
 }
@@ -197,19 +227,16 @@ Response list_timers(Call& call) {
     if (!mode || !(mode->empty() || *mode == "list")) {
         co_return bad_request("timers_read_mode_unknown", "mode must be list or count");
     }
-    const auto after = query.text("after").map([](auto given) { return given.value_or(""); });
+    const auto after = read_cursor(query);
     const auto limit = query.integer("limit", "a whole number (clamped to between 1 and 1000)");
     if (!after || !limit) {
         co_return bad_request("timers_list_page_parameters",
                               (after ? limit.error() : after.error()).message);
     }
-    if (after->find('\0') != std::string_view::npos) {
-        co_return bad_request("timers_list_page_parameters", "after must not contain a NUL byte");
-    }
     const auto queue = call.parameter("queue");
     QUEEN_AWAIT(const auto page, call.engine().timers.list(call.tenant(), queue, *after,
                                                            limit->value_or(kDefaultLimit)));
-    co_return page ? page_reply(queue, *page) : failure(page.error());
+    co_return page ? page_reply(queue, *page, after->by_due) : failure(page.error());
 }
 
 constexpr Route kRoutes[] = {

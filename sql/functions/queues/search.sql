@@ -152,6 +152,7 @@ LANGUAGE sql STABLE SET jit = off AS $$
     SELECT jsonb_build_object(
         'total', (SELECT count(*) FROM matches),
         'rows', ARRAY(SELECT m FROM matches m
-                      ORDER BY CASE p_sort WHEN 'timers' THEN m.timers END DESC, m.name
+                      ORDER BY CASE p_sort WHEN 'timers' THEN m.timers END DESC,
+                               CASE p_sort WHEN 'nextDue' THEN m."nextDue" END, m.name
                       LIMIT p_limit OFFSET p_offset))
 $$;

@@ -215,6 +215,27 @@ SET enable_seqscan = off SET enable_bitmapscan = off SET enable_sort = off AS $$
     LIMIT least(greatest(p_limit, 1), 1000) + 1
 $$;
 
+-- The same in the order of due time and key, from behind p_due and p_key. An index for it would slow
+-- down every timer, so a page reads all timers of the queue.
+CREATE OR REPLACE FUNCTION queen.log_timers_by_due_v1(
+    p_tenant uuid, p_queue text, p_due timestamptz, p_key text, p_limit integer)
+RETURNS TABLE (timer_key text, "partition" text, deliver_at timestamptz, txn text, message_id uuid,
+               payload bytea, payload_zstd boolean, encrypted boolean, producer_sub text,
+               attempts integer, last_error text, claimed boolean, created_at timestamptz,
+               updated_at timestamptz, every_ms bigint, cron text, timezone text)
+LANGUAGE sql VOLATILE SET jit = off AS $$
+    SELECT t.timer_key, t."partition", t.deliver_at, t.txn, t.message_id, ''::bytea,
+           t.payload_zstd, t.encrypted, t.producer_sub, t.attempts, t.last_error,
+           t.claim_token IS NOT NULL AND t.claimed_until > queen._clock(),
+           t.created_at, t.updated_at, (t.recurrence -> 'everyMs')::bigint,
+           t.recurrence ->> 'cron', t.recurrence ->> 'timezone'
+    FROM queen.log_timers t
+    WHERE t.tenant_id = p_tenant AND t.queue = p_queue
+      AND (t.deliver_at, t.timer_key) > (coalesce(p_due, '-infinity'), p_key COLLATE "C")
+    ORDER BY t.deliver_at, t.timer_key
+    LIMIT least(greatest(p_limit, 1), 1000) + 1
+$$;
+
 -- How many keys begin with a prefix, literally. No key of the length that routes allow goes beyond
 -- the prefix and 64 times the highest character.
 CREATE OR REPLACE FUNCTION queen.log_timers_count_v1(p_tenant uuid, p_queue text, p_prefix text)

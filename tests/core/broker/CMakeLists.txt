@@ -3,6 +3,7 @@ queen_test(broker_test LABELS unit
   SOURCES
     ack/ack_registry_test.cpp
     cluster/queue_holders_test.cpp
+    pop/consumers_test.cpp
     pop/fill_wait_test.cpp
     pop/pop_size_test.cpp
     pop/queue_configs_test.cpp

@@ -1,0 +1,76 @@
+#include "broker/queues/consumer_search.hpp"
+
+#include "base/json.hpp"
+#include "broker/pop/consumers.hpp"
+#include "broker/pop/pop.hpp"
+
+#include <algorithm>
+#include <cctype>
+#include <tuple>
+
+namespace queen::broker {
+namespace {
+
+/// Ignores the case of ASCII letters.
+bool contains(std::string_view name, std::string_view text) {
+    const auto same = [](unsigned char a, unsigned char b) {
+        return std::tolower(a) == std::tolower(b);
+    };
+    return text.empty() ||
+           std::search(name.begin(), name.end(), text.begin(), text.end(), same) != name.end();
+}
+
+bool matches(const Consumer& consumer, const Search& search) {
+    const std::string text = search.text.value_or("");
+    return (!search.group || consumer.group == *search.group) &&
+           (contains(consumer.id, text) || contains(consumer.group, text) ||
+            contains(consumer.queue, text));
+}
+
+void write_row(json::Writer& out, const Consumer& consumer, SteadyTime now) {
+    const auto seconds_since = [now](SteadyTime time) {
+        return std::chrono::duration_cast<std::chrono::seconds>(now - time).count();
+    };
+    out.begin_object().key("name").string(consumer.id);
+    out.key("queue").string(consumer.queue).key("group").string(consumer.group);
+    out.key("openPops").integer(consumer.open_pops).key("pops").integer(consumer.pops);
+    out.key("messages").integer(consumer.messages);
+    out.key("secondsSincePop")
+        .integer(consumer.open_pops > 0 ? 0 : seconds_since(consumer.last_pop));
+    out.key("secondsSinceDelivery");
+    if (consumer.last_delivery) {
+        out.integer(seconds_since(*consumer.last_delivery));
+    } else {
+        out.null();
+    }
+    out.end_object();
+}
+
+} // namespace
+
+std::string search_consumers(Engine& engine, std::string_view tenant, const Search& search) {
+    auto consumers = engine.pop.consumers().list(tenant, search.queue.value_or(""));
+    std::erase_if(consumers, [&search](const Consumer& each) { return !matches(each, search); });
+    const auto count = search.sort == "messages"   ? &Consumer::messages
+                       : search.sort == "pops"     ? &Consumer::pops
+                       : search.sort == "openPops" ? &Consumer::open_pops
+                                                   : nullptr;
+    std::ranges::sort(consumers, {}, [count](const Consumer& each) {
+        return std::tuple(count != nullptr ? -(each.*count) : 0, std::string_view(each.id),
+                          std::string_view(each.queue), std::string_view(each.group));
+    });
+
+    const auto now = engine.clock.now();
+    const auto first = static_cast<std::size_t>(search.offset);
+    const auto end = std::min(consumers.size(), first + static_cast<std::size_t>(search.limit));
+    std::string text;
+    json::Writer out(text);
+    out.begin_object().key("total").integer(std::ssize(consumers)).key("rows").begin_array();
+    for (std::size_t i = first; i < end; ++i) {
+        write_row(out, consumers[i], now);
+    }
+    out.end_array().end_object();
+    return text;
+}
+
+} // namespace queen::broker
