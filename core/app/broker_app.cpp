@@ -92,7 +92,7 @@ Result<void> BrokerApp::Parts::open_network(const std::stop_token&) {
     make_admin();
     make_analytics();
     open_system();
-    open_mesh();
+    make_peer_hints();
     make_metrics();
     make_routes();
     read_switches();
@@ -112,8 +112,8 @@ Result<void> BrokerApp::Parts::open_network(const std::stop_token&) {
     cursor_job.start(cursor_watcher->run(cursor_job.token()));
     pending_limits_job.start(pending_limits->run(*ticker, *executor, pending_limits_job.token()));
     front->start();
-    if (auto started = start_meshes(); !started) {
-        return started;
+    if (const auto errors = open_meshes(); !errors.empty()) {
+        return fail(Errc::invalid_argument, errors.front());
     }
     if (settings.enqueue.poll_interval.count() > 0) {
         relay_job.start(relay->run(relay_job.token()));
@@ -182,9 +182,7 @@ void BrokerApp::stop(std::chrono::milliseconds grace) {
         parts.timer_driver->await_stopped(std::min(grace, kLastCalls));
     }
     if (parts.meshes) { // peers are told of what was answered, as far as they read
-        for (const auto& entry : parts.meshes->all()) {
-            entry.link->stop();
-        }
+        parts.meshes->replace({});
     }
     parts.scheduler_job.stop(grace); // releases the leases of running tasks
     if (parts.plugin_services) {

@@ -111,9 +111,10 @@ struct BrokerApp::Parts {
     /// enabled
     http::Handler& make_sqs();
     void open_system();
-    void open_mesh();
+    void make_peer_hints();
     void open_timers();
-    Result<void> start_meshes();
+    /// @return the error of each mesh that failed to start
+    std::vector<std::string> open_meshes();
     void read_switches();
     void start_recording();
     void route_sources(const settings::Settings& wanted);

@@ -92,7 +92,8 @@ void write_mesh(json::Writer& writer, const broker::Meshes& meshes,
     };
     std::vector<Asked> asked;
     Totals totals;
-    for (const auto& entry : meshes.all()) {
+    const auto entries = meshes.all();
+    for (const auto& entry : entries) {
         auto& mesh = asked.emplace_back(Asked{&entry, {}, {}});
         entry.link->peers(mesh.peers);
         entry.link->stats(mesh.figures);

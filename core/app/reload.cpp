@@ -4,11 +4,12 @@
 #include "auth/tls_context.hpp"
 #include "base/json.hpp"
 #include "broker/candidates/sources.hpp"
+#include "broker/cluster/meshes.hpp"
+#include "broker/cluster/missed_hints.hpp"
 #include "broker/pop/parking.hpp"
 #include "broker/pop/pop.hpp"
 #include "broker/timers/active_driver.hpp"
 #include "http/server/front.hpp"
-#include "pluginhost/plugin_check.hpp"
 #include "pluginhost/plugin_host.hpp"
 #include "settings/changes.hpp"
 #include "settings/routes.hpp"
@@ -33,29 +34,13 @@ Poco::Logger& logger() {
 }
 
 bool affects_storage(const std::string& option) {
-    return option == "data" || option == "database.url" || option == "encryption.key" ||
+    return option == "data" || option == "database.url" || option.starts_with("encryption.") ||
            option.starts_with("spool.");
 }
 
-bool belongs_to(const std::string& option, const std::string& plugin) {
-    const auto prefix = "plugins." + plugin;
-    return option == prefix + ".path" || option == prefix + ".build" ||
-           option.starts_with(prefix + ".options.");
-}
-
-bool is_reloadable(const std::string& option, const std::vector<std::string>& fixed_plugins) {
+bool is_reloadable(const std::string& option) {
     return std::ranges::any_of(kReloadable,
-                               [&](auto prefix) { return option.starts_with(prefix); }) &&
-           std::ranges::none_of(fixed_plugins, std::bind_front(belongs_to, option));
-}
-
-std::vector<settings::PluginSettings> changed_plugins(std::vector<settings::PluginSettings> plugins,
-                                                      const std::vector<Change>& changes) {
-    std::erase_if(plugins, [&](const auto& plugin) {
-        return std::ranges::none_of(
-            changes, [&](const Change& change) { return belongs_to(change.option, plugin.name); });
-    });
-    return plugins;
+                               [&](auto prefix) { return option.starts_with(prefix); });
 }
 
 tl::unexpected<Error> reject(const settings::Problems& problems) {
@@ -154,11 +139,7 @@ Result<std::string> BrokerApp::Parts::reload(const Configuration& loaded) {
     const auto target = std::ranges::any_of(changes, affects_storage, &Change::option)
                             ? CheckTarget::this_process
                             : CheckTarget::open_storage;
-    auto findings = check_startup(*loaded, environment, target);
-    if (findings.problems.empty()) { // includes the plugins that only a restart will create
-        findings.problems = pluginhost::try_plugins(
-            changed_plugins(loaded->settings.plugins, changes), *loaded, environment);
-    }
+    const auto findings = check_startup(*loaded, environment, target);
     if (!findings.problems.empty()) {
         return reject(findings.problems);
     }
@@ -168,13 +149,18 @@ Result<std::string> BrokerApp::Parts::reload(const Configuration& loaded) {
     }
 
     // Apply. Only the first step may fail, and it changes nothing if it does.
-    const auto reloaded = plugins->reload(loaded->settings);
-    if (!reloaded) {
-        return reject(reloaded.error());
+    const auto rebuilt = plugins->reload(loaded->settings);
+    if (!rebuilt) {
+        return reject(rebuilt.error());
     }
     route_sources(loaded->settings);
     parking->wake_each_scope(); // a new source learns of a scope from its first pop
     open_timers();
+    const auto old_meshes = meshes->all();
+    const auto mesh_errors = open_meshes();
+    if (meshes->all() != old_meshes) {
+        missed_hints->missed();
+    }
     timer_driver->await_stopped(kDriverStopTimeout);
     // Turning TLS on or off changes every client's URL, so it needs a restart.
     const bool renews_tls = settings.tls.enabled() && loaded->settings.tls.enabled();
@@ -184,14 +170,17 @@ Result<std::string> BrokerApp::Parts::reload(const Configuration& loaded) {
     }
 
     const auto reloadable = [&](const std::string& option) {
-        return option.starts_with("tls.") ? renews_tls : is_reloadable(option, reloaded->fixed);
+        return option.starts_with("tls.") ? renews_tls : is_reloadable(option);
     };
-    for (const auto& plugin : reloaded->rebuilt) {
+    for (const auto& plugin : *rebuilt) {
         changes.push_back({"plugins." + plugin.name + ".build", plugin.old_version,
                            plugin.new_version + " (new file)"});
     }
     Report report{{}, {}, loaded->warnings};
     std::ranges::copy(findings.warnings, std::back_inserter(report.warnings));
+    for (const auto& error : mesh_errors) {
+        report.warnings.push_back(error + "; the broker runs without it until the next reload");
+    }
     std::ranges::partition_copy(changes, std::back_inserter(report.applied),
                                 std::back_inserter(report.restart_required), reloadable,
                                 &Change::option);

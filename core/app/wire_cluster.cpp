@@ -48,7 +48,7 @@ void BrokerApp::Parts::read_switches() {
 }
 
 /// Runs before a mesh can receive hints.
-void BrokerApp::Parts::open_mesh() {
+void BrokerApp::Parts::make_peer_hints() {
     const auto read_repairs = [this] { cursor_watcher->poll_soon(); };
     const auto read_switches = [this] { switches->request_reload(); };
     const auto resync = [this] {

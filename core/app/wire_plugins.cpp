@@ -62,11 +62,7 @@ Result<void> BrokerApp::Parts::load_plugins(const std::stop_token&) {
     }
     route_sources(settings);
     log_plugins();
-    std::vector<broker::Meshes::Entry> links;
-    for (auto& loaded : plugins->meshes()) {
-        links.push_back({loaded.name, std::move(loaded.mesh)});
-    }
-    meshes = std::make_unique<broker::Meshes>(std::move(links));
+    meshes = std::make_unique<broker::Meshes>();
     plugin_services->attach(*plugins);
     return {};
 }
@@ -77,16 +73,19 @@ void BrokerApp::Parts::open_timers() {
                           [this](auto host) { plugins->serve_timers(std::move(host)); });
 }
 
-/// Runs when pops are being served, so that hints reach the waiting ones.
-Result<void> BrokerApp::Parts::start_meshes() {
-    for (const auto& entry : meshes->all()) {
-        try {
-            entry.link->start();
-        } catch (const std::exception& e) {
-            return fail(Errc::invalid_argument, e.what());
-        }
+/// Starts the meshes that the plugin host has now, in place of any earlier ones. Runs when pops are
+/// being served, so that hints reach the waiting ones.
+std::vector<std::string> BrokerApp::Parts::open_meshes() {
+    std::vector<broker::Meshes::Entry> links;
+    for (auto& loaded : plugins->meshes()) {
+        links.push_back({loaded.name, std::move(loaded.mesh)});
     }
-    return {};
+    std::vector<std::string> errors;
+    for (auto& failure : meshes->replace(std::move(links))) {
+        plugins->unload(failure.name); // so that the next reload creates it again
+        errors.push_back(std::move(failure.message));
+    }
+    return errors;
 }
 
 } // namespace queen::app

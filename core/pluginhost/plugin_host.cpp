@@ -177,24 +177,18 @@ settings::Problems PluginHost::load(const std::vector<settings::PluginSettings>&
     return all;
 }
 
-tl::expected<PluginHost::Reloaded, settings::Problems>
+tl::expected<std::vector<PluginHost::Rebuilt>, settings::Problems>
 PluginHost::reload(const settings::Settings& settings) {
-    Reloaded result;
+    std::vector<Rebuilt> rebuilt;
     settings::Problems all;
     std::vector<Plugin> next;
     for (const auto& plugin : settings.plugins) {
         auto parts = prepare(plugin, settings.plugin_folders, next);
-        const auto problems = parts ? stage(std::move(*parts), next, result) : parts.error();
+        const auto problems = parts ? stage(std::move(*parts), next, rebuilt) : parts.error();
         all.insert(all.end(), problems.begin(), problems.end());
     }
     if (!all.empty()) {
         return tl::unexpected(std::move(all));
-    }
-    for (const Plugin& plugin : plugins_) {
-        if (plugin.mesh && std::ranges::count(next, plugin.name, &Plugin::name) == 0) {
-            next.push_back(plugin);
-            result.fixed.push_back(plugin.name);
-        }
     }
     // Checked against the staged instances, because a file may have changed since any earlier
     // check.
@@ -206,16 +200,12 @@ PluginHost::reload(const settings::Settings& settings) {
         return tl::unexpected(std::move(all));
     }
     commit(std::move(next));
-    return result;
+    return rebuilt;
 }
 
 settings::Problems PluginHost::stage(Instance::Parts parts, std::vector<Plugin>& next,
-                                     Reloaded& result) const {
+                                     std::vector<Rebuilt>& rebuilt) const {
     const Library& library = *parts.library;
-    const bool reloadable = library.kind() != QUEEN_MESH;
-    if (!reloadable) {
-        result.fixed.push_back(parts.name);
-    }
     if (const auto old = std::ranges::find(plugins_, parts.name, &Plugin::name);
         old != plugins_.end()) {
         const Library& loaded = old->instance->library();
@@ -226,21 +216,19 @@ settings::Problems PluginHost::stage(Instance::Parts parts, std::vector<Plugin>&
         }
         const bool same_file = loaded.same_file(library);
         if (!same_file && loaded.path() == library.path()) {
-            result.rebuilt.push_back(
+            rebuilt.push_back(
                 {parts.name, loaded.stamp().plugin_version, library.stamp().plugin_version});
         }
-        if (!reloadable || (same_file && same_values(old->instance->options(), parts.options))) {
+        if (same_file && same_values(old->instance->options(), parts.options)) {
             next.push_back(*old);
             return {};
         }
     }
-    if (reloadable) {
-        auto created = create(std::move(parts), std::make_shared<TimerStoreSlot>());
-        if (!created) {
-            return created.error();
-        }
-        next.push_back(std::move(*created));
+    auto created = create(std::move(parts), std::make_shared<TimerStoreSlot>());
+    if (!created) {
+        return created.error();
     }
+    next.push_back(std::move(*created));
     return {};
 }
 

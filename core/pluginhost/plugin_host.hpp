@@ -75,20 +75,16 @@ public:
     /// @return all problems, ready to print; empty when everything is loaded
     settings::Problems load(const std::vector<settings::PluginSettings>& plugins);
 
-    struct Reloaded {
-        /// A plugin whose path now leads to a different file.
-        struct Rebuilt {
-            std::string name, old_version, new_version;
-        };
-        std::vector<Rebuilt> rebuilt;
-        /// The meshes, loaded or listed. A reload leaves them as they are.
-        std::vector<std::string> fixed;
+    /// A plugin whose path now leads to a different file.
+    struct Rebuilt {
+        std::string name, old_version, new_version;
     };
-    /// Makes the candidate sources and the timer driver match `settings`. A plugin whose library
-    /// and options are unchanged keeps its instance. A replaced source lives until its last
-    /// selection has settled. A replaced driver keeps its host; a new one needs serve_timers().
+    /// Makes the plugins match `settings`. A plugin whose library and options are unchanged keeps
+    /// its instance. A replaced source lives until its last selection has settled. The caller stops
+    /// a replaced driver or mesh and starts the new one; a new driver needs serve_timers().
     /// @errors all problems, ready to print; nothing has changed then
-    tl::expected<Reloaded, settings::Problems> reload(const settings::Settings& settings);
+    tl::expected<std::vector<Rebuilt>, settings::Problems>
+    reload(const settings::Settings& settings);
 
     /// Drops a plugin: it ends when nobody holds it any more and its last selection has settled. A
     /// mesh or a driver that runs is stopped then.
@@ -137,7 +133,7 @@ private:
     create(Instance::Parts parts, std::shared_ptr<TimerStoreSlot> timer_store) const;
     /// Adds one plugin to `next`, the list that reload() is building.
     settings::Problems stage(Instance::Parts parts, std::vector<Plugin>& next,
-                             Reloaded& result) const;
+                             std::vector<Rebuilt>& rebuilt) const;
     void commit(std::vector<Plugin> next);
     /// Why the library cannot be loaded together with `others`; "" if it can.
     static std::string clash_of(const Library& library, const std::vector<Plugin>& others);

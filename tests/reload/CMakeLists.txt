@@ -6,7 +6,7 @@ queen_test(reload_test WHOLE PATHS LABELS plugin
   SOURCES reload_test.cpp
   DEPENDS queen_test_support queen::model)
 add_dependencies(reload_test queend queenctl hotlist sqlscan ranked timers mesh meshpg
-  fixture_plain_c fixture_bad_create)
+  fixture_plain_c fixture_bad_create fixture_mesh_bad_start)
 
 add_test(NAME reload_test.hundred_swaps COMMAND reload_test --gtest_filter=*UnderLoad*)
 set_tests_properties(reload_test.hundred_swaps PROPERTIES

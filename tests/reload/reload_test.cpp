@@ -5,6 +5,7 @@
 #include "reload/verified_load.hpp"
 #include "support/broker_process.hpp"
 #include "support/exposition.hpp"
+#include "support/free_port.hpp"
 #include "support/postgres.hpp"
 #include "support/sql_session.hpp"
 
@@ -237,10 +238,11 @@ TEST_F(Reload, TheDiffSeparatesAppliedChangesFromThoseThatNeedARestart) {
     write("segments: {zstd_level: 5}\n" + extra("peers", "meshpg.so") + route_to("sqlscan"));
     const std::string pending = "Needs a restart:\n"
                                 "- segments.zstd_level: 3\n"
-                                "+ segments.zstd_level: 5\n"
-                                "+ plugins.peers.path: meshpg.so\n";
+                                "+ segments.zstd_level: 5\n";
     EXPECT_EQ(command("reload").output,
-              "Applied:\n+ candidates.routes[0]: {queue: \"ord*\", source: sqlscan}\n" + pending);
+              "Applied:\n+ plugins.peers.path: meshpg.so\n"
+              "+ candidates.routes[0]: {queue: \"ord*\", source: sqlscan}\n" +
+                  pending);
     EXPECT_EQ(command("reload").output, pending);
     EXPECT_EQ(cost("hotlist"), 1) << "an unchanged source keeps its instance";
     EXPECT_TRUE(queenctl({"config", "check", file_}).succeeded());
@@ -262,6 +264,8 @@ TEST_F(Reload, TheTimerDriverIsSwappedWhileTimersFire) {
         return "plugins: [{name: hotlist, path: hotlist.so}" + drivers[swap % 4] + "]\n";
     };
     start(plugins(3));
+    // Deduplication would hide a timer that fired twice.
+    ASSERT_EQ(api().configure("jobs", R"({"dedupWindowSeconds":0})").status, 200);
     SqlSession sql(database_);
     const auto stored = [&] {
         return sql.integer(
@@ -298,6 +302,58 @@ TEST_F(Reload, TheTimerDriverIsSwappedWhileTimersFire) {
     std::ranges::sort(received);
     std::ranges::sort(scheduled);
     EXPECT_EQ(received, scheduled);
+}
+
+TEST_F(Reload, TheMeshIsSwappedWhileMessagesFlow) {
+    const std::string ports[] = {std::to_string(free_port()), std::to_string(free_port())};
+    const auto tcp = [&](std::size_t self, const std::string& name, const std::string& heartbeat) {
+        return "{name: " + name + ", path: mesh.so, options: {port: " + ports[self] +
+               ", peers: '127.0.0.1:" + ports[1 - self] + "', heartbeat: " + heartbeat + "}}";
+    };
+    // The short reseed interval recovers the hints that are lost during a swap.
+    const auto plugins = [](const std::string& meshes) {
+        return "plugins: [{name: hotlist, path: hotlist.so, options: {reseed: 1s}}, " + meshes +
+               "]\n";
+    };
+    const std::string postgres = "{name: pg, path: meshpg.so}";
+    // New options, a new name on the same port, another plugin, and back.
+    const std::string steps[] = {tcp(0, "net", "500ms"), tcp(0, "renamed", "1s"), postgres,
+                                 tcp(0, "net", "1s")};
+    start(plugins(steps[3]));
+    const BrokerProcess peer({.config = plugins(tcp(1, "net", "1s") + ", " + postgres) +
+                                        "database: {sessions: 8, url: \"" + database_ + "\"}\n",
+                              .data_directory = directory_.path() + "/peer"});
+    const auto heard = [](std::uint16_t port) {
+        const auto body = HttpClient(port).get("/internal/api/inter-instance/stats").body;
+        return json::Document::parse(body)->root()["hints"]["heard"]["stored"].integer().value();
+    };
+    VerifiedLoad load(broker_->port(), peer.port());
+    for (std::size_t swap = 0; swap < 20; ++swap) {
+        const auto response = reload(plugins(steps[swap % 4]));
+        ASSERT_THAT(response.body, HasSubstr(R"("restartRequired":[])"));
+        const auto here = heard(broker_->port());
+        const auto there = heard(peer.port());
+        ASSERT_TRUE(eventually([&] {
+            return load.advance() && heard(broker_->port()) > here + 8 &&
+                   heard(peer.port()) > there + 8;
+        })) << swap;
+    }
+    EXPECT_TRUE(load.drain());
+    const auto page = parse_exposition(api().http.get("/metrics/prometheus").body);
+    EXPECT_EQ(page.value(R"(queen_mesh_listen_failures_total{plugin="net"})"), "0");
+}
+
+TEST_F(Reload, AMeshThatFailsToStartIsReportedAndTriedAgain) {
+    start(extra("peers", "meshpg.so"));
+    const auto broken = extra("peers", QUEEN_TEST_FIXTURE_DIR "/mesh_bad_start.so");
+    for (int attempt = 0; attempt < 2; ++attempt) {
+        EXPECT_THAT(reload(broken).body, HasSubstr("runs without it until the next reload"));
+        EXPECT_THAT(command("mesh").output, HasSubstr("no mesh plugin"));
+    }
+    deliver("1");
+    EXPECT_THAT(reload(extra("peers", "meshpg.so")).body, HasSubstr(R"("warnings":[])"));
+    EXPECT_THAT(command("mesh").output, HasSubstr("peers"));
+    EXPECT_EQ(broker_->stop(), 0);
 }
 
 TEST_F(Reload, AReplacedLibraryFileIsLoaded) {

@@ -15,13 +15,16 @@ namespace queen::test {
 /// does a message that is not the next one of its partition.
 class VerifiedLoad {
 public:
-    explicit VerifiedLoad(std::uint16_t port) : port_(port) {
-        for (const char* name : {"x", "y"}) {
-            producers_.push_back(repeat([this, name](Api& api, int n) { produce(api, name, n); }));
-        }
-        for (const std::size_t group : {0U, 0U, 1U, 1U}) {
-            consumers_.push_back(
-                repeat([this, group](Api& api, int n) { consume(api, group, n); }));
+    explicit VerifiedLoad(std::uint16_t port) : VerifiedLoad(port, port) {}
+    /// Each of the two brokers gets one producer, and one consumer of each group.
+    VerifiedLoad(std::uint16_t port, std::uint16_t other_port) : port_(port) {
+        for (const auto& [name, broker] : {std::pair{"x", port}, std::pair{"y", other_port}}) {
+            producers_.push_back(repeat(
+                broker, [this, prefix = name](Api& api, int n) { produce(api, prefix, n); }));
+            for (const std::size_t group : {0U, 1U}) {
+                consumers_.push_back(
+                    repeat(broker, [this, group](Api& api, int n) { consume(api, group, n); }));
+            }
         }
     }
 
@@ -54,8 +57,8 @@ private:
     static constexpr int kMaxBacklog = 60;
 
     template <class Step>
-    std::jthread repeat(Step step) const {
-        return std::jthread([port = port_, step](const std::stop_token& stop) {
+    static std::jthread repeat(std::uint16_t port, Step step) {
+        return std::jthread([port, step](const std::stop_token& stop) {
             try {
                 Api api(port);
                 for (int n = 0; !stop.stop_requested(); ++n) {

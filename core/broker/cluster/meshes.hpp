@@ -4,7 +4,9 @@
 #include <queen/plugin/mesh.hpp>
 
 #include <array>
+#include <atomic>
 #include <memory>
+#include <mutex>
 #include <span>
 #include <string>
 #include <string_view>
@@ -29,26 +31,46 @@ private:
     std::array<Counter, kHintKinds.size()> counts_;
 };
 
-/// The loaded meshes: often none, mostly one, several while an operator moves from one to another.
-/// Fixed after start.
+/// The running meshes: often none, usually one, and several while an operator moves from one to
+/// another. A reload can replace them.
+/// Locks: `mutex_` is a leaf.
 /// @thread any
 class Meshes {
 public:
     struct Entry {
         std::string name; ///< of the plugin in YAML
         MeshPtr link;
+        friend bool operator==(const Entry&, const Entry&) = default;
     };
-    explicit Meshes(std::vector<Entry> entries = {}) : entries_(std::move(entries)) {}
+    struct StartFailure {
+        std::string name, message;
+    };
 
-    /// Whether a hint would go anywhere. Takes no lock (ME-10).
+    /// @param running meshes that need no start
+    explicit Meshes(std::vector<Entry> running = {}) { set(std::move(running)); }
+
+    /// Stops the meshes that are not in `wanted`, and then starts the new ones, which may need the
+    /// same port. Hints are lost in between.
+    /// @return the meshes that failed to start, and are left out
+    /// @thread main
+    std::vector<StartFailure> replace(std::vector<Entry> wanted);
+
+    /// Whether a hint would go anywhere. Takes no lock if there is no mesh.
     bool listened() const noexcept;
-    /// To each mesh that is listened to; none waits.
+    /// Passes the hints to each mesh that has a listener. Does not wait.
     void publish(std::span<const plugin::Hint> hints);
-    const std::vector<Entry>& all() const noexcept { return entries_; }
+    std::vector<Entry> all() const { return *snapshot(); }
     const HintCounts& published() const noexcept { return published_; }
 
 private:
-    const std::vector<Entry> entries_;
+    using Snapshot = std::shared_ptr<const std::vector<Entry>>;
+
+    Snapshot snapshot() const;
+    void set(std::vector<Entry> entries);
+
+    mutable std::mutex mutex_;
+    Snapshot entries_;
+    std::atomic<bool> empty_{true};
     HintCounts published_; ///< given to at least one mesh; each hint once
 };
 
