@@ -275,6 +275,10 @@ encryption:
   # Key for the payloads of encrypted queues: 64 hex digits (256 bits), or file:PATH.
   # Environment: QUEEN_ENCRYPTION_KEY
   key: none
+  # Further keys that only decrypt, for key rotation: separated by commas or white space, or
+  # file:PATH.
+  # Environment: QUEEN_DECRYPTION_KEYS
+  decryption_keys: none
 
 auth:
   # Require a JSON Web Token (JWT) on requests. Also set secret, public_key or jwks_url.
@@ -337,6 +341,12 @@ auth:
   # Name of the role that can push messages but cannot read them.
   # Environment: JWT_ROLE_WRITE_ONLY
   role_write_only: write-only
+  # Token claim that binds a token to the tenant with this UUID.
+  # Environment: JWT_TENANT_CLAIM
+  tenant_claim: queen_tenant
+  # Token claim that limits a token to a list of queue patterns, such as orders.*.
+  # Environment: JWT_QUEUES_CLAIM
+  queues_claim: queen_queues
 
 tenancy:
   # Read the tenant from the x-queen-tenant request header. Requires trusted_proxy.

@@ -35,6 +35,7 @@
 #include "broker/push/encryption.hpp"
 #include "broker/push/group_commit.hpp"
 #include "broker/push/pending_limits.hpp"
+#include "broker/queues/queue_lookup.hpp"
 #include "broker/segments.hpp"
 #include "broker/spool/spool.hpp"
 #include "broker/stats/cluster_metrics.hpp"

@@ -45,6 +45,7 @@ class Parking;
 class PeerHints;
 class PendingLimits;
 class Pop;
+class QueueLookup;
 class Readiness;
 class Relay;
 class Replayer;
@@ -187,6 +188,7 @@ struct BrokerApp::Parts {
     std::unique_ptr<broker::Replayer> replayer;
     std::unique_ptr<broker::MessageBrowser> messages;
     std::unique_ptr<broker::Fetcher> fetcher;
+    std::unique_ptr<broker::QueueLookup> queue_lookup;
     std::unique_ptr<broker::AnalyticsRecorder> recorder; ///< null when switched off
     BackgroundJob recorder_job;
     std::unique_ptr<BrokerMetrics> metrics;

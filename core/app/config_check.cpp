@@ -67,7 +67,8 @@ void check_spool(const settings::Settings& settings, CheckTarget target, Finding
     const bool opened_at_startup = settings.spool.on_outage || fs::exists(directory, ignored);
     if (opened_at_startup &&
         passes(check_directory("spool.directory", directory, target), found.problems)) {
-        const auto cipher = Cipher::from_hex(settings.encryption.key);
+        const auto cipher =
+            Cipher::from_hex(settings.encryption.key, settings.encryption.decryption_keys);
         passes(spool::check_key(directory, cipher ? &*cipher : nullptr),
                depending_on_environment(found, target));
     }

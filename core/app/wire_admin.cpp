@@ -4,6 +4,7 @@
 #include "broker/fetch/fetcher.hpp"
 #include "broker/groups/cursor_changes.hpp"
 #include "broker/messages/message_browser.hpp"
+#include "broker/queues/queue_lookup.hpp"
 #include "store/pool/executor.hpp"
 #include "store/pool/pooled_database.hpp"
 
@@ -23,6 +24,7 @@ void BrokerApp::Parts::make_admin() {
                                                   static_cast<int>(settings.zstd_level));
     messages = std::make_unique<broker::MessageBrowser>(*database, *segments, browsing, clock,
                                                         cipher.get());
+    queue_lookup = std::make_unique<broker::QueueLookup>(*database);
     fetcher = std::make_unique<broker::Fetcher>(
         *database, *segments, *parking, *executor, *ticker, clock,
         broker::Fetcher::Options{.max_bytes = settings.limits.answer_bytes,

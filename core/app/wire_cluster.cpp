@@ -66,7 +66,7 @@ void BrokerApp::Parts::make_peer_hints() {
         broker::PeerHints::Callbacks{.moved = read_repairs,
                                      .switched = read_switches,
                                      .missed = [this] { missed_hints->missed(); }},
-        broker::PeerHints::Options{.tenants = settings.tenancy.header});
+        broker::PeerHints::Options{.tenants = settings.tenancy.header || settings.auth.enabled});
     plugin_services->hear(*peer_hints);
 }
 

@@ -139,6 +139,7 @@ void BrokerApp::Parts::make_routes() {
         .replayer = *replayer,
         .messages = *messages,
         .fetcher = *fetcher,
+        .queue_lookup = *queue_lookup,
 
         .readiness = *readiness,
         .statistics = *statistics,

@@ -21,7 +21,7 @@ Result<void> BrokerApp::Parts::prepare_security(const std::stop_token&) {
         logger.warning(warning);
     }
     if (!settings.encryption.key.empty()) {
-        auto made = Cipher::from_hex(settings.encryption.key);
+        auto made = Cipher::from_hex(settings.encryption.key, settings.encryption.decryption_keys);
         if (!made) {
             return fail(made.error().code, "encryption.key: " + made.error().message);
         }
@@ -30,6 +30,9 @@ Result<void> BrokerApp::Parts::prepare_security(const std::stop_token&) {
     logger.information(
         cipher ? "encryption on: encrypted queues use AES-256-GCM"
                : "encryption off: encrypted queues reject messages until encryption.key is set");
+    if (const auto others = settings.encryption.decryption_keys.size(); others > 0) {
+        logger.information("further keys for decryption: " + std::to_string(others));
+    }
     if (settings.auth.enabled) {
         key_reader = std::make_unique<TickerThread>(clock);
         auto made =

@@ -20,7 +20,9 @@ Rules rules_of(const settings::AuthSettings& settings) {
             .admin = settings.role_admin,
             .read_write = settings.role_read_write,
             .read_only = settings.role_read_only,
-            .write_only = settings.role_write_only};
+            .write_only = settings.role_write_only,
+            .tenant_claim = settings.tenant_claim,
+            .queues_claim = settings.queues_claim};
 }
 
 std::string_view trimmed(std::string_view text) {

@@ -1,4 +1,6 @@
 #pragma once
+#include "auth/queue_limit.hpp"
+
 #include <cstdint>
 #include <string>
 
@@ -56,6 +58,8 @@ private:
 struct Identity {
     std::string subject; ///< "": the token names none
     Roles roles;
+    std::string tenant{}; ///< a UUID in lower case; "": the token is not bound to a tenant
+    QueueLimit queues{};
 };
 
 } // namespace queen::auth

@@ -2,6 +2,7 @@
 
 #include "base/base64.hpp"
 #include "base/json.hpp"
+#include "base/text.hpp"
 
 #include <algorithm>
 #include <cmath>
@@ -104,6 +105,43 @@ Roles roles_of(const Value& claims, const Rules& rules) {
     return roles;
 }
 
+/// A list of patterns, or a single one. @return nullopt for any other value
+std::optional<std::vector<std::string>> patterns_of(const Value& claim) {
+    if (claim.is(Kind::string)) {
+        return std::vector{std::string(claim.string())};
+    }
+    if (!claim.is(Kind::array)) {
+        return std::nullopt;
+    }
+    std::vector<std::string> patterns;
+    for (std::size_t i = 0; i < claim.size(); ++i) {
+        if (!claim.at(i).is(Kind::string)) {
+            return std::nullopt;
+        }
+        patterns.emplace_back(claim.at(i).string());
+    }
+    return patterns;
+}
+
+/// A malformed restriction, even null, makes the token invalid. Ignoring it would lift it.
+tl::expected<Identity, Refusal> identity_of(const Value& claims, const Rules& rules) {
+    Identity identity{std::string(claims["sub"].string()), roles_of(claims, rules)};
+    if (const Value claim = find_claim(claims, rules.tenant_claim); !claim.is(Kind::missing)) {
+        const auto tenant = parse_uuid(claim.string());
+        if (!tenant) {
+            return refuse(Refusal::bad_tenant);
+        }
+        identity.tenant = to_string(*tenant);
+    }
+    if (const Value claim = find_claim(claims, rules.queues_claim); !claim.is(Kind::missing)) {
+        identity.queues.patterns = patterns_of(claim);
+        if (!identity.queues.limited()) {
+            return refuse(Refusal::bad_queues);
+        }
+    }
+    return identity;
+}
+
 /// The times of a token against now. One that is there and no number is as bad as a wrong one.
 tl::expected<void, Refusal> check_times(const Value& claims, WallTime now, seconds skew) {
     const auto at = std::chrono::floor<seconds>(now.time_since_epoch());
@@ -164,6 +202,10 @@ std::string_view text_of(Refusal refusal) {
         return "Invalid token issuer";
     case Refusal::wrong_audience:
         return "Invalid token audience";
+    case Refusal::bad_tenant:
+        return "Invalid token tenant";
+    case Refusal::bad_queues:
+        return "Invalid token queues";
     }
     return "Bad token header";
 }
@@ -207,7 +249,7 @@ tl::expected<Identity, Refusal> Verifier::verify(std::string_view token) const {
         !names(find_claim(claims, rules_.audience_claim), rules_.audience)) {
         return refuse(Refusal::wrong_audience);
     }
-    return Identity{std::string(claims["sub"].string()), roles_of(claims, rules_)};
+    return identity_of(claims, rules_);
 }
 
 tl::expected<Verifier::Header, Refusal> Verifier::read_header(std::string_view part) const {

@@ -28,6 +28,7 @@ struct Rules {
     std::string role_claim{"role"}, roles_claim{"roles"};
     std::string admin{"admin"}, read_write{"read-write"}, read_only{"read-only"},
         write_only{"write-only"};
+    std::string tenant_claim{"queen_tenant"}, queues_claim{"queen_queues"};
 };
 
 /// Keys that change while the broker runs.
@@ -50,7 +51,9 @@ enum class Refusal {
     not_yet_valid,
     issued_in_future,
     wrong_issuer,
-    wrong_audience
+    wrong_audience,
+    bad_tenant,
+    bad_queues
 };
 std::string_view text_of(Refusal refusal);
 

@@ -21,6 +21,7 @@ enum class Errc {
     too_large = 13,       ///< over a stated size limit
     shutting_down = 14,   ///< the broker stops
     bad_body = 15,        ///< like invalid_argument, for the content of a request body
+    forbidden = 16,       ///< the caller's token or key does not allow it
 };
 
 } // namespace queen

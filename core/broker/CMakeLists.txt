@@ -74,6 +74,7 @@ queen_library(broker
     push/segment_packer.cpp
     queues/moves.cpp
     queues/operations.cpp
+    queues/queue_lookup.cpp
     queues/queue_records.cpp
     queues/queues.cpp
     queues/redrive_origin.cpp

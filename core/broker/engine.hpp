@@ -19,6 +19,7 @@ class KeyValues;
 class MessageBrowser;
 class PendingLimits;
 class Pop;
+class QueueLookup;
 class Readiness;
 class Replayer;
 class Segments;
@@ -54,6 +55,7 @@ struct Engine {
     Replayer& replayer;
     MessageBrowser& messages;
     Fetcher& fetcher;
+    QueueLookup& queue_lookup;
 
     Readiness& readiness;
     Statistics& statistics;

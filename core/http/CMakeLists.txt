@@ -28,6 +28,7 @@ queen_library(http
     parsing/page_reader.cpp
     routing/access.cpp
     routing/all_routes.cpp
+    routing/audit_log.cpp
     routing/body_decoder.cpp
     routing/browser_guard.cpp
     routing/call.cpp
@@ -57,6 +58,8 @@ queen_library(http
     parsing/request_check.cpp
     parsing/request_names.cpp
     parsing/request_schema.cpp
+    routing/queue_checks.cpp
+    routing/route_policy.cpp
     routing/route_table.cpp
     routing/router.cpp
     streams/stream_reader.cpp

@@ -55,30 +55,38 @@ bool too_long(std::string_view text) {
 
 } // namespace
 
-Result<Cipher> Cipher::from_hex(std::string_view key) {
-    auto bytes = queen::from_hex(key);
+Result<Cipher> Cipher::from_hex(std::string_view key,
+                                std::span<const std::string> decryption_keys) {
     Cipher cipher;
-    const bool fits = bytes && bytes->size() == cipher.key_.size();
-    if (fits) {
-        std::copy(bytes->begin(), bytes->end(), cipher.key_.begin());
+    cipher.keys_.reserve(1 + decryption_keys.size()); // growing would leave copies behind
+    auto added = cipher.add_key(key);
+    for (const std::string& other : decryption_keys) {
+        added = added.and_then([&] { return cipher.add_key(other); });
+    }
+    return added.map([&] { return std::move(cipher); });
+}
+
+Result<void> Cipher::add_key(std::string_view hex) {
+    auto bytes = queen::from_hex(hex);
+    const bool valid = bytes && bytes->size() == sizeof(Key);
+    if (valid) {
+        std::ranges::copy(*bytes, keys_.emplace_back().begin());
     }
     if (bytes) {
         OPENSSL_cleanse(bytes->data(), bytes->size());
     }
-    if (!fits) {
+    if (!valid) {
         return fail(Errc::invalid_argument,
                     "the key must be exactly 64 hex digits (256 bits); got " +
-                        std::to_string(key.size()) + " characters");
+                        std::to_string(hex.size()) + " characters");
     }
-    return cipher;
-}
-
-Cipher::Cipher(Cipher&& other) noexcept : key_(other.key_) {
-    OPENSSL_cleanse(other.key_.data(), other.key_.size());
+    return {};
 }
 
 Cipher::~Cipher() {
-    OPENSSL_cleanse(key_.data(), key_.size());
+    for (Key& key : keys_) {
+        OPENSSL_cleanse(key.data(), key.size());
+    }
 }
 
 std::string Cipher::seal(std::string_view payload) const {
@@ -92,7 +100,7 @@ std::string Cipher::seal(std::string_view payload) const {
     int written = 0;
     int rest = 0;
     const bool done =
-        EVP_EncryptInit_ex2(&with, algorithm(), key_.data(), bytes_of(iv), nullptr) == 1 &&
+        EVP_EncryptInit_ex2(&with, algorithm(), keys_.front().data(), bytes_of(iv), nullptr) == 1 &&
         EVP_EncryptUpdate(&with, bytes_of(sealed), &written, bytes_of(payload),
                           static_cast<int>(payload.size())) == 1 &&
         EVP_EncryptFinal_ex(&with, bytes_of(sealed) + written, &rest) == 1 &&
@@ -126,15 +134,17 @@ Result<std::string> Cipher::open(std::string_view envelope) const {
     }
     EVP_CIPHER_CTX& with = context();
     std::string payload(sealed->size(), '\0');
-    int written = 0;
-    int rest = 0;
-    const bool read =
-        EVP_DecryptInit_ex2(&with, algorithm(), key_.data(), bytes_of(*iv), nullptr) == 1 &&
-        EVP_DecryptUpdate(&with, bytes_of(payload), &written, bytes_of(*sealed),
-                          static_cast<int>(sealed->size())) == 1 &&
-        EVP_CIPHER_CTX_ctrl(&with, EVP_CTRL_GCM_SET_TAG, kTagBytes, tag->data()) == 1;
+    const auto decrypts = [&](const Key& key) {
+        int written = 0;
+        int rest = 0;
+        return EVP_DecryptInit_ex2(&with, algorithm(), key.data(), bytes_of(*iv), nullptr) == 1 &&
+               EVP_DecryptUpdate(&with, bytes_of(payload), &written, bytes_of(*sealed),
+                                 static_cast<int>(sealed->size())) == 1 &&
+               EVP_CIPHER_CTX_ctrl(&with, EVP_CTRL_GCM_SET_TAG, kTagBytes, tag->data()) == 1 &&
+               EVP_DecryptFinal_ex(&with, bytes_of(payload) + written, &rest) == 1;
+    };
     // Nothing of what was decrypted may be shown before the tag was compared.
-    if (!read || EVP_DecryptFinal_ex(&with, bytes_of(payload) + written, &rest) != 1) {
+    if (std::ranges::none_of(keys_, decrypts)) {
         OPENSSL_cleanse(payload.data(), payload.size());
         return not_opened("it was encrypted with another key or has been modified");
     }

@@ -10,22 +10,26 @@
 #include "base/result.hpp"
 
 #include <array>
+#include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace queen {
 
-/// The broker's one key.
-/// Invariant: the key's bytes are wiped with the object.
+/// The broker's keys. The first one encrypts, and all of them decrypt. An envelope does not name
+/// its key, so open() tries them in order, and the authentication tag shows which one is right.
+/// Invariant: the keys are wiped with the object.
 /// @thread any, concurrently
 /// @source ENC-2
 class Cipher {
 public:
-    /// @param key 64 hex digits
+    /// @param key 64 hex digits, like each of `decryption_keys`
     /// @errors invalid_argument, without a digit of the key
-    static Result<Cipher> from_hex(std::string_view key);
+    static Result<Cipher> from_hex(std::string_view key,
+                                   std::span<const std::string> decryption_keys = {});
 
-    Cipher(Cipher&& other) noexcept;
+    Cipher(Cipher&& other) noexcept = default;
     Cipher& operator=(Cipher&&) = delete;
     ~Cipher();
 
@@ -33,12 +37,16 @@ public:
     /// bytes to give ends the program: whatever else it did would not be encryption.
     std::string seal(std::string_view payload) const;
     /// The payload of an envelope.
-    /// @errors corrupt: not an envelope, another key's, or changed since
+    /// @errors corrupt: not an envelope, encrypted with an unknown key, or modified
     Result<std::string> open(std::string_view envelope) const;
 
 private:
+    using Key = std::array<unsigned char, 32>;
+
     Cipher() = default;
-    std::array<unsigned char, 32> key_{};
+    Result<void> add_key(std::string_view hex);
+
+    std::vector<Key> keys_;
 };
 
 /// What a reader shows of a stored payload.

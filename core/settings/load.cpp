@@ -120,6 +120,14 @@ void resolve_folders(Layers& layers) {
     }
 }
 
+std::string format_list(const std::vector<std::string>& items) {
+    std::string out;
+    for (const std::string& item : items) {
+        out += (out.empty() ? "" : ", ") + item;
+    }
+    return "[" + out + "]";
+}
+
 std::string text_of(const Option& option, const Value& value) {
     switch (option.type) {
     case Type::text:
@@ -144,13 +152,8 @@ std::string text_of(const Option& option, const Value& value) {
     case Type::texts:
     case Type::routes:
     case Type::keys:
-    case Type::plugins: {
-        std::string out;
-        for (const std::string& item : value.texts) {
-            out += (out.empty() ? "" : ", ") + item;
-        }
-        return "[" + out + "]";
-    }
+    case Type::plugins:
+        return format_list(value.texts);
     }
     return {};
 }
@@ -192,8 +195,8 @@ std::vector<Effective> effective_of(const Layers& layers) {
         }
         if (option.type == Type::keys) {
             for (const SqsKey& key : held.value.keys) {
-                const auto text =
-                    "{secret: ***, role: " + key.role + ", tenant: " + key.tenant + "}";
+                const auto text = "{secret: ***, role: " + key.role + ", tenant: " + key.tenant +
+                                  (key.queues ? ", queues: " + format_list(*key.queues) : "") + "}";
                 out.push_back({std::string(option.name) + "." + key.id, text, to_string(key.place),
                                fingerprint(text + key.secret)});
             }

@@ -4,6 +4,8 @@
 #include "base/text.hpp"
 #include "settings/values.hpp"
 
+#include <algorithm>
+
 namespace queen::settings {
 namespace {
 
@@ -22,6 +24,18 @@ std::string with_line_breaks(std::string text) {
         text.replace(at, 2, "\n");
     }
     return text;
+}
+
+/// Splits at commas and white space.
+std::vector<std::string> split_keys(std::string_view text) {
+    constexpr std::string_view kSeparators = ", \t\r\n";
+    std::vector<std::string> keys;
+    for (auto begin = text.find_first_not_of(kSeparators); begin != std::string_view::npos;) {
+        const auto end = text.find_first_of(kSeparators, begin);
+        keys.emplace_back(text.substr(begin, end - begin));
+        begin = text.find_first_not_of(kSeparators, end);
+    }
+    return keys;
 }
 
 constexpr std::array kSecurity{
@@ -72,6 +86,16 @@ constexpr std::array kSecurity{
            "Key for the payloads of encrypted queues: 64 hex digits (256 bits), or file:PATH.",
            {"QUEEN_ENCRYPTION_KEY"},
            [](Settings& s, Value v) { s.encryption.key = if_any(std::move(v.text)); }},
+    Option{.name = "encryption.decryption_keys",
+           .type = Type::secret,
+           .fallback = "none",
+           .meaning = "Further keys that only decrypt, for key rotation: separated by commas or "
+                      "white space, or file:PATH.",
+           .env = {"QUEEN_DECRYPTION_KEYS"},
+           .put =
+               [](Settings& s, Value v) {
+                   s.encryption.decryption_keys = split_keys(if_any(std::move(v.text)));
+               }},
 
     Option{"auth.enabled",
            Type::boolean,
@@ -269,6 +293,19 @@ constexpr std::array kSecurity{
            "Name of the role that can push messages but cannot read them.",
            {"JWT_ROLE_WRITE_ONLY"},
            [](Settings& s, Value v) { s.auth.role_write_only = std::move(v.text); }},
+    Option{.name = "auth.tenant_claim",
+           .type = Type::text,
+           .fallback = "queen_tenant",
+           .meaning = "Token claim that binds a token to the tenant with this UUID.",
+           .env = {"JWT_TENANT_CLAIM"},
+           .put = [](Settings& s, Value v) { s.auth.tenant_claim = std::move(v.text); }},
+    Option{.name = "auth.queues_claim",
+           .type = Type::text,
+           .fallback = "queen_queues",
+           .meaning = "Token claim that limits a token to a list of queue patterns, such as "
+                      "orders.*.",
+           .env = {"JWT_QUEUES_CLAIM"},
+           .put = [](Settings& s, Value v) { s.auth.queues_claim = std::move(v.text); }},
 
     Option{"tenancy.header",
            Type::boolean,
@@ -295,6 +332,28 @@ constexpr std::array kSecurity{
 
 bool is_hex_key(std::string_view text) {
     return text.size() == 64 && text.find_first_not_of("0123456789abcdefABCDEF") == text.npos;
+}
+
+void check_encryption(Layers& layers) {
+    if (layers.faulty("encryption.key")) {
+        return;
+    }
+    const Held& key = layers.held("encryption.key");
+    if (key.value.text != kNone && !is_hex_key(key.value.text)) {
+        layers.complain(key.place, "encryption.key",
+                        "is not a valid key; allowed: 64 hex digits (256 bits), or file:PATH");
+    }
+    constexpr std::string_view kOthers = "encryption.decryption_keys";
+    const Held& others = layers.held(kOthers);
+    const auto keys = split_keys(if_any(others.value.text));
+    if (const auto bad = std::ranges::find_if_not(keys, is_hex_key); bad != keys.end()) {
+        layers.complain(others.place, kOthers,
+                        "entry " + std::to_string(bad - keys.begin() + 1) +
+                            " is not a valid key; allowed: keys of 64 hex digits, separated by "
+                            "commas or white space, or one file:PATH that lists them");
+    } else if (!keys.empty() && key.value.text == kNone) {
+        layers.complain(others.place, kOthers, "needs encryption.key");
+    }
 }
 
 void check_tls(Layers& layers) {
@@ -451,12 +510,7 @@ std::span<const Option> security_options() {
 }
 
 void check_security(Layers& layers) {
-    const Held& key = layers.held("encryption.key");
-    if (!layers.faulty("encryption.key") && key.value.text != kNone &&
-        !is_hex_key(key.value.text)) {
-        layers.complain(key.place, "encryption.key",
-                        "is not a valid key; allowed: 64 hex digits (256 bits), or file:PATH");
-    }
+    check_encryption(layers);
     check_tls(layers);
     check_keys(layers);
     check_url(layers);

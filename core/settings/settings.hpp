@@ -107,7 +107,8 @@ struct TlsSettings {
 };
 
 struct EncryptionSettings {
-    std::string key; ///< 64 hex digits; "": none
+    std::string key;                            ///< 64 hex digits; "": none
+    std::vector<std::string> decryption_keys{}; ///< further keys, which never encrypt
 };
 
 /// What a request's token must be. Texts that may be absent are "" then.
@@ -121,6 +122,7 @@ struct AuthSettings {
     std::vector<std::string> skip_paths, allowed_origins;
     std::string audience_claim{"aud"}, role_claim, roles_claim;
     std::string role_admin, role_read_write, role_read_only, role_write_only;
+    std::string tenant_claim, queues_claim;
 };
 
 struct TenancySettings {
@@ -172,6 +174,7 @@ struct SqsKey {
     std::string role{};   ///< admin, read-write, read-only or write-only
     std::string tenant{}; ///< a UUID in lower case
     Place place{};
+    std::optional<std::vector<std::string>> queues{}; ///< patterns; nullopt: every queue
 };
 
 struct SqsSettings {

@@ -39,13 +39,31 @@ std::string read_secret(const Fields& fields, const std::string& folder) {
     return secret.value_or("");
 }
 
+std::optional<std::vector<std::string>> read_queues(const Fields& fields) {
+    const Node* node = fields.find("queues");
+    if (node == nullptr) {
+        return std::nullopt;
+    }
+    std::vector<std::string> patterns;
+    bool valid = node->is(Node::Kind::list);
+    for (const Node& item : node->items) {
+        valid = valid && item.is(Node::Kind::scalar) && check_name("queues", item.text);
+        patterns.push_back(item.text);
+    }
+    if (!valid) {
+        fields.reject("queues", "queues must be a list of queue patterns, such as [\"orders-*\"]");
+    }
+    return patterns;
+}
+
 } // namespace
 
 constinit const std::string_view kSqsKeySchema =
     R"({"type":"object","additionalProperties":false,"required":["id","secret","role"],)"
     R"("properties":{"id":{"type":"string"},"secret":{"type":"string"},)"
     R"("role":{"enum":["admin","read-write","read-only","write-only"]},)"
-    R"("tenant":{"type":"string","format":"uuid"}}})";
+    R"("tenant":{"type":"string","format":"uuid"},)"
+    R"("queues":{"type":"array","items":{"type":"string"}}}})";
 
 std::span<const Option> sqs_options() {
     return kSqs;
@@ -55,9 +73,11 @@ std::vector<SqsKey> read_sqs_keys(Layers& layers, const Node& list, const std::s
     std::vector<SqsKey> keys;
     for (const Node& entry : list.items) {
         const auto errors = layers.problems().size();
-        const Fields fields(layers, "sqs.keys", entry, {"id", "secret", "role", "tenant"});
-        SqsKey key{fields.name("id"), read_secret(fields, folder), fields.name("role"),
-                   fields.tenant(), entry.place};
+        const Fields fields(layers, "sqs.keys", entry,
+                            {"id", "secret", "role", "tenant", "queues"});
+        SqsKey key{fields.name("id"),   read_secret(fields, folder),
+                   fields.name("role"), fields.tenant(),
+                   entry.place,         read_queues(fields)};
         if (key.id.find_first_of("/, ") != std::string::npos) { // they delimit it in a signature
             fields.reject("id", "id must not contain a slash, a comma or a space");
         } else if (std::ranges::find(keys, key.id, &SqsKey::id) != keys.end()) {

@@ -112,7 +112,7 @@ Result<void> check_decryptable(const fs::path& path, const std::vector<Message>&
     }
     return fail(Errc::corrupt, path.string() +
                                    " is encrypted with a key that this broker does not have; "
-                                   "keep the previous encryption.key until the spool is empty");
+                                   "add the previous encryption.key to encryption.decryption_keys");
 }
 
 } // namespace

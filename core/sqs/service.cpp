@@ -1,6 +1,7 @@
 #include "sqs/service.hpp"
 
 #include "base/text.hpp"
+#include "http/routing/audit_log.hpp"
 #include "http/routing/browser_guard.hpp"
 #include "sqs/protocol/characters.hpp"
 #include "sqs/protocol/json_protocol.hpp"
@@ -66,6 +67,20 @@ auth::Roles roles_of(const settings::SqsKey& key) {
                                                         : Role::read_only);
 }
 
+/// Logs only known parameters, because those of a presigned URL include its signature.
+void audit_call(const Call& call, std::string_view action, int status) {
+    Value parameters;
+    for (const std::string_view name :
+         {"QueueName", "QueueUrl", "SourceArn", "DestinationArn", "TaskHandle", "Label",
+          "AWSAccountIds", "Actions", "Attributes", "Tags", "tags", "TagKeys"}) {
+        if (const Value* value = call.input.find(name)) {
+            parameters.children.push_back(*value);
+        }
+    }
+    http::audit({"SQS " + std::string(action), call.key_id, call.tenant, call.request.path,
+                 write_json(parameters), status});
+}
+
 http::Reply render(const ApiResult<Value>& result, const http::Request& request,
                    std::string_view action, const std::string& request_id) {
     const bool json = speaks_json(request);
@@ -128,6 +143,10 @@ Task<> Service::serve(http::Request request, std::shared_ptr<http::Exchange> exc
                                        result.error().message + "\"");
     }
     http::Reply reply = render(result, request, action, request_id);
+    // The action is known only after the signature has been verified.
+    if (const Action* found = find_action(action); found != nullptr && found->is_administrative()) {
+        audit_call(call, action, reply.status);
+    }
     if (std::ssize(reply.body) > ResponseBudget::kSmall) {
         reply.charge = parts_.responses.try_charge(std::ssize(reply.body));
         if (!reply.charge) { // only receives and lists are this large, and both can be repeated
@@ -160,11 +179,12 @@ Response Service::run(Call& call, std::string& action) {
     }
     QUEEN_CHECK(authorize(call, *found, roles));
 
-    if (found->target != Action::Target::account) {
+    if (found->target == Action::Target::queue || found->target == Action::Target::messages) {
         const bool from_path = on_queue && call.input.find("QueueUrl") == nullptr;
         const std::string name =
             queue_in_url(from_path ? call.request.path : input.required("QueueUrl"));
         QUEEN_CHECK(input.status());
+        QUEEN_CHECK(call.allowed.check(name));
         auto lookup = found->target == Action::Target::messages
                           ? queues_.find_cached(call.tenant, name)
                           : queues_.find(call.tenant, name);
@@ -181,11 +201,11 @@ ApiResult<auth::Roles> Service::authenticate(Call& call) const {
     call.region =
         signature && is_identifier(signature->region) ? signature->region : kDefaultRegion;
     if (!parts_.settings.auth.enabled) {
-        auto admitted = tenants_.admit(call.request, {}, nullptr);
-        if (!admitted) {
+        auto admission = tenants_.admit(call.request, {}, nullptr);
+        if (admission.rejection) {
             return fail(kInvalidParameterValue, "The header x-queen-tenant must be a UUID.");
         }
-        call.tenant = std::move(admitted->tenant);
+        call.tenant = std::move(admission.caller.tenant);
         return auth::Roles();
     }
     if (!signature) {
@@ -199,6 +219,7 @@ ApiResult<auth::Roles> Service::authenticate(Call& call) const {
     }
     call.tenant = key->tenant;
     call.key_id = key->id;
+    call.allowed.patterns = key->queues;
     return verify_signature(call.request, *signature, key->secret, SystemClock::wall()).map([&key] {
         return roles_of(*key);
     });
@@ -210,6 +231,9 @@ ApiResult<void> Service::authorize(const Call& call, const Action& action,
         if (!roles.may(action.level)) {
             return fail(kAccessDenied, "The role of the key " + call.key_id + " does not allow " +
                                            std::string(action.name) + ".");
+        }
+        if (action.target == Action::Target::account && call.allowed.limited()) {
+            return fail(kAccessDenied, "The key " + call.key_id + " is limited to some queues.");
         }
         return {};
     }

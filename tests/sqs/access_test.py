@@ -1,5 +1,13 @@
 """Signatures, roles, tenants, the browser checks and the off switch."""
-from support import Broker, SqsTest
+import json
+import re
+from urllib.parse import urlencode
+
+from botocore.auth import SigV4Auth
+from botocore.awsrequest import AWSRequest
+from botocore.credentials import Credentials
+
+from support import Broker, SqsTest, eventually
 
 SECURED = """
 auth: {enabled: true, secret: 0123456789abcdef0123456789abcdef}
@@ -9,6 +17,7 @@ sqs:
     - {id: worker, secret: w, role: read-write}
     - {id: reader, secret: r, role: read-only}
     - {id: writer, secret: p, role: write-only}
+    - {id: limited, secret: l, role: admin, queues: ["team-*"]}
     - {id: stranger, secret: s, role: admin, tenant: 0199f0aa-0000-7000-8000-000000000002}
 """
 
@@ -51,6 +60,55 @@ class Keys(SqsTest):
                     getattr(client, name)(QueueUrl=url, **members)
                 else:
                     self.assert_fails("AccessDenied", getattr(client, name), QueueUrl=url, **members)
+
+    def test_a_limited_key_reaches_only_its_queues(self):
+        limited = self.broker.client("limited", "l")
+        other = self.sqs.create_queue(QueueName="other")["QueueUrl"]
+        arn = "arn:aws:sqs:us-east-1:000000000000:"
+        members = {"QueueUrl": other, "QueueName": "other", "SourceArn": arn + "other"}
+        model = limited.meta.service_model
+        for method, action in limited.meta.method_to_api_mapping.items():
+            takes = model.operation_model(action).input_shape.members
+            if given := {name: value for name, value in members.items() if name in takes}:
+                self.assert_fails("AccessDenied", getattr(limited, method), **given)
+
+        own = [limited.create_queue(QueueName=name)["QueueUrl"] for name in ("team-a", "team-b")]
+        redrive = {"RedrivePolicy": json.dumps({"deadLetterTargetArn": arn + "other", "maxReceiveCount": 1})}
+        self.assert_fails("AccessDenied", limited.set_queue_attributes, QueueUrl=own[0], Attributes=redrive)
+        self.assert_fails("AccessDenied", limited.create_queue, QueueName="team-c", Attributes=redrive)
+        self.sqs.set_queue_attributes(QueueUrl=other, Attributes={
+            "RedrivePolicy": redrive["RedrivePolicy"].replace("other", "team-a")})
+        self.assertFalse(limited.list_dead_letter_source_queues(QueueUrl=own[0]).get("queueUrls"))
+        for destination, status in [("", 403), ("other", 403), ("team-b", 200)]:
+            self.assertEqual(self.signed_status(
+                ("limited", "l"), "StartMessageMoveTask", SourceArn=arn + "team-a",
+                **({"DestinationArn": arn + destination} if destination else {})), status)
+
+        first = limited.list_queues(MaxResults=1)
+        last = limited.list_queues(MaxResults=1, NextToken=first["NextToken"])
+        self.assertEqual(first["QueueUrls"] + last["QueueUrls"], own)
+        self.assertNotIn("NextToken", last)
+        limited.send_message(QueueUrl=own[1], MessageBody="m")
+        [message] = limited.receive_message(QueueUrl=own[1], WaitTimeSeconds=20)["Messages"]
+        limited.delete_message(QueueUrl=own[1], ReceiptHandle=message["ReceiptHandle"])
+
+    def signed_status(self, key, action, **members):
+        """Sends an action that Debian's boto3 does not know."""
+        request = AWSRequest("POST", self.broker.url + "/", data=urlencode({"Action": action, **members}),
+                             headers={"Content-Type": "application/x-www-form-urlencoded"})
+        SigV4Auth(Credentials(*key), "sqs", "us-east-1").add_auth(request)
+        return self.broker.http("POST", "/", request.body, dict(request.headers))[0]
+
+    def test_administrative_actions_are_logged_with_their_key(self):
+        url = self.sqs.create_queue(QueueName="audited")["QueueUrl"]
+        self.send(url, "sesame")
+        self.assert_fails("AccessDenied", self.broker.client("worker", "w").purge_queue, QueueUrl=url)
+        presigned = self.sqs.generate_presigned_url("delete_queue", {"QueueUrl": url}, HttpMethod="GET")
+        self.assertEqual(self.broker.http("GET", presigned.removeprefix(self.broker.url))[0], 200)
+        log = self.broker.folder / "log"
+        eventually(lambda: re.search('"SQS DeleteQueue" caller="admin" .* status=200 .*audited', log.read_text()))
+        self.assertRegex(log.read_text(), '"SQS PurgeQueue" caller="worker" .* status=403 .*audited')
+        self.assertNotRegex(log.read_text(), "sesame|SendMessage|Signature")
 
     def test_a_tenant_reaches_only_its_own_queues(self):
         url = self.sqs.create_queue(QueueName="same")["QueueUrl"]

@@ -33,7 +33,7 @@ namespace queen::broker {
 class PeerHints {
 public:
     struct Options {
-        bool tenants = false; ///< whether requests name tenants (tenancy.header)
+        bool tenants = false; ///< whether a header, token or key can name a tenant
         /// The hints that may be queued: as many as a sender keeps. The other limits are guesses.
         std::size_t waiting = 200'000;
         std::size_t waiting_bytes = 32u << 20;

@@ -3,6 +3,7 @@
 #include "http/parsing/body_value.hpp"
 #include "http/routing/call.hpp"
 #include "http/routing/error_map.hpp"
+#include "http/routing/queue_checks.hpp"
 #include "model/names.hpp"
 
 namespace queen::http {
@@ -120,6 +121,10 @@ Reply bulk_reply(const broker::BulkReplay& result) {
 
 Response post_replay(Call& call) {
     QUEEN_TRY(const auto request, bad_body(read_request(call.request().body)));
+    if (request.queue) {
+        QUEEN_CHECK(call.queues().check(*request.queue));
+    }
+    QUEEN_CHECK(check_dead_letters(call, request.ids));
     QUEEN_AWAIT(const auto result, call.engine().replayer.replay_many(call.tenant(), request));
     co_return bulk_reply(result);
 }

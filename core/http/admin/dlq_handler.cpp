@@ -5,6 +5,7 @@
 #include "http/parsing/body_object.hpp"
 #include "http/parsing/request_names.hpp"
 #include "http/routing/call.hpp"
+#include "http/routing/queue_checks.hpp"
 
 namespace queen::http {
 namespace {
@@ -93,6 +94,10 @@ Response post_replay(Call& call) {
     if (!id || !target) {
         co_return unsuccessful(!id ? id.error() : target.error());
     }
+    if (target->queue) {
+        QUEEN_CHECK(call.queues().check(*target->queue));
+    }
+    QUEEN_CHECK(check_dead_letters(call, std::span(&*id, 1)));
     QUEEN_AWAIT(const auto replay, call.engine().replayer.replay(call.tenant(), *id, *target));
     const std::string letter = to_string(*id);
     co_return replay_reply(replay, {{"dlqId", letter}});

@@ -7,6 +7,7 @@
 #include "http/parsing/request_names.hpp"
 #include "http/routing/call.hpp"
 #include "http/routing/error_map.hpp"
+#include "http/routing/queue_checks.hpp"
 #include "model/names.hpp"
 
 namespace queen::http {
@@ -63,14 +64,20 @@ Result<broker::MessageAddress> read_address(const Call& call) {
     return address;
 }
 
+Task<Result<broker::MessageAddress>> allowed_address(const Call& call) {
+    QUEEN_TRY(auto address, read_address(call));
+    QUEEN_CHECK(check_partition(call, address.partition_id));
+    co_return address;
+}
+
 Response get_message(Call& call) {
-    QUEEN_TRY(const auto address, read_address(call));
+    QUEEN_TRY(const auto address, allowed_address(call));
     QUEEN_AWAIT(auto message, call.engine().messages.find(call.tenant(), address));
     co_return report_reply(std::move(message), "Message not found");
 }
 
 Response delete_message(Call& call) {
-    QUEEN_TRY(const auto address, read_address(call));
+    QUEEN_TRY(const auto address, allowed_address(call));
     QUEEN_TRY(const auto deleted,
               broker::delete_dead_letters(call.engine(), call.tenant(), address));
     const ErrorRule missing = rule_for(Errc::not_found);
@@ -96,7 +103,7 @@ std::string_view optional_body(Call& call) {
 }
 
 Response post_dead_letter(Call& call) {
-    QUEEN_TRY(const auto address, read_address(call));
+    QUEEN_TRY(const auto address, allowed_address(call));
     BodyObject fields(optional_body(call), {"consumerGroup", "error"});
     const std::string group = fields.check(read_group(fields.string("consumerGroup")));
     QUEEN_CHECK(bad_body(fields.finish()));
@@ -124,7 +131,7 @@ Result<bool> read_to_group(std::string_view text) {
 }
 
 Response post_retry(Call& call) {
-    QUEEN_TRY(const auto address, read_address(call));
+    QUEEN_TRY(const auto address, allowed_address(call));
     QUEEN_TRY(const bool to_group, bad_body(read_to_group(call.request().body)));
     QUEEN_AWAIT(const auto replay,
                 call.engine().replayer.replay_newest(call.tenant(), address, to_group));

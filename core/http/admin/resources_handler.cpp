@@ -43,6 +43,15 @@ void warn_of_ineffective_options(std::string_view response, RequestCheck& check)
     }
 }
 
+/// A redrive queue receives messages, so the caller needs access to it too.
+Result<void> check_access(const auth::QueueLimit& limit, const Configuration& wanted) {
+    const std::string redrive =
+        BodyValue::parse(wanted.options_json).value_or(BodyValue())["redriveQueue"].text();
+    return limit.check(wanted.queue).and_then([&] {
+        return redrive.empty() ? Result<void>() : limit.check(redrive);
+    });
+}
+
 Response configure(Call& call) {
     const auto wanted =
         read_configuration(call.tenant(), call.request().body,
@@ -54,6 +63,7 @@ Response configure(Call& call) {
         co_return json_reply(R"({"configured":true,"queue":"",)"
                              R"("warning":"the queue name is empty, so nothing was stored"})");
     }
+    QUEEN_CHECK(check_access(call.queues(), *wanted));
     QUEEN_TRY(auto configuration, broker::configure_queue(call.engine(), call.tenant(),
                                                           wanted->queue, wanted->options_json));
     warn_of_ineffective_options(configuration, call.check());

@@ -2,6 +2,7 @@
 #include "http/parsing/page_reader.hpp"
 #include "http/routing/call.hpp"
 #include "http/routing/error_map.hpp"
+#include "http/routing/route_policy.hpp"
 
 namespace queen::http {
 namespace {
@@ -68,6 +69,9 @@ Result<ReportQuery> read_query(const Call& call, ReportKind report, std::int32_t
 }
 
 Response report(Call& call, ReportKind kind, std::int32_t default_limit = kDefaultLimit) {
+    if (kind == ReportKind::workers || kind == ReportKind::system || kind == ReportKind::postgres) {
+        QUEEN_CHECK(check_unrestricted(call.identity()));
+    }
     QUEEN_TRY(const ReportQuery query, read_query(call, kind, default_limit));
     QUEEN_RETURN(call.report(broker::analytics_report(call.engine(), call.tenant(), kind, query)));
 }

@@ -1,12 +1,18 @@
 #include "http/fetch/fetch_reader.hpp"
 #include "http/routing/call.hpp"
 #include "http/routing/error_map.hpp"
+#include "http/routing/queue_checks.hpp"
 
 namespace queen::http {
 namespace {
 
+std::string_view queue_of(const broker::FetchEntry& entry) {
+    return entry.name.queue;
+}
+
 Response post_fetch(Call& call) {
     QUEEN_TRY(auto request, read_fetch(call.request().body));
+    QUEEN_CHECK(check_queues(call, request.entries, queue_of));
     request.tenant = call.tenant();
     request.max_wait = std::min(request.max_wait, call.services().settings.limits.max_wait);
     call.set_repeatable(true);
@@ -22,15 +28,21 @@ Response post_fetch(Call& call) {
 
 Response post_changed(Call& call) {
     QUEEN_TRY(const auto entries, read_changed(call.request().body));
+    QUEEN_CHECK(check_queues(call, entries, &broker::ChangedEntry::queue));
     QUEEN_RETURN(call.report(broker::changed_partitions(call.engine(), call.tenant(), entries)));
 }
 
 Response post_positions(Call& call) {
     QUEEN_TRY(const auto request, read_positions(call.request().body));
+    if (!request.entries && call.queues().limited()) {
+        co_return fail(Errc::forbidden, "Insufficient permissions: the token is limited to some "
+                                        "queues, so entries is required");
+    }
     if (!request.entries) {
         QUEEN_RETURN(
             call.report(broker::all_group_positions(call.engine(), call.tenant(), request.group)));
     }
+    QUEEN_CHECK(check_queues(call, *request.entries, &broker::NamedPartition::queue));
     QUEEN_TRY(auto body, broker::group_positions(call.engine(), call.tenant(), request.group,
                                                  *request.entries));
     co_return json_reply(std::move(body));

@@ -7,6 +7,8 @@
 #include "http/messaging/pop_reply.hpp"
 #include "http/routing/call.hpp"
 #include "http/routing/error_map.hpp"
+#include "http/routing/queue_checks.hpp"
+#include "http/routing/route_policy.hpp"
 
 #include <algorithm>
 
@@ -68,6 +70,9 @@ Response acknowledge_and_pop(Call& call, const broker::AckRequest& request, Body
     if (const auto reason = contradiction_in(next)) {
         co_return fail(Errc::invalid_argument, "next: " + std::string(*reason));
     }
+    QUEEN_CHECK(next.shape == broker::PopRequest::Shape::discovery
+                    ? check_unlimited(call.identity())
+                    : call.queues().check(next.queue));
     call.set_repeatable(true);
     const std::stop_source stop;
     if (next.wait) {
@@ -99,6 +104,7 @@ Response acknowledge(Call& call) {
     BodyValue next;
     QUEEN_TRY(const auto request,
               bad_body(read(call.tenant(), call.request().body, &call.check(), &next)));
+    QUEEN_CHECK(check_acks(call, request.items));
     if (next.given()) {
         QUEEN_RETURN(acknowledge_and_pop(call, request, next));
     }
@@ -135,6 +141,7 @@ Response post_extend(Call& call) {
     QUEEN_TRY(const auto seconds, read_seconds(call.request().body, call.check()));
     broker::Renewal renewal; // an id that is not a UUID is unknown, like an expired one
     if (const auto lease = parse_uuid(call.parameter("leaseId"))) {
+        QUEEN_CHECK(check_lease(call, *lease));
         QUEEN_TRY(renewal, call.engine().acks.extend(call.tenant(), *lease, seconds));
     }
     Reply reply;
@@ -153,6 +160,7 @@ Response post_lease_changes(Call& call) {
     QUEEN_TRY(const auto request,
               bad_body(read_lease_changes(call.tenant(), call.parameter("leaseId"),
                                           call.request().body)));
+    QUEEN_CHECK(check_acks(call, request.items));
     QUEEN_AWAIT(const auto results, call.engine().acks.ack(request));
     Reply reply = reply_for(results);
     reply.body.clear();

@@ -1,5 +1,6 @@
 #include "http/messaging/pop_reply.hpp"
 
+#include "broker/queues/queue_lookup.hpp"
 #include "http/messaging/pop_writer.hpp"
 #include "http/routing/error_map.hpp"
 
@@ -52,6 +53,10 @@ Reply deliver(Call& call, broker::Delivery delivery) {
     delivery.confirm(rendered.partitions);
     if (rendered.body.empty()) {
         return failure_reply({Errc::corrupt, std::move(damage), {}});
+    }
+    for (std::size_t i = 0; call.queues().limited() && i < rendered.partitions; ++i) {
+        const auto partition = delivery.partition(i); // for the check of its acks
+        call.engine().queue_lookup.remember(call.tenant(), partition.id, partition.queue);
     }
     call.if_undelivered(
         [sent = std::make_shared<broker::Delivery>(std::move(delivery))] { sent->release(); });

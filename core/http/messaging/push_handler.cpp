@@ -3,6 +3,7 @@
 #include "http/messaging/push_reader.hpp"
 #include "http/routing/call.hpp"
 #include "http/routing/error_map.hpp"
+#include "http/routing/queue_checks.hpp"
 
 #include <algorithm>
 
@@ -107,6 +108,7 @@ Response post_push(Call& call) {
     auto body = std::make_shared<const std::string>(std::move(call.request().body));
     QUEEN_TRY(auto request, bad_body(read_push(call.tenant(), std::move(body), &call.check())));
     QUEEN_CHECK(bad_body(check_delays(request, call.services().settings.timers)));
+    QUEEN_CHECK(check_queues(call, request.items, &broker::PushItem::queue));
     request.producer_sub = call.subject();
     QUEEN_AWAIT(auto pushed, broker::push(call.engine(), request));
     if (!pushed && pushed.error().code == Errc::overloaded) {

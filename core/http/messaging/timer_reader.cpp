@@ -305,6 +305,7 @@ TimerRefusal timer_refusal(const Error& error) {
         break;
     case Errc::invalid_argument:
     case Errc::bad_body:
+    case Errc::forbidden:
         return {.reason = error.message};
     case Errc::name_too_long:
     case Errc::store_failed:

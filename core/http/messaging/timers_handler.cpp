@@ -3,6 +3,7 @@
 #include "http/messaging/timer_writer.hpp"
 #include "http/routing/call.hpp"
 #include "http/routing/error_map.hpp"
+#include "http/routing/queue_checks.hpp"
 
 #include <algorithm>
 
@@ -61,6 +62,7 @@ Response change_timers(Call& call) {
     if (ops->empty()) {
         co_return json_reply(R"({"results":[]})");
     }
+    QUEEN_CHECK(check_queues(call, *ops, &TimerOp::queue));
     broker::Timers& timers = call.engine().timers;
     if (!timers.accepts(*ops)) {
         co_return reject_as_disabled(call, *ops);

@@ -7,6 +7,7 @@
 #include "http/messaging/transaction_reader.hpp"
 #include "http/routing/call.hpp"
 #include "http/routing/error_map.hpp"
+#include "http/routing/queue_checks.hpp"
 
 namespace queen::http {
 namespace {
@@ -182,6 +183,12 @@ Response post_transaction(Call& call) {
                               "kv: " + ops.error().detail);
         }
         body->request.kv = std::move(*ops);
+    }
+    QUEEN_AWAIT(const auto allowed, check_transaction(call, body->request));
+    if (!allowed) {
+        co_return allowed.error().code == Errc::forbidden
+            ? invalid(403, "forbidden", allowed.error().message)
+            : error_reply(allowed.error());
     }
     body->request.producer_sub = call.subject();
     QUEEN_AWAIT(const auto result, call.engine().transactions.run(body->request));

@@ -33,8 +33,8 @@ Reply unauthorized(std::string_view text, bool token) {
     return reply;
 }
 
-Reply forbidden() {
-    Reply reply = error_reply(403, "forbidden", "Insufficient permissions");
+Reply forbidden(std::string_view text) {
+    Reply reply = error_reply(403, "forbidden", text);
     reply.headers.emplace_back(kChallenge,
                                std::string(kBearer) + R"(, error="insufficient_scope")");
     return reply;
@@ -72,36 +72,57 @@ Access::Access(const auth::Verifier* verifier, const settings::AuthSettings& aut
     }
 }
 
-tl::expected<Admitted, Reply> Access::admit(const Request& request,
-                                            const std::vector<std::string>& segments,
-                                            const Route* route) const {
-    Admitted admitted{{}, std::string(kDefaultTenant)};
-    if (verifier_ != nullptr) {
-        auto identity = identify(request, segments, route);
+Admission Access::admit(const Request& request, const std::vector<std::string>& segments,
+                        const Route* route) const {
+    Admitted caller{{}, std::string(kDefaultTenant)};
+    const bool needs_token = verifier_ != nullptr && !skipped(segments) &&
+                             (route == nullptr || route->level != auth::Level::open);
+    if (needs_token) {
+        auto identity = identify(request);
         if (!identity) {
-            return tl::unexpected<Reply>(std::move(identity.error()));
+            return {std::move(caller), std::move(identity.error())};
         }
-        admitted.identity = std::move(*identity);
+        caller.identity = std::move(*identity);
     }
-    if (tenants_) {
-        const auto header = only_header(request, "x-queen-tenant");
-        const auto tenant = header ? parse_uuid(*header) : std::nullopt;
-        if (tenant) {
-            admitted.tenant = to_string(*tenant);
-        } else if (!header || !header->empty()) {
-            return tl::unexpected<Reply>(
-                error_reply(400, "bad_request", "invalid x-queen-tenant header (must be a UUID)"));
-        }
+    auto tenant = tenant_of(request, caller.identity);
+    if (tenant) {
+        caller.tenant = std::move(*tenant);
+    } else if (!caller.identity.tenant.empty()) {
+        caller.tenant = caller.identity.tenant;
     }
-    return admitted;
+    if (needs_token && route != nullptr && !caller.identity.roles.may(route->level)) {
+        return {std::move(caller), forbidden("Insufficient permissions")};
+    }
+    if (!tenant) {
+        return {std::move(caller), std::move(tenant.error())};
+    }
+    return {std::move(caller)};
 }
 
-tl::expected<auth::Identity, Reply> Access::identify(const Request& request,
-                                                     const std::vector<std::string>& segments,
-                                                     const Route* route) const {
-    if (skipped(segments) || (route != nullptr && route->level == auth::Level::open)) {
-        return auth::Identity{};
+tl::expected<std::string, Reply> Access::tenant_of(const Request& request,
+                                                   const auth::Identity& identity) const {
+    const bool bound = !identity.tenant.empty();
+    if (!bound && !tenants_) {
+        return std::string(kDefaultTenant);
     }
+    const auto header = only_header(request, "x-queen-tenant");
+    if (header && header->empty()) {
+        return bound ? identity.tenant : std::string(kDefaultTenant);
+    }
+    const auto id = header ? parse_uuid(*header) : std::nullopt;
+    if (!id) {
+        return tl::unexpected<Reply>(
+            error_reply(400, "bad_request", "invalid x-queen-tenant header (must be a UUID)"));
+    }
+    std::string tenant = to_string(*id);
+    if (bound && tenant != identity.tenant) {
+        return tl::unexpected<Reply>(
+            forbidden("Insufficient permissions: the token is bound to another tenant"));
+    }
+    return tenant;
+}
+
+tl::expected<auth::Identity, Reply> Access::identify(const Request& request) const {
     const auto field = only_header(request, "authorization");
     if (!field) {
         return tl::unexpected<Reply>(unauthorized(auth::text_of(auth::Refusal::bad_header), true));
@@ -113,9 +134,6 @@ tl::expected<auth::Identity, Reply> Access::identify(const Request& request,
     auto identity = verifier_->verify(token);
     if (!identity) {
         return tl::unexpected<Reply>(unauthorized(auth::text_of(identity.error()), true));
-    }
-    if (route != nullptr && !identity->roles.may(route->level)) {
-        return tl::unexpected<Reply>(forbidden());
     }
     return std::move(*identity);
 }

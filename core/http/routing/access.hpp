@@ -19,6 +19,12 @@ struct Admitted {
     std::string tenant;      ///< uuid text, lower case
 };
 
+/// The result of the access checks. A caller that is rejected may still be known.
+struct Admission {
+    Admitted caller;
+    std::optional<Reply> rejection{}; ///< 401, 403 or 400
+};
+
 /// @thread any, concurrently
 class Access {
 public:
@@ -29,15 +35,14 @@ public:
     bool asks() const noexcept { return verifier_ != nullptr; }
     /// @param segments of the path, decoded
     /// @param route null: there is none, which who has any token may know
-    /// @return or the answer: 401, 403, 400
-    tl::expected<Admitted, Reply> admit(const Request& request,
-                                        const std::vector<std::string>& segments,
-                                        const Route* route) const;
+    Admission admit(const Request& request, const std::vector<std::string>& segments,
+                    const Route* route) const;
 
 private:
-    tl::expected<auth::Identity, Reply> identify(const Request& request,
-                                                 const std::vector<std::string>& segments,
-                                                 const Route* route) const;
+    tl::expected<auth::Identity, Reply> identify(const Request& request) const;
+    /// A token's tenant takes precedence, and the header may only repeat it.
+    tl::expected<std::string, Reply> tenant_of(const Request& request,
+                                               const auth::Identity& identity) const;
     bool skipped(const std::vector<std::string>& segments) const;
 
     const auth::Verifier* verifier_;

@@ -81,6 +81,9 @@ public:
     }
     /// The subject of the token that the request came with; "" without one.
     const std::string& subject() const noexcept { return admitted_.identity.subject; }
+    const auth::Identity& identity() const noexcept { return admitted_.identity; }
+    /// The queues that the caller may use; see route_policy.hpp.
+    const auth::QueueLimit& queues() const noexcept { return admitted_.identity.queues; }
     /// Whose request it is, before anything else is done with it.
     void admit(Admitted admitted) { admitted_ = std::move(admitted); }
     /// Keeps a decompressed body counted against its limit until the call ends.

@@ -43,6 +43,8 @@ ErrorRule rule_for(Errc code) noexcept {
         return {400, "bad_body"};
     case Errc::name_too_long:
         return {413, "name_too_long"};
+    case Errc::forbidden:
+        return {403, "forbidden"};
     case Errc::not_found:
         return {404, "not_found"};
     case Errc::conflict:

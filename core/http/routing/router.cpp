@@ -4,6 +4,7 @@
 #include "base/await.hpp"
 #include "base/response_budget.hpp"
 #include "http/parsing/path.hpp"
+#include "http/routing/audit_log.hpp"
 #include "http/routing/browser_guard.hpp"
 #include "http/routing/error_map.hpp"
 
@@ -22,6 +23,13 @@ Reply wrong_method(const std::vector<std::string_view>& allowed) {
     return reply;
 }
 
+void audit_call(Call& call, const Route& route, int status) {
+    const Request& request = call.request();
+    const std::string action = std::string(route.method) + " " + std::string(route.pattern);
+    const std::string target = request.path + (request.query.empty() ? "" : "?") + request.query;
+    audit({action, call.subject(), call.tenant(), target, request.body, status});
+}
+
 } // namespace
 
 Routes::Routes(Services services)
@@ -31,9 +39,13 @@ Routes::Routes(Services services)
       bodies_(static_cast<std::size_t>(services_.settings.limits.body_bytes),
               static_cast<std::size_t>(services_.settings.limits.bodies_in_flight_bytes)) {
     for (const Route& route : all_routes()) {
-        schemas_.push_back(find_request_schema(route.method, route.pattern));
-        QUEEN_ASSERT(schemas_.back() != nullptr, "openapi.json describes every route");
+        details_.push_back({find_request_schema(route.method, route.pattern), policy_of(route)});
+        QUEEN_ASSERT(details_.back().schema != nullptr, "openapi.json describes every route");
     }
+}
+
+const Routes::Details& Routes::details_of(const Route& route) const {
+    return details_[static_cast<std::size_t>(&route - all_routes().data())];
 }
 
 void Routes::handle(Request request, std::shared_ptr<Exchange> exchange) {
@@ -52,12 +64,11 @@ void Routes::handle(Request request, std::shared_ptr<Exchange> exchange) {
         }
         services_.workers.post([this, request = std::move(request), exchange = std::move(exchange),
                                 segments = *segments, reply = std::move(reply)]() mutable {
-            const auto admitted = access_.admit(request, segments, nullptr);
-            exchange->reply(admitted ? reply : admitted.error());
+            exchange->reply(access_.admit(request, segments, nullptr).rejection.value_or(reply));
         });
         return;
     }
-    const auto& schema = *schemas_[static_cast<std::size_t>(match.route - all_routes().data())];
+    const auto& schema = *details_of(*match.route).schema;
     spawn(serve(std::make_unique<Call>(services_, std::move(request), std::move(exchange),
                                        std::move(match.parameters), schema, warning_log_),
                 *match.route, std::move(*segments)));
@@ -79,21 +90,32 @@ Task<> Routes::serve(std::unique_ptr<Call> call, const Route& route,
                                         exception.what() + "\"");
         response = error_reply({Errc::internal, "internal error; see the broker's log", {}});
     }
-    call->reply(response ? std::move(*response) : error_reply(response.error(), route.failure));
+    Reply reply = response ? std::move(*response) : error_reply(response.error(), route.failure);
+    // Anyone can cause a 401, so logging it would let a stranger flood the log.
+    if (details_of(route).policy.audit == Audit::yes && reply.status != 401) {
+        audit_call(*call, route, reply.status);
+    }
+    call->reply(std::move(reply));
 }
 
 std::optional<Reply> Routes::admit(Call& call, const Route& route,
                                    const std::vector<std::string>& segments) {
-    auto admitted = access_.admit(call.request(), segments, &route);
-    if (!admitted) {
-        return std::move(admitted.error());
+    auto admission = access_.admit(call.request(), segments, &route);
+    call.admit(std::move(admission.caller));
+    if (admission.rejection) {
+        return std::move(admission.rejection);
     }
-    if (auto rejected = reject_foreign_page(call.request(), route, admitted->identity.roles,
-                                            services_.settings)) {
+    if (auto rejected =
+            reject_foreign_page(call.request(), route, call.identity().roles, services_.settings)) {
         return rejected;
     }
-    call.admit(std::move(*admitted));
-    if (const auto valid = call.check_parameters().and_then([&] { return call.check_query(); });
+    const auto check_token = [&] {
+        return check_reach(details_of(route).policy.reach, call.identity(), call.parameter("queue"),
+                           call.query());
+    };
+    if (const auto valid = call.check_parameters()
+                               .and_then([&] { return call.check_query(); })
+                               .and_then(check_token);
         !valid) {
         return error_reply(valid.error());
     }

@@ -3,6 +3,7 @@
 #pragma once
 #include "http/routing/body_decoder.hpp"
 #include "http/routing/call.hpp"
+#include "http/routing/route_policy.hpp"
 #include "http/routing/route_table.hpp"
 
 namespace queen::http {
@@ -15,6 +16,12 @@ public:
     void handle(Request request, std::shared_ptr<Exchange> exchange) override;
 
 private:
+    struct Details {
+        const RequestSchema* schema;
+        RoutePolicy policy;
+    };
+
+    const Details& details_of(const Route& route) const;
     Task<> serve(std::unique_ptr<Call> call, const Route& route, std::vector<std::string> segments);
     /// Checks everything that comes before the handler. @return the response if it is rejected
     std::optional<Reply> admit(Call& call, const Route& route,
@@ -24,7 +31,7 @@ private:
     Access access_;
     RouteTable table_;
     BodyDecoder bodies_;
-    std::vector<const RequestSchema*> schemas_;        ///< by position in all_routes()
+    std::vector<Details> details_;                     ///< by position in all_routes()
     LogThrottle warning_log_{std::chrono::minutes(1)}; ///< by route
 };
 

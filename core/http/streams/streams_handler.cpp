@@ -3,6 +3,7 @@
 #include "broker/transactions/transaction.hpp"
 #include "http/routing/call.hpp"
 #include "http/routing/error_map.hpp"
+#include "http/routing/queue_checks.hpp"
 #include "http/streams/stream_reader.hpp"
 
 namespace queen::http {
@@ -13,6 +14,11 @@ using Verdict = TransactionResult::Verdict;
 
 Response post_query(Call& call) {
     QUEEN_TRY(const auto query, read_stream_query(call.request().body));
+    QUEEN_CHECK(call.queues().check(query.source_queue));
+    if (!query.sink_queue.empty()) {
+        QUEEN_CHECK(call.queues().check(query.sink_queue));
+    }
+    QUEEN_CHECK(check_stream_named(call, query.name)); // registering replaces a query of that name
     QUEEN_TRY(const auto registration, broker::register_query(call.engine(), call.tenant(), query));
     Reply reply;
     json::Writer out(reply.body);
@@ -34,6 +40,8 @@ Response post_query(Call& call) {
 
 Response post_state_get(Call& call) {
     QUEEN_TRY(auto filter, read_state_filter(call.request().body));
+    QUEEN_CHECK(check_stream(call, filter.query_id));
+    QUEEN_CHECK(check_partition(call, filter.partition_id));
     call.set_repeatable(true);
     filter.max_bytes = call.services().settings.limits.answer_bytes;
     filter.may_flush = call.may(Level::read_write);
@@ -43,12 +51,14 @@ Response post_state_get(Call& call) {
 
 Response post_state_partitions(Call& call) {
     QUEEN_TRY(const auto page, read_state_partitions(call.request().body));
+    QUEEN_CHECK(check_stream(call, page.query_id));
     QUEEN_TRY(auto body, broker::list_state_partitions(call.engine(), call.tenant(), page));
     co_return json_reply(std::move(body));
 }
 
 Response post_claim(Call& call) {
     QUEEN_TRY(const auto claim, read_stream_claim(call.request().body));
+    QUEEN_CHECK(check_stream(call, claim.query_id)); // only its source's partitions are claimed
     QUEEN_TRY(auto body, broker::claim_idle_partitions(call.engine(), call.tenant(), claim));
     co_return json_reply(std::move(body));
 }
@@ -83,6 +93,7 @@ Response post_cycle(Call& call) {
     broker::TransactionRequest& request = body.transaction;
     request.producer_sub = call.subject();
     request.cycle = std::move(body.cycle);
+    QUEEN_CHECK(check_transaction(call, request));
     QUEEN_AWAIT(const auto result, call.engine().transactions.run(request));
     if (result.verdict == Verdict::failed) {
         co_return fail(result.error);

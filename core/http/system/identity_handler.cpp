@@ -18,7 +18,8 @@ std::string_view role_of(auth::Roles roles) {
                                                 : "none";
 }
 
-std::string render_me(std::string_view user, std::string_view role, bool standalone) {
+std::string render_me(std::string_view user, std::string_view role, std::string_view tenant,
+                      bool standalone) {
     const bool is_admin = role == "admin";
     std::string body;
     json::Writer writer(body);
@@ -30,7 +31,7 @@ std::string render_me(std::string_view user, std::string_view role, bool standal
     writer.end_object();
     writer.key("clusters").begin_array().begin_object();
     writer.key("id").string(kSlug).key("slug").string(kSlug).key("role").string(role);
-    writer.key("tenant_slug").string(kSlug).key("tenant_id").string(kDefaultTenant);
+    writer.key("tenant_slug").string(kSlug).key("tenant_id").string(tenant);
     writer.key("status").string("active").key("cell_slug").string(kSlug);
     writer.end_object().end_array();
     writer.key("act_cluster_header").string("x-queen-act-cluster").key("role").string(role);
@@ -42,13 +43,15 @@ std::string render_me(std::string_view user, std::string_view role, bool standal
 Response auth_me(Call& call) {
     const auth::Verifier* verifier = call.services().verifier;
     if (verifier == nullptr) {
-        co_return json_reply(render_me(kSlug, "admin", true));
+        co_return json_reply(render_me(kSlug, "admin", kDefaultTenant, true));
     }
     const auto identity = identity_of(call.request(), *verifier);
     if (!identity) {
         co_return error_reply(401, "auth_required", "auth_required");
     }
-    co_return json_reply(render_me(identity->subject, role_of(identity->roles), false));
+    const std::string tenant =
+        identity->tenant.empty() ? std::string(kDefaultTenant) : identity->tenant;
+    co_return json_reply(render_me(identity->subject, role_of(identity->roles), tenant, false));
 }
 
 Response auth_login(Call& call) {

@@ -4,6 +4,7 @@
 #include "http/parsing/request_names.hpp"
 #include "http/routing/call.hpp"
 #include "http/routing/error_map.hpp"
+#include "http/routing/queue_checks.hpp"
 
 #include <algorithm>
 
@@ -68,6 +69,7 @@ Result<Trace> read_trace(std::string_view text) {
 
 Response post_trace(Call& call) {
     QUEEN_TRY(Trace trace, read_trace(call.request().body));
+    QUEEN_CHECK(check_partition(call, trace.partition_id));
     trace.broker = call.services().settings.server_id;
     QUEEN_TRY(const auto id, broker::add_trace(call.engine(), call.tenant(), trace));
     if (!id) {
@@ -96,6 +98,7 @@ Response get_by_name(Call& call) {
 
 Response get_of_message(Call& call) {
     QUEEN_TRY(const Uuid partition, read_id("partitionId", call.parameter("partitionId")));
+    QUEEN_CHECK(check_partition(call, partition));
     const auto id = call.parameter("transactionId");
     QUEEN_CHECK(check_transaction_id("transactionId", id));
     QUEEN_TRY(const TracePage page, read_trace_page(call));

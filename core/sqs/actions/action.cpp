@@ -12,6 +12,11 @@ std::string Call::url_of(std::string_view queue_name) const {
            std::string(kAccount) + "/" + percent_encode(queue_name);
 }
 
+Task<Result<QueuePtr>> Call::find_queue(std::string_view name) const {
+    QUEEN_CHECK(allowed.check(name));
+    QUEEN_RETURN(queues.find(tenant, name));
+}
+
 const Action* find_action(std::string_view name) {
     for (const auto actions : {send_actions(), receive_actions(), receipt_actions(),
                                queue_actions(), permission_actions(), move_actions()}) {

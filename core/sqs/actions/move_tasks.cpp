@@ -21,7 +21,7 @@ Task<ApiResult<QueuePtr>> find_by_arn(Call& call, std::string_view parameter,
     if (!name) {
         co_return fail(invalid_value(parameter, arn, "It is not the ARN of a queue."));
     }
-    QUEEN_TRY(QueuePtr queue, call.queues.find(call.tenant, *name));
+    QUEEN_TRY(QueuePtr queue, call.find_queue(*name));
     if (!queue) {
         co_return fail(kResourceNotFound, "The resource that you specified for the " +
                                               std::string(parameter) + " parameter doesn't exist.");
@@ -43,6 +43,9 @@ Response start_move(Call& call) {
     const auto destination_arn = input.string("DestinationArn").value_or("");
     const auto per_second = input.integer("MaxNumberOfMessagesPerSecond", 1, kMaxPerSecond);
     QUEEN_CHECK(input.status());
+    if (destination_arn.empty() && call.allowed.limited()) { // a message can come from any queue
+        co_return fail(kAccessDenied, "A key that is limited to some queues needs DestinationArn.");
+    }
     QUEEN_TRY(const QueuePtr source, find_by_arn(call, "SourceArn", source_arn));
     const broker::QueueFilter filter{.redrive_queue = source->name};
     QUEEN_TRY(const auto origins, broker::queue_names(call.engine, call.tenant, filter));
@@ -141,9 +144,9 @@ Response cancel_move(Call& call) {
 }
 
 constexpr Action kActions[] = {
-    {"StartMessageMoveTask", auth::Level::read_write, Action::Target::account, start_move},
-    {"ListMessageMoveTasks", auth::Level::read_only, Action::Target::account, list_moves},
-    {"CancelMessageMoveTask", auth::Level::read_write, Action::Target::account, cancel_move},
+    {"StartMessageMoveTask", auth::Level::read_write, Action::Target::chosen, start_move},
+    {"ListMessageMoveTasks", auth::Level::read_only, Action::Target::chosen, list_moves},
+    {"CancelMessageMoveTask", auth::Level::read_write, Action::Target::chosen, cancel_move},
 };
 
 } // namespace

@@ -35,7 +35,7 @@ Task<ApiResult<void>> check_redrive_target(Call& call, const Queue& queue,
     if (policy == changes.end() || queue.redrive_queue.empty()) {
         co_return {};
     }
-    QUEEN_TRY(const QueuePtr target, call.queues.find(call.tenant, queue.redrive_queue));
+    QUEEN_TRY(const QueuePtr target, call.find_queue(queue.redrive_queue));
     const std::string_view problem =
         !target ? "Dead letter target does not exist."
         : target->is_fifo() != queue.is_fifo()
@@ -88,7 +88,7 @@ Response create_queue(Call& call) {
     const StringMap tags = input.string_map(call.input.find("tags") != nullptr ? "tags" : "Tags");
     QUEEN_CHECK(input.status());
 
-    QUEEN_TRY(QueuePtr existing, call.queues.find(call.tenant, queue.name));
+    QUEEN_TRY(QueuePtr existing, call.find_queue(queue.name));
     if (!existing) {
         QUEEN_CHECK(check_new_name(queue, attributes));
         QUEEN_CHECK(queue.set_attributes(attributes));
@@ -103,7 +103,7 @@ Response create_queue(Call& call) {
         }
         QUEEN_TRY(const bool created, call.queues.save(call.tenant, queue));
         if (!created) {
-            QUEEN_TRY(existing, call.queues.find(call.tenant, queue.name));
+            QUEEN_TRY(existing, call.find_queue(queue.name));
         }
         if (!created && !existing) {
             co_return fail(kQueueDeletedRecently, "The queue has just been deleted.");
@@ -119,11 +119,31 @@ Response get_queue_url(Call& call) {
     Input input(call.input);
     const auto name = input.required("QueueName");
     QUEEN_CHECK(input.status());
-    QUEEN_TRY(const QueuePtr queue, call.queues.find(call.tenant, name));
+    QUEEN_TRY(const QueuePtr queue, call.find_queue(name));
     if (!queue) {
         co_return fail(no_such_queue());
     }
     co_return url_result(call, name);
+}
+
+/// The first `count` matching queues that the key may use, or all of them if there are fewer.
+Task<Result<std::vector<std::string>>> allowed_names(const Call& call, broker::QueueFilter filter,
+                                                     std::size_t count) {
+    const auto step = call.allowed.limited() ? std::size_t{kMaxPage} : count;
+    filter.limit = static_cast<std::int32_t>(step);
+    std::vector<std::string> names;
+    while (true) {
+        QUEEN_TRY(const auto page, broker::queue_names(call.engine, call.tenant, filter));
+        for (const std::string& name : page) {
+            if (names.size() < count && call.allowed.allows(name)) {
+                names.push_back(name);
+            }
+        }
+        if (names.size() == count || page.size() < step) {
+            co_return names;
+        }
+        filter.after = page.back();
+    }
 }
 
 /// @param member the name of the list in the result
@@ -137,8 +157,7 @@ Response list_urls(Call& call, broker::QueueFilter filter, std::string_view memb
     }
     QUEEN_CHECK(input.status());
     const auto page = static_cast<std::size_t>(max_results.value_or(kMaxPage));
-    filter.limit = static_cast<std::int32_t>(page + 1);
-    QUEEN_TRY(auto names, broker::queue_names(call.engine, call.tenant, filter));
+    QUEEN_TRY(auto names, allowed_names(call, std::move(filter), page + 1));
 
     Value output;
     if (names.size() > page) {
@@ -269,9 +288,9 @@ Response delete_queue(Call& call) {
 }
 
 constexpr Action kActions[] = {
-    {"CreateQueue", Level::read_write, Target::account, create_queue},
-    {"GetQueueUrl", Level::open, Target::account, get_queue_url},
-    {"ListQueues", Level::read_only, Target::account, list_queues},
+    {"CreateQueue", Level::read_write, Target::chosen, create_queue},
+    {"GetQueueUrl", Level::open, Target::chosen, get_queue_url},
+    {"ListQueues", Level::read_only, Target::chosen, list_queues},
     {"ListDeadLetterSourceQueues", Level::read_only, Target::queue, list_source_queues},
     {"GetQueueAttributes", Level::read_only, Target::queue, get_attributes},
     {"SetQueueAttributes", Level::read_write, Target::queue, set_attributes},

@@ -11,6 +11,8 @@ const ErrorType& type_of(Errc code) noexcept {
     case Errc::bad_body:
     case Errc::conflict:
         return kInvalidParameterValue;
+    case Errc::forbidden:
+        return kAccessDenied;
     case Errc::not_found:
         return kQueueDoesNotExist;
     case Errc::unsupported:

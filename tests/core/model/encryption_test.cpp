@@ -106,6 +106,19 @@ TEST(Encryption, AChangedEnvelopeAndAnotherKeyOpenNothing) {
     EXPECT_FALSE(cipher(std::string(64, 'f')).open(sealed).has_value());
 }
 
+TEST(Encryption, TheFirstKeyEncryptsAndEveryKeyDecrypts) {
+    const std::vector<std::string> others{std::string(64, '1'), std::string(64, '2')};
+    const auto all = Cipher::from_hex(kKey, others);
+    ASSERT_TRUE(all.has_value());
+    EXPECT_EQ(cipher().open(all->seal("0")), "0");
+    for (const std::string& key : others) {
+        EXPECT_EQ(all->open(cipher(key).seal("1")), "1");
+        EXPECT_FALSE(cipher(key).open(all->seal("2")).has_value());
+    }
+    EXPECT_FALSE(all->open(cipher(std::string(64, '3')).seal("3")).has_value());
+    EXPECT_FALSE(Cipher::from_hex(kKey, std::vector<std::string>{"00ff"}).has_value());
+}
+
 TEST(Encryption, WhatIsNoEnvelopeOpensNothing) {
     const Cipher with = cipher();
     const std::string iv = to_base64(std::string(16, 'i'));

@@ -185,6 +185,35 @@ TEST(Environment, CFG10_AProtectionThatCannotTakeEffectStopsTheBoot) {
                 HasSubstr("auth.role_read_only: has the same value as auth.role_admin;"));
 }
 
+TEST(Environment, DecryptionKeysAreValidatedAndNeverShown) {
+    const std::string a(64, 'a');
+    const std::string b(64, 'b');
+    const auto keys = [&](const std::string& text) {
+        return with({{"QUEEN_ENCRYPTION_KEY", a}, {"QUEEN_DECRYPTION_KEYS", text}});
+    };
+    const Loaded loaded = accepted("", keys(b + ",\r\n " + a));
+    EXPECT_THAT(loaded.settings.encryption.decryption_keys, ElementsAre(b, a));
+    EXPECT_EQ(effective(loaded, "encryption.decryption_keys").value, "***");
+    const std::string errors = faults("", keys(b + " sesame"));
+    EXPECT_THAT(errors, HasSubstr("encryption.decryption_keys: entry 2 is not a valid key"));
+    EXPECT_THAT(errors, ::testing::Not(HasSubstr("sesame")));
+    EXPECT_THAT(faults("", with({{"QUEEN_DECRYPTION_KEYS", b}})),
+                HasSubstr("needs encryption.key"));
+    EXPECT_THAT(faults("encryption: {key: " + a + ", decryption_keys: [" + b + "]}"),
+                ::testing::AllOf(HasSubstr("is a list"), ::testing::Not(HasSubstr("bbbb"))));
+}
+
+TEST(Environment, TheQueuesOfAnSqsKeyMustBeAListOfPatterns) {
+    const auto key = [](const std::string& queues) {
+        return "sqs: {keys: [{id: k, secret: s, role: admin, queues: " + queues + "}]}";
+    };
+    EXPECT_THAT(effective(accepted(key("[a, 'b-*']")), "sqs.keys.k").value,
+                HasSubstr("queues: [a, b-*]"));
+    for (const char* queues : {"a", "null", "['']", "[[a]]"}) {
+        EXPECT_THAT(faults(key(queues)), HasSubstr("queues must be a list")) << queues;
+    }
+}
+
 TEST(Environment, VariablesOfSecurityReachTheirOptions) {
     const std::string key(64, 'a');
     const std::string secret(32, 's');

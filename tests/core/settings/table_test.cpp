@@ -203,7 +203,8 @@ TEST(Table, EveryOptionReachesItsField) {
                  {s.tls.certificate, s.tls.key, s.tls.client_ca, s.encryption.key, s.auth.algorithm,
                   s.auth.secret, s.auth.public_key, s.auth.jwks_url, s.auth.issuer, s.auth.audience,
                   s.auth.audience_claim, s.auth.role_claim, s.auth.roles_claim, s.auth.role_admin,
-                  s.auth.role_read_write, s.auth.role_read_only, s.auth.role_write_only}) {
+                  s.auth.role_read_write, s.auth.role_read_only, s.auth.role_write_only,
+                  s.auth.tenant_claim, s.auth.queues_claim}) {
                 out += "|" + text;
             }
             for (const std::int64_t number :
@@ -213,6 +214,9 @@ TEST(Table, EveryOptionReachesItsField) {
                   static_cast<std::int64_t>(s.tenancy.trusted_proxy),
                   static_cast<std::int64_t>(s.sqs.enabled), s.enqueue.poll_interval.count()}) {
                 out += "|" + std::to_string(number);
+            }
+            for (const std::string& key : s.encryption.decryption_keys) {
+                out += "|" + key;
             }
             for (const std::string& origin : s.auth.allowed_origins) {
                 out += "|" + origin;

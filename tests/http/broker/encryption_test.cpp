@@ -179,5 +179,47 @@ TEST_F(SecurityTest, ENC5_PayloadsOfAnEncryptedQueueAreNeverStoredInClearTextByA
     }
 }
 
+// Brokers at neighbouring steps of a rotation run side by side, as they do in a rolling restart.
+TEST_F(EncryptedBrokers, StoredPayloadsStayReadableThroughAKeyRotation) {
+    const std::string new_key(64, '8');
+    encrypt("vault", true);
+    encrypt("later", true);
+    const std::string letter = bury("vault", "dead", R"("buried")");
+    ASSERT_EQ(a.push("vault", {{"p", "old", R"("before")"}}).status, 201);
+    ASSERT_EQ(a.http
+                  .post("/api/v1/timers",
+                        R"([{"op":"schedule","queue":"later","timerKey":"k","partition":"p",)"
+                        R"("delayMs":0,"txn":"timer","payload":"InRpbWVkIg=="}])")
+                  .status,
+              200);
+    const auto prepared =
+        start({"QUEEN_ENCRYPTION_KEY=" + kKey, "QUEEN_DECRYPTION_KEYS=" + new_key});
+    const auto switched =
+        start({"QUEEN_ENCRYPTION_KEY=" + new_key, "QUEEN_DECRYPTION_KEYS=" + kKey});
+    const auto payloads = [](Api& api, const std::string& group) {
+        std::vector<std::string> all;
+        for (const auto& message : api.pop("vault", "consumerGroup=" + group).messages) {
+            all.push_back(message.data);
+        }
+        return all;
+    };
+    Api second(prepared->port());
+    Api third(switched->port());
+    ASSERT_EQ(second.push("vault", {{"p", "between", "2"}}).status, 201);
+    ASSERT_EQ(third.push("vault", {{"p", "new", "3"}}).status, 201);
+
+    const auto readable = ElementsAre(R"("buried")", R"("before")", "2", "3");
+    EXPECT_THAT(payloads(second, "second"), readable);
+    EXPECT_THAT(payloads(third, "third"), readable);
+    EXPECT_THAT(payloads(a, "first"),
+                ElementsAre(R"("buried")", R"("before")", "2", HasSubstr("authTag")));
+    EXPECT_EQ(third.pop("later", "wait=true").messages.at(0).data, R"("timed")");
+    EXPECT_THAT(third.http.get("/api/v1/dlq").body, HasSubstr("buried"));
+    EXPECT_EQ(third.http.post("/api/v1/dlq/" + letter + "/replay", R"({"queue":"plain"})").status,
+              200);
+    EXPECT_EQ(third.pop("plain").messages.at(0).data, R"("buried")");
+    EXPECT_THAT(switched->output(), Not(HasSubstr(kKey)));
+}
+
 } // namespace
 } // namespace queen::test

@@ -1,5 +1,6 @@
 // Who is let in, over a real broker; and what stops a start.
 #include "http/broker/security_fixture.hpp"
+#include "http/routing/audit_log.hpp"
 #include "support/tokens.hpp"
 
 namespace queen::test {
@@ -48,6 +49,83 @@ TEST_F(SecurityTest, K39_ARealBrokerAsksForTokens) {
     const auto popped = ask("read-write", "GET", "/api/v1/pop/queue/q");
     EXPECT_THAT(popped.body, HasSubstr(R"("producerSub":"svc")"));
     EXPECT_THAT(broker->output(), Not(HasSubstr(kSecret)));
+}
+
+Headers bearer(const std::string& claims) {
+    return {
+        {"Authorization", "Bearer " + signed_token(R"({"alg":"HS256"})",
+                                                   R"({"role":"admin",)" + claims + "}", kSecret)}};
+}
+
+TEST_F(SecurityTest, ClaimsBindATokenToATenantAndToQueues) {
+    const auto broker = start({"JWT_ENABLED=true", "JWT_SECRET=" + kSecret,
+                               "JWT_TENANT_CLAIM=org.id", "JWT_QUEUES_CLAIM=queues"});
+    HttpClient http(broker->port());
+    const std::string tenant = "3f2504e0-4f89-11d3-9a0c-0305e82c3301";
+    const auto status = [&](const std::string& claims, const std::string& header = "") {
+        Headers headers = bearer(claims);
+        headers.emplace_back("x-queen-tenant", header);
+        return http.request("GET", "/api/v1/resources/queues/a.b", "", headers).status;
+    };
+    const std::string bound = R"("org":{"id":"3F2504E0-4F89-11D3-9A0C-0305E82C3301"})";
+    ASSERT_EQ(http.request("POST", "/api/v1/configure", R"({"queue":"a.b"})", bearer(bound)).status,
+              200);
+    EXPECT_EQ(status(bound), 200);
+    EXPECT_EQ(status(bound, tenant), 200);
+    EXPECT_EQ(status(bound, "3f2504e0-4f89-11d3-9a0c-0305e82c3302"), 403);
+    EXPECT_EQ(status(R"("sub":"unbound")", tenant), 404) << "tenancy.header is off";
+    EXPECT_THAT(http.request("GET", "/auth/me", "", bearer(bound)).body, HasSubstr(tenant));
+
+    for (const auto& [queues, expected] : {std::pair{R"(["x","a.*"])", 200},
+                                           {R"("a.b")", 200},
+                                           {R"(["*"])", 200},
+                                           {R"(["a"])", 403},
+                                           {R"(["A.*"])", 403},
+                                           {R"("")", 403},
+                                           {"[]", 403},
+                                           {"null", 401},
+                                           {R"(["a.b",1])", 401},
+                                           {R"({"a.b":true})", 401}}) {
+        EXPECT_EQ(status(bound + R"(,"queues":)" + queues), expected) << queues;
+    }
+    for (const std::string id : {R"("acme")", R"("")", "null", "1"}) {
+        EXPECT_EQ(status(R"("org":{"id":)" + id + "}"), 401) << id;
+    }
+}
+
+TEST_F(SecurityTest, AdministrativeActionsAreLoggedWithTheirCaller) {
+    const auto broker = start({"JWT_ENABLED=true", "JWT_SECRET=" + kSecret});
+    HttpClient http(broker->port());
+    const Headers ann = bearer(R"("sub":"ann")");
+    http.request("POST", "/api/v1/push", R"({"items":[{"queue":"q","payload":"sesame"}]})", ann);
+    http.request("DELETE", "/api/v1/resources/queues/anonymous");
+    http.request("DELETE", "/api/v1/resources/queues/q", "",
+                 {{"Authorization", token_of_role("read-only", kSecret, "bob")}});
+    http.request("POST", "/api/v1/system/maintenance/pop", R"({"enabled":true})", ann);
+    ASSERT_TRUE(broker->printed(
+        R"(level=notice source=audit action="POST /api/v1/system/maintenance/pop" caller="ann" )"
+        R"(tenant=00000000-0000-0000-0000-000000000001 status=200 )"
+        R"(target="/api/v1/system/maintenance/pop" input="{\"enabled\":true}")",
+        std::chrono::seconds(60)));
+    const std::string log = broker->output();
+    EXPECT_THAT(log, HasSubstr(R"(caller="bob" tenant=00000000-0000-0000-0000-000000000001 )"
+                               R"(status=403 target="/api/v1/resources/queues/q")"));
+    for (const std::string& absent :
+         {std::string("sesame"), std::string("anonymous"), ann[0].second}) {
+        EXPECT_THAT(log, Not(HasSubstr(absent)));
+    }
+}
+
+TEST(AuditLog, TextCannotEndTheLineAddAFieldOrControlATerminal) {
+    // The last two characters before the invalid byte are U+009B and U+2028.
+    const std::string caller = "é\" status=200\n\x1b[2J\x7f\xc2\x9b\xe2\x80\xa8\xff";
+    EXPECT_EQ(http::format_audit_record({"a", caller, "t", "/", "", 403}),
+              R"(action="a" caller="é\" status=200\n\u001b[2J\u007f\u009b\u2028)"
+              "\xef\xbf\xbd"
+              R"(" tenant=t status=403 target="/")");
+    const std::string long_input(5000, 'x');
+    EXPECT_THAT(http::format_audit_record({"a", "", "t", "/", long_input, 200}),
+                testing::EndsWith("input=\"" + std::string(1024, 'x') + "...\""));
 }
 
 TEST_F(SecurityTest, CFG10_AProtectionThatCannotTakeEffectStopsTheStart) {

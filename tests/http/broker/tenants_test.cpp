@@ -1,8 +1,10 @@
-// What one tenant learnt, tried by another on every route of a real broker.
+// Tries every route of a real broker with the ids of another tenant, and with restricted tokens.
 #include "broker/analytics/sample.hpp"
 #include "http/broker/security_fixture.hpp"
+#include "http/routing/route_policy.hpp"
 #include "http/routing/route_table.hpp"
 #include "model/names.hpp"
+#include "support/tokens.hpp"
 
 #include <map>
 
@@ -216,7 +218,11 @@ std::string rows_of(SqlSession& sql, const std::string& tenant) {
 
 class TenantsTest : public SecurityTest {
 protected:
-    TenantsTest() : broker_(start({"QUEEN_TENANCY_HEADER=1", "QUEEN_KV_TRUSTED_PROXY=1"})) {}
+    TenantsTest()
+        : TenantsTest({"QUEEN_TENANCY_HEADER=1", "QUEEN_KV_TRUSTED_PROXY=1"},
+                      {{"x-queen-tenant", kOne}}, {{"x-queen-tenant", kTwo}}) {}
+    TenantsTest(const std::vector<std::string>& environment, Headers first, Headers second)
+        : broker_(start(environment)), one(std::move(first)), two(std::move(second)) {}
 
     /// A queue of tenant one with a message under lease, which is a dead letter of the group too.
     Learnt learn(const std::string& queue, const std::string& ack_mode = "cumulative") {
@@ -293,8 +299,7 @@ protected:
 
     std::unique_ptr<BrokerProcess> broker_;
     HttpClient http{broker_->port()};
-    const Headers one{{"x-queen-tenant", kOne}};
-    const Headers two{{"x-queen-tenant", kTwo}};
+    const Headers one, two;
     SqlSession session = sql();
 };
 
@@ -406,6 +411,161 @@ TEST_F(TenantsTest, TEN4_QueuesOfOneNameAreKeptApartAndCountedTogether) {
     const auto page = http.get("/metrics/prometheus").body;
     EXPECT_THAT(page, HasSubstr("queen_queue_metrics_tracked 1\n")) << "one name, one series";
     EXPECT_THAT(page, Not(HasSubstr(kOne)));
+}
+
+const std::string kSecret(32, 's');
+
+/// An admin of the tenant. @param queues a JSON array, or "" for no limit
+Headers admin(const std::string& name, const std::string& tenant, const std::string& queues = "") {
+    const std::string claims = R"({"role":"admin","sub":")" + name + R"(","queen_tenant":")" +
+                               tenant +
+                               (queues.empty() ? "\"}" : R"(","queen_queues":)" + queues + "}");
+    return {{"Authorization", signed_token(R"({"alg":"HS256"})", claims, kSecret)}};
+}
+
+class RestrictedTokens : public TenantsTest {
+protected:
+    RestrictedTokens()
+        : TenantsTest({"JWT_ENABLED=true", "JWT_SECRET=" + kSecret, "JWT_SKIP_PATHS=/"},
+                      admin("one", kOne), admin("two", kTwo)) {}
+
+    /// Calls `check` with the name, the probe and a new queue for each route that reads a token.
+    template <class Check>
+    void sweep(Check check) {
+        int step = 0;
+        for (const http::Route& route : http::all_routes()) {
+            const std::string name = std::string(route.method) + " " + std::string(route.pattern);
+            SCOPED_TRACE(name);
+            if (route.level != auth::Level::open && name != "GET /health" &&
+                name != "GET /status") {
+                const Probe probe = is_of_the_broker(route) ? Probe{} : probes().at(name);
+                check(route, name, probe,
+                      learn("sweep.n" + std::to_string(++step), probe.ack_mode));
+            }
+        }
+    }
+};
+
+TEST(RoutePolicies, EachRowNamesARouteAndNoTenantRouteLacksOne) {
+    std::size_t found = 0;
+    for (const http::Route& route : http::all_routes()) {
+        const bool has_row = http::policy_of(route).reach != http::Reach::broker;
+        found += has_row ? 1 : 0;
+        EXPECT_TRUE(has_row || is_of_the_broker(route)) << route.method << " " << route.pattern;
+    }
+    EXPECT_EQ(found, http::route_policies().size());
+
+    const auto unlisted = http::policy_of({"POST", "/new", auth::Level::read_write, nullptr});
+    EXPECT_EQ(unlisted.reach, http::Reach::broker);
+    EXPECT_EQ(unlisted.audit, http::Audit::yes);
+}
+
+TEST_F(RestrictedTokens, ABoundTokenReachesNeitherAnotherTenantNorTheBroker) {
+    sweep([&](const http::Route& route, const std::string&, const Probe& probe,
+              const Learnt& learnt) {
+        const auto before = rows_of(session, kOne);
+        const auto response = ask(route, probe, learnt, two);
+        EXPECT_EQ(response.status == 403, is_of_the_broker(route)) << response.body;
+        EXPECT_THAT(response.body, Not(HasSubstr("sesame")));
+        Headers forged = two;
+        forged.emplace_back("x-queen-tenant", kOne);
+        EXPECT_EQ(ask(route, probe, learnt, forged).status, 403);
+        EXPECT_EQ(rows_of(session, kOne), before);
+    });
+    for (const std::string view : {"worker-metrics", "system-metrics", "postgres-stats"}) {
+        EXPECT_EQ(http.request("GET", "/api/v1/analytics/" + view, "", two).status, 403) << view;
+    }
+}
+
+// Each route is denied for a queue outside the patterns. For a queue inside them, it works if its
+// policy says so, and then shows nothing of the tenant's other queues.
+TEST_F(RestrictedTokens, ALimitedTokenReachesOnlyItsQueues) {
+    const Learnt neighbour = learn("neighbour.queue");
+    const Headers outsider = admin("outsider", kOne, R"(["q","sweep"])");
+    const Headers insider = admin("insider", kOne, R"(["q","sweep.*"])");
+    sweep(
+        [&](const http::Route& route, const std::string& name, Probe probe, const Learnt& learnt) {
+            const auto before = rows_of(session, kOne);
+            const auto policy = http::policy_of(route);
+            EXPECT_EQ(ask(route, probe, learnt, outsider).status, 403);
+            if (policy.reach == http::Reach::query_queue) {
+                probe.query = "";
+                EXPECT_EQ(ask(route, probe, learnt, insider).status, 403);
+                probe.query = "queue=$queue";
+            } else if (name == "POST /api/v1/consumer-groups/positions") {
+                probe.body =
+                    R"({"consumerGroup":"g","entries":[{"queue":"$queue","partition":"$part"}]})";
+            }
+            EXPECT_EQ(ask(route, probe, learnt, outsider).status, 403);
+            EXPECT_EQ(rows_of(session, kOne), before);
+            if (policy.audit == http::Audit::yes) {
+                EXPECT_TRUE(broker_->printed("action=\"" + name + R"(" caller="outsider")",
+                                             std::chrono::seconds(60)));
+            }
+
+            const auto response = ask(route, probe, learnt, insider);
+            const bool denied =
+                policy.reach == http::Reach::broker || policy.reach == http::Reach::tenant;
+            EXPECT_TRUE(denied ? response.status == 403 : response.status < 300) << response.body;
+            EXPECT_THAT(response.body, Not(HasSubstr("neighbour")));
+            EXPECT_THAT(response.body, Not(HasSubstr(neighbour.partition_id)));
+        });
+}
+
+TEST_F(RestrictedTokens, AnAllowedQueueDoesNotCarryAnotherIntoTheRequest) {
+    const Learnt own = learn("own");
+    const Learnt other = learn("other");
+    const Headers token = admin("worker", kOne, R"(["own"])");
+    const std::string push = R"({"type":"push","items":[{"queue":"own","payload":1}]})";
+    const std::string own_ack = filled(R"({"transactionId":"$txn","partitionId":"$pid"})", own);
+    const std::string cycle = filled(R"({"query_id":"$stream","partition_id":"$pid",)", own);
+    const std::string own_stream =
+        R"({"query_id":")" + own.stream_id + R"(","partition_id":"$pid"})";
+    const std::string timer = R"({"op":"cancel","queue":"other","timerKey":"k"})";
+    const std::string transaction = R"({"operations":[)" + push;
+    const std::pair<std::string, std::string> requests[] = {
+        {"/api/v1/push",
+         R"({"items":[{"queue":"own","payload":1},{"queue":"other","payload":1}]})"},
+        {"/api/v1/ack/batch", R"({"acknowledgments":[)" + own_ack +
+                                  R"(,{"transactionId":"$txn","partitionId":"$pid"}]})"},
+        {"/api/v1/ack/batch", R"({"acknowledgments":[],"next":{"queue":"other"}})"},
+        {"/api/v1/ack/batch", R"({"acknowledgments":[],"next":{"namespace":"other"}})"},
+        {"/api/v1/lease/" + own.lease_id + "/messages",
+         R"({"messages":[{"partitionId":"$pid","offset":0,"leaseMs":1}]})"},
+        {"/api/v1/transaction",
+         transaction + R"(,{"type":"push","items":[{"queue":"other","payload":1}]}]})"},
+        {"/api/v1/transaction",
+         transaction + R"(,{"type":"ack","transactionId":"$txn","partitionId":"$pid"}]})"},
+        {"/api/v1/transaction", transaction + R"(],"requiredLeases":["$lease"]})"},
+        {"/api/v1/transaction", transaction + R"(],"timers":[)" + timer + "]}"},
+        {"/api/v1/transaction",
+         transaction + R"(],"kv":[{"op":"delete","ns":"other","key":"k"}]})"},
+        {"/api/v1/transaction",
+         transaction +
+             R"(],"positions":[{"queue":"other","partition":"mine","consumerGroup":"g","offset":0}]})"},
+        {"/api/v1/timers", R"([{"op":"cancel","queue":"own","timerKey":"k"},)" + timer + "]"},
+        {"/api/v1/configure", R"({"queue":"own","options":{"redriveQueue":"other"}})"},
+        {"/api/v1/dlq/" + own.dead + "/replay", R"({"queue":"other"})"},
+        {"/api/v1/dlq/" + other.dead + "/replay", R"({"queue":"own"})"},
+        {"/api/v1/dlq/replay", R"({"ids":[")" + own.dead + R"(",")" + other.dead + R"("]})"},
+        {"/api/v1/fetch",
+         R"({"entries":[{"queue":"own","partition":"mine","offset":0},{"queue":"other","partition":"mine","offset":0}]})"},
+        {"/streams/v1/queries", R"({"name":"new","source_queue":"other","config_hash":"h"})"},
+        {"/streams/v1/queries",
+         R"({"name":"new","source_queue":"own","sink_queue":"other","config_hash":"h"})"},
+        {"/streams/v1/state/get", own_stream},
+        {"/streams/v1/cycle", own_stream},
+        {"/streams/v1/cycle",
+         R"({"query_id":"$stream","partition_id":")" + own.partition_id + "\"}"},
+        {"/streams/v1/cycle", cycle + R"("push_items":[{"queue":"other","payload":1}]})"}};
+    const auto before = rows_of(session, kOne);
+    for (const auto& [path, body] : requests) {
+        const auto response = http.request("POST", path, filled(body, other), token);
+        EXPECT_EQ(response.status, 403) << path << body << response.body;
+    }
+    EXPECT_EQ(rows_of(session, kOne), before);
+    EXPECT_THAT(http.request("POST", "/api/v1/transaction", transaction + "]}", token).body,
+                HasSubstr(R"("success":true)"));
 }
 
 } // namespace

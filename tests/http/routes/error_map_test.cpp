@@ -32,6 +32,8 @@ constexpr Mapped kMap[] = {
     {Errc::internal, 500, "internal", 0},
     {Errc::too_large, 413, "too_large", 0},
     {Errc::shutting_down, 503, "shutting_down", 1},
+    {Errc::bad_body, 400, "bad_body", 0},
+    {Errc::forbidden, 403, "forbidden", 0},
 };
 
 TEST(ErrorMap, EveryErrcHasItsStatusCodeAndRetryAfter) {
@@ -48,7 +50,7 @@ TEST(ErrorMap, EveryErrcHasItsStatusCodeAndRetryAfter) {
         EXPECT_EQ(header(reply, "Retry-After"), mapped.retry_after == 0 ? "" : "1");
     }
     // The last number of the enum: a new one must get a line above.
-    EXPECT_EQ(std::size(kMap), static_cast<std::size_t>(Errc::shutting_down));
+    EXPECT_EQ(std::size(kMap), static_cast<std::size_t>(Errc::forbidden));
 }
 
 TEST(ErrorMap, AMissingSessionIsTheContractsPool) {

@@ -121,18 +121,20 @@ Result<Manifest> describe_source(Session& session, const settings::Settings& set
     return manifest;
 }
 
-Result<void> check_usable(const Manifest& manifest, const std::string& key, bool ignore_key) {
+Result<void> check_usable(const Manifest& manifest, const settings::EncryptionSettings& keys,
+                          bool ignore_key) {
     if (manifest.schema_version > store::kSchemaVersion) {
         return fail(Errc::unsupported, "the backup has schema version " +
                                            std::to_string(manifest.schema_version) +
                                            ", which needs a later release of the broker");
     }
-    const auto cipher = Cipher::from_hex(key);
+    const auto cipher = Cipher::from_hex(keys.key, keys.decryption_keys);
     if (ignore_key || manifest.key_check.empty() || (cipher && cipher->open(manifest.key_check))) {
         return {};
     }
     return fail(Errc::conflict, "encryption.key is not the key that the backup was taken with; set "
-                                "that key, or pass --ignore-key to restore without it");
+                                "that key, add it to encryption.decryption_keys, or pass "
+                                "--ignore-key to restore without it");
 }
 
 Result<store::SchemaState> check_target(const Database& database, const Manifest& manifest) {
@@ -221,7 +223,7 @@ Result<Exit> restore(Session& session) {
         return fail(manifest.error());
     }
     const auto database =
-        check_usable(*manifest, settings->encryption.key, session.arguments.has("ignore-key"))
+        check_usable(*manifest, settings->encryption, session.arguments.has("ignore-key"))
             .and_then([&] { return connect_directly(session, *settings, Embedded::take_over); });
     if (!database) {
         return fail(database.error());

@@ -1,0 +1,67 @@
+#include "http/routing/audit_log.hpp"
+
+#include "base/json.hpp"
+#include "base/text.hpp"
+
+#include <Poco/Logger.h>
+
+#include <algorithm>
+
+namespace queen::http {
+namespace {
+
+constexpr std::size_t kMaxBytes = 1024; // a guess that leaves room for all options of a queue
+
+/// @param character one valid UTF-8 sequence
+char32_t decode(std::string_view character) {
+    char32_t code = static_cast<unsigned char>(character.front());
+    if (character.size() > 1) {
+        code &= 0x7fU >> character.size();
+    }
+    for (const char byte : character.substr(1)) {
+        code = code << 6U | (static_cast<unsigned char>(byte) & 0x3fU);
+    }
+    return code;
+}
+
+/// JSON allows these unescaped: DEL, C1 controls, line separators and bidirectional controls.
+bool affects_display(char32_t code) {
+    return (code >= 0x7f && code <= 0x9f) || (code >= 0x2028 && code <= 0x202e) ||
+           (code >= 0x2066 && code <= 0x2069);
+}
+
+std::string quote(std::string_view text) {
+    const std::string quoted = json::quoted(std::string(text.substr(0, kMaxBytes)) +
+                                            (text.size() > kMaxBytes ? "..." : ""));
+    std::string out;
+    for (std::string_view rest = quoted; !rest.empty();) {
+        const auto character = rest.substr(0, std::max<std::size_t>(utf8_length(rest), 1));
+        if (const char32_t code = decode(character); affects_display(code)) {
+            const std::string bytes{static_cast<char>(code >> 8U), static_cast<char>(code)};
+            out += "\\u" + to_hex(bytes);
+        } else {
+            out += character;
+        }
+        rest.remove_prefix(character.size());
+    }
+    return out;
+}
+
+} // namespace
+
+std::string format_audit_record(const AuditRecord& record) {
+    std::string line = "action=" + quote(record.action) + " caller=" + quote(record.caller) +
+                       " tenant=" + std::string(record.tenant) +
+                       " status=" + std::to_string(record.status) +
+                       " target=" + quote(record.target);
+    if (!record.input.empty()) {
+        line += " input=" + quote(record.input);
+    }
+    return line;
+}
+
+void audit(const AuditRecord& record) {
+    Poco::Logger::get("audit").notice(format_audit_record(record));
+}
+
+} // namespace queen::http
