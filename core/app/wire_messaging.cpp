@@ -52,7 +52,7 @@ void BrokerApp::Parts::make_push() {
             .zstd_level = static_cast<int>(settings.zstd_level),
             .wait = wait,
             .limits = {.max_flushes = max_batches(session_count(settings))}});
-    pending_limits = std::make_unique<broker::PendingLimits>(*database, clock);
+    pending_limits = std::make_unique<broker::PendingLimits>(*database, clock, warn);
 }
 
 void BrokerApp::Parts::make_spool() {

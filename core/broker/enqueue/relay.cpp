@@ -1,7 +1,7 @@
 #include "broker/enqueue/relay.hpp"
 
-#include "base/await.hpp"
 #include "base/json.hpp"
+#include "base/repeat.hpp"
 #include "broker/cluster/announce.hpp"
 #include "broker/push/append.hpp"
 #include "broker/push/dedup_cache.hpp"
@@ -39,15 +39,12 @@ Relay::Relay(Dependencies dependencies, Options options)
 }
 
 Task<> Relay::run(std::stop_token stop) {
-    while (!stop.stop_requested()) {
-        SteadyTime next = with_.clock.now() + kAfterFailure;
-        try {
-            QUEEN_AWAIT(next, run_round());
-        } catch (const std::exception& error) {
-            report_failure(std::string("cannot relay enqueued messages: ") + error.what());
-        }
-        QUEEN_RUN(sleep_until(with_.ticker, with_.workers, next, stop));
-    }
+    const auto report = [this](const std::string& error) {
+        report_failure("cannot relay enqueued messages: " + error);
+    };
+    return repeat_until_stopped(with_.ticker, with_.workers, with_.clock,
+                                {[this] { return run_round(); }, report, kAfterFailure},
+                                std::move(stop));
 }
 
 /// @return when the next round starts

@@ -1,7 +1,7 @@
 #include "broker/push/pending_limits.hpp"
 
-#include "base/await.hpp"
 #include "base/json.hpp"
+#include "base/repeat.hpp"
 #include "model/names.hpp"
 #include "store/database.hpp"
 
@@ -13,6 +13,8 @@ namespace {
 using namespace store;
 using Name = PendingLimits::Name;
 
+constexpr std::chrono::seconds kWarnEvery{60};
+
 struct NameArgument {
     Tenant tenant;
     Text queue;
@@ -20,18 +22,36 @@ struct NameArgument {
 
 const Query<std::vector<Name>()> kLimitedQueues{
     "limited_queues", "select tenant_id::text, queue from queen.limited_queues_v1()", kRead};
+// A push may wait for this one, so it must not queue behind reports.
 const Query<std::vector<bool>(std::vector<NameArgument>)> kQueuesFull{
-    "queues_full", "select queen.queues_full_v1($1, $2)", kRead};
+    "queues_full",
+    "select queen.queues_full_v1($1, $2)",
+    {.lane = Lane::push, .repeat = Repeat::once}};
 
 } // namespace
 
 Task<> PendingLimits::run(Ticker& ticker, Workers& workers, std::stop_token stop) {
-    while (!stop.stop_requested()) {
-        try {
-            QUEEN_RUN(refresh());
-        } catch (const std::exception&) { // NOLINT(bugprone-empty-catch): the next round repeats it
-        }
-        QUEEN_RUN(sleep_until(ticker, workers, clock_.now() + kInterval, stop));
+    return repeat_until_stopped(
+        ticker, workers, clock_,
+        {[this] { return run_round(); }, std::bind_front(&PendingLimits::report, this), kInterval},
+        std::move(stop));
+}
+
+/// @return when the next round starts
+Task<SteadyTime> PendingLimits::run_round() {
+    QUEEN_AWAIT(const auto refreshed, refresh());
+    // The pool reports an outage itself.
+    if (!refreshed && refreshed.error().code != Errc::unavailable &&
+        refreshed.error().code != Errc::shutting_down) {
+        report(refreshed.error().message);
+    }
+    co_return clock_.now() + kInterval;
+}
+
+void PendingLimits::report(const std::string& error) {
+    if (const SteadyTime now = clock_.now(); now >= next_warning_) {
+        next_warning_ = now + kWarnEvery;
+        warn_("cannot check maxPending, so the last result stands: " + error);
     }
 }
 

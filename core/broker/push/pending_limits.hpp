@@ -4,6 +4,7 @@
 #include "broker/push/push.hpp"
 
 #include <atomic>
+#include <functional>
 #include <mutex>
 #include <stop_token>
 #include <unordered_map>
@@ -29,8 +30,11 @@ public:
         std::string tenant, queue;
     };
 
-    PendingLimits(store::Database& database, const Clock& clock)
-        : database_(database), clock_(clock) {}
+    using Warn = std::function<void(const std::string&)>;
+
+    /// @param warn called by run(), at most once a minute
+    PendingLimits(store::Database& database, const Clock& clock, Warn warn)
+        : database_(database), clock_(clock), warn_(std::move(warn)) {}
 
     /// Calls refresh() at the interval until a stop is requested.
     Task<> run(Ticker& ticker, Workers& workers, std::stop_token stop);
@@ -48,12 +52,16 @@ private:
         bool full = false;
     };
 
+    Task<SteadyTime> run_round();
+    void report(const std::string& error);
     std::vector<Name> replace_queues(std::vector<Name> limited);
     std::vector<Name> activate(const PushRequest& request, std::vector<std::string>& keys);
     Task<Result<void>> count(std::vector<Name> names);
 
     store::Database& database_;
     const Clock& clock_;
+    const Warn warn_;
+    SteadyTime next_warning_{}; ///< used only by run()
     std::atomic<bool> any_{false};
     std::mutex mutex_;
     std::unordered_map<std::string, Queue> queues_; ///< those with a limit, by queue_key()

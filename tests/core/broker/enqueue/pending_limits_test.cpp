@@ -1,7 +1,10 @@
+#include "base/await.hpp"
 #include "broker/push/pending_limits.hpp"
 #include "model/names.hpp"
 #include "support/manual_clock.hpp"
 #include "support/manual_database.hpp"
+#include "support/manual_ticker.hpp"
+#include "support/manual_workers.hpp"
 #include "support/started.hpp"
 
 #include <gtest/gtest.h>
@@ -41,8 +44,36 @@ protected:
 
     test::ManualClock clock;
     test::ManualDatabase database;
-    PendingLimits limits{database, clock};
+    std::vector<std::string> warnings;
+    PendingLimits limits{database, clock,
+                         [this](const std::string& line) { warnings.push_back(line); }};
 };
+
+TEST_F(PendingLimitsTest, AFailedRefreshIsLoggedOnceAMinuteAndRepeated) {
+    test::ManualTicker ticker(clock);
+    test::ManualWorkers workers;
+    const std::stop_source stop;
+    const auto ended = start(limits.run(ticker, workers, stop.get_token()));
+    for (int round = 0; round < 3; ++round) {
+        database.fail("limited_queues", {Errc::store_failed, "permission denied", "42501"});
+        ticker.advance(PendingLimits::kInterval);
+        workers.run_all();
+    }
+    ASSERT_EQ(warnings.size(), 1U);
+    EXPECT_TRUE(warnings.front().ends_with("permission denied")) << warnings.front();
+    stop.request_stop();
+    database.complete_all();
+    workers.run_all();
+    EXPECT_EQ(ended.wait_for(std::chrono::seconds(0)), std::future_status::ready);
+}
+
+TEST_F(PendingLimitsTest, APushDoesNotWaitBehindReports) {
+    set_limit(1);
+    const PushRequest request = request_for("q");
+    const test::Started started(limits.admit(request));
+    EXPECT_EQ(database.invocation("queues_full").lane, store::Lane::push);
+    database.complete_all();
+}
 
 TEST_F(PendingLimitsTest, RejectsWhileThePartitionsTogetherHaveReachedTheLimit) {
     set_limit(2);

@@ -1,0 +1,21 @@
+#include "base/repeat.hpp"
+
+#include "base/await.hpp"
+
+namespace queen {
+
+Task<> repeat_until_stopped(Ticker& ticker, Workers& workers, const Clock& clock, RepeatedJob job,
+                            std::stop_token stop) {
+    while (!stop.stop_requested()) {
+        SteadyTime next;
+        try {
+            QUEEN_AWAIT(next, job.round());
+        } catch (const std::exception& error) {
+            job.report(error.what());
+            next = clock.now() + job.pause_after_exception;
+        }
+        QUEEN_RUN(sleep_until(ticker, workers, next, stop));
+    }
+}
+
+} // namespace queen
