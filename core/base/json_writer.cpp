@@ -1,5 +1,6 @@
 #include "base/assert.hpp"
 #include "base/json.hpp"
+#include "base/json_plain.hpp"
 #include "base/text.hpp"
 
 #include <array>
@@ -10,15 +11,6 @@ namespace queen::json {
 namespace {
 
 constexpr std::string_view kReplacement = "\xEF\xBF\xBD"; // U+FFFD
-
-/// Bytes that can be copied as they stand: printable ASCII but the quote and the backslash.
-constexpr std::array<bool, 256> kPlain = [] {
-    std::array<bool, 256> plain{};
-    for (std::size_t c = 0x20; c < 0x80; ++c) {
-        plain[c] = c != '"' && c != '\\';
-    }
-    return plain;
-}();
 
 void append_escape(std::string& out, unsigned char c) {
     switch (c) {
@@ -54,11 +46,8 @@ void append_quoted(std::string& out, std::string_view text) {
     out += '"';
     std::size_t at = 0;
     while (at < text.size()) {
-        std::size_t end = at;
-        while (end < text.size() && kPlain[static_cast<unsigned char>(text[end])]) {
-            ++end;
-        }
-        out.append(text, at, end - at);
+        const std::size_t end = skip_plain(text, at);
+        out.append(text.data() + at, end - at);
         at = end;
         if (at == text.size()) {
             break;

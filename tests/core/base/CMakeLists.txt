@@ -1,7 +1,8 @@
 queen_test(base_test LABELS unit
-  SOURCES assert_test.cpp base64_test.cpp json_document_test.cpp json_test.cpp json_writer_test.cpp manual_test.cpp
+  SOURCES assert_test.cpp base64_test.cpp json_differential_test.cpp json_document_test.cpp json_test.cpp
+          json_writer_test.cpp manual_test.cpp
           burst_workers_test.cpp text_input_test.cpp permits_test.cpp text_test.cpp text_time_test.cpp ticker_test.cpp
-          response_budget_test.cpp task_test.cpp
+          repeat_test.cpp response_budget_test.cpp task_test.cpp
   DEPENDS queen::base)
 
 find_package(rapidcheck REQUIRED)

@@ -90,7 +90,6 @@ TEST(Json, EventsCarryExactBytePositions) {
                             R"(,"b":{ } }>)"));
 }
 
-// RapidJSON's iterative mode reports EndObject and EndArray before it consumes the bracket.
 TEST(Json, ContainersEndBehindTheirBracket) {
     EXPECT_THAT(events_of("[[],{}]"),
                 ElementsAre("begin array", "begin array", "end array <[]>", "begin object",
