@@ -15,6 +15,9 @@ namespace queen::broker {
 
 namespace {
 
+/// The fixed fields of a frame, with room to spare.
+constexpr std::size_t kUsualFrameOverhead = 32;
+
 using Names = std::pair<std::string_view, std::string_view>;
 
 struct HashNames {
@@ -46,7 +49,9 @@ std::string_view PushItem::content(std::string& buffer) const {
 PushLayout lay_out(std::vector<PushItem>& items, Uuid7& ids) {
     PushLayout layout;
     layout.slots.reserve(items.size());
-    std::unordered_map<Names, std::size_t, HashNames> group_of;
+    std::pmr::monotonic_buffer_resource arena;
+    std::pmr::unordered_map<Names, std::size_t, HashNames> group_of(&arena);
+    std::size_t group = 0;
     const auto now = SystemClock::wall();
     for (std::size_t i = 0; i < items.size(); ++i) {
         auto& item = items[i];
@@ -55,17 +60,21 @@ PushLayout lay_out(std::vector<PushItem>& items, Uuid7& ids) {
         if (item.transaction_id.empty()) {
             item.transaction_id = to_string(message_id);
         }
-        const auto [group, fresh] =
-            group_of.try_emplace({item.queue, item.partition}, layout.groups.size());
-        if (fresh) {
+        // Most requests write to one partition, or to each of several in turn.
+        if (i == 0 || item.partition != items[i - 1].partition ||
+            item.queue != items[i - 1].queue) {
+            group = group_of.try_emplace({item.queue, item.partition}, layout.groups.size())
+                        .first->second;
+        }
+        if (group == layout.groups.size()) {
             layout.groups.push_back({item.queue, item.partition, {}});
         }
-        layout.groups[group->second].items.push_back(i);
+        layout.groups[group].items.push_back(i);
         layout.slots.push_back(
             {message_id, i, hash_transaction_id(item.transaction_id), generated});
     }
-    for (auto& group : layout.groups) {
-        remove_repeats(group, layout.slots);
+    for (auto& each : layout.groups) {
+        remove_repeats(each, layout.slots);
     }
     return layout;
 }
@@ -85,7 +94,17 @@ PushSegment SegmentPacker::pack(const std::string& tenant, std::span<const Part>
     segment.partition = parts.front().group.partition;
     segment.encrypted = encrypted;
     segment.generated_ids = true;
+    std::size_t count = 0;
+    std::size_t bytes = 0;
+    for (const auto& [group, items, layout] : parts) {
+        count += group.items.size();
+        for (const auto i : group.items) {
+            bytes += items[i].payload.size() + items[i].transaction_id.size() + kUsualFrameOverhead;
+        }
+    }
+    segment.hashes.reserve(count * sizeof(TxnHash));
     std::string frames;
+    frames.reserve(bytes);
     std::string buffer;
     for (const auto& [group, items, layout] : parts) {
         for (const auto i : group.items) {

@@ -28,27 +28,27 @@ std::string_view status_name(broker::PushStatus status) noexcept {
 
 std::string render(const std::vector<broker::PushItem>& items, const broker::PushResults& results) {
     constexpr std::size_t kBytesPerItem = 192; // a guess that avoids most reallocation
-    std::string body;
+    std::string body = "[";
     body.reserve(results.size() * kBytesPerItem + 2);
-    json::Writer writer(body);
-    writer.begin_array();
+    // The fixed parts are literals, because a Writer would scan every name for characters to
+    // escape.
     for (std::size_t i = 0; i < results.size(); ++i) {
         const broker::PushItemResult& result = results[i];
-        writer.begin_object();
-        writer.key("index").integer(static_cast<std::int64_t>(i));
-        writer.key("message_id").string(to_string(result.message_id));
-        writer.key("transaction_id").string(result.transaction_id);
-        writer.key("queueName").string(items[i].queue);
-        writer.key("status").string(status_name(result.status));
+        body += i == 0 ? R"({"index":)" : R"(,{"index":)";
+        json::Writer(body).integer(static_cast<std::int64_t>(i));
+        body.append(R"(,"message_id":")").append(to_string(result.message_id));
+        json::Writer(body += R"(","transaction_id":)").string(result.transaction_id);
+        json::Writer(body += R"(,"queueName":)").string(items[i].queue);
+        body.append(R"(,"status":")").append(status_name(result.status)) += '"';
         if (result.offset) {
-            writer.key("offset").integer(result.offset->value());
+            json::Writer(body += R"(,"offset":)").integer(result.offset->value());
         }
         if (!result.error.empty()) {
-            writer.key("error").string(result.error);
+            json::Writer(body += R"(,"error":)").string(result.error);
         }
-        writer.end_object();
+        body += '}';
     }
-    writer.end_array();
+    body += ']';
     return body;
 }
 

@@ -12,6 +12,9 @@
 namespace queen::http {
 namespace {
 
+/// Room for the items is reserved by a guess, because moving them when the vector grows is costly.
+constexpr std::size_t kGuessedItemBytes = 256, kMaxReserved = 256;
+
 bool has_control(std::string_view text) noexcept {
     return std::any_of(text.begin(), text.end(),
                        [](char c) { return static_cast<unsigned char>(c) < 0x20; });
@@ -20,7 +23,9 @@ bool has_control(std::string_view text) noexcept {
 // Follows the document: root object, its `items`, one item.
 class Reader final : public BodyEvents {
 public:
-    Reader(std::string_view tenant, std::string_view body) : BodyEvents(body), tenant_(tenant) {}
+    Reader(std::string_view tenant, std::string_view body) : BodyEvents(body), tenant_(tenant) {
+        items_.reserve(std::min(body.size() / kGuessedItemBytes, kMaxReserved));
+    }
 
     bool has_items() const noexcept { return has_items_; }
     std::vector<broker::PushItem> take_items() { return std::move(items_); }
@@ -184,16 +189,11 @@ private:
         if (!payload_) {
             return stop("payload of " + item_text() + " is missing");
         }
-        auto queue = read_queue(*queue_);
-        if (!queue) {
-            return stop_name(queue.error());
+        if (!partition_ || partition_->empty()) {
+            partition_ = kDefaultPartition;
         }
-        auto partition = read_partition(partition_.value_or(std::string()));
-        if (!partition) {
-            return stop_name(partition.error());
-        }
-        if (auto fit = check_fit(tenant_, *queue, {}, *partition); !fit) {
-            return stop_name(fit.error());
+        if (auto valid = check_names(); !valid) {
+            return stop_name(valid.error());
         }
         if (transaction_id_) {
             if (transaction_id_->size() > kMaxTransactionIdBytes) {
@@ -208,13 +208,23 @@ private:
         if (!headers) {
             return stop(item_text() + ": " + headers.error().message, headers.error().code);
         }
-        items_.push_back({.queue = std::move(*queue),
-                          .partition = std::move(*partition),
+        items_.push_back({.queue = std::move(*queue_),
+                          .partition = std::move(*partition_),
                           .transaction_id = std::move(transaction_id_).value_or(std::string()),
                           .payload = *payload_,
                           .headers = *headers,
                           .delay = std::chrono::milliseconds(delay_)});
         return true;
+    }
+
+    Result<void> check_names() const {
+        if (!items_.empty() && items_.back().partition == *partition_ &&
+            items_.back().queue == *queue_) {
+            return {};
+        }
+        return check_name("queue", *queue_)
+            .and_then([this] { return check_name("partition", *partition_); })
+            .and_then([this] { return check_fit(tenant_, *queue_, {}, *partition_); });
     }
 
     // One rule for names, the contract's words for what breaks it most.
