@@ -116,7 +116,7 @@ enqueue:
 segments:
   # Compression level of stored segments: 1 is fastest, 19 is smallest. [1 to 19]
   # Environment: QUEEN_V2_ZSTD_LEVEL
-  zstd_level: 3
+  zstd_level: 1
 
 ack:
   # Cache the contents of leased batches so that acks need not search for their messages.

@@ -16,6 +16,12 @@ namespace {
 /// grows with what really comes out, so that a damaged header costs 4 MiB at most.
 constexpr std::size_t kTrustedBytes = std::size_t{4} << 20;
 
+/// Building and reading the Huffman table of a segment takes a fixed time, several times that of
+/// the rest for one small message, and saves a few dozen bytes. zstd's negative levels have no such
+/// table. The fastest configurable level uses one below this size, which was measured.
+constexpr std::size_t kWorthEntropyCoding = 1024;
+constexpr int kFastestLevel = 1, kLevelWithoutEntropyCoding = -1;
+
 struct FreeContext {
     void operator()(ZSTD_CCtx* context) const { ZSTD_freeCCtx(context); }
     void operator()(ZSTD_DCtx* context) const { ZSTD_freeDCtx(context); }
@@ -112,6 +118,9 @@ std::vector<Piece> cut_into_segments(std::string_view frames) {
 
 std::string compress_segment(std::string_view frames, int level) {
     std::string blob(ZSTD_compressBound(frames.size()), '\0');
+    if (level == kFastestLevel && frames.size() < kWorthEntropyCoding) {
+        level = kLevelWithoutEntropyCoding;
+    }
     ZSTD_CCtx& context = compressor();
     ZSTD_CCtx_setParameter(&context, ZSTD_c_compressionLevel, level);
     ZSTD_CCtx_setParameter(&context, ZSTD_c_checksumFlag, 1);

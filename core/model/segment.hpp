@@ -7,7 +7,7 @@
 
 namespace queen {
 
-inline constexpr int kDefaultZstdLevel = 3;
+inline constexpr int kDefaultZstdLevel = 1;
 inline constexpr std::size_t kMaxSegmentBytes = std::size_t{1} << 30; ///< decompressed
 /// The uncompressed size of a new segment, unless it holds one larger message. A reader of one
 /// message pays for its whole segment, and at this size that is less than the claim costs.

@@ -192,7 +192,7 @@ struct Settings {
     PopSettings pop;
     GroupSettings groups;
     EnqueueSettings enqueue;
-    std::int64_t zstd_level = 3;
+    std::int64_t zstd_level = 1;
     AckSettings ack;
     DedupSettings dedup;
     SystemSettings system;

@@ -384,7 +384,7 @@ constexpr std::array kOptions{
     Option{"segments.zstd_level",
            Type::whole,
            "",
-           "3",
+           "1",
            1,
            19,
            "",

@@ -237,7 +237,7 @@ TEST_F(Reload, TheDiffSeparatesAppliedChangesFromThoseThatNeedARestart) {
     deliver("1");
     write("segments: {zstd_level: 5}\n" + extra("peers", "meshpg.so") + route_to("sqlscan"));
     const std::string pending = "Needs a restart:\n"
-                                "- segments.zstd_level: 3\n"
+                                "- segments.zstd_level: 1\n"
                                 "+ segments.zstd_level: 5\n";
     EXPECT_EQ(command("reload").output,
               "Applied:\n+ plugins.peers.path: meshpg.so\n"

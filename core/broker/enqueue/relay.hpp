@@ -40,7 +40,7 @@ public:
     };
     struct Options {
         std::chrono::milliseconds interval{50};
-        int zstd_level = 3;
+        int zstd_level = 1;
         std::int32_t batch_messages = 2000; ///< a guess, as is the size
         std::int64_t batch_bytes = 8 << 20;
     };

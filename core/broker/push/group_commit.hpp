@@ -31,7 +31,7 @@ public:
         SegmentCache* cache = nullptr; ///< is offered the committed segments
     };
     struct Options {
-        int zstd_level = 3;
+        int zstd_level = 1;
         std::chrono::milliseconds wait{30'000};      ///< for a flush to start
         std::chrono::milliseconds lock_wait{15'000}; ///< for a partition that stays locked
         FlushQueue::Limits limits{};

@@ -43,7 +43,7 @@ public:
         std::function<void(const CursorChange&)> moved = [](const CursorChange&) {};
     };
     struct Options {
-        int zstd_level = 3;
+        int zstd_level = 1;
         std::chrono::milliseconds wait{30'000};       ///< for a statement to start
         std::size_t max_batches = Permits::kMinLimit; ///< upper bound of the adaptive limit
     };

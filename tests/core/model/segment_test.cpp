@@ -95,6 +95,18 @@ TEST(Segment, TheLevelChangesTheSizeOnly) {
     EXPECT_EQ(compress_segment(frames), compress_segment(frames, kDefaultZstdLevel));
 }
 
+TEST(Segment, OnlyTheFastestLevelSkipsEntropyCodingAndOnlyForASmallSegment) {
+    std::string digits; // without repetitions that zstd could find
+    for (std::uint32_t state = 1; digits.size() < 1024; state = state * 1664525 + 1013904223) {
+        digits += static_cast<char>('a' + (state >> 28));
+    }
+    const std::string small = digits.substr(1);
+    EXPECT_GT(compress_segment(small, 1).size(), 900U);
+    EXPECT_LT(compress_segment(small, 2).size(), 700U);
+    EXPECT_LT(compress_segment(digits, 1).size(), 700U);
+    EXPECT_EQ(decompress_segment(compress_segment(small, 1)).value(), small);
+}
+
 TEST(Segment, EveryTruncatedLengthIsRefused) {
     const std::string blob = compress_segment(three_frames());
     for (std::size_t size = 0; size < blob.size(); ++size) {

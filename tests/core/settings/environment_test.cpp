@@ -25,7 +25,7 @@ TEST(Environment, EachVariableReachesItsOption) {
                                              {"POP_WAIT_MAX_INTERVAL_MS", "900"},
                                              {"DEFAULT_SUBSCRIPTION_MODE", "new-only"},
                                              {"QUEEN_POP_PENDING_GATE", "No"},
-                                             {"QUEEN_V2_ZSTD_LEVEL", "1"},
+                                             {"QUEEN_V2_ZSTD_LEVEL", "4"},
                                              {"QUEEN_ACK_REGISTRY", "0"},
                                              {"QUEEN_ACK_REGISTRY_MB", "8"},
                                              {"QUEEN_DEDUP_CACHE", "0"},
@@ -47,7 +47,7 @@ TEST(Environment, EachVariableReachesItsOption) {
     EXPECT_EQ(s.pop.backoff_max, 900ms);
     EXPECT_EQ(s.pop.default_subscription, Subscription::Mode::fresh);
     EXPECT_FALSE(s.pop.pending_gate);
-    EXPECT_EQ(s.zstd_level, 1);
+    EXPECT_EQ(s.zstd_level, 4);
     EXPECT_FALSE(s.ack.registry);
     EXPECT_EQ(s.ack.registry_bytes, 8 << 20);
     EXPECT_FALSE(s.dedup.cache);

@@ -36,7 +36,7 @@ TEST(Load, AnEmptyFileMeansTheDefaults) {
         EXPECT_EQ(s.limits.max_wait, 60s);
         EXPECT_EQ(s.pop.backoff_multiplier, 2.0);
         EXPECT_EQ(s.pop.default_subscription, Subscription::Mode::all);
-        EXPECT_EQ(s.zstd_level, 3);
+        EXPECT_EQ(s.zstd_level, 1);
         EXPECT_TRUE(s.ack.registry);
         EXPECT_EQ(s.ack.registry_bytes, 64 << 20);
         EXPECT_TRUE(s.dedup.cache);
