@@ -1,5 +1,8 @@
-// Scheduled statistics refreshes count a large queue less often than the others.
+// Scheduled statistics refreshes read only the changed partitions of a large queue, and count a
+// queue with very many of those less often.
 #include "sql/sql_fixture.hpp"
+
+#include <random>
 
 namespace queen::test {
 namespace {
@@ -9,6 +12,7 @@ namespace {
 class LargeQueueStats : public SqlTest {
 protected:
     LargeQueueStats() : SqlTest(Database::own) {
+        mutate({"_is_large_queue", "> 2000", "> 1"});
         mutate({"_recount_interval", "> 50000 THEN p_partitions * interval '300 microseconds'",
                 "> 1 THEN interval '100 s'"});
         sql.script("insert into queen.queues (id, name) "
@@ -89,6 +93,108 @@ TEST_F(LargeQueueStats, LagIsReportedAsOfTheLastCount) {
     EXPECT_EQ(field("cluster_figures_v1(10)", "{groups,0,age}"), 5);
     EXPECT_EQ(field("search_groups_v1(tenant, 'c', null, '', 'lag', 10, 0)", "{rows,0,lagSeconds}"),
               5);
+}
+
+/// Queue q counts as large.
+class ChangedPartitions : public SqlTest {
+protected:
+    ChangedPartitions() : SqlTest(Database::own) { mutate({"_is_large_queue", "> 2000", "> 0"}); }
+
+    void wait(int seconds) { clock(now += seconds); }
+    void consume(const std::string& group, int partitions = 100) {
+        wildcard({.group = group, .auto_ack = true, .partitions = partitions});
+    }
+    /// @return the stored statistics
+    std::string refresh() {
+        sql.script("select queen.refresh_stats_step_v1(null, 10, false)");
+        return sql.one(R"sql(
+            select (select string_agg((to_jsonb(s) - '{fingerprint, as_of, counted_at, sampled_at,
+                                       sampled_pushed, sampled_consumed}'::text[])::text, '')
+                    from queen.queue_stats s)
+                || (select coalesce(string_agg(g::text, ' ' order by consumer_group), '')
+                    from queen.group_stats g))sql");
+    }
+    /// The statistics that a small queue would get.
+    std::string recount() {
+        sql.script("begin; delete from queen.queue_stats; delete from queen.group_stats");
+        mutate({"_is_large_queue", "> 0", "< 0"});
+        std::string statistics = refresh();
+        sql.script("rollback");
+        return statistics;
+    }
+    std::int64_t examined() { return sql.integer("select examined from queen.large_queue_stats"); }
+
+    int now = 0;
+};
+
+TEST_F(ChangedPartitions, AnIdlePartitionIsNotRead) {
+    for (int i = 0; i < 20; ++i) {
+        push("q", "p" + std::to_string(i), {"a"});
+    }
+    consume("g");
+    wait(130);
+    refresh();
+    EXPECT_EQ(examined(), 20);
+    wait(10);
+    push("q", "p3", {"b"});
+    push("q", "new", {"a"});
+    EXPECT_EQ(refresh(), recount());
+    EXPECT_EQ(examined(), 2);
+    consume("g");
+    for (int i = 0; i < 2; ++i) {
+        wait(130);
+        EXPECT_EQ(refresh(), recount());
+    }
+    EXPECT_EQ(examined(), 0);
+}
+
+TEST_F(ChangedPartitions, ThePeriodicFullScanFindsAGroupThatDidNotRegister) {
+    push("q", "p", {"a", "b"});
+    consume("g");
+    wait(130);
+    refresh();
+    pop({.group = "pinned", .budget = 1});
+    wait(301);
+    EXPECT_EQ(refresh(), recount());
+}
+
+TEST_F(ChangedPartitions, RandomChangesGiveTheStatisticsOfAFullCount) {
+    mutate({"_full_scan_interval", "5 minutes", "5 days"});
+    std::mt19937 random(1);
+    const auto any = [&](unsigned count) { return static_cast<int>(random() % count); };
+    push("q", "p0", {"first"});
+    for (int step = 0; step < 150; ++step) {
+        const std::string partition = "p" + std::to_string(any(5));
+        const std::string group = "g" + std::to_string(any(2));
+        const std::string id = std::to_string(step);
+        const int kind = any(12);
+        if (kind < 3) {
+            push("q", partition, {id, id + "b"});
+        } else if (kind < 7) {
+            consume("g0");
+            consume("g1");
+        } else if (kind == 7) {
+            push("q", partition, {id});
+            wildcard({.group = group, .worker = id});
+            ack({{id, any(2) == 0 ? "dlq" : "failed"}}, id, partition, group);
+        } else if (kind == 8) {
+            configure("q", R"({"retentionEnabled": true, "retentionSeconds": )" +
+                               std::to_string(500 * any(4)) + "}");
+        } else if (kind == 9) {
+            sql.query("select queen.log_seek_consumer_group_v1($1, 'q', $2, $3)",
+                      {group, false, "2030-01-01Z"});
+        } else if (kind == 10) {
+            sql.script(any(2) == 0
+                           ? "select queen.purge_queue_step_v1(tests.tenant(), 'q', null, null)"
+                           : "select queen.log_delete_consumer_group_v1('g1')");
+        } else {
+            sql.script("delete from queen.log_dlq");
+        }
+        sql.script("select queen.log_retention_step_v1(partition_id, cutoff, completed_cutoff, 99) "
+                   "from queen.log_due_v1('retention', null, null, null, 99)");
+        wait(any(2) == 0 ? 1 : 130);
+        ASSERT_EQ(refresh(), recount()) << "step " << step << " of kind " << kind;
+    }
 }
 
 } // namespace

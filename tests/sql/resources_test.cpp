@@ -384,10 +384,10 @@ TEST_F(ResourcesPlan, ListsReadEachPartitionOnce) {
 
 // Only the fingerprint is computed, and only for the queues of the step.
 TEST_F(ResourcesPlan, ARefreshReadsAnUnchangedQueueOnceAndNoSegments) {
-    sql.query("select queen.refresh_stats_step_v1(null, 100)"); // nothing is written below
     const std::string before_q = sql.one("select coalesce((select max(id::text) from queen.queues "
                                          "where id < (select id from queen.queues where name = "
                                          "'q')), '00000000-0000-0000-0000-000000000000')");
+    sql.query("select queen.refresh_stats_step_v1($1, 1)", {before_q}); // nothing is written below
     for (const std::string mode : {"auto", "force_generic_plan"}) {
         EXPECT_EQ(touched("queen.refresh_stats_step_v1('" + before_q + "', 1)", mode),
                   "log_consumers 0 100\nlog_partitions 0 50\nlog_segments 0 0\n")

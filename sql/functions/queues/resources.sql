@@ -77,9 +77,20 @@ LANGUAGE sql STABLE STRICT SET enable_sort = off AS $$
     SELECT p.id FROM queen._partition_by_name(p_qid, p_name) p
 $$;
 
+-- The partitions of a queue. If p_pids is not null, only those, which must belong to the queue.
+CREATE OR REPLACE FUNCTION queen._partitions_of(p_qid uuid, p_pids uuid[])
+RETURNS SETOF queen.log_partitions
+LANGUAGE sql STABLE AS $$
+    SELECT * FROM queen.log_partitions l WHERE p_pids IS NULL AND l.queue_id = p_qid
+    UNION ALL
+    SELECT l.* FROM unnest(p_pids) AS u (id),
+                    LATERAL (SELECT * FROM queen.log_partitions l WHERE l.id = u.id OFFSET 0) l
+    WHERE p_pids IS NOT NULL
+$$;
+
 -- The partitions of some queues, each as its queue as a whole sees it. done: the offset that the
 -- backlog lies above. held: a live lease, or the delay after a failure, keeps it from somebody.
-CREATE OR REPLACE FUNCTION queen._queue_figures(p_qids uuid[], p_now timestamptz)
+CREATE OR REPLACE FUNCTION queen._queue_figures(p_qids uuid[], p_now timestamptz, p_pids uuid[] DEFAULT NULL)
 RETURNS TABLE (queue_id uuid, pid uuid, name text, created_at timestamptz,
                last_write_at timestamptz, newest_at timestamptz, log_start bigint,
                last_offset bigint, segments bigint, bytes bigint, total bigint, done bigint,
@@ -108,7 +119,7 @@ LANGUAGE sql STABLE ROWS 1000 AS $$
                (SELECT true FROM queen.log_dropped o WHERE o.queue_id = u.qid LIMIT 1) AS has_dropped
         OFFSET 0) y
     CROSS JOIN LATERAL (
-        SELECT * FROM queen.log_partitions l WHERE l.queue_id = u.qid OFFSET 0) p
+        SELECT * FROM queen._partitions_of(u.qid, p_pids) OFFSET 0) p
     CROSS JOIN LATERAL (
         SELECT min(c.committed) FILTER (WHERE c.consumer_group <> '__QUEUE_MODE__') AS named,
                min(c.committed) AS lowest,
@@ -156,7 +167,8 @@ LANGUAGE sql STABLE ROWS 1000 AS $$
 $$;
 
 -- The partitions of one queue as one group sees them.
-CREATE OR REPLACE FUNCTION queen._group_figures(p_qid uuid, p_group text, p_now timestamptz)
+CREATE OR REPLACE FUNCTION queen._group_figures(
+    p_qid uuid, p_group text, p_now timestamptz, p_pids uuid[] DEFAULT NULL)
 RETURNS TABLE (pid uuid, name text, newest_at timestamptz, last_offset bigint, done bigint,
                backlog bigint, processing bigint, held boolean, delayed bigint, shared boolean)
 LANGUAGE sql STABLE ROWS 1000 AS $$
@@ -173,7 +185,7 @@ LANGUAGE sql STABLE ROWS 1000 AS $$
           WHERE m.queue_id = p_qid AND m.consumer_group = p_group
             AND p_group <> '__QUEUE_MODE__') g
     CROSS JOIN LATERAL (
-        SELECT * FROM queen.log_partitions l WHERE l.queue_id = p_qid OFFSET 0) p
+        SELECT * FROM queen._partitions_of(p_qid, p_pids) OFFSET 0) p
     LEFT JOIN LATERAL (
         SELECT * FROM queen.log_consumers l
         WHERE l.partition_id = p.id AND l.consumer_group = p_group OFFSET 0) c ON true

@@ -1,16 +1,9 @@
 -- Computes the cached statistics (functions/statistics/rates.sql), a page of queues at a time.
 -- Lock order: queues FOR KEY SHARE, skipping those that are being deleted, then statistics by queue id.
 
--- Counting a queue reads all its partitions, at about 15 microseconds each. Scheduled refreshes leave
--- a large queue alone for this long, which keeps it under 5% of a core. Null for other queues.
-CREATE OR REPLACE FUNCTION queen._recount_interval(p_partitions bigint) RETURNS interval
-LANGUAGE sql IMMUTABLE AS $$
-    SELECT CASE WHEN p_partitions > 50000 THEN p_partitions * interval '300 microseconds' END
-$$;
-
 -- Refreshes the next p_limit queues behind p_after. next is null after the last one. Queues whose
 -- fingerprint is unchanged are counted in the result but not computed again. So is a large queue
--- whose _recount_interval has not passed, unless p_force is set.
+-- (large.sql) whose _recount_interval has not passed, unless p_force is set.
 --
 -- A new value of pushed or consumed makes the one before it a sample, when the newest is 45 s old:
 -- they then lie 22 s apart or more whatever the interval, and 16 of them reach back 5 minutes. A
@@ -30,14 +23,20 @@ DECLARE
     v_large record;
     v_changed uuid[];
     v_fingerprints bigint[];
+    v_active uuid[];  -- of a large queue: the partitions to compute; null for other queues
+    v_groups text[];
     v_rows bigint;
 BEGIN
-    -- A large queue is a page of its own. It gets no fingerprint, which would read it twice more.
-    SELECT s.queue_id AS id, s.partitions,
-           p_force OR v_now NOT BETWEEN s.as_of AND s.as_of + queen._recount_interval(s.partitions) AS due
+    -- A large queue is a page of its own.
+    SELECT k.id, k.partitions, p_force OR NOT EXISTS (
+               SELECT FROM queen.large_queue_stats l
+               WHERE l.queue_id = k.id
+                 AND v_now BETWEEN l.scanned_at AND l.scanned_at + queen._recount_interval(l.examined)) AS due
     INTO v_large
-    FROM queen.queue_stats s WHERE s.as_of IS NOT NULL AND s.queue_id BETWEEN v_page[1] AND v_last
-    ORDER BY s.queue_id LIMIT 1;
+    FROM (SELECT k.queue_id AS id, count(*) AS partitions FROM queen.log_partition_keys k
+          WHERE k.queue_id BETWEEN v_page[1] AND v_last
+          GROUP BY k.queue_id HAVING queen._is_large_queue(count(*))
+          ORDER BY k.queue_id LIMIT 1) k;
     IF FOUND THEN
         v_last := v_page[greatest(array_position(v_page, v_large.id) - 1, 1)];
     END IF;
@@ -69,6 +68,12 @@ BEGIN
     END IF;
     PERFORM 1 FROM queen.queue_stats s WHERE s.queue_id = ANY (v_qids)
     ORDER BY s.queue_id FOR NO KEY UPDATE;
+    IF v_large.id = v_page[1] THEN
+        SELECT * INTO v_active, v_groups
+        FROM queen._scan_large_queue(v_large.id, v_large.partitions, v_now, p_force);
+    ELSE
+        DELETE FROM queen.large_queue_stats l WHERE l.queue_id = ANY (v_qids);
+    END IF;
 
     WITH figures AS (
         SELECT f.queue_id, count(*) AS partitions, sum(f.segments)::bigint AS segments,
@@ -89,20 +94,26 @@ BEGIN
                          SELECT s.created_at FROM queen.log_segments s
                          WHERE s.partition_id = w.pid AND s.base_offset <= w.done + 1
                          ORDER BY s.base_offset DESC LIMIT 1) END AS waits
-              FROM queen._queue_figures(v_qids, v_now) w
+              FROM queen._queue_figures(v_qids, v_now, v_active) w
               OFFSET 0) f  -- else each aggregate looks the time up again
         GROUP BY f.queue_id),
     now_is AS (
-        SELECT q.id AS queue_id, q.created_at, coalesce(f.partitions, 0) AS partitions,
-               coalesce(f.segments, 0) AS segments, coalesce(f.bytes, 0) AS bytes,
-               coalesce(f.total, 0) AS total, coalesce(f.backlog, 0) AS backlog,
+        SELECT q.id AS queue_id, q.created_at,
+               CASE WHEN v_active IS NULL THEN coalesce(f.partitions, 0)
+                    ELSE v_large.partitions END AS partitions,
+               coalesce(f.segments, 0) + coalesce(idle.segments, 0) AS segments,
+               coalesce(f.bytes, 0) + coalesce(idle.bytes, 0) AS bytes,
+               coalesce(f.total, 0) + coalesce(idle.total, 0) AS total,
+               coalesce(f.pushed, 0) + coalesce(idle.pushed, 0) AS pushed,
+               coalesce(f.consumed, 0) + coalesce(idle.consumed, 0) AS consumed,
+               coalesce(f.backlog, 0) AS backlog,
                coalesce(f.processing, 0) AS processing, coalesce(f.dead, 0) AS dead,
                coalesce(f.dead_kept, 0) AS dead_kept, coalesce(f.behind, 0) AS behind, f.lag_min,
                CASE WHEN f.behind > 0 THEN f.lag_max END AS lag_max, f.lag_median, f.waits_oldest,
-               f.waits_newest, f.waits_mean, f.waits_median, coalesce(f.pushed, 0) AS pushed,
-               coalesce(f.consumed, 0) AS consumed, coalesce(f.dropped, 0) AS dropped
+               f.waits_newest, f.waits_mean, f.waits_median, coalesce(f.dropped, 0) AS dropped
         FROM queen.queues q
         LEFT JOIN figures f ON f.queue_id = q.id
+        LEFT JOIN queen.large_queue_stats idle ON idle.queue_id = v_large.id AND v_active IS NOT NULL
         WHERE q.id = ANY (v_qids)),
     stored AS (
         INSERT INTO queen.queue_stats AS s
@@ -167,8 +178,7 @@ BEGIN
         SELECT p.queue_id, c.consumer_group, count(*) AS partitions,
                sum(d.backlog)::bigint AS backlog, min(d.waits) AS waits_oldest
         FROM unnest(v_qids) AS u (qid)
-        CROSS JOIN LATERAL (
-            SELECT * FROM queen.log_partitions l WHERE l.queue_id = u.qid OFFSET 0) p
+        CROSS JOIN LATERAL (SELECT * FROM queen._partitions_of(u.qid, v_active) OFFSET 0) p
         CROSS JOIN LATERAL (
             SELECT l.consumer_group, greatest(l.committed, p.log_start - 1) AS done,
                    coalesce(l.delivered_to - l.committed - l.unfinished, 0) AS finished
@@ -182,8 +192,8 @@ BEGIN
         GROUP BY p.queue_id, c.consumer_group),
     whole AS (
         SELECT w.queue_id, w.consumer_group, w.backlog, w.waits_oldest
-        FROM seen w, LATERAL (SELECT q.partitions FROM queen.queue_stats q
-                              WHERE q.queue_id = w.queue_id OFFSET 0) q
+        FROM seen w, LATERAL (SELECT coalesce(cardinality(v_active), q.partitions) AS partitions
+                              FROM queen.queue_stats q WHERE q.queue_id = w.queue_id OFFSET 0) q
         WHERE w.partitions = q.partitions),
     rest AS (
         SELECT w.queue_id, w.consumer_group FROM seen w
@@ -192,6 +202,7 @@ BEGIN
         FROM queen.consumer_groups_metadata m
         WHERE m.queue_id = ANY (v_qids)
           AND m.consumer_group <> '__QUEUE_MODE__'
+        UNION SELECT v_large.id, unnest(v_groups)
         EXCEPT
         SELECT w.queue_id, w.consumer_group FROM whole w),
     now_is AS (
@@ -203,7 +214,7 @@ BEGIN
                    WHERE s.partition_id = f.pid AND s.base_offset <= f.done + 1
                    ORDER BY s.base_offset DESC LIMIT 1) END)
         FROM rest g
-        LEFT JOIN LATERAL queen._group_figures(g.queue_id, g.consumer_group, v_now) f ON true
+        LEFT JOIN LATERAL queen._group_figures(g.queue_id, g.consumer_group, v_now, v_active) f ON true
         GROUP BY g.queue_id, g.consumer_group),
     gone AS (
         DELETE FROM queen.group_stats o
@@ -228,8 +239,8 @@ BEGIN
 
     -- The statements above had their own snapshots: a fingerprint is valid only if it still holds.
     UPDATE queen.queue_stats s SET
-        as_of = CASE WHEN queen._recount_interval(s.partitions) IS NOT NULL THEN v_now END,
-        fingerprint = CASE WHEN queen._recount_interval(s.partitions) IS NULL THEN (
+        as_of = CASE WHEN v_active IS NOT NULL THEN v_now END,
+        fingerprint = CASE WHEN v_active IS NULL THEN (
             SELECT f.fingerprint FROM queen._queue_fingerprints(s.queue_id, s.queue_id, v_now) f
             WHERE f.fingerprint = v_fingerprints[array_position(v_changed, s.queue_id)]) END
     WHERE s.queue_id = ANY (v_qids);
