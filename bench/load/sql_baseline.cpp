@@ -19,7 +19,6 @@ constexpr const char* kCopyTables = R"(
     CREATE TABLE partitions (LIKE queen.log_partitions INCLUDING ALL) WITH (fillfactor = 70);
     CREATE TABLE consumers (LIKE queen.log_consumers INCLUDING ALL) WITH (fillfactor = 50);
     CREATE TABLE segments (LIKE queen.log_segments INCLUDING ALL);
-    CREATE TABLE txns (LIKE queen.log_txns INCLUDING ALL);
     INSERT INTO partitions (queue_id, name) SELECT gen_random_uuid(), generate_series(1, 1024);
     INSERT INTO consumers (partition_id) SELECT id FROM partitions)";
 
@@ -30,12 +29,10 @@ constexpr const char* kAppend = R"(
             stored_bytes = stored_bytes + bytes, newest_at = now()
         FROM unnest($1::uuid[]) WITH ORDINALITY AS u (id, n), size
         WHERE p.id = u.id
-        RETURNING p.id, last_offset - messages + 1 AS base, last_offset, u.n::int - 1 AS n),
-    stored AS (
-        INSERT INTO segments (partition_id, base_offset, end_offset, created_at, blob)
-        SELECT id, base, last_offset, now(), substr($2, n * bytes + 1, bytes) FROM allocated, size)
-    INSERT INTO txns (partition_id, base_offset, end_offset, created_at, hashes)
-    SELECT id, base, last_offset, now(), substr($2, 1, 16 * messages) FROM allocated, size)";
+        RETURNING p.id, last_offset - messages + 1 AS base, last_offset, u.n::int - 1 AS n)
+    INSERT INTO segments (partition_id, base_offset, end_offset, created_at, blob, hashes)
+    SELECT id, base, last_offset, now(), substr($2, n * bytes + 1, bytes), substr($2, 1, 16 * messages)
+    FROM allocated, size)";
 
 // Every claim reads the partition's only segment, so the run needs no backlog.
 constexpr const char* kClaim = R"(

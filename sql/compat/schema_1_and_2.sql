@@ -125,8 +125,11 @@ LANGUAGE plpgsql STABLE AS $$
 DECLARE
     v_start timestamptz;
     v_left  bigint := p_bytes;
+    v_edge  bigint;  -- within the stored hashes
 BEGIN
-    SELECT queen._clock() - make_interval(secs => q.dedup_window_seconds) INTO v_start
+    SELECT queen._clock() - make_interval(secs => q.dedup_window_seconds),
+           least(greatest(p_edge, p.txns_start), p.last_offset)
+    INTO v_start, v_edge
     FROM queen.log_partitions p,
          LATERAL (SELECT * FROM queen.queues q WHERE q.id = p.queue_id LIMIT 1) q
     WHERE p.id = p_pid;
@@ -135,8 +138,9 @@ BEGIN
     END IF;
     IF p_downwards THEN
         FOR base_offset, end_offset, created_at, hashes IN
-            SELECT t.base_offset, t.end_offset, t.created_at, t.hashes FROM queen.log_txns t
-            WHERE t.partition_id = p_pid AND t.base_offset <= p_edge
+            SELECT t.base_offset, t.end_offset, t.created_at, t.hashes
+            FROM queen._hash_row(p_pid, p_edge) e,
+                 queen._hash_rows(p_pid, e.base_offset - p_bytes / 16 - 1, e.base_offset) t
             ORDER BY t.base_offset DESC
         LOOP
             EXIT WHEN v_left <= 0 OR created_at < v_start;
@@ -145,12 +149,9 @@ BEGIN
         END LOOP;
     ELSE
         FOR base_offset, end_offset, created_at, hashes IN
-            SELECT t.base_offset, t.end_offset, t.created_at, t.hashes FROM queen.log_txns t
-            WHERE t.partition_id = p_pid
-              AND t.base_offset >= coalesce((SELECT e.base_offset FROM queen.log_txns e
-                                             WHERE e.partition_id = p_pid
-                                               AND e.base_offset <= p_edge
-                                             ORDER BY e.base_offset DESC LIMIT 1), p_edge)
+            SELECT t.base_offset, t.end_offset, t.created_at, t.hashes
+            FROM queen._hash_rows(p_pid, v_edge, v_edge) e,
+                 queen._hash_rows_from(p_pid, e.base_offset, e.end_offset + p_bytes / 16 + 1) t
             ORDER BY t.base_offset
         LOOP
             EXIT WHEN v_left <= 0;

@@ -142,7 +142,7 @@ TEST_F(AckByHash, PurgedHashesAreUnresolved) {
     push("q", "p", {"a"});
     push("q", "p", {"b"});
     lease();
-    sql.script("delete from queen.log_txns where base_offset = 0");
+    sql.script("select tests.separate_hashes(0); delete from queen.log_txns");
     sql.script("update queen.log_partitions set txns_start = 1");
     const std::string answer = ack({{"a", "completed"}});
     EXPECT_EQ(member(answer, "unresolvedHashes"), "[\"" + hash_hex("a") + "\"]");

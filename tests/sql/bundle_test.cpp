@@ -59,6 +59,14 @@ TEST_F(Bundle, ReplacesAStoredSegmentOnce) {
     EXPECT_EQ(push("q", "p", {"e"}), "duplicate 0:4");
 }
 
+TEST_F(Bundle, ReplacesASegmentOfAnEarlierRelease) {
+    push("q", "p", {"a", "b", "c", "d", "e", "f"});
+    sql.script("select tests.separate_hashes()");
+    EXPECT_TRUE(sql.yes("select " + split()));
+    EXPECT_EQ(sql.integer("select count(*) from tests.hash_rows()"), 3);
+    EXPECT_EQ(push("q", "p", {"e"}), "duplicate 0:4");
+}
+
 TEST_F(Bundle, KeepsWhatIsKnownAboutRepeatedIds) {
     push("q", "p", {"a", "b", "c", "d", "e", "f"});
     sql.script("select " + split());

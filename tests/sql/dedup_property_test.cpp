@@ -16,9 +16,9 @@ using broker::PushSegment;
 // Leaving out the id alone changes nothing here, since no two segments bear one stamp: that both
 // are asked for is tested in push_vouch_test.cpp.
 const Breaks kBreaks{
-    {"from", {"p_range_from[s.n] < s.lowest", "true"}},
+    {"from", {"p_range_from[w.n] < p.lowest", "true"}},
     {"end", {"greatest(p_upto, p_lowest - 1)", "p_last"}},
-    {"stamp", {"AND p_range_at[w.n] = p.newest_at", ""}},
+    {"stamp", {"p_range_upto[w.n], p_range_at[w.n])", "p_range_upto[w.n], p.newest_at)"}},
     {"suspects", {"p_suspects + v_compare", "v_compare"}},
     {"index", {"p_suspects + v_index.suspects", "p_suspects"}},
 };
@@ -96,23 +96,30 @@ public:
         window(window_);
     }
     void purge(std::chrono::microseconds before) override {
-        session().query("delete from queen.log_txns where created_at < timestamptz 'epoch' + "
-                        "$1::bigint * interval '1 microsecond'",
-                        {std::int64_t{before.count()}});
+        for (const std::string table : {"log_segments", "log_txns"}) {
+            session().query("delete from queen." + table +
+                                " where created_at < timestamptz 'epoch' + "
+                                "$1::bigint * interval '1 microsecond'",
+                            {std::int64_t{before.count()}});
+        }
         session().script("update queen.log_partitions p set txns_start = coalesce((select "
-                         "min(base_offset) from queen.log_txns), p.last_offset + 1)");
+                         "min(base_offset) from tests.hash_rows()), p.last_offset + 1)");
+        // From now on, the window lies in both tables.
+        session().script("select tests.separate_hashes((txns_start + last_offset) / 2) "
+                         "from queen.log_partitions");
         session().script("select queen.log_purge_dedup_index_v1(2) from generate_series(1, 2)");
     }
     void set_back() override {
         session().script(
             "update queen.log_dedup_runs set partition_id = null where offsets @> (select "
-            "max(end_offset) from queen.log_txns); "
-            "delete from queen.log_segments where base_offset = (select max(base_offset) from "
-            "queen.log_txns having count(*) > 1); "
+            "max(end_offset) from queen.log_segments); "
             "delete from queen.log_txns where base_offset = (select max(base_offset) from "
-            "queen.log_txns having count(*) > 1); "
+            "queen.log_segments having count(*) > 1); "
+            "delete from queen.log_segments where base_offset = (select max(base_offset) from "
+            "queen.log_segments having count(*) > 1); "
             "update queen.log_partitions p set last_offset = t.end_offset, newest_at = "
-            "t.created_at from (select * from queen.log_txns order by base_offset desc limit 1) t");
+            "t.created_at "
+            "from (select * from queen.log_segments order by base_offset desc limit 1) t");
     }
 
 private:

@@ -84,7 +84,7 @@ TEST_F(EncryptionSql, ENC5_ASegmentInTheWrongFormLeavesItsNeighboursAlone) {
     EXPECT_EQ(segments(), 1);
     EXPECT_EQ(multi("y", "array['a','b','c']", "array[false,true,false]"), "queued queued queued");
     EXPECT_EQ(segments(), 4);
-    EXPECT_EQ(sql.integer("select count(*) from queen.log_txns"), 4);
+    EXPECT_EQ(sql.integer("select count(*) from tests.hash_rows()"), 4);
 }
 
 TEST_F(EncryptionSql, ENC5_ADuplicateInTheWrongFormIsRefusedForItsFormFirst) {

@@ -13,7 +13,7 @@ TEST_F(Push, GivesConsecutiveOffsetsAndStoresBlobHashesAndRange) {
     const SqlRows rows =
         sql.query("select s.base_offset, s.end_offset, s.blob, t.base_offset, t.end_offset, "
                   "t.hashes, s.created_at = t.created_at from queen.log_segments s "
-                  "join queen.log_txns t using (partition_id, base_offset) "
+                  "join tests.hash_rows() t using (partition_id, base_offset) "
                   "where s.partition_id = $1 order by 1",
                   {pid()});
     ASSERT_EQ(rows.size(), 2u);
@@ -64,7 +64,7 @@ TEST_F(Push, ADuplicateAnywhereInTheSegmentWritesNothing) {
     EXPECT_EQ(sql.one("select (p.*)::text from queen.log_partitions p where id = $1", {pid()}),
               before);
     EXPECT_EQ(sql.integer("select count(*) from queen.log_segments"), 1);
-    EXPECT_EQ(sql.integer("select count(*) from queen.log_txns"), 1);
+    EXPECT_EQ(sql.integer("select count(*) from tests.hash_rows()"), 1);
     EXPECT_EQ(push("q", "p", {"c"}), "queued 2");
 }
 
@@ -130,7 +130,7 @@ TEST_F(Push, AWindowOfZeroAcceptsEverythingAndStillKeepsTheSidecar) {
     configure("q", R"({"dedupWindowSeconds": 0})");
     EXPECT_EQ(push("q", "p", {"a"}), "queued 0");
     EXPECT_EQ(push("q", "p", {"a"}), "queued 1");
-    EXPECT_EQ(sql.integer("select count(*) from queen.log_txns"), 2);
+    EXPECT_EQ(sql.integer("select count(*) from tests.hash_rows()"), 2);
 }
 
 // DED-4: the broker vouches that it compared every offset up to `verified`.
@@ -154,7 +154,7 @@ TEST_F(Push, AStaleVouchStillFindsWhatWasPushedSince) {
 TEST_F(Push, OffsetsBelowThePurgedSidecarAreNotCompared) {
     push("q", "p", {"a"});
     push("q", "p", {"b"});
-    sql.script("delete from queen.log_txns where base_offset = 0");
+    sql.script("select tests.separate_hashes(0); delete from queen.log_txns");
     sql.script("update queen.log_partitions set txns_start = 1");
     EXPECT_EQ(push("q", "p", {"b"}), "duplicate 0:1");
     EXPECT_EQ(push("q", "p", {"a"}), "queued 2");

@@ -27,7 +27,7 @@ protected:
             {ids.size(), hashes, id, from, upto, at});
     }
     std::string stamp(std::int64_t offset) {
-        return sql.one("select created_at from queen.log_txns where partition_id = $1 and "
+        return sql.one("select created_at from queen.log_segments where partition_id = $1 and "
                        "base_offset <= $2 and end_offset >= $2",
                        {pid(), offset});
     }
@@ -91,7 +91,6 @@ TEST_F(PushVouch, F13_AVouchWithAnotherStampIsNotBelieved) {
     push_at(2, {"b"});
     const auto lost = stamp(1);
     sql.script(
-        "delete from queen.log_txns where base_offset = 1; "
         "delete from queen.log_segments where base_offset = 1; "
         "update queen.log_partitions set last_offset = 0, newest_at = '2030-01-01 00:00:01Z'");
     push_at(3, {"c"});
@@ -127,7 +126,7 @@ TEST_F(PushVouch, F13_RetentionBelowALowerEndIsNoExcuse) {
     push("q", "p", {"a"});
     push("q", "p", {"b"});
     push("q", "p", {"c"});
-    sql.script("delete from queen.log_txns where base_offset = 0");
+    sql.script("select tests.separate_hashes(0); delete from queen.log_txns");
     EXPECT_EQ(push_vouched({"b"}, 1, 2), "duplicate/2") << "the row is gone, but not purged";
     sql.script("update queen.log_partitions set txns_start = 1");
     EXPECT_EQ(push_vouched({"b"}, 1, 2), "duplicate/1") << "offset 1 can still be compared";
@@ -144,8 +143,7 @@ TEST_F(PushVouch, AnIncompleteVouchIsNone) {
         const auto at = call.find(null + " => ") + null.size() + 4;
         call.replace(at, call.find_first_of(",)", at) - at, "null");
         EXPECT_EQ(member(sql.one(call, {hash("a")}), "status"), "duplicate") << null;
-        sql.script("delete from queen.log_txns where base_offset > 0; "
-                   "delete from queen.log_segments where base_offset > 0; "
+        sql.script("delete from queen.log_segments where base_offset > 0; "
                    "update queen.log_partitions set last_offset = 0");
     }
 }

@@ -123,6 +123,7 @@ TEST_F(Queues, DeletingTakesEverythingAndLeavesOthersAlone) {
         push(queue, "r", {"b"});
         wildcard({.queue = queue});
     }
+    sql.script("select tests.separate_hashes()");
     EXPECT_TRUE(remove());
     for (const std::string table :
          {"queues", "log_partitions", "log_segments", "log_txns", "log_consumers",

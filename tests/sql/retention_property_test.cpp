@@ -24,9 +24,9 @@ const Breaks kBreaks{
     {"completed_younger", {"g.created_at < p_completed_cutoff", "true"}},
     {"bound", {"u.may AND u.n <= greatest(p_max_rows, 1)\n", "u.may\n"}},
     {"more", {"NOT v_walk.more,", "true,"}},
-    {"oldest", {"oldest_live_at = v_walk.oldest\n", "oldest_live_at = p.oldest_live_at\n"}},
+    {"oldest", {"oldest_live_at = v_walk.oldest,", "oldest_live_at = p.oldest_live_at,"}},
     {"hashes", {"AND s.end_offset < v_part.log_start", ""}},
-    {"first_push", {"CASE WHEN p.segment_count = 0 THEN s.at", "CASE WHEN false THEN s.at"}},
+    {"first_push", {"CASE WHEN p.segment_count = 0 THEN w.at", "CASE WHEN false THEN w.at"}},
     {"books", {"segment_count = p.segment_count - v_walk.segments", "segment_count = 0"}},
 };
 
@@ -69,6 +69,9 @@ public:
         switch (step.kind) {
         case Step::push:
             push(1 + step.a % 3);
+            if (step.b == 0) {
+                session().script("select tests.separate_hashes()");
+            }
             break;
         case Step::pop:
             session().query("select tests.claim('q', $1, '{p}', $2, 60, 'w', true)",
@@ -230,7 +233,8 @@ private:
                 "oldest_live_at - timestamptz '2030-01-01 00:00:00+00')::bigint::text, '-'), "
                 "txns_start, coalesce(extract(epoch from oldest_txn_at - timestamptz '2030-01-01 "
                 "00:00:00+00')::bigint::text, '-'), (select count(*) from queen.log_segments), "
-                "(select count(*) from queen.log_txns), (select coalesce(sum(messages_deleted), 0) "
+                "(select count(*) from tests.hash_rows()), (select coalesce(sum(messages_deleted), "
+                "0) "
                 "from queen.retention_history)) from queen.log_partitions") == want);
     }
 

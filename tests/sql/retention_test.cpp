@@ -215,7 +215,9 @@ TEST_F(Retention, HashesLiveAsLongAsTheirMessagesAndTheWindow) {
     EXPECT_EQ(purge(5000), "0 rows, from 0, done");
     pop({});
     EXPECT_EQ(member(ack({{"c", "completed"}}), "acked"), "3");
+    clock(20);
     EXPECT_EQ(evict(5), "1 of 2 messages, from 2, done");
+    clock(5000);
     EXPECT_EQ(due("txns"), "p 4100 -"); // 900 s is the longest of the three
     EXPECT_EQ(purge(4100), "1 rows, from 2, done");
     EXPECT_EQ(due("txns"), "");
@@ -223,7 +225,7 @@ TEST_F(Retention, HashesLiveAsLongAsTheirMessagesAndTheWindow) {
     // With the window off the ack still finds its message.
     configure("q", R"({"dedupWindowSeconds": 0})");
     EXPECT_EQ(evict(500), "1 of 1 messages, from 3, done");
-    EXPECT_EQ(purge(4100), "1 rows, from 3, done");
+    EXPECT_EQ(purge(4100), "0 rows, from 3, done") << "expired hashes go with their segment";
     expect_invariants();
     push_at(5001, {"d"});
     expect_invariants();
@@ -233,14 +235,37 @@ TEST_F(Retention, HashesLiveAsLongAsTheirMessagesAndTheWindow) {
 
 TEST_F(Retention, TheHorizonOfHashesIsTheLongestOfWindowCompletedAndAQuarterOfAnHour) {
     push_at(0, {"a"});
-    clock(100'000);
     evict(500);
+    clock(100'000);
     configure("q", R"({"dedupWindowSeconds": 0})");
     EXPECT_EQ(due("txns"), "p 99100 -");
     configure("q", R"({"dedupWindowSeconds": 2000})");
     EXPECT_EQ(due("txns"), "p 98000 -");
     configure("q", R"({"dedupWindowSeconds": 2000, "completedRetentionSeconds": 3000})");
     EXPECT_EQ(due("txns"), "p 97000 -");
+}
+
+TEST_F(Retention, HashesThatHaveExpiredAreRemovedWithTheirSegments) {
+    const auto kept = [this] {
+        return sql.query("select base_offset from queen.log_txns order by 1").column(0);
+    };
+    for (const int second : {0, 1, 2, 3, 4}) {
+        push_at(second, {std::to_string(second)});
+    }
+    sql.script("select tests.separate_hashes(0)");
+    clock(3602);
+    evict(1.5);
+    EXPECT_EQ(kept(), "");
+    expect_invariants();
+    evict(2.5);
+    EXPECT_EQ(kept(), "2") << "the edge belongs to the window";
+    EXPECT_EQ(push("q", "p", {"2"}), "duplicate 0:2");
+    clock(9000);
+    evict(3.5);
+    EXPECT_EQ(kept(), "2 3") << "hashes leave from the front";
+    expect_invariants();
+    EXPECT_EQ(purge(9000), "2 rows, from 4, done");
+    expect_invariants();
 }
 
 TEST_F(Retention, WhatIsInTheDedupWindowIsKnownThoughItsMessageWent) {

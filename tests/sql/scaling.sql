@@ -22,13 +22,15 @@ CREATE PROCEDURE grow(n integer) LANGUAGE sql AS $$
          LATERAL (SELECT CASE WHEN size > 0 THEN queen._clock() - interval '10 min' END) a (at);
     UPDATE queen.log_partitions SET last_offset = n - 1, segment_count = n WHERE id = id('deep/p1');
 
-    INSERT INTO queen.log_segments (partition_id, base_offset, end_offset, created_at, blob)
-    SELECT id, i, i, newest_at, 'x' FROM queen.log_partitions, generate_series(0, last_offset) i
+    -- The older half of a partition has its hashes where earlier releases wrote them.
+    INSERT INTO queen.log_segments (partition_id, base_offset, end_offset, created_at, blob, hashes)
+    SELECT id, i, i, newest_at, 'x', CASE WHEN i >= last_offset / 2 THEN uuid_send(id('m' || i)) END
+    FROM queen.log_partitions, generate_series(0, last_offset) i
     ON CONFLICT DO NOTHING;
 
     INSERT INTO queen.log_txns (partition_id, base_offset, end_offset, created_at, hashes)
     SELECT partition_id, base_offset, end_offset, created_at, uuid_send(id('m' || base_offset))
-    FROM queen.log_segments
+    FROM queen.log_segments WHERE hashes IS NULL
     ON CONFLICT DO NOTHING;
 
     INSERT INTO queen.log_dlq (id, queue_id, partition_id, consumer_group, "offset", transaction_id)

@@ -10,6 +10,21 @@ CREATE SCHEMA tests;
 CREATE FUNCTION tests.tenant() RETURNS uuid
 LANGUAGE sql IMMUTABLE AS $$ SELECT '00000000-0000-0000-0000-000000000001'::uuid $$;
 
+CREATE FUNCTION tests.hash_rows() RETURNS SETOF queen.log_txns LANGUAGE sql STABLE AS $$
+    TABLE queen.log_txns
+    UNION ALL
+    SELECT partition_id, base_offset, end_offset, created_at, hashes FROM queen.log_segments
+    WHERE hashes IS NOT NULL
+$$;
+
+-- Moves hashes from their segments to log_txns, where earlier releases wrote them.
+CREATE FUNCTION tests.separate_hashes(p_upto bigint = NULL) RETURNS void LANGUAGE sql AS $$
+    INSERT INTO queen.log_txns
+    SELECT partition_id, base_offset, end_offset, created_at, hashes FROM queen.log_segments
+    WHERE hashes IS NOT NULL AND (base_offset > p_upto) IS NOT TRUE;
+    UPDATE queen.log_segments SET hashes = NULL WHERE (base_offset > p_upto) IS NOT TRUE;
+$$;
+
 CREATE FUNCTION tests.claim(
     p_queue text, p_group text, p_names text[], p_messages integer, p_lease_s integer,
     p_worker text, p_auto_ack boolean = false, p_max_partitions integer = NULL,

@@ -255,7 +255,8 @@ std::string described(const Model& model) {
 std::string stored() {
     return session().one(
                "select coalesce(string_agg(q.name || '/' || p.name || ' ' || (select "
-               "string_agg(encode(t.hashes, 'hex'), '' order by t.base_offset) from queen.log_txns "
+               "string_agg(encode(t.hashes, 'hex'), '' order by t.base_offset) from "
+               "queen.log_segments "
                "t where t.partition_id = p.id) || E'\\n', '' order by q.name, p.name), '') from "
                "queen.log_partitions p join queen.queues q on q.id = p.queue_id") +
            session().one(

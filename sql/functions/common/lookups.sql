@@ -38,13 +38,32 @@ LANGUAGE sql STABLE AS $$
     ORDER BY c.consumer_group DESC LIMIT 1
 $$;
 
+-- Hashes of transaction ids are stored in the row of their segment. They are in log_txns instead if
+-- retention has removed the segment, or if an earlier release wrote it.
+
 -- The row of hashes that holds an offset.
 CREATE OR REPLACE FUNCTION queen._hash_row(p_pid uuid, p_offset bigint)
 RETURNS TABLE (base_offset bigint, created_at timestamptz)
 LANGUAGE sql STABLE AS $$
-    SELECT t.base_offset, t.created_at FROM queen.log_txns t
-    WHERE t.partition_id = p_pid AND t.base_offset <= p_offset
-    ORDER BY t.base_offset DESC LIMIT 1
+    (SELECT s.base_offset, s.created_at FROM queen.log_segments s
+     WHERE s.partition_id = p_pid AND s.base_offset <= p_offset
+     ORDER BY s.base_offset DESC LIMIT 1)
+    UNION ALL
+    (SELECT t.base_offset, t.created_at FROM queen.log_txns t
+     WHERE t.partition_id = p_pid AND t.base_offset <= p_offset
+     ORDER BY t.base_offset DESC LIMIT 1)
+    LIMIT 1
+$$;
+
+-- The rows of hashes that begin in a range of offsets, in no particular order.
+CREATE OR REPLACE FUNCTION queen._hash_rows_from(p_pid uuid, p_first bigint, p_last bigint)
+RETURNS SETOF queen.log_txns
+LANGUAGE sql STABLE AS $$
+    SELECT * FROM queen.log_txns t
+    WHERE t.partition_id = p_pid AND t.base_offset BETWEEN p_first AND p_last
+    UNION ALL
+    SELECT s.partition_id, s.base_offset, s.end_offset, s.created_at, s.hashes FROM queen.log_segments s
+    WHERE s.partition_id = p_pid AND s.base_offset BETWEEN p_first AND p_last AND s.hashes IS NOT NULL
 $$;
 
 -- The first segment that holds p_offset or a later offset. Each branch takes one index step, so the

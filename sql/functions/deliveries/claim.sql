@@ -71,7 +71,7 @@ LANGUAGE sql STABLE AS $$
                         s.base_offset, s.frames, s.bytes
                  FROM (SELECT g.base_offset, g.end_offset - g.base_offset + 1 AS frames, r.first, r.last,
                               queen._uncompressed_size(g.blob) AS bytes,
-                              (SELECT string_agg(h.hashes, '')
+                              (SELECT string_agg(h.hashes, '' ORDER BY h.first)
                                FROM queen._hash_slices(p_pid, r.first, r.last) h) AS hashes
                        FROM queen.log_segments g,
                             LATERAL (SELECT greatest(g.base_offset, p_start) AS first,

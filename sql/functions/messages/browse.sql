@@ -325,8 +325,8 @@ LANGUAGE sql STABLE AS $$
 $$;
 
 -- A message by the hash of its transaction id: one row when the partition is the tenant's, with the
--- newest offset that has the hash, null when the sidecar knows none, and the segment, null once
--- retention took it. The search reads the sidecar downwards, 16 bytes a message.
+-- newest offset that has the hash, null when there is none, and the segment, null once
+-- retention took it. The search reads the hashes from the newest on, 16 bytes a message.
 -- With p_offset it finds only the message at that offset.
 CREATE OR REPLACE FUNCTION queen.log_message_v1(
     p_tenant uuid, p_pid uuid, p_hash bytea, p_offset bigint DEFAULT NULL)
@@ -342,14 +342,22 @@ LANGUAGE sql STABLE AS $$
         SELECT h.pos AS at FROM queen._hashes_between(p.id, p_offset, p_offset) h WHERE h.hash = p_hash
         UNION ALL
        (SELECT x.base_offset + f.idx AS at
-        FROM queen.log_txns x
+        FROM ((SELECT g.base_offset, coalesce(g.hashes, (
+                          SELECT o.hashes FROM queen.log_txns o
+                          WHERE o.partition_id = p.id AND o.base_offset = g.base_offset)) AS hashes
+               FROM queen.log_segments g WHERE g.partition_id = p.id
+               ORDER BY g.base_offset DESC OFFSET 0)
+              UNION ALL
+              (SELECT o.base_offset, o.hashes FROM queen.log_txns o
+               WHERE o.partition_id = p.id AND o.base_offset < p.log_start
+               ORDER BY o.base_offset DESC)
+              OFFSET 0) x
         CROSS JOIN LATERAL (
             -- Found at a multiple of 16 as a rule; else those bytes may be halves of two hashes.
             SELECT min(u.idx) AS idx FROM queen.log_unnest_hashes(x.hashes) u
             WHERE u.h = p_hash) f
-        WHERE p_offset IS NULL AND x.partition_id = p.id AND position(p_hash IN x.hashes) > 0
-          AND f.idx IS NOT NULL
-        ORDER BY x.base_offset DESC LIMIT 1)) t ON true
+        WHERE p_offset IS NULL AND position(p_hash IN x.hashes) > 0 AND f.idx IS NOT NULL
+        LIMIT 1)) t ON true
     LEFT JOIN LATERAL queen.log_segment_at_v1(p.id, t.at) s ON true
     WHERE p.id = p_pid
 $$;

@@ -1,8 +1,8 @@
 -- Appends segments. Pushes, transactions, timers and dead-letter replays all go
 -- through log_append_v1.
 --
--- An append holds the row locks of its partitions until it commits and reads the clock after it has
--- them. Offset order, commit order and timestamp order are therefore the same. The locks are
+-- An append holds the row locks of its partitions until it commits, and a partition's timestamps never
+-- go back. Offset order, commit order and timestamp order are therefore the same. The locks are
 -- FOR NO KEY UPDATE, because FOR UPDATE would block the foreign key checks of pops.
 -- Lock order: queue creation keys ascending, queues, log_partitions by id, leaves.
 -- Errors: 22023 for arguments that do not match (QMULTI, QPUSH, QENCRYPT), 55P03 when a lock is not
@@ -92,16 +92,15 @@ EXCEPTION WHEN lock_not_available THEN
     RETURN;
 END $$;
 
--- Creates and locks the named partitions and returns the addresses of their rows, in input order.
--- Without p_wait the address is null for a partition that another transaction has locked or is
--- creating, or whose id in p_cached is out of date. With p_wait the cached ids are not used.
-CREATE OR REPLACE FUNCTION queen._lock_partitions(
+-- Creates the named partitions and returns their ids, in input order. With p_wait it locks them, and
+-- does not use the ids in p_cached. Without, the id is null for a partition that another transaction
+-- is creating.
+CREATE OR REPLACE FUNCTION queen._open_partitions(
     p_tenants uuid[], p_queues text[], p_partitions text[], p_cached uuid[], p_wait boolean)
-RETURNS tid[]
+RETURNS uuid[]
 LANGUAGE plpgsql AS $$
 DECLARE
-    v_ids  uuid[] := CASE WHEN NOT p_wait THEN p_cached END;
-    v_rows tid[];
+    v_ids uuid[] := CASE WHEN NOT p_wait THEN p_cached END;
 BEGIN
     IF ('00000000-0000-0000-0000-000000000000' <> ALL (v_ids)) IS NOT TRUE THEN
         v_ids := queen._partition_ids(p_tenants, p_queues, p_partitions, v_ids);
@@ -115,20 +114,15 @@ BEGIN
         v_ids := queen._partition_ids(p_tenants, p_queues, p_partitions, v_ids);
     END IF;
     IF NOT p_wait THEN
-        RETURN ARRAY(SELECT (SELECT p.ctid FROM queen.log_partitions p
-                             WHERE p.id BETWEEN w.id AND w.id ORDER BY p.id DESC LIMIT 1
-                             FOR NO KEY UPDATE SKIP LOCKED)
-                     FROM unnest(v_ids) AS w (id));
+        RETURN v_ids;
     END IF;
-    SELECT array_agg(l.tid ORDER BY w.n) INTO v_rows
-    FROM (SELECT * FROM unnest(v_ids) WITH ORDINALITY AS u (id, n) ORDER BY u.id OFFSET 0) w
-    LEFT JOIN LATERAL (SELECT p.ctid AS tid FROM queen.log_partitions p
-                       WHERE p.id BETWEEN w.id AND w.id ORDER BY p.id DESC LIMIT 1
-                       FOR NO KEY UPDATE) l ON true;
-    IF array_position(v_rows, NULL) IS NOT NULL THEN
+    PERFORM FROM (SELECT u.id FROM unnest(v_ids) AS u (id) ORDER BY u.id OFFSET 0) w
+    WHERE (SELECT p.id FROM queen.log_partitions p
+           WHERE p.id BETWEEN w.id AND w.id ORDER BY p.id DESC LIMIT 1 FOR NO KEY UPDATE) IS NULL;
+    IF FOUND THEN
         RAISE EXCEPTION 'QVANISHED: a partition was deleted' USING ERRCODE = '40001';
     END IF;
-    RETURN v_rows;
+    RETURN v_ids;
 END $$;
 
 -- Appends one segment to each of the named partitions, which must be distinct. The arrays are
@@ -143,8 +137,8 @@ END $$;
 --                generated and so differ from all others
 --   p_wait       wait for locked partitions, and compare a window of any size
 --
--- Returns one row for each segment, numbered from 1, except for partitions that it could not lock
--- without waiting. Only a segment with the status `queued` was written:
+-- Returns one row for each segment, numbered from 1 and in any order, except for partitions that it
+-- could not lock without waiting. Only a segment with the status `queued` was written:
 --
 --   duplicate   some of its messages are in the dedup window
 --   form        the queue requires the other encryption mode
@@ -167,93 +161,116 @@ SET plan_cache_mode = force_generic_plan SET jit = off SET enable_seqscan = off
 SET enable_bitmapscan = off SET enable_hashjoin = off SET enable_mergejoin = off
 SET enable_memoize = off SET work_mem = '32MB' AS $$
 DECLARE
-    v_page integer := greatest(queen._dedup_page() / greatest(cardinality(p_queues), 1), 1);
-    v_rows tid[];
-    v_now  timestamptz;
-    v_late boolean;  -- the clock was set back behind a subscription
+    v_ids       uuid[];
+    v_now       timestamptz;
+    -- These are parallel to the arguments.
+    v_rows      tid[];          -- the locked partition; null if nothing is to be written to it
+    v_ats       timestamptz[];  -- the segment's timestamp
+    v_tips      timestamptz[];  -- that of the segment before it
+    v_windows   integer[];
+    v_encrypted boolean[];
+    v_usual     boolean[];      -- the segment can be written without a check
 BEGIN
     IF p_lock_timeout IS NOT NULL THEN
         p_lock_timeout := set_config('lock_timeout', p_lock_timeout, true);
     END IF;
-    v_rows := queen._lock_partitions(p_tenants, p_queues, p_partitions, p_range_pids, p_wait);
+    v_ids := queen._open_partitions(p_tenants, p_queues, p_partitions, p_range_pids, p_wait);
     v_now := queen._clock();
-    v_late := EXISTS (SELECT FROM queen.consumer_groups_metadata m
-                      WHERE m.subscription_mode = 'new' AND m.subscription_timestamp > v_now);
+
+    -- PostgreSQL sets up every plan node of a statement on every call. The first and the last
+    -- statement therefore do only what the usual segment needs: its broker has verified the window.
+    SELECT array_agg(p.tid), array_agg(p.at), array_agg(p.newest_at), array_agg(q.dedup_window),
+           array_agg(q.encrypted),
+           array_agg(p.tid IS NULL OR (q.encrypted <> p_encrypted[w.n]) IS NOT TRUE AND (
+               q.dedup_window = 0 OR p.lowest > p.last_offset OR p_verified[w.n] = -2
+               OR p.at_tip AND w.suspects IN ('{}', '{(,0)}')
+                  AND (p_range_from[w.n] < p.lowest
+                       OR (SELECT h.created_at < p.at - make_interval(secs => q.dedup_window)
+                           FROM queen._hash_row(w.id, p_range_from[w.n]) h))) IS TRUE)
+    INTO v_rows, v_ats, v_tips, v_windows, v_encrypted, v_usual
+    FROM (SELECT generate_subscripts(v_ids, 1) AS n, unnest(v_ids) AS id,
+                 unnest(p_suspects) AS suspects) w
+    LEFT JOIN LATERAL (
+        SELECT p.ctid AS tid, p.queue_id, p.last_offset, p.newest_at,
+               -- The subquery finds a row only if the clock was set back behind a subscription.
+               greatest(v_now, p.newest_at, CASE WHEN EXISTS (
+                   SELECT FROM queen.consumer_groups_metadata m
+                   WHERE m.subscription_mode = 'new' AND m.subscription_timestamp > v_now)
+                   THEN queen._latest_subscription(p.queue_id, v_now) END) AS at,
+               queen._lowest_unverified(p.txns_start, p.last_offset, p_verified[w.n]) AS lowest,
+               (p.id, p.last_offset, p.newest_at)
+                   = (p_range_pids[w.n], p_range_upto[w.n], p_range_at[w.n]) AS at_tip
+        FROM queen.log_partitions p
+        WHERE p.id BETWEEN w.id AND w.id ORDER BY p.id DESC LIMIT 1
+        FOR NO KEY UPDATE SKIP LOCKED) p ON true
+    LEFT JOIN LATERAL (
+        SELECT q.dedup_window_seconds AS dedup_window, q.encryption_enabled AS encrypted
+        FROM queen.queues q WHERE q.id = p.queue_id LIMIT 1) q ON true;
+
+    IF false = ANY (v_usual) THEN
+        FOR n, status, partition_id, base_offset, created_at, encrypted, dedup_window, trusted, tip,
+            tip_at, above, below, frames, offsets, probed IN
+            SELECT i, CASE WHEN v_encrypted[i] <> p_encrypted[i] THEN 'form'
+                           WHEN d.deferred THEN 'deferred'
+                           WHEN d.frames IS NOT NULL THEN 'duplicate' ELSE 'queued' END,
+                   p.id, p.last_offset + 1, v_ats[i], v_encrypted[i], v_windows[i],
+                   coalesce(d.trusted, false), coalesce(d.tip, p.last_offset),
+                   coalesce(d.tip_at, p.newest_at), d.above, d.below, d.frames, d.offsets, d.probed
+            FROM unnest(array_positions(v_usual, false)) i
+            CROSS JOIN LATERAL (SELECT * FROM queen.log_partitions p
+                                WHERE p.ctid = v_rows[i] OFFSET 0) p
+            LEFT JOIN LATERAL (
+                SELECT * FROM queen._check_duplicates(
+                    p.id, p.last_offset, p.newest_at,
+                    queen._lowest_unverified(p.txns_start, p.last_offset, p_verified[i]),
+                    v_ats[i] - make_interval(secs => v_windows[i]), p_hashes[i], p_range_from[i],
+                    CASE WHEN p_range_pids[i] = p.id THEN p_range_upto[i] END, p_range_at[i],
+                    nullif(p_suspects[i], '')::int8multirange,
+                    CASE WHEN p_suspects[i] <> ''
+                         THEN greatest(queen._dedup_page() / cardinality(v_ids), 1) ELSE 0 END,
+                    (p_suspects[i] <> '' AND NOT p_wait) IS TRUE)
+                WHERE (v_encrypted[i] <> p_encrypted[i]) IS NOT TRUE OFFSET 0) d ON true
+        LOOP
+            RETURN NEXT;
+            v_rows[n] := CASE WHEN status = 'queued' THEN v_rows[n] END;
+        END LOOP;
+    END IF;
+
     RETURN QUERY
-    WITH locked AS (
-        SELECT w.n::integer, w.tid, p.*, q.*,
-               p.at - make_interval(secs => q.dedup_window) AS since,
-               CASE WHEN p_verified[w.n] >= 0 THEN NULL WHEN p_verified[w.n] = -2 THEN '-infinity'
-                    WHEN q.dedup_window > 0 THEN p.at - make_interval(secs => q.dedup_window)
-                    ELSE 'infinity' END AS distinct_since,
-               greatest(p.txns_start, least(coalesce(p_verified[w.n], -1), p.last) + 1) AS lowest,
-               coalesce(p_verified[w.n] = -2, false) AS generated,
-               q.encrypted <> p_encrypted[w.n] AS wrong_form,
-               coalesce(p_suspects[w.n] <> '', false) AS cached,
-               coalesce(p_range_pids[w.n] = p.id AND p_range_upto[w.n] = p.last
-                        AND p_range_at[w.n] = p.newest_at, false) AS at_tip
-        FROM unnest(v_rows) WITH ORDINALITY AS w (tid, n),
-             LATERAL (SELECT p.id, p.queue_id, p.last_offset AS last, p.txns_start, p.newest_at,
-                             greatest(v_now, p.newest_at, CASE WHEN v_late
-                                      THEN queen._latest_subscription(p.queue_id, v_now) END) AS at
-                      FROM queen.log_partitions p WHERE p.ctid = w.tid OFFSET 0) p,
-             LATERAL (SELECT q.dedup_window_seconds AS dedup_window,
-                             q.encryption_enabled AS encrypted
-                      FROM queen.queues q WHERE q.id = p.queue_id LIMIT 1) q
-        OFFSET 0),
-    checked AS MATERIALIZED (
-        SELECT s.n, s.tid, s.id, s.last, s.at, s.newest_at, s.encrypted, s.dedup_window, s.at_tip, d.*,
-               b.o_segments AS bundled, coalesce(b.o_bytes, octet_length(p_blobs[s.n])) AS bytes,
-               s.last + octet_length(p_hashes[s.n]) / 16 AS new_last,
-               s.distinct_since,
-               CASE WHEN s.wrong_form THEN 'form' WHEN d.deferred THEN 'deferred'
-                    WHEN d.frames IS NOT NULL THEN 'duplicate' ELSE 'queued' END AS status
-        FROM locked s
-        LEFT JOIN LATERAL (
-            SELECT * FROM queen._check_duplicates(
-                s.id, s.last, s.newest_at, s.lowest, s.since, p_hashes[s.n], p_range_from[s.n],
-                CASE WHEN p_range_pids[s.n] = s.id THEN p_range_upto[s.n] END, p_range_at[s.n],
-                nullif(p_suspects[s.n], '')::int8multirange,
-                CASE WHEN s.cached THEN v_page ELSE 0 END, s.cached AND NOT p_wait)
-            -- Usually the broker has verified the whole window, and the function is not called.
-            WHERE s.dedup_window > 0 AND s.lowest <= s.last AND s.wrong_form IS NOT TRUE
-              AND NOT s.generated
-              AND (s.at_tip AND p_suspects[s.n] IN ('{}', '{(,0)}')
-                   AND (p_range_from[s.n] < s.lowest
-                        OR (SELECT h.created_at < s.since
-                            FROM queen._hash_row(s.id, p_range_from[s.n]) h))) IS NOT TRUE
-            OFFSET 0) d ON true
-        LEFT JOIN LATERAL (
-            SELECT * FROM queen._store_bundle(s.id, s.last + 1, s.at, s.distinct_since,
-                                              p_hashes[s.n], p_blobs[s.n])
-            WHERE substring(p_blobs[s.n] FOR 4) = 'QSEG' AND s.wrong_form IS NOT TRUE
-              AND d.deferred IS NOT TRUE AND d.frames IS NULL
-            OFFSET 0) b ON true),
     -- The indexed columns change only for an empty partition or once a second, so the update is HOT.
-    advanced AS (
+    WITH advanced AS (
         UPDATE queen.log_partitions p SET
-            last_offset = c.new_last,
-            newest_at = c.at,
-            segment_count = p.segment_count + coalesce(c.bundled, 1),
-            stored_bytes = p.stored_bytes + c.bytes,
-            oldest_live_at = CASE WHEN p.segment_count = 0 THEN c.at ELSE p.oldest_live_at END,
-            oldest_txn_at = CASE WHEN p.txns_start > c.last THEN c.at ELSE p.oldest_txn_at END,
+            last_offset = p.last_offset + octet_length(w.hashes) / 16,
+            newest_at = w.at,
+            segment_count = p.segment_count + coalesce(w.bundled, 1),
+            stored_bytes = p.stored_bytes + octet_length(w.blob) - coalesce(8 + 16 * w.bundled, 0),
+            oldest_live_at = CASE WHEN p.segment_count = 0 THEN w.at ELSE p.oldest_live_at END,
+            oldest_txn_at = CASE WHEN p.txns_start > p.last_offset THEN w.at ELSE p.oldest_txn_at END,
             last_write_at = CASE WHEN p.last_write_at < v_now - interval '1 s' THEN v_now
                                  ELSE p.last_write_at END
-        FROM checked c WHERE c.status = 'queued' AND p.ctid = c.tid),
-    segments AS (
+        FROM (SELECT u.*, queen._bundled_segments(u.blob) AS bundled
+              FROM (SELECT generate_subscripts(v_rows, 1) AS n, unnest(v_rows) AS tid,
+                           unnest(v_ats) AS at, unnest(v_windows) AS dedup_window,
+                           unnest(v_encrypted) AS encrypted, unnest(v_tips) AS tip_at,
+                           unnest(p_hashes) AS hashes, unnest(p_blobs) AS blob) u OFFSET 0) w
+        WHERE p.ctid = w.tid
+        RETURNING w.*, p.id, p.last_offset, p.last_offset + 1 - octet_length(w.hashes) / 16 AS base,
+                  CASE WHEN p_verified[w.n] >= 0 THEN NULL WHEN p_verified[w.n] = -2 THEN '-infinity'
+                       WHEN w.dedup_window > 0 THEN w.at - make_interval(secs => w.dedup_window)
+                       ELSE 'infinity' END AS distinct_since),
+    stored AS (
         INSERT INTO queen.log_segments
-            (partition_id, base_offset, end_offset, created_at, blob, distinct_since)
-        SELECT c.id, c.last + 1, c.new_last, c.at, p_blobs[c.n], c.distinct_since
-        FROM checked c WHERE c.status = 'queued' AND c.bundled IS NULL),
-    hashes AS (
-        INSERT INTO queen.log_txns (partition_id, base_offset, end_offset, created_at, hashes)
-        SELECT c.id, c.last + 1, c.new_last, c.at, p_hashes[c.n]
-        FROM checked c WHERE c.status = 'queued' AND c.bundled IS NULL)
-    SELECT c.n, c.status, c.id, c.last + 1, c.at, c.encrypted, c.dedup_window,
-           coalesce(c.trusted, c.at_tip), coalesce(c.tip, c.last), coalesce(c.tip_at, c.newest_at),
-           c.above, c.below, c.frames, c.offsets, c.probed
-    FROM checked c;
+            (partition_id, base_offset, end_offset, created_at, blob, distinct_since, hashes)
+        SELECT a.id, a.base, a.last_offset, a.at, a.blob, a.distinct_since, a.hashes
+        FROM advanced a
+        WHERE CASE WHEN a.bundled IS NULL THEN true  -- a bundle is stored as its segments instead
+                   ELSE queen._store_bundle(a.id, a.base, a.at, a.distinct_since, a.hashes, a.blob)
+                        IS NULL END)
+    SELECT a.n, 'queued', a.id, a.base, a.at, a.encrypted, a.dedup_window,
+           ((a.id, a.base - 1, a.tip_at)
+            = (p_range_pids[a.n], p_range_upto[a.n], p_range_at[a.n])) IS TRUE,
+           a.base - 1, a.tip_at, NULL::bytea, NULL::bytea, NULL::integer[], NULL::bigint[], NULL::bigint
+    FROM advanced a WHERE v_usual[a.n];
 END $$;
 
 -- How long a push waits for a row that somebody else has locked. Long beside the queue of pushes for

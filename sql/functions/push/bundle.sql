@@ -12,8 +12,14 @@ LANGUAGE sql IMMUTABLE PARALLEL SAFE AS $$
            | (get_byte(p_bytes, p_at + 2) << 8) | get_byte(p_bytes, p_at + 3)
 $$;
 
--- Stores the segments of a bundle and their hashes from offset p_base on, and returns their number
--- and stored size. The caller holds the partition's row lock and updates that row.
+-- The number of segments in a bundle; null for a blob that is a single segment.
+CREATE OR REPLACE FUNCTION queen._bundled_segments(p_blob bytea) RETURNS integer
+LANGUAGE sql IMMUTABLE PARALLEL SAFE AS $$
+    SELECT CASE WHEN substring(p_blob FOR 4) = 'QSEG' THEN queen._int4_at(p_blob, 4) END
+$$;
+
+-- Stores the segments of a bundle from offset p_base on, and returns their number and stored size.
+-- The caller holds the partition's row lock and updates that row.
 CREATE OR REPLACE FUNCTION queen._store_bundle(
     p_pid uuid, p_base bigint, p_at timestamptz, p_distinct_since timestamptz, p_hashes bytea,
     p_bundle bytea, OUT o_segments integer, OUT o_bytes bigint)
@@ -25,15 +31,11 @@ BEGIN
         SELECT queen._int4_at(p_bundle, entry) AS first, queen._int4_at(p_bundle, entry + 4) AS frames,
                queen._int4_at(p_bundle, entry + 8) AS start, queen._int4_at(p_bundle, entry + 12) AS size
         FROM generate_series(8, 16 * queen._int4_at(p_bundle, 4), 16) entry),
-    blobs AS (
+    stored AS (
         INSERT INTO queen.log_segments
-            (partition_id, base_offset, end_offset, created_at, blob, distinct_since)
+            (partition_id, base_offset, end_offset, created_at, blob, distinct_since, hashes)
         SELECT p_pid, p_base + p.first, p_base + p.first + p.frames - 1, p_at,
-               substring(p_bundle FROM p.start + 1 FOR p.size), p_distinct_since
-        FROM parts p),
-    hashes AS (
-        INSERT INTO queen.log_txns (partition_id, base_offset, end_offset, created_at, hashes)
-        SELECT p_pid, p_base + p.first, p_base + p.first + p.frames - 1, p_at,
+               substring(p_bundle FROM p.start + 1 FOR p.size), p_distinct_since,
                substring(p_hashes FROM p.first * 16 + 1 FOR p.frames * 16)
         FROM parts p)
     SELECT count(*), sum(p.size), sum(p.frames) INTO o_segments, o_bytes, v_frames FROM parts p;
@@ -62,12 +64,15 @@ BEGIN
     DELETE FROM queen.log_segments s
     WHERE s.partition_id = p_pid AND s.base_offset = p_base AND s.end_offset = p_end
       AND s.created_at = p_at
-    RETURNING octet_length(s.blob), s.distinct_since INTO v_size, v_since;
+    RETURNING octet_length(s.blob), s.distinct_since, substring(s.hashes FROM 1)
+    INTO v_size, v_since, v_hashes;
     IF NOT FOUND THEN
         RETURN false;
     END IF;
-    DELETE FROM queen.log_txns t WHERE t.partition_id = p_pid AND t.base_offset = p_base
-    RETURNING substring(t.hashes FROM 1) INTO STRICT v_hashes;
+    IF v_hashes IS NULL THEN
+        DELETE FROM queen.log_txns t WHERE t.partition_id = p_pid AND t.base_offset = p_base
+        RETURNING substring(t.hashes FROM 1) INTO STRICT v_hashes;
+    END IF;
     v_stored := queen._store_bundle(p_pid, p_base, p_at, v_since, v_hashes, p_bundle);
     UPDATE queen.log_partitions p SET
         segment_count = p.segment_count + v_stored.o_segments - 1,

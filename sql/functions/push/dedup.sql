@@ -9,14 +9,22 @@
 -- It returns the hashes below and above the range, and the broker's cache grows from them. If the
 -- cache is full, it indexes the offsets below the range instead (dedup_index.sql).
 
--- The rows of hashes that overlap a range of offsets.
+-- The lowest offset that an append has to compare, if its caller has verified those up to p_verified.
+CREATE OR REPLACE FUNCTION queen._lowest_unverified(p_txns_start bigint, p_last bigint, p_verified bigint)
+RETURNS bigint
+LANGUAGE sql IMMUTABLE PARALLEL SAFE AS $$
+    SELECT greatest(p_txns_start, least(coalesce(p_verified, -1), p_last) + 1)
+$$;
+
+-- The rows of hashes that overlap a range of offsets, in no particular order.
 CREATE OR REPLACE FUNCTION queen._hash_rows(p_pid uuid, p_first bigint, p_last bigint)
 RETURNS SETOF queen.log_txns
 LANGUAGE sql STABLE AS $$
-    SELECT * FROM queen.log_txns t
-    WHERE t.partition_id = p_pid AND t.base_offset <= p_last AND t.end_offset >= p_first
-      AND t.base_offset >= coalesce((SELECT h.base_offset FROM queen._hash_row(p_pid, p_first) h),
-                                    p_first)
+    SELECT t.*
+    FROM (SELECT coalesce((SELECT h.base_offset FROM queen._hash_row(p_pid, p_first) h), p_first) AS base
+          OFFSET 0) b,
+         LATERAL (SELECT * FROM queen._hash_rows_from(p_pid, b.base, p_last) OFFSET 0) t
+    WHERE t.end_offset >= p_first
     OFFSET 0
 $$;
 
@@ -128,8 +136,7 @@ BEGIN
     IF p_page > 0 AND p_upto < p_last THEN
         SELECT string_agg(t.hashes, '' ORDER BY t.base_offset), max(t.end_offset), max(t.created_at)
         INTO above, tip, tip_at
-        FROM queen.log_txns t
-        WHERE t.partition_id = p_pid AND t.base_offset BETWEEN p_upto + 1 AND p_upto + p_page;
+        FROM queen._hash_rows_from(p_pid, p_upto + 1, p_upto + p_page) t;
     END IF;
     p_suspects := coalesce(p_suspects, '{}');
     probed := 0;

@@ -63,6 +63,11 @@ BEGIN
     RETURN true;
 END $$;
 
+-- How long a queue keeps the hashes of removed messages, in seconds since they were pushed.
+CREATE OR REPLACE FUNCTION queen._hash_lifetime(p_dedup_window integer, p_completed_retention integer)
+RETURNS integer
+LANGUAGE sql IMMUTABLE AS $$ SELECT greatest(p_dedup_window, p_completed_retention, 900) $$;
+
 -- A page of the partitions in which a rule has something to look at, from behind the key given;
 -- nulls begin. p_work: retention, max_wait or txns. Queue by queue, oldest first; a page shorter
 -- than p_limit is the last. The cutoffs are those of the queue by the database's clock, null where
@@ -113,7 +118,8 @@ BEGIN
                              CASE WHEN q.retention_enabled THEN nullif(q.retention_seconds, 0) END
                          WHEN 'max_wait' THEN
                              least(nullif(q.max_wait_time_seconds, 0), nullif(q.ttl, 0))
-                         ELSE greatest(q.dedup_window_seconds, q.completed_retention_seconds, 900)
+                         ELSE queen._hash_lifetime(q.dedup_window_seconds,
+                                                   q.completed_retention_seconds)
                      END AS age,
                      CASE WHEN p_work = 'retention' AND q.retention_enabled
                           THEN nullif(q.completed_retention_seconds, 0) END AS completed_age
@@ -213,13 +219,14 @@ DECLARE
     v_upto bigint;
     v_keep bigint;  -- the first offset that a lease protects
     v_walk record;
+    v_hashes_expired boolean;
 BEGIN
     PERFORM set_config('lock_timeout', queen._step_lock_timeout(), true);
     PERFORM 1 FROM queen.log_partitions p WHERE p.id = p_pid FOR UPDATE;
     IF p_completed_cutoff IS NOT NULL THEN
         v_upto := queen._consumed_by_all(p_pid);
     END IF;
-    SELECT p.queue_id, p.log_start, p.last_offset, p.oldest_live_at INTO v_part
+    SELECT p.queue_id, p.log_start, p.txns_start, p.last_offset, p.oldest_live_at INTO v_part
     FROM queen.log_partitions p WHERE p.id = p_pid;
     IF NOT FOUND THEN
         RETURN QUERY SELECT 0::bigint, 0::bigint, true, 0::bigint, 0::bigint, 0::bigint, 0::bigint,
@@ -240,6 +247,7 @@ BEGIN
                AS consumed_frames,
            coalesce(sum(w.size) FILTER (WHERE w.goes AND NOT w.aged), 0)::bigint AS consumed_size,
            max(w.end_offset) FILTER (WHERE w.goes) + 1 AS start,
+           max(w.created_at) FILTER (WHERE w.goes) AS newest_removed,
            min(w.created_at) FILTER (WHERE NOT w.goes) AS oldest,
            coalesce(bool_or(w.may AND NOT w.goes), false) AS more
     INTO v_walk
@@ -264,16 +272,30 @@ BEGIN
                 WINDOW f AS (ORDER BY s.base_offset)) u) w;
 
     IF v_walk.segments > 0 THEN
-        DELETE FROM queen.log_segments s
-        WHERE s.partition_id = p_pid AND s.base_offset >= v_part.log_start
-          AND s.base_offset < v_walk.start;
+        -- Hashes move to log_txns, unless they have expired too and no older ones are left there.
+        SELECT v_part.txns_start = v_part.log_start
+               AND v_walk.newest_removed < queen._clock() - make_interval(
+                   secs => queen._hash_lifetime(q.dedup_window_seconds, q.completed_retention_seconds))
+        INTO v_hashes_expired FROM queen.queues q WHERE q.id = v_part.queue_id;
+        WITH removed AS (
+            DELETE FROM queen.log_segments s
+            WHERE s.partition_id = p_pid AND s.base_offset >= v_part.log_start
+              AND s.base_offset < v_walk.start
+            RETURNING s.partition_id, s.base_offset, s.end_offset, s.created_at, s.hashes)
+        INSERT INTO queen.log_txns
+        SELECT * FROM removed r WHERE r.hashes IS NOT NULL AND NOT v_hashes_expired;
+        DELETE FROM queen.log_txns t
+        WHERE v_hashes_expired AND t.partition_id = p_pid AND t.base_offset >= v_part.txns_start
+          AND t.base_offset < v_walk.start;
         DELETE FROM queen.log_dropped d
         WHERE d.queue_id = v_part.queue_id AND d.partition_id = p_pid AND d."offset" < v_walk.start;
         UPDATE queen.log_partitions p SET
             log_start = v_walk.start,
             segment_count = p.segment_count - v_walk.segments,
             stored_bytes = p.stored_bytes - v_walk.size,
-            oldest_live_at = v_walk.oldest
+            oldest_live_at = v_walk.oldest,
+            txns_start = CASE WHEN v_hashes_expired THEN v_walk.start ELSE p.txns_start END,
+            oldest_txn_at = CASE WHEN v_hashes_expired THEN v_walk.oldest ELSE p.oldest_txn_at END
         WHERE p.id = p_pid;
         PERFORM queen._record_removal(v_part.queue_id, coalesce(p_history_type, 'retention'),
                                       v_walk.frames - v_walk.consumed_frames);
@@ -331,7 +353,8 @@ BEGIN
     END IF;
     SELECT count(*) FILTER (WHERE w.goes) AS rows,
            max(w.end_offset) FILTER (WHERE w.goes) + 1 AS start,
-           min(w.created_at) FILTER (WHERE NOT w.goes) AS oldest,
+           least(min(w.created_at) FILTER (WHERE NOT w.goes),
+                 (SELECT s.created_at FROM queen._next_segment(p_pid, v_part.log_start) s)) AS oldest,
            coalesce(bool_or(w.may AND NOT w.goes), false) AS more
     INTO v_walk
     FROM (SELECT u.*, u.may AND u.n <= greatest(p_max_rows, 1) AS goes
@@ -357,6 +380,18 @@ BEGIN
     RETURN QUERY SELECT v_walk.rows, coalesce(v_walk.start, v_part.txns_start), NOT v_walk.more;
 END $$;
 
+-- When the oldest segment and the oldest hashes of a partition were stored.
+CREATE OR REPLACE FUNCTION queen._watermarks(p_pid uuid, p_log_start bigint, p_txns_start bigint)
+RETURNS TABLE (live timestamptz, txn timestamptz)
+LANGUAGE sql STABLE AS $$
+    SELECT o.live, least(o.live, (SELECT t.created_at FROM queen.log_txns t
+                                  WHERE t.partition_id = p_pid AND t.base_offset >= p_txns_start
+                                  ORDER BY t.base_offset LIMIT 1))
+    FROM (SELECT (SELECT s.created_at FROM queen.log_segments s
+                  WHERE s.partition_id = p_pid AND s.base_offset >= p_log_start
+                  ORDER BY s.base_offset LIMIT 1) AS live OFFSET 0) o
+$$;
+
 -- A page of the walk over all partitions that sets right when their oldest rows were stored, from
 -- behind p_after; null begins. After an upgrade from a release that did not keep these times it
 -- fills them in, and until it has come by retention does not see a partition. Rows that are right
@@ -379,16 +414,12 @@ BEGIN
                                                OR w.txn IS DISTINCT FROM w.oldest_txn_at) AS wrong
     INTO v_page
     FROM (SELECT p.id, p.oldest_live_at, p.oldest_txn_at, row_number() OVER (ORDER BY p.id) AS ord,
-                 (SELECT s.created_at FROM queen.log_segments s
-                  WHERE s.partition_id = p.id AND s.base_offset >= p.log_start
-                  ORDER BY s.base_offset LIMIT 1) AS live,
-                 (SELECT t.created_at FROM queen.log_txns t
-                  WHERE t.partition_id = p.id AND t.base_offset >= p.txns_start
-                  ORDER BY t.base_offset LIMIT 1) AS txn
+                 o.live, o.txn
           FROM (SELECT l.id, l.log_start, l.txns_start, l.oldest_live_at, l.oldest_txn_at
                 FROM queen.log_partitions l
                 WHERE l.id > coalesce(p_after, '00000000-0000-0000-0000-000000000000')
-                ORDER BY l.id LIMIT v_limit) p) w;
+                ORDER BY l.id LIMIT v_limit) p,
+               queen._watermarks(p.id, p.log_start, p.txns_start) o) w;
     v_wrong := coalesce(v_page.wrong, '{}');
     IF cardinality(v_wrong) > c_repairs THEN
         v_wrong := v_wrong[1:c_repairs];
@@ -400,12 +431,7 @@ BEGIN
         WHERE p.id = ANY (v_wrong) ORDER BY p.id FOR NO KEY UPDATE;
         UPDATE queen.log_partitions p SET
             (oldest_live_at, oldest_txn_at) = (
-                SELECT (SELECT s.created_at FROM queen.log_segments s
-                        WHERE s.partition_id = p.id AND s.base_offset >= p.log_start
-                        ORDER BY s.base_offset LIMIT 1),
-                       (SELECT t.created_at FROM queen.log_txns t
-                        WHERE t.partition_id = p.id AND t.base_offset >= p.txns_start
-                        ORDER BY t.base_offset LIMIT 1))
+                SELECT * FROM queen._watermarks(p.id, p.log_start, p.txns_start))
         WHERE p.id = ANY (v_wrong);
     END IF;
     RETURN QUERY SELECT v_page.rows, cardinality(v_wrong)::bigint, v_page.last,

@@ -80,9 +80,8 @@ protected:
                      {partition_id(), kSegmentBytes});
         EXPECT_TRUE(sql.yes(R"(
             select (p.segment_count, p.stored_bytes) = (count(*), sum(octet_length(s.blob)))
-                   and sum(octet_length(t.hashes)) = 16 * (p.last_offset + 1)
+                   and sum(octet_length(s.hashes)) = 16 * (p.last_offset + 1)
             from queen.log_partitions p join queen.log_segments s on s.partition_id = p.id
-            join queen.log_txns t using (partition_id, base_offset, end_offset)
             where p.id = $1 group by p.segment_count, p.stored_bytes, p.last_offset)",
                             {partition_id()}));
     }

@@ -15,9 +15,7 @@ constexpr Naming kByOffset{.id = false, .offset = true};
 TEST_F(Resends, ABatchEndsBeforeAnIdThatRepeatsAfterTheDedupWindow) {
     api.configure(queue, R"({"dedupWindowSeconds":60})");
     push({"x"});
-    for (const std::string table : {"log_segments", "log_txns"}) {
-        sql.script("update queen." + table + " set created_at = created_at - interval '2 minutes'");
-    }
+    sql.script("update queen.log_segments set created_at = created_at - interval '2 minutes'");
     push({"a", "b", "x", "c"});
     const auto batch = pop(10);
     ASSERT_THAT(batch.ids(), ElementsAre("x", "a", "b"));
