@@ -56,6 +56,7 @@ add_executable(queen-bench
   cluster.cpp
   command_line.cpp
   commands.cpp
+  enqueued.cpp
   load/deployment.cpp
   load/measurement.cpp
   load/ratios.cpp

@@ -26,11 +26,12 @@ const std::vector<Flag> kScenarioFlags{
      "sparse, parked: sources to compare (hotlist,sqlscan); churn (hotlist,ranked)"},
     {"partitions", "N,M", "sparse: partition counts to compare (1000,100000)"},
     {"busy", "N", "sparse: partitions that receive messages (10)"},
-    {"messages", "N", "sparse, ack: messages to deliver (sparse 20000, ack 60000)"},
+    {"messages", "N", "messages to deliver (sparse 20000, ack 60000, enqueue 300)"},
     {"batch", "N", "ack: messages per batch (500)"},
     {"consumers", "N", "sparse: long-polling consumers (4)"},
     {"pops", "N", "parked: number of parked pops (5000)"},
-    {"seconds", "N", "length of each phase (parked 35, churn 360, mesh 1, timers 8, vacuum 90)"},
+    {"seconds", "N",
+     "length of each phase (parked 35, churn 360, mesh 1, timers 8, vacuum 90, enqueue 15)"},
     {"rounds", "N", "mesh: rounds per transport (12)"},
     {"connections", "N", "mesh, timers: producer connections (2)"},
     {"wakes", "N", "mesh: wake-ups to time, both when idle and under load (100)"},
@@ -175,6 +176,17 @@ int vacuumed(const Arguments& arguments) {
     return 0;
 }
 
+int enqueued(const Arguments& arguments) {
+    const queen::bench::Enqueued defaults;
+    const auto messages = arguments.whole("messages", defaults.messages, 1, 100'000);
+    const auto seconds = arguments.whole("seconds", defaults.seconds, 1, 3'600);
+    if (const auto* error = queen::ctl::first_error(messages, seconds)) {
+        return usage_error(*error);
+    }
+    run(queen::bench::Enqueued{*messages, *seconds}, std::cout);
+    return 0;
+}
+
 std::vector<Command> all_commands() {
     std::vector<Command> commands = queen::bench::load_commands();
     commands.insert(commands.begin(), queen::bench::ab::command());
@@ -184,6 +196,7 @@ std::vector<Command> all_commands() {
         commands.push_back({name, summary, kScenarioFlags, run});
     };
     add("ack", "compare batch acks with and without the ack registry", acked);
+    add("enqueue", "measure the cost and the latency of queen.enqueue", enqueued);
     add("mesh", "compare two brokers with no mesh, a TCP mesh and LISTEN/NOTIFY", meshed);
     add("sparse", "measure delivery cost when few of many partitions are active", sparse);
     add("parked", "measure the memory, statements and wake-ups of parked pops", parked);

@@ -38,6 +38,13 @@ struct Acked {
 };
 void run(const Acked& acked, std::ostream& out);
 
+/// The cost and the latency of queen.enqueue.
+struct Enqueued {
+    std::int64_t messages = 300; ///< whose delivery is timed
+    std::int64_t seconds = 15;   ///< of each idle measurement
+};
+void run(const Enqueued& enqueued, std::ostream& out);
+
 /// Two brokers, pushes on one, pops that wait at the other: without a mesh, over TCP, over NOTIFY.
 struct Meshed {
     std::int64_t rounds = 12;     ///< turns that each kind has
