@@ -33,6 +33,7 @@ std::string BrokerMetrics::prometheus(const broker::ClusterMetrics* cluster) con
     collect_spool(page, parts_.spool.status());
     collect_relay(page, parts_.relay.stats());
     collect_parking(page, parts_.parking);
+    collect_segment_cache(page, parts_.segment_cache.stats());
     if (parts_.ack_registry != nullptr) {
         collect_ack_registry(page, parts_.ack_registry->stats());
     }

@@ -24,6 +24,7 @@ public:
         const broker::Switches& switches;
         const broker::Spool& spool;
         const broker::Relay& relay;
+        const broker::SegmentCache& segment_cache;
         const broker::AckRegistry* ack_registry; ///< null when switched off
         const broker::DedupCache* dedup;         ///< null when switched off
         const broker::Sources& sources;

@@ -222,6 +222,12 @@ void collect_parking(Page& page, const broker::Parking& parking) {
     page.add(m::kParkRefused, number(statistics.park_refused));
 }
 
+void collect_segment_cache(Page& page, const broker::SegmentCache::Stats& cache) {
+    page.add(m::kSegmentCacheBytes, number(cache.bytes));
+    page.add(m::kSegmentCacheHits, number(cache.hits));
+    page.add(m::kSegmentCacheMisses, number(cache.misses));
+}
+
 void collect_ack_registry(Page& page, const broker::AckRegistry::Stats& registry) {
     page.add(m::kAckRegistryEntries, number(registry.entries));
     page.add(m::kAckRegistryBytes, number(registry.bytes));

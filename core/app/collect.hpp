@@ -15,6 +15,7 @@
 #include "broker/pop/parking.hpp"
 #include "broker/push/dedup_cache.hpp"
 #include "broker/push/push.hpp"
+#include "broker/segment_cache.hpp"
 #include "broker/stats/cluster_metrics.hpp"
 #include "broker/timers/firing_metrics.hpp"
 #include "http/server/front.hpp"
@@ -48,6 +49,7 @@ void collect_spool(metrics::Page& page, const broker::SpoolStatus& status);
 void collect_relay(metrics::Page& page, const broker::Relay::Stats& relay);
 void collect_switches(metrics::Page& page, const broker::SwitchStates& switches);
 void collect_parking(metrics::Page& page, const broker::Parking& parking);
+void collect_segment_cache(metrics::Page& page, const broker::SegmentCache::Stats& cache);
 void collect_ack_registry(metrics::Page& page, const broker::AckRegistry::Stats& registry);
 void collect_permits(metrics::Page& page, std::string_view statement,
                      const Permits::Stats& permits);

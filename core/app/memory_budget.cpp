@@ -23,6 +23,7 @@ std::vector<std::string> fit_defaults_to_memory(settings::Loaded& loaded, std::u
     // The shares are guesses. They leave half of the memory to PostgreSQL and to temporary copies.
     auto& settings = loaded.settings;
     fit("dedup.cache_size", settings.dedup.cache_bytes, 8, kMiB);
+    fit("segments.cache_size", settings.segment_cache_bytes, 32, kMiB);
     fit("ack.registry_size", settings.ack.registry_bytes, 32, kMiB);
     fit("limits.bodies_in_flight", settings.limits.bodies_in_flight_bytes, 8,
         settings.limits.body_bytes);

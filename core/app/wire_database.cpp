@@ -86,7 +86,8 @@ Result<void> BrokerApp::Parts::open_database(const std::stop_token& stop) {
     segments = std::make_unique<broker::Segments>(*database, *executor, clock,
                                                   settings.database.statement_timeout,
                                                   static_cast<int>(settings.zstd_level));
-    segment_cache = std::make_unique<broker::SegmentCache>(clock, std::size_t{64} << 20);
+    segment_cache = std::make_unique<broker::SegmentCache>(
+        clock, static_cast<std::size_t>(settings.segment_cache_bytes));
     Poco::Logger::get("queend").information("database " + store::describe_conninfo(*complete) +
                                             " sessions=" + std::to_string(sessions));
     return {};

@@ -87,6 +87,7 @@ void BrokerApp::Parts::make_metrics() {
                              .switches = *switches,
                              .spool = *spool,
                              .relay = *relay,
+                             .segment_cache = *segment_cache,
                              .ack_registry = ack_registry.get(),
                              .dedup = dedup.get(),
                              .sources = *sources,

@@ -168,6 +168,14 @@ inline constexpr Family kWakes{"queen_wakes_total", Kind::counter, "cause",
 inline constexpr Family kParkRefused{"queen_park_refused_total", Kind::counter, "",
     "Pops that did not park because a wake-up arrived during their attempt."};
 
+// The segment cache.
+inline constexpr Family kSegmentCacheBytes{"queen_segment_cache_bytes", Kind::gauge, "",
+    "Memory used by the segment cache."};
+inline constexpr Family kSegmentCacheHits{"queen_segment_cache_hits_total", Kind::counter, "",
+    "Segments that a claim did not have to read from the database."};
+inline constexpr Family kSegmentCacheMisses{"queen_segment_cache_misses_total", Kind::counter, "",
+    "Segments of a size worth caching that a claim read from the database."};
+
 // The ack registry.
 inline constexpr Family kAckRegistryEntries{"queen_ack_registry_entries", Kind::gauge, "",
     "Leased batches in the ack registry."};

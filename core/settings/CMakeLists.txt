@@ -8,6 +8,7 @@ queen_library(settings
   SOURCES
     address.cpp
     analytics_options.cpp
+    cache_options.cpp
     changes.cpp
     connection.cpp
     connection_values.cpp

@@ -192,6 +192,7 @@ struct Settings {
     PopSettings pop;
     GroupSettings groups;
     EnqueueSettings enqueue;
+    std::int64_t segment_cache_bytes = 0;
     std::int64_t zstd_level = 1;
     AckSettings ack;
     DedupSettings dedup;

@@ -1,6 +1,7 @@
 #include "settings/table.hpp"
 
 #include "settings/analytics_options.hpp"
+#include "settings/cache_options.hpp"
 #include "settings/log_options.hpp"
 #include "settings/plugin_options.hpp"
 #include "settings/security_options.hpp"
@@ -381,62 +382,6 @@ constexpr std::array kOptions{
            {},
            [](Settings& s, Value v) { s.enqueue.poll_interval = milliseconds(v.number); }},
 
-    Option{"segments.zstd_level",
-           Type::whole,
-           "",
-           "1",
-           1,
-           19,
-           "",
-           "Compression level of stored segments: 1 is fastest, 19 is smallest.",
-           {"QUEEN_V2_ZSTD_LEVEL"},
-           [](Settings& s, Value v) { s.zstd_level = v.number; }},
-
-    Option{"ack.registry",
-           Type::boolean,
-           "",
-           "true",
-           0,
-           0,
-           "",
-           "Cache the contents of leased batches so that acks need not search for their messages.",
-           {"QUEEN_ACK_REGISTRY"},
-           [](Settings& s, Value v) { s.ack.registry = v.flag; }},
-    Option{
-        "ack.registry_size",
-        Type::size,
-        "",
-        "64MiB",
-        kMiB,
-        1024 * kGiB,
-        "",
-        "Memory limit of the ack registry. It uses 20 bytes per message and about 300 per batch.",
-        {"QUEEN_ACK_REGISTRY_MB"},
-        [](Settings& s, Value v) { s.ack.registry_bytes = v.number; }},
-
-    Option{"dedup.cache",
-           Type::boolean,
-           "",
-           "true",
-           0,
-           0,
-           "",
-           "Check for duplicate transaction ids in memory. Without the cache, the database indexes "
-           "the whole deduplication window.",
-           {"QUEEN_DEDUP_CACHE"},
-           [](Settings& s, Value v) { s.dedup.cache = v.flag; }},
-    Option{
-        "dedup.cache_size",
-        Type::size,
-        "",
-        "512MiB",
-        kMiB,
-        1024 * kGiB,
-        "",
-        "Memory limit of the cache. It uses about 16 bytes per message in a deduplication window.",
-        {"QUEEN_DEDUP_CACHE_MB"},
-        [](Settings& s, Value v) { s.dedup.cache_bytes = v.number; }},
-
     Option{"statistics.interval",
            Type::duration,
            "",
@@ -571,6 +516,7 @@ constexpr std::array kOptions{
 std::span<const Option> options() {
     static const std::vector<Option> kAll = [] {
         std::vector<Option> all(kOptions.begin(), kOptions.end());
+        all.insert(all.end(), cache_options().begin(), cache_options().end());
         all.insert(all.end(), log_options().begin(), log_options().end());
         all.insert(all.end(), plugin_options().begin(), plugin_options().end());
         all.insert(all.end(), timer_options().begin(), timer_options().end());

@@ -59,6 +59,7 @@ protected:
         EXPECT_TRUE(parking_.park(*place, std::make_shared<Deaf>(), SteadyTime::max()));
         collect_parking(page, parking_);
 
+        collect_segment_cache(page, {.bytes = 1, .hits = 2, .misses = 3});
         collect_ack_registry(
             page, {.entries = 1, .bytes = 2, .hits = 3, .misses = 4, .refused = 5, .evictions = 6});
         collect_permits(page, "push_multi", {.limit = 3, .in_use = 2});
@@ -403,6 +404,9 @@ TEST_F(Collect, EveryFigureStandsUnderItsName) {
         {"queen_peer_hints_waiting", "38"},
         {"queen_mesh_frames_sent_total{plugin=\"net\"}", "21"},
         {"queen_mesh_figures_dropped{plugin=\"net\"}", "1"},
+        {"queen_segment_cache_bytes", "1"},
+        {"queen_segment_cache_hits_total", "2"},
+        {"queen_segment_cache_misses_total", "3"},
         {"queen_ack_registry_entries", "1"},
         {"queen_ack_registry_bytes", "2"},
         {"queen_ack_registry_hits_total", "3"},

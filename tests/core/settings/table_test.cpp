@@ -183,6 +183,7 @@ TEST(Table, EveryOptionReachesItsField) {
                                               s.traces.retention.count(),
                                               s.traces.max_rows,
                                               s.zstd_level,
+                                              s.segment_cache_bytes,
                                               s.ack.registry_bytes,
                                               static_cast<std::int64_t>(s.ack.registry),
                                               s.dedup.cache_bytes,
