@@ -84,16 +84,20 @@ BEGIN
     END IF;
 END $$;
 
--- Whether a segment alone holds the batch of p_messages messages from p_first on, as _batch would cut it.
--- The limit on the stored size bounds the result of a statement.
+-- Whether a shortcut may deliver from a segment. The limit on its stored size bounds a statement's result.
+CREATE OR REPLACE FUNCTION queen._plain_segment(p_only_group text, p_blob bytea) RETURNS boolean
+LANGUAGE sql IMMUTABLE AS $$
+    SELECT p_only_group IS NULL AND octet_length(p_blob) <= 66000
+$$;
+
+-- Whether the segment that ends at p_end alone holds the batch of p_messages messages from p_first on, as
+-- _batch would cut it. p_size is its uncompressed size, or null unless its ids are known to be distinct.
 CREATE OR REPLACE FUNCTION queen._holds_batch(
-    g queen.log_segments, p_first bigint, p_messages integer, p_last_offset bigint, p_bytes bigint)
+    p_end bigint, p_size bigint, p_first bigint, p_messages integer, p_last_offset bigint, p_bytes bigint)
 RETURNS boolean
 LANGUAGE sql IMMUTABLE AS $$
-    SELECT g.end_offset >= least(p_first + p_messages - 1, p_last_offset) AND g.only_group IS NULL
-           AND octet_length(g.blob) <= 66000
-           AND (p_messages = 1 OR g.end_offset = p_first
-                OR g.distinct_since IS NOT NULL AND queen._uncompressed_size(g.blob) <= p_bytes)
+    SELECT p_end >= least(p_first + p_messages - 1, p_last_offset)
+           AND (p_messages = 1 OR p_end = p_first OR p_size <= p_bytes)
 $$;
 
 -- The shortcut for cumulative cursors, in queues without a delay, a window or a delivery limit.
@@ -157,11 +161,19 @@ BEGIN
             FROM unnest(v_pops) i,
                  LATERAL (SELECT c.partition_id, c.committed + 1 AS first FROM queen.log_consumers c
                           WHERE c.ctid = v_cursors[i] OFFSET 0) c,
-                 LATERAL (SELECT * FROM queen.log_segments g
-                          WHERE g.partition_id = c.partition_id AND g.base_offset <= c.first
-                          ORDER BY g.base_offset DESC LIMIT 1) g
+                 -- An update copies the rows of its subqueries, so a cached blob must not be among them.
+                 LATERAL (SELECT g.base_offset, g.end_offset, g.created_at,
+                                 queen._blob_to_send(g.partition_id, g.base_offset, g.created_at, g.blob,
+                                                     p_cached) AS blob
+                          FROM (SELECT * FROM queen.log_segments g
+                                WHERE g.partition_id = c.partition_id AND g.base_offset <= c.first
+                                ORDER BY g.base_offset DESC LIMIT 1) g
+                          WHERE queen._plain_segment(g.only_group, g.blob) AND queen._holds_batch(
+                              g.end_offset,
+                              CASE WHEN g.distinct_since IS NOT NULL THEN queen._uncompressed_size(g.blob) END,
+                              c.first, p_messages[i], v_lasts[i], p_bytes[i])
+                          OFFSET 0) g
             WHERE k.ctid = v_cursors[i]
-              AND queen._holds_batch(g, c.first, p_messages[i], v_lasts[i], p_bytes[i])
             RETURNING i, k.partition_id, k.attempt_offset, k.batch_end, k.attempt_count, g.base_offset,
                       g.end_offset, g.created_at, g.blob),
         indexed AS (
@@ -169,9 +181,7 @@ BEGIN
         SELECT l.i, p_at[l.i], p_queues[p_at[l.i]], p_partitions[p_at[l.i]], l.partition_id, 'took'::text,
                v_lease_s[l.i] * 1000::bigint, greatest(v_lasts[l.i], l.end_offset), l.attempt_offset,
                l.batch_end, true, false, false, 0, 0, v_waits[l.i], l.attempt_count, ARRAY[l.base_offset],
-               ARRAY[l.end_offset], ARRAY[l.created_at],
-               ARRAY[queen._blob_to_send(l.partition_id, l.base_offset, l.created_at, l.blob, p_cached)],
-               NULL::bigint, NULL::bigint
+               ARRAY[l.end_offset], ARRAY[l.created_at], ARRAY[l.blob], NULL::bigint, NULL::bigint
         FROM leased l
     LOOP
         v_rows := array_append(v_rows, v_row);

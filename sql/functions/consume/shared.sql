@@ -73,19 +73,19 @@ BEGIN
         IF v_at.pops IS NOT NULL AND v_at.pending AND (v_cursor.lease_expires_at <= v_now) IS NOT TRUE THEN
             <<segments>>
             FOR v_segment IN
-                SELECT g.base_offset, g.end_offset, g.created_at, g AS stored,
-                       queen._blob_to_send(g.partition_id, g.base_offset, g.created_at, g.blob, p_cached) AS blob,
-                       (SELECT string_agg(h.hashes, '')
-                        FROM queen._hash_slices(v_at.id, g.base_offset, g.end_offset) h) AS hashes
+                SELECT g.base_offset, g.end_offset, g.created_at,
+                       CASE WHEN queen._plain_segment(g.only_group, g.blob) THEN queen._blob_to_send(
+                           g.partition_id, g.base_offset, g.created_at, g.blob, p_cached) END AS blob,
+                       CASE WHEN g.distinct_since IS NOT NULL AND 1 < ANY (p_messages)
+                            THEN queen._uncompressed_size(g.blob) END AS size,
+                       substring(g.hashes FROM 1) AS hashes  -- read once; null if an earlier release wrote it
                 FROM queen.log_segments g
                 WHERE g.partition_id = v_at.id AND g.created_at <= v_at.due
                   AND g.base_offset >= (SELECT f.base_offset FROM queen._next_segment(v_at.id, v_next) f)
                   AND g.base_offset < v_next + (SELECT sum(p_messages[i]) FROM unnest(v_at.pops) i)
                 ORDER BY g.base_offset LIMIT cardinality(v_at.pops)
             LOOP
-                EXIT WHEN v_segment.base_offset > v_next
-                          OR octet_length(v_segment.hashes) IS DISTINCT FROM
-                             (v_segment.end_offset - v_segment.base_offset + 1) * 16;
+                EXIT WHEN v_segment.base_offset > v_next OR v_segment.blob IS NULL OR v_segment.hashes IS NULL;
                 v_row.bases := ARRAY[v_segment.base_offset];
                 v_row.ends := ARRAY[v_segment.end_offset];
                 v_row.times := ARRAY[v_segment.created_at];
@@ -93,8 +93,8 @@ BEGIN
                 WHILE v_next <= v_segment.end_offset LOOP
                     v_pop := v_at.pops[v_served + 1];
                     EXIT segments WHEN (
-                        queen._holds_batch(v_segment.stored, v_next, p_messages[v_pop], v_at.last_offset,
-                                           p_bytes[v_pop])
+                        queen._holds_batch(v_segment.end_offset, v_segment.size, v_next, p_messages[v_pop],
+                                           v_at.last_offset, p_bytes[v_pop])
                         AND (p_whole[v_pop] OR v_next + p_messages[v_pop] - 1 <= v_segment.end_offset)) IS NOT TRUE;
                     v_served := v_served + 1;
                     v_row.pop := v_pop;
