@@ -80,8 +80,14 @@ void HeldSelection::settle(const ClaimResult& result, bool auto_ack, SteadyTime 
         verdict.token = tokens_[i];
         verdicts.push_back(verdict);
     }
+    // The database found the others itself. Those that it took keep their order.
+    for (const auto& partition : result.partitions) {
+        if (const auto found = known.extract(partition.partition)) {
+            verdicts.push_back(found.mapped());
+        }
+    }
     for (const auto& [name, verdict] : known) {
-        verdicts.push_back(verdict); // the store found these itself
+        verdicts.push_back(verdict);
     }
     settle_with(verdicts);
 }
