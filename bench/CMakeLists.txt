@@ -80,4 +80,4 @@ add_executable(queen-bench
   timer_client.cpp
   vacuumed.cpp)
 target_link_libraries(queen-bench PRIVATE queen_warnings queen_ab_report queen_load queen_sweep queen_test_support yaml-cpp Poco::Net)
-add_dependencies(queen-bench queend hotlist sqlscan ranked mesh meshpg timers)
+add_dependencies(queen-bench queend hotlist sqlscan ranked limits sticky mesh meshpg timers)

@@ -16,8 +16,8 @@ function(queen_add_plugin name)
   # clang links its sanitizer runtimes into the program only, so a module has open references then.
   get_target_property(_flags ${name} LINK_OPTIONS)
   get_directory_property(_directory_flags LINK_OPTIONS)
-  if(NOT (CMAKE_CXX_COMPILER_ID MATCHES "Clang"
-          AND "${_flags};${_directory_flags};${CMAKE_CXX_FLAGS}" MATCHES "-fsanitize"))
+  if(NOT ("${CMAKE_C_COMPILER_ID};${CMAKE_CXX_COMPILER_ID}" MATCHES "Clang"
+          AND "${_flags};${_directory_flags};${CMAKE_C_FLAGS};${CMAKE_CXX_FLAGS}" MATCHES "-fsanitize"))
     target_link_options(${name} PRIVATE "LINKER:-z,defs")
   endif()
   if(QUEEN_PLUGIN_OUTPUT_DIRECTORY)

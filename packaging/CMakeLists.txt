@@ -10,6 +10,10 @@ install(FILES completion/queenctl.zsh DESTINATION share/zsh/vendor-completions R
 install(FILES completion/queenctl.fish DESTINATION share/fish/vendor_completions.d)
 install(DIRECTORY ../docs ../config DESTINATION share/doc/queen-broker)
 install(FILES ../README.md DESTINATION share/doc/queen-broker)
+install(FILES ../bench/workloads.yaml DESTINATION share/doc/queen-broker/bench) # where the manual links to
+install(DIRECTORY ../examples/plugins/ ../plugins/ranked ../plugins/limits ../plugins/sticky
+  DESTINATION share/queen-plugin/examples COMPONENT plugin-sdk
+  PATTERN CMakeLists.txt EXCLUDE REGEX "(ranked|limits|sticky)/README.md$" EXCLUDE)
 install(FILES ../LICENSE DESTINATION share/doc/queen-broker RENAME copyright)
 install(FILES ../LICENSE DESTINATION share/doc/queen-plugin-dev RENAME copyright COMPONENT plugin-sdk)
 # Only dpkg writes to /etc. A plain `cmake --install` would overwrite the operator's edits.
@@ -38,7 +42,7 @@ set(CPACK_DEBIAN_BROKER_PACKAGE_CONTROL_STRICT_PERMISSION ON)
 
 set(CPACK_DEBIAN_SDK_PACKAGE_NAME queen-plugin-dev)
 set(CPACK_DEBIAN_SDK_PACKAGE_SECTION libdevel)
-set(CPACK_DEBIAN_SDK_DESCRIPTION "Headers, CMake package and conformance tests for writing plugins.")
+set(CPACK_DEBIAN_SDK_DESCRIPTION "Headers, CMake package, examples and conformance tests for writing plugins.")
 set(CPACK_DEBIAN_SDK_PACKAGE_SUGGESTS "queen-broker, cmake, g++, libgmock-dev")
 
 include(CPack)

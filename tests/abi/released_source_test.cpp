@@ -1,5 +1,5 @@
-// Code that was valid with the ABI 1.1 headers must still compile and mean the same.
-#include <queen/plugin/candidates.hpp>
+// Code that was valid with the ABI 1.1 or 1.2 headers must still compile and mean the same.
+#include <queen/plugin/ranked_source.hpp>
 
 #include <gtest/gtest.h>
 
@@ -23,6 +23,40 @@ TEST(ReleasedSource, StructuredBindingsNameTheOriginalMembers) {
     EXPECT_EQ(&drained, &verdict.drained);
     EXPECT_EQ(&frames, &verdict.frames);
     EXPECT_EQ(&until, &verdict.until);
+}
+
+TEST(ReleasedSource, TakeAndTheRankingStructsKeepTheirBindings) {
+    const Take take{{}, 1, 2, 3, 4};
+    const auto& [scope, round, partitions, messages, limit] = take;
+    EXPECT_EQ(&scope, &take.scope);
+    EXPECT_EQ(std::tuple(round, partitions, messages, limit), std::tuple(1U, 2U, 3U, 4U));
+
+    const auto [name, weight] = Share{"gold", 4};
+    EXPECT_EQ(std::tuple(name, weight), std::tuple("gold", 4U));
+    const auto [max_wait, reseed_interval] = RankedOptions{1s, 2s};
+    EXPECT_EQ(max_wait + reseed_interval, 3s);
+}
+
+TEST(ReleasedSource, ARankingStillNeedsOnlyAbi12) {
+    static_assert(detail::kRankedMinor<RankedSource> == 2);
+    static_assert(detail::kRankedMinor<WithholdingSource> == 3);
+    // A newly built plugin must accept the shorter table of an older broker.
+    static constexpr queen_host_candidates old_table{
+        offsetof(queen_host_candidates, wake_consumer),
+        0,
+        [](const queen_host* self, const queen_queue*, const queen_str*, std::uint64_t) {
+            ++*static_cast<int*>(self->self);
+        },
+        nullptr,
+        nullptr,
+        nullptr};
+    int wakes = 0;
+    queen_host old_broker{};
+    old_broker.size = sizeof old_broker;
+    old_broker.self = &wakes;
+    old_broker.extension = [](const queen_host*, const char*) -> const void* { return &old_table; };
+    Host(&old_broker).wake_consumer({}, "worker");
+    EXPECT_EQ(wakes, 1);
 }
 
 TEST(ReleasedSource, StructuredBindingsTakeTemporariesApart) {

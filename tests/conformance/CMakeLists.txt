@@ -5,13 +5,15 @@ function(conformance name plugin)
   queen_label_program(${plugin} plugin)
 endfunction()
 
-foreach(plugin hotlist sqlscan ranked mesh timers)
+foreach(plugin hotlist sqlscan ranked sticky mesh timers)
   conformance(${plugin} ${plugin})
 endforeach()
 conformance(ranked_backlog ranked --options "order: backlog")
 conformance(ranked_fair ranked --options "order: fair, weights: [customer1=9], max_wait: 100ms")
+conformance(limits limits --options "rate: ['*=20', customer1=2], in_flight: ['*=2', customer2=1]")
 conformance(mesh_secret mesh --options "secret: a secret that is long enough")
-foreach(fixture plain_c plain_c_mesh plain_c_timers released_recent released_murmur released_beat)
+foreach(fixture plain_c plain_c_mesh plain_c_timers released_recent released_murmur released_beat
+        released_ranking)
   conformance(${fixture} fixture_${fixture})
 endforeach()
 
@@ -25,9 +27,10 @@ set(flags "-Werror")
 if(QUEEN_SANITIZE)
   string(APPEND flags " -fsanitize=${QUEEN_SANITIZE}")
 endif()
+set(compilers "-DCMAKE_C_COMPILER=${CMAKE_C_COMPILER} -DCMAKE_CXX_COMPILER=${CMAKE_CXX_COMPILER}")
 target_compile_definitions(plugin_kit_test PRIVATE
-  "QUEEN_VENDOR_FLAGS=\"-DCMAKE_CXX_COMPILER=${CMAKE_CXX_COMPILER} '-DCMAKE_CXX_FLAGS=${flags}'\"")
-add_dependencies(plugin_kit_test queenctl queend fixture_faulty meshpg ranked)
+  "QUEEN_VENDOR_FLAGS=\"${compilers} '-DCMAKE_C_FLAGS=${flags}' '-DCMAKE_CXX_FLAGS=${flags}'\"")
+add_dependencies(plugin_kit_test queenctl queend fixture_faulty hotlist sqlscan timers meshpg ranked)
 
 # The suites over the vendor's mesh and driver of tests/abi, whole and broken: a suite that nothing
 # fails says nothing.

@@ -25,16 +25,43 @@ protected:
         return finished.output;
     }
 
+    /// Creates and builds a project, runs its tests and checks its configuration.
+    void expect_working_project(const std::string& name, const std::string& flags) const {
+        shell("queenctl plugin new " + name + " " + flags + "; cd " + name +
+              "; cmake -B build -G Ninja -DCMAKE_BUILD_TYPE=None " QUEEN_VENDOR_FLAGS
+              "; cmake --build build; ctest --test-dir build --no-tests=error --output-on-failure"
+              "; HOME=$PWD queenctl config check queen.yaml");
+    }
+
     test::TempDirectory directory_;
 };
 
 TEST_F(PluginKit, ANewProjectBuildsAndPasses) {
-    shell("queenctl plugin new by-prefix");
+    expect_working_project("by-prefix", "");
     EXPECT_LT(std::stoi(shell("wc -l < by-prefix/plugin.cpp")), 40);
-    shell("cd by-prefix; cmake -B build -G Ninja -DCMAKE_BUILD_TYPE=None " QUEEN_VENDOR_FLAGS
-          "; cmake --build build");
     EXPECT_THAT(shell("queenctl plugin test by-prefix/build/by-prefix.so --partitions urgent-1"),
-                HasSubstr("com.example.by-prefix passed 27 of 27 checks"));
+                HasSubstr("com.example.by-prefix passed 28 of 28 checks"));
+}
+
+TEST_F(PluginKit, NewTimerAndMeshProjectsBuildAndPass) {
+    expect_working_project("driver", "--kind timers");
+    expect_working_project("link", "--kind mesh");
+}
+
+TEST_F(PluginKit, NewProjectsInCBuildAndPass) {
+    for (const std::string kind : {"candidates", "timers", "mesh"}) {
+        expect_working_project("my-" + kind, "--language c --kind " + kind);
+        EXPECT_THAT(shell("cd my-" + kind + "; ls plugin.*; queenctl plugin inspect build/*.so"),
+                    testing::AllOf(testing::StartsWith("plugin.c\n"), HasSubstr("queen." + kind)));
+    }
+    shell("queenctl plugin test my-candidates/build/*.so --options 'prefix: customer'");
+}
+
+TEST_F(PluginKit, NewRejectsAnUnknownKindOrLanguage) {
+    EXPECT_THAT(shell("queenctl plugin new a --kind timer", 2),
+                HasSubstr("candidates|timers|mesh"));
+    EXPECT_THAT(shell("queenctl plugin new a --language go", 2), HasSubstr("c++|c"));
+    shell("test ! -e a");
 }
 
 TEST_F(PluginKit, NewOverwritesNothingAndRejectsInvalidNames) {

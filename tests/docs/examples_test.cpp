@@ -127,7 +127,8 @@ TEST_F(ManualExamples, YamlExamplesPassConfigCheckAndKeepTheTimerDriver) {
 }
 
 TEST_F(ManualExamples, InspectFindsShippedPluginsByFileName) {
-    for (const std::string name : {"hotlist", "sqlscan", "ranked", "timers", "mesh", "meshpg"}) {
+    for (const std::string name :
+         {"hotlist", "sqlscan", "ranked", "limits", "sticky", "timers", "mesh", "meshpg"}) {
         EXPECT_EQ(shell("queenctl plugin inspect " + name + ".so --json | jq -r .id").output,
                   "queen." + name + "\n");
     }

@@ -21,6 +21,7 @@ struct RecordingSource final : plugin::CandidateSource {
     plugin::Selection take(const plugin::Take& take, plugin::Names& out) override {
         takes.push_back(take.round);
         limits.push_back(take.limit);
+        consumers.emplace_back(take.consumer);
         plugin::Selection selection;
         const auto names = offers ? offers(take.round) : std::vector<std::string>{};
         std::uint64_t token = 100;
@@ -29,6 +30,7 @@ struct RecordingSource final : plugin::CandidateSource {
         }
         selection.pick = names.empty() ? empty_pick : plugin::Pick::names;
         selection.loading = loading;
+        selection.max_messages = max_messages;
         selection.holds_window = held_window > Nanoseconds{0};
         selection.window = held_window;
         selection.cookie = std::make_unique<Owned>(live_cookies);
@@ -71,16 +73,20 @@ struct RecordingSource final : plugin::CandidateSource {
         configs.push_back(config);
         configured_before_settle = settles.empty();
     }
+    bool withholds_partitions() const override { return withheld.has_value(); }
+    SteadyTime withheld_until(const plugin::Scope&, std::string_view) override { return *withheld; }
 
     plugin::Readiness readiness;
     bool loading = false;
+    std::optional<SteadyTime> withheld; ///< until when, for every partition
+    std::uint64_t max_messages = 0;
     bool throws = false;                          ///< marks find no memory
     plugin::Pick empty_pick = plugin::Pick::none; ///< when no names are offered
     Nanoseconds held_window{0}; ///< claimed to have been waited for, when not zero
     std::function<std::vector<std::string>(std::uint32_t round)> offers;
     std::vector<std::uint32_t> takes;
     std::vector<std::uint64_t> limits;
-    std::vector<std::string> settles, marks, releases, learnt, forgotten;
+    std::vector<std::string> settles, marks, releases, learnt, forgotten, consumers;
     std::vector<plugin::Origin> origins; ///< of calls with marks
     std::vector<plugin::QueueConfig> configs;
     bool configured_before_settle = false;

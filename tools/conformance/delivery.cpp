@@ -52,9 +52,9 @@ protected:
             names_.push_back("customer" + std::to_string(i % 5) + "-" + std::to_string(i));
         }
         for (const auto group : kGroups) {
-            for (const std::uint32_t partitions : {1U, 1U, 4U}) {
-                consumers_.push_back({.take = {{kQueue, group}, 0, partitions, 20, 16}});
-            }
+            consumers_.push_back({.take = {{kQueue, group}, 0, 1, 20, 16}});
+            consumers_.push_back({.take = {{kQueue, group}, 0, 1, 20, 16, "worker-1"}});
+            consumers_.push_back({.take = {{kQueue, group}, 0, 4, 20, 16, "worker-2"}});
         }
     }
 
@@ -100,6 +100,12 @@ protected:
 
     void TearDown() override {
         QUEEN_EXPECT(loaded_.faults().empty(), "contract violations: " + loaded_.faults());
+    }
+    /// Gives every consumer a new id, as a deployment does.
+    void replace_consumers() {
+        for (Consumer& consumer : consumers_) {
+            consumer.take.consumer = consumer.take.partitions == 1 ? "worker-3" : "worker-4";
+        }
     }
     plugin::CandidateSource& source() { return *loaded_.source; }
 
@@ -179,7 +185,11 @@ private:
                 consumer.candidates.push_back({std::string(row.partition), 0});
             }
         }
-        consumer.verdicts = queue_->claim(consumer.take, consumer.candidates, chance(25));
+        plugin::Take limited = consumer.take;
+        if (!scan && consumer.selection.max_messages > 0) {
+            limited.messages = std::min(limited.messages, consumer.selection.max_messages);
+        }
+        consumer.verdicts = queue_->claim(limited, consumer.candidates, chance(25));
         if (scan) {
             std::erase_if(consumer.verdicts, [](const Verdict& v) { return v.frames == 0; });
             for (Verdict& verdict : consumer.verdicts) {
@@ -265,6 +275,13 @@ QUEEN_CHECK(Delivery, DeliversPushesToOtherBrokers) {
 
 QUEEN_CHECK(Delivery, DeliversAfterFailedReseeds) {
     start({.other_broker = 50, .failed_reseed = 30});
+    run_bursts();
+}
+
+QUEEN_CHECK(Delivery, DeliversAfterConsumersLeave) {
+    start();
+    produce(20s);
+    replace_consumers();
     run_bursts();
 }
 

@@ -41,6 +41,18 @@ add_library(queen_ctl STATIC
   text_table.cpp
   timer_commands.cpp)
 add_library(queen::ctl ALIAS queen_ctl)
+
+# `queenctl plugin new` works without an installation, so the program contains the examples.
+set(examples "")
+foreach(file candidates.cpp candidates.c mesh.cpp mesh.c timers.cpp timers.c)
+  set(path "${PROJECT_SOURCE_DIR}/examples/plugins/${file}")
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS "${path}")
+  file(READ "${path}" text)
+  string(APPEND examples "{\"${file}\", R\"example(${text})example\"},\n")
+endforeach()
+configure_file(plugin_examples.cpp.in plugin_examples.cpp @ONLY)
+target_sources(queen_ctl PRIVATE "${CMAKE_CURRENT_BINARY_DIR}/plugin_examples.cpp")
+
 target_link_libraries(queen_ctl PRIVATE "$<LINK_LIBRARY:WHOLE_ARCHIVE,queen_conformance>")
 target_include_directories(queen_ctl PUBLIC "${PROJECT_SOURCE_DIR}/tools")
 target_link_libraries(queen_ctl PUBLIC queen::settings PRIVATE queen::auth queen::pluginhost queen_warnings Poco::Net Poco::Util Poco::Foundation)

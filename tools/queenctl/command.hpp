@@ -100,7 +100,7 @@ extern const std::span<const Flag> kLeaseFlags, kDlqAddFlags;
 extern const std::span<const Flag> kPushFlags, kPopFlags, kAckFlags, kConfigureFlags, kPageFlags,
     kDepthFlags, kCandidatesFlags, kOverviewFlags, kLaggingFlags, kSeekFlags, kDeleteGroupFlags,
     kMessagesFlags, kTailFlags, kDlqListFlags, kDlqReplayFlags, kDlqDeleteFlags, kDlqPurgeFlags,
-    kScheduleFlags, kCancelFlags, kTimersFlags, kPluginTestFlags;
+    kScheduleFlags, kCancelFlags, kTimersFlags, kPluginNewFlags, kPluginTestFlags;
 
 /// The page of a queue's partitions that --limit and --after ask for.
 /// @errors invalid_argument

@@ -1,9 +1,12 @@
-// `queenctl plugin new`: writes the project of a ranking source.
+// `queenctl plugin new`: writes a project around one of the files in examples/plugins.
 #include "queenctl/command.hpp"
+#include "queenctl/plugin_examples.hpp"
 #include "queenctl/text_table.hpp"
 
 #include <Poco/String.h>
 
+#include <algorithm>
+#include <array>
 #include <filesystem>
 #include <fstream>
 #include <set>
@@ -13,60 +16,85 @@ namespace {
 
 namespace fs = std::filesystem;
 
-constexpr const char* kSource =
-    R"source(// Serves partitions in the order of their name prefixes, and otherwise oldest first.
-#include <queen/plugin/ranked_source.hpp>
-
-namespace plugin = queen::plugin;
-
-constexpr queen_option kOptions[] = {
-    plugin::text_list("prefixes", {.fallback = "[urgent-]"}, "Prefixes, most important first."),
+constexpr std::array kFlags{
+    Flag{"kind", "candidates|timers|mesh", "Kind of plugin (default: candidates)."},
+    Flag{"language", "c++|c", "Language of the source file (default: c++)."},
 };
 
-class Strategy final : public plugin::RankedSource {
-public:
-    explicit Strategy(plugin::Host& host)
-        : RankedSource(host, host.clock()), prefixes_(host.strings("prefixes")) {}
-
-    // The lowest rank is served first.
-    double rank(const plugin::PendingPartition& partition) const override {
-        std::size_t i = 0;
-        while (i < prefixes_.size() && !partition.name.starts_with(prefixes_[i])) {
-            ++i;
-        }
-        return static_cast<double>(i);
-    }
-
-private:
-    const std::vector<std::string> prefixes_;
+struct Kind {
+    std::string_view name;
+    const char* description;
+    const char* config; ///< queen.yaml
+    const char* last_steps;
 };
 
-QUEEN_RANKED_PLUGIN("com.example.@NAME@", "0.1.0", kOptions, Strategy)
-)source";
+constexpr const char* kExtraPlugin = R"(extra_plugins:
+  - name: "@NAME@"
+    path: @LIBRARY@
+)";
+
+constexpr std::array kKinds{
+    Kind{"candidates", "A candidate source", R"(@EXTRA_PLUGIN@    options: @OPTIONS@
+candidates:
+  default: "@NAME@"
+)",
+         "    queen-bench ab --a hotlist --b build/@NAME@.so\n"},
+    Kind{"timers", "A timer driver",
+         R"(# A broker has one timer driver, so this list replaces the default plugins.
+plugins:
+  - {name: hotlist, path: hotlist.so}
+  - name: "@NAME@"
+    path: @LIBRARY@
+    options: {interval: 1s}
+)",
+         ""},
+    Kind{"mesh", "A mesh", "@EXTRA_PLUGIN@", ""},
+};
+
+struct Language {
+    std::string_view name;
+    const char* extension;
+    const char* cmake_name;
+    const char* source_options; ///< of its candidate source
+};
+
+constexpr std::array kLanguages{
+    Language{"c++", ".cpp", "CXX", "{prefixes: [urgent-]}"},
+    Language{"c", ".c", "C", "{prefix: urgent-}"},
+};
 
 constexpr const char* kBuild = R"(cmake_minimum_required(VERSION 3.25)
 set(CMAKE_BUILD_TYPE RelWithDebInfo CACHE STRING "Unoptimized plugins can exceed the CPU budget")
-project(@NAME@ LANGUAGES CXX)
+project(@NAME@ LANGUAGES @LANGUAGE@)
 
 # To use an SDK in another place, pass -DCMAKE_PREFIX_PATH=PREFIX.
-find_package(queen-plugin 1.2 REQUIRED HINTS [==[@PREFIX@]==])
-queen_add_plugin(@NAME@ plugin.cpp)
+find_package(queen-plugin 1.3 REQUIRED HINTS [==[@PREFIX@]==])
+queen_add_plugin(@NAME@ @SOURCE@)
 target_compile_options(@NAME@ PRIVATE -Wall -Wextra)
-)";
 
-constexpr const char* kConfig = R"(extra_plugins:
-  - name: "@NAME@"
-    path: @LIBRARY@
-    options: {prefixes: [urgent-]}
-candidates:
-  default: "@NAME@"
+enable_testing()
+find_program(QUEENCTL queenctl HINTS [==[@PREFIX@/bin]==])
+add_test(NAME conformance COMMAND "${QUEENCTL}" plugin test $<TARGET_FILE:@NAME@>)
 )";
 
 constexpr const char* kSteps = R"(    cmake -B build && cmake --build build
-    queenctl plugin test build/@NAME@.so
+    queenctl plugin test build/@NAME@.so    # or: ctest --test-dir build
     queend --config queen.yaml    # after each rebuild: queenctl reload
-    queen-bench ab --a hotlist --b build/@NAME@.so
-)";
+@LAST_STEPS@)";
+
+/// The row that a flag names, or the first if the flag is absent.
+template <class Row, std::size_t N>
+Result<Row> choose(const Arguments& arguments, const Flag& flag, const std::array<Row, N>& rows) {
+    if (!arguments.has(flag.name)) {
+        return rows.front();
+    }
+    const auto found = std::ranges::find(rows, arguments.text(flag.name), &Row::name);
+    if (found == rows.end()) {
+        return fail(Errc::invalid_argument,
+                    "--" + std::string(flag.name) + " must be one of " + std::string(flag.value));
+    }
+    return *found;
+}
 
 /// The name becomes a directory, a CMake target and part of the plugin id.
 Result<void> validate(const std::string& name) {
@@ -87,6 +115,8 @@ Result<void> validate(const std::string& name) {
 
 } // namespace
 
+const std::span<const Flag> kPluginNewFlags = kFlags;
+
 Result<Exit> plugin_new(Session& session) {
     if (auto words = session.arguments.expect(1, 1, "NAME"); !words) {
         return fail(words.error());
@@ -94,6 +124,11 @@ Result<Exit> plugin_new(Session& session) {
     const std::string& name = session.arguments.words()[0];
     if (auto valid = validate(name); !valid) {
         return fail(valid.error());
+    }
+    const auto kind = choose(session.arguments, kFlags[0], kKinds);
+    const auto language = choose(session.arguments, kFlags[1], kLanguages);
+    if (!kind || !language) {
+        return fail(kind ? language.error() : kind.error());
     }
     std::error_code error;
     if (!fs::create_directory(name, error)) {
@@ -103,16 +138,29 @@ Result<Exit> plugin_new(Session& session) {
     const fs::path directory = fs::absolute(name);
     const fs::path prefix = fs::read_symlink("/proc/self/exe", error).parent_path().parent_path();
     const std::string library = json::quoted((directory / "build" / (name + ".so")).string());
+    const std::string source = std::string("plugin") + language->extension;
+    const std::pair<std::string, std::string> replacements[] = {
+        {"@EXTRA_PLUGIN@", kExtraPlugin},
+        {"@LAST_STEPS@", kind->last_steps},
+        {"@KIND@", kind->description},
+        {"@LANGUAGE@", language->cmake_name},
+        {"@OPTIONS@", language->source_options},
+        {"@SOURCE@", source},
+        {"com.example.mine", "com.example.@NAME@"},
+        {"@NAME@", name},
+        {"@PREFIX@", prefix},
+        {"@LIBRARY@", library}};
     const auto fill = [&](std::string text) {
-        Poco::replaceInPlace(text, "@NAME@", name.c_str());
-        Poco::replaceInPlace(text, "@PREFIX@", prefix.c_str());
-        return Poco::replace(text, "@LIBRARY@", library.c_str());
+        for (const auto& [from, to] : replacements) {
+            Poco::replaceInPlace(text, from, to);
+        }
+        return text;
     };
     const std::map<std::string, std::string> files{
-        {"plugin.cpp", kSource},
+        {source, std::string(plugin_example(std::string(kind->name) + language->extension))},
         {"CMakeLists.txt", kBuild},
-        {"queen.yaml", kConfig},
-        {"README.md", std::string("# @NAME@\n\nA candidate source for Queen broker.\n\n") + kSteps},
+        {"queen.yaml", kind->config},
+        {"README.md", std::string("# @NAME@\n\n@KIND@ for Queen broker.\n\n") + kSteps},
         {".gitignore", "/build/\n"}};
     for (const auto& [file, text] : files) {
         std::ofstream out(directory / file);
@@ -126,8 +174,7 @@ Result<Exit> plugin_new(Session& session) {
                              << "}\n";
     } else {
         session.terminal.out
-            << fill(
-                   "Created @NAME@. The strategy is in @NAME@/plugin.cpp. Next:\n\n    cd @NAME@\n")
+            << fill("Created @NAME@. The code is in @NAME@/@SOURCE@. Next:\n\n    cd @NAME@\n")
             << fill(kSteps);
     }
     return Exit::ok;

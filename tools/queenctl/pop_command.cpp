@@ -15,6 +15,7 @@ constexpr std::size_t kDataColumns = 60; ///< of a payload in the table, without
 
 constexpr std::array kFlags{
     Flag{"group", "NAME", "Consumer group (default: queue mode)."},
+    Flag{"consumer-id", "NAME", "Identifies this consumer to sources such as sticky."},
     Flag{"partition", "NAME", "Pop from this partition only."},
     Flag{"namespace", "NAME", "Pop from all queues in this namespace (omit QUEUE)."},
     Flag{"task", "NAME", "Pop from all queues with this task (omit QUEUE)."},
@@ -83,6 +84,7 @@ Result<Request> request_of(const Arguments& arguments) {
     add("namespace", "namespace");
     add("task", "task");
     add("group", "consumerGroup");
+    add("consumer-id", "consumerId");
     add("batch", "batch");
     add("partitions", "partitions");
     add("mode", "subscriptionMode");

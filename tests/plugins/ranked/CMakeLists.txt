@@ -1,7 +1,7 @@
 queen_test(ranked_test
   WHOLE
   LABELS plugin
-  SOURCES ranked_test.cpp ranked_broker_test.cpp
-  DEPENDS ranked_class queen::store queen_test_support)
+  SOURCES ranked_test.cpp ranked_broker_test.cpp withholding_test.cpp
+  DEPENDS ranked_class limits_class sticky_class queen::store queen_test_support)
 target_include_directories(ranked_test PRIVATE "${PROJECT_SOURCE_DIR}/plugins")
-add_dependencies(ranked_test queend ranked)
+add_dependencies(ranked_test queend ranked limits sticky)

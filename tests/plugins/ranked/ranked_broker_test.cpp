@@ -1,4 +1,4 @@
-// ranked.so in a real broker: backlogs travel from PostgreSQL through the C ABI.
+// ranked.so, limits.so and sticky.so in a real broker, through the C ABI.
 #include "broker/candidates/reseed_pages.hpp"
 #include "broker/consumer_batches.hpp"
 #include "model/names.hpp"
@@ -18,14 +18,13 @@ class RankedBroker : public testing::Test {
 protected:
     const std::string conninfo_ = test::installed_database();
 
-    void restart(const std::string& options) {
+    void restart(const std::string& options, const std::string& library = "ranked.so") {
         api_.reset();
-        broker_.emplace(
-            test::BrokerOptions{.config = "database: {url: " + json::quoted(conninfo_) +
-                                          "}\ncandidates: {default: ranked}\n"
-                                          "plugins: [{name: ranked, path: ranked.so, options: " +
-                                          options + "}]\n",
-                                .data_directory = data_.path()});
+        broker_.emplace(test::BrokerOptions{.config = "database: {url: " + json::quoted(conninfo_) +
+                                                      "}\ncandidates: {default: ranked}\n"
+                                                      "plugins: [{name: ranked, path: " +
+                                                      library + ", options: " + options + "}]\n",
+                                            .data_directory = data_.path()});
         api_.emplace(broker_->port());
     }
     /// Pushes one message for each letter, to the partition of that name.
@@ -69,6 +68,33 @@ TEST_F(RankedBroker, NamespacePopsFollowTheOrder) {
     api_->configure("q", R"({"namespace":"shop"})");
     push("abccccccde");
     EXPECT_EQ(pops(5, "/api/v1/pop?namespace=shop&"), "ccccc");
+}
+
+TEST_F(RankedBroker, StickyKeepsAPartitionFromOtherConsumersOnEveryRoute) {
+    restart("{consumer_timeout: 5m, max_wait: 1h}", "sticky.so");
+    api_->configure("q", R"({"namespace":"shop"})");
+    push("aaa");
+    EXPECT_EQ(pops(1, "/api/v1/pop/queue/q?consumerId=one&"), "a");
+    push("b");
+    EXPECT_EQ(pops(3, "/api/v1/pop/queue/q?consumerId=two&"), "b");
+    EXPECT_EQ(pops(1, "/api/v1/pop?namespace=shop&consumerId=two&"), "");
+    EXPECT_EQ(pops(1), "");
+    EXPECT_EQ(pops(1, "/api/v1/pop?namespace=shop&consumerId=one&"), "a");
+    EXPECT_EQ(pops(1, "/api/v1/pop/queue/q/partition/a?consumerId=two&"), "a");
+    EXPECT_EQ(api_->http.get("/api/v1/pop/queue/q?consumerId=%01").status, 400);
+}
+
+TEST_F(RankedBroker, LimitsCapABatchAndThePartitionsInFlight) {
+    restart("{rate: [a=4], in_flight: [b=1]}", "limits.so");
+    push("aaaaaaaa");
+    EXPECT_EQ(api_->pop("q", "batch=100&wait=false").messages.size(), 2U);
+    api_->push_ids("r", "b-1", {"b1"});
+    api_->push_ids("r", "b-2", {"b2"});
+    const auto first = api_->pop("r", "partitions=10&wait=false");
+    ASSERT_EQ(first.ids(), std::vector<std::string>{"b1"});
+    EXPECT_TRUE(api_->pop("r", "wait=false").messages.empty());
+    EXPECT_EQ(api_->ack(first.messages[0]), "true");
+    EXPECT_EQ(api_->pop("r", "wait=false").ids(), std::vector<std::string>{"b2"});
 }
 
 TEST_F(RankedBroker, TheStoreReadsBacklogsOnlyOnRequest) {

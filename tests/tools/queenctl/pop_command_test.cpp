@@ -51,8 +51,10 @@ TEST(PopCommand, EveryOptionBecomesItsParameterAndNamesAreEncoded) {
         "/api/v1/pop/queue/a%2Fb%20c/partition/p%2B1?consumerGroup=g%26h&batch=5&partitions=2&"
         "subscriptionMode=new&subscriptionFrom=2026-01-01T00%3A00%3A00%2B01%3A00&autoAck=true&"
         "wait=true&timeout=1500&leaseSeconds=120");
-    EXPECT_EQ(pop_from(server, {"--namespace", "shop", "--task", "pay"}).exit, Exit::empty);
-    EXPECT_EQ(server.seen().at(1).target, "/api/v1/pop?namespace=shop&task=pay");
+    EXPECT_EQ(
+        pop_from(server, {"--namespace", "shop", "--task", "pay", "--consumer-id", "w 1"}).exit,
+        Exit::empty);
+    EXPECT_EQ(server.seen().at(1).target, "/api/v1/pop?namespace=shop&task=pay&consumerId=w%201");
 }
 
 TEST(PopCommand, NothingThereIsExitFourInEitherForm) {

@@ -1,4 +1,5 @@
-// queen/plugin/ranked_source.hpp - a base class for candidate sources that rank partitions.
+// queen/plugin/ranked_source.hpp - base classes for candidate sources that rank or withhold
+// partitions.
 //
 //     struct LargestFirst : RankedSource {
 //         explicit LargestFirst(Host& host) : RankedSource(host, host.clock()) {}
@@ -10,7 +11,7 @@
 #include <queen/plugin/detail/ranked_partitions.hpp>
 #include <queen/plugin/detail/reseed_schedule.hpp>
 #include <queen/plugin/entry.hpp>
-#include <queen/plugin/ranking.hpp>
+#include <queen/plugin/withholding.hpp>
 
 #include <array>
 #include <map>
@@ -34,9 +35,18 @@ struct RankedOptions {
 class RankedSource : public CandidateSource, public Ranking {
 public:
     RankedSource(CandidateHost& host, const Clock& clock, RankedOptions options = {})
-        : host_(host), clock_(clock), options_(options) {}
+        : RankedSource(host, clock, options, nullptr) {}
 
     bool wants_backlog() const final { return true; }
+    bool withholds_partitions() const final { return withholding_ != nullptr; }
+
+    SteadyTime withheld_until(const Scope& scope, std::string_view partition) final {
+        SteadyTime until = SteadyTime::min();
+        visit(scope, [&](const Tracked& tracked, SteadyTime now) {
+            until = tracked.partitions.withheld_until(partition, now);
+        });
+        return until;
+    }
 
     Readiness peek(const Scope& scope) final {
         Readiness found{.state = ReadyState::cold};
@@ -58,7 +68,7 @@ public:
         Tracked& tracked = *claim->tracked;
         reseed_if_due(tracked);
 
-        const std::lock_guard lock(tracked.mutex);
+        std::unique_lock lock(tracked.mutex);
         const SteadyTime now = clock_.now();
         Selection selection;
         if (tracked.reseeds.loading(now)) {
@@ -66,20 +76,23 @@ public:
             return selection;
         }
         claim->offers = tracked.partitions.take(take, out, now);
-        if (!claim->offers.empty()) {
+        if (!claim->offers.list.empty()) {
             selection.pick = Pick::names;
+            selection.max_messages = claim->offers.max_messages;
             selection.cookie = std::move(claim);
         } else if (!tracked.reseeds.loaded()) {
             selection.pick = Pick::scan; // the first reseed has failed or is very slow
         }
+        unlock_and_wake(tracked, lock);
         return selection;
     }
 
     void settle(const Scope&, std::unique_ptr<Cookie> cookie,
                 std::span<const Verdict> verdicts) final {
         if (const auto* claim = static_cast<const Claim*>(cookie.get())) {
-            const std::lock_guard lock(claim->tracked->mutex);
+            std::unique_lock lock(claim->tracked->mutex);
             claim->tracked->partitions.settle(claim->offers, verdicts, clock_.now());
+            unlock_and_wake(*claim->tracked, lock);
         }
     }
 
@@ -177,9 +190,17 @@ public:
         out.add("reseeds_total", static_cast<double>(last_ticket_));
         out.add("overdue_total", static_cast<double>(counters_.overdue));
         out.add("rank_errors_total", static_cast<double>(counters_.rank_errors));
+        if (withholding_ != nullptr) {
+            out.add("throttled_total", static_cast<double>(counters_.throttled));
+        }
     }
 
 private:
+    friend class WithholdingSource;
+    RankedSource(CandidateHost& host, const Clock& clock, RankedOptions options,
+                 Withholding* withholding)
+        : host_(host), clock_(clock), options_(options), withholding_(withholding) {}
+
     /// A thread that unlocks this mutex cannot lock it again ahead of the next waiter.
     class TurnstileMutex {
     public:
@@ -197,7 +218,8 @@ private:
     struct Tracked {
         Tracked(RankedSource& source, const Scope& of)
             : key(of.queue.key), tenant(of.queue.tenant), queue(of.queue.name), group(of.group),
-              partitions(scope(), source, source.counters_, source.options_.max_wait),
+              partitions(scope(), source, source.withholding_, source.counters_,
+                         source.options_.max_wait),
               reseeds(source.options_.reseed_interval, source.clock_.now()) {}
         Scope scope() const { return {{key, tenant, queue}, group}; }
 
@@ -209,7 +231,7 @@ private:
     /// Shares ownership of the scope, which may be forgotten before the claim ends.
     struct Claim final : Cookie {
         std::shared_ptr<Tracked> tracked;
-        std::vector<detail::RankedPartitions::Offer> offers;
+        detail::RankedPartitions::Offers offers;
     };
     using Key = std::array<std::string_view, 3>;
     using Scopes = std::map<Key, std::shared_ptr<Tracked>>; ///< each key points into its value
@@ -227,11 +249,27 @@ private:
     template <class Visitor>
     void visit(const Scope& scope, Visitor&& visitor) {
         const Key key = key_of(scope);
-        const std::shared_lock lock(mutex_);
+        std::vector<std::pair<std::shared_ptr<Tracked>, std::string>> wakes;
+        std::shared_lock lock(mutex_);
         for (auto at = scopes_.lower_bound(key); at != scopes_.end() && matches(at->first, key);
              ++at) {
             const std::lock_guard scope_lock(at->second->mutex);
             visitor(*at->second, clock_.now());
+            for (std::string& consumer : at->second->partitions.take_wakes()) {
+                wakes.emplace_back(at->second, std::move(consumer));
+            }
+        }
+        lock.unlock();
+        for (const auto& [tracked, consumer] : wakes) {
+            host_.wake_consumer(tracked->scope(), consumer);
+        }
+    }
+
+    void unlock_and_wake(Tracked& tracked, std::unique_lock<TurnstileMutex>& lock) {
+        const auto consumers = tracked.partitions.take_wakes();
+        lock.unlock();
+        for (const std::string& consumer : consumers) {
+            host_.wake_consumer(tracked.scope(), consumer);
         }
     }
 
@@ -260,6 +298,7 @@ private:
     CandidateHost& host_;
     const Clock& clock_;
     const RankedOptions options_;
+    Withholding* const withholding_;
     detail::RankedCounters counters_;
     std::atomic<Ticket> last_ticket_{0};
     std::atomic<SteadyTime> missed_at_{SteadyTime::min()};
@@ -268,7 +307,20 @@ private:
     std::shared_ptr<Tracked> sweep_from_; ///< where the next tick() continues
 };
 
+/// A RankedSource that also keeps partitions waiting, for the reasons that the derived class
+/// defines by overriding Withholding. The default order is oldest first.
+class WithholdingSource : public Withholding, public RankedSource {
+public:
+    WithholdingSource(CandidateHost& host, const Clock& clock, RankedOptions options = {})
+        : RankedSource(host, clock, options, this) {}
+
+    double rank(const PendingPartition&) const override { return 0; }
+};
+
 namespace detail {
+template <class Source>
+inline constexpr std::uint16_t kRankedMinor = std::is_base_of_v<WithholdingSource, Source> ? 3 : 2;
+
 template <class Source>
 std::unique_ptr<CandidateSource> make_source(Host& host) {
     return std::make_unique<Source>(host);
@@ -279,5 +331,6 @@ std::unique_ptr<CandidateSource> make_source(Host& host) {
 
 /// Exports CLASS, a RankedSource whose constructor takes a Host&. See QUEEN_PLUGIN for the rest.
 #define QUEEN_RANKED_PLUGIN(ID, VERSION, OPTIONS, CLASS)                                           \
-    QUEEN_PLUGIN_SINCE(2, ID, VERSION, OPTIONS, QUEEN_CANDIDATES,                                  \
+    QUEEN_PLUGIN_SINCE(::queen::plugin::detail::kRankedMinor<CLASS>, ID, VERSION, OPTIONS,         \
+                       QUEEN_CANDIDATES,                                                           \
                        ::queen::plugin::candidates<::queen::plugin::detail::make_source<CLASS>>)

@@ -99,6 +99,14 @@ public:
         const std::lock_guard lock(mutex_);
         ticks_.push_back(when);
     }
+    void wake_consumer(const Scope&, std::string_view consumer) override {
+        const std::lock_guard lock(mutex_);
+        woken_consumers_.emplace_back(consumer);
+    }
+    std::vector<std::string> woken_consumers() const {
+        const std::lock_guard lock(mutex_);
+        return woken_consumers_;
+    }
     std::vector<Wake> wakes() const {
         const std::lock_guard lock(mutex_);
         return wakes_;
@@ -115,6 +123,7 @@ public:
 private:
     mutable std::mutex mutex_;
     std::vector<Wake> wakes_;
+    std::vector<std::string> woken_consumers_;
     std::vector<Reseed> reseeds_;
     std::vector<SteadyTime> ticks_;
 };

@@ -12,7 +12,9 @@ using testing::IsEmpty;
 
 class SourceOrder : public PopFixture {
 protected:
-    SourceOrder() : PopFixture({.max_bytes = 15, .starvation_limit = 60s}) { label(""); }
+    SourceOrder() : PopFixture({.max_bytes = 15, .starvation_limit = 60s, .withhold_limit = 5min}) {
+        label("");
+    }
 
     void label(const std::string& suffix) {
         configure(R"({"namespace":")" + queue_ + "\"}", suffix);
@@ -203,6 +205,118 @@ TEST_F(SourceOrder, EachPageIsAuditedTwiceUntilTheGroupLeaves) {
     pass(300s);
     EXPECT_THAT(first_page, ElementsAre(true, true, false));
     EXPECT_EQ(database_.submitted("audit"), 3u);
+}
+
+TEST_F(SourceOrder, TheSourceSeesTheConsumerAndLimitsTheClaim) {
+    push("a", 10);
+    offer({"a"});
+    source_->max_messages = 3;
+    auto wanted = discovery(request());
+    wanted.consumer_id = "worker-1";
+    EXPECT_EQ(pop(wanted), "a*3");
+    EXPECT_EQ(source_->consumers.back(), "worker-1");
+}
+
+TEST_F(SourceOrder, WakingAConsumerSkipsThePopsAheadOfIt) {
+    auto wanted = waiting();
+    for (const char* consumer : {"first", "second"}) {
+        wanted.consumer_id = consumer;
+        pop(wanted);
+    }
+    push("a");
+    offer({"a"});
+    source_->consumers.clear();
+    parking_.wake_consumer(key_, "g", "absent");
+    parking_.wake_consumer(key_, "other group", "first");
+    parking_.wake_consumer(key_, "g", "second");
+    run();
+    EXPECT_THAT(results_, ElementsAre("a*1"));
+    EXPECT_EQ(source_->consumers.at(0), "second");
+}
+
+TEST_F(SourceOrder, AConsumerThatIsWokenDuringItsPollPollsAgain) {
+    offer({"a"}, 1);
+    auto wanted = waiting();
+    wanted.consumer_id = "worker";
+    start(wanted);
+    parking_.wake_consumer(key_, "g", "worker");
+    run();
+    EXPECT_EQ(claims(), 2u);
+}
+
+TEST_F(SourceOrder, NoPopScansPastASourceThatWithholds) {
+    source_->withheld = SteadyTime::max();
+    push("held");
+    pass(2s);
+    EXPECT_EQ(pop(request()), "");
+    EXPECT_EQ(pop(discovery(request())), "");
+    auto first = request();
+    first.group = "new";
+    EXPECT_EQ(pop(first), "");
+    EXPECT_EQ(pop(pinned(request(), "held")), "held*1") << "it names its partition";
+}
+
+TEST_F(SourceOrder, WaitingPopsWakeWhenTheWithheldTimeHasComeAndNothingIsStarved) {
+    const SteadyTime until = clock_.now() + 150s + 7ms;
+    source_->withheld = source_->readiness.next_due = until;
+    push("a");
+    push("b");
+    pop(waiting(1, 1h));
+    pop(discovery(waiting(1, 1h)));
+    pass(until - clock_.now() - 1ms);
+    EXPECT_THAT(results_, IsEmpty());
+    offer({"a", "b"});
+    source_->readiness.next_due = SteadyTime::max();
+    pass(1ms);
+    EXPECT_THAT(results_, testing::UnorderedElementsAre("a*1", "b*1"));
+    EXPECT_EQ(starved(), 0u);
+    EXPECT_THAT(warnings_, IsEmpty());
+}
+
+TEST_F(SourceOrder, APartitionThatIsNotOfferedAfterItsStatedTimeIsStarved) {
+    source_->withheld = clock_.now() + 100s;
+    push("held");
+    pop(waiting(1, 1h));
+    pass(129s);
+    EXPECT_THAT(results_, IsEmpty());
+    pass(31s);
+    EXPECT_THAT(results_, ElementsAre("held*1"));
+    EXPECT_EQ(starved(), 1u);
+}
+
+TEST_F(SourceOrder, ASourceCannotWithholdAPartitionBeyondTheLimit) {
+    source_->withheld = SteadyTime::max();
+    push("held");
+    pop(waiting(1, 1h));
+    pass(5min);
+    EXPECT_THAT(results_, IsEmpty());
+    pass(31s);
+    EXPECT_THAT(results_, ElementsAre("held*1"));
+    EXPECT_EQ(starved(), 1u);
+    push("next", 2);
+    auto wanted = request(1);
+    wanted.auto_ack = true;
+    EXPECT_EQ(pop(wanted), "next*1") << "a source that delivers nothing is bypassed";
+    offer({"next"});
+    EXPECT_EQ(pop(wanted), "next*1");
+    source_->readiness.state = ReadyState::nothing;
+    push("last");
+    EXPECT_EQ(pop(wanted), "") << "it is trusted again once it delivers";
+}
+
+TEST_F(SourceOrder, TheLimitHoldsForAPartitionThatOnlySomeAuditsExamine) {
+    source_->withheld = SteadyTime::max();
+    push("old");
+    const char* first_page =
+        "select 1, '00000000-0000-0000-0000-000000000009'::uuid, '{old}'::text[], '{1}'::int8[]";
+    const char* last_page = "select 1, null::uuid, null::text[], null::int8[]";
+    int audits = 0;
+    for (; audits < 20 && take().empty(); ++audits) {
+        ticker_.advance(30s);
+        workers_.run_all();
+        database_.substitute("audit", audits % 4 < 2 ? first_page : last_page);
+    }
+    EXPECT_EQ(audits, 14) << "the first overdue audit after five minutes";
 }
 
 } // namespace

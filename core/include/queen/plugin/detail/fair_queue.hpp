@@ -1,6 +1,6 @@
 // Part of RankedSource, and not a stable interface.
 #pragma once
-#include <queen/plugin/ranking.hpp>
+#include <queen/plugin/detail/throttle.hpp>
 
 #include <algorithm>
 #include <deque>
@@ -17,9 +17,10 @@ struct ByKey {
 };
 
 /// Start-time fair queuing: the share with the least weighted service goes first, and within it the
-/// item with the lowest key(). A share earns no credit while it has no items.
+/// item with the lowest key(). A share earns no credit while it has no items or is at a limit.
 ///
-/// Invariant: `active_` holds exactly the accounts that have queued items.
+/// Invariant: an account with queued items is in `active_`, or in `suspended_` if it has a
+/// `resumes_at`.
 template <class Item>
 class FairQueue {
 public:
@@ -31,29 +32,39 @@ public:
         std::size_t members = 0;
         bool retired = false; ///< listed in `retired_`
         std::set<Item*, ByKey> queued{};
+        Throttle throttle{};
+        std::optional<SteadyTime> resumes_at{}; ///< max() until a partition leaves flight
 
         auto key() const { return std::tie(service, name); }
     };
 
     /// The account stays valid until the matching leave().
-    Account& join(const Share& share) {
-        auto& [name, account] = *accounts_.try_emplace(share.name).first;
-        account.name = name;
+    /// @param limits returns the ShareLimits of a new account
+    Account& join(const Share& share, const auto& limits, SteadyTime now) {
+        const auto [at, added] = accounts_.try_emplace(share.name);
+        Account& account = at->second;
+        if (added) {
+            account.name = at->first;
+            account.throttle = Throttle(limits(), now);
+        }
         account.weight = std::max(share.weight, 1U);
         ++account.members;
         return account;
     }
     /// An unused account is kept for a while, or a share could clear its debt by running empty.
-    void leave(Account& account) {
+    void leave(Account& account, SteadyTime now) {
         if (--account.members == 0 && !std::exchange(account.retired, true)) {
             retired_.push_back(&account);
         }
-        if (retired_.size() > kMaxRetired) {
+        for (int i = 0; i < 2 && retired_.size() > kMaxRetired; ++i) {
             Account& oldest = *retired_.front();
             retired_.pop_front();
-            oldest.retired = false;
-            if (oldest.members == 0) {
+            if (oldest.members > 0) {
+                oldest.retired = false;
+            } else if (oldest.throttle.rested(now)) {
                 accounts_.erase(std::string(oldest.name));
+            } else {
+                retired_.push_back(&oldest);
             }
         }
     }
@@ -61,35 +72,88 @@ public:
     /// The item's key must not change until erase().
     void insert(Account& account, Item& item) {
         if (account.queued.empty()) {
-            account.service = std::max(account.service, virtual_time_);
-            active_.insert(&account);
+            enlist(account);
         }
         account.queued.insert(&item);
     }
     void erase(Account& account, Item& item) {
         account.queued.erase(&item);
         if (account.queued.empty()) {
-            active_.erase(&account);
+            delist(account);
         }
     }
 
-    /// Requires a queued item, as does advance().
+    /// Whether no share can be served.
+    bool empty() const { return active_.empty(); }
+    /// Requires !empty(), as does advance().
     Item& front() const { return **(*active_.begin())->queued.begin(); }
     /// Starts a turn. Shares that become active from now on are level with the front one.
     void advance() { virtual_time_ = std::max(virtual_time_, (*active_.begin())->service); }
 
-    /// A negative count refunds an estimate.
-    void charge(Account& account, double messages) {
+    /// @param messages a negative count refunds an estimate
+    /// @param partitions the change in the number of partitions in flight
+    /// @return whether the share has just reached a limit
+    bool charge(Account& account, double messages, int partitions, SteadyTime now) {
         auto node = active_.extract(&account);
         account.service += messages / account.weight;
         active_.insert(std::move(node));
+
+        Throttle& throttle = account.throttle;
+        if (!throttle.limited()) {
+            return false;
+        }
+        throttle.charge(messages, now);
+        throttle.add_in_flight(partitions);
+        const SteadyTime until = throttle.full() ? SteadyTime::max() : throttle.refilled_at();
+        const bool reached = until > now && !account.resumes_at;
+        suspend(account, until > now ? std::optional(until) : std::nullopt);
+        return reached;
+    }
+
+    SteadyTime next_resume() const {
+        return suspended_.empty() ? SteadyTime::max() : *(*suspended_.begin())->resumes_at;
+    }
+    void resume_due(SteadyTime now, int at_most) {
+        for (; at_most > 0 && next_resume() <= now; --at_most) {
+            suspend(**suspended_.begin(), std::nullopt);
+        }
     }
 
 private:
     static constexpr std::size_t kMaxRetired = 256; ///< a guess
 
+    struct ByResumeTime {
+        bool operator()(const Account* a, const Account* b) const {
+            return std::tie(a->resumes_at, a->name) < std::tie(b->resumes_at, b->name);
+        }
+    };
+
+    void enlist(Account& account) {
+        if (account.resumes_at) {
+            suspended_.insert(&account);
+            return;
+        }
+        account.service = std::max(account.service, virtual_time_);
+        active_.insert(&account);
+    }
+    void delist(Account& account) {
+        account.resumes_at ? suspended_.erase(&account) : active_.erase(&account);
+    }
+    /// @param until nullopt resumes the account
+    void suspend(Account& account, std::optional<SteadyTime> until) {
+        if (account.resumes_at == until) {
+            return;
+        }
+        delist(account);
+        account.resumes_at = until;
+        if (!account.queued.empty()) {
+            enlist(account);
+        }
+    }
+
     std::unordered_map<std::string, Account> accounts_;
     std::set<Account*, ByKey> active_;
+    std::set<Account*, ByResumeTime> suspended_;
     std::deque<Account*> retired_;
     double virtual_time_ = 0;
 };

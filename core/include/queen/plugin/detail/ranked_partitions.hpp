@@ -1,6 +1,7 @@
 // Part of RankedSource, and not a stable interface.
 #pragma once
 #include <queen/plugin/detail/fair_queue.hpp>
+#include <queen/plugin/detail/reservations.hpp>
 
 #include <atomic>
 #include <cmath>
@@ -16,18 +17,21 @@ struct RankedCounters {
     std::atomic<std::uint64_t> partitions{0};
     std::atomic<std::uint64_t> overdue{0};
     std::atomic<std::uint64_t> rank_errors{0};
+    std::atomic<std::uint64_t> throttled{0};
 };
 
 /// The partitions of one scope that may have messages. Not thread-safe.
 ///
 ///     mark, reseed -> ready -> claiming -> removed, if nothing is left
 ///                       ^         |
-///                       +----- blocked by a lease, a delay or a window
+///                       +----- blocked by a lease, a delay, a window or not_before()
 ///
-/// Invariant: a ready entry is in `order_` and `ready_`, a blocked one is in `blocked_`, and a
-/// claiming one belongs to exactly one Offer. An entry is detached before its keys change.
+/// Invariant: a ready entry is in one of `order_`, `reserved_` and `rechecks_`, a blocked one is in
+/// `blocked_`, and a claiming one belongs to exactly one Offer. An entry is detached before its
+/// keys change.
 class RankedPartitions {
     struct Entry;
+    using Account = FairQueue<Entry>::Account;
 
 public:
     /// A candidate between take() and settle(). Its token is its index plus 1.
@@ -37,58 +41,117 @@ public:
         std::uint64_t charged; ///< messages charged to its share in advance
     };
 
-    RankedPartitions(const Scope& scope, const Ranking& ranking, RankedCounters& counters,
-                     Nanoseconds max_wait)
-        : scope_(scope), ranking_(ranking), counters_(counters), max_wait_(max_wait) {}
+    /// The result of one take().
+    struct Offers {
+        std::vector<Offer> list;
+        std::string consumer;
+        std::uint64_t max_messages = 0; ///< see Selection
+    };
+
+    /// @param withholding null if the source withholds nothing
+    RankedPartitions(const Scope& scope, const Ranking& ranking, Withholding* withholding,
+                     RankedCounters& counters, Nanoseconds max_wait)
+        : scope_(scope), ranking_(ranking), withholding_(withholding), counters_(counters),
+          max_wait_(max_wait),
+          reserved_(withholding != nullptr ? withholding->consumer_timeout() : Nanoseconds{0}) {}
     ~RankedPartitions() { counters_.partitions -= entries_.size(); }
 
     Readiness peek(SteadyTime now) const {
-        const auto due = blocked_.empty() ? SteadyTime::max() : (*blocked_.begin())->ready_at;
-        return {ready_.empty() && due > now ? ReadyState::nothing : ReadyState::ready,
-                ready_.size(), ready_messages_, due};
+        const auto due =
+            std::min({blocked_.empty() ? SteadyTime::max() : (*blocked_.begin())->due(),
+                      order_.next_resume(), reserved_.next_deadline()});
+        const bool idle = order_.empty() && reserved_.empty() && rechecks_.empty() && due > now;
+        if (idle) {
+            return {ReadyState::nothing, 0, 0, due};
+        }
+        return {ReadyState::ready, ready_partitions_, ready_messages_, due};
     }
 
     /// Offers only as many partitions as should fill the pop, because concurrent pops cannot see an
     /// offered partition. Later rounds add spares, to get past stale entries.
-    std::vector<Offer> take(const Take& take, Names& out, SteadyTime now) {
+    ///
+    /// A claim has one message limit, so a share with a rate limit is offered alone.
+    Offers take(const Take& take, Names& out, SteadyTime now) {
+        reserved_.polled(take.consumer, now);
         unblock(now);
-        std::vector<Offer> offers;
+        Offers offers{.list = {}, .consumer = std::string(take.consumer)};
+        const Account* metered = nullptr;
         std::uint64_t messages = take.messages;
         std::uint32_t partitions = take.partitions;
         std::uint64_t spares = (std::uint64_t{1} << (3 * std::min(take.round, 3U))) - 1;
-        while (!ready_.empty() && offers.size() < take.limit) {
+        while (offers.list.size() < take.limit) {
             const bool full = messages == 0 || partitions == 0;
-            if (full && spares-- == 0) {
+            const bool first = offers.list.empty();
+            Entry* entry = full && spares-- == 0 ? nullptr : next_for(take.consumer, first, now);
+            if (entry == nullptr || (!first && entry->metered() != metered)) {
                 break;
             }
-            Entry& entry = offers.empty() ? first_candidate(now) : order_.front();
-            detach(entry);
+            if (first && (metered = entry->metered()) != nullptr) {
+                offers.max_messages = messages =
+                    std::min(messages, metered->throttle.allowance(now));
+            }
+            detach(*entry);
             std::uint64_t expected = 0;
-            if (!full && !entry.leased) { // a recheck usually finds the lease still held
-                expected = std::clamp<std::uint64_t>(entry.backlog.messages, 1, messages);
+            if (!full && !entry->leased) { // a recheck usually finds the lease still held
+                expected = std::clamp<std::uint64_t>(entry->backlog.messages, 1, messages);
                 messages -= expected;
                 --partitions;
-                order_.charge(*entry.account, static_cast<double>(expected));
             }
-            entry.unverified = entry.released = false;
-            offers.push_back({&entry, std::exchange(entry.backlog, {}), expected});
-            if (!out.add(entry.name, offers.size())) {
+            charge(*entry, static_cast<double>(expected), true, now);
+            entry->unverified = entry->released = false;
+            offers.list.push_back({entry, std::exchange(entry->backlog, {}), expected});
+            if (!out.add(entry->name, offers.list.size())) {
                 break;
             }
         }
+        if (offers.list.empty()) {
+            reserved_.remind(now);
+        }
+        reserved_.polled(take.consumer, now); // what it has taken no longer waits for it
         return offers;
     }
 
-    void settle(std::span<const Offer> offers, std::span<const Verdict> verdicts, SteadyTime now) {
-        std::vector<Verdict> by_offer(offers.size()); // requeue by default
+    void settle(const Offers& offers, std::span<const Verdict> verdicts, SteadyTime now) {
+        std::vector<Verdict> by_offer(offers.list.size()); // requeue by default
         for (const Verdict& verdict : verdicts) {
-            if (verdict.token >= 1 && verdict.token <= offers.size()) {
+            if (verdict.token >= 1 && verdict.token <= by_offer.size()) {
                 by_offer[verdict.token - 1] = verdict;
             }
         }
-        for (std::size_t i = 0; i < offers.size(); ++i) {
-            apply(offers[i], by_offer[i], now);
+        bool delivered = false;
+        for (std::size_t i = 0; i < by_offer.size(); ++i) {
+            const VerdictKind kind = by_offer[i].kind;
+            if (kind == VerdictKind::took_leased || kind == VerdictKind::took_acked) {
+                delivered = true;
+                ask(false, [&](Withholding& policy) {
+                    policy.delivered(scope_, offers.list[i].entry->name, offers.consumer);
+                    return true;
+                });
+            }
+            apply(offers.list[i], by_offer[i], now);
         }
+        if (delivered) {
+            reserved_.wake_again(offers.consumer, now);
+        } else {
+            reserved_.take_wakes(); // or a pop whose claims fail would wake itself in a loop
+        }
+    }
+
+    /// The consumers that partitions have begun to wait for.
+    std::vector<std::string> take_wakes() { return reserved_.take_wakes(); }
+
+    SteadyTime withheld_until(std::string_view partition, SteadyTime now) const {
+        const auto found = entries_.find(partition);
+        if (found == entries_.end()) {
+            return SteadyTime::min();
+        }
+        // A limited share that could be served right now may still have to serve others first.
+        const Entry& entry = *found->second;
+        const Throttle& throttle = entry.account->throttle;
+        if (throttle.limited() || entry.consumer != nullptr) {
+            return std::max({entry.not_before, throttle.refilled_at(), now});
+        }
+        return entry.not_before;
     }
 
     void mark(const Mark& mark, SteadyTime now) {
@@ -110,6 +173,7 @@ public:
             return;
         }
         detach(entry);
+        charge(entry, 0, false, now);
         entry.ready_at = std::min(entry.ready_at, now);
         entry.settled_at = now;
         if (!covered) {
@@ -173,25 +237,32 @@ private:
     struct Entry {
         std::string name;
         Uuid id;
-        FairQueue<Entry>::Account* account = nullptr;
+        Account* account = nullptr;
+        Reservations<Entry>::Consumer* consumer = nullptr; ///< while it is in `reserved_`
         State state = State::added;
         Backlog backlog; ///< without `batch`; while claiming, only the marks since take()
         Backlog batch;   ///< leased through this source
         double rank = 0;
-        SteadyTime ready_at;        ///< when it became ready, or will
-        std::uint64_t sequence = 0; ///< orders entries with the same `ready_at`
+        SteadyTime ready_at; ///< when it became claimable, or will
+        SteadyTime not_before = SteadyTime::min();
+        std::uint64_t sequence = 0; ///< orders entries with the same due()
         SteadyTime marked_at = SteadyTime::min();
         SteadyTime settled_at = SteadyTime::min();
         int misses = 0;          ///< consecutive claims that delivered nothing
         bool leased = false;     ///< as far as this source knows
         bool released = false;   ///< a lease ended during the claim
         bool unverified = false; ///< only another claim can show that the partition is empty
+        bool in_flight = false;  ///< counted by its account
 
         auto key() const { return std::tie(rank, backlog.oldest, name); }
+        SteadyTime due() const { return std::max(ready_at, not_before); }
+        const Account* metered() const {
+            return account->throttle.limits_rate() ? account : nullptr;
+        }
     };
     struct ByReadyTime {
         bool operator()(const Entry* a, const Entry* b) const {
-            return std::tie(a->ready_at, a->sequence) < std::tie(b->ready_at, b->sequence);
+            return std::pair(a->due(), a->sequence) < std::pair(b->due(), b->sequence);
         }
     };
 
@@ -209,7 +280,12 @@ private:
             entry->name = name;
             entry->ready_at = now;
             entry->sequence = ++added_;
-            entry->account = &order_.join(ranking_.share(scope_, name));
+            const Share share = ranking_.share(scope_, name);
+            const auto limits = [&] {
+                return ask(ShareLimits{},
+                           [&](auto& policy) { return policy.limits(scope_, share.name); });
+            };
+            entry->account = &order_.join(share, limits, now);
             const std::string_view key = entry->name;
             found = entries_.emplace(key, std::move(entry)).first;
             ++counters_.partitions;
@@ -227,21 +303,61 @@ private:
         }
     }
 
+    /// The partition to offer next, or null.
+    Entry* next_for(std::string_view consumer, bool first, SteadyTime now) {
+        for (int i = 0; i < kMaxUnblocked; ++i) {
+            Entry* entry = rechecks_.empty() ? best_for(consumer, first, now) : *rechecks_.begin();
+            if (entry == nullptr) {
+                return nullptr;
+            }
+            // `order_` skips a share that is at a limit, but the other queues do not.
+            const Throttle& throttle = entry->account->throttle;
+            const SteadyTime allowed =
+                throttle.full() && !entry->in_flight ? now + kEmptyRecheck : throttle.refilled_at();
+            if (allowed <= now) {
+                return entry;
+            }
+            detach(*entry);
+            entry->ready_at = allowed;
+            attach(*entry, now);
+        }
+        return nullptr;
+    }
+
+    Entry* best_for(std::string_view consumer, bool first, SteadyTime now) {
+        Entry* own = reserved_.front(consumer);
+        if (!order_.empty()) {
+            Entry& common = first ? first_candidate(now) : order_.front();
+            return own != nullptr && own->key() < common.key() ? own : &common;
+        }
+        if (own != nullptr || !first) {
+            return own;
+        }
+        return reserved_.surplus(
+            [&](const Entry& entry) { return now - entry.backlog.oldest > max_wait_; });
+    }
+
     Entry& first_candidate(SteadyTime now) {
         order_.advance();
-        Entry& longest_waiting = **ready_.begin();
-        if (now - longest_waiting.ready_at > max_wait_ && ++overdue_pops_ % kOverduePeriod == 0) {
+        if (!unlimited_.empty() && now - (*unlimited_.begin())->due() > max_wait_ &&
+            ++overdue_pops_ % kOverduePeriod == 0) {
             ++counters_.overdue;
-            return longest_waiting;
+            return **unlimited_.begin();
         }
         return order_.front();
+    }
+
+    void charge(Entry& entry, double messages, bool in_flight, SteadyTime now) {
+        const int change = int{in_flight} - int{std::exchange(entry.in_flight, in_flight)};
+        if ((messages != 0 || change != 0) &&
+            order_.charge(*entry.account, messages, change, now)) {
+            ++counters_.throttled;
+        }
     }
 
     void apply(const Offer& offer, const Verdict& verdict, SteadyTime now) {
         Entry& entry = *offer.entry;
         identify(entry, verdict.partition_id);
-        order_.charge(*entry.account,
-                      static_cast<double>(verdict.frames) - static_cast<double>(offer.charged));
         Backlog left = verdict.backlog.value_or(Backlog{0, now});
         const int backoff = 1 << std::min(entry.misses, 3);
         switch (verdict.kind) {
@@ -274,19 +390,23 @@ private:
             left = offer.backlog;
             break;
         }
+        charge(entry, static_cast<double>(verdict.frames) - static_cast<double>(offer.charged),
+               entry.leased, now);
         entry.settled_at = now;
         entry.backlog = sum(left, entry.backlog);
         attach_or_remove(entry, now);
     }
 
     void unblock(SteadyTime now) {
-        for (int i = 0; i < kMaxUnblocked && !blocked_.empty(); ++i) {
-            Entry& entry = **blocked_.begin();
-            if (entry.ready_at > now) {
+        order_.resume_due(now, kMaxUnblocked);
+        for (int i = 0; i < kMaxUnblocked; ++i) {
+            const bool due = !blocked_.empty() && (*blocked_.begin())->due() <= now;
+            Entry* entry = due ? *blocked_.begin() : reserved_.expired(now);
+            if (entry == nullptr) {
                 break;
             }
-            detach(entry);
-            attach(entry, now);
+            detach(*entry);
+            attach(*entry, now);
         }
     }
 
@@ -301,8 +421,13 @@ private:
 
     void detach(Entry& entry) {
         if (entry.state == State::ready) {
-            order_.erase(*entry.account, entry);
-            ready_.erase(&entry);
+            if (entry.consumer != nullptr) {
+                reserved_.erase(*std::exchange(entry.consumer, nullptr), entry);
+            } else if (rechecks_.erase(&entry) == 0) {
+                order_.erase(*entry.account, entry);
+                unlimited_.erase(&entry);
+            }
+            --ready_partitions_;
             ready_messages_ -= entry.backlog.messages;
         } else if (entry.state == State::blocked) {
             blocked_.erase(&entry);
@@ -320,16 +445,38 @@ private:
         if (config_.window.count() > 0) {
             entry.ready_at = std::max(entry.ready_at, entry.marked_at + config_.window);
         }
-        if (entry.ready_at > now) {
+        entry.not_before =
+            ask(SteadyTime::min(), [&](auto& policy) { return policy.not_before(pending(entry)); });
+        if (entry.due() > now) {
             entry.state = State::blocked;
             blocked_.insert(&entry);
             return;
         }
         entry.state = State::ready;
         entry.rank = rank_of(entry);
-        order_.insert(*entry.account, entry);
-        ready_.insert(ready_.end(), &entry);
+        enqueue(entry, now);
+        ++ready_partitions_;
         ready_messages_ += entry.backlog.messages;
+    }
+
+    void enqueue(Entry& entry, SteadyTime now) {
+        const Throttle& throttle = entry.account->throttle;
+        if (entry.leased && throttle.limits_partitions()) {
+            rechecks_.insert(&entry); // it already has its place in flight
+            return;
+        }
+        if (!entry.leased) { // any consumer may recheck a lease, because its holder may be gone
+            const auto consumer = ask(std::string(), [&](auto& policy) {
+                return policy.reserved_for(scope_, entry.name);
+            });
+            entry.consumer = consumer.empty() ? nullptr : reserved_.insert(consumer, entry, now);
+        }
+        if (entry.consumer == nullptr) {
+            order_.insert(*entry.account, entry);
+            if (!throttle.limited()) {
+                unlimited_.insert(unlimited_.end(), &entry);
+            }
+        }
     }
 
     void attach_or_remove(Entry& entry, SteadyTime now) {
@@ -337,17 +484,35 @@ private:
             attach(entry, now);
             return;
         }
-        order_.leave(*entry.account);
+        order_.leave(*entry.account, now);
         by_id_.erase(entry.id);
         entries_.erase(entries_.find(entry.name));
         --counters_.partitions;
+    }
+
+    PendingPartition pending(const Entry& entry) const {
+        return {scope_, entry.name, sum(entry.backlog, entry.batch), priority_};
+    }
+
+    /// Calls the source's Withholding. An exception would leave an entry detached.
+    template <class Value, class Question>
+    Value ask(Value fallback, const Question& question) {
+        if (withholding_ == nullptr) {
+            return fallback;
+        }
+        try {
+            return question(*withholding_);
+        } catch (...) {
+            ++counters_.rank_errors;
+            return fallback;
+        }
     }
 
     /// An exception or a NaN would corrupt the order, so such a partition goes last.
     double rank_of(const Entry& entry) const {
         double rank = 0;
         try {
-            rank = ranking_.rank({scope_, entry.name, sum(entry.backlog, entry.batch), priority_});
+            rank = ranking_.rank(pending(entry));
         } catch (...) {
             rank = std::numeric_limits<double>::quiet_NaN();
         }
@@ -360,6 +525,7 @@ private:
 
     const Scope scope_;
     const Ranking& ranking_;
+    Withholding* const withholding_;
     RankedCounters& counters_;
     const Nanoseconds max_wait_;
     QueueConfig config_;
@@ -368,8 +534,11 @@ private:
     std::unordered_map<std::string_view, std::unique_ptr<Entry>> entries_;
     std::unordered_map<Uuid, Entry*> by_id_;
     FairQueue<Entry> order_;
-    std::set<Entry*, ByReadyTime> ready_;
+    std::set<Entry*, ByReadyTime> unlimited_; ///< the entries of `order_` that may become overdue
+    Reservations<Entry> reserved_;
+    std::set<Entry*, ByReadyTime> rechecks_; ///< of leases that count against a limit
     std::set<Entry*, ByReadyTime> blocked_;
+    std::uint64_t ready_partitions_ = 0;
     std::uint64_t ready_messages_ = 0;
     std::uint64_t overdue_pops_ = 0;
     std::uint64_t added_ = 0;

@@ -1,0 +1,70 @@
+// Part of RankedSource, and not a stable interface.
+#pragma once
+#include <queen/plugin/withholding.hpp>
+
+#include <algorithm>
+
+namespace queen::plugin::detail {
+
+/// Enforces the ShareLimits of one share with a token bucket and a count of partitions. The bucket
+/// can go into debt, because concurrent claims may deliver more than was estimated.
+class Throttle {
+public:
+    Throttle() = default;
+    Throttle(const ShareLimits& limits, SteadyTime now)
+        : rate_(limits.messages_per_second > 0 ? limits.messages_per_second : 0),
+          capacity_(std::max(1.0, rate_ * Seconds(limits.burst).count())), tokens_(capacity_),
+          updated_(now), max_in_flight_(limits.partitions_in_flight) {}
+
+    bool limits_rate() const { return rate_ > 0; }
+    bool limits_partitions() const { return max_in_flight_ > 0; }
+    bool limited() const { return limits_rate() || limits_partitions(); }
+    /// Whether every place for a partition in flight is taken.
+    bool full() const { return limits_partitions() && in_flight_ >= max_in_flight_; }
+    /// Whether a new throttle would behave the same.
+    bool rested(SteadyTime now) const { return !limits_rate() || tokens_at(now) >= capacity_; }
+
+    /// When the rate allows the next claim. The time may have passed.
+    SteadyTime refilled_at() const {
+        const double missing = std::clamp(rate_ * kMinPause.count(), 1.0, capacity_) - tokens_;
+        if (!limits_rate() || missing <= 0) {
+            return SteadyTime::min();
+        }
+        return updated_ +
+               std::chrono::ceil<Nanoseconds>(std::min(Seconds(missing / rate_), kMaxPause));
+    }
+    /// The messages that a claim may deliver, from refilled_at() on.
+    std::uint64_t allowance(SteadyTime now) const {
+        constexpr double kRounding = 1e-6;
+        return static_cast<std::uint64_t>(std::clamp(tokens_at(now) + kRounding, 1.0, 1e9));
+    }
+
+    /// A negative count refunds an estimate.
+    void charge(double messages, SteadyTime now) {
+        if (limits_rate()) {
+            tokens_ = std::min(capacity_, tokens_at(now) - messages);
+            updated_ = now;
+        }
+    }
+    void add_in_flight(int partitions) { in_flight_ += partitions; }
+
+private:
+    using Seconds = std::chrono::duration<double>;
+    /// An empty bucket refills for this long, so that a high rate does not cause tiny claims. A
+    /// guess.
+    static constexpr Seconds kMinPause{0.05};
+    static constexpr Seconds kMaxPause{1e9}; ///< keeps a tiny rate from overflowing the clock
+
+    double tokens_at(SteadyTime now) const {
+        return std::min(capacity_, tokens_ + rate_ * Seconds(now - updated_).count());
+    }
+
+    double rate_ = 0;
+    double capacity_ = 1;
+    double tokens_ = 1; ///< as of `updated_`
+    SteadyTime updated_{};
+    std::int64_t max_in_flight_ = 0;
+    std::int64_t in_flight_ = 0;
+};
+
+} // namespace queen::plugin::detail

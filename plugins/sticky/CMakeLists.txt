@@ -1,0 +1,1 @@
+queen_shipped_plugin(sticky SOURCES sticky.cpp)
