@@ -18,13 +18,19 @@ add_library(queen_load STATIC
 target_include_directories(queen_load PUBLIC "${CMAKE_CURRENT_SOURCE_DIR}")
 target_link_libraries(queen_load PUBLIC queen::ctl queen::app PRIVATE queen_warnings Poco::Net)
 
+add_library(queen_replay STATIC
+  pause.cpp
+  replay/player.cpp
+  replay/recorder.cpp
+  replay/recording.cpp)
+target_link_libraries(queen_replay PUBLIC queen_load PRIVATE queen_warnings Poco::Foundation)
+
 add_library(queen_ab_report STATIC
   ab/analysis.cpp
   ab/charts.cpp
-  ab/estimate.cpp
   ab/html_report.cpp
   ab/report.cpp)
-target_link_libraries(queen_ab_report PUBLIC queen_load PRIVATE queen_warnings Boost::headers Poco::Foundation)
+target_link_libraries(queen_ab_report PUBLIC queen_replay PRIVATE queen_warnings Poco::Foundation)
 
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS sweep/cases.yaml)
 file(READ sweep/cases.yaml sweep_cases)
@@ -43,7 +49,9 @@ add_executable(queen-bench
   ab/command.cpp
   ab/fixtures.cpp
   ab/load.cpp
+  ab/replay_plan.cpp
   ab/runner.cpp
+  ab/setup.cpp
   acked.cpp
   chaos/background_traffic.cpp
   chaos/chaos.cpp
@@ -67,9 +75,9 @@ add_executable(queen-bench
   main.cpp
   meshed.cpp
   parked.cpp
-  pause.cpp
   process_figures.cpp
   producers.cpp
+  replay/record_command.cpp
   scale.cpp
   scrape.cpp
   sparse.cpp

@@ -5,11 +5,14 @@
 #include "queenctl/text_table.hpp"
 #include "settings/values.hpp"
 
+#include <unistd.h>
+
 #include <algorithm>
-#include <filesystem>
+#include <fstream>
 
 namespace queen::bench {
 
+namespace fs = std::filesystem;
 using ctl::Arguments;
 using ctl::Flag;
 
@@ -27,13 +30,24 @@ void check_usage(bool ok, const std::string& message) {
     }
 }
 
-std::string read_file(const std::string& path) {
-    constexpr std::size_t kMaxBytes = 1U << 20U;
-    auto text = read_input(path, kMaxBytes).and_then(decode_text);
+std::string read_file(const std::string& path, std::size_t max_bytes) {
+    auto text = read_input(path, max_bytes).and_then(decode_text);
     if (!text) {
         throw std::invalid_argument(ctl::printable(path) + ": " + text.error().message);
     }
     return std::move(*text);
+}
+
+void check_writable(const fs::path& file) {
+    const fs::path target = fs::exists(file) ? file : "." / file.parent_path() / ".";
+    check_usage(file.has_filename() && !fs::is_directory(file) && access(target.c_str(), W_OK) == 0,
+                "cannot write " + ctl::printable(file.string()));
+}
+
+void save(const fs::path& file, const std::string& content) {
+    if (std::ofstream out(file); !(out << content).flush()) {
+        throw std::runtime_error("cannot write " + ctl::printable(file.string()));
+    }
 }
 
 std::ostream& progress(const Arguments& arguments) {

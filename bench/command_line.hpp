@@ -5,6 +5,7 @@
 #include "load/workload.hpp"
 #include "queenctl/arguments.hpp"
 
+#include <filesystem>
 #include <iostream>
 
 namespace queen::bench {
@@ -25,7 +26,10 @@ T valid(Result<T> result) {
 }
 
 void check_usage(bool ok, const std::string& message);
-std::string read_file(const std::string& path);
+std::string read_file(const std::string& path, std::size_t max_bytes = 1U << 20U);
+/// Finds a bad path before a measurement, without touching an existing file.
+void check_writable(const std::filesystem::path& file);
+void save(const std::filesystem::path& file, const std::string& content);
 std::string queend_path(const ctl::Arguments& arguments);
 
 /// The workloads in --file, or the built-in ones.

@@ -9,6 +9,7 @@ struct Command {
     std::vector<ctl::Flag> flags;
     /// @return the exit status @throws std::invalid_argument for a usage error
     int (*run)(const ctl::Arguments& arguments);
+    std::string_view operand{}; ///< the name of the word that must follow the command, if any
 };
 
 /// The commands that are built on the load generator.

@@ -2,6 +2,7 @@
 #include "ab/command.hpp"
 #include "commands.hpp"
 #include "queenctl/queenctl.hpp"
+#include "replay/record_command.hpp"
 #include "scale.hpp"
 #include "scenario.hpp"
 #include "settings/values.hpp"
@@ -189,7 +190,8 @@ int enqueued(const Arguments& arguments) {
 
 std::vector<Command> all_commands() {
     std::vector<Command> commands = queen::bench::load_commands();
-    commands.insert(commands.begin(), queen::bench::ab::command());
+    commands.insert(commands.begin(),
+                    {queen::bench::ab::command(), queen::bench::replay::record_command()});
     commands.push_back(queen::bench::scale_command());
     commands.push_back(queen::bench::sweep::command());
     const auto add = [&](std::string_view name, std::string_view summary, auto run) {
@@ -215,11 +217,12 @@ void print_overview(std::ostream& out, const std::vector<Command>& commands) {
 }
 
 void print_help(const Command& command) {
-    std::cout << "queen-bench " << command.name << ": " << command.summary
+    std::cout << "queen-bench " << command.name << (command.operand.empty() ? "" : " ")
+              << command.operand << ": " << command.summary
               << "\n\nOptions, with defaults in parentheses:\n"
               << std::left;
     for (const Flag& flag : command.flags) {
-        std::cout << "  --" << std::setw(20)
+        std::cout << "  --" << std::setw(22)
                   << std::string(flag.name).append(" ").append(flag.value) << flag.meaning << "\n";
     }
 }
@@ -233,8 +236,13 @@ int run(const Command& command, const std::vector<std::string>& words) {
         print_help(command);
         return 0;
     }
-    if (arguments->words() != std::vector{std::string(command.name)}) {
-        throw std::invalid_argument("expected one command followed by options; see --help");
+    const std::size_t expected = command.operand.empty() ? 1 : 2;
+    if (arguments->words().size() != expected || arguments->words().front() != command.name) {
+        throw std::invalid_argument(
+            "expected " +
+            (expected == 1 ? "one command"
+                           : std::string(command.name) + " " + std::string(command.operand)) +
+            " followed by options; see --help");
     }
     raise_descriptor_limit();
     return command.run(*arguments);

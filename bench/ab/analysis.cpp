@@ -1,6 +1,6 @@
 #include "ab/analysis.hpp"
 
-#include <Poco/NumberFormatter.h>
+#include "settings/values.hpp"
 
 #include <algorithm>
 #include <cmath>
@@ -9,6 +9,8 @@ namespace queen::bench::ab {
 namespace {
 
 constexpr double kIdleTargetPercent = 2;
+/// Above this share of the CPUs for other processes, a report warns. A guess.
+constexpr double kBusyMachinePercent = 10;
 
 double cpu(const Round& round) {
     return round.broker_cpu + round.postgres_cpu;
@@ -50,10 +52,12 @@ Row compare(const Case& test, const Metric& metric) {
         }
     }
     if (row.sides[0] && row.sides[1]) {
-        row.ratio = estimate_ratio(samples[0], samples[1]);
-    }
-    if (row.ratio && significant(*row.ratio)) {
-        row.better = (row.ratio->value > 1) == metric.higher_is_better ? 1 : 0;
+        PairedSamples pairs;
+        for (std::size_t round = 0; round < samples[0].size(); ++round) {
+            pairs.add(samples[0][round], samples[1][round]);
+        }
+        row.ratio = pairs.ratio();
+        row.better = row.difference().better();
     }
     return row;
 }
@@ -74,16 +78,19 @@ Row deciding_row(const Case& test) {
     }
     // At a fixed rate, throughput differs only if one side falls behind.
     const Row throughput = row_of(test, "throughput");
-    return test.workload.rate == 0 || throughput.better ? throughput : row_of(test, "cpu");
+    return test.closed_loop() || throughput.better ? throughput : row_of(test, "cpu");
 }
 
 std::string count(std::int64_t value) {
     return format_number(static_cast<double>(value));
 }
 
-std::string format(const Estimate& estimate) {
-    return format_number(estimate.value) + " [" + format_number(estimate.low) + " to " +
-           format_number(estimate.high) + "]";
+std::string format_options(const std::map<std::string, std::string>& options) {
+    std::string text;
+    for (const auto& [name, value] : options) {
+        text.append(text.empty() ? "" : ", ").append(name).append(": ").append(value);
+    }
+    return "{" + text + "}";
 }
 
 } // namespace
@@ -114,9 +121,9 @@ Verdict verdict_of(const Experiment& experiment, const Case& test) {
     if (!row.better) {
         return {.text = "no difference in " + row.metric.name};
     }
-    return winner(*row.better, format_number(std::max(row.ratio->value, 1 / row.ratio->value)) +
-                                   (row.metric.higher_is_better ? "× higher " : "× lower ") +
-                                   row.metric.name);
+    std::vector<Difference> all;
+    std::ranges::transform(rows_of(test), std::back_inserter(all), &Row::difference);
+    return winner(*row.better, describe_win(row.difference(), all));
 }
 
 std::string overall_verdict(const Experiment& experiment) {
@@ -169,7 +176,36 @@ std::vector<std::string> notes_on(const Experiment& experiment, const Case& test
         }
         notes.push_back(experiment.sides[side].label + ": " + note);
     }
+    if (test.replay) {
+        const Workload& clients = test.workload;
+        notes.push_back(
+            "clients: " +
+            format_options({{"producers", std::to_string(clients.producers)},
+                            {"consumers", std::to_string(clients.consumers)},
+                            {"pop_batch", std::to_string(clients.pop_batch)},
+                            {"pop_partitions", std::to_string(clients.pop_partitions)},
+                            {"poll_interval", settings::format_duration(clients.poll_interval)},
+                            {"work_time", settings::format_duration(clients.work_time)}}));
+    }
+    if (test.load) {
+        notes.push_back("machine: load average " + format_number(test.load->average) +
+                        " before the first round; other processes used " +
+                        format_number(std::round(test.load->others_percent)) + "% of the CPUs" +
+                        (test.load->others_percent > kBusyMachinePercent
+                             ? ", so repeat the run on an idle machine"
+                             : ""));
+    }
     return notes;
+}
+
+std::vector<std::array<std::string, 2>> setup_of(const Side& side) {
+    const Loaded& loaded = side.loaded;
+    return {{"plugin", loaded.id + " " + loaded.version + ", " + loaded.path},
+            {"options", format_options(loaded.options)},
+            {"broker",
+             "queend " + loaded.broker_version +
+                 (loaded.broker_options.empty() ? ", default settings"
+                                                : ", " + format_options(loaded.broker_options))}};
 }
 
 std::vector<Scaling> scaling_of(const Experiment& experiment, const Series& series) {
@@ -207,10 +243,11 @@ std::vector<std::vector<std::string>> table_of(const Experiment& experiment, con
         {"metric", sides[0].label, sides[1].label, "B / A", "better"}};
     for (const Row& row : rows_of(test)) {
         const auto cell = [&](std::size_t side) {
-            return row.sides[side] ? format(*row.sides[side])
+            return row.sides[side] ? format_estimate(*row.sides[side])
                                    : to_string(test.outcomes[side].status);
         };
-        table.push_back({row.metric.title(), cell(0), cell(1), row.ratio ? format(*row.ratio) : "-",
+        table.push_back({row.metric.title(), cell(0), cell(1),
+                         row.ratio ? format_estimate(*row.ratio) : "-",
                          row.better ? sides[*row.better].label : "-"});
     }
     return table;
@@ -230,19 +267,6 @@ std::string to_string(Status status) {
         break;
     }
     return "failed";
-}
-
-std::string format_number(double value) {
-    const int magnitude = value > 0 ? static_cast<int>(std::floor(std::log10(value))) : 0;
-    const int decimals = std::clamp(2 - magnitude, 0, 6);
-    std::string text = Poco::NumberFormatter::format(decimals > 0 ? value : std::round(value),
-                                                     std::max(decimals, 1));
-    const std::size_t point = std::min(text.find('.'), text.size());
-    text.erase(std::max(point, text.find_last_not_of("0.") + 1));
-    for (std::size_t end = point; end > 3; end -= 3) {
-        text.insert(end - 3, 1, ',');
-    }
-    return text;
 }
 
 } // namespace queen::bench::ab

@@ -1,7 +1,7 @@
 // Turns the rounds of an experiment into the rows and sentences that every report format shows.
 #pragma once
-#include "ab/estimate.hpp"
 #include "ab/experiment.hpp"
+#include "base/estimate.hpp"
 
 namespace queen::bench::ab {
 
@@ -21,6 +21,8 @@ struct Row {
     std::array<std::optional<Estimate>, 2> sides; ///< missing for a side that did not complete
     std::optional<Estimate> ratio;                ///< B / A
     std::optional<std::size_t> better;            ///< the side, if the difference is significant
+
+    Difference difference() const { return {metric.name, metric.higher_is_better, ratio}; }
 };
 std::vector<Row> rows_of(const Case& test);
 
@@ -45,9 +47,10 @@ std::vector<Scaling> scaling_of(const Experiment& experiment, const Series& seri
 /// A header row, then one row for each metric.
 std::vector<std::vector<std::string>> table_of(const Experiment& experiment, const Case& test);
 
+/// The version and the effective options of a side's plugin and broker, as labels and values.
+std::vector<std::array<std::string, 2>> setup_of(const Side& side);
+
 std::string title_of(const Series& series, const Case& test);
 std::string to_string(Status status);
-/// Shows at least three significant digits, without trailing zeros: 0.0123, 1.2, 12,345.
-std::string format_number(double value);
 
 } // namespace queen::bench::ab

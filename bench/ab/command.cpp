@@ -1,20 +1,20 @@
 #include "ab/command.hpp"
 
 #include "ab/charts.hpp"
+#include "ab/replay_plan.hpp"
 #include "ab/report.hpp"
 #include "ab/runner.hpp"
+#include "ab/setup.hpp"
 #include "command_line.hpp"
 #include "queenctl/text_table.hpp"
 #include "settings/values.hpp"
 
-#include <Poco/Environment.h>
 #include <Poco/String.h>
 #include <unistd.h>
 #include <yaml-cpp/yaml.h>
 
 #include <algorithm>
 #include <filesystem>
-#include <fstream>
 #include <set>
 
 namespace queen::bench::ab {
@@ -34,6 +34,8 @@ constexpr ctl::Flag kFlags[] = {
     {"workload", "A,B", "workloads and sweeps to run, or all (polling,waiting,saturated,noisy)"},
     {"partitions", "N,M", "run the partitions sweep at these sizes (1000,10000,100000,1000000)"},
     {"idle", "N,M", "run the idle sweep with this many consumers (50,500,5000)"},
+    {"replay", "FILE", "run a recording from queen-bench record instead of the workloads"},
+    {"speed", "N", "replay N times as fast as recorded (1)"},
     {"list", "", "list the workloads and sweeps, and exit"},
     {"file", "FILE", "read workloads from a YAML file"},
     {"set", "KEY=VALUE,...", "workload or broker options: rate=1000,statistics.interval=1h"},
@@ -189,19 +191,6 @@ std::vector<std::string> chosen_names(const Arguments& arguments,
     return names;
 }
 
-std::string describe_machine() {
-    using Poco::Environment;
-    std::string processor = Environment::osArchitecture();
-    std::ifstream cpuinfo("/proc/cpuinfo");
-    for (std::string line; std::getline(cpuinfo, line);) {
-        if (line.starts_with("model name")) {
-            processor = Poco::trim(line.substr(line.find(':') + 1));
-        }
-    }
-    return std::to_string(Environment::processorCount()) + " CPUs, " + processor + ", " +
-           Environment::osName() + " " + Environment::osVersion();
-}
-
 std::string describe_command(const Arguments& arguments) {
     std::string command = "queen-bench ab";
     for (const ctl::Flag& flag : kFlags) {
@@ -220,7 +209,7 @@ Experiment plan(const Arguments& arguments) {
                   read_side(arguments, "b", "sqlscan", config)},
         .queend = queend_path(arguments),
         .seed = static_cast<std::uint64_t>(valid(arguments.whole("seed", 1, 0, INT64_MAX))),
-        .rounds = valid(arguments.whole("rounds", 6, 2, 1'000)),
+        .rounds = valid(arguments.whole("rounds", 6, 2, kMaxRounds)),
         .grace = valid(arguments.duration("grace")).value_or(5s),
         .machine = describe_machine(),
         .command = describe_command(arguments)};
@@ -230,30 +219,23 @@ Experiment plan(const Arguments& arguments) {
         a.label += " (A)";
         b.label += " (B)";
     }
+    if (arguments.has("replay")) {
+        Case test = plan_replay(arguments, experiment.rounds, workload_overrides(arguments));
+        experiment.rounds = std::ssize(test.replay->slices);
+        experiment.series.push_back({.cases = {std::move(test)}});
+        return experiment;
+    }
+    check_usage(!arguments.has("speed"), "--speed needs --replay");
     const std::vector<Workload> known = known_workloads(arguments);
     for (const std::string& name : chosen_names(arguments, known)) {
         experiment.series.push_back(name == kIdleSweep.name
                                         ? idle_series(arguments)
                                         : traffic_series(arguments, find_workload(known, name)));
-        // A side rests for two slices in a row, and the hot-list drops a ring after 30 s of rest.
         const Case& test = experiment.series.back().cases.front();
-        check_usage(test.idle() || experiment.slice(test) <= 10s,
+        check_usage(test.idle() || experiment.slice(test) <= kLongestSlice,
                     "a round may last at most 20s; raise --rounds or lower --duration");
     }
     return experiment;
-}
-
-/// Finds a bad path before the measurement, without touching an existing file.
-void check_writable(const fs::path& file) {
-    const fs::path target = fs::exists(file) ? file : "." / file.parent_path() / ".";
-    check_usage(file.has_filename() && !fs::is_directory(file) && access(target.c_str(), W_OK) == 0,
-                "cannot write " + ctl::printable(file.string()));
-}
-
-void save(const fs::path& file, const std::string& content) {
-    if (std::ofstream out(file); !(out << content).flush()) {
-        throw std::runtime_error("cannot write " + ctl::printable(file.string()));
-    }
 }
 
 int run(const Arguments& arguments) {

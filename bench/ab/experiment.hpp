@@ -1,17 +1,32 @@
 // The plan and the raw results of an A/B comparison. In every pair, A comes first.
 #pragma once
 #include "load/workload.hpp"
+#include "replay/recording.hpp"
 
 #include <array>
 #include <map>
+#include <memory>
 
 namespace queen::bench::ab {
+
+inline constexpr std::int64_t kMaxRounds = 1'000;
+/// A side rests for two slices in a row, and the hot-list drops a ring after 30 s of rest.
+inline constexpr std::chrono::seconds kLongestSlice{10};
+
+/// What a side's broker has loaded.
+struct Loaded {
+    std::string id, version, path; ///< of the plugin
+    std::string broker_version;
+    std::map<std::string, std::string> options;        ///< all of the plugin's, as YAML values
+    std::map<std::string, std::string> broker_options; ///< those that are not at their default
+};
 
 struct Side {
     std::string label;   ///< printable, and different from the other side's
     std::string plugin;  ///< path of the library, as the broker's configuration takes it
     std::string options; ///< a YAML map
     std::string config;  ///< the complete broker configuration
+    Loaded loaded;       ///< empty until its broker has started
 };
 
 /// One side's measurements in one round. The costs cover the whole round, so they include
@@ -43,12 +58,33 @@ struct Outcome {
     bool completed() const noexcept { return status == Status::completed; }
 };
 
+/// A recording, of which both sides get the same slice in each round.
+struct Replay {
+    replay::Recording recording;
+    double speed = 1;
+    std::vector<std::span<const replay::Arrival>> slices; ///< of `recording`
+
+    Nanoseconds length(std::size_t round) const {
+        const auto slice = slices.at(round);
+        return std::chrono::round<Nanoseconds>((slice.back().time - slice.front().time) / speed);
+    }
+};
+
+struct MachineLoad {
+    double average = 0;        ///< the one-minute load average before the first round
+    double others_percent = 0; ///< of all CPUs, used by other processes during the rounds
+};
+
 /// A workload, or one point of a sweep.
 struct Case {
-    Workload workload;               ///< its duration covers all rounds of both sides
-    std::int64_t idle_consumers = 0; ///< if set, they replace the workload's traffic
+    Workload workload;                    ///< its duration covers all rounds of both sides
+    std::int64_t idle_consumers = 0;      ///< if set, they replace the workload's traffic
+    std::shared_ptr<const Replay> replay; ///< if set, it replaces the workload's messages
     std::array<Outcome, 2> outcomes;
+    std::optional<MachineLoad> load; ///< missing unless a side completed
 
+    /// Whether the producers push as fast as the consumers allow.
+    bool closed_loop() const noexcept { return workload.rate == 0 && !replay; }
     bool idle() const noexcept { return idle_consumers > 0; }
     /// The position on the axis of a sweep.
     std::int64_t size() const noexcept { return idle() ? idle_consumers : workload.partitions; }
@@ -71,7 +107,9 @@ struct Experiment {
     std::vector<Series> series;
 
     /// How long one side's producers run in one round.
-    Nanoseconds slice(const Case& test) const { return test.workload.duration / (2 * rounds); }
+    Nanoseconds slice(const Case& test, std::size_t round = 0) const {
+        return test.replay ? test.replay->length(round) : test.workload.duration / (2 * rounds);
+    }
 };
 
 } // namespace queen::bench::ab

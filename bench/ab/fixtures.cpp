@@ -29,7 +29,8 @@ void create_groups(const std::string& conninfo, const std::deque<Group>& groups)
         "VACUUM ANALYZE queen.queues, queen.consumer_groups_metadata, queen.consumer_watermarks");
 }
 
-void create_partitions(const std::string& conninfo, const Workload& workload) {
+void create_partitions(const std::string& conninfo, const Workload& workload,
+                       const std::vector<std::string>& names) {
     test::SqlSession sql(conninfo);
     sql.script("SET session_replication_role = replica"); // skips triggers and foreign key checks
     // The old partitions come first, then the active ones, then the recent ones. Ids, names and
@@ -43,11 +44,12 @@ void create_partitions(const std::string& conninfo, const Workload& workload) {
         INSERT INTO queen.log_partitions (id, queue_id, name, last_write_at)
         SELECT (q.prefix || key)::uuid, q.id,
                CASE WHEN i < $1 THEN 'old' || key
-                    WHEN i < $2 THEN 'p' || (i - $1) ELSE 'recent' || key END,
+                    WHEN i < $2 THEN coalesce(n.name, 'p' || (i - $1)) ELSE 'recent' || key END,
                now() + CASE WHEN i < $1 THEN interval '-48h' WHEN i < $2 THEN '0' ELSE '48h' END
         FROM (SELECT id, left(id::text, 24) AS prefix FROM queen.queues OFFSET 0) q,
-             (SELECT i, to_hex((1::bigint << 44) + i) AS key FROM generate_series(0, $3 - 1) i) s)sql",
-              {inactive - recent, workload.partitions - recent, workload.partitions});
+             (SELECT i, to_hex((1::bigint << 44) + i) AS key FROM generate_series(0, $3 - 1) i) s
+             LEFT JOIN unnest($4::text[]) WITH ORDINALITY n (name, place) ON n.place = i - $1 + 1)sql",
+              {inactive - recent, workload.partitions - recent, workload.partitions, names});
     sql.script(R"sql(
         INSERT INTO queen.log_partition_keys SELECT id, queue_id, name FROM queen.log_partitions;
         INSERT INTO queen.log_consumers (partition_id, consumer_group)

@@ -10,6 +10,8 @@ namespace queen::bench::ab {
 void create_groups(const std::string& conninfo, const std::deque<Group>& groups);
 
 /// Gives every queue the workload's partitions, empty and with a cursor for each group.
-void create_partitions(const std::string& conninfo, const Workload& workload);
+/// @param names of the active partitions; by default, they are named pN
+void create_partitions(const std::string& conninfo, const Workload& workload,
+                       const std::vector<std::string>& names = {});
 
 } // namespace queen::bench::ab

@@ -26,6 +26,8 @@ figcaption { font-size: 13px; text-align: right }
 svg { display: block; border: 1px solid #e1e4e8; border-radius: 6px }
 table { width: 100%; border-collapse: collapse; font-size: 14px; white-space: nowrap }
 th, td { padding: .3rem 1rem .3rem 0; border-bottom: 1px solid #e1e4e8; text-align: left }
+.prose td { vertical-align: top }
+.prose td:last-child { width: 100%; white-space: normal; overflow-wrap: anywhere }
 </style>
 )html";
 
@@ -40,8 +42,9 @@ std::string element(const std::string& tag, std::string_view text, const std::st
            escape_markup(text) + "</" + tag + ">\n";
 }
 
-void write_table(std::ostream& out, const std::vector<std::vector<std::string>>& rows) {
-    out << R"(<div class="scroll"><table>)";
+void write_table(std::ostream& out, const std::vector<std::vector<std::string>>& rows,
+                 const char* style = "") {
+    out << R"(<div class="scroll )" << style << R"("><table>)";
     for (const auto& row : rows) {
         out << "<tr>";
         for (const std::string& cell : row) {
@@ -98,18 +101,22 @@ std::string html_report(const Experiment& experiment) {
                                verdict_of(experiment, test).text});
         }
     }
-    write_table(out, summary);
+    write_table(out, summary, "prose");
     out << element("p", kMethod, "note");
     for (const Series& series : experiment.series) {
         write_series(out, experiment, series);
     }
     out << element("h2", "Setup") << "<p>" << element("code", experiment.command) << "</p>";
-    write_table(out, {{"setting", "value"},
-                      {"A", a.plugin + " " + a.options},
-                      {"B", b.plugin + " " + b.options},
-                      {"rounds", std::to_string(experiment.rounds)},
-                      {"seed", std::to_string(experiment.seed)},
-                      {"machine", experiment.machine}});
+    std::vector<std::vector<std::string>> setup{{"setting", "value"}};
+    for (const Side& side : experiment.sides) {
+        for (const auto& [label, value] : setup_of(side)) {
+            setup.push_back({side.label + " " + label, value});
+        }
+    }
+    setup.push_back({"rounds", std::to_string(experiment.rounds)});
+    setup.push_back({"seed", std::to_string(experiment.seed)});
+    setup.push_back({"machine", experiment.machine});
+    write_table(out, setup, "prose");
     return out.str() + "</html>\n";
 }
 

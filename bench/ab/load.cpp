@@ -2,12 +2,37 @@
 
 #include "ab/fixtures.hpp"
 #include "load/traffic.hpp"
+#include "replay/player.hpp"
 #include "settings/values.hpp"
 
 namespace queen::bench::ab {
 namespace {
 
 using namespace std::chrono_literals;
+
+/// Records a run of a Traffic or a Player. @throws as Load::run()
+template <class Clients>
+void record(const Clients& traffic, bool finished, Nanoseconds elapsed, Nanoseconds grace,
+            Round& round, Outcome& outcome) {
+    const Statistics& statistics = traffic.statistics();
+    round.traffic_seconds = to_seconds(elapsed);
+    round.messages = static_cast<double>(statistics.pushed);
+    round.p50_ms = statistics.end_to_end.milliseconds(0.5);
+    round.p99_ms = statistics.end_to_end.milliseconds(0.99);
+
+    Verification verification = traffic.verification();
+    outcome.verified = verification.verified;
+    outcome.failed_requests += statistics.errors;
+    const std::int64_t undelivered = std::exchange(verification.lost, 0);
+    if (!verification.clean()) {
+        throw std::runtime_error(verification.first_violation);
+    }
+    if (!finished) {
+        throw TooSlow((undelivered > 0 ? std::to_string(undelivered) + " deliveries" : "requests") +
+                      " were still outstanding " + settings::format_duration(grace) +
+                      " after the producers stopped");
+    }
+}
 
 class MessageLoad final : public Load {
 public:
@@ -22,30 +47,43 @@ public:
         const SteadyTime start = now();
         // A seed per round keeps the sides in step after one has sent more than the other.
         const bool finished = traffic_.burst(duration, grace, seed_ + outcome.rounds.size());
-        const Statistics& statistics = traffic_.statistics();
-        round.traffic_seconds = to_seconds(now() - start);
-        round.messages = static_cast<double>(statistics.pushed);
-        round.p50_ms = statistics.end_to_end.milliseconds(0.5);
-        round.p99_ms = statistics.end_to_end.milliseconds(0.99);
-
-        Verification verification = traffic_.verification();
-        outcome.verified = verification.verified;
-        outcome.failed_requests += statistics.errors;
-        const std::int64_t undelivered = std::exchange(verification.lost, 0);
-        if (!verification.clean()) {
-            throw std::runtime_error(verification.first_violation);
-        }
-        if (!finished) {
-            throw TooSlow(
-                (undelivered > 0 ? std::to_string(undelivered) + " deliveries" : "requests") +
-                " were still outstanding " + settings::format_duration(grace) +
-                " after the producers stopped");
-        }
+        record(traffic_, finished, now() - start, grace, round, outcome);
     }
 
 private:
     const std::uint64_t seed_;
     Traffic traffic_;
+};
+
+class ReplayLoad final : public Load {
+public:
+    ReplayLoad(const Deployment& deployment, const Case& test)
+        : replay_(*test.replay), player_(replay_.recording, test.workload, deployment.endpoint()) {
+        create_groups(deployment.conninfo(), player_.groups());
+        create_partitions(deployment.conninfo(), test.workload, replay_.recording.partitions);
+    }
+
+    void run(Nanoseconds /*duration*/, Nanoseconds grace, Round& round, Outcome& outcome) override {
+        play(replay_.slices.at(outcome.rounds.size()), grace, round, outcome);
+    }
+
+    /// Plays the start of the first slice an extra time.
+    void warm_up(Nanoseconds duration, Nanoseconds grace, Outcome& outcome) override {
+        const auto longest = std::chrono::ceil<Nanoseconds>(duration * replay_.speed) + 1us;
+        Round ignored;
+        play(replay::slice(replay_.slices.front(), 1, longest).front(), grace, ignored, outcome);
+    }
+
+private:
+    void play(std::span<const replay::Arrival> arrivals, Nanoseconds grace, Round& round,
+              Outcome& outcome) {
+        const SteadyTime start = now();
+        const bool finished = player_.play(arrivals, replay_.speed, grace);
+        record(player_, finished, now() - start, grace, round, outcome);
+    }
+
+    const Replay& replay_;
+    replay::Player player_;
 };
 
 /// Consumers that each wait on an empty queue of their own.
@@ -93,6 +131,9 @@ private:
 
 std::unique_ptr<Load> prepare_load(const Deployment& deployment, const Case& test,
                                    std::uint64_t seed) {
+    if (test.replay) {
+        return std::make_unique<ReplayLoad>(deployment, test);
+    }
     if (test.idle()) {
         return std::make_unique<IdleLoad>(deployment, test.idle_consumers);
     }

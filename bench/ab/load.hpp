@@ -17,6 +17,11 @@ public:
     /// @throws TooSlow if messages remain after `grace`; std::runtime_error if one fails
     /// verification
     virtual void run(Nanoseconds duration, Nanoseconds grace, Round& round, Outcome& outcome) = 0;
+    /// Like run(), before the first round.
+    virtual void warm_up(Nanoseconds duration, Nanoseconds grace, Outcome& outcome) {
+        Round ignored;
+        run(duration, grace, ignored, outcome);
+    }
 };
 
 /// Fills the deployment's empty database for a case and returns the clients.

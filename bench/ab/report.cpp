@@ -47,6 +47,25 @@ void write_map(json::Writer& json, const std::map<std::string, double>& values) 
     json.end_object();
 }
 
+void write_map(json::Writer& json, const std::map<std::string, std::string>& values) {
+    json.begin_object();
+    for (const auto& [name, value] : values) {
+        json.key(name).string(value);
+    }
+    json.end_object();
+}
+
+void write_setup(json::Writer& json, const Side& side) {
+    json.begin_object().key("label").string(side.label);
+    json.key("plugin").string(side.plugin).key("options").string(side.options);
+    json.key("id").string(side.loaded.id).key("version").string(side.loaded.version);
+    json.key("path").string(side.loaded.path);
+    write_map(json.key("effectiveOptions"), side.loaded.options);
+    json.key("brokerVersion").string(side.loaded.broker_version);
+    write_map(json.key("brokerOptions"), side.loaded.broker_options);
+    json.end_object();
+}
+
 void write_outcome(json::Writer& json, const Outcome& outcome, const std::vector<Row>& rows) {
     json.begin_object().key("status").string(to_string(outcome.status));
     json.key("reason").string(outcome.reason);
@@ -74,6 +93,10 @@ void write_case(json::Writer& json, const Experiment& experiment, const Case& te
     json.key("seconds").number(to_seconds(test.workload.duration));
     json.key("verdict").string(verdict.text);
     write_side(json.key("better"), verdict.better);
+    if (test.load) {
+        json.key("load").begin_object().key("average").number(test.load->average);
+        json.key("othersPercent").number(test.load->others_percent).end_object();
+    }
     json.key("metrics").begin_object();
     for (const Row& row : rows) {
         json.key(row.metric.key).begin_object().key("title").string(row.metric.title());
@@ -93,8 +116,13 @@ void write_case(json::Writer& json, const Experiment& experiment, const Case& te
 
 void print(std::ostream& out, const Experiment& experiment) {
     out << "A is " << experiment.sides[0].label << " and B is " << experiment.sides[1].label
-        << ". Values are means of " << experiment.rounds
-        << " rounds [95% confidence interval].\n\n";
+        << ". Values are means of " << experiment.rounds << " rounds [95% confidence interval].\n";
+    for (const Side& side : experiment.sides) {
+        for (const auto& [label, value] : setup_of(side)) {
+            out << "  " << side.label << " " << label << ": " << ctl::printable(value) << "\n";
+        }
+    }
+    out << "\n";
     for (const Series& series : experiment.series) {
         for (const Case& test : series.cases) {
             out << ctl::printable(title_of(series, test) + ": " + test.workload.description)
@@ -113,9 +141,7 @@ void print(std::ostream& out, const Experiment& experiment) {
 void write(json::Writer& json, const Experiment& experiment) {
     json.begin_object().key("verdict").string(overall_verdict(experiment));
     for (const std::size_t index : {0U, 1U}) {
-        const Side& side = experiment.sides[index];
-        json.key(kSideKeys[index]).begin_object().key("label").string(side.label);
-        json.key("plugin").string(side.plugin).key("options").string(side.options).end_object();
+        write_setup(json.key(kSideKeys[index]), experiment.sides[index]);
     }
     json.key("seed").integer(static_cast<std::int64_t>(experiment.seed));
     json.key("machine").string(experiment.machine);

@@ -5,6 +5,7 @@
 
 #include "ab/analysis.hpp"
 #include "ab/load.hpp"
+#include "ab/setup.hpp"
 #include "pause.hpp"
 #include "queenctl/text_table.hpp"
 #include "scrape.hpp"
@@ -31,11 +32,13 @@ std::map<std::string, double> nonzero(std::map<std::string, double> values) {
 class Contender {
 public:
     /// @thread one that outlives the object, because the servers end with it
-    Contender(const Experiment& experiment, Case& test, std::size_t side)
+    Contender(Experiment& experiment, Case& test, std::size_t side)
         : experiment_(experiment), test_(test), outcome_(test.outcomes[side]),
           deployment_(Deployment::Options{.queend = experiment.queend,
                                           .config = experiment.sides[side].config}) {
         deployment_->reset();
+        experiment.sides[side].loaded =
+            inspect_side(experiment.sides[side], deployment_->endpoint());
     }
     ~Contender() { shut_down(); }
 
@@ -64,7 +67,7 @@ public:
         const SteadyTime earliest =
             now() + (test_.idle() ? std::min<Nanoseconds>(test_.workload.duration / 3, 12s) : step);
         do {
-            load_->run(step, grace, round_, outcome_);
+            load_->warm_up(step, grace, outcome_);
             outcome_.warm = now() >= earliest && scrape().sum("queen_reseed_walks") == 0;
         } while (!outcome_.warm && now() < earliest + grace);
     }
@@ -79,7 +82,7 @@ public:
     }
 
     void run_slice() {
-        const Nanoseconds slice = experiment_.slice(test_);
+        const Nanoseconds slice = experiment_.slice(test_, outcome_.rounds.size());
         load_->run(test_.idle() ? 2 * slice : slice, experiment_.grace, round_, outcome_);
     }
 
@@ -151,7 +154,17 @@ std::string last_round(const Experiment& experiment, const Case& test, std::size
            format_number(round.p99_ms) + " ms";
 }
 
-void run_case(const Experiment& experiment, Case& test, std::ostream& progress) {
+double measured_cpu(const Case& test) {
+    double seconds = 0;
+    for (const Outcome& outcome : test.outcomes) {
+        for (const Round& round : outcome.rounds) {
+            seconds += round.broker_cpu + round.postgres_cpu;
+        }
+    }
+    return seconds;
+}
+
+void run_case(Experiment& experiment, Case& test, std::ostream& progress) {
     Contender sides[] = {{experiment, test, 0}, {experiment, test, 1}};
     const auto on_both = [&](Contender::Step step) {
         auto other = std::async(std::launch::async, [&] { sides[1].attempt(step); });
@@ -161,8 +174,9 @@ void run_case(const Experiment& experiment, Case& test, std::ostream& progress) 
     on_both(&Contender::prepare);
     progress << "  warming up\n";
     on_both(&Contender::warm_up);
+    const LoadMeter meter;
     for (std::int64_t round = 0; round < experiment.rounds; ++round) {
-        const SteadyTime end = now() + 2 * experiment.slice(test);
+        const SteadyTime end = now() + 2 * experiment.slice(test, static_cast<std::size_t>(round));
         on_both(&Contender::begin_round);
         if (test.idle()) { // waiting consumers cannot be paused
             on_both(&Contender::run_slice);
@@ -179,6 +193,7 @@ void run_case(const Experiment& experiment, Case& test, std::ostream& progress) 
                  << last_round(experiment, test, 0) << "; " << last_round(experiment, test, 1)
                  << "\n";
     }
+    test.load = meter.read(measured_cpu(test));
 }
 
 } // namespace

@@ -9,9 +9,9 @@ queen_test(bench_run_test PATHS LABELS http
 add_dependencies(bench_run_test queen-bench)
 
 queen_test(bench_ab_test WHOLE PATHS LABELS http
-  SOURCES ab_test.cpp
+  SOURCES ab_test.cpp replay_test.cpp
   DEPENDS queen_ab_report queen_test_support)
-add_dependencies(bench_ab_test queen-bench)
+add_dependencies(bench_ab_test queen-bench package-history)
 
 queen_test(bench_chaos_test PATHS LABELS crash
   SOURCES chaos_test.cpp

@@ -43,13 +43,13 @@ TEST(AbEstimate, TheIntervalCoversTheTrueRatioIn95PercentOfRuns) {
     std::lognormal_distribution<double> noise(0, 0.2);
     int covered = 0;
     for (int run = 0; run < 2'000; ++run) {
-        Samples a, b;
+        PairedSamples pairs;
         for (int round = 0; round < 6; ++round) {
             const double machine = noise(random);
-            a.push_back(machine * noise(random));
-            b.push_back(3 * machine * noise(random));
+            const double a = machine * noise(random);
+            pairs.add(a, 3 * machine * noise(random));
         }
-        const Estimate ratio = estimate_ratio(a, b).value();
+        const Estimate ratio = pairs.ratio().value();
         covered += ratio.low < 3 && 3 < ratio.high;
     }
     EXPECT_NEAR(covered, 1'900, 35);
@@ -70,9 +70,29 @@ TEST(AbVerdict, ASideThatFallsBehindCannotWinOnCpu) {
     for (Round& round : test.outcomes[1].rounds) {
         round.traffic_seconds *= 2;
     }
-    EXPECT_EQ(verdict({test}), "old is better: 2× higher throughput");
+    EXPECT_EQ(verdict({test}),
+              "old is better: 2× higher throughput, but 9× higher CPU per message");
     test.outcomes[1].status = Status::too_slow;
     EXPECT_EQ(verdict({test}), "old is better: new was too slow");
+}
+
+TEST(AbVerdict, NamesWhatTheWinnerLoses) {
+    Case test = with_cpu({10, 10}, {12, 12});
+    test.workload.noisy_partitions = 1;
+    for (const std::size_t side : {0U, 1U}) {
+        for (Round& round : test.outcomes[side].rounds) {
+            round.p99_ms = side == 0 ? 280 : 10;
+        }
+    }
+    EXPECT_EQ(verdict({test}), "new is better: 28× lower p99 latency of other customers, but 20% "
+                               "higher CPU per message");
+}
+
+TEST(AbReport, WarnsOfABusyMachine) {
+    Case test = with_cpu({1, 1}, {1, 1});
+    test.load = {.average = 1.5, .others_percent = 40};
+    EXPECT_THAT(html_report(experiment_of({test})),
+                HasSubstr("other processes used 40% of the CPUs, so repeat the run"));
 }
 
 TEST(AbReport, SweepsAreComparedWithTheTargets) {
@@ -144,6 +164,13 @@ TEST_F(AbProgram, ComparesAShippedSourceWithALibrary) {
                   300); // 100 noisy ones in each of three bursts
     }
     EXPECT_GT(mean(result["metrics"]["scans"]["b"]), 0);
+    EXPECT_TRUE(result["load"]["othersPercent"].is(json::Kind::number));
+    const json::Value b = report->root()["b"];
+    EXPECT_EQ(b["id"].string(), "queen.sqlscan");
+    EXPECT_NE(b["version"].string(), "");
+    EXPECT_EQ(b["effectiveOptions"]["hints"].string(), "1");
+    EXPECT_EQ(b["effectiveOptions"]["scan_every"].string(), "1s");
+    EXPECT_EQ(b["brokerOptions"]["statistics.interval"].string(), "1h");
     std::ifstream file(page);
     EXPECT_THAT(std::string(std::istreambuf_iterator<char>(file), {}),
                 HasSubstr("hotlist vs. my source"));
@@ -175,6 +202,8 @@ TEST_F(AbProgram, BadArgumentsAreRejectedBeforeAnythingRuns) {
                                           {"--a-options=x: [", "--a-options"},
                                           {"--workload=push-1", "needs producers, consumers"},
                                           {"--partitions=1k", "integers from 1 to"},
+                                          {"--speed=2", "needs --replay"},
+                                          {"--replay=missing", "cannot be read"},
                                           {"--duration=1h", "raise --rounds"},
                                           {"--report=missing/r.html", "cannot write"}}) {
         const auto finished = run_bench({"ab", argument});

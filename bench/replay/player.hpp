@@ -1,0 +1,51 @@
+#pragma once
+#include "load/clients.hpp"
+#include "replay/recording.hpp"
+
+#include <memory>
+
+namespace queen::bench::replay {
+
+/// Pushes recorded messages, with their names and sizes, and consumes and verifies them for every
+/// group. Its clients stay connected between calls, but send requests only during them.
+class Player {
+public:
+    /// Creates the queue. @param recording outlives the object
+    /// @param clients the numbers of producers and consumers, and how the consumers pop
+    Player(const Recording& recording, Workload clients, Endpoint broker);
+    ~Player();
+
+    /// Resets the statistics, pushes each message when it is due, and lets the consumers catch up.
+    /// @param arrivals at least one; the first is due at once
+    /// @param speed divides the time between the messages
+    /// @return false if the consumers need more than `grace` after the last message was due
+    /// @throws std::runtime_error if the broker rejects a request
+    bool play(std::span<const Arrival> arrivals, double speed, Nanoseconds grace);
+
+    const Statistics& statistics() const noexcept { return context_.statistics; }
+    const std::deque<Group>& groups() const noexcept { return groups_; }
+    /// Checks all groups now. Messages that are still in the queue count as lost.
+    Verification verification() const;
+
+private:
+    class Sender;
+    class Receiver;
+    struct Planned {
+        const Arrival* arrival;
+        SteadyTime due;
+    };
+
+    std::string_view filler(const Message& message, const Arrival& arrival) const;
+
+    const Recording& recording_;
+    const Workload clients_;
+    const Endpoint broker_;
+    std::string noise_; ///< every payload is a part of it
+    ClientContext context_;
+    std::deque<Group> groups_;
+    std::vector<std::deque<Planned>> planned_; ///< by producer and sequence
+    std::vector<std::unique_ptr<Sender>> senders_;
+    std::vector<std::unique_ptr<Receiver>> receivers_;
+};
+
+} // namespace queen::bench::replay

@@ -1,0 +1,121 @@
+#include "replay/record_command.hpp"
+
+#include "command_line.hpp"
+#include "model/names.hpp"
+#include "pause.hpp"
+#include "queenctl/command.hpp"
+#include "queenctl/text_table.hpp"
+#include "replay/recorder.hpp"
+#include "settings/values.hpp"
+
+#include <Poco/RandomStream.h>
+
+#include <algorithm>
+#include <csignal>
+
+namespace queen::bench::replay {
+namespace {
+
+using namespace std::chrono_literals;
+using ctl::Arguments;
+
+constexpr ctl::Flag kFlags[] = {
+    {"duration", "TIME", "record from now on for this long, or until Ctrl-C (60s)"},
+    {"last", "TIME", "instead, read the stored messages of this period before now"},
+    {"output", "FILE", "where to write the recording (queen-recording.jsonl)"},
+    {"hash-names", "", "replace the names of the queue, its partitions and its groups"},
+    {"quiet", "", "do not print progress to standard error"},
+    {"help", "", "show this help"},
+};
+
+volatile std::sig_atomic_t interrupted = 0;
+
+/// Reads once a second, so that retention does not remove a message first.
+void follow(Recorder& recorder, Nanoseconds duration) {
+    std::signal(SIGINT, [](int) {
+        interrupted = 1;
+        std::signal(SIGINT, SIG_DFL);
+    });
+    const SteadyTime end = now() + duration;
+    for (bool last = false; !last;) {
+        poll_until(std::min<Nanoseconds>(1s, end - now()), [] { return interrupted != 0; });
+        last = interrupted != 0 || now() >= end;
+        if (!recorder.read()) {
+            std::cerr << "warning: the recording ends early, at its limit of messages\n";
+            return;
+        }
+    }
+}
+
+std::string random_key() {
+    std::string key(32, '\0');
+    Poco::RandomInputStream().read(key.data(), std::ssize(key));
+    return key;
+}
+
+int run(const Arguments& arguments) {
+    const std::string& queue = arguments.words().back();
+    const std::string shown_queue = settings::shown(queue);
+    valid(check_name("queue", queue));
+    valid(arguments.exclusive({"duration", "last"}));
+    const bool stored = arguments.has("last");
+    const std::string flag = stored ? "last" : "duration";
+    const Nanoseconds length = valid(arguments.duration(flag)).value_or(60s);
+    check_usage(length >= 1ms && length <= kMaxLength - 24h,
+                "--" + flag + " must be from 1ms to 30d");
+    const std::string file = arguments.text("output", "queen-recording.jsonl");
+    check_writable(file);
+
+    ctl::Terminal terminal{.in = 0,
+                           .out = std::cout,
+                           .err = std::cerr,
+                           .clock = SystemClock::instance(),
+                           .environment = settings::process_environment()};
+    const ctl::Session session{arguments, terminal};
+    Recorder recorder(valid(session.client()), queue);
+    if (stored) {
+        const auto since = SystemClock::wall() - std::chrono::ceil<WallTime::duration>(length);
+        check_usage(recorder.start(since), "the queue " + shown_queue + " does not exist");
+        check_usage(
+            recorder.read(),
+            "the period has more messages or partitions than a recording may have; shorten --last");
+    } else {
+        if (!recorder.start(std::nullopt)) {
+            std::cerr << "warning: the queue " << shown_queue << " does not exist yet\n";
+        }
+        progress(arguments) << "Recording for " << settings::format_duration(length)
+                            << "; Ctrl-C stops early\n";
+        follow(recorder, length);
+    }
+
+    Recording recording = recorder.finish();
+    if (recording.arrivals.empty()) {
+        throw std::runtime_error("the queue " + shown_queue +
+                                 " received no messages in that period; nothing was written");
+    }
+    for (const std::string& warning : recorder.warnings()) {
+        std::cerr << "warning: " << warning << "\n";
+    }
+    if (arguments.has("hash-names")) {
+        hash_names(recording, random_key());
+    }
+    const std::string text = format_recording(recording);
+    save(file, text);
+    if (text.size() > kMaxFileBytes) {
+        std::cerr << "warning: the file is too large to replay; remove lines from its end, and "
+                     "\"messages\" from its header\n";
+    }
+    std::cout << ctl::printable(file) << ": " << recording.summary() << "\n";
+    return 0;
+}
+
+} // namespace
+
+Command record_command() {
+    std::vector<ctl::Flag> flags = join({ctl::global_flags(), kFlags});
+    std::erase_if(flags, [](const ctl::Flag& flag) { return flag.name == "json"; });
+    return {"record", "record the traffic of a queue, without payloads, for ab --replay",
+            std::move(flags), run, "QUEUE"};
+}
+
+} // namespace queen::bench::replay
