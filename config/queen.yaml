@@ -211,7 +211,8 @@ candidates:
   # Name of the plugin that selects the partitions for a pop if no route matches.
   default: hotlist
   # Candidate sources by queue name. The first match wins. An entry has a queue pattern, optionally
-  # a tenant, and either source: NAME or split: {a: NAME, b: NAME, percent: SHARE_OF_B}.
+  # a tenant, and either source: NAME or split: {a: NAME, b: NAME} with period: TIME for an
+  # experiment or percent: SHARE_OF_B for a canary.
   routes: []
 
 # Directories searched, in order, for relative plugin paths. An empty list means ../plugins and

@@ -16,6 +16,7 @@ queen_library(app
     embedded/server_package.cpp
     embedded/socket_folder.cpp
     embedded/volume.cpp
+    experiment_report.cpp
     init_process.cpp
     log_writer.cpp
     logging.cpp

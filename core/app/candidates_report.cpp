@@ -1,5 +1,6 @@
 #include "app/candidates_report.hpp"
 
+#include "app/experiment_report.hpp"
 #include "broker/candidates/counted_source.hpp"
 
 #include <algorithm>
@@ -58,7 +59,11 @@ void write_route(json::Writer& writer, const broker::Sources::Route& route) {
         writer.key("split").begin_array();
         write_arm(writer, "a", *route.a, 100 - route.percent);
         write_arm(writer, "b", *route.b, route.percent);
-        writer.end_array();
+        writer.end_array().key("mode").string(route.a->experiment ? "experiment" : "canary");
+        if (route.a->experiment) {
+            write_experiment(writer.key("experiment"), *route.a->experiment,
+                             {route.a->name, route.b->name}, SystemClock::wall());
+        }
     } else {
         writer.key("source").string(route.a->name);
     }

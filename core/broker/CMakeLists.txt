@@ -10,6 +10,8 @@ queen_library(broker
     analytics/reports.cpp
     analytics/sample.cpp
     candidates/counted_source.cpp
+    candidates/experiment.cpp
+    candidates/experiment_verdict.cpp
     candidates/reseed.cpp
     candidates/reseed_pages.cpp
     candidates/selection.cpp

@@ -35,7 +35,8 @@ constexpr std::array kPlugins{
            .fallback = "[]",
            .meaning = "Candidate sources by queue name. The first match wins. An entry has a queue "
                       "pattern, optionally a tenant, and either source: NAME or "
-                      "split: {a: NAME, b: NAME, percent: SHARE_OF_B}.",
+                      "split: {a: NAME, b: NAME} with period: TIME for an experiment or percent: "
+                      "SHARE_OF_B for a canary.",
            .put = [](Settings& s, Value v) { s.routes = std::move(v.routes); }},
     Option{.name = "plugin_folders",
            .type = Type::texts,

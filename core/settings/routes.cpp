@@ -12,6 +12,8 @@ namespace {
 using yaml::Node;
 
 constexpr std::string_view kOption = "candidates.routes";
+constexpr std::chrono::milliseconds kShortestPeriod{100};
+constexpr std::chrono::hours kLongestPeriod{24};
 
 void read_split(const Fields& split, RouteSettings& route) {
     route.sources = {split.name("a"), split.name("b")};
@@ -21,6 +23,19 @@ void read_split(const Fields& split, RouteSettings& route) {
             route.percent = static_cast<int>(*percent);
         } else {
             split.reject("percent", "percent must be a whole number from 0 to 100");
+        }
+    }
+    if (const Node* node = split.find("period")) {
+        const auto period = parse_duration(node->text);
+        if (split.find("percent") != nullptr) {
+            split.reject("period", "a split takes either percent (a canary) or period (an "
+                                   "experiment), not both");
+        } else if (period && *period >= kShortestPeriod && *period <= kLongestPeriod) {
+            route.period = *period;
+        } else {
+            split.reject("period", "period must be a duration from " +
+                                       format_duration(kShortestPeriod) + " to " +
+                                       format_duration(kLongestPeriod) + ", such as 30s");
         }
     }
 }
@@ -33,7 +48,7 @@ RouteSettings read_route(Layers& layers, const Node& entry) {
     if ((split == nullptr) == (fields.find("source") == nullptr)) {
         fields.reject("split", "a route needs exactly one of source and split");
     } else if (split != nullptr) {
-        read_split(Fields(layers, kOption, *split, {"a", "b", "percent"}), route);
+        read_split(Fields(layers, kOption, *split, {"a", "b", "percent", "period"}), route);
     } else {
         route.sources = {fields.name("source")};
     }
@@ -56,6 +71,7 @@ constinit const std::string_view kRouteSchema =
     R"("source":{"type":"string"},)"
     R"("split":{"type":"object","additionalProperties":false,"required":["a","b"],"properties":{)"
     R"("a":{"type":"string"},"b":{"type":"string"},)"
+    R"("period":{"type":"string","pattern":"^[0-9]+(ns|us|ms|s|m|h|d)$"},)"
     R"("percent":{"type":"integer","minimum":0,"maximum":100,"default":50}}}}})";
 
 std::vector<RouteSettings> read_routes(Layers& layers, const Node& list) {
@@ -88,7 +104,9 @@ std::string format_route(const RouteSettings& route) {
         return text + ", source: " + route.sources[0] + "}";
     }
     return text + ", split: {a: " + route.sources[0] + ", b: " + route.sources[1] +
-           ", percent: " + std::to_string(route.percent) + "}}";
+           (route.period.count() > 0 ? ", period: " + format_duration(route.period)
+                                     : ", percent: " + std::to_string(route.percent)) +
+           "}}";
 }
 
 bool matches_pattern(std::string_view pattern, std::string_view name) noexcept {

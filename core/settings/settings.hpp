@@ -165,6 +165,7 @@ struct RouteSettings {
     std::string tenant{};               ///< empty: all tenants
     std::vector<std::string> sources{}; ///< one plugin name, or arms a and b of a split
     int percent = 50;                   ///< the share of arm b
+    std::chrono::nanoseconds period{0}; ///< if set, the arms take turns of this length
     Place place{};
 };
 

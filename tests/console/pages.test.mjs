@@ -1,6 +1,6 @@
 // Uses every page as an operator would, and checks the effects through the API.
 import assert from 'node:assert/strict';
-import { appendFileSync } from 'node:fs';
+import { appendFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { after, afterEach, before, describe, it } from 'node:test';
 import { Broker } from '../sdk/broker.mjs';
 import { launch, Tab } from './browser.mjs';
@@ -413,7 +413,7 @@ describe('the console', () => {
     await tab.sees('Delivery is running.');
   });
 
-  it('reloads the configuration and charts both arms of a split', async () => {
+  it('reloads the configuration and charts both arms of a canary', async () => {
     appendFileSync(
       api.broker.file,
       'candidates: {routes: [{queue: trial, split: {a: hotlist, b: sqlscan, percent: 50}}]}',
@@ -427,6 +427,21 @@ describe('the console', () => {
         for (const n of range(8)) await api.get(`pop/queue/trial?autoAck=true&consumerGroup=g${n}`);
       });
     }
+  });
+
+  it('reports an experiment per group', async () => {
+    const config = readFileSync(api.broker.file, 'utf8');
+    writeFileSync(api.broker.file, config.replace('percent: 50', 'period: 100ms'));
+    await api.post('system/reload');
+    const group = async () => (await api.get('system/candidates')).routes[0].experiment.groups[0];
+    while (!(await group())?.metrics.throughput.ratio) {
+      await api.push('trial', range(8));
+      await api.get(`pop/queue/trial?autoAck=true&batch=100&consumerGroup=${encodeURIComponent(MARKUP)}`);
+    }
+    await tab.open('queues');
+    await tab.open('strategies');
+    await tab.sees(MARKUP, tab.card('Experiment on trial'));
+    await tab.sees(/^\S+ \[\S+ to \S+\]$/, tab.row('throughput (msg/s)'));
   });
 
   it('keeps its data through a lost connection, and recovers', async () => {

@@ -1,5 +1,5 @@
 queen_test(routing_test WHOLE LABELS unit
-  SOURCES routing_test.cpp
+  SOURCES experiment_test.cpp routing_test.cpp
   DEPENDS queen::broker queen::settings)
 
 queen_test(reload_test WHOLE PATHS LABELS plugin

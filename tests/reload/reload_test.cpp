@@ -170,8 +170,25 @@ TEST_F(Reload, ASplitDeliversEverythingAndCountsEachArm) {
     EXPECT_EQ(page.value(R"(queen_source_messages_total{source="sqlscan",split="orders",arm="b"})"),
               std::to_string(cost("sqlscan")));
     const auto table = command("candidates").output;
-    EXPECT_THAT(table, ContainsRegex("orders +any +hotlist 70%, sqlscan 30%"));
+    EXPECT_THAT(table, ContainsRegex("orders +any +hotlist 70%, sqlscan 30% .canary."));
     EXPECT_THAT(table, ContainsRegex("orders b: sqlscan +" + std::to_string(cost("sqlscan"))));
+}
+
+TEST_F(Reload, AnExperimentDeliversEverythingAndReportsRatiosPerGroup) {
+    start("candidates: {routes: [{queue: orders, split: {a: hotlist, b: sqlscan, period: "
+          "100ms}}]}\n");
+    VerifiedLoad load(broker_->port());
+    ASSERT_TRUE(eventually([&] {
+        const auto document = report();
+        const auto group = document.root()["routes"].at(0)["experiment"]["groups"].at(0);
+        return load.advance() && group["metrics"]["throughput"]["ratio"].is(json::Kind::object);
+    }));
+    ASSERT_TRUE(load.drain());
+    const auto table = command("candidates").output;
+    EXPECT_THAT(table, HasSubstr("hotlist, sqlscan in turns of 0.1 s (experiment)"));
+    EXPECT_THAT(table, ContainsRegex("Group .+ of orders, after [0-9]+ pairs of periods: "));
+    EXPECT_THAT(table,
+                ContainsRegex("throughput .msg/s. +[0-9,.]+ +[0-9,.]+ +[0-9,.]+ .[0-9,.]+ to "));
 }
 
 TEST_F(Reload, AWaitingPopOutlivesItsSourceAcrossAHangUp) {

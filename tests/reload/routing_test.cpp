@@ -1,5 +1,6 @@
 // From the candidates section of a configuration to the source that a pop gets.
 #include "broker/candidates/counted_source.hpp"
+#include "broker/candidates/experiment.hpp"
 #include "pluginhost/reseed_gate.hpp"
 #include "settings/changes.hpp"
 #include "settings/routes.hpp"
@@ -59,7 +60,10 @@ TEST(RouteSyntax, EachMistakeGivesOneError) {
         {"{queue: a, source: absent}", "absent is not a configured plugin"},
         {"{queue: a, split: 50}", "expected a map of a, b, percent"},
         {"{queue: a, split: {a: hotlist}}", "b is missing"},
-        {"{queue: a, split: {a: hotlist, b: sqlscan, percent: 101}}", "from 0 to 100"}};
+        {"{queue: a, split: {a: hotlist, b: sqlscan, percent: 101}}", "from 0 to 100"},
+        {"{queue: a, split: {a: hotlist, b: sqlscan, period: 30}}", "from 100ms to 1d"},
+        {"{queue: a, split: {a: hotlist, b: sqlscan, period: 0s}}", "from 100ms to 1d"},
+        {"{queue: a, split: {a: hotlist, b: sqlscan, period: 1s, percent: 5}}", "not both"}};
     for (const auto& [entry, message] : cases) {
         const auto loaded = load(routes(entry));
         ASSERT_FALSE(loaded) << entry;
@@ -138,6 +142,23 @@ TEST_F(Routing, ASplitGivesArmBItsShare) {
         EXPECT_NEAR(static_cast<double>(b), percent * 100, percent % 100 == 0 ? 0 : 150);
         EXPECT_EQ(first_route().a->cost.polls.value() + b, 10'000U);
     }
+}
+
+TEST_F(Routing, AnExperimentGivesOneArmEveryPollAndLastsUntilItChanges) {
+    const std::string entry = "{queue: '*', split: {a: hotlist, b: sqlscan, period: ";
+    route(entry + "1d}}");
+    const auto experiment = first_route().a->experiment;
+    for (int i = 0; i < 100; ++i) {
+        const std::size_t before = experiment->arm_at(SystemClock::wall());
+        const std::size_t arm = serving("orders")->arm;
+        ASSERT_TRUE(arm == before || arm == experiment->arm_at(SystemClock::wall()));
+    }
+    route(entry + "24h}}");
+    EXPECT_EQ(first_route().b->experiment, experiment);
+    route(entry + "1h}}");
+    EXPECT_EQ(first_route().b->experiment->period(), std::chrono::hours(1));
+    split(50);
+    EXPECT_EQ(first_route().b->experiment, nullptr);
 }
 
 TEST_F(Routing, AQueueWithAWindowStaysOutOfASplit) {

@@ -1,5 +1,6 @@
 // queenctl candidates: the figures of the candidate sources, a column each, so that two strategies
 // can be compared on one workload. Knows no figure by name: a source may be anybody's.
+#include "base/estimate.hpp"
 #include "queenctl/command.hpp"
 #include "queenctl/json_text.hpp"
 #include "queenctl/text_table.hpp"
@@ -102,18 +103,26 @@ std::vector<std::string> names_of(json::Value sources) {
     return names;
 }
 
-void print_routes(std::ostream& out, json::Value root) {
-    TextTable table({{"QUEUE"}, {"TENANT"}, {"SERVED BY"}});
+std::string describe_split(json::Value route) {
+    const json::Value a = route["split"].at(0);
+    const json::Value b = route["split"].at(1);
+    if (const json::Value experiment = route["experiment"]; experiment.is(json::Kind::object)) {
+        return to_plain(a["source"]) + ", " + to_plain(b["source"]) + " in turns of " +
+               format_number(number(experiment["periodSeconds"])) + " s (experiment)";
+    }
     const auto share = [](json::Value arm) {
         return to_plain(arm["source"]) + " " + to_plain(arm["percent"]) + "%";
     };
+    return share(a) + ", " + share(b) + " (canary)";
+}
+
+void print_routes(std::ostream& out, json::Value root) {
+    TextTable table({{"QUEUE"}, {"TENANT"}, {"SERVED BY"}});
     for (std::size_t i = 0; i < root["routes"].size(); ++i) {
         const json::Value route = root["routes"].at(i);
-        const json::Value split = route["split"];
         const std::string tenant = to_plain(route["tenant"]);
         table.add({to_plain(route["queue"]), tenant.empty() ? "any" : tenant,
-                   split.size() == 2 ? share(split.at(0)) + ", " + share(split.at(1))
-                                     : to_plain(route["source"])});
+                   route["split"].size() == 2 ? describe_split(route) : to_plain(route["source"])});
     }
     table.add({"(default)", "any", to_plain(root["default"])});
     table.print(out);
@@ -164,6 +173,53 @@ void print_costs(std::ostream& out, json::Value root) {
     table.print(out);
 }
 
+void print_ratios(std::ostream& out, json::Value arms, json::Value metrics) {
+    const auto label = [&](std::size_t arm) {
+        return (arm == 0 ? "A: " : "B: ") + printable(to_plain(arms.at(arm)["source"]));
+    };
+    const auto mean = [](json::Value value) {
+        return value.is(json::Kind::number) ? format_number(number(value)) : "-";
+    };
+    TextTable table(
+        {{"METRIC"}, {label(0), true}, {label(1), true}, {"B / A [95% INTERVAL]"}, {"BETTER"}});
+    for (std::size_t i = 0; i < metrics.size(); ++i) {
+        const json::Value metric = metrics.value_at(i);
+        const json::Value ratio = metric["ratio"];
+        const std::string unit = to_plain(metric["unit"]);
+        const std::string better = to_plain(metric["better"]);
+        table.add({to_plain(metric["name"]) + (unit.empty() ? "" : " (" + unit + ")"),
+                   mean(metric["a"]), mean(metric["b"]),
+                   ratio.is(json::Kind::object)
+                       ? format_estimate(
+                             {number(ratio["value"]), number(ratio["low"]), number(ratio["high"])})
+                       : "-",
+                   better.empty() ? "-" : label(better == "a" ? 0 : 1)});
+    }
+    table.print(out);
+}
+
+void print_experiment(std::ostream& out, json::Value route) {
+    const auto text = [](json::Value value) { return printable(to_plain(value)); };
+    const json::Value experiment = route["experiment"];
+    const json::Value groups = experiment["groups"];
+    out << "\nExperiment on " << text(route["queue"]) << ": " << text(experiment["verdict"])
+        << "\n";
+    if (experiment["truncated"].boolean() == true) {
+        out << "Some groups are not measured, because the experiment has too many.\n";
+    }
+    bool several_tenants = false;
+    for (std::size_t i = 1; i < groups.size(); ++i) {
+        several_tenants |= groups.at(i)["tenant"].string() != groups.at(0)["tenant"].string();
+    }
+    for (std::size_t i = 0; i < groups.size(); ++i) {
+        const json::Value group = groups.at(i);
+        out << "\nGroup " << text(group["group"]) << " of " << text(group["queue"])
+            << (several_tenants ? ", tenant " + text(group["tenant"]) : "") << ", after "
+            << text(group["pairs"]) << " pairs of periods: " << text(group["verdict"]) << "\n";
+        print_ratios(out, route["split"], group["metrics"]);
+    }
+}
+
 void print(std::ostream& out, json::Value root, const std::optional<Look>& before, const Look& now,
            bool rates) {
     const json::Value sources = root["sources"];
@@ -206,6 +262,12 @@ void print(std::ostream& out, json::Value root, const std::optional<Look>& befor
     if (root["routes"].is(json::Kind::array)) { // older brokers report neither routes nor costs
         print_routes(out << "\n", root);
         print_costs(out << "\n", root);
+    }
+    for (std::size_t i = 0; i < root["routes"].size(); ++i) {
+        if (const json::Value route = root["routes"].at(i);
+            route["experiment"].is(json::Kind::object)) {
+            print_experiment(out, route);
+        }
     }
 }
 

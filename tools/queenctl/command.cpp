@@ -138,7 +138,7 @@ std::span<const Command> commands() {
                 "Existing cursors do not change. Use seek to move them.",
                 {},
                 subscription},
-        Command{"candidates", "", "Show the routes and compare the candidate sources.",
+        Command{"candidates", "", "Show the routes, the sources and the results of experiments.",
                 "Metrics that end in _total count from plugin startup. --watch runs until Ctrl-C "
                 "and adds\n"
                 "the /s column, the rate since the previous sample. With --json, each sample is "

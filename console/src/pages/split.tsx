@@ -36,8 +36,8 @@ export const costColumns: Column<{ cost: Cost }>[] = [
 
 export const armLabel = ({ arm, source, percent }: Arm) => `${arm.toUpperCase()}: ${source} (${percent}%)`;
 
-/** Compares the arms of a split on shared axes. */
-export function Split({ queue, arms }: { queue: string; arms: Arm[] }) {
+/** Shows the arms of a random split on shared axes. */
+export function Canary({ queue, arms }: { queue: string; arms: Arm[] }) {
   const samples = useSamples(arms);
   const times = samples.map(({ time }) => time);
   const messages = (cost: Cost) => cost.messages;
@@ -49,7 +49,11 @@ export function Split({ queue, arms }: { queue: string; arms: Arm[] }) {
       }),
     );
   return (
-    <Card title={`Split of ${queue}`} note="Live, with totals since the split began">
+    <Card title={`Canary on ${queue}`} note="Live, with totals since the split began">
+      <p class="explanation muted">
+        A canary shows whether a source works, not which one is better: the arms drain each other’s candidates and mix
+        all groups. To compare them, replace the split’s percent with a period.
+      </p>
       <div class="charts two">
         <Chart title="Messages delivered" times={times} format={perSecond} series={lines(messages)} />
         {PER_MESSAGE.map(({ title, format, total }) => (

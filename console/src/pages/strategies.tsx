@@ -5,14 +5,16 @@ import { v1 } from '../lib/url';
 import { Action } from '../ui/dialog';
 import { Badge, Card, Empty, Facts, Loaded, Page } from '../ui/layout';
 import { Table, type Column } from '../ui/table';
+import { Experiment, type Results } from './experiment';
 import { violations, type Plugin, type Status } from './health';
-import { armLabel, costColumns, Split, type Arm, type Cost } from './split';
+import { armLabel, Canary, costColumns, type Arm, type Cost } from './split';
 
 interface Route {
   queue: string;
   tenant?: string | null;
   source?: string;
   split?: Arm[];
+  experiment?: Results;
 }
 
 interface Source {
@@ -22,12 +24,24 @@ interface Source {
   stats?: Record<string, number>;
 }
 
-const target = (route: Route) => route.source ?? route.split?.map(armLabel).join(', ');
+function target({ source, split = [], experiment }: Route) {
+  if (experiment) return `Experiment: ${split.map((arm) => arm.source).join(' against ')}`;
+  return source ?? `Canary: ${split.map(armLabel).join(', ')}`;
+}
+
+function Split({ route: { queue, split, experiment } }: { route: Route }) {
+  if (!split) return null;
+  return experiment ? (
+    <Experiment queue={queue} arms={split} results={experiment} />
+  ) : (
+    <Canary queue={queue} arms={split} />
+  );
+}
 
 const routeColumns: Column<Route>[] = [
   { title: 'Queues', cell: (row) => row.queue },
   { title: 'Tenant', cell: (row) => row.tenant ?? 'Any' },
-  { title: 'Candidate source', cell: target },
+  { title: 'Candidate source', kind: 'fill', cell: target },
 ];
 
 const sourceColumns: Column<Source>[] = [
@@ -55,18 +69,15 @@ function Routing() {
     <Loaded from={usePoll<{ default: string; routes: Route[]; sources: Source[] }>(v1`system/candidates`)}>
       {({ default: fallback, routes, sources }) => (
         <>
-          {routes.map(
-            (route) =>
-              route.split && (
-                <Split key={[route.queue, route.tenant, target(route)].join()} queue={route.queue} arms={route.split} />
-              ),
-          )}
+          {routes.map((route) => (
+            <Split key={[route.queue, route.tenant, target(route)].join()} route={route} />
+          ))}
           <Card title="Routes" note="The first match wins">
             <Table rows={[...routes, { queue: '* (default)', source: fallback }]} columns={routeColumns} empty="" />
             {!routes.some((route) => route.split) && (
               <Empty>
-                To compare two sources live, add a <code>split</code> to <code>candidates.routes</code> and reload the
-                configuration.
+                To compare two sources live, add a <code>split</code> with a <code>period</code> to{' '}
+                <code>candidates.routes</code> and reload the configuration.
               </Empty>
             )}
           </Card>

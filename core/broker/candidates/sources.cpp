@@ -2,7 +2,9 @@
 
 #include "base/assert.hpp"
 #include "base/clock.hpp"
+#include "base/splitmix.hpp"
 #include "broker/candidates/counted_source.hpp"
+#include "broker/candidates/experiment.hpp"
 #include "broker/pop/claim_result.hpp"
 #include "settings/routes.hpp"
 
@@ -12,15 +14,6 @@ namespace queen::broker {
 namespace {
 
 using Seconds = std::chrono::duration<double>;
-
-/// The n-th output of SplitMix64. Taking turns instead could fall in step with the consumers, and
-/// give one arm all the empty polls.
-std::uint64_t draw(std::uint64_t n) noexcept {
-    n *= 0x9e3779b97f4a7c15U;
-    n = (n ^ (n >> 30U)) * 0xbf58476d1ce4e5b9U;
-    n = (n ^ (n >> 27U)) * 0x94d049bb133111ebU;
-    return n ^ (n >> 31U);
-}
 
 const ServingPtr& named(const Sources::Table& table, std::string_view name) {
     const auto found = std::ranges::find(table.unsplit, name, &Serving::name);
@@ -37,9 +30,14 @@ ServingPtr make_unsplit(const Sources::Entry& entry, const Sources::Table& old) 
     return std::make_shared<Serving>(entry.name, std::make_shared<CountedSource>(entry.source));
 }
 
-ServingPtr make_arm(const Serving& unsplit) {
-    return std::make_shared<Serving>(unsplit.name,
-                                     std::static_pointer_cast<CountedSource>(unsplit.source));
+ServingPtr make_arm(const Serving& unsplit, const std::shared_ptr<Experiment>& experiment,
+                    std::size_t arm) {
+    return std::make_shared<Serving>(
+        unsplit.name, std::static_pointer_cast<CountedSource>(unsplit.source), experiment, arm);
+}
+
+Nanoseconds period_of(const Sources::Route& split) {
+    return split.a->experiment ? split.a->experiment->period() : Nanoseconds{0};
 }
 
 Sources::Route make_route(const settings::RouteSettings& route, const Sources::Table& table,
@@ -51,26 +49,36 @@ Sources::Route make_route(const settings::RouteSettings& route, const Sources::T
     const auto& b = named(table, route.sources.back());
     for (const auto& split : old.routes) {
         if (split.b && split.queue == route.queue && split.tenant == route.tenant &&
-            split.percent == route.percent && split.a->source == a->source &&
-            split.b->source == b->source) {
+            split.percent == route.percent && period_of(split) == route.period &&
+            split.a->source == a->source && split.b->source == b->source) {
             return split;
         }
     }
-    return {route.queue, route.tenant, make_arm(*a), make_arm(*b), route.percent};
+    const auto experiment = route.period > Nanoseconds{0}
+                                ? std::make_shared<Experiment>(route.tenant + "/" + route.queue,
+                                                               route.period, SystemClock::wall())
+                                : nullptr;
+    return {route.queue, route.tenant, make_arm(*a, experiment, 0), make_arm(*b, experiment, 1),
+            route.percent};
 }
 
 } // namespace
 
-Serving::Serving(std::string plugin_name, const std::shared_ptr<CountedSource>& counted_source)
-    : name(std::move(plugin_name)), source(counted_source), counted(*counted_source) {}
+Serving::Serving(std::string plugin_name, const std::shared_ptr<CountedSource>& counted_source,
+                 std::shared_ptr<Experiment> part_of, std::size_t arm_index)
+    : name(std::move(plugin_name)), source(counted_source), counted(*counted_source),
+      experiment(std::move(part_of)), arm(arm_index) {}
 
-void Serving::count_probe() const noexcept {
+void Serving::count_probe(const plugin::Scope& scope) const {
     cost.probes.add();
     counted.cost().probes.add();
+    if (experiment) {
+        experiment->record(scope, arm, {.calls = 1}, SystemClock::wall());
+    }
 }
 
-void Serving::count_claim(plugin::Pick pick, const ClaimResult& result,
-                          Nanoseconds elapsed) const noexcept {
+void Serving::count_claim(const plugin::Scope& scope, plugin::Pick pick, const ClaimResult& result,
+                          Nanoseconds elapsed) const {
     const auto now = SystemClock::wall();
     std::uint64_t messages = 0;
     Seconds lag{0};
@@ -87,6 +95,14 @@ void Serving::count_claim(plugin::Pick pick, const ClaimResult& result,
         sum->messages.add(messages);
         sum->claim_seconds.fetch_add(Seconds(elapsed).count(), std::memory_order_relaxed);
         sum->lag_seconds.fetch_add(lag.count(), std::memory_order_relaxed);
+    }
+    if (experiment) {
+        experiment->record(scope, arm,
+                           {.messages = static_cast<double>(messages),
+                            .lag_seconds = lag.count(),
+                            .claim_seconds = Seconds(elapsed).count(),
+                            .calls = 1},
+                           now);
     }
 }
 
@@ -139,7 +155,12 @@ const ServingPtr& Sources::choose(const Table& table, const plugin::Queue& queue
     if (has_window_ && has_window_(queue.key)) {
         return named(table, route->a->name);
     }
-    const auto roll = static_cast<int>(draw(draws_.fetch_add(1, std::memory_order_relaxed)) % 100);
+    if (const auto& experiment = route->a->experiment) {
+        return experiment->arm_at(SystemClock::wall()) == 0 ? route->a : route->b;
+    }
+    // Alternating could fall in step with the consumers, and give one arm all the empty polls.
+    const auto roll =
+        static_cast<int>(splitmix(draws_.fetch_add(1, std::memory_order_relaxed)) % 100);
     return roll < route->percent ? route->b : route->a;
 }
 

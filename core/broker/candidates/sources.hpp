@@ -18,6 +18,7 @@ struct RouteSettings;
 namespace queen::broker {
 
 class CountedSource;
+class Experiment;
 struct ClaimResult;
 using SourcePtr = std::shared_ptr<plugin::CandidateSource>;
 
@@ -36,17 +37,20 @@ struct PopCost {
 /// A candidate source as a pop sees it: either on its own or as one arm of a split.
 /// @thread any
 struct Serving {
-    Serving(std::string plugin_name, const std::shared_ptr<CountedSource>& counted_source);
+    Serving(std::string plugin_name, const std::shared_ptr<CountedSource>& counted_source,
+            std::shared_ptr<Experiment> part_of = nullptr, std::size_t arm_index = 0);
 
-    void count_probe() const noexcept;
+    void count_probe(const plugin::Scope& scope) const;
     /// @param pick Pick::scan if the database chose the partitions
-    void count_claim(plugin::Pick pick, const ClaimResult& result,
-                     Nanoseconds elapsed) const noexcept;
+    void count_claim(const plugin::Scope& scope, plugin::Pick pick, const ClaimResult& result,
+                     Nanoseconds elapsed) const;
 
     const std::string name; ///< of the plugin in YAML
     const SourcePtr source;
     CountedSource& counted; ///< the same object as `source`
     mutable PopCost cost;   ///< of this use only; `counted` has the total of the source
+    const std::shared_ptr<Experiment> experiment; ///< null unless this is an arm of one
+    const std::size_t arm;                        ///< 0 for a, 1 for b
 };
 using ServingPtr = std::shared_ptr<const Serving>;
 
@@ -88,7 +92,8 @@ public:
     Sources(const std::vector<Entry>& entries, std::string_view default_name,
             HasWindow has_window = {});
 
-    /// Every name must be among `entries`. Unchanged sources and splits keep their counters.
+    /// Every name must be among `entries`. Unchanged sources and splits keep their counters and
+    /// results.
     void replace(const std::vector<Entry>& entries, std::string_view default_name,
                  const std::vector<settings::RouteSettings>& routes);
 

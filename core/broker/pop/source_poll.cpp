@@ -217,7 +217,7 @@ private:
     }
 
     Task<Result<bool>> probe(bool recent_only) const {
-        serving_->count_probe();
+        serving_->count_probe(scope());
         return context.probe.pending(request, recent_only);
     }
 
@@ -257,7 +257,7 @@ private:
 
     /// Reports the verdicts to the source, and notes whether the group is registered.
     void record(const ClaimResult& result, Pick pick) {
-        serving_->count_claim(pick, result, context.clock.now() - claimed_at);
+        serving_->count_claim(scope(), pick, result, context.clock.now() - claimed_at);
         if (selection_) {
             note_selection(!result.partitions.empty() || round_ + 1 < kMaxRounds);
             selection_->settle(result, request.auto_ack, claimed_at);

@@ -1,0 +1,104 @@
+import { compact, groupName, NONE, plural, seconds, time } from '../lib/format';
+import { Badge, Card, Empty, type Tone } from '../ui/layout';
+import { Table, type Column } from '../ui/table';
+import type { Arm } from './split';
+
+type Side = 'a' | 'b';
+
+interface Verdict {
+  outcome: Side | 'mixed' | 'no_difference' | 'not_enough_data';
+  verdict: string;
+}
+
+interface Metric extends Record<Side, number | null> {
+  name: string;
+  unit: string;
+  ratio: Record<'value' | 'low' | 'high', number> | null;
+  better: Side | null;
+}
+
+interface Group extends Verdict {
+  tenant: string;
+  queue: string;
+  group: string;
+  pairs: number;
+  metrics: Record<string, Metric>;
+}
+
+export interface Results extends Verdict {
+  startedAt: string;
+  periodSeconds: number;
+  discardedSeconds: number;
+  serving: Side;
+  truncated: boolean;
+  groups: Group[];
+}
+
+const OUTCOMES: Record<Verdict['outcome'], [label: string, tone?: Tone]> = {
+  a: ['A wins', 'good'],
+  b: ['B wins', 'good'],
+  mixed: ['Mixed', 'warn'],
+  no_difference: ['Tie', 'info'],
+  not_enough_data: ['Measuring'],
+};
+
+/** With more groups than this, their tables start collapsed. */
+const MAX_OPEN = 3;
+
+function Outcome({ of: { outcome, verdict } }: { of: Verdict }) {
+  const [label, tone] = OUTCOMES[outcome];
+  return (
+    <>
+      <Badge tone={tone}>{label}</Badge> {verdict}
+    </>
+  );
+}
+
+const interval = ({ ratio }: Metric) =>
+  ratio ? `${compact(ratio.value)} [${compact(ratio.low)} to ${compact(ratio.high)}]` : NONE;
+
+/** The results of a split in which the arms take turns. */
+export function Experiment({ queue, arms, results }: { queue: string; arms: Arm[]; results: Results }) {
+  const { groups, periodSeconds, discardedSeconds } = results;
+  const label = (side: Side) => `${side.toUpperCase()}: ${arms.find(({ arm }) => arm === side)?.source}`;
+  const severalTenants = groups.some(({ tenant }) => tenant !== groups[0]?.tenant);
+  const columns: Column<Metric>[] = [
+    { title: 'Metric', cell: ({ name, unit }) => (unit ? `${name} (${unit})` : name) },
+    { title: label('a'), kind: 'number', cell: ({ a }) => compact(a) },
+    { title: label('b'), kind: 'number', cell: ({ b }) => compact(b) },
+    { title: 'B / A [95% interval]', kind: 'number', cell: interval },
+    { title: 'Better', cell: ({ better }) => (better ? label(better) : NONE) },
+  ];
+  return (
+    <Card title={`Experiment on ${queue}`} note={`Since ${time(results.startedAt)}, on this broker`}>
+      <div class="explanation">
+        <p>
+          <strong>
+            <Outcome of={results} />
+          </strong>
+        </p>
+        <p class="muted">
+          The arms alternate in periods of {seconds(periodSeconds)} in random order, and the first{' '}
+          {seconds(discardedSeconds)} of each period are discarded. Now serving: {label(results.serving)}.
+          {results.truncated && ' Some groups are not measured, because the experiment has too many.'}
+        </p>
+      </div>
+      {groups.map((group) => (
+        <details
+          class="result"
+          key={JSON.stringify([group.tenant, group.queue, group.group])}
+          open={groups.length <= MAX_OPEN}
+        >
+          <summary>
+            <b>{groupName(group.group)}</b> on {group.queue}
+            {severalTenants && `, tenant ${group.tenant}`}{' '}
+            <span class="muted">({plural(group.pairs, 'pair')} of periods)</span>{' '}
+            {groups.length > 1 && <Outcome of={group} />}
+          </summary>
+          <Table rows={Object.values(group.metrics)} columns={columns} empty="" />
+        </details>
+      ))}
+      {groups.length === 0 && <Empty>A group appears here after its first message.</Empty>}
+    </Card>
+  );
+}

@@ -1,0 +1,70 @@
+#include "app/experiment_report.hpp"
+
+#include "base/text.hpp"
+#include "broker/candidates/experiment_verdict.hpp"
+
+namespace queen::app {
+namespace {
+
+using broker::Experiment;
+using Seconds = std::chrono::duration<double>;
+
+constexpr std::array kArms{"a", "b"};
+
+void write_verdict(json::Writer& writer, const broker::ExperimentVerdict& verdict) {
+    writer.key("outcome").string(to_string(verdict.outcome)).key("verdict").string(verdict.text);
+}
+
+void write_metric(json::Writer& writer, const Experiment::Metric& metric,
+                  const PairedSamples& samples, const Difference& difference) {
+    writer.key(metric.key).begin_object();
+    writer.key("name").string(metric.name).key("unit").string(metric.unit);
+    for (const std::size_t arm : {0U, 1U}) {
+        writer.key(kArms[arm]);
+        samples.size() > 0 ? writer.number(samples.mean(arm)) : writer.null();
+    }
+    writer.key("ratio");
+    if (const auto& ratio = difference.ratio) {
+        writer.begin_object().key("value").number(ratio->value);
+        writer.key("low").number(ratio->low).key("high").number(ratio->high).end_object();
+    } else {
+        writer.null();
+    }
+    const auto better = difference.better();
+    writer.key("better");
+    better ? writer.string(kArms[*better]) : writer.null();
+    writer.end_object();
+}
+
+void write_group(json::Writer& writer, const Experiment::GroupSamples& group,
+                 const broker::GroupAnalysis& analysis) {
+    writer.begin_object().key("tenant").string(group.tenant);
+    writer.key("queue").string(group.queue).key("group").string(group.group);
+    writer.key("pairs").integer(static_cast<std::int64_t>(group.samples.front().size()));
+    write_verdict(writer, analysis.verdict);
+    writer.key("metrics").begin_object();
+    for (std::size_t i = 0; i < Experiment::kMetrics.size(); ++i) {
+        write_metric(writer, Experiment::kMetrics[i], group.samples[i], analysis.differences[i]);
+    }
+    writer.end_object().end_object();
+}
+
+} // namespace
+
+void write_experiment(json::Writer& writer, Experiment& experiment,
+                      const std::array<std::string, 2>& sources, WallTime now) {
+    const Experiment::Results results = experiment.results(now);
+    const broker::ExperimentAnalysis analysis = broker::analyze(results, sources);
+    writer.begin_object().key("startedAt").string(format_micros(experiment.start()));
+    writer.key("periodSeconds").number(Seconds(experiment.period()).count());
+    writer.key("discardedSeconds").number(Seconds(experiment.discarded()).count());
+    writer.key("serving").string(kArms[experiment.arm_at(now)]);
+    write_verdict(writer, analysis.verdict);
+    writer.key("truncated").boolean(results.truncated).key("groups").begin_array();
+    for (std::size_t i = 0; i < results.groups.size(); ++i) {
+        write_group(writer, results.groups[i], analysis.groups[i]);
+    }
+    writer.end_array().end_object();
+}
+
+} // namespace queen::app

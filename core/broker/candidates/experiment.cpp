@@ -1,0 +1,107 @@
+#include "broker/candidates/experiment.hpp"
+
+#include "base/splitmix.hpp"
+
+#include <algorithm>
+
+namespace queen::broker {
+namespace {
+
+/// std::hash would do, except that brokers of different builds must agree.
+std::uint64_t seed_of(std::string_view route) {
+    std::uint64_t seed = 0;
+    for (const char c : route) {
+        seed = splitmix(seed + static_cast<unsigned char>(c));
+    }
+    return seed;
+}
+
+} // namespace
+
+Experiment::Experiment(std::string_view route, Nanoseconds period, WallTime start)
+    : seed_(seed_of(route)), period_(period), start_(start), pair_(pair_at(start)) {}
+
+std::int64_t Experiment::pair_at(WallTime time) const noexcept {
+    return time.time_since_epoch() / (2 * period_);
+}
+
+std::size_t Experiment::arm_at(WallTime time) const noexcept {
+    const auto number = static_cast<std::uint64_t>(time.time_since_epoch() / period_);
+    return (splitmix(seed_ + number / 2) ^ number) & 1U;
+}
+
+void Experiment::record(const plugin::Scope& scope, std::size_t arm, const Work& work,
+                        WallTime time) {
+    const bool measured = time.time_since_epoch() % period_ >= discarded() && arm_at(time) == arm;
+    const std::int64_t pair = pair_at(time);
+    const KeyView key(scope.queue.tenant, scope.queue.name, scope.group);
+
+    const std::lock_guard lock(mutex_);
+    advance(pair);
+    auto found = groups_.find(key);
+    if (found == groups_.end()) {
+        if (work.messages == 0) {
+            return;
+        }
+        if (groups_.size() == kMaxGroups) {
+            truncated_ = true;
+            return;
+        }
+        found = groups_.emplace(Key(key), Group()).first;
+    }
+    if (measured && pair == pair_) {
+        Work& sum = found->second.arms[arm];
+        sum.messages += work.messages;
+        sum.lag_seconds += work.lag_seconds;
+        sum.claim_seconds += work.claim_seconds;
+        sum.calls += work.calls;
+    }
+}
+
+void Experiment::advance(std::int64_t pair) {
+    if (pair <= pair_) {
+        return;
+    }
+    pair_ = pair;
+    const bool full = groups_.size() == kMaxGroups;
+    for (auto entry = groups_.begin(); entry != groups_.end();) {
+        Group& group = entry->second;
+        const bool active = group.arms[0].messages + group.arms[1].messages > 0;
+        if (active && group.whole_pair) {
+            add_samples(group);
+        }
+        group.whole_pair = true;
+        group.arms = {};
+        // Short-lived groups must not take the place of those that stay.
+        const bool evict = full && !active && group.samples.front().size() < 2;
+        entry = evict ? groups_.erase(entry) : std::next(entry);
+    }
+}
+
+/// Adds the current pair, in the order and the units of kMetrics.
+void Experiment::add_samples(Group& group) const {
+    const Work& a = group.arms[0];
+    const Work& b = group.arms[1];
+    auto& [throughput, lag, claim_time, calls] = group.samples;
+    // An empty period counts as half a message, so that an arm that never delivers has a ratio.
+    const double seconds = std::chrono::duration<double>(period_ - discarded()).count();
+    throughput.add(std::max(a.messages, 0.5) / seconds, std::max(b.messages, 0.5) / seconds);
+    if (a.messages > 0 && b.messages > 0) {
+        lag.add(1e3 * a.lag_seconds / a.messages, 1e3 * b.lag_seconds / b.messages);
+        claim_time.add(1e3 * a.claim_seconds / a.messages, 1e3 * b.claim_seconds / b.messages);
+        calls.add(a.calls / a.messages, b.calls / b.messages);
+    }
+}
+
+Experiment::Results Experiment::results(WallTime now) {
+    const std::lock_guard lock(mutex_);
+    advance(pair_at(now));
+    Results results{.groups = {}, .truncated = truncated_};
+    for (const auto& [key, group] : groups_) {
+        const auto& [tenant, queue, name] = key;
+        results.groups.push_back({tenant, queue, name, group.samples});
+    }
+    return results;
+}
+
+} // namespace queen::broker

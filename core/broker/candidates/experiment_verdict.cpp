@@ -1,0 +1,111 @@
+#include "broker/candidates/experiment_verdict.hpp"
+
+#include <algorithm>
+#include <cmath>
+
+namespace queen::broker {
+namespace {
+
+using Outcome = ExperimentVerdict::Outcome;
+using Labels = std::array<std::string, 2>;
+
+constexpr double kRisk = 0.05;
+/// "No difference" needs intervals that exclude a larger ratio than this. A guess.
+constexpr double kLargestMissedRatio = 1.5;
+
+ExperimentVerdict verdict_of(std::span<const Difference> differences, std::size_t pairs,
+                             const Labels& labels) {
+    if (pairs < kMinExperimentPairs) {
+        return {Outcome::not_enough_data, "not enough data: " + std::to_string(pairs) +
+                                              " of at least " +
+                                              std::to_string(kMinExperimentPairs) + " pairs"};
+    }
+    double missed = 1; // the largest ratio, in either direction, that an interval includes
+    for (const Difference& difference : differences) {
+        if (const auto winner = difference.better()) {
+            return {*winner == 0 ? Outcome::a : Outcome::b,
+                    labels[*winner] + " is better: " + describe_win(difference, differences)};
+        }
+        const auto& ratio = difference.ratio;
+        missed = ratio ? std::max({missed, ratio->high, 1 / ratio->low}) : HUGE_VAL;
+    }
+    if (missed > kLargestMissedRatio) {
+        return {Outcome::not_enough_data, "not enough data: the intervals are still too wide"};
+    }
+    return {Outcome::no_difference,
+            "no difference larger than " +
+                format_number(std::max(std::ceil(100 * (missed - 1)), 1.0)) + "%"};
+}
+
+ExperimentVerdict overall_verdict(const std::vector<GroupAnalysis>& groups, const Labels& labels) {
+    if (groups.empty()) {
+        return {Outcome::not_enough_data, "not enough data: no group has received a message"};
+    }
+    if (groups.size() == 1) {
+        return groups.front().verdict;
+    }
+    std::string text;
+    const auto report = [&](Outcome outcome, const std::string& finding) {
+        const auto count = std::ranges::count_if(
+            groups, [&](const GroupAnalysis& group) { return group.verdict.outcome == outcome; });
+        if (count > 0) {
+            const std::string part = finding + " for " + std::to_string(count);
+            text += text.empty() ? part + " of " + std::to_string(groups.size()) + " groups"
+                                 : "; " + part;
+        }
+        return count > 0;
+    };
+    const bool a = report(Outcome::a, labels[0] + " is better");
+    const bool b = report(Outcome::b, labels[1] + " is better");
+    report(Outcome::no_difference, "no difference");
+    const bool undecided = report(Outcome::not_enough_data, "not enough data");
+    if (a || b) {
+        return {a && b ? Outcome::mixed : a ? Outcome::a : Outcome::b, text};
+    }
+    return {undecided ? Outcome::not_enough_data : Outcome::no_difference, text};
+}
+
+} // namespace
+
+std::string_view to_string(ExperimentVerdict::Outcome outcome) noexcept {
+    switch (outcome) {
+    case Outcome::not_enough_data:
+        return "not_enough_data";
+    case Outcome::no_difference:
+        return "no_difference";
+    case Outcome::a:
+        return "a";
+    case Outcome::b:
+        return "b";
+    case Outcome::mixed:
+        return "mixed";
+    }
+    return "";
+}
+
+ExperimentAnalysis analyze(const Experiment::Results& results, Labels sources) {
+    if (sources[0] == sources[1]) {
+        sources[0] += " (A)";
+        sources[1] += " (B)";
+    }
+    ExperimentAnalysis analysis;
+    const std::size_t intervals = results.groups.size() * Experiment::kMetrics.size();
+    for (const Experiment::GroupSamples& group : results.groups) {
+        const double risk = kRisk / static_cast<double>(intervals); // the Bonferroni correction
+        std::vector<Difference> differences;
+        for (std::size_t i = 0; i < Experiment::kMetrics.size(); ++i) {
+            const Experiment::Metric& metric = Experiment::kMetrics[i];
+            const PairedSamples& samples = group.samples[i];
+            differences.push_back({std::string(metric.name), metric.higher_is_better,
+                                   samples.size() >= kMinExperimentPairs
+                                       ? samples.sequential_ratio(risk)
+                                       : std::nullopt});
+        }
+        ExperimentVerdict verdict = verdict_of(differences, group.samples.front().size(), sources);
+        analysis.groups.push_back({std::move(differences), std::move(verdict)});
+    }
+    analysis.verdict = overall_verdict(analysis.groups, sources);
+    return analysis;
+}
+
+} // namespace queen::broker

@@ -1,0 +1,185 @@
+// Simulates live experiments: the test chooses the time and the work of every claim.
+#include "broker/candidates/experiment_verdict.hpp"
+
+#include <gmock/gmock.h>
+
+#include <random>
+
+namespace queen::broker {
+namespace {
+
+using namespace std::chrono_literals;
+using testing::HasSubstr;
+using testing::MatchesRegex;
+using Outcome = ExperimentVerdict::Outcome;
+using Work = Experiment::Work;
+
+constexpr WallTime kStart{20'000 * 24h};
+constexpr auto kPeriod = 30s;
+
+Work work(double messages, double lag_seconds = 0.01, double calls_per_message = 1) {
+    const double calls = messages * calls_per_message;
+    return {messages, messages * lag_seconds, calls * 0.001, calls};
+}
+
+class Simulation {
+public:
+    explicit Simulation(const std::string& route = "/orders")
+        : experiment(route, kPeriod, kStart) {}
+
+    /// Calls `serve(arm)` in the measured part of each period.
+    template <class Serve>
+    void run(int pairs, Serve serve) {
+        for (int period = 0; period < 2 * pairs; ++period) {
+            now += 20s;
+            serve(experiment.arm_at(now));
+            now += kPeriod - 20s;
+        }
+    }
+    void record(const std::string& group, const Work& done, std::chrono::seconds ago = 0s) {
+        experiment.record({{"key", "tenant", "orders"}, group}, experiment.arm_at(now), done,
+                          now - ago);
+    }
+    ExperimentAnalysis analysis() { return analyze(experiment.results(now), {"old", "new"}); }
+
+    Experiment experiment;
+    WallTime now = kStart;
+};
+
+TEST(ExperimentSchedule, EachPairHasBothArmsInARandomOrderThatBrokersShare) {
+    const Experiment one("/orders", kPeriod, kStart);
+    const Experiment started_later("/orders", kPeriod, kStart + 77s);
+    const Experiment other_route("/audit", kPeriod, kStart);
+    int b_first = 0, as_before = 0, as_other_route = 0;
+    for (WallTime pair = kStart; pair < kStart + 1'000 * 2 * kPeriod; pair += 2 * kPeriod) {
+        const std::size_t first = one.arm_at(pair);
+        ASSERT_EQ(one.arm_at(pair + kPeriod - 1us), first);
+        ASSERT_EQ(one.arm_at(pair + kPeriod), 1 - first);
+        ASSERT_EQ(started_later.arm_at(pair), first);
+        b_first += first == 1;
+        as_before += one.arm_at(pair - 2 * kPeriod) == first;
+        as_other_route += other_route.arm_at(pair) == first;
+    }
+    for (const int count : {b_first, as_before, as_other_route}) {
+        EXPECT_NEAR(count, 500, 60);
+    }
+}
+
+TEST(ExperimentSamples, LeaveOutTheStartOfAPeriodAndTheFirstAndCurrentPairs) {
+    Simulation simulation;
+    const auto serve = [&](std::size_t arm) {
+        simulation.record("g", work(1e6), 11s); // 9 s into the period
+        simulation.record("g", work(arm == 0 ? 100 : 300));
+        simulation.experiment.record({{"key", "tenant", "orders"}, "g"}, 1 - arm, work(1e6),
+                                     simulation.now); // a claim that outlasted its period
+    };
+    simulation.run(3, serve);
+    const auto throughput =
+        simulation.experiment.results(simulation.now - 1s).groups.at(0).samples[0];
+    EXPECT_EQ(throughput.size(), 1U);
+    EXPECT_DOUBLE_EQ(throughput.mean(0), 5);
+    EXPECT_DOUBLE_EQ(throughput.mean(1), 15);
+    EXPECT_EQ(simulation.analysis().verdict.text, "not enough data: 2 of at least 8 pairs");
+}
+
+// The traffic has a daily cycle, a random walk and rare bursts. One group is draining a backlog.
+// The reader checks after every pair, and believes the first winner.
+TEST(ExperimentVerdicts, TheSameSourceInBothArmsRarelyWins) {
+    int winners = 0;
+    for (unsigned seed = 0; seed < 100; ++seed) {
+        std::mt19937_64 random(seed);
+        std::lognormal_distribution<double> noise(0, 0.3);
+        Simulation simulation("/queue" + std::to_string(seed));
+        double level = 1, backlog = 30, hours = seed;
+        const auto serve = [&](std::size_t) {
+            level *= std::pow(noise(random), 0.2);
+            hours += 0.2;
+            backlog *= 0.97;
+            const double burst = random() % 40 == 0 ? 10 : 1;
+            const double rate = 500 * level * burst * (1.2 + std::sin(hours));
+            const auto arrivals = [&](double mean) {
+                return std::poisson_distribution<int>(mean)(random);
+            };
+            simulation.record("live",
+                              work(arrivals(rate), 0.01 * burst * noise(random), noise(random)));
+            simulation.record("behind", work(arrivals(2'000), backlog, noise(random)));
+            simulation.record("sparse", work(arrivals(1), 0.01 * noise(random), noise(random)));
+        };
+        bool won = false;
+        for (int pair = 0; pair < 120 && !won; ++pair) {
+            simulation.run(1, serve);
+            const Outcome outcome = simulation.analysis().verdict.outcome;
+            won = outcome != Outcome::no_difference && outcome != Outcome::not_enough_data;
+        }
+        winners += won;
+    }
+    RecordProperty("winners", winners);
+    EXPECT_LE(winners, 10);
+}
+
+TEST(ExperimentVerdicts, ARealDifferenceIsFoundThroughNoise) {
+    int found = 0, covered = 0;
+    for (unsigned seed = 0; seed < 100; ++seed) {
+        std::mt19937_64 random(seed);
+        std::lognormal_distribution<double> noise(0, 0.15);
+        Simulation simulation("/queue" + std::to_string(seed));
+        simulation.run(30, [&](std::size_t arm) {
+            simulation.record("g", work((arm == 0 ? 1'000 : 1'300) * noise(random)));
+        });
+        const GroupAnalysis group = simulation.analysis().groups.at(0);
+        const Estimate ratio = group.differences[0].ratio.value();
+        found += group.verdict.outcome == Outcome::b;
+        covered += ratio.low < 1.3 && 1.3 < ratio.high;
+    }
+    EXPECT_GE(found, 90);
+    EXPECT_GE(covered, 95);
+}
+
+TEST(ExperimentVerdicts, NoDifferenceNeedsNarrowIntervals) {
+    std::mt19937_64 random(1);
+    std::lognormal_distribution<double> noise(0, 0.4);
+    Simulation simulation;
+    const auto serve = [&](std::size_t) { simulation.record("g", work(100, noise(random))); };
+    simulation.run(10, serve);
+    EXPECT_EQ(simulation.analysis().verdict.text,
+              "not enough data: the intervals are still too wide");
+    simulation.run(300, serve);
+    EXPECT_EQ(simulation.analysis().verdict.outcome, Outcome::no_difference);
+    EXPECT_THAT(simulation.analysis().verdict.text,
+                MatchesRegex("no difference larger than [12].%"));
+}
+
+TEST(ExperimentVerdicts, EachGroupGetsItsOwnAndItNamesTheLosses) {
+    Simulation simulation;
+    simulation.run(20, [&](std::size_t arm) {
+        simulation.record("a", arm == 0 ? work(100, 0.28) : work(100, 0.01, 1.2));
+        simulation.record("b", work(100, 30));
+        simulation.record("c", work(arm == 0 ? 100 : 0));
+    });
+    const ExperimentAnalysis analysis = simulation.analysis();
+    EXPECT_EQ(analysis.groups.at(0).verdict.text,
+              "new is better: 28× lower mean delivery lag, but 20% higher claim time per message "
+              "and 20% higher claims and probes per message");
+    EXPECT_THAT(analysis.groups.at(2).verdict.text,
+                HasSubstr("old is better: 200× higher throughput"));
+    EXPECT_EQ(analysis.verdict.outcome, Outcome::mixed);
+    EXPECT_EQ(analysis.verdict.text,
+              "old is better for 1 of 3 groups; new is better for 1; no difference for 1");
+}
+
+TEST(ExperimentSamples, ShortLivedGroupsMakeRoomForOthers) {
+    Simulation simulation;
+    for (std::size_t i = 0; i <= Experiment::kMaxGroups; ++i) {
+        simulation.record("temporary" + std::to_string(i), work(1));
+    }
+    const auto full = simulation.experiment.results(simulation.now);
+    EXPECT_EQ(full.groups.size(), Experiment::kMaxGroups);
+    EXPECT_TRUE(full.truncated);
+    simulation.run(4, [&](std::size_t) { simulation.record("lasting", work(1)); });
+    const auto later = simulation.experiment.results(simulation.now);
+    ASSERT_EQ(later.groups.size(), 1U);
+    EXPECT_EQ(later.groups[0].group, "lasting");
+}
+
+} // namespace
+} // namespace queen::broker
