@@ -4,6 +4,7 @@
 #include "base/text.hpp"
 #include "pause.hpp"
 #include "queenctl/json_text.hpp"
+#include "queenctl/text_table.hpp"
 
 #include <algorithm>
 
@@ -211,6 +212,16 @@ void Recorder::add_records(Entry& entry, json::Value result) {
     }
 }
 
+DeliveryMode Recorder::delivery() {
+    const auto response =
+        call("GET", "/api/v1/resources/queues" + ctl::segment(queue_), {{"limit", "1"}});
+    const json::Value options = response.root()["options"];
+    if (options["ordering"].string() == "none") {
+        return DeliveryMode::unordered;
+    }
+    return options["ackMode"].string() == "individual" ? DeliveryMode::individual : DeliveryMode::cumulative;
+}
+
 std::vector<std::string> Recorder::groups() {
     std::vector<std::string> names;
     const ctl::Query limit{{"limit", std::to_string(kGroupsPerPage)}};
@@ -243,13 +254,13 @@ Recording Recorder::finish() {
     for (Arrival& arrival : recording.arrivals) {
         arrival.time -= start;
     }
-    const auto response =
-        call("GET", "/api/v1/resources/queues" + ctl::segment(queue_), {{"limit", "1"}});
-    const json::Value options = response.root()["options"];
-    recording.delivery = options["ordering"].string() == "none"        ? DeliveryMode::unordered
-                         : options["ackMode"].string() == "individual" ? DeliveryMode::individual
-                                                                       : DeliveryMode::cumulative;
-    recording.groups = groups();
+    try {
+        recording.delivery = delivery();
+        recording.groups = groups();
+    } catch (const std::runtime_error& error) { // the messages are worth keeping without them
+        warnings_.push_back("cannot read the queue's groups and options; add them to the file's header: " +
+                            ctl::printable(error.what()));
+    }
 
     const auto warn = [&](std::int64_t number, const std::string& what) {
         if (number > 0) {

@@ -9,7 +9,7 @@
 namespace queen::bench::replay {
 
 /// Reads a queue's log by offset. It takes no lease, moves no cursor, and keeps no payload.
-/// Every method throws std::runtime_error if a request fails.
+/// start() and read() throw std::runtime_error if a request fails.
 class Recorder {
 public:
     Recorder(ctl::Client client, std::string queue)
@@ -45,6 +45,7 @@ private:
     json::Document fetch(std::span<const Read> reads, std::int64_t bytes_each);
     void skip_older(std::span<Entry* const> entries, WallTime since);
     void add_records(Entry& entry, json::Value result);
+    DeliveryMode delivery();
     std::vector<std::string> groups();
 
     ctl::Client client_;

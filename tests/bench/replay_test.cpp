@@ -240,6 +240,16 @@ TEST_F(Replay, ARecordingFollowsARecreatedQueueAndReportsDeletedMessages) {
     EXPECT_THAT(following.warnings(), ElementsAre(HasSubstr("could be recorded: 1")));
 }
 
+TEST_F(Replay, ARecordingOutlastsItsQueue) {
+    Recorder following = recorder("deleted");
+    EXPECT_FALSE(following.start(std::nullopt));
+    push("deleted", "p", 7);
+    ASSERT_TRUE(following.read());
+    BlockingClient(Endpoint::loopback(broker_->port())).call("DELETE", "/api/v1/resources/queues/deleted");
+    EXPECT_THAT(by_partition(following.finish())["p"], ElementsAre(7));
+    EXPECT_THAT(following.warnings(), ElementsAre(HasSubstr("cannot read the queue's groups")));
+}
+
 TEST_F(Replay, AMissingOrQuietQueueIsAnError) {
     EXPECT_THAT(try_record("absent", "--last=1m").output, HasSubstr("\"absent\" does not exist"));
     const app::Finished quiet = try_record("absent", "--duration=1ms");
