@@ -219,7 +219,8 @@ DeliveryMode Recorder::delivery() {
     if (options["ordering"].string() == "none") {
         return DeliveryMode::unordered;
     }
-    return options["ackMode"].string() == "individual" ? DeliveryMode::individual : DeliveryMode::cumulative;
+    return options["ackMode"].string() == "individual" ? DeliveryMode::individual
+                                                       : DeliveryMode::cumulative;
 }
 
 std::vector<std::string> Recorder::groups() {
@@ -258,8 +259,9 @@ Recording Recorder::finish() {
         recording.delivery = delivery();
         recording.groups = groups();
     } catch (const std::runtime_error& error) { // the messages are worth keeping without them
-        warnings_.push_back("cannot read the queue's groups and options; add them to the file's header: " +
-                            ctl::printable(error.what()));
+        warnings_.push_back(
+            "cannot read the queue's groups and options; add them to the file's header: " +
+            ctl::printable(error.what()));
     }
 
     const auto warn = [&](std::int64_t number, const std::string& what) {

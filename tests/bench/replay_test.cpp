@@ -245,7 +245,8 @@ TEST_F(Replay, ARecordingOutlastsItsQueue) {
     EXPECT_FALSE(following.start(std::nullopt));
     push("deleted", "p", 7);
     ASSERT_TRUE(following.read());
-    BlockingClient(Endpoint::loopback(broker_->port())).call("DELETE", "/api/v1/resources/queues/deleted");
+    BlockingClient(Endpoint::loopback(broker_->port()))
+        .call("DELETE", "/api/v1/resources/queues/deleted");
     EXPECT_THAT(by_partition(following.finish())["p"], ElementsAre(7));
     EXPECT_THAT(following.warnings(), ElementsAre(HasSubstr("cannot read the queue's groups")));
 }
