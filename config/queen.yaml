@@ -117,6 +117,8 @@ segments:
   # Compression level of stored segments: 1 is fastest, 19 is smallest. [1 to 19]
   # Environment: QUEEN_V2_ZSTD_LEVEL
   zstd_level: 1
+  # Memory limit for the segments that pops are about to read. 0 turns the cache off. [0B to 1TiB]
+  cache_size: 64MiB
 
 ack:
   # Cache the contents of leased batches so that acks need not search for their messages.
