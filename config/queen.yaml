@@ -113,32 +113,6 @@ enqueue:
   # other brokers. [0s to 1h]
   poll_interval: 50ms
 
-segments:
-  # Compression level of stored segments: 1 is fastest, 19 is smallest. [1 to 19]
-  # Environment: QUEEN_V2_ZSTD_LEVEL
-  zstd_level: 1
-  # Memory limit for the segments that pops are about to read. 0 turns the cache off. [0B to 1TiB]
-  cache_size: 64MiB
-
-ack:
-  # Cache the contents of leased batches so that acks need not search for their messages.
-  # Environment: QUEEN_ACK_REGISTRY
-  registry: true
-  # Memory limit of the ack registry. It uses 20 bytes per message and about 300 per batch. [1MiB to
-  # 1TiB]
-  # Environment: QUEEN_ACK_REGISTRY_MB (MiB)
-  registry_size: 64MiB
-
-dedup:
-  # Check for duplicate transaction ids in memory. Without the cache, the database indexes the whole
-  # deduplication window.
-  # Environment: QUEEN_DEDUP_CACHE
-  cache: true
-  # Memory limit of the cache. It uses about 16 bytes per message in a deduplication window. [1MiB
-  # to 1TiB]
-  # Environment: QUEEN_DEDUP_CACHE_MB (MiB)
-  cache_size: 512MiB
-
 statistics:
   # Interval between refreshes of the queue statistics. Only one broker runs each refresh. [1s to
   # 1h]
@@ -190,6 +164,32 @@ compat:
   # Mode of a configure request that does not specify one: replace resets omitted queue options, and
   # merge keeps them. [replace, merge]
   configure_default: replace
+
+segments:
+  # Compression level of stored segments: 1 is fastest, 19 is smallest. [1 to 19]
+  # Environment: QUEEN_V2_ZSTD_LEVEL
+  zstd_level: 1
+  # Memory limit for the segments that pops are about to read. 0 turns the cache off. [0B to 1TiB]
+  cache_size: 64MiB
+
+ack:
+  # Cache the contents of leased batches so that acks need not search for their messages.
+  # Environment: QUEEN_ACK_REGISTRY
+  registry: true
+  # Memory limit of the ack registry. It uses 20 bytes per message and about 300 per batch. [1MiB to
+  # 1TiB]
+  # Environment: QUEEN_ACK_REGISTRY_MB (MiB)
+  registry_size: 64MiB
+
+dedup:
+  # Check for duplicate transaction ids in memory. Without the cache, the database indexes the whole
+  # deduplication window.
+  # Environment: QUEEN_DEDUP_CACHE
+  cache: true
+  # Memory limit of the cache. It uses about 16 bytes per message in a deduplication window. [1MiB
+  # to 1TiB]
+  # Environment: QUEEN_DEDUP_CACHE_MB (MiB)
+  cache_size: 512MiB
 
 log:
   # Minimum severity of logged messages. [fatal, critical, error, warning, notice, information,

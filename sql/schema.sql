@@ -197,6 +197,21 @@ CREATE TABLE kv_stats (
     PRIMARY KEY (tenant_id)
 );
 
+CREATE TABLE large_queue_stats (
+    queue_id uuid NOT NULL,
+    fingerprint bigint,
+    full_scan_at timestamp with time zone,
+    scanned_at timestamp with time zone,
+    examined bigint NOT NULL DEFAULT 0,
+    segments bigint NOT NULL DEFAULT 0,
+    bytes bigint NOT NULL DEFAULT 0,
+    total bigint NOT NULL DEFAULT 0,
+    pushed bigint NOT NULL DEFAULT 0,
+    consumed bigint NOT NULL DEFAULT 0,
+    FOREIGN KEY (queue_id) REFERENCES queues(id) ON DELETE CASCADE,
+    PRIMARY KEY (queue_id)
+);
+
 CREATE TABLE log_consumers (
     partition_id uuid NOT NULL,
     consumer_group text NOT NULL DEFAULT '__QUEUE_MODE__'::text,
@@ -363,6 +378,7 @@ CREATE TABLE log_segments (
     blob bytea STORAGE EXTERNAL NOT NULL,
     distinct_since timestamp with time zone,
     only_group text,
+    hashes bytea STORAGE EXTERNAL,
     PRIMARY KEY (partition_id, base_offset)
 ) WITH (autovacuum_vacuum_cost_delay=0,
         autovacuum_vacuum_cost_limit=4000,
@@ -458,6 +474,21 @@ CREATE TABLE migrations (
     applied_at timestamp with time zone NOT NULL DEFAULT now(),
     PRIMARY KEY (name, step)
 );
+
+CREATE TABLE partition_stats (
+    queue_id uuid NOT NULL,
+    partition_id uuid NOT NULL,
+    segments bigint NOT NULL,
+    bytes bigint NOT NULL,
+    total bigint NOT NULL,
+    pushed bigint NOT NULL,
+    consumed bigint NOT NULL,
+    due_at timestamp with time zone,
+    FOREIGN KEY (queue_id) REFERENCES large_queue_stats(queue_id) ON DELETE CASCADE,
+    PRIMARY KEY (queue_id, partition_id)
+) WITH (fillfactor=85,
+        vacuum_truncate=false);
+CREATE INDEX partition_stats_due ON queen.partition_stats USING btree (queue_id, due_at) WHERE (due_at IS NOT NULL);
 
 CREATE TABLE position_metadata (
     partition_id uuid NOT NULL,
