@@ -330,7 +330,6 @@ $$;
 -- The group need not exist yet. Its first pop registers it and keeps these cursors.
 --
 -- Plans: as for the claim, every step goes from the queue's partitions by primary key (F-54).
--- Measured over 100,000 partitions with two segments each, on 2 busy cores: see docs/performance.md.
 CREATE OR REPLACE FUNCTION queen._seek(
     p_tenant uuid, p_queue text, p_partition text, p_group text, p_to_end boolean,
     p_at timestamptz)

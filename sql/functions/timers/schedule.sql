@@ -19,7 +19,7 @@
 -- cancel in a long transaction would otherwise stop a broker's whole batch.
 --
 -- A claim is never a HOT update, so the table's fillfactor made no measurable difference.
--- docs/performance.md has the cost of vacuuming.
+-- `queen-bench vacuum` measures the cost of vacuuming.
 --
 -- Errors: 22023 (QTIMER) for invalid arguments, raised before anything is written.
 
