@@ -3,6 +3,7 @@
 #include "model/segment.hpp"
 
 #include <algorithm>
+#include <bit>
 
 namespace queen::broker {
 namespace {
@@ -10,6 +11,7 @@ namespace {
 constexpr std::size_t kMinBytes = 2048; // uncompressed
 /// Each entry lengthens the claims of its partition. A guess.
 constexpr std::size_t kMaxPerPartition = 4;
+constexpr std::size_t kEntryBytes = 384; // besides the messages; an estimate
 constexpr std::chrono::seconds kKeepingUp{10};
 
 std::size_t combine(std::size_t seed, std::string_view text) {
@@ -22,11 +24,6 @@ std::size_t hash_of_queue(const SegmentCache::Partition& partition) {
 
 std::size_t hash_of(const SegmentCache::Partition& partition) {
     return combine(hash_of_queue(partition), partition.name);
-}
-
-/// A quarter more than the contents covers the frames of messages of 300 bytes or more.
-std::size_t bytes_of(const SharedSegment& segment) {
-    return segment.size() + segment.size() / 4;
 }
 
 } // namespace
@@ -46,8 +43,10 @@ Decoded decode_segment(std::string_view blob) {
     return segment;
 }
 
-SharedSegment::SharedSegment(const SegmentId& id, std::string blob)
-    : id_(id), size_(stated_segment_size(blob)), blob_(std::move(blob)) {}
+SharedSegment::SharedSegment(const SegmentId& id, std::size_t frames, std::string blob)
+    : id_(id), size_(stated_segment_size(blob)),
+      memory_(kEntryBytes + size_ + std::bit_ceil(frames) * sizeof(Frame)), blob_(std::move(blob)) {
+}
 
 Decoded SharedSegment::decode() const {
     std::call_once(once_, [this] {
@@ -60,21 +59,24 @@ Decoded SharedSegment::decode() const {
 
 bool SegmentCache::fits(std::string_view blob) const noexcept {
     const std::size_t size = stated_segment_size(blob);
-    return size >= kMinBytes && size <= std::min(kSegmentBytes, max_bytes_ / 2);
+    return size >= kMinBytes && size <= std::min(kSegmentBytes, max_bytes_);
 }
 
 void SegmentCache::add(const Partition& partition, SegmentPtr segment) {
+    if (segment->memory() > max_bytes_) {
+        return;
+    }
     const std::size_t key = hash_of(partition);
     std::vector<SegmentPtr> evicted; // freed after the unlock
     const std::lock_guard lock(mutex_);
-    for (bytes_ += bytes_of(*segment); bytes_ > max_bytes_; entries_.pop_front()) {
+    for (bytes_ += segment->memory(); bytes_ > max_bytes_; entries_.pop_front()) {
         Entry& oldest = entries_.front();
         if (const auto list = by_partition_.find(oldest.key); list != by_partition_.end()) {
             if (std::erase(list->second, oldest.segment) > 0 && list->second.empty()) {
                 by_partition_.erase(list);
             }
         }
-        bytes_ -= bytes_of(*oldest.segment);
+        bytes_ -= oldest.segment->memory();
         evicted.push_back(std::move(oldest.segment));
     }
     auto& list = by_partition_[key];
@@ -86,13 +88,14 @@ void SegmentCache::add(const Partition& partition, SegmentPtr segment) {
     entries_.push_back({key, std::move(segment)});
 }
 
-void SegmentCache::written(const Partition& partition, const SegmentId& id, std::string_view blob) {
+void SegmentCache::written(const Partition& partition, const SegmentId& id, std::size_t frames,
+                           std::string_view blob) {
     if (!fits(blob) || blob.starts_with(kBundleMagic)) {
         return;
     }
     const SteadyTime at = caught_up_at_.at(hash_of_queue(partition) % caught_up_at_.size());
     if (at != SteadyTime() && clock_.now() < at + kKeepingUp) {
-        add(partition, std::make_shared<SharedSegment>(id, std::string(blob)));
+        add(partition, std::make_shared<SharedSegment>(id, frames, std::string(blob)));
     }
 }
 

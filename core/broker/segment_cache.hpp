@@ -33,16 +33,17 @@ struct SegmentId {
 /// @thread any
 class SharedSegment {
 public:
-    SharedSegment(const SegmentId& id, std::string blob);
+    SharedSegment(const SegmentId& id, std::size_t frames, std::string blob);
 
     const SegmentId& id() const noexcept { return id_; }
-    std::size_t size() const noexcept { return size_; } ///< uncompressed
+    std::size_t size() const noexcept { return size_; }     ///< uncompressed
+    std::size_t memory() const noexcept { return memory_; } ///< once it is decoded
     Decoded decode() const;
     bool damaged() const noexcept { return damaged_; }
 
 private:
     const SegmentId id_;
-    const std::size_t size_;
+    const std::size_t size_, memory_;
     mutable std::once_flag once_;
     mutable std::string blob_; ///< until it is decoded
     mutable Decoded decoded_;
@@ -78,7 +79,8 @@ public:
     void add(const Partition& partition, SegmentPtr segment);
     /// Keeps a copy of a committed segment, if its queue's consumers keep up.
     /// @param blob see pack_segments()
-    void written(const Partition& partition, const SegmentId& id, std::string_view blob);
+    void written(const Partition& partition, const SegmentId& id, std::size_t frames,
+                 std::string_view blob);
     /// Notes that a pop has taken the newest message of a partition.
     void caught_up(const Partition& partition);
     /// Appends the partition's entries to `found`.

@@ -18,9 +18,9 @@ struct ClaimedSegment {
     std::uint32_t start = 0; ///< the first claimed frame
     std::uint32_t take = 0;  ///< the number of claimed frames
     WallTime created_at{};
-    std::int32_t attempt = 1;  ///< the number of deliveries of these frames, this one included
-    bool ends_segment = false; ///< its last frame is among them
-    std::string blob;          ///< unless it is `shared`
+    std::int32_t attempt = 1; ///< the number of deliveries of these frames, this one included
+    std::uint32_t frames = 0; ///< of the whole segment
+    std::string blob;         ///< unless it is `shared`
     SegmentPtr shared{};
 
     std::size_t size() const noexcept {

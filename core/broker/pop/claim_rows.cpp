@@ -30,7 +30,7 @@ void add_run(std::vector<ClaimedPartition>& batches, ClaimRow& row, bool auto_ac
              .take = static_cast<std::uint32_t>(std::min(row.ends.at(i), end) - first + 1),
              .created_at = row.times.at(i),
              .attempt = row.attempt.value(),
-             .ends_segment = end >= row.ends.at(i),
+             .frames = static_cast<std::uint32_t>(row.ends.at(i) - base + 1),
              .blob = std::move(row.blobs[i])});
     }
 }

@@ -37,10 +37,12 @@ void ClaimedSegments::keep(std::string_view tenant, ClaimedPartition& batch) {
             cache_.count(false);
         }
         const bool wanted = fits || batch.mode == ClaimedPartition::Mode::shared;
-        if (!wanted || segment.ends_segment || segment.blob.empty() || find(id)) {
+        const bool finished = segment.start + segment.take == segment.frames;
+        if (!wanted || finished || segment.blob.empty() || find(id)) {
             continue;
         }
-        segment.shared = std::make_shared<SharedSegment>(id, std::exchange(segment.blob, {}));
+        segment.shared =
+            std::make_shared<SharedSegment>(id, segment.frames, std::exchange(segment.blob, {}));
         held_.push_back(segment.shared);
         if (fits) {
             cache_.add(partition, segment.shared);

@@ -219,7 +219,7 @@ void GroupCommit::apply(Flush& flush, Partition& partition, const PushSegment& s
         if (with_.cache != nullptr) {
             with_.cache->written({sent.tenant, sent.queue, sent.partition},
                                  {outcome.partition_id, outcome.base, outcome.created_at},
-                                 sent.blob);
+                                 sent.count, sent.blob);
         }
         mark_stored(flush, segment, outcome);
         break;

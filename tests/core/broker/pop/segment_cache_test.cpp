@@ -29,12 +29,10 @@ protected:
         cache_.find(partition, found);
         return found.size();
     }
-    static ClaimResult claimed(std::string stored, bool ends_segment, bool drained = false) {
+    static ClaimResult claimed(std::string stored, bool whole, bool drained = false) {
         ClaimedPartition batch{.queue = "q", .partition = "p", .drained = drained};
-        batch.segments.push_back({.base = Offset{0},
-                                  .take = 1,
-                                  .ends_segment = ends_segment,
-                                  .blob = std::move(stored)});
+        batch.segments.push_back(
+            {.base = Offset{0}, .take = whole ? 10U : 1U, .frames = 10, .blob = std::move(stored)});
         return {.partitions = {std::move(batch)}};
     }
     void read(ClaimResult result) { ClaimedSegments(cache_).keep("t", result); }
@@ -54,13 +52,13 @@ TEST_F(SegmentCacheTest, KeepsOnlyALargeSegmentThatWasReadInPart) {
 
 TEST_F(SegmentCacheTest, KeepsWritesWhileConsumersKeepUp) {
     clock_.advance(1s);
-    cache_.written(kPartition, id(0), blob());
+    cache_.written(kPartition, id(0), 10, blob());
     EXPECT_EQ(entries(), 0U);
     read(claimed(blob(), true, true));
-    cache_.written(kPartition, id(10), blob());
+    cache_.written(kPartition, id(10), 10, blob());
     EXPECT_EQ(entries(), 1U);
     clock_.advance(1min);
-    cache_.written(kPartition, id(20), blob());
+    cache_.written(kPartition, id(20), 10, blob());
     EXPECT_EQ(entries(), 1U);
 }
 
@@ -70,7 +68,8 @@ TEST_F(SegmentCacheTest, ASegmentThatAClaimListedSurvivesItsEviction) {
     segments.expect(kPartition);
     EXPECT_EQ(segments.listing().size(), 32U);
     for (int i = 1; i < 100; ++i) {
-        cache_.add({"t", "q", std::to_string(i)}, std::make_shared<SharedSegment>(id(i), blob()));
+        cache_.add({"t", "q", std::to_string(i)},
+                   std::make_shared<SharedSegment>(id(i), 10, blob()));
         EXPECT_LE(cache_.stats().bytes, kLimit);
     }
     EXPECT_EQ(entries(), 0U);
@@ -81,10 +80,17 @@ TEST_F(SegmentCacheTest, ASegmentThatAClaimListedSurvivesItsEviction) {
     EXPECT_EQ(cache_.stats().hits, 1U);
 }
 
+TEST_F(SegmentCacheTest, ManySmallMessagesCountWithTheirIndex) {
+    cache_.add(kPartition, std::make_shared<SharedSegment>(id(0), 256, blob()));
+    EXPECT_GT(cache_.stats().bytes, 256 * sizeof(Frame) + 10'000);
+    cache_.add(kPartition, std::make_shared<SharedSegment>(id(1), 2000, blob()));
+    EXPECT_EQ(entries(), 1U) << "the second exceeds the whole limit";
+}
+
 TEST_F(SegmentCacheTest, ADamagedSegmentIsReadAgain) {
     std::string damaged = blob();
     damaged.back() ^= 1;
-    const auto segment = std::make_shared<SharedSegment>(id(0), damaged);
+    const auto segment = std::make_shared<SharedSegment>(id(0), 10, damaged);
     cache_.add(kPartition, segment);
     EXPECT_FALSE(segment->decode());
     EXPECT_EQ(entries(), 0U);
