@@ -17,6 +17,25 @@
 
 #include <cstring>
 
+namespace queen::plugin::detail {
+
+template <class Table>
+const Table& exported(const Table& table) {
+    return table;
+}
+
+/// A plugin may copy `candidates<make>` and replace `take`. The host would prefer the take_v2 of
+/// the copy, which bypasses that replacement.
+inline queen_candidates exported(const queen_candidates& table) {
+    queen_candidates result = table;
+    if (table.take_v2 == source::take_v2 && table.take != source::take) {
+        result.take_v2 = nullptr;
+    }
+    return result;
+}
+
+} // namespace queen::plugin::detail
+
 /// Defines the two symbols that a plugin exports: its ABI metadata and its entry point. Vendors use
 /// a reverse-DNS name as ID. OPTIONS is an array of queen_option, or kNoOptions. TABLE is the C
 /// table that implements EXTENSION, such as `candidates<make>`.
@@ -35,6 +54,8 @@
     constinit const queen_plugin_entry queen_plugin = {                                            \
         sizeof(queen_plugin_entry), ::queen::plugin::detail::option_count(OPTIONS),                \
         ::queen::plugin::detail::option_rows(OPTIONS), [](const char* id) -> const void* {         \
-            return std::strcmp(id, EXTENSION) == 0 ? static_cast<const void*>(&(TABLE)) : nullptr; \
+            static const auto& queen_table = ::queen::plugin::detail::exported(TABLE);             \
+            return std::strcmp(id, EXTENSION) == 0 ? static_cast<const void*>(&queen_table)        \
+                                                   : nullptr;                                      \
         }};                                                                                        \
     }
