@@ -120,9 +120,8 @@ TEST(Load, WhatIsNotYamlNamesTheLine) {
     EXPECT_EQ(faults("listen: [::1]:6632\n"), "q.yaml:1:14: invalid YAML: end of map not found\n");
     EXPECT_EQ(faults("- a\n"),
               "q.yaml:1:1: is a list; allowed: a map of listen, data, server_id, database, limits, "
-              "pop, groups, enqueue, segments, ack, dedup, statistics, metrics, switches, "
-              "maintenance, "
-              "compat, log, plugins, extra_plugins, candidates, plugin_folders, timers, spool, "
+              "pop, groups, enqueue, statistics, metrics, switches, maintenance, compat, segments, "
+              "ack, dedup, log, plugins, extra_plugins, candidates, plugin_folders, timers, spool, "
               "analytics, traces, "
               "tls, encryption, auth, "
               "tenancy, sqs\n");
