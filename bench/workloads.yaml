@@ -79,7 +79,6 @@ pop-1:
 
 pop-1-next:
   description: ack 1 and pop the next in one request, 64 connections
-  target: 0.5
   partitions: 1000
   backlog_per_second: 40000
   consumers: 64
