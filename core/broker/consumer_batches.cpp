@@ -19,6 +19,10 @@ using Outcomes = std::vector<std::optional<ConsumerBatches::Outcome>>;
 /// A candidate counts as two runs. Each may need an advisory lock to create its cursor.
 constexpr std::size_t kCandidateWeight = 2;
 
+/// Acks do not wait for a pop that may take more messages than this. In one statement with their
+/// acks, pops of 100 were 8% slower.
+constexpr std::int32_t kMaxSharingPop = 16;
+
 struct Candidate {
     Text queue, partition;
 };
@@ -177,6 +181,18 @@ Task<Result<Outcomes>> run_batch(Database& database, SegmentCache& cache, Kind k
     QUEEN_RETURN(batch.run(database, kind, deadline));
 }
 
+Kind kind_of(const ListClaim& claim) {
+    // An auto-ack pop returns its messages even if the standby has not confirmed the commit.
+    if (claim.terms.auto_ack || claim.backlog) {
+        return Kind::separate;
+    }
+    if (claim.shared) {
+        return Kind::shared;
+    }
+    // A pinned pop may be waiting for the very partition that an ack frees.
+    return claim.pinned || claim.terms.messages <= kMaxSharingPop ? Kind::ordered : Kind::separate;
+}
+
 std::size_t weight_of(const Request& request) {
     const auto* claim = std::get_if<ListClaim>(&request);
     return claim != nullptr ? kCandidateWeight * claim->partitions.size()
@@ -208,10 +224,7 @@ Task<Result<Effects>> ConsumerBatches::complete(Runs runs, Kind kind, SteadyTime
 
 Task<Result<ClaimResult>> ConsumerBatches::claim(ListClaim claim, SteadyTime deadline) {
     QUEEN_ASSERT(!claim.partitions.empty(), "a claim needs a candidate");
-    // An auto-ack pop returns its messages even if the standby has not confirmed the commit.
-    const Kind kind = claim.terms.auto_ack || claim.backlog ? Kind::separate
-                      : claim.shared                        ? Kind::shared
-                                                            : Kind::ordered;
+    const Kind kind = kind_of(claim);
     QUEEN_TRY(auto outcome,
               batchers_.at(static_cast<std::size_t>(kind)).submit(std::move(claim), deadline));
     co_return std::get<ClaimResult>(std::move(outcome));
