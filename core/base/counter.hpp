@@ -5,7 +5,7 @@
 namespace queen {
 
 /// Counts up from the start of the process. Relaxed: a reader sees each counter by itself, not
-/// several of them at one moment. One atomic addition to count (5 ns, see docs/performance.md).
+/// several of them at one moment. One atomic addition to count.
 /// @thread any
 class Counter {
 public:
