@@ -1,7 +1,5 @@
 #include "broker/segment_cache.hpp"
 
-#include "model/segment.hpp"
-
 #include <algorithm>
 #include <bit>
 
@@ -27,21 +25,6 @@ std::size_t hash_of(const SegmentCache::Partition& partition) {
 }
 
 } // namespace
-
-Decoded decode_segment(std::string_view blob) {
-    auto bytes = decompress_segment(blob);
-    if (!bytes) {
-        return fail(std::move(bytes.error()));
-    }
-    auto segment = std::make_shared<DecodedSegment>();
-    segment->bytes = std::move(*bytes);
-    auto frames = parse_frames(segment->bytes);
-    if (!frames) {
-        return fail(std::move(frames.error()));
-    }
-    segment->frames = std::move(*frames);
-    return segment;
-}
 
 SharedSegment::SharedSegment(const SegmentId& id, std::size_t frames, std::string blob)
     : id_(id), size_(stated_segment_size(blob)),

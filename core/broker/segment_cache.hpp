@@ -1,6 +1,6 @@
 #pragma once
 #include "base/clock.hpp"
-#include "model/frame.hpp"
+#include "model/segment.hpp"
 
 #include <array>
 #include <atomic>
@@ -10,16 +10,6 @@
 #include <unordered_map>
 
 namespace queen::broker {
-
-/// The messages of a segment.
-struct DecodedSegment {
-    std::string bytes;
-    std::vector<Frame> frames; ///< they refer to `bytes`
-};
-using Decoded = Result<std::shared_ptr<const DecodedSegment>>;
-
-/// @errors corrupt
-Decoded decode_segment(std::string_view blob);
 
 /// Tells a segment from every other, also from one that had its offsets before a failover.
 struct SegmentId {

@@ -54,13 +54,13 @@ Task<Result<ReadOutcomes>> read_batch(Database& database, std::span<const Positi
 
 Result<Bound<bool>> bind_split(Uuid partition_id, const StoredSegment& segment, int zstd_level) {
     try {
-        const auto bytes = decompress_segment(segment.blob);
-        const auto frames = bytes.and_then(parse_frames);
-        if (!frames || std::ssize(*frames) != segment.end.value() - segment.base.value() + 1) {
+        const auto decoded = decode_segment(segment.blob);
+        if (!decoded ||
+            std::ssize((*decoded)->frames) != segment.end.value() - segment.base.value() + 1) {
             return fail(Errc::corrupt, "the segment is damaged");
         }
         return kSplitWrite(partition_id, segment.base, segment.end, segment.created_at,
-                           pack_segments(*bytes, zstd_level));
+                           pack_segments((*decoded)->bytes, zstd_level));
     } catch (const std::bad_alloc&) {
         return fail(Errc::overloaded, "there is no memory to split the segment");
     }

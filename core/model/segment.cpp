@@ -183,4 +183,19 @@ Result<std::string> decompress_segment(std::string_view blob, std::size_t limit)
                                    : decompress_growing(blob, limit);
 }
 
+Decoded decode_segment(std::string_view blob) {
+    auto bytes = decompress_segment(blob);
+    if (!bytes) {
+        return fail(std::move(bytes.error()));
+    }
+    auto segment = std::make_shared<DecodedSegment>();
+    segment->bytes = std::move(*bytes);
+    auto frames = parse_frames(segment->bytes);
+    if (!frames) {
+        return fail(std::move(frames.error()));
+    }
+    segment->frames = std::move(*frames);
+    return segment;
+}
+
 } // namespace queen

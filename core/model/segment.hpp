@@ -1,7 +1,9 @@
 #pragma once
 #include "base/result.hpp"
+#include "model/frame.hpp"
 
 #include <cstddef>
+#include <memory>
 #include <string>
 #include <string_view>
 
@@ -29,5 +31,20 @@ std::string pack_segments(std::string_view frames, int level = kDefaultZstdLevel
 Result<std::string> decompress_segment(std::string_view blob, std::size_t limit = kMaxSegmentBytes);
 /// The uncompressed size that the blob's header states, or else the blob's own size.
 std::size_t stated_segment_size(std::string_view blob) noexcept;
+
+/// The messages of a segment.
+struct DecodedSegment {
+    std::string bytes;
+    std::vector<Frame> frames; ///< they refer to `bytes`
+
+    /// Null past the last frame.
+    const Frame* at(std::size_t index) const noexcept {
+        return index < frames.size() ? &frames[index] : nullptr;
+    }
+};
+using Decoded = Result<std::shared_ptr<const DecodedSegment>>;
+
+/// @errors corrupt
+Decoded decode_segment(std::string_view blob);
 
 } // namespace queen

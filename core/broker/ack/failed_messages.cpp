@@ -30,15 +30,15 @@ Task<Result<void>> FailedMessages::read_partition(Segments& segments, Uuid parti
             ++next;
             continue;
         }
-        const auto plain = decompress_segment(segment->blob);
-        const auto frames = plain ? parse_frames(*plain) : fail(plain.error());
+        const auto decoded = decode_segment(segment->blob);
         for (const auto end = offsets.upper_bound(std::max(segment->end, *next)); next != end;
              ++next) {
             const auto index = static_cast<std::size_t>(next->value() - segment->base.value());
-            if (!frames || index >= frames->size() || bytes >= kMaxBytes) {
+            const Frame* found = decoded ? (*decoded)->at(index) : nullptr;
+            if (found == nullptr || bytes >= kMaxBytes) {
                 continue;
             }
-            const Frame& frame = (*frames)[index];
+            const Frame& frame = *found;
             bytes += frame.payload.size();
             messages_.push_back(
                 {partition_id, *next, frame.message_id, std::string(frame.transaction_id),

@@ -2,6 +2,7 @@
 #include "base/workers.hpp"
 #include "broker/enqueue/staging.hpp"
 #include "broker/push/segment_packer.hpp"
+#include "model/segment.hpp"
 
 #include <map>
 #include <mutex>
@@ -40,7 +41,7 @@ public:
     };
     struct Options {
         std::chrono::milliseconds interval{50};
-        int zstd_level = 1;
+        int zstd_level = kDefaultZstdLevel;
         std::int32_t batch_messages = 2000; ///< a guess, as is the size
         std::int64_t batch_bytes = 8 << 20;
     };

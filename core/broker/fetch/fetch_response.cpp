@@ -32,16 +32,16 @@ Written write_records(json::Writer& out, const LogSlice& slice, std::int64_t fro
         if (written.bytes >= max_bytes) {
             break;
         }
-        const auto bytes = decompress_segment(segment.blob);
-        const auto frames = bytes.and_then(parse_frames);
-        if (!frames || segment.base > written.next) {
+        const auto decoded = decode_segment(segment.blob);
+        if (!decoded || segment.base > written.next) {
             written.error = "CORRUPT_MESSAGE";
             break;
         }
+        const std::vector<Frame>& frames = (*decoded)->frames;
         const auto time = format_micros(segment.created_at);
-        for (auto i = static_cast<std::size_t>(written.next - segment.base); i < frames->size();
+        for (auto i = static_cast<std::size_t>(written.next - segment.base); i < frames.size();
              ++i) {
-            const Frame& frame = (*frames)[i];
+            const Frame& frame = frames[i];
             const auto [payload, headers] = detach_headers(
                 render_payload(frame.payload, frame.encrypted, cipher, scratch).json);
             const auto size = std::ssize(payload) + std::ssize(headers) +

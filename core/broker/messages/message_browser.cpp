@@ -82,19 +82,15 @@ Task<Result<Selection>> select_messages(store::Database& database, std::string_v
 /// A decompressed segment. It has no frames if it is corrupt.
 class Frames {
 public:
-    Frames(std::string_view blob, Offset base)
-        : bytes_(decompress_segment(blob)), frames_(bytes_.and_then(parse_frames)), base_(base) {}
-    Frames(const Frames&) = delete;
-    Frames& operator=(const Frames&) = delete;
+    Frames(std::string_view blob, Offset base) : decoded_(decode_segment(blob)), base_(base) {}
 
     const Frame* at(Offset offset) const {
         const auto index = static_cast<std::size_t>(offset.value() - base_.value());
-        return frames_ && index < frames_->size() ? &(*frames_)[index] : nullptr;
+        return decoded_ ? (*decoded_)->at(index) : nullptr;
     }
 
 private:
-    const Result<std::string> bytes_;
-    const Result<std::vector<Frame>> frames_; ///< views into `bytes_`
+    const Decoded decoded_;
     const Offset base_;
 };
 

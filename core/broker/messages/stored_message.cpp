@@ -15,8 +15,8 @@ Task<Result<void>> visit_message(Engine& engine, Uuid partition_id, Offset offse
     if (!segment) {
         co_return fail(Errc::not_found, "Message not found");
     }
-    QUEEN_TRY(const std::string bytes, decompress_segment(segment->blob));
-    QUEEN_TRY(const auto frames, parse_frames(bytes));
+    QUEEN_TRY(const auto decoded, decode_segment(segment->blob));
+    const std::vector<Frame>& frames = decoded->frames;
     const auto index = static_cast<std::size_t>(offset.value() - segment->base.value());
     if (index >= frames.size()) {
         co_return fail(Errc::corrupt, "the segment has fewer messages than offsets");

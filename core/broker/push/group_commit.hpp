@@ -1,12 +1,12 @@
 #pragma once
 #include "broker/push/flush_queue.hpp"
 #include "metrics/activity.hpp"
+#include "model/segment.hpp"
 
 namespace queen::broker {
 
 class Announcer;
 class DedupCache;
-
 class SegmentCache;
 
 /// Stores pushed messages in the database. Concurrent requests share segments, statements and
@@ -31,7 +31,7 @@ public:
         SegmentCache* cache = nullptr; ///< is offered the committed segments
     };
     struct Options {
-        int zstd_level = 1;
+        int zstd_level = kDefaultZstdLevel;
         std::chrono::milliseconds wait{30'000};      ///< for a flush to start
         std::chrono::milliseconds lock_wait{15'000}; ///< for a partition that stays locked
         FlushQueue::Limits limits{};

@@ -72,14 +72,13 @@ Task<> PushJob::resolve(Segments& segments, std::vector<Duplicate> duplicates) {
             co_return; // retention deletes older segments first
         }
         const StoredSegment& segment = **read;
-        const auto bytes = decompress_segment(segment.blob);
-        const auto frames = bytes.and_then(parse_frames);
+        const auto decoded = decode_segment(segment.blob);
         do {
             const auto& duplicate = duplicates.back();
             const auto index =
                 static_cast<std::size_t>(duplicate.original.value() - segment.base.value());
-            if (frames && index < frames->size()) {
-                results_[duplicate.item].message_id = (*frames)[index].message_id;
+            if (const Frame* frame = decoded ? (*decoded)->at(index) : nullptr) {
+                results_[duplicate.item].message_id = frame->message_id;
             }
             duplicates.pop_back();
         } while (!duplicates.empty() && duplicates.back().partition_id == partition_id &&
