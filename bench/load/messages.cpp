@@ -1,5 +1,7 @@
 #include "load/messages.hpp"
 
+#include "base/splitmix.hpp"
+
 #include <algorithm>
 #include <array>
 #include <charconv>
@@ -9,13 +11,6 @@ namespace queen::bench {
 namespace {
 
 using Payload = std::array<char, kPayloadBytes>;
-
-/// The output function of the SplitMix64 generator.
-std::uint64_t mix(std::uint64_t x) {
-    x = (x ^ (x >> 30U)) * 0xbf58476d1ce4e5b9;
-    x = (x ^ (x >> 27U)) * 0x94d049bb133111eb;
-    return x ^ (x >> 31U);
-}
 
 Payload payload_of(const Message& message) {
     using namespace std::string_view_literals;

@@ -133,6 +133,17 @@ std::size_t utf8_length(std::string_view text) noexcept {
     return 0;
 }
 
+char32_t code_point_of(std::string_view character) noexcept {
+    char32_t code = static_cast<unsigned char>(character.front());
+    if (character.size() > 1) {
+        code &= 0x7fU >> character.size();
+    }
+    for (const char byte : character.substr(1)) {
+        code = code << 6U | (static_cast<unsigned char>(byte) & 0x3fU);
+    }
+    return code;
+}
+
 bool valid_utf8(std::string_view text) noexcept {
     constexpr std::uint64_t kHighBits = 0x8080808080808080;
     std::size_t at = 0;

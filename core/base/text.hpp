@@ -19,6 +19,8 @@ std::optional<Uuid> parse_uuid(std::string_view text); ///< either case, 8-4-4-4
 
 /// Length of the UTF-8 sequence `text` begins with: 1 to 4; 0 when it is none, or `text` is empty.
 std::size_t utf8_length(std::string_view text) noexcept;
+/// @param character one valid UTF-8 sequence
+char32_t code_point_of(std::string_view character) noexcept;
 bool valid_utf8(std::string_view text) noexcept; ///< no surrogates, no overlong forms
 
 /// Percent-decoding, once. `plus_is_space` for query values only (K25).

@@ -43,16 +43,6 @@ std::size_t length_at(std::string_view text, std::size_t at) {
     return std::min(length, text.size() - at);
 }
 
-/// One character of valid UTF-8.
-char32_t decode(std::string_view bytes) {
-    const auto first = static_cast<unsigned char>(bytes[0]);
-    char32_t c = bytes.size() == 1 ? first : first & (0xffu >> (bytes.size() + 1));
-    for (const char byte : bytes.substr(1)) {
-        c = c << 6 | (static_cast<unsigned char>(byte) & 0x3f);
-    }
-    return c;
-}
-
 /// Control characters, line and paragraph separators, and Unicode's Bidi_Control characters.
 constexpr std::array kEscaped{Range{0x00, 0x1f},     Range{0x7f, 0x9f},     Range{0x061c, 0x061c},
                               Range{0x200e, 0x200f}, Range{0x2028, 0x202e}, Range{0x2066, 0x2069}};
@@ -68,7 +58,7 @@ std::string printable(std::string_view text) {
         if (!valid_utf8(bytes)) {
             out += "\xef\xbf\xbd";
             length = 1;
-        } else if (in(decode(bytes), kEscaped)) {
+        } else if (in(code_point_of(bytes), kEscaped)) {
             for (const char c : bytes) {
                 const auto byte = static_cast<unsigned char>(c);
                 out += {'\\', 'x', kHex[byte >> 4], kHex[byte & 15]};
@@ -85,7 +75,7 @@ std::size_t display_width(std::string_view utf8) {
     std::size_t width = 0;
     for (std::size_t i = 0; i < utf8.size();) {
         const std::size_t length = length_at(utf8, i);
-        width += width_of(decode(utf8.substr(i, length)));
+        width += width_of(code_point_of(utf8.substr(i, length)));
         i += length;
     }
     return width;
@@ -98,7 +88,7 @@ std::string cut_to(std::string_view utf8, std::size_t columns) {
     std::size_t width = 0, end = 0;
     while (end < utf8.size()) {
         const std::size_t length = length_at(utf8, end);
-        const std::size_t more = width_of(decode(utf8.substr(end, length)));
+        const std::size_t more = width_of(code_point_of(utf8.substr(end, length)));
         if (width + more > columns - 1) {
             break;
         }

@@ -391,7 +391,8 @@ void Parking::wake(std::string_view key, std::string_view group,
     resume_all(resumes);
 }
 
-void Parking::wake_wildcards(std::string_view key, std::string_view group, std::uint64_t count) {
+template <class Visit>
+void Parking::wake_wide(std::string_view key, std::string_view group, Visit visit) {
     auto& shard = shard_of(key);
     Resumes resumes;
     {
@@ -400,35 +401,30 @@ void Parking::wake_wildcards(std::string_view key, std::string_view group, std::
         if (gate == nullptr) {
             return;
         }
-        gate->each_wide(group, [&](Scope& scope) { left(*gate, touch(scope, count, resumes)); });
+        gate->each_wide(group, [&](Scope& scope) { visit(*gate, scope, resumes); });
     }
     woken_.add(resumes.size());
     resume_all(resumes);
 }
 
+void Parking::wake_wildcards(std::string_view key, std::string_view group, std::uint64_t count) {
+    wake_wide(key, group, [&](Gate& gate, Scope& scope, Resumes& resumes) {
+        left(gate, touch(scope, count, resumes));
+    });
+}
+
 void Parking::wake_consumer(std::string_view key, std::string_view group,
                             std::string_view consumer) {
-    auto& shard = shard_of(key);
-    Resumes resumes;
-    {
-        const std::lock_guard lock(shard.mutex);
-        auto* gate = shard.find(key);
-        if (gate == nullptr) {
-            return;
-        }
-        gate->each_wide(group, [&](Scope& scope) {
-            for (auto at = scope.consumers.lower_bound({consumer, 0});
-                 at != scope.consumers.end() && at->first.first == consumer; ++at) {
-                if (auto waiter = remove(*at->second)) {
-                    resumes.push_back(std::move(waiter));
-                    return;
-                }
-                at->second->called_ = true;
+    wake_wide(key, group, [&](Gate&, Scope& scope, Resumes& resumes) {
+        for (auto at = scope.consumers.lower_bound({consumer, 0});
+             at != scope.consumers.end() && at->first.first == consumer; ++at) {
+            if (auto waiter = remove(*at->second)) {
+                resumes.push_back(std::move(waiter));
+                return;
             }
-        });
-    }
-    woken_.add(resumes.size());
-    resume_all(resumes);
+            at->second->called_ = true;
+        }
+    });
 }
 
 void Parking::coalesced_due(Shard& shard, const std::string& key) {

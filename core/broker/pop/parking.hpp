@@ -191,6 +191,9 @@ private:
     using Resumes = std::vector<std::shared_ptr<Waiter>>;
     Shard& shard_of(std::string_view gate) noexcept;
     Resumes take_everyone();
+    /// Resumes the waiters that `visit` takes from the group's wildcard and discovery scopes.
+    template <class Visit>
+    void wake_wide(std::string_view gate, std::string_view group, Visit visit);
     void exit(Place& place);
     void left(Gate& gate, std::size_t waiters) noexcept;     // Requires the shard's mutex.
     std::shared_ptr<Waiter> remove(Place& place);            // Requires the shard's mutex.

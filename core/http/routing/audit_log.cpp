@@ -12,18 +12,6 @@ namespace {
 
 constexpr std::size_t kMaxBytes = 1024; // a guess that leaves room for all options of a queue
 
-/// @param character one valid UTF-8 sequence
-char32_t decode(std::string_view character) {
-    char32_t code = static_cast<unsigned char>(character.front());
-    if (character.size() > 1) {
-        code &= 0x7fU >> character.size();
-    }
-    for (const char byte : character.substr(1)) {
-        code = code << 6U | (static_cast<unsigned char>(byte) & 0x3fU);
-    }
-    return code;
-}
-
 /// JSON allows these unescaped: DEL, C1 controls, line separators and bidirectional controls.
 bool affects_display(char32_t code) {
     return (code >= 0x7f && code <= 0x9f) || (code >= 0x2028 && code <= 0x202e) ||
@@ -36,7 +24,7 @@ std::string quote(std::string_view text) {
     std::string out;
     for (std::string_view rest = quoted; !rest.empty();) {
         const auto character = rest.substr(0, std::max<std::size_t>(utf8_length(rest), 1));
-        if (const char32_t code = decode(character); affects_display(code)) {
+        if (const char32_t code = code_point_of(character); affects_display(code)) {
             const std::string bytes{static_cast<char>(code >> 8U), static_cast<char>(code)};
             out += "\\u" + to_hex(bytes);
         } else {
