@@ -194,12 +194,15 @@ private:
                         parts_.batches.complete(std::span(located.runs).subspan(done, count),
                                                 located.kind, deadline(),
                                                 std::exchange(start_, Start::now)));
-            // After a failure, the remaining runs fail without an attempt.
-            for (std::size_t i = 0; effects ? i < count : done < located.runs.size(); ++i) {
-                const CursorAcks* set = located.sets[done++];
-                if (!effects) {
+            if (!effects) { // the remaining runs fail without an attempt
+                for (const CursorAcks* set : std::span(located.sets).subspan(done)) {
                     finish(*set, fail(effects.error()));
-                } else if (auto& effect = (*effects)[i]) {
+                }
+                co_return;
+            }
+            for (auto& effect : *effects) {
+                const CursorAcks* set = located.sets[done++];
+                if (effect) {
                     finish(*set, AckRow{.effect = std::move(*effect)});
                 } else {
                     parts_.registry->refused();
