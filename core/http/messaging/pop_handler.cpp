@@ -46,7 +46,7 @@ Response pop(Call& call) {
         warn_of_subscription(call);
     }
     if (call.exchange().gone()) { // while the request waited for a worker
-        co_return json_reply({}, 204);
+        co_return no_messages_reply();
     }
     call.set_repeatable(!request.auto_ack);
     if (request.auto_ack) {

@@ -24,7 +24,7 @@ Reply empty_reply(const broker::Delivery& delivery) {
         return uncached(R"({"messages":[],"paused":true,"conflation":true})");
     }
     const bool reports = !info.paused && (info.conflates || info.conflict);
-    return reports ? uncached(render_empty_pop(delivery)) : uncached({}, 204);
+    return reports ? uncached(render_empty_pop(delivery)) : no_messages_reply();
 }
 
 /// The failure of a claim has a body of its own.
@@ -78,6 +78,10 @@ std::optional<std::string_view> contradiction_in(const broker::PopRequest& reque
                "the newest message is known to be handled";
     }
     return std::nullopt;
+}
+
+Reply no_messages_reply() {
+    return uncached({}, 204);
 }
 
 Reply pop_reply(Call& call, Result<broker::Delivery> delivery) {

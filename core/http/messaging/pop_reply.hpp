@@ -9,6 +9,8 @@ namespace queen::http {
 /// Why a well-formed request is rejected.
 std::optional<std::string_view> contradiction_in(const broker::PopRequest& request);
 
+/// Status 204.
+Reply no_messages_reply();
 /// Status 200 with the messages, 204, or the error.
 Reply pop_reply(Call& call, Result<broker::Delivery> delivery);
 
