@@ -4,13 +4,15 @@
 
 #include <unistd.h>
 
+#include <algorithm>
 #include <stdexcept>
 
 namespace queen::bench {
 
-inline app::Finished run_bench(std::vector<std::string> arguments) {
+/// @param errors receives the standard error; by default, it is part of the output
+inline app::Finished run_bench(std::vector<std::string> arguments, int errors = -1) {
     arguments.insert(arguments.begin(), QUEEN_BIN_DIR "/queen-bench");
-    app::Command command{.arguments = std::move(arguments)};
+    app::Command command{.arguments = std::move(arguments), .errors = errors};
     for (char** variable = environ; *variable != nullptr; ++variable) {
         command.environment.emplace_back(*variable);
     }
@@ -20,10 +22,16 @@ inline app::Finished run_bench(std::vector<std::string> arguments) {
 /// Returns the JSON report of a run. @throws std::runtime_error with the output if the run fails
 inline json::Document bench_report(std::vector<std::string> arguments) {
     arguments.insert(arguments.end(), {"--json", "--quiet"});
-    const app::Finished finished = run_bench(std::move(arguments));
+    // libpq prints a warning to standard error if the server crashes during a connection attempt.
+    const app::Finished finished = run_bench(std::move(arguments), STDERR_FILENO);
     auto document = json::Document::parse(finished.output);
     if (!finished.succeeded() || !document) {
-        throw std::runtime_error(finished.output);
+        // The verification comes last in a report.
+        constexpr std::size_t kEnd = 160;
+        const std::string& output = finished.output;
+        throw std::runtime_error(app::describe_status(finished.status) + ", ending with " +
+                                 output.substr(output.size() - std::min(output.size(), kEnd)) +
+                                 "\n" + output);
     }
     return std::move(*document);
 }

@@ -75,7 +75,8 @@ void default_signals() noexcept {
     }
     const int output = command.output >= 0 ? command.output : null_device;
     const int input = command.input >= 0 ? command.input : null_device;
-    if (dup2(input, 0) < 0 || dup2(output, 1) < 0 || dup2(output, 2) < 0 || chdir("/") != 0) {
+    const int errors = command.errors >= 0 ? command.errors : output;
+    if (dup2(input, 0) < 0 || dup2(output, 1) < 0 || dup2(errors, 2) < 0 || chdir("/") != 0) {
         report(pipe, Step::output);
     }
     dup3(pipe, 3, O_CLOEXEC);

@@ -53,7 +53,8 @@ struct Command {
     /// Signal sent to the child when the THREAD that started it ends; 0: none. The kernel binds it
     /// to the thread, so start such children from one that lives as long as they shall.
     int death_signal = 0;
-    int input = -1; ///< becomes stdin; -1: /dev/null
+    int input = -1;  ///< becomes stdin; -1: /dev/null
+    int errors = -1; ///< becomes stderr instead of `output`, unless it is -1
 };
 
 /// Starts `command` in a session of its own (a terminal's Ctrl-C does not reach it), in `/`, with

@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <array>
 #include <csignal>
 #include <cstdlib>
 #include <filesystem>
@@ -23,6 +24,20 @@ TEST(ChildProcess, RunGivesOutputAndStatus) {
     EXPECT_EQ(finished->output, "out\nerr\n");
     EXPECT_FALSE(finished->succeeded());
     EXPECT_EQ(describe_status(finished->status), "status 3");
+}
+
+TEST(ChildProcess, StandardErrorCanBeKeptOutOfTheOutput) {
+    std::array<int, 2> ends{};
+    ASSERT_EQ(pipe(ends.data()), 0);
+    const UniqueFd read_end(ends[0]);
+    const UniqueFd write_end(ends[1]);
+    const auto finished =
+        run({.arguments = {"/bin/sh", "-c", "echo out; echo err >&2"}, .errors = write_end.get()});
+    ASSERT_TRUE(finished) << finished.error().message;
+    ASSERT_EQ(finished->output, "out\n");
+    std::array<char, 8> errors{};
+    ASSERT_EQ(read(read_end.get(), errors.data(), errors.size()), 4);
+    EXPECT_STREQ(errors.data(), "err\n");
 }
 
 TEST(ChildProcess, AProgramThatIsNotThereIsNamed) {
