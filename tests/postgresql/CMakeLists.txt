@@ -4,10 +4,12 @@ target_link_libraries(queen_deployment_support
   PRIVATE queen_warnings)
 
 # A real broker against PostgreSQL as it is deployed: poolers, standbys, limits and outages.
-queen_test(postgresql_test WHOLE LABELS cluster
-  SOURCES connection_test.cpp outage_test.cpp pgbouncer_test.cpp replication_test.cpp
-  DEPENDS queen_deployment_support)
-add_dependencies(postgresql_test queend hotlist sqlscan timers meshpg)
+foreach(topic IN ITEMS connection outage pgbouncer replication)
+  queen_test(postgresql_${topic}_test WHOLE LABELS cluster
+    SOURCES ${topic}_test.cpp
+    DEPENDS queen_deployment_support)
+  add_dependencies(postgresql_${topic}_test queend hotlist sqlscan timers meshpg)
+endforeach()
 
 queen_test(logical_replication_test WHOLE PATHS LABELS slow
   SOURCES logical_replication_test.cpp
