@@ -139,6 +139,7 @@ void SubRing::take(Wanted& wanted, std::int64_t no_younger_than, std::uint16_t s
         // Left over from an older claim it would let the next covered ack clear a backlog (HL-2).
         one.drained = false;
         ++one.visit;
+        one.released = false;
         ages.add(std::max(Nanoseconds(0), now - SteadyTime(Nanoseconds(one.at))));
         out.push_back({one.epoch, local, one.visit, shard});
         wanted.first = false;
@@ -186,6 +187,10 @@ void SubRing::settle(const CheckedOut& entry, SteadyTime taken_at, const Verdict
         settle_empty(local, quiet, taken_at, now, rules, order);
         break;
     case VerdictKind::leased:
+        if (one.released) { // the claim may have seen the very lease that has ended
+            make_ready(local, now, 0, order);
+            break;
+        }
         park_leased(local, verdict.until, quiet, rechecked, now, rules); // never cleared
         break;
     case VerdictKind::requeue:
@@ -226,14 +231,15 @@ void SubRing::found(Local local, const Verdict& verdict, SteadyTime now, const R
     const std::lock_guard lock(mutex_);
     Slot& one = slot(local);
     const bool more = verdict.kind == VerdictKind::took_acked && !verdict.drained;
+    const bool leased = verdict.kind == VerdictKind::leased;
     switch (one.state) {
     case State::idle:
-        if (verdict.kind == VerdictKind::took_leased || verdict.kind == VerdictKind::leased) {
+        if (verdict.kind == VerdictKind::took_leased || (leased && !one.released)) {
             one.drained = verdict.kind == VerdictKind::took_leased && verdict.drained;
             one.lease_end = count(verdict.until);
             one.first_mark = one.last_news = count(now);
             park_leased(local, verdict.until, /*quiet=*/true, /*again=*/false, now, rules);
-        } else if (more || verdict.kind == VerdictKind::requeue) {
+        } else if (more || leased || verdict.kind == VerdictKind::requeue) {
             one.drained = false;
             one.first_mark = one.last_news = count(now);
             if (rules.only_window()) {
@@ -267,6 +273,7 @@ void SubRing::found(Local local, const Verdict& verdict, SteadyTime now, const R
 bool SubRing::released(Local local, bool covered, SteadyTime now, ReadyOrder& order) {
     const std::lock_guard lock(mutex_);
     Slot& one = slot(local);
+    one.released = true;
     bool ready = false;
     switch (one.state) {
     case State::wheel:

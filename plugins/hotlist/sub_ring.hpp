@@ -41,8 +41,8 @@ struct Rules {
     Nanoseconds delay{0};           ///< delayedProcessing
     Nanoseconds window{0};          ///< windowBuffer
     bool config_fresh = false;      ///< read lately enough to claim that the window was held
-    /// A leased partition is rechecked after this long. The release may have been reported before
-    /// the verdict arrived, or to another broker, and then nothing else brings the partition back.
+    /// A leased partition is rechecked after this long. The release may have been reported to
+    /// another broker, and then nothing else brings the partition back.
     Nanoseconds lease_recheck = std::chrono::seconds(1);
 
     bool deferred() const noexcept { return delay.count() > 0 || window.count() > 0; }
@@ -196,6 +196,7 @@ private:
         bool walked : 1;
         bool awaits_recheck : 1; ///< WHEEL: its cell is in rechecks_
         bool rechecking : 1;     ///< READY, IN FLIGHT: it came from rechecks_
+        bool released : 1;       ///< a lease has ended since the last checkout began
     };
     static_assert(sizeof(Slot) <= 56, "a million of them are held");
 

@@ -186,16 +186,13 @@ TEST_F(HotListTest, F2_ABacklogTakenInSmallBatchesHasNoGaps) {
     EXPECT_EQ(figure("claims_empty_total"), 0) << "not one empty claim";
 }
 
-TEST_F(HotListTest, F1_AVerdictThatComesAfterTheReleaseParksForASecondAtMost) {
+TEST_F(HotListTest, ALeasedVerdictThatComesAfterTheReleaseIsCheckedAgainAtOnce) {
     warm();
     mark({"p1"});
     settle(take(), VerdictKind::requeue); // tells the id
     Taken taken = take();
     list->released(kOrders, "a", id_of_name("p1"), true); // by the pop that really held it
     settle(std::move(taken), VerdictKind::leased, false, 5min);
-    const SteadyTime due = list->peek(kA).next_due;
-    EXPECT_LE(due, clock.now() + 1000ms);
-    clock.advance(due - clock.now());
     EXPECT_EQ(take().names, Names{"p1"});
 }
 

@@ -22,7 +22,7 @@ endfunction()
 
 broken_schedule(parks_for_the_whole_lease sub_ring.cpp
   "const SteadyTime cap = now + wait;" "const SteadyTime cap = SteadyTime::max();"
-  HotListSchedule.F1_ALeasedVerdictThatArrivesAfterTheReleaseCostsASecondNotTheLease)
+  HotListSchedule.F1_AReleaseThatIsNeverReportedCostsASecondNotTheLease)
 broken_schedule(clears_by_marks_alone sub_ring.cpp
   "covered && one.batch == 0 && one.drained" "covered && one.batch == 0"
   HotListSchedule.F2_ABacklogIsConsumedInBatchesWithoutAGap
@@ -45,7 +45,7 @@ broken_schedule(promotes_what_is_drained sub_ring.cpp
 broken_schedule(clears_what_is_leased sub_ring.cpp
   "park_leased(local, verdict.until, quiet, rechecked, now, rules); // never cleared" "clear(one);"
   HotListSchedule.F5_APartitionWhoseRowWasLockedIsFoundAgain
-  HotListSchedule.F1_ALeasedVerdictThatArrivesAfterTheReleaseCostsASecondNotTheLease)
+  HotListSchedule.F1_AReleaseThatIsNeverReportedCostsASecondNotTheLease)
 broken_schedule(keeps_what_a_dying_pop_held sub_ring.cpp
   "make_ready(local, now, one.held_ms, order); // what matured stays so" ""
   HotListSchedule.F6_WhatADyingPopHeldIsOfferedAtOnce)

@@ -6,7 +6,7 @@ namespace {
 
 // ---- leases and releases ------------------------------------------------------------------------
 
-TEST_F(HotListSchedule, F1_ALeasedVerdictThatArrivesAfterTheReleaseCostsASecondNotTheLease) {
+TEST_F(HotListSchedule, ALeasedVerdictThatArrivesAfterTheReleaseDelaysNothing) {
     w.push(kOrders, "p", 2);
     const auto first = lease(w.pop(kG, {.messages = 1, .lease = kLongLease}));
     pass(kRevisit);
@@ -16,6 +16,16 @@ TEST_F(HotListSchedule, F1_ALeasedVerdictThatArrivesAfterTheReleaseCostsASecondN
     w.ack(first);
     w.tell(); // the release finds the partition checked out
     EXPECT_THAT(w.settle(late), IsEmpty());
+    EXPECT_EQ(lease(w.pop(kG)).first, 1);
+}
+
+TEST_F(HotListSchedule, F1_AReleaseThatIsNeverReportedCostsASecondNotTheLease) {
+    w.push(kOrders, "p", 2);
+    const auto first = lease(w.pop(kG, {.messages = 1, .lease = kLongLease}));
+    pass(kRevisit);
+    EXPECT_THAT(w.pop(kG), IsEmpty());
+    w.ack(first);
+    w.events().clear();
     EXPECT_TRUE(deliver(kRevisit)) << w.undelivered();
 }
 

@@ -308,6 +308,23 @@ TEST_F(SubRingTest, AReleaseOfACheckedOutSlotKeepsItFromBeingCleared) {
     }
 }
 
+TEST_F(SubRingTest, ALeasedVerdictIsCheckedOnceMoreAfterARelease) {
+    const Taken taken = make_in_flight();
+    released(true);
+    settle(taken, VerdictKind::leased);
+    EXPECT_EQ(state(), Is::ready);
+    settle(take(), VerdictKind::leased);
+    EXPECT_EQ(state(), Is::wheel);
+}
+
+TEST_F(SubRingTest, ALeaseThatAScanFoundIsCheckedOnceMoreAfterARelease) {
+    released(true);
+    found(VerdictKind::leased);
+    EXPECT_EQ(state(), Is::ready);
+    settle(take(), VerdictKind::leased);
+    EXPECT_EQ(state(), Is::wheel);
+}
+
 TEST_F(SubRingTest, AReleaseOfAReadySlotChangesNothing) {
     make_ready();
     EXPECT_FALSE(released(true));
