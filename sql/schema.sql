@@ -211,6 +211,7 @@ CREATE TABLE large_queue_stats (
     FOREIGN KEY (queue_id) REFERENCES queues(id) ON DELETE CASCADE,
     PRIMARY KEY (queue_id)
 );
+CREATE TRIGGER delete_partition_stats AFTER DELETE ON queen.large_queue_stats FOR EACH ROW EXECUTE FUNCTION _delete_partition_stats();
 
 CREATE TABLE log_consumers (
     partition_id uuid NOT NULL,
@@ -484,7 +485,6 @@ CREATE TABLE partition_stats (
     pushed bigint NOT NULL,
     consumed bigint NOT NULL,
     due_at timestamp with time zone,
-    FOREIGN KEY (queue_id) REFERENCES large_queue_stats(queue_id) ON DELETE CASCADE,
     PRIMARY KEY (queue_id, partition_id)
 ) WITH (fillfactor=85,
         vacuum_truncate=false);

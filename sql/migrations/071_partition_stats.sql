@@ -18,7 +18,7 @@ CREATE TABLE queen.large_queue_stats (
 -- The numbers of an idle partition, or zeros for an active one. A missing row stands for an idle
 -- partition that has never had a message.
 CREATE TABLE queen.partition_stats (
-    queue_id     uuid NOT NULL REFERENCES queen.large_queue_stats (queue_id) ON DELETE CASCADE,
+    queue_id     uuid NOT NULL,  -- a trigger deletes the rows with that of large_queue_stats
     partition_id uuid NOT NULL,
     segments     bigint NOT NULL,
     bytes        bigint NOT NULL,

@@ -148,6 +148,18 @@ TEST_F(ChangedPartitions, AnIdlePartitionIsNotRead) {
     EXPECT_EQ(examined(), 0);
 }
 
+TEST_F(ChangedPartitions, DeletingTheQueueDeletesTheStatisticsOfItsPartitions) {
+    push("q", "p", {"a"});
+    push("other", "p", {"a"});
+    sql.script(
+        "select queen.refresh_stats_step_v1((queen.refresh_stats_step_v1(null, 10)).next, 10)");
+    ASSERT_EQ(sql.integer("select count(*) from queen.partition_stats"), 2);
+    sql.script("delete from queen.queues where name = 'q'");
+    EXPECT_EQ(sql.one("select string_agg(q.name, ',') from queen.partition_stats s "
+                      "left join queen.queues q on q.id = s.queue_id having count(*) = 1"),
+              "other");
+}
+
 TEST_F(ChangedPartitions, ThePeriodicFullScanFindsAGroupThatDidNotRegister) {
     push("q", "p", {"a", "b"});
     consume("g");

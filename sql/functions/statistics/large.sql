@@ -57,9 +57,10 @@ $$;
 
 -- Updates partition_stats and its sums for the partitions p_pids, or for all if that is null. Returns
 -- the active ones, and the queue's groups: p_groups, and those that are registered or have a cursor.
+-- The caller has locked the queue's row of large_queue_stats.
 CREATE OR REPLACE FUNCTION queen._classify_partitions(
     p_qid uuid, p_pids uuid[], p_groups text[], OUT o_active uuid[], OUT o_groups text[])
-LANGUAGE plpgsql SET plan_cache_mode = force_custom_plan AS $$
+LANGUAGE plpgsql SET plan_cache_mode = force_custom_plan SET work_mem = '32MB' AS $$
 DECLARE
     -- The lowest age at which a retention rule removes messages.
     v_lifetime interval := (
@@ -122,13 +123,15 @@ BEGIN
     deleted AS (
         DELETE FROM queen.partition_stats s
         WHERE s.ctid = ANY (ARRAY(SELECT c.old_row FROM changes c WHERE c.id IS NULL))),
-    stored AS (
+    updated AS (
+        UPDATE queen.partition_stats s SET
+            segments = c.segments, bytes = c.bytes, total = c.total, pushed = c.pushed,
+            consumed = c.consumed, due_at = c.due_at
+        FROM changes c WHERE c.id IS NOT NULL AND s.ctid = c.old_row),
+    inserted AS (
         INSERT INTO queen.partition_stats
         SELECT p_qid, c.id, c.segments, c.bytes, c.total, c.pushed, c.consumed, c.due_at
-        FROM changes c WHERE c.id IS NOT NULL
-        ON CONFLICT (queue_id, partition_id) DO UPDATE SET
-            segments = excluded.segments, bytes = excluded.bytes, total = excluded.total,
-            pushed = excluded.pushed, consumed = excluded.consumed, due_at = excluded.due_at),
+        FROM changes c WHERE c.old_row IS NULL ORDER BY c.id),
     summed AS (
         UPDATE queen.large_queue_stats l SET (segments, bytes, total, pushed, consumed) = (
             SELECT l.segments + coalesce(sum(c.segments), 0) - coalesce(sum(c.old_segments), 0),
@@ -178,4 +181,12 @@ BEGIN
         full_scan_at = CASE WHEN v_changed IS NULL THEN p_now ELSE l.full_scan_at END,
         examined = coalesce(cardinality(v_changed), p_partitions)
     WHERE l.queue_id = p_qid;
+END $$;
+
+-- Stands in for a foreign key, whose check of every new row would make the first scan much slower.
+CREATE OR REPLACE FUNCTION queen._delete_partition_stats() RETURNS trigger
+LANGUAGE plpgsql SET enable_seqscan = off AS $$
+BEGIN
+    DELETE FROM queen.partition_stats s WHERE s.queue_id = OLD.queue_id;
+    RETURN NULL;
 END $$;
