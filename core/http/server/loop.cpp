@@ -63,7 +63,7 @@ Result<void> Loop::prepare() {
                                            std::generic_category().message(errno));
     }
     epoll_event event{};
-    event.events = EPOLLIN;
+    event.events = EPOLLIN | EPOLLET;
     event.data.u64 = pack({kMailSlot, 0});
     if (::epoll_ctl(epoll_.get(), EPOLL_CTL_ADD, mailbox_->descriptor(), &event) != 0) {
         return fail(Errc::unavailable,

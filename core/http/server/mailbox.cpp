@@ -28,7 +28,8 @@ bool Mailbox::post(Message& message) {
             return false;
         }
         mail_.push_back(std::move(message));
-        if (signalled_ || std::this_thread::get_id() == reader_) {
+        if (signalled_ || mail_.back().kind == Message::Kind::watch ||
+            std::this_thread::get_id() == reader_) {
             return true;
         }
         signalled_ = true;
@@ -44,9 +45,6 @@ void Mailbox::wake() {
 
 std::optional<Nanoseconds> Mailbox::take(std::vector<Message>& out) {
     const std::lock_guard lock(mutex_);
-    // Reading may miss a write that a poster is about to make; that one only wakes us for nothing.
-    eventfd_t count = 0;
-    ::eventfd_read(event_, &count);
     std::optional<Nanoseconds> waited;
     if (std::exchange(signalled_, false)) {
         waited = clock_.now() - signalled_at_;
@@ -95,6 +93,10 @@ void MailedExchange::reply(Reply reply, std::function<void()> undelivered) {
 void MailedExchange::watch(std::function<void()> on_gone) {
     if (on_gone && !answered_.load(std::memory_order_acquire)) {
         post_or_run(message(Message::Kind::watch, std::move(on_gone)));
+        // The reader checks its mail after it sets either flag, so one of the two sees the other.
+        if (gone() || peer_closed_.load(std::memory_order_acquire)) {
+            mailbox_->wake();
+        }
     }
 }
 

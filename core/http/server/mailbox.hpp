@@ -50,9 +50,11 @@ public:
     Mailbox(const Mailbox&) = delete;
     Mailbox& operator=(const Mailbox&) = delete;
 
-    int descriptor() const noexcept { return event_; } ///< readable when there is mail; -1: none
-    void adopt_thread(std::thread::id reader);         ///< posts of this thread need no wake-up
+    /// Is written for each wake-up and never read, so watch it with EPOLLET. -1 if there is none.
+    int descriptor() const noexcept { return event_; }
+    void adopt_thread(std::thread::id reader); ///< posts of this thread need no wake-up
 
+    /// Wakes the reader, except for a `watch`: the disconnect that it waits for does that.
     /// @return false, `message` untouched, when the mailbox is closed. @thread any
     bool post(Message& message);
     void wake(); ///< the reader looks round. @thread any
@@ -69,7 +71,7 @@ private:
     mutable std::mutex mutex_;
     std::vector<Message> mail_;
     std::thread::id reader_;
-    bool signalled_ = false; ///< the descriptor was written and not yet read
+    bool signalled_ = false; ///< the reader has been woken and has not taken the mail yet
     SteadyTime signalled_at_{};
     bool closed_ = false;
 };
@@ -86,6 +88,7 @@ public:
     void watch(std::function<void()> on_gone) override;
 
     void set_gone() noexcept { gone_.store(true, std::memory_order_release); }
+    void set_peer_closed() noexcept { peer_closed_.store(true, std::memory_order_release); }
 
 private:
     Message message(Message::Kind kind, std::function<void()> callback) const;
@@ -97,6 +100,7 @@ private:
     std::size_t charge_;
     std::atomic<bool> answered_{false};
     std::atomic<bool> gone_{false};
+    std::atomic<bool> peer_closed_{false};
 };
 
 } // namespace queen::http

@@ -89,6 +89,9 @@ void Loop::on_event(Connection& connection, std::uint32_t events) {
             close(connection);
             return;
         }
+        if (const auto exchange = connection.exchange.lock()) {
+            exchange->set_peer_closed();
+        }
     }
     if ((events & EPOLLOUT) != 0) {
         flush(connection);
@@ -186,6 +189,9 @@ void Loop::dispatch(Connection& connection) {
     auto exchange =
         std::make_shared<MailedExchange>(mailbox_, connection.id, connection.request, whole.charge);
     connection.exchange = exchange;
+    if (connection.peer_closed) {
+        exchange->set_peer_closed();
+    }
     try {
         handler_.handle(std::move(whole.request), std::move(exchange));
     } catch (const std::exception& error) {

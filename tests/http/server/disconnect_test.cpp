@@ -82,6 +82,19 @@ TEST_F(Disconnect, AWatchOnAClientThatIsGoneRunsAtOnce) {
     EXPECT_EQ(handler_.gone.get(), "late");
 }
 
+TEST_F(Disconnect, AWatchAfterAFinRunsWithoutAnotherEvent) {
+    RawClient client = connect();
+    client.send(get("/hold"));
+    const Held held = handler_.held.get();
+    client.finish_sending();
+    RawClient other = connect(); // stays open, because closing it would wake the network thread
+    other.ask(get("/echo"));
+    other.ask(get("/echo"));
+    EXPECT_FALSE(held.exchange->gone());
+    held.exchange->watch([&] { handler_.gone.put("late"); });
+    EXPECT_EQ(handler_.gone.get(), "late");
+}
+
 TEST_F(Disconnect, AnAnsweredExchangeIsNotWatchedAnyMore) {
     RawClient client = connect();
     client.send(get("/park"));
