@@ -144,6 +144,12 @@ char32_t code_point_of(std::string_view character) noexcept {
     return code;
 }
 
+bool affects_display(char32_t code) noexcept {
+    const auto in = [code](char32_t first, char32_t last) { return code >= first && code <= last; };
+    return code < 0x20 || in(0x7f, 0x9f) || code == 0x061c || in(0x200e, 0x200f) ||
+           in(0x2028, 0x202e) || in(0x2066, 0x2069);
+}
+
 bool valid_utf8(std::string_view text) noexcept {
     constexpr std::uint64_t kHighBits = 0x8080808080808080;
     std::size_t at = 0;

@@ -22,6 +22,9 @@ std::size_t utf8_length(std::string_view text) noexcept;
 /// @param character one valid UTF-8 sequence
 char32_t code_point_of(std::string_view character) noexcept;
 bool valid_utf8(std::string_view text) noexcept; ///< no surrogates, no overlong forms
+/// Whether a character must be escaped for a terminal or a log: control characters, line and
+/// paragraph separators, and Unicode's Bidi_Control characters.
+bool affects_display(char32_t code) noexcept;
 
 /// Percent-decoding, once. `plus_is_space` for query values only (K25).
 /// @return nullopt on a bad escape

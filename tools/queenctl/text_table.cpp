@@ -43,10 +43,6 @@ std::size_t length_at(std::string_view text, std::size_t at) {
     return std::min(length, text.size() - at);
 }
 
-/// Control characters, line and paragraph separators, and Unicode's Bidi_Control characters.
-constexpr std::array kEscaped{Range{0x00, 0x1f},     Range{0x7f, 0x9f},     Range{0x061c, 0x061c},
-                              Range{0x200e, 0x200f}, Range{0x2028, 0x202e}, Range{0x2066, 0x2069}};
-
 } // namespace
 
 std::string printable(std::string_view text) {
@@ -58,7 +54,7 @@ std::string printable(std::string_view text) {
         if (!valid_utf8(bytes)) {
             out += "\xef\xbf\xbd";
             length = 1;
-        } else if (in(code_point_of(bytes), kEscaped)) {
+        } else if (affects_display(code_point_of(bytes))) {
             for (const char c : bytes) {
                 const auto byte = static_cast<unsigned char>(c);
                 out += {'\\', 'x', kHex[byte >> 4], kHex[byte & 15]};

@@ -12,12 +12,7 @@ namespace {
 
 constexpr std::size_t kMaxBytes = 1024; // a guess that leaves room for all options of a queue
 
-/// JSON allows these unescaped: DEL, C1 controls, line separators and bidirectional controls.
-bool affects_display(char32_t code) {
-    return (code >= 0x7f && code <= 0x9f) || (code >= 0x2028 && code <= 0x202e) ||
-           (code >= 0x2066 && code <= 0x2069);
-}
-
+/// A JSON string, with escapes also for the characters that JSON would allow to change the display.
 std::string quote(std::string_view text) {
     const std::string quoted = json::quoted(std::string(text.substr(0, kMaxBytes)) +
                                             (text.size() > kMaxBytes ? "..." : ""));

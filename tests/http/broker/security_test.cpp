@@ -117,10 +117,10 @@ TEST_F(SecurityTest, AdministrativeActionsAreLoggedWithTheirCaller) {
 }
 
 TEST(AuditLog, TextCannotEndTheLineAddAFieldOrControlATerminal) {
-    // The last two characters before the invalid byte are U+009B and U+2028.
-    const std::string caller = "é\" status=200\n\x1b[2J\x7f\xc2\x9b\xe2\x80\xa8\xff";
+    // The last three characters before the invalid byte are U+009B, U+200F and U+2028.
+    const std::string caller = "é\" status=200\n\x1b[2J\x7f\xc2\x9b\xe2\x80\x8f\xe2\x80\xa8\xff";
     EXPECT_EQ(http::format_audit_record({"a", caller, "t", "/", "", 403}),
-              R"(action="a" caller="é\" status=200\n\u001b[2J\u007f\u009b\u2028)"
+              R"(action="a" caller="é\" status=200\n\u001b[2J\u007f\u009b\u200f\u2028)"
               "\xef\xbf\xbd"
               R"(" tenant=t status=403 target="/")");
     const std::string long_input(5000, 'x');
