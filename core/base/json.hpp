@@ -100,8 +100,12 @@ public:
 
 private:
     void separate();
+    Writer& open(char bracket);
+    Writer& close(char bracket);
+
     std::string& out_;
-    std::vector<bool> first_;
+    std::size_t depth_ = 0;
+    bool first_ = true; ///< the innermost open container is still empty
     bool after_key_ = false;
 };
 

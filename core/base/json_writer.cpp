@@ -6,6 +6,7 @@
 #include <array>
 #include <charconv>
 #include <cmath>
+#include <utility>
 
 namespace queen::json {
 namespace {
@@ -70,47 +71,42 @@ void append_quoted(std::string& out, std::string_view text) {
 } // namespace
 
 void Writer::separate() {
-    if (after_key_) {
-        after_key_ = false;
-        return;
-    }
-    if (first_.empty()) {
-        return;
-    }
-    if (first_.back()) {
-        first_.back() = false;
-    } else {
+    if (!std::exchange(after_key_, false) && depth_ > 0 && !first_) {
         out_ += ',';
     }
+    first_ = false;
+}
+
+Writer& Writer::open(char bracket) {
+    separate();
+    out_ += bracket;
+    ++depth_;
+    first_ = true;
+    return *this;
+}
+
+Writer& Writer::close(char bracket) {
+    QUEEN_ASSERT(depth_ > 0 && !after_key_, "a container ends that was not begun or lacks a value");
+    out_ += bracket;
+    --depth_;
+    first_ = false;
+    return *this;
 }
 
 Writer& Writer::begin_object() {
-    separate();
-    out_ += '{';
-    first_.push_back(true);
-    return *this;
+    return open('{');
 }
 
 Writer& Writer::end_object() {
-    QUEEN_ASSERT(!first_.empty() && !after_key_,
-                 "an object ends that was not begun or lacks a value");
-    out_ += '}';
-    first_.pop_back();
-    return *this;
+    return close('}');
 }
 
 Writer& Writer::begin_array() {
-    separate();
-    out_ += '[';
-    first_.push_back(true);
-    return *this;
+    return open('[');
 }
 
 Writer& Writer::end_array() {
-    QUEEN_ASSERT(!first_.empty() && !after_key_, "an array ends that was not begun");
-    out_ += ']';
-    first_.pop_back();
-    return *this;
+    return close(']');
 }
 
 Writer& Writer::key(std::string_view name) {

@@ -105,7 +105,11 @@ std::size_t Delivery::partitions() const noexcept {
 
 Delivery::Partition Delivery::partition(std::size_t index) const {
     const ClaimedPartition& batch = pop_->partitions.at(index);
-    return {batch.queue, batch.partition, batch.partition_id, batch.messages()};
+    std::size_t bytes = 0;
+    for (const ClaimedSegment& segment : batch.segments) {
+        bytes += segment.size() * segment.take / std::max(segment.frames, 1U);
+    }
+    return {batch.queue, batch.partition, batch.partition_id, batch.messages(), bytes};
 }
 
 std::vector<std::string> Delivery::read(std::size_t index,

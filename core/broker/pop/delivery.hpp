@@ -43,6 +43,7 @@ public:
         std::string_view queue, name;
         Uuid id;
         std::size_t messages;
+        std::size_t bytes; ///< of these messages before compression; an estimate
     };
 
     explicit Delivery(std::unique_ptr<PopState> pop);

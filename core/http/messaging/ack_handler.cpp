@@ -17,32 +17,34 @@ namespace {
 
 using broker::AckItemResult;
 
+/// Appends literals, because Writer::key() would escape each name for every item.
 std::string render(const broker::AckRequest& request, const std::vector<AckItemResult>& results) {
     constexpr std::size_t kBytesPerItem = 160; // guess
-    std::string body;
+    std::string body = "[";
     body.reserve(results.size() * kBytesPerItem + 2);
-    json::Writer out(body);
-    out.begin_array();
+    json::Writer value(body);
     for (std::size_t i = 0; i < results.size(); ++i) {
         const AckItemResult& result = results[i];
-        out.begin_object().key("index").integer(static_cast<std::int64_t>(i));
-        out.key("transactionId").string(request.items[i].transaction_id);
-        out.key("success").boolean(result.success).key("error");
-        result.error.empty() ? out.null() : out.string(result.error);
-        out.key("leaseReleased").boolean(result.lease_released);
-        out.key("dlq").boolean(result.dlq).key("noop").boolean(result.noop);
+        body += i == 0 ? R"({"index":)" : R"(,{"index":)";
+        value.integer(static_cast<std::int64_t>(i)).raw(R"(,"transactionId":)");
+        value.string(request.items[i].transaction_id);
+        body += result.success ? R"(,"success":true,"error":)" : R"(,"success":false,"error":)";
+        result.error.empty() ? value.null() : value.string(result.error);
+        body += result.lease_released ? R"(,"leaseReleased":true)" : R"(,"leaseReleased":false)";
+        body += result.dlq ? R"(,"dlq":true)" : R"(,"dlq":false)";
+        body += result.noop ? R"(,"noop":true)" : R"(,"noop":false)";
         if (result.dropped) {
-            out.key("dropped").boolean(true);
+            body += R"(,"dropped":true)";
         }
         if (result.redelivery) {
-            out.key("redelivery").boolean(true);
+            body += R"(,"redelivery":true)";
         }
         if (result.success && result.conflated > 0) {
-            out.key("conflated").integer(result.conflated);
+            body.append(R"(,"conflated":)").append(std::to_string(result.conflated));
         }
-        out.end_object();
+        body += '}';
     }
-    out.end_array();
+    body += ']';
     return body;
 }
 

@@ -12,7 +12,9 @@ namespace {
 using broker::DeliveredMessage;
 using broker::Delivery;
 
-constexpr std::size_t kBytesPerMessage = 512; // a guess: about 380 without the payload
+/// What a message takes in a response beyond its stored size and its names, rounded up. The head of
+/// the response takes no more.
+constexpr std::size_t kEnvelopeBytes = 340;
 
 /// Writes the messages of one partition. It appends literals, because Writer::key() would escape
 /// each name for every message.
@@ -102,13 +104,15 @@ std::string render_empty_pop(const Delivery& delivery) {
 }
 
 RenderedPop render_pop(Delivery& delivery, std::size_t limit) {
-    std::size_t claimed = 0;
+    std::size_t expected = 0;
     for (std::size_t i = 0; i < delivery.partitions(); ++i) {
-        claimed += delivery.partition(i).messages;
+        const auto partition = delivery.partition(i);
+        const std::size_t names = partition.name.size() + delivery.request().group.size();
+        expected += partition.bytes + (partition.messages + 1) * (kEnvelopeBytes + names);
     }
     RenderedPop rendered;
     std::string& body = rendered.body;
-    body.reserve(std::min(claimed * kBytesPerMessage, limit));
+    body.reserve(std::min(expected, limit));
     std::optional<json::Writer> writer; // from the first message on, whose partition the head names
     for (; rendered.partitions < delivery.partitions(); ++rendered.partitions) {
         const auto partition = delivery.partition(rendered.partitions);
