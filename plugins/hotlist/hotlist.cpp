@@ -361,16 +361,22 @@ void HotList::settle(const Scope& /*scope*/, std::unique_ptr<plugin::Cookie> coo
     }
     held->queue->names.remember(ids);
     held->queue->names.not_found(not_found);
-    // Who was not served stays ahead of those who were (K12).
+    // A candidate that a successful claim did not reach keeps its place. After a failed claim it
+    // goes to the end, so that a partition that causes the failure cannot block the others.
+    const bool claimed = std::ranges::any_of(
+        by_slot, [](const Verdict* verdict) { return verdict->kind != VerdictKind::requeue; });
     const auto settle_those = [&](bool evaluated) {
         for (std::size_t i = 0; i < by_slot.size(); ++i) {
-            if ((by_slot[i]->kind != VerdictKind::requeue) == evaluated) {
-                ring.settle(held->slots[i], held->taken_at, *by_slot[i], now, rules);
-                impl_->report.count(by_slot[i]->kind);
+            if ((by_slot[i]->kind != VerdictKind::requeue) != evaluated) {
+                continue;
             }
+            if (evaluated || !claimed || !ring.put_back(held->slots[i])) {
+                ring.settle(held->slots[i], held->taken_at, *by_slot[i], now, rules);
+            }
+            impl_->report.count(by_slot[i]->kind);
         }
     };
-    settle_those(false);
+    settle_those(false); // they stay ahead of those that were served
     settle_those(true);
     if (!found.empty()) {
         std::vector<Interner::Index> indices(found.size());

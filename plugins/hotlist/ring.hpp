@@ -75,6 +75,7 @@ public:
                 SteadyTime now, const Rules& rules) {
         shard(entry.shard).settle(entry, taken_at, verdict, now, rules, order_);
     }
+    bool put_back(const CheckedOut& entry) { return shard(entry.shard).put_back(entry); }
     void found(Interner::Index index, const plugin::Verdict& verdict, SteadyTime now,
                const Rules& rules) {
         shard(index % shards_.size()).found(local_of(index), verdict, now, rules, order_);

@@ -201,6 +201,28 @@ void SubRing::settle(const CheckedOut& entry, SteadyTime taken_at, const Verdict
     publish();
 }
 
+bool SubRing::put_back(const CheckedOut& entry) {
+    const std::lock_guard lock(mutex_);
+    Slot& one = slots_[entry.local];
+    if (one.state != State::in_flight || one.visit != entry.visit) {
+        return false;
+    }
+    Local* link = &first_;
+    for (std::size_t steps = 0; *link != kNoSlot && slots_[*link].at < one.at; ++steps) {
+        if (steps == kLongestSearch) {
+            return false;
+        }
+        link = &slots_[*link].next;
+    }
+    enter(one, State::ready);
+    one.next = std::exchange(*link, entry.local);
+    last_ = one.next == kNoSlot ? entry.local : last_;
+    ready_messages_count_ += thought(one);
+    ready_rechecks_ += one.rechecking ? 1 : 0;
+    publish();
+    return true;
+}
+
 void SubRing::settle_empty(Local local, bool quiet, SteadyTime taken_at, SteadyTime now,
                            const Rules& rules, ReadyOrder& order) {
     Slot& one = slots_[local];

@@ -57,6 +57,9 @@ inline constexpr int kRecheckBackoff = 3;
 inline constexpr Nanoseconds kLongestRecheck = std::chrono::seconds(30);
 /// Rechecks allowed in an otherwise empty ready list. Eight sub-rings fill one claim of 16 names.
 inline constexpr std::uint32_t kRechecksInLine = 2;
+/// How far put_back() searches for a slot's place. Only slots that were put back can be ahead of
+/// it. A guess.
+inline constexpr std::size_t kLongestSearch = 128;
 /// Bounds of the next look at an empty partition of a deferred queue.
 inline constexpr Nanoseconds kLeastEmptyRevisit = std::chrono::milliseconds(50);
 inline constexpr Nanoseconds kMostEmptyRevisit = std::chrono::milliseconds(1000);
@@ -146,6 +149,9 @@ public:
     /// @param taken_at when it was checked out: a verdict speaks of a moment after that
     void settle(const CheckedOut& entry, SteadyTime taken_at, const plugin::Verdict& verdict,
                 SteadyTime now, const Rules& rules, ReadyOrder& order);
+    /// Returns a slot to the place in line that it had before its checkout.
+    /// @return false if nothing was done, and the slot still needs settle()
+    bool put_back(const CheckedOut& entry);
     /// A verdict on a partition that the store found itself.
     void found(Local local, const plugin::Verdict& verdict, SteadyTime now, const Rules& rules,
                ReadyOrder& order);
@@ -176,7 +182,7 @@ private:
 
     /// All zero: idle, never heard of.
     struct Slot {
-        std::int64_t at;         ///< READY: place in line. WHEEL: when it is due.
+        std::int64_t at;         ///< READY, IN FLIGHT: place in line. WHEEL: when it is due.
         std::int64_t first_mark; ///< since nothing was known to wait: the window counts from it
         std::int64_t last_news;  ///< last mark, delivery or reseed row: the pending clock
         std::int64_t lease_end;  ///< of the last leased claim: `drained` is of that lease

@@ -196,6 +196,33 @@ TEST_F(HotListTest, ALeasedVerdictThatComesAfterTheReleaseIsCheckedAgainAtOnce) 
     EXPECT_EQ(take().names, Names{"p1"});
 }
 
+TEST_F(HotListTest, CandidatesThatAClaimDidNotReachKeepTheirPlace) {
+    warm();
+    Names all;
+    for (int i = 10; i < 50; ++i) {
+        mark({all.emplace_back("p" + std::to_string(i))});
+    }
+    const auto serve_first = [&](Taken taken) {
+        const auto first = taken.offered.front();
+        std::erase(all, first.partition);
+        settle(std::move(taken),
+               {{.token = first.token, .partition = first.partition, .kind = VerdictKind::empty}});
+    };
+    Taken older = take(), younger = take();
+    serve_first(std::move(older));
+    serve_first(std::move(younger));
+    EXPECT_EQ(take(kA, 1'000'000, 256).names, all);
+}
+
+TEST_F(HotListTest, CandidatesOfAFailedClaimGoToTheEnd) {
+    warm();
+    mark({"p1"});
+    Taken taken = take();
+    mark({"p2"});
+    settle(std::move(taken));
+    EXPECT_EQ(take().names, (Names{"p2", "p1"}));
+}
+
 TEST_F(HotListTest, F3_ANackMakesReadyAndWakes) {
     warm();
     mark({"p1"});

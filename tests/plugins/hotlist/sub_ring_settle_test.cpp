@@ -193,6 +193,30 @@ TEST_F(SubRingTest, NotEvaluatedGoesBackToTheTail) {
     EXPECT_EQ(next.slots[0].local, 1u);
 }
 
+TEST_F(SubRingTest, ASlotThatIsPutBackKeepsItsCountAndIsFollowedByLaterOnes) {
+    mark(7, 0);
+    ASSERT_TRUE(ring.put_back(take().slots.at(0)));
+    mark(1, 1);
+    EXPECT_EQ(ring.ready_messages(), 8u);
+    const Taken next = take();
+    ASSERT_EQ(next.slots.size(), 2u);
+    EXPECT_EQ(next.slots[0].local, 0u);
+}
+
+TEST_F(SubRingTest, ASlotIsNotPutBackAfterAReseedOrBehindALongLine) {
+    const Taken stranded = make_in_flight();
+    reseed();
+    EXPECT_FALSE(ring.put_back(stranded.slots[0]));
+    for (Local local = 1; local <= kLongestSearch + 1; ++local) {
+        mark(1, local);
+    }
+    const Taken all = take(kLongestSearch + 2);
+    for (const CheckedOut& slot : all.slots) {
+        EXPECT_EQ(ring.put_back(slot), slot.local <= kLongestSearch);
+    }
+    EXPECT_EQ(ring.in_flight(), 1u);
+}
+
 TEST_F(SubRingTest, NotEvaluatedIsNeverHeldForAWindow) {
     rules.window = 2s;
     settle(make_in_flight(), VerdictKind::requeue);
