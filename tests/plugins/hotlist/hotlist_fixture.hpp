@@ -60,7 +60,8 @@ protected:
     Taken take(const plugin::Scope& scope = kA, std::uint64_t messages = 1'000'000,
                std::uint64_t limit = 16) {
         plugin::NameList names(limit);
-        auto selection = list->take({scope, 0, 1, messages, limit}, names);
+        auto selection =
+            list->take({scope, 0, static_cast<std::uint32_t>(limit), messages, limit}, names);
         EXPECT_EQ(names.refused(), 0u);
         EXPECT_EQ(selection.pick == plugin::Pick::names, !names.entries().empty());
         return {scope, std::move(selection), names.entries(), names.partitions()};

@@ -214,6 +214,18 @@ TEST_F(HotListTest, CandidatesThatAClaimDidNotReachKeepTheirPlace) {
     EXPECT_EQ(take(kA, 1'000'000, 256).names, all);
 }
 
+TEST_F(HotListTest, OnlyALaterRoundGetsManySpareCandidates) {
+    warm();
+    for (int i = 0; i < 200; ++i) {
+        mark({"p" + std::to_string(i)});
+    }
+    for (const auto& [round, expected] : {std::pair{0U, 20U}, {1U, 80U}}) {
+        plugin::NameList names(80);
+        const auto selection = list->take({kA, round, 10, 1000, 80}, names);
+        EXPECT_EQ(names.entries().size(), expected);
+    }
+}
+
 TEST_F(HotListTest, CandidatesOfAFailedClaimGoToTheEnd) {
     warm();
     mark({"p1"});
