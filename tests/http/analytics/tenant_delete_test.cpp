@@ -80,8 +80,8 @@ TEST_F(TenantDelete, CoversEveryTable) {
         "maintenance_leases", "migrations", "stats_state", "system_state",
         // Deleted by delete_queue_v1.
         "log_dropped", "log_segments", "log_txns",
-        // Deleted with its cursor, by a trigger.
-        "log_deliveries",
+        // Deleted by a trigger, with the cursor or with the queue's statistics.
+        "log_deliveries", "partition_stats",
         // Bookkeeping by id, which maintenance tasks purge.
         "log_dedup_index", "log_dedup_runs", "log_leases", "retention_history"};
     const auto forgotten = sql.query(R"(
