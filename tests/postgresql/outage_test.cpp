@@ -1,4 +1,5 @@
 #include "postgresql/deployment.hpp"
+#include "support/outage.hpp"
 
 #include <csignal>
 
@@ -44,7 +45,7 @@ protected:
 
 TEST_F(Outage, WritesReturn503WhenTheDatabaseRejectsConnections) {
     expect_writes_return_503([&] {
-        server.execute("postgres", "alter database " + database + " allow_connections false");
+        reject_connections(server, database);
         disconnect_brokers();
     });
 }

@@ -1,6 +1,7 @@
 #include "http/routes/api.hpp"
 
 #include "support/exposition.hpp"
+#include "support/outage.hpp"
 #include "support/postgres.hpp"
 #include "support/temp_directory.hpp"
 
@@ -134,8 +135,7 @@ void Api::await_parked(int pops) const {
 }
 
 void Api::take_database_down() const {
-    const auto& postgres = TestPostgres::shared();
-    postgres.execute("postgres", "alter database " + server_.database + " allow_connections false");
+    reject_connections(TestPostgres::shared(), server_.database);
     sql().query("select pg_terminate_backend(pid, 60000) from pg_stat_activity where datname = "
                 "current_database() and pid <> pg_backend_pid()");
 }
