@@ -2,7 +2,8 @@
 queen_test(hotlist_test
   LABELS unit
   SOURCES agenda_test.cpp floor_test.cpp hotlist_test.cpp hotlist_floor_test.cpp hotlist_hearsay_test.cpp
-    hotlist_leases_test.cpp hotlist_memory_test.cpp interner_test.cpp ring_test.cpp sub_ring_settle_test.cpp sub_ring_test.cpp
+    hotlist_leases_test.cpp hotlist_memory_test.cpp hotlist_order_test.cpp interner_test.cpp ring_test.cpp
+    sub_ring_settle_test.cpp sub_ring_test.cpp
   DEPENDS hotlist_class)
 
 # With the broker's walks over it.
