@@ -214,11 +214,7 @@ bool SubRing::put_back(const CheckedOut& entry) {
         }
         link = &slots_[*link].next;
     }
-    enter(one, State::ready);
-    one.next = std::exchange(*link, entry.local);
-    last_ = one.next == kNoSlot ? entry.local : last_;
-    ready_messages_count_ += thought(one);
-    ready_rechecks_ += one.rechecking ? 1 : 0;
+    link_ready(entry.local, *link);
     publish();
     return true;
 }
@@ -418,12 +414,17 @@ bool SubRing::window_over(const Slot& one, SteadyTime now, const Rules& rules) c
 
 void SubRing::make_ready(Local local, SteadyTime now, std::uint32_t held_ms, ReadyOrder& order) {
     Slot& one = slots_[local];
-    enter(one, State::ready);
     one.at = order.next(now);
     one.held_ms = held_ms;
-    one.next = kNoSlot;
-    (last_ == kNoSlot ? first_ : slots_[last_].next) = local;
-    last_ = local;
+    link_ready(local, last_ == kNoSlot ? first_ : slots_[last_].next);
+}
+
+/// Inserts a slot into the ready list. @param link `first_`, or the `next` of the slot before it
+void SubRing::link_ready(Local local, Local& link) {
+    Slot& one = slots_[local];
+    enter(one, State::ready);
+    one.next = std::exchange(link, local);
+    last_ = one.next == kNoSlot ? local : last_;
     ready_messages_count_ += thought(one);
     ready_rechecks_ += one.rechecking ? 1 : 0;
 }

@@ -220,6 +220,7 @@ private:
         return std::max(slot.batch, slot.left);
     }
     void make_ready(Local local, SteadyTime now, std::uint32_t held_ms, ReadyOrder& order);
+    void link_ready(Local local, Local& link);
     void park(Local local, SteadyTime until, std::uint32_t held_ms = 0);
     void park_leased(Local local, SteadyTime until, bool quiet, bool again, SteadyTime now,
                      const Rules& rules);
