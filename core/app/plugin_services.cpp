@@ -9,7 +9,7 @@
 namespace queen::app {
 namespace {
 
-void log(std::string_view plugin, queen_log_level level, std::string_view text) {
+void log_for_plugin(std::string_view plugin, queen_log_level level, std::string_view text) {
     auto& logger = Poco::Logger::get("plugin." + std::string(plugin));
     const std::string line(text);
     switch (level) {
@@ -68,7 +68,7 @@ pluginhost::HostServices PluginServices::services() {
     };
     return {.clock = &clock_,
             .thread_time = SystemClock::thread_time,
-            .log = log,
+            .log = log_for_plugin,
             .wake = wake,
             .reseed = reseed,
             .tick_at = [ticks = ticks_](SteadyTime when) { ticks->pull(when); },

@@ -29,7 +29,7 @@ constexpr std::string_view kReloadable[] = {"candidates.", "plugins.", "plugin_f
 /// A guess. A timer driver that needs longer to stop finishes in the background.
 constexpr std::chrono::seconds kDriverStopTimeout{2};
 
-Poco::Logger& logger() {
+Poco::Logger& reload_logger() {
     return Poco::Logger::get("queend");
 }
 
@@ -46,7 +46,7 @@ bool is_reloadable(const std::string& option) {
 tl::unexpected<Error> reject(const settings::Problems& problems) {
     std::string text;
     for (const auto& problem : problems) {
-        logger().error("reload rejected, nothing changed: " + problem);
+        reload_logger().error("reload rejected, nothing changed: " + problem);
         text += (text.empty() ? "" : "\n") + problem;
     }
     return fail(Errc::invalid_argument, text);
@@ -57,21 +57,21 @@ struct Report {
     std::vector<std::string> warnings;
 };
 
-void log(const Report& report) {
+void log_report(const Report& report) {
     const auto describe = [](const Change& change) {
         return change.option + " from " + change.from.value_or("(unset)") + " to " +
                change.to.value_or("(unset)");
     };
     for (const auto& warning : report.warnings) {
-        logger().warning(warning);
+        reload_logger().warning(warning);
     }
     for (const auto& change : report.applied) {
-        logger().information("changed " + describe(change));
+        reload_logger().information("changed " + describe(change));
     }
     for (const auto& change : report.restart_required) {
-        logger().warning("restart the broker to change " + describe(change));
+        reload_logger().warning("restart the broker to change " + describe(change));
     }
-    logger().information("configuration reloaded");
+    reload_logger().information("configuration reloaded");
 }
 
 void write_changes(json::Writer& writer, const std::vector<Change>& changes) {
@@ -119,14 +119,14 @@ void BrokerApp::Parts::route_sources(const settings::Settings& wanted) {
 
 void BrokerApp::Parts::log_plugins() const {
     for (const auto& plugin : plugins->status()) {
-        logger().information("plugin loaded name=" + plugin.name + " kind=" + plugin.kinds.front() +
-                             " id=" + plugin.id + " version=" + plugin.version +
-                             " path=" + plugin.path);
+        reload_logger().information("plugin loaded name=" + plugin.name +
+                                    " kind=" + plugin.kinds.front() + " id=" + plugin.id +
+                                    " version=" + plugin.version + " path=" + plugin.path);
     }
     for (const auto& route : settings.routes) {
-        logger().information("candidate route " + settings::format_route(route));
+        reload_logger().information("candidate route " + settings::format_route(route));
     }
-    logger().information("default candidate source " + settings.default_source);
+    reload_logger().information("default candidate source " + settings.default_source);
 }
 
 Result<std::string> BrokerApp::Parts::reload(const Configuration& loaded) {
@@ -166,7 +166,7 @@ Result<std::string> BrokerApp::Parts::reload(const Configuration& loaded) {
     const bool renews_tls = settings.tls.enabled() && loaded->settings.tls.enabled();
     if (renews_tls) {
         front->use_tls(new_tls->context);
-        logger().information(new_tls->summary);
+        reload_logger().information(new_tls->summary);
     }
 
     const auto reloadable = [&](const std::string& option) {
@@ -189,7 +189,7 @@ Result<std::string> BrokerApp::Parts::reload(const Configuration& loaded) {
     std::erase_if(effective, [&](const auto& option) { return reloadable(option.name); });
     std::ranges::copy_if(loaded->effective, std::back_inserter(effective), reloadable,
                          &settings::Effective::name);
-    log(report);
+    log_report(report);
     return to_json(report);
 }
 

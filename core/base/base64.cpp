@@ -11,7 +11,7 @@ namespace queen {
 namespace {
 
 /// OpenSSL counts in int. The largest request body is 1 GiB.
-constexpr std::size_t kMaxTextBytes = std::numeric_limits<int>::max();
+constexpr std::size_t kMaxBase64Bytes = std::numeric_limits<int>::max();
 
 /// Runs an OpenSSL block function. @return whether it filled `out` exactly
 bool convert(decltype(EVP_EncodeBlock) function, std::string_view in, std::string& out) {
@@ -30,7 +30,7 @@ void replace(std::string& text, char from, char to) {
 
 std::string to_base64(std::string_view bytes) {
     std::string text((bytes.size() + 2) / 3 * 4, '\0');
-    QUEEN_ASSERT(text.size() <= kMaxTextBytes, "too many bytes for base64");
+    QUEEN_ASSERT(text.size() <= kMaxBase64Bytes, "too many bytes for base64");
     convert(EVP_EncodeBlock, bytes, text); // also rewrites the string's terminating NUL
     return text;
 }
@@ -42,7 +42,7 @@ std::optional<std::string> from_base64(std::string_view text) {
         return std::string();
     }
     const std::string_view padding = text.substr(std::min(text.find('='), text.size()));
-    if (text.size() % 4 != 0 || text.size() > kMaxTextBytes ||
+    if (text.size() % 4 != 0 || text.size() > kMaxBase64Bytes ||
         !(padding.empty() || padding == "=" || padding == "==")) {
         return std::nullopt;
     }

@@ -20,13 +20,13 @@ constexpr std::size_t kIvBytes = 16;
 constexpr std::size_t kNonceBytes = 12;
 constexpr std::size_t kTagBytes = 16;
 
-struct FreeContext {
+struct FreeCipher {
     void operator()(EVP_CIPHER_CTX* context) const { EVP_CIPHER_CTX_free(context); }
 };
 
 // Making a context and finding the algorithm cost more than to encrypt a small payload.
 EVP_CIPHER_CTX& context() {
-    thread_local const std::unique_ptr<EVP_CIPHER_CTX, FreeContext> kept(EVP_CIPHER_CTX_new());
+    thread_local const std::unique_ptr<EVP_CIPHER_CTX, FreeCipher> kept(EVP_CIPHER_CTX_new());
     QUEEN_ASSERT(kept != nullptr, "OpenSSL got no memory for a cipher's context");
     return *kept;
 }

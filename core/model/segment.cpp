@@ -44,7 +44,7 @@ tl::unexpected<Error> corrupt(std::string_view why) {
     return fail(Errc::corrupt, "segment is damaged: " + std::string(why));
 }
 
-tl::unexpected<Error> over(std::size_t limit) {
+tl::unexpected<Error> too_large(std::size_t limit) {
     return corrupt("it is over " + std::to_string(limit) + " bytes when decompressed");
 }
 
@@ -83,7 +83,7 @@ Result<std::string> decompress_growing(std::string_view blob, std::size_t limit)
             return corrupt("it ends early");
         }
         if (size == limit) {
-            return over(limit);
+            return too_large(limit);
         }
         frames.resize(std::min(2 * frames.size(), limit));
     }
@@ -177,7 +177,7 @@ Result<std::string> decompress_segment(std::string_view blob, std::size_t limit)
         return corrupt("its zstd header does not parse");
     }
     if (stated != ZSTD_CONTENTSIZE_UNKNOWN && stated > limit) {
-        return over(limit);
+        return too_large(limit);
     }
     return stated <= kTrustedBytes ? decompress_whole(blob, static_cast<std::size_t>(stated))
                                    : decompress_growing(blob, limit);

@@ -21,7 +21,7 @@ constexpr std::uint64_t kMostSections = 4096;
 constexpr std::uint64_t kMostSegments = 512;
 constexpr std::uint64_t kMostNameBytes = 1 << 20;
 
-tl::unexpected<Error> refuse(std::string why) {
+tl::unexpected<Error> reject_file(std::string why) {
     return fail(Errc::unsupported, std::move(why));
 }
 
@@ -89,28 +89,28 @@ std::string machine_name(std::uint16_t machine) {
 
 Result<Elf64_Ehdr> read_header(const FileReader& file) {
     if (file.size() == 0) {
-        return refuse("is an empty file, not a shared library");
+        return reject_file("is an empty file, not a shared library");
     }
     unsigned char ident[EI_NIDENT] = {};
     if (!file.read(0, ident, sizeof ident) || std::memcmp(ident, ELFMAG, SELFMAG) != 0) {
-        return refuse("is not a shared library (it has no ELF header)");
+        return reject_file("is not a shared library (it has no ELF header)");
     }
     if (ident[EI_CLASS] != ELFCLASS64 || ident[EI_DATA] != ELFDATA2LSB) {
-        return refuse(std::string("is built for a ") +
-                      (ident[EI_CLASS] == ELFCLASS32 ? "32-bit" : "64-bit") +
-                      (ident[EI_DATA] == ELFDATA2MSB ? " big-endian" : " little-endian") +
-                      " machine, this broker runs on a 64-bit little-endian one");
+        return reject_file(std::string("is built for a ") +
+                           (ident[EI_CLASS] == ELFCLASS32 ? "32-bit" : "64-bit") +
+                           (ident[EI_DATA] == ELFDATA2MSB ? " big-endian" : " little-endian") +
+                           " machine, this broker runs on a 64-bit little-endian one");
     }
     Elf64_Ehdr header;
     if (!file.read(0, &header, sizeof header)) {
-        return refuse("is truncated inside its ELF header");
+        return reject_file("is truncated inside its ELF header");
     }
     if (header.e_machine != EM_X86_64) {
-        return refuse("is built for " + machine_name(header.e_machine) +
-                      ", but this broker requires " + machine_name(EM_X86_64));
+        return reject_file("is built for " + machine_name(header.e_machine) +
+                           ", but this broker requires " + machine_name(EM_X86_64));
     }
     if (header.e_type != ET_DYN) {
-        return refuse("is an ELF file, but not a shared library");
+        return reject_file("is an ELF file, but not a shared library");
     }
     return header;
 }
@@ -121,12 +121,12 @@ Result<void> check_segments(const FileReader& file, const Elf64_Ehdr& header) {
     if (header.e_phentsize != sizeof(Elf64_Phdr) || header.e_phnum == 0 ||
         header.e_phnum > kMostSegments ||
         !file.read_array(header.e_phoff, header.e_phnum, segments)) {
-        return refuse("is damaged: its program headers are not where its ELF header says");
+        return reject_file("is damaged: its program headers are not where its ELF header says");
     }
     for (const Elf64_Phdr& segment : segments) {
         if (segment.p_type == PT_LOAD && !file.inside(segment.p_offset, segment.p_filesz)) {
-            return refuse("is truncated: it has " + std::to_string(file.size()) +
-                          " bytes, but an ELF segment extends beyond that");
+            return reject_file("is truncated: it has " + std::to_string(file.size()) +
+                               " bytes, but an ELF segment extends beyond that");
         }
     }
     return {};
@@ -137,16 +137,16 @@ Result<std::optional<Elf64_Shdr>> find_section(const FileReader& file, const Elf
     std::vector<Elf64_Shdr> sections;
     if (header.e_shentsize != sizeof(Elf64_Shdr) || header.e_shnum > kMostSections ||
         !file.read_array(header.e_shoff, header.e_shnum, sections)) {
-        return refuse("is truncated or damaged: its section table is not inside the file");
+        return reject_file("is truncated or damaged: its section table is not inside the file");
     }
     if (header.e_shstrndx >= sections.size()) {
-        return refuse("is damaged: it has no table of section names");
+        return reject_file("is damaged: it has no table of section names");
     }
     const Elf64_Shdr& name_table = sections[header.e_shstrndx];
     std::vector<char> names;
     if (name_table.sh_size > kMostNameBytes ||
         !file.read_array(name_table.sh_offset, name_table.sh_size, names)) {
-        return refuse("is damaged: its table of section names is not inside the file");
+        return reject_file("is damaged: its table of section names is not inside the file");
     }
     for (const Elf64_Shdr& section : sections) {
         if (section.sh_name >= names.size()) {
@@ -165,13 +165,13 @@ template <std::size_t N>
 Result<std::string> field_text(const char (&field)[N], const char* what) {
     const std::string text(field, ::strnlen(field, N));
     if (text.size() == N) {
-        return refuse(std::string("is damaged: ") + what +
-                      " in its ABI metadata is not NUL-terminated");
+        return reject_file(std::string("is damaged: ") + what +
+                           " in its ABI metadata is not NUL-terminated");
     }
     for (const char c : text) {
         if (c < 0x20 || c > 0x7e) {
-            return refuse(std::string("is damaged: ") + what +
-                          " in its ABI metadata is not printable ASCII");
+            return reject_file(std::string("is damaged: ") + what +
+                               " in its ABI metadata is not printable ASCII");
         }
     }
     return text;
@@ -206,11 +206,11 @@ const HostBuild& this_build() {
 Result<Stamp> read_stamp(int descriptor) {
     struct stat status {};
     if (::fstat(descriptor, &status) != 0) {
-        return refuse(std::string("cannot be read: ") + std::strerror(errno));
+        return reject_file(std::string("cannot be read: ") + std::strerror(errno));
     }
     if (!S_ISREG(status.st_mode)) {
-        return refuse(S_ISDIR(status.st_mode) ? "is a directory, not a shared library"
-                                              : "is not a regular file");
+        return reject_file(S_ISDIR(status.st_mode) ? "is a directory, not a shared library"
+                                                   : "is not a regular file");
     }
     const FileReader file(descriptor, static_cast<std::uint64_t>(status.st_size));
     const auto header = read_header(file);
@@ -225,19 +225,19 @@ Result<Stamp> read_stamp(int descriptor) {
         return fail(section.error());
     }
     if (!section->has_value()) {
-        return refuse("is not a Queen plugin (it has no " QUEEN_STAMP_SECTION " section)");
+        return reject_file("is not a Queen plugin (it has no " QUEEN_STAMP_SECTION " section)");
     }
     queen_build_stamp raw;
     if ((*section)->sh_type != SHT_PROGBITS || (*section)->sh_size < sizeof raw ||
         !file.read((*section)->sh_offset, &raw, sizeof raw)) {
-        return refuse("is damaged: its ABI metadata is truncated");
+        return reject_file("is damaged: its ABI metadata is truncated");
     }
     if (raw.magic != QUEEN_ABI_MAGIC) {
-        return refuse("is not a Queen plugin (its ABI metadata has the wrong magic number)");
+        return reject_file("is not a Queen plugin (its ABI metadata has the wrong magic number)");
     }
     if (raw.size < sizeof raw) {
-        return refuse("is damaged: its ABI metadata declares " + std::to_string(raw.size) +
-                      " bytes, but this broker needs " + std::to_string(sizeof raw));
+        return reject_file("is damaged: its ABI metadata declares " + std::to_string(raw.size) +
+                           " bytes, but this broker needs " + std::to_string(sizeof raw));
     }
     Stamp stamp;
     stamp.abi_major = raw.abi_major;
@@ -260,32 +260,33 @@ Result<Stamp> read_stamp(int descriptor) {
         }
     }
     if (stamp.plugin_id.empty()) {
-        return refuse("is damaged: its ABI metadata has no plugin id");
+        return reject_file("is damaged: its ABI metadata has no plugin id");
     }
     return stamp;
 }
 
 Result<void> judge(const Stamp& stamp, const HostBuild& host) {
     if (stamp.abi_major != host.abi_major) {
-        return refuse("is built for plugin ABI " + version_text(stamp.abi_major, stamp.abi_minor) +
-                      ", but this broker has " + version_text(host.abi_major, host.abi_minor));
+        return reject_file("is built for plugin ABI " +
+                           version_text(stamp.abi_major, stamp.abi_minor) +
+                           ", but this broker has " + version_text(host.abi_major, host.abi_minor));
     }
     if (stamp.abi_minor > host.abi_minor) {
-        return refuse("needs plugin ABI " + version_text(stamp.abi_major, stamp.abi_minor) +
-                      " or newer, but this broker has " +
-                      version_text(host.abi_major, host.abi_minor));
+        return reject_file("needs plugin ABI " + version_text(stamp.abi_major, stamp.abi_minor) +
+                           " or newer, but this broker has " +
+                           version_text(host.abi_major, host.abi_minor));
     }
     if (stamp.platform != host.platform) {
-        return refuse("is built for platform '" + stamp.platform + "', but this broker requires '" +
-                      host.platform + "'");
+        return reject_file("is built for platform '" + stamp.platform +
+                           "', but this broker requires '" + host.platform + "'");
     }
     if (stamp.build != host.build) {
-        return refuse("is built with " + sanitizer_text(stamp.build) +
-                      ", but this broker is built with " + sanitizer_text(host.build));
+        return reject_file("is built with " + sanitizer_text(stamp.build) +
+                           ", but this broker is built with " + sanitizer_text(host.build));
     }
     if (!stamp.exact_host.empty() && stamp.exact_host != host.version) {
-        return refuse("is built for broker " + stamp.exact_host + " only, but this broker is " +
-                      host.version);
+        return reject_file("is built for broker " + stamp.exact_host +
+                           " only, but this broker is " + host.version);
     }
     return {};
 }

@@ -1,5 +1,7 @@
 #include "settings/analytics_options.hpp"
 
+#include "settings/units.hpp"
+
 #include <array>
 
 namespace queen::settings {
@@ -7,7 +9,6 @@ namespace {
 
 using std::chrono::milliseconds;
 
-constexpr std::int64_t kMinute = 60'000;
 constexpr std::int64_t kYear = kMinute * 60 * 24 * 365;
 constexpr std::int64_t kMaxRows = 1'000'000'000;
 

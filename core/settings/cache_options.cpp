@@ -1,11 +1,12 @@
 #include "settings/cache_options.hpp"
 
+#include "settings/units.hpp"
+
 #include <array>
 
 namespace queen::settings {
 namespace {
 
-constexpr std::int64_t kMiB = std::int64_t{1} << 20;
 constexpr std::int64_t kTiB = std::int64_t{1} << 40;
 
 constexpr std::array kCaches{

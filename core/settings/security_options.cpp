@@ -2,6 +2,7 @@
 #include "settings/security_options.hpp"
 
 #include "base/text.hpp"
+#include "settings/units.hpp"
 #include "settings/values.hpp"
 
 #include <algorithm>
@@ -10,8 +11,6 @@ namespace queen::settings {
 namespace {
 
 using std::chrono::milliseconds;
-
-constexpr std::int64_t kSecond = 1000, kMinute = 60 * kSecond, kHour = 60 * kMinute;
 
 /// The word for "there is none", as `embedded` and `auto` are words.
 std::string if_any(std::string text) {

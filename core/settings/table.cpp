@@ -8,6 +8,7 @@
 #include "settings/spool_options.hpp"
 #include "settings/sqs_options.hpp"
 #include "settings/timer_options.hpp"
+#include "settings/units.hpp"
 
 #include <algorithm>
 #include <vector>
@@ -17,8 +18,6 @@ namespace {
 
 using std::chrono::milliseconds;
 
-constexpr std::int64_t kKiB = 1024, kMiB = 1024 * kKiB, kGiB = 1024 * kMiB;
-constexpr std::int64_t kSecond = 1000, kMinute = 60 * kSecond, kHour = 60 * kMinute;
 constexpr std::int64_t kDescriptors = 1'048'576; ///< Linux' usual hard limit (fs.nr_open)
 
 // Bounds without another source are guesses at what cannot be meant: wide enough for tests and for

@@ -1,15 +1,14 @@
 // The rows of the table about messages that wait for their time.
 #include "settings/timer_options.hpp"
 
+#include "settings/units.hpp"
+
 #include <array>
 
 namespace queen::settings {
 namespace {
 
 using std::chrono::milliseconds;
-
-constexpr std::int64_t kKiB = 1024, kMiB = 1024 * kKiB;
-constexpr std::int64_t kSecond = 1000, kDay = 24 * 60 * 60 * kSecond;
 
 constexpr std::array kTimers{
     Option{"timers.max_payload",

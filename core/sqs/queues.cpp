@@ -9,7 +9,7 @@ namespace {
 
 // Guesses.
 constexpr std::chrono::seconds kLifetime{1};
-constexpr std::size_t kMaxEntries = 10'000;
+constexpr std::size_t kMaxCachedQueues = 10'000;
 constexpr int kAttempts = 20;
 
 } // namespace
@@ -26,7 +26,7 @@ Task<Result<QueuePtr>> Queues::find(std::string_view tenant, std::string_view na
         cache_.erase(queue_key(tenant, name));
         co_return queue;
     }
-    if (cache_.size() >= kMaxEntries) {
+    if (cache_.size() >= kMaxCachedQueues) {
         evict_a_tenth(cache_);
     }
     cache_[queue_key(tenant, name)] = {queue, engine_.clock.now() + kLifetime};

@@ -10,11 +10,11 @@ namespace {
 using plugin::HintKind;
 using plugin::OwnedHint;
 
-const std::string kTenant = "6f2c1d1e-0a4b-4c57-9d0e-3a1f5b7c9e21";
+const std::string kHintTenant = "6f2c1d1e-0a4b-4c57-9d0e-3a1f5b7c9e21";
 
 OwnedHint stored(std::string queue, std::string partition) {
     OwnedHint hint;
-    hint.tenant = kTenant;
+    hint.tenant = kHintTenant;
     hint.queue = std::move(queue);
     hint.partition = std::move(partition);
     return hint;

@@ -11,7 +11,7 @@ namespace {
 
 constexpr std::size_t kErrorColumns = 60; ///< of an error in the table, without --full
 
-constexpr std::array kList{
+constexpr std::array kDlqListFlags{
     Flag{"group", "NAME", "Filter by consumer group."},
     Flag{"partition", "NAME", "Filter by partition."},
     Flag{"from", "TIME", "Earliest failure time, such as 2026-01-31T12:00:00Z."},
@@ -25,7 +25,7 @@ constexpr std::array kReplay{
     Flag{"partition", "NAME", "Replay into this partition instead."},
     Flag{"to-group", "", "Deliver only to the consumer group that failed."},
 };
-constexpr std::array kDelete{
+constexpr std::array kDlqDeleteFlags{
     Flag{"offset", "N", "Offset of the message, if several have the transaction id."},
 };
 constexpr std::array kPurge{
@@ -49,7 +49,7 @@ std::string replay_body(const Arguments& arguments) {
 }
 
 /// "moved to orders/cust-42 at offset 17", or why not.
-std::string told(json::Value root) {
+std::string replay_summary(json::Value root) {
     const std::string result = to_plain(root["result"]);
     const std::string place = to_plain(root["queue"]) + "/" + to_plain(root["partition"]) +
                               " at offset " + to_plain(root["replayedAs"]["offset"]);
@@ -71,9 +71,9 @@ Result<Exit> remove(Session& session, const std::string& target, const Query& qu
 
 } // namespace
 
-constinit const std::span<const Flag> kDlqListFlags = kList;
+constinit const std::span<const Flag> kDlqListFlags = kDlqListFlags;
 constinit const std::span<const Flag> kDlqReplayFlags = kReplay;
-constinit const std::span<const Flag> kDlqDeleteFlags = kDelete;
+constinit const std::span<const Flag> kDlqDeleteFlags = kDlqDeleteFlags;
 constinit const std::span<const Flag> kDlqPurgeFlags = kPurge;
 
 Result<Exit> dlq_list(Session& session) {
@@ -153,7 +153,7 @@ Result<Exit> dlq_replay(Session& session) {
         if (session.json()) {
             session.terminal.out << answer->body << "\n";
         } else if (answer->status == 200 && document) {
-            session.terminal.out << printable(id + " " + told(document->root())) << "\n";
+            session.terminal.out << printable(id + " " + replay_summary(document->root())) << "\n";
         } else {
             session.terminal.out << printable(id) << " not moved: " << refusal(*answer) << "\n";
         }

@@ -21,7 +21,7 @@ constexpr std::array kSeek{
     Flag{"time", "TIME", "Resume from the first message stored at or after TIME."},
 };
 
-constexpr std::array kDelete{
+constexpr std::array kGroupDeleteFlags{
     Flag{"keep-subscription", "",
          "Delete only the cursors. The group restarts at its original starting point."},
 };
@@ -29,12 +29,12 @@ constexpr std::array kDelete{
 constexpr std::int64_t kMostLagging = 10'000;
 constexpr std::size_t kGroupsPerPage = 500;
 
-std::string path_of(const std::string& group) {
+std::string group_path(const std::string& group) {
     return "/api/v1/consumer-groups" + segment(group);
 }
 
 Result<Exit> one_group(Session& session, const std::string& group) {
-    const auto reply = ask(session, "GET", path_of(group));
+    const auto reply = ask(session, "GET", group_path(group));
     if (!reply) {
         return fail(reply.error());
     }
@@ -95,9 +95,9 @@ Result<std::vector<json::Document>> group_pages(Session& session) {
 }
 
 /// Prints the answer of whatever moved or removed something.
-Result<Exit> told(Session& session, const std::string& method, const std::string& path,
-                  const Query& query, const std::string& body,
-                  const std::function<std::string(json::Value)>& say) {
+Result<Exit> change_group(Session& session, const std::string& method, const std::string& path,
+                          const Query& query, const std::string& body,
+                          const std::function<std::string(json::Value)>& say) {
     const auto reply = ask(session, method, path, query, body);
     if (!reply) {
         return fail(reply.error());
@@ -116,7 +116,7 @@ std::string partitions(const std::string& count) {
 
 constinit const std::span<const Flag> kLaggingFlags = kLagging;
 constinit const std::span<const Flag> kSeekFlags = kSeek;
-constinit const std::span<const Flag> kDeleteGroupFlags = kDelete;
+constinit const std::span<const Flag> kDeleteGroupFlags = kGroupDeleteFlags;
 
 Result<Exit> groups(Session& session) {
     if (auto words = session.arguments.expect(0, 1, "GROUP"); !words) {
@@ -226,11 +226,11 @@ Result<Exit> seek(Session& session) {
         writer.key("timestamp").string(arguments.text("time"));
     }
     writer.end_object();
-    std::string path = path_of(arguments.words()[0]) + "/queues" + segment(arguments.words()[1]);
+    std::string path = group_path(arguments.words()[0]) + "/queues" + segment(arguments.words()[1]);
     if (arguments.has("partition")) {
         path += "/partitions" + segment(arguments.text("partition"));
     }
-    return told(session, "POST", path + "/seek", {}, body, [](json::Value said) {
+    return change_group(session, "POST", path + "/seek", {}, body, [](json::Value said) {
         const std::string to = to_plain(said["targetTimestamp"]);
         return "moved in " + partitions(to_plain(said["partitionsUpdated"])) + " to " +
                (to.empty() ? "the end" : printable(to));
@@ -242,7 +242,7 @@ Result<Exit> delete_group(Session& session) {
     if (auto words = arguments.expect(1, 2, "GROUP [QUEUE]"); !words) {
         return fail(words.error());
     }
-    std::string path = path_of(arguments.words()[0]);
+    std::string path = group_path(arguments.words()[0]);
     if (arguments.words().size() > 1) {
         path += "/queues" + segment(arguments.words()[1]);
     }
@@ -250,7 +250,7 @@ Result<Exit> delete_group(Session& session) {
     if (arguments.has("keep-subscription")) {
         query.emplace_back("deleteMetadata", "false");
     }
-    return told(session, "DELETE", path, query, "", [](json::Value said) {
+    return change_group(session, "DELETE", path, query, "", [](json::Value said) {
         const bool subscription = said["metadataDeleted"].boolean().value_or(false);
         return "deleted in " + partitions(to_plain(said["deletedPartitions"])) +
                (subscription ? ", with its subscription" : "");
@@ -268,12 +268,12 @@ Result<Exit> subscription(Session& session) {
         .key("subscriptionTimestamp")
         .string(arguments.words()[1])
         .end_object();
-    return told(session, "POST", path_of(arguments.words()[0]) + "/subscription", {}, body,
-                [](json::Value said) {
-                    return "begins at " + printable(to_plain(said["newTimestamp"])) +
-                           " in partitions without a cursor; subscriptions changed: " +
-                           printable(to_plain(said["rowsUpdated"]));
-                });
+    return change_group(session, "POST", group_path(arguments.words()[0]) + "/subscription", {},
+                        body, [](json::Value said) {
+                            return "begins at " + printable(to_plain(said["newTimestamp"])) +
+                                   " in partitions without a cursor; subscriptions changed: " +
+                                   printable(to_plain(said["rowsUpdated"]));
+                        });
 }
 
 } // namespace queen::ctl

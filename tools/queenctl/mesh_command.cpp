@@ -8,7 +8,7 @@
 namespace queen::ctl {
 namespace {
 
-std::string state_of(json::Value peer) {
+std::string peer_state(json::Value peer) {
     const bool alive = peer["alive"].boolean() == true;
     if (peer["connected"].boolean() == true) {
         return alive ? "connected" : "connected, silent";
@@ -77,7 +77,7 @@ Result<Exit> mesh(Session& session) {
                      {"QUEUED", true}});
     for (std::size_t i = 0; i < peers.size(); ++i) {
         const json::Value peer = peers.at(i);
-        table.add({to_plain(peer["address"]), to_plain(peer["server_id"]), state_of(peer),
+        table.add({to_plain(peer["address"]), to_plain(peer["server_id"]), peer_state(peer),
                    silence_of(peer), to_plain(peer["sent"]), to_plain(peer["received"]),
                    to_plain(peer["dropped"]), to_plain(peer["queued"])});
     }

@@ -16,9 +16,9 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr std::size_t kDataColumns = 60; ///< of a payload in the table, without --full
+constexpr std::size_t kPayloadColumns = 60; ///< of a payload in the table, without --full
 
-constexpr std::array kList{
+constexpr std::array kMessageListFlags{
     Flag{"partition", "NAME", "Filter by partition."},
     Flag{"status", "STATUS", "pending, processing, completed, dropped or dead_letter."},
     Flag{"from", "TIME", "Earliest creation time (default: one hour ago)."},
@@ -34,7 +34,7 @@ constexpr std::array kFollow{
     Flag{"full", "", "Do not truncate payloads."},
 };
 
-constexpr std::int64_t kPage = 1'000;
+constexpr std::int64_t kMessagesPerPage = 1'000;
 constexpr int kPages = 10; ///< of one look
 
 /// Partitions commit side by side: a message may turn up with a stamp a little older than one that
@@ -46,7 +46,7 @@ std::string data_of(json::Value row, bool full) {
     const std::string data = row["payloadAvailable"].boolean() == false
                                  ? "(not shown: page size limit reached)"
                                  : printable(to_json(row["data"]));
-    return full ? data : cut_to(data, kDataColumns);
+    return full ? data : cut_to(data, kPayloadColumns);
 }
 
 /// One row of the broker's, kept beyond its document.
@@ -67,7 +67,7 @@ public:
     Result<std::vector<Line>> look() {
         const bool first = !newest_;
         Query query = query_;
-        query.emplace_back("limit", std::to_string(kPage));
+        query.emplace_back("limit", std::to_string(kMessagesPerPage));
         if (newest_) {
             query.emplace_back("from", format_micros(*newest_ - kOverlap));
         }
@@ -158,13 +158,13 @@ private:
 
 } // namespace
 
-constinit const std::span<const Flag> kMessagesFlags = kList;
+constinit const std::span<const Flag> kMessagesFlags = kMessageListFlags;
 constinit const std::span<const Flag> kTailFlags = kFollow;
 
 Result<Exit> messages(Session& session) {
     const Arguments& arguments = session.arguments;
     const auto words = arguments.expect(1, 1, "QUEUE");
-    const auto limit = arguments.whole("limit", 200, 1, kPage);
+    const auto limit = arguments.whole("limit", 200, 1, kMessagesPerPage);
     if (const Error* error = first_error(words, limit)) {
         return fail(*error);
     }
@@ -215,7 +215,7 @@ Result<Exit> messages(Session& session) {
 Result<Exit> tail(Session& session) {
     const Arguments& arguments = session.arguments;
     const auto words = arguments.expect(1, 1, "QUEUE");
-    const auto lines = arguments.whole("lines", 10, 0, kPage);
+    const auto lines = arguments.whole("lines", 10, 0, kMessagesPerPage);
     const auto every = arguments.duration("every");
     if (const Error* error = first_error(words, lines, every)) {
         return fail(*error);

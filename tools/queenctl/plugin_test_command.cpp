@@ -16,7 +16,7 @@ namespace {
 
 using settings::yaml::Node;
 
-constexpr std::array kFlags{
+constexpr std::array kPluginTestFlags{
     Flag{"options", "YAML", "Plugin options, such as 'order: fair, weights: [gold=4]'."},
     Flag{"partitions", "A,B", "Partition names to add to the simulated queue."},
     Flag{"database", "URL", "Scratch database for a plugin that connects to PostgreSQL."},
@@ -114,7 +114,7 @@ std::string to_json(const std::vector<Outcome>& outcomes) {
 
 } // namespace
 
-const std::span<const Flag> kPluginTestFlags = kFlags;
+const std::span<const Flag> kPluginTestFlags = kPluginTestFlags;
 
 Result<Exit> plugin_test(Session& session) {
     const auto target = read_target(session.arguments);

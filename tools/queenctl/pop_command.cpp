@@ -13,7 +13,7 @@ using namespace std::chrono_literals;
 
 constexpr std::size_t kDataColumns = 60; ///< of a payload in the table, without --full
 
-constexpr std::array kFlags{
+constexpr std::array kPopFlags{
     Flag{"group", "NAME", "Consumer group (default: queue mode)."},
     Flag{"consumer-id", "NAME", "Identifies this consumer to sources such as sticky."},
     Flag{"partition", "NAME", "Pop from this partition only."},
@@ -37,7 +37,7 @@ struct Request {
     std::chrono::milliseconds wait{0};
 };
 
-Result<std::string> path_of(const Arguments& arguments) {
+Result<std::string> pop_path(const Arguments& arguments) {
     const bool discovery = arguments.words().empty();
     if (discovery && arguments.text("namespace").empty() && arguments.text("task").empty()) {
         return fail(Errc::invalid_argument, "QUEUE, --namespace or --task is missing");
@@ -62,7 +62,7 @@ Result<Request> request_of(const Arguments& arguments) {
     if (auto words = arguments.expect(0, 1, ""); !words) {
         return fail(words.error());
     }
-    auto path = path_of(arguments);
+    auto path = pop_path(arguments);
     const auto batch = arguments.whole("batch", 0, 1, 10'000);
     const auto partitions = arguments.whole("partitions", 0, 1, 1'000);
     const auto timeout = arguments.duration("timeout");
@@ -192,7 +192,7 @@ Result<Exit> acknowledge(Session& session, Client& client, json::Value root) {
 
 } // namespace
 
-constinit const std::span<const Flag> kPopFlags = kFlags;
+constinit const std::span<const Flag> kPopFlags = kPopFlags;
 
 Result<Exit> pop(Session& session) {
     const auto request = request_of(session.arguments);

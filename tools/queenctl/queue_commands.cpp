@@ -17,7 +17,7 @@
 namespace queen::ctl {
 namespace {
 
-constexpr std::array kFlags{
+constexpr std::array kQueueFlags{
     Flag{"merge", "", "Keep the current values of omitted options."},
     Flag{"yes", "", "Reset omitted options without asking."},
 };
@@ -113,7 +113,7 @@ Result<void> confirm_resets(Session& session, const std::set<std::string>& given
 
 } // namespace
 
-constinit const std::span<const Flag> kConfigureFlags = kFlags;
+constinit const std::span<const Flag> kConfigureFlags = kQueueFlags;
 
 Result<Exit> queues(Session& session) {
     if (auto words = session.arguments.expect(0, 0, ""); !words) {

@@ -29,12 +29,12 @@ constexpr std::array kSchedule{
 constexpr std::array kCancel{
     Flag{"txn", "ID", "Transaction id to echo if the timer does not exist."},
 };
-constexpr std::array kList{
+constexpr std::array kTimerListFlags{
     Flag{"limit", "N", "Page size, 1 to 1000 (default: 100)."},
     Flag{"after", "KEY", "List the timers after this key."},
 };
 
-std::string path_of(const std::string& queue) {
+std::string timers_path(const std::string& queue) {
     return "/api/v1/timers" + segment(queue);
 }
 
@@ -80,7 +80,7 @@ Result<std::string> payload_of(Session& session) {
 }
 
 /// What became of a timer, as a sentence; what did not happen is a failure.
-Result<Exit> told(Session& session, json::Value result) {
+Result<Exit> print_timer_result(Session& session, json::Value result) {
     if (!session.json()) {
         const std::string at = to_plain(result["deliverAt"]);
         session.terminal.out << printable(to_plain(result["status"]))
@@ -117,7 +117,7 @@ std::string recurrence_of(json::Value timer) {
 
 constinit const std::span<const Flag> kScheduleFlags = kSchedule;
 constinit const std::span<const Flag> kCancelFlags = kCancel;
-constinit const std::span<const Flag> kTimersFlags = kList;
+constinit const std::span<const Flag> kTimersFlags = kTimerListFlags;
 
 Result<Exit> timers_schedule(Session& session) {
     const Arguments& arguments = session.arguments;
@@ -164,7 +164,7 @@ Result<Exit> timers_schedule(Session& session) {
     if (!reply) {
         return fail(reply.error());
     }
-    return told(session, reply->document.root()["results"].at(0));
+    return print_timer_result(session, reply->document.root()["results"].at(0));
 }
 
 Result<Exit> timers_cancel(Session& session) {
@@ -176,11 +176,11 @@ Result<Exit> timers_cancel(Session& session) {
     if (session.arguments.has("txn")) {
         query.emplace_back("txn", session.arguments.text("txn"));
     }
-    const auto reply = ask(session, "DELETE", path_of(words[0]) + segment(words[1]), query);
+    const auto reply = ask(session, "DELETE", timers_path(words[0]) + segment(words[1]), query);
     if (!reply) {
         return fail(reply.error());
     }
-    return told(session, reply->document.root());
+    return print_timer_result(session, reply->document.root());
 }
 
 Result<Exit> timers_get(Session& session) {
@@ -188,7 +188,7 @@ Result<Exit> timers_get(Session& session) {
         return fail(words.error());
     }
     const auto& words = session.arguments.words();
-    const auto reply = ask(session, "GET", path_of(words[0]) + segment(words[1]));
+    const auto reply = ask(session, "GET", timers_path(words[0]) + segment(words[1]));
     if (!reply) {
         return fail(reply.error());
     }
@@ -233,7 +233,7 @@ Result<Exit> timers_list(Session& session) {
     if (arguments.has("after")) {
         query.emplace_back("after", arguments.text("after"));
     }
-    const auto reply = ask(session, "GET", path_of(arguments.words()[0]), query);
+    const auto reply = ask(session, "GET", timers_path(arguments.words()[0]), query);
     if (!reply) {
         return fail(reply.error());
     }
@@ -263,7 +263,7 @@ Result<Exit> timers_count(Session& session) {
     }
     const auto& words = session.arguments.words();
     const auto reply =
-        ask(session, "GET", path_of(words[0]), {{"mode", "count"}, {"prefix", words[1]}});
+        ask(session, "GET", timers_path(words[0]), {{"mode", "count"}, {"prefix", words[1]}});
     if (!reply) {
         return fail(reply.error());
     }

@@ -1,6 +1,7 @@
 #include "app/embedded/disk_keeper.hpp"
 
 #include "base/json.hpp"
+#include "settings/units.hpp"
 #include "store/pool/pg_session.hpp"
 #include "store/pool/vacuum.hpp"
 #include "store/results.hpp"
@@ -17,7 +18,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr std::int64_t kMiB = 1 << 20;
+using settings::kMiB;
 constexpr auto kInterval = 1s;
 /// A disk may stay full for days, so repeated vacuuming takes about a tenth of the time.
 constexpr int kPauseFactor = 9;

@@ -1,12 +1,14 @@
 #include "app/embedded/postgres_settings.hpp"
 
+#include "settings/units.hpp"
+
 #include <algorithm>
 
 namespace queen::app {
 
 namespace {
 
-constexpr std::uint64_t kMiB = 1U << 20U;
+using settings::kMiB;
 
 std::string megabytes(std::uint64_t bytes) {
     return std::to_string(bytes / kMiB) + "MB";

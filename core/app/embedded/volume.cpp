@@ -1,6 +1,7 @@
 #include "app/embedded/volume.hpp"
 
 #include "app/embedded/data_directory.hpp"
+#include "settings/units.hpp"
 
 #include <fcntl.h>
 #include <sys/stat.h>
@@ -18,7 +19,7 @@ namespace {
 
 namespace fs = std::filesystem;
 
-constexpr std::int64_t kMiB = 1 << 20;
+using settings::kMiB;
 /// A volume that does not report its size is treated as one that never fills.
 constexpr std::int64_t kUnlimited = std::numeric_limits<std::int64_t>::max() / 4;
 /// The server alternates between two segments at least.

@@ -17,7 +17,7 @@ constexpr auto kSweepEvery = 5s;
 /// Bounds the time for which a sweep holds the lock (guess).
 constexpr int kMaxSwept = 4096;
 /// The nodes of both maps and the overhead of their strings (guess).
-constexpr std::size_t kNodeBytes = 160;
+constexpr std::size_t kLeaseOverhead = 160;
 
 std::string text_of(const AckRegistry::Key& key) {
     std::string text;
@@ -33,7 +33,8 @@ void add_lease(std::string& key, std::string_view worker) {
 }
 
 std::size_t bytes_of(const std::string& key, std::size_t worker, std::size_t hashes) {
-    return kNodeBytes + key.size() + worker + hashes * (sizeof(TxnHash) + sizeof(std::uint32_t));
+    return kLeaseOverhead + key.size() + worker +
+           hashes * (sizeof(TxnHash) + sizeof(std::uint32_t));
 }
 
 } // namespace

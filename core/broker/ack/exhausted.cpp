@@ -18,7 +18,7 @@ namespace {
 using namespace store;
 
 /// Keeps pops from spinning on a message that cannot be read. A guess.
-constexpr std::chrono::seconds kRetryPause{5};
+constexpr std::chrono::seconds kDrainRetryPause{5};
 
 const Query<std::optional<std::string>(Tenant, Text queue)> kRedriveQueue{
     "redrive_queue",
@@ -37,7 +37,7 @@ std::vector<AckItem> acks_of(const Exhausted& messages, AckStatus status) {
             if (status == AckStatus::dlq) {
                 item.error = "maxDeliveries reached after " + std::to_string(segment.attempt) +
                              (segment.attempt == 1 ? " delivery" : " deliveries");
-                item.delay = kRetryPause;
+                item.delay = kDrainRetryPause;
             }
         }
     }

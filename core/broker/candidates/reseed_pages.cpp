@@ -54,7 +54,7 @@ read_pages(Database& database, std::span<const ReseedQuery> queries, SteadyTime 
 }
 
 /// A scan that is past its first page belongs to a large queue, so it fills a statement.
-std::size_t weight_of(const ReseedQuery& query) {
+std::size_t page_weight(const ReseedQuery& query) {
     return query.after.partition_id.known() ? kPagesPerStatement : 1;
 }
 
@@ -65,7 +65,7 @@ ReadReseedPage reseed_page_reader(Database& database, Workers& workers, const Cl
     const auto batcher = std::make_shared<PageBatcher>(
         workers, clock,
         PageBatcher::Options{.run = std::bind_front(read_pages, std::ref(database)),
-                             .weight = weight_of,
+                             .weight = page_weight,
                              .max_weight = kPagesPerStatement,
                              .background = true});
     return [batcher, &clock, wait](ReseedQuery query) {

@@ -17,7 +17,6 @@ namespace {
 
 using namespace store;
 using Name = std::optional<std::string>;
-using Status = Replay::Status;
 
 /// A statement that loses a race, such as a deadlock, is repeated up to this attempt.
 constexpr int kMaxAttempts = 3;
@@ -116,10 +115,10 @@ Task<Replay> Replayer::replay_found(std::string_view tenant, Task<FoundDeadLette
                                     ReplayTarget target) {
     FoundDeadLetter found = co_await find;
     if (!found) {
-        co_return Replay{Status::failed, found.error()};
+        co_return Replay{Replay::Status::failed, found.error()};
     }
     if (!*found) {
-        co_return Replay{Status::gone};
+        co_return Replay{Replay::Status::gone};
     }
     DeadLetter& letter = **found;
     Replay replay{.letter_id = letter.id,
@@ -130,7 +129,7 @@ Task<Replay> Replayer::replay_found(std::string_view tenant, Task<FoundDeadLette
                   .transaction_id = "dlq:" + to_string(letter.id),
                   .message_id = ids_.next()};
     if (const auto allowed = check_replayable(tenant, letter, replay); !allowed) {
-        co_return Replay{Status::rejected, allowed.error()};
+        co_return Replay{Replay::Status::rejected, allowed.error()};
     }
     QUEEN_RETURN(store_message(tenant, letter, std::move(replay), target.to_group));
 }
@@ -142,7 +141,7 @@ Task<Replay> Replayer::store_message(std::string_view tenant, DeadLetter& letter
     for (int attempt = 1;; ++attempt) {
         const auto segment = pack(letter, replay, zstd_level_);
         if (!segment) {
-            co_return Replay{Status::failed, segment.error()};
+            co_return Replay{Replay::Status::failed, segment.error()};
         }
         QUEEN_AWAIT(const auto moved,
                     database_.run(kMove(tenant, letter.id, replay.queue, replay.partition,
@@ -153,7 +152,9 @@ Task<Replay> Replayer::store_message(std::string_view tenant, DeadLetter& letter
                 attempt < kMaxAttempts) {
                 continue;
             }
-            co_return Replay{may_have_committed(error) ? Status::unknown : Status::failed, error};
+            co_return Replay{may_have_committed(error) ? Replay::Status::unknown
+                                                       : Replay::Status::failed,
+                             error};
         }
         if (moved->result == "refused") {
             auto changed = encryption_.change(form, tenant, replay.queue, moved->encrypted);
@@ -165,15 +166,17 @@ Task<Replay> Replayer::store_message(std::string_view tenant, DeadLetter& letter
                 continue;
             }
             const bool lacks_key = changed.error().code == Errc::conflict;
-            co_return Replay{lacks_key ? Status::rejected : Status::failed, changed.error()};
+            co_return Replay{lacks_key ? Replay::Status::rejected : Replay::Status::failed,
+                             changed.error()};
         }
         replay.offset = moved->offset;
         if (moved->result == "moved") {
-            replay.status = Status::moved;
+            replay.status = Replay::Status::moved;
             const std::array arrivals{Arrival{replay.partition, moved->partition_id, 1}};
             announcer_.arrived(tenant, replay.queue, plugin::Origin::transaction, arrivals);
         } else {
-            replay.status = moved->result == "duplicate" ? Status::duplicate : Status::gone;
+            replay.status =
+                moved->result == "duplicate" ? Replay::Status::duplicate : Replay::Status::gone;
             replay.message_id = {};
         }
         co_return replay;
@@ -198,19 +201,19 @@ Task<BulkReplay> Replayer::replay_many(std::string_view tenant, const BulkReplay
     for (const ReplayKey& key : *keys) {
         QUEEN_AWAIT(const Replay one, replay(tenant, key.id, target));
         switch (one.status) {
-        case Status::moved:
+        case Replay::Status::moved:
             ++result.replayed;
             break;
-        case Status::gone:
+        case Replay::Status::gone:
             break;
-        case Status::duplicate:
+        case Replay::Status::duplicate:
             result.skipped.emplace_back(key.id, "the queue already has this message");
             break;
-        case Status::rejected:
+        case Replay::Status::rejected:
             result.skipped.emplace_back(key.id, one.error.message);
             break;
-        case Status::failed:
-        case Status::unknown:
+        case Replay::Status::failed:
+        case Replay::Status::unknown:
             result.error = one.error;
             co_return result;
         }

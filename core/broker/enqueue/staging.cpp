@@ -15,7 +15,7 @@ struct Skipped {
     Text queue, partition;
 };
 
-struct ReadRow {
+struct StagedRow {
     std::int64_t id;
     StagingTarget target;
     std::optional<std::string> transaction_id, headers;
@@ -32,7 +32,7 @@ select (select id from queen.log_staged order by id limit 1) is not null,
        pg_relation_size('queen.log_staged') > 0)sql",
                                    {.lane = Lane::push, .repeat = Repeat::once}};
 
-const Query<std::vector<ReadRow>(std::int32_t, std::int64_t, std::vector<Skipped>)> kReadStaged{
+const Query<std::vector<StagedRow>(std::int32_t, std::int64_t, std::vector<Skipped>)> kReadStaged{
     "staged_read",
     R"sql(
 select id, tenant_id::text, queue, partition, transaction_id, headers, payload, encrypted,
@@ -54,10 +54,10 @@ const Query<StagingBacklog()> kBacklog{
 /// The relay takes turns with flushes and transactions under this name.
 constexpr std::string_view kOwner = "relay";
 
-StagedBatch group_by_partition(std::vector<ReadRow> rows) {
+StagedBatch group_by_partition(std::vector<StagedRow> rows) {
     StagedBatch batch;
     std::map<StagingTarget, std::size_t> places;
-    for (ReadRow& row : rows) {
+    for (StagedRow& row : rows) {
         const auto [place, added] = places.try_emplace(row.target, batch.partitions.size());
         if (added) {
             batch.partitions.push_back({std::move(row.target), row.encrypted, row.deduplicates});

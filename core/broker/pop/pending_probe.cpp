@@ -31,7 +31,7 @@ Bound<bool> probe_of(const PopRequest& pop, bool recent_only) {
 }
 
 /// Names hold no control characters, and those that a shape does not use are empty.
-std::string key_of(const PopRequest& pop, bool recent_only = false) {
+std::string probe_key(const PopRequest& pop, bool recent_only = false) {
     std::string key(recent_only ? 1 : 0, kKeySeparator);
     for (const auto* name :
          {&pop.tenant, &pop.queue, &pop.group, &pop.partition, &pop.ns, &pop.task}) {
@@ -44,7 +44,7 @@ std::string key_of(const PopRequest& pop, bool recent_only = false) {
 
 Task<Result<bool>> PendingProbe::pending(const PopRequest& request, bool recent_only) {
     return suspend<Result<bool>>([this, &request, recent_only](Resume<Result<bool>> resume) {
-        std::string key = key_of(request, recent_only);
+        std::string key = probe_key(request, recent_only);
         {
             const std::lock_guard lock(mutex_);
             if (const auto [next, first] = next_.try_emplace(key); !first) {
@@ -82,7 +82,7 @@ bool PendingProbe::due(const PopRequest& request, std::chrono::milliseconds inte
     const auto now = clock_.now();
     const std::lock_guard lock(mutex_);
     pruner_.prune(asked_, [&](SteadyTime asked) { return now - asked >= interval; });
-    const auto [at, fresh] = asked_.try_emplace(key_of(request), now);
+    const auto [at, fresh] = asked_.try_emplace(probe_key(request), now);
     if (!fresh && now - at->second < interval) {
         return false;
     }
@@ -92,7 +92,7 @@ bool PendingProbe::due(const PopRequest& request, std::chrono::milliseconds inte
 
 void PendingProbe::found(const PopRequest& request) {
     const std::lock_guard lock(mutex_);
-    asked_.erase(key_of(request));
+    asked_.erase(probe_key(request));
 }
 
 } // namespace queen::broker

@@ -8,7 +8,7 @@ namespace {
 /// A group that has not polled for this long may have to register again. A guess.
 constexpr std::chrono::minutes kMaxIdle{1};
 
-std::string key_of(const std::string& queue_key, const std::string& group) {
+std::string group_key(const std::string& queue_key, const std::string& group) {
     return queue_key + kKeySeparator + group;
 }
 
@@ -16,7 +16,7 @@ std::string key_of(const std::string& queue_key, const std::string& group) {
 
 std::optional<bool> SeededGroups::conflates(const std::string& queue_key,
                                             const std::string& group) const {
-    const auto key = key_of(queue_key, group);
+    const auto key = group_key(queue_key, group);
     const auto now = clock_.now();
     const std::lock_guard lock(mutex_);
     const auto known = groups_.find(key);
@@ -28,7 +28,7 @@ std::optional<bool> SeededGroups::conflates(const std::string& queue_key,
 }
 
 void SeededGroups::add(const std::string& queue_key, const std::string& group, bool conflates) {
-    const auto key = key_of(queue_key, group);
+    const auto key = group_key(queue_key, group);
     const auto now = clock_.now();
     const std::lock_guard lock(mutex_);
     pruner_.prune(groups_, [&](const Group& other) { return now - other.used > kMaxIdle; });
@@ -37,11 +37,11 @@ void SeededGroups::add(const std::string& queue_key, const std::string& group, b
 
 void SeededGroups::forget(const std::string& queue_key, const std::string& group) {
     const std::lock_guard lock(mutex_);
-    groups_.erase(key_of(queue_key, group));
+    groups_.erase(group_key(queue_key, group));
 }
 
 void SeededGroups::forget(const std::string& queue_key) {
-    const auto prefix = key_of(queue_key, "");
+    const auto prefix = group_key(queue_key, "");
     const std::lock_guard lock(mutex_);
     std::erase_if(groups_, [&](const auto& entry) { return entry.first.starts_with(prefix); });
 }

@@ -19,7 +19,7 @@ constexpr auto kSweepInterval = 10s;
 /// short-lived partitions would fill the cache.
 constexpr std::size_t kSmall = 256;
 constexpr auto kMaxIdleIfSmall = 5min;
-constexpr auto kWarningInterval = 60s;
+constexpr auto kCacheWarningInterval = 60s;
 /// The list and map nodes of an entry, with the allocator's overhead.
 constexpr std::size_t kNodeBytes = 128;
 
@@ -65,7 +65,7 @@ bool DedupCache::learn(const std::string& key, std::string_view hashes, const Ve
     const bool start_sweeping = !entries_.empty() && !std::exchange(sweeping_, true);
     const bool warn = !fitted && options_.warn && clock_.now() >= next_warning_;
     if (warn) {
-        next_warning_ = clock_.now() + kWarningInterval;
+        next_warning_ = clock_.now() + kCacheWarningInterval;
     }
     lock.unlock();
     if (start_sweeping) {

@@ -11,16 +11,15 @@ namespace queen::broker {
 namespace {
 
 using namespace store;
-using Name = PendingLimits::Name;
 
-constexpr std::chrono::seconds kWarnEvery{60};
+constexpr std::chrono::seconds kLimitWarningInterval{60};
 
 struct NameArgument {
     Tenant tenant;
     Text queue;
 };
 
-const Query<std::vector<Name>()> kLimitedQueues{
+const Query<std::vector<PendingLimits::Name>()> kLimitedQueues{
     "limited_queues", "select tenant_id::text, queue from queen.limited_queues_v1()", kRead};
 // A push may wait for this one, so it must not queue behind reports.
 const Query<std::vector<bool>(std::vector<NameArgument>)> kQueuesFull{
@@ -50,7 +49,7 @@ Task<SteadyTime> PendingLimits::run_round() {
 
 void PendingLimits::report(const std::string& error) {
     if (const SteadyTime now = clock_.now(); now >= next_warning_) {
-        next_warning_ = now + kWarnEvery;
+        next_warning_ = now + kLimitWarningInterval;
         warn_("cannot check maxPending, so the last result stands: " + error);
     }
 }
@@ -74,7 +73,7 @@ Task<Result<void>> PendingLimits::admit(const PushRequest& request) {
 }
 
 /// @return the queues that are active
-std::vector<Name> PendingLimits::replace_queues(std::vector<Name> limited) {
+std::vector<PendingLimits::Name> PendingLimits::replace_queues(std::vector<Name> limited) {
     std::unordered_map<std::string, Queue> queues;
     for (Name& name : limited) {
         auto key = queue_key(name.tenant, name.queue);
@@ -99,8 +98,8 @@ std::vector<Name> PendingLimits::replace_queues(std::vector<Name> limited) {
 
 /// Marks the request's queues that have a limit as active, and adds their keys to `keys`.
 /// @return those that were not active, and so have no current count
-std::vector<Name> PendingLimits::activate(const PushRequest& request,
-                                          std::vector<std::string>& keys) {
+std::vector<PendingLimits::Name> PendingLimits::activate(const PushRequest& request,
+                                                         std::vector<std::string>& keys) {
     std::unordered_set<std::string_view> names;
     for (const PushItem& item : request.items) {
         names.insert(item.queue);

@@ -48,14 +48,14 @@ PopRequest next_pop(const Move& move) {
 }
 
 /// The transaction that moves a delivery, with the bytes that it points to.
-struct Batch {
+struct MovedBatch {
     TransactionRequest transaction;
     std::deque<std::string> bytes;
     std::set<std::string> destinations;
 };
 
 /// @errors conflict: the move cannot continue
-Result<void> fill(Batch& batch, Delivery& delivery, const Move& move) {
+Result<void> fill(MovedBatch& batch, Delivery& delivery, const Move& move) {
     batch.transaction.tenant = move.tenant;
     for (std::size_t i = 0; i < delivery.partitions(); ++i) {
         const Delivery::Partition partition = delivery.partition(i);
@@ -90,7 +90,7 @@ Result<void> fill(Batch& batch, Delivery& delivery, const Move& move) {
 /// @errors conflict: the move cannot continue
 Task<Result<std::int64_t>> move_batch(Engine& engine, const Move& move) {
     QUEEN_TRY(Delivery delivery, engine.pop.pop(next_pop(move)));
-    Batch batch;
+    MovedBatch batch;
     QUEEN_CHECK(fill(batch, delivery, move));
     for (const std::string& queue : batch.destinations) { // the push would create it
         const bool valid = check_name("queue", queue).has_value();

@@ -16,7 +16,7 @@ constexpr auto kFirstBackoff = 100ms;
 constexpr auto kMaxBackoff = 1000ms;
 /// Keeps a record, with its encryption overhead, far below the 4 GiB that its header can describe.
 constexpr std::size_t kMaxRequestBytes = 1u << 30;
-constexpr std::size_t kMessageOverhead = 128;
+constexpr std::size_t kSpooledOverhead = 128;
 
 } // namespace
 
@@ -280,7 +280,7 @@ Result<Files::Records> Spool::encode(Job& job) {
                             Frame{result.message_id, item.trace_id, item.transaction_id,
                                   request.producer_sub, content}});
         record.partitions.push_back(job.partitions[i]);
-        bytes += kMessageOverhead + item.queue.size() + item.partition.size() +
+        bytes += kSpooledOverhead + item.queue.size() + item.partition.size() +
                  item.transaction_id.size() + request.producer_sub.size() + content.size();
     }
     if (bytes > kMaxRequestBytes) {

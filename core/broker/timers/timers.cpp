@@ -15,7 +15,7 @@ namespace {
 using namespace store;
 
 /// The most attempts of a statement that keeps losing races.
-constexpr int kAttempts = 3;
+constexpr int kTimerAttempts = 3;
 
 struct VerdictRow {
     std::string status;
@@ -140,7 +140,7 @@ Timers::apply(std::string_view tenant, std::string_view producer, std::span<Time
             notify_driver(verdicts);
             co_return verdicts;
         }
-        if (!lost_a_race(rows.error()) || attempt == kAttempts) {
+        if (!lost_a_race(rows.error()) || attempt == kTimerAttempts) {
             co_return fail(std::move(rows.error()));
         }
     }

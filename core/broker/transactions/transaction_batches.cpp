@@ -14,7 +14,7 @@ namespace {
 using namespace store;
 using Member = TransactionBatches::Member;
 using Members = std::span<const Member* const>;
-using Outcomes = TransactionBatches::Batcher::Outcomes;
+using BatchOutcomes = TransactionBatches::Batcher::Outcomes;
 
 // A weight stands for the time that a transaction adds to its batch. These are guesses.
 constexpr std::size_t kBatchWeight = 256;
@@ -36,7 +36,7 @@ struct SegmentOwner {
     std::int32_t unit;
     Tenant tenant;
 };
-struct CycleArguments {
+struct BatchedCycle {
     std::int32_t unit;
     Tenant tenant;
     Uuid query_id, partition_id;
@@ -86,7 +86,7 @@ struct BatchRow {
 };
 
 const Query<BatchRow(std::vector<RunArguments>, std::vector<SegmentOwner>,
-                     std::vector<SegmentArguments>, std::vector<CycleArguments>,
+                     std::vector<SegmentArguments>, std::vector<BatchedCycle>,
                      std::vector<StateArguments>, bool wait)>
     kCommit{"transaction_multi",
             "select * from queen.log_transactions_v1($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, "
@@ -116,7 +116,7 @@ public:
             owners.push_back({unit_of(shared.owner), tenant});
         }
         std::vector<RunArguments> runs;
-        std::vector<CycleArguments> cycles;
+        std::vector<BatchedCycle> cycles;
         std::vector<StateArguments> state;
         bool stores = false;
         for (const Taken& taken : taken_) {
@@ -137,7 +137,7 @@ public:
             .adding(stores ? Growth::data : Growth::none);
     }
 
-    Outcomes read(BatchRow& row, const SegmentWriter& writer) {
+    BatchOutcomes read(BatchRow& row, const SegmentWriter& writer) {
         const auto committed = [&](std::size_t member) {
             return std::ranges::count(row.failed, unit_of(member)) == 0;
         };
@@ -149,7 +149,7 @@ public:
                 appended[i] = {outcome.partition_id, outcome.base, outcome.created_at};
             }
         }
-        Outcomes outcomes(members_.size());
+        BatchOutcomes outcomes(members_.size());
         std::size_t next_run = 0;
         for (const Taken& taken : taken_) {
             auto& outcome = outcomes[taken.index].emplace();
@@ -176,12 +176,12 @@ public:
 
     /// The outcomes after a rollback. With `partly_stored`, a unit with several segments caused it,
     /// so the other units join the next batch.
-    Outcomes rolled_back(bool partly_stored) {
+    BatchOutcomes rolled_back(bool partly_stored) {
         std::vector<std::size_t> segments(members_.size());
         for (const Shared& shared : shared_) {
             ++segments[root_of(shared.owner)];
         }
-        Outcomes outcomes(members_.size());
+        BatchOutcomes outcomes(members_.size());
         for (const Taken& taken : taken_) {
             if (!partly_stored || segments[root_of(taken.index)] > 1) {
                 outcomes[taken.index].emplace();
@@ -293,7 +293,7 @@ private:
     std::set<std::pair<Uuid, std::string_view>> cursors_;
 };
 
-std::size_t weight_of(const PreparedTransaction& transaction) {
+std::size_t transaction_weight(const PreparedTransaction& transaction) {
     const TransactionRequest& request = transaction.request;
     constexpr std::size_t kItemBytes = 128;
     std::size_t bytes = (request.pushes.size() + request.acks.size()) * kItemBytes;
@@ -333,7 +333,7 @@ TransactionBatches::make_batcher(bool wait, std::size_t max_batches) {
 
 std::optional<Member> TransactionBatches::admit(const PreparedTransaction& transaction) const {
     const TransactionRequest& request = transaction.request;
-    Member member{.transaction = &transaction, .weight = weight_of(transaction)};
+    Member member{.transaction = &transaction, .weight = transaction_weight(transaction)};
     if (!request.timers.empty() || !request.kv.empty() || !request.positions.empty() ||
         (request.cycle && request.acks.empty()) || member.weight > kMaxMemberWeight) {
         return std::nullopt;
@@ -377,7 +377,8 @@ TransactionBatches::try_commit(const PreparedTransaction& transaction) {
     QUEEN_RETURN(waiting_.at(group)->submit(&*member, deadline));
 }
 
-Task<Result<Outcomes>> TransactionBatches::run(bool wait, Members members, SteadyTime deadline) {
+Task<Result<BatchOutcomes>> TransactionBatches::run(bool wait, Members members,
+                                                    SteadyTime deadline) {
     Plan plan(members);
     const std::string_view owner =
         wait ? members.front()->transaction->request.tenant : std::string_view("transactions");

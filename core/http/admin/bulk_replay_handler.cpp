@@ -119,7 +119,7 @@ Reply bulk_reply(const broker::BulkReplay& result) {
     return reply;
 }
 
-Response post_replay(Call& call) {
+Response post_bulk_replay(Call& call) {
     QUEEN_TRY(const auto request, bad_body(read_request(call.request().body)));
     if (request.queue) {
         QUEEN_CHECK(call.queues().check(*request.queue));
@@ -129,14 +129,14 @@ Response post_replay(Call& call) {
     co_return bulk_reply(result);
 }
 
-constexpr Route kRoutes[] = {
-    {"POST", "/api/v1/dlq/replay", Level::read_write, post_replay},
+constexpr Route kBulkReplayRoutes[] = {
+    {"POST", "/api/v1/dlq/replay", Level::read_write, post_bulk_replay},
 };
 
 } // namespace
 
 std::span<const Route> bulk_replay_routes() {
-    return kRoutes;
+    return kBulkReplayRoutes;
 }
 
 } // namespace queen::http

@@ -13,11 +13,12 @@ using json::Kind;
 using Type = QueueOption::Type;
 using Checked = tl::expected<void, ConfigurationError>;
 
-tl::unexpected<ConfigurationError> reject(Error error, std::string_view option = {}) {
+tl::unexpected<ConfigurationError> configuration_error(Error error, std::string_view option = {}) {
     return tl::unexpected(ConfigurationError{std::move(error), std::string(option)});
 }
-tl::unexpected<ConfigurationError> reject(std::string message, std::string_view option = {}) {
-    return reject(Error{Errc::invalid_argument, std::move(message), {}}, option);
+tl::unexpected<ConfigurationError> configuration_error(std::string message,
+                                                       std::string_view option = {}) {
+    return configuration_error(Error{Errc::invalid_argument, std::move(message), {}}, option);
 }
 
 /// A value as an error message shows it.
@@ -91,19 +92,21 @@ Checked check_names(BodyValue root, BodyValue nested) {
             continue;
         }
         if (find_queue_option(name) == nullptr) {
-            return reject("unknown key \"" + name + "\"; allowed: queue, mode, options, " +
-                              queue_option_names(),
-                          name);
+            return configuration_error("unknown key \"" + name +
+                                           "\"; allowed: queue, mode, options, " +
+                                           queue_option_names(),
+                                       name);
         }
         if (nested.given()) {
-            return reject(name + " must be inside options when options is present", name);
+            return configuration_error(name + " must be inside options when options is present",
+                                       name);
         }
     }
     for (const auto& member : nested) {
         const std::string name(member.name);
         if (!is_queue_label(name) && find_queue_option(name) == nullptr) {
-            return reject("unknown option \"" + name + "\"; allowed: " + queue_option_names(),
-                          name);
+            return configuration_error(
+                "unknown option \"" + name + "\"; allowed: " + queue_option_names(), name);
         }
     }
     return {};
@@ -121,7 +124,7 @@ Checked write_labels(json::Writer& writer, BodyValue root, BodyValue options, bo
                                    ? read_label(name, value.text())
                                    : fail(not_allowed(name, "a string", shown(value)));
             if (!label) {
-                return reject(label.error(), name);
+                return configuration_error(label.error(), name);
             }
             writer.key(name).string(*label);
         }
@@ -137,7 +140,7 @@ Checked write_options(json::Writer& writer, BodyValue options, bool merge, bool 
         } else if (value.given()) {
             const auto checked = read_queue_option(option, value, has_key);
             if (!checked) {
-                return reject(checked.error(), option.name);
+                return configuration_error(checked.error(), option.name);
             }
             writer.key(option.name).raw(*checked);
         }
@@ -162,11 +165,11 @@ Result<std::string> read_queue_option(const QueueOption& option, BodyValue value
 tl::expected<Configuration, ConfigurationError>
 read_configuration(std::string_view tenant, std::string_view body, bool merges, bool has_key) {
     if (body.size() > kMaxConfigureBodyBytes) {
-        return reject(Error{Errc::too_large,
-                            "a configure body must not exceed " +
-                                std::to_string(kMaxConfigureBodyBytes) + " bytes, got " +
-                                std::to_string(body.size()),
-                            {}});
+        return configuration_error(Error{Errc::too_large,
+                                         "a configure body must not exceed " +
+                                             std::to_string(kMaxConfigureBodyBytes) +
+                                             " bytes, got " + std::to_string(body.size()),
+                                         {}});
     }
     const auto root = BodyValue::parse_object(body);
     if (!root) {
@@ -180,11 +183,11 @@ read_configuration(std::string_view tenant, std::string_view body, bool merges, 
     read.queue = fields.check(read_label("queue", fields.string("queue")));
     fields.check(check_fit(tenant, read.queue, {}, {}));
     if (!fields.ok()) {
-        return reject(fields.finish().error());
+        return configuration_error(fields.finish().error());
     }
     const BodyValue nested = fields["options"];
     if (nested.given() && !nested.is(Kind::object)) {
-        return reject("options must be an object, got " + shown(nested), "options");
+        return configuration_error("options must be an object, got " + shown(nested), "options");
     }
     if (auto known = check_names(*root, nested); !known) {
         return tl::unexpected(known.error());
@@ -193,7 +196,8 @@ read_configuration(std::string_view tenant, std::string_view body, bool merges, 
                              : merges               ? "merge"
                                                     : "replace";
     if (mode != "merge" && mode != "replace") {
-        return reject(R"(mode must be "merge" or "replace", got )" + shown(fields["mode"]));
+        return configuration_error(R"(mode must be "merge" or "replace", got )" +
+                                   shown(fields["mode"]));
     }
     const BodyValue options = nested.given() ? nested : *root;
     json::Writer writer(read.options_json);

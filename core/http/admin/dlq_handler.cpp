@@ -10,10 +10,10 @@
 namespace queen::http {
 namespace {
 
-constexpr std::int32_t kDefaultLimit = 100;
+constexpr std::int32_t kDefaultDeadLetters = 100;
 
 Response get_list(Call& call) {
-    QUEEN_TRY(const PageQuery page, read_page(call.query(), kDefaultLimit));
+    QUEEN_TRY(const PageQuery page, read_page(call.query(), kDefaultDeadLetters));
     broker::DeadLetterFilter filter;
     filter.from = page.from;
     filter.to = page.to;
@@ -59,8 +59,8 @@ std::string_view trimmed(std::string_view text) {
                : text.substr(begin, text.find_last_not_of(kSpace) - begin + 1);
 }
 
-std::optional<std::string> read_name(BodyObject& body, std::string_view field,
-                                     Result<std::string> (*read)(std::string_view)) {
+std::optional<std::string> read_optional_name(BodyObject& body, std::string_view field,
+                                              Result<std::string> (*read)(std::string_view)) {
     if (!body[field].given()) {
         return std::nullopt;
     }
@@ -81,8 +81,8 @@ Result<broker::ReplayTarget> read_target(std::string_view tenant, std::string_vi
                               : root.error().message));
     }
     BodyObject body(root, {"queue", "partition", "toGroup"});
-    broker::ReplayTarget target{read_name(body, "queue", read_queue),
-                                read_name(body, "partition", read_partition),
+    broker::ReplayTarget target{read_optional_name(body, "queue", read_queue),
+                                read_optional_name(body, "partition", read_partition),
                                 body.boolean("toGroup", false)};
     body.check(check_fit(tenant, target.queue.value_or(""), {}, target.partition.value_or("")));
     return body.finish(std::move(target));
@@ -103,7 +103,7 @@ Response post_replay(Call& call) {
     co_return replay_reply(replay, {{"dlqId", letter}});
 }
 
-constexpr Route kRoutes[] = {
+constexpr Route kDlqRoutes[] = {
     {"GET", "/api/v1/dlq", Level::read_only, get_list, "list failed"},
     {"DELETE", "/api/v1/dlq", Level::read_write, purge, "purge failed"},
     {"POST", "/api/v1/dlq/:id/replay", Level::read_write, post_replay},
@@ -112,7 +112,7 @@ constexpr Route kRoutes[] = {
 } // namespace
 
 std::span<const Route> dlq_routes() {
-    return kRoutes;
+    return kDlqRoutes;
 }
 
 } // namespace queen::http

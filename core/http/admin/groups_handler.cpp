@@ -149,7 +149,7 @@ Response post_subscription(Call& call) {
     co_return json_reply(std::move(body));
 }
 
-constexpr Route kRoutes[] = {
+constexpr Route kGroupRoutes[] = {
     {"GET", "/api/v1/consumer-groups", Level::read_only, get_groups, "list failed"},
     {"GET", "/api/v1/consumer-groups/lagging", Level::read_only, get_lagging, "list failed"},
     {"GET", "/api/v1/consumer-groups/:group", Level::read_only, get_group, "group detail failed"},
@@ -167,7 +167,7 @@ constexpr Route kRoutes[] = {
 } // namespace
 
 std::span<const Route> groups_routes() {
-    return kRoutes;
+    return kGroupRoutes;
 }
 
 } // namespace queen::http

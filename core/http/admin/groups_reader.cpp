@@ -16,7 +16,7 @@ bool blank(std::string_view body) noexcept {
 }
 
 /// A blank body counts as an empty object.
-Result<BodyValue> parse_body(std::string_view body) {
+Result<BodyValue> parse_group_body(std::string_view body) {
     if (blank(body)) {
         return BodyValue::parse("{}");
     }
@@ -31,7 +31,7 @@ Result<BodyValue> parse_body(std::string_view body) {
 } // namespace
 
 tl::expected<SeekTarget, GroupBodyError> read_seek(std::string_view body, bool empty_is_end) {
-    const auto value = parse_body(body);
+    const auto value = parse_group_body(body);
     BodyObject root(value, {"toEnd", "timestamp"});
     const bool to_end = root.boolean("toEnd", empty_is_end && blank(body));
     const BodyValue timestamp = root["timestamp"];
@@ -53,7 +53,7 @@ tl::expected<SeekTarget, GroupBodyError> read_seek(std::string_view body, bool e
 }
 
 tl::expected<WallTime, GroupBodyError> read_subscription(std::string_view body) {
-    const auto value = parse_body(body);
+    const auto value = parse_group_body(body);
     BodyObject root(value, {"subscriptionTimestamp"});
     if (const auto from = parse_time(root["subscriptionTimestamp"].text())) {
         return *from;

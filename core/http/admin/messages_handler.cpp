@@ -13,11 +13,11 @@
 namespace queen::http {
 namespace {
 
-constexpr std::int32_t kDefaultLimit = 200;
+constexpr std::int32_t kDefaultMessages = 200;
 
 Response get_messages(Call& call) {
     const Query& query = call.query();
-    QUEEN_TRY(const PageQuery page, read_page(query, kDefaultLimit));
+    QUEEN_TRY(const PageQuery page, read_page(query, kDefaultMessages));
     broker::MessageFilter filter;
     filter.from = page.from;
     filter.to = page.to;
@@ -140,7 +140,7 @@ Response post_retry(Call& call) {
                            {{"partitionId", partition}, {"transactionId", address.transaction_id}});
 }
 
-constexpr Route kRoutes[] = {
+constexpr Route kMessageRoutes[] = {
     {"GET", "/api/v1/messages", Level::read_only, get_messages, "list failed"},
     {"GET", "/api/v1/messages/:partitionId/:transactionId", Level::read_only, get_message,
      "message failed"},
@@ -154,7 +154,7 @@ constexpr Route kRoutes[] = {
 } // namespace
 
 std::span<const Route> messages_routes() {
-    return kRoutes;
+    return kMessageRoutes;
 }
 
 } // namespace queen::http

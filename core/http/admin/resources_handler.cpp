@@ -183,7 +183,7 @@ Response get_depth(Call& call) {
         call.report(broker::queue_depth(call.engine(), call.tenant(), queue, group, page)));
 }
 
-constexpr Route kRoutes[] = {
+constexpr Route kResourceRoutes[] = {
     {"POST", "/api/v1/configure", Level::read_write, configure, "configure failed"},
     {"GET", "/api/v1/resources/queues", Level::read_only, get_queues, "list failed"},
     {"GET", "/api/v1/resources/queues/:queue", Level::read_only, get_detail, "queue detail failed"},
@@ -203,7 +203,7 @@ constexpr Route kRoutes[] = {
 } // namespace
 
 std::span<const Route> resources_routes() {
-    return kRoutes;
+    return kResourceRoutes;
 }
 
 } // namespace queen::http

@@ -52,7 +52,7 @@ Result<std::optional<std::string>> read_text(const Query& parameters) {
     return read_filter(parameters, "q");
 }
 
-Response get_list(Call& call) {
+Response get_matches(Call& call) {
     const List* list = find_list(call.parameter("list"));
     if (list == nullptr) {
         co_return fail(Errc::not_found,
@@ -74,14 +74,14 @@ Response get_list(Call& call) {
         broker::search_resources(call.engine(), call.tenant(), list->resource, search)));
 }
 
-constexpr Route kRoutes[] = {
-    {"GET", "/api/v1/resources/search/:list", Level::read_only, get_list, "search failed"},
+constexpr Route kSearchRoutes[] = {
+    {"GET", "/api/v1/resources/search/:list", Level::read_only, get_matches, "search failed"},
 };
 
 } // namespace
 
 std::span<const Route> search_routes() {
-    return kRoutes;
+    return kSearchRoutes;
 }
 
 } // namespace queen::http

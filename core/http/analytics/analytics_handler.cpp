@@ -10,12 +10,12 @@ namespace {
 using broker::ReportKind;
 using broker::ReportQuery;
 
-constexpr std::int32_t kDefaultLimit = 100;
+constexpr std::int32_t kDefaultQueues = 100;
 
 struct View {
     std::string_view name;
     ReportKind report;
-    std::int32_t default_limit = kDefaultLimit;
+    std::int32_t default_limit = kDefaultQueues;
 };
 
 constexpr View kViews[] = {
@@ -68,7 +68,7 @@ Result<ReportQuery> read_query(const Call& call, ReportKind report, std::int32_t
     return query;
 }
 
-Response report(Call& call, ReportKind kind, std::int32_t default_limit = kDefaultLimit) {
+Response report(Call& call, ReportKind kind, std::int32_t default_limit = kDefaultQueues) {
     if (kind == ReportKind::workers || kind == ReportKind::system || kind == ReportKind::postgres) {
         QUEEN_CHECK(check_unrestricted(call.identity()));
     }
@@ -76,11 +76,11 @@ Response report(Call& call, ReportKind kind, std::int32_t default_limit = kDefau
     QUEEN_RETURN(call.report(broker::analytics_report(call.engine(), call.tenant(), kind, query)));
 }
 
-Response get_status(Call& call) {
+Response get_dashboard(Call& call) {
     return report(call, ReportKind::status);
 }
 
-Response get_queues(Call& call) {
+Response get_status_of_queues(Call& call) {
     return report(call, ReportKind::queues);
 }
 
@@ -102,9 +102,9 @@ Response get_view(Call& call) {
     co_return error_reply(404, "no_such_route", "Not Found");
 }
 
-constexpr Route kRoutes[] = {
-    {"GET", "/api/v1/status", Level::read_only, get_status, "read failed"},
-    {"GET", "/api/v1/status/queues", Level::read_only, get_queues, "read failed"},
+constexpr Route kAnalyticsRoutes[] = {
+    {"GET", "/api/v1/status", Level::read_only, get_dashboard, "read failed"},
+    {"GET", "/api/v1/status/queues", Level::read_only, get_status_of_queues, "read failed"},
     {"GET", "/api/v1/status/queues/:queue", Level::read_only, get_queue, "read failed"},
     {"GET", "/api/v1/status/analytics", Level::read_only, get_pushes, "read failed"},
     {"GET", "/api/v1/analytics/:view", Level::read_only, get_view, "read failed"},
@@ -113,7 +113,7 @@ constexpr Route kRoutes[] = {
 } // namespace
 
 std::span<const Route> analytics_routes() {
-    return kRoutes;
+    return kAnalyticsRoutes;
 }
 
 } // namespace queen::http

@@ -48,7 +48,7 @@ Response post_positions(Call& call) {
     co_return json_reply(std::move(body));
 }
 
-constexpr Route kRoutes[] = {
+constexpr Route kFetchRoutes[] = {
     {"POST", "/api/v1/consumer-groups/positions", Level::read_only, post_positions, "read failed"},
     {"POST", "/api/v1/fetch", Level::read_only, post_fetch, "read failed"},
     {"POST", "/api/v1/partitions/changed", Level::read_only, post_changed, "read failed"},
@@ -57,7 +57,7 @@ constexpr Route kRoutes[] = {
 } // namespace
 
 std::span<const Route> fetch_routes() {
-    return kRoutes;
+    return kFetchRoutes;
 }
 
 } // namespace queen::http

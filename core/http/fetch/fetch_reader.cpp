@@ -21,7 +21,7 @@ constexpr std::size_t kMaxPositions = 65'536;
 constexpr std::int64_t kDefaultBytes = std::int64_t{1} << 20;
 constexpr std::int64_t kMaxBytes = std::int64_t{8} << 20;
 constexpr std::int64_t kMaxWaitMs = 30'000;
-constexpr std::int64_t kMaxPage = 1'000;
+constexpr std::int64_t kMaxFetchPage = 1'000;
 
 /// Partitions in all pages of one response, which keeps it to a few megabytes.
 constexpr std::size_t kMaxListed = 50'000;
@@ -85,7 +85,7 @@ Result<ChangedEntry> read_changed_entry(BodyValue value) {
         entry.bad_cursor = true;
     }
     entry.limit = static_cast<std::int32_t>(
-        std::clamp<std::int64_t>(read_count(object, "limit", kMaxPage), 1, kMaxPage));
+        std::clamp<std::int64_t>(read_count(object, "limit", kMaxFetchPage), 1, kMaxFetchPage));
     return object.finish(std::move(entry));
 }
 

@@ -15,8 +15,8 @@ using broker::KvConflict;
 using broker::KvOp;
 using broker::KvOutcome;
 
-Reply failure(int status, std::string_view error, std::string_view reason,
-              std::string_view detail) {
+Reply kv_failure(int status, std::string_view error, std::string_view reason,
+                 std::string_view detail) {
     Reply reply = json_reply({}, status);
     json::Writer writer(reply.body);
     writer.begin_object().key("error").string(error).key("reason").string(reason);
@@ -28,19 +28,19 @@ Reply failure(int status, std::string_view error, std::string_view reason,
 }
 
 Reply rejected(const Rejection& rejection, const std::string& prefix = "kv_") {
-    return failure(rejection.status(),
-                   rejection.status() == 413 ? "payload_too_large" : prefix + "bad_request",
-                   prefix + std::string(rejection.reason), rejection.detail);
+    return kv_failure(rejection.status(),
+                      rejection.status() == 413 ? "payload_too_large" : prefix + "bad_request",
+                      prefix + std::string(rejection.reason), rejection.detail);
 }
 
 Reply store_failure(const Error& error) {
     const ErrorRule rule = rule_for(error.code);
-    return failure(rule.status, rule.status == 503 ? "kv_unavailable" : "kv_error", rule.code,
-                   error.message);
+    return kv_failure(rule.status, rule.status == 503 ? "kv_unavailable" : "kv_error", rule.code,
+                      error.message);
 }
 
 Reply disabled() {
-    return failure(503, "kv_disabled", "kv_disabled", "the key-value store is disabled");
+    return kv_failure(503, "kv_disabled", "kv_disabled", "the key-value store is disabled");
 }
 
 /// Responds with the JSON of an operation, which starts only if the store is enabled.
@@ -164,7 +164,7 @@ Response locks(Call& call) {
     QUEEN_RETURN(pass_on(call, call.engine().kv.locks(call.tenant(), *ops)));
 }
 
-constexpr Route kRoutes[] = {
+constexpr Route kKvRoutes[] = {
     {"POST", "/api/v1/kv", Level::read_write, batch},
     {"GET", "/api/v1/kv/:ns/*key", Level::read_only, get_key},
     {"PUT", "/api/v1/kv/:ns/*key", Level::read_write, put_key},

@@ -8,8 +8,6 @@ namespace {
 
 using broker::LockOp;
 
-using Kind = LockOp::Kind;
-
 constexpr std::size_t kMaxOps = 64, kMaxLabelBytes = 256, kKeysPerGet = 1'000;
 constexpr std::int64_t kMaxSlots = 1'024;
 
@@ -24,14 +22,14 @@ std::string read_label(BodyObject& fields, std::string_view name, std::string_vi
     return text;
 }
 
-LockOp read_op(BodyObject& fields) {
+LockOp read_lock_op(BodyObject& fields) {
     LockOp op;
-    op.kind = static_cast<Kind>(read_op_name(fields, LockOp::kNames));
+    op.kind = static_cast<LockOp::Kind>(read_op_name(fields, LockOp::kNames));
     op.name = read_label(fields, "name", "bad_name");
     if (op.name.find('#') != std::string::npos) {
         fields.reject_as("bad_name", "name must not contain #");
     }
-    if (op.kind == Kind::acquire || op.kind == Kind::renew) {
+    if (op.kind == LockOp::Kind::acquire || op.kind == LockOp::Kind::renew) {
         if (!fields["ttlSeconds"].exists() || fields["forever"].exists()) {
             fields.reject_as("ttl_required", "ttlSeconds is required, and forever is not allowed");
         }
@@ -40,10 +38,10 @@ LockOp read_op(BodyObject& fields) {
             op.owner = read_label(fields, "owner", "bad_owner");
         }
     }
-    if (op.kind == Kind::acquire && fields["limit"].given()) {
+    if (op.kind == LockOp::Kind::acquire && fields["limit"].given()) {
         op.limit = read_integer(fields, "limit", 1, kMaxSlots, "bad_limit");
     }
-    if (op.kind == Kind::renew || op.kind == Kind::release) {
+    if (op.kind == LockOp::Kind::renew || op.kind == LockOp::Kind::release) {
         if (fields["slot"].given()) {
             op.slot = read_integer(fields, "slot", 0, kMaxSlots - 1, "bad_slot");
         }
@@ -61,11 +59,11 @@ Validated<std::vector<LockOp>> read_lock_ops(std::string_view body) {
     std::set<std::string> names;
     std::size_t keys = 0;
     return read_operations<LockOp>(body, kMaxOps, [&](BodyObject& fields) {
-        LockOp op = read_op(fields);
+        LockOp op = read_lock_op(fields);
         if (!names.insert(op.name).second) {
             fields.reject_as("duplicate_in_call", "name is already used by an earlier operation");
         }
-        keys += op.kind == Kind::get ? kKeysPerGet : static_cast<std::size_t>(op.limit);
+        keys += op.kind == LockOp::Kind::get ? kKeysPerGet : static_cast<std::size_t>(op.limit);
         if (keys > kMaxKeysPerCall) {
             fields.reject_as("too_many_keys", "the call covers more than " +
                                                   std::to_string(kMaxKeysPerCall) + " slots");

@@ -178,7 +178,7 @@ Response post_lease_changes(Call& call) {
     co_return reply;
 }
 
-constexpr Route kRoutes[] = {
+constexpr Route kAckRoutes[] = {
     {.method = "POST",
      .pattern = "/api/v1/ack",
      .level = Level::read_write,
@@ -196,7 +196,7 @@ constexpr Route kRoutes[] = {
 } // namespace
 
 std::span<const Route> ack_routes() {
-    return kRoutes;
+    return kAckRoutes;
 }
 
 } // namespace queen::http

@@ -73,7 +73,7 @@ constexpr Route pop_route(std::string_view pattern, Handle handle) {
             .head = false};
 }
 
-constexpr Route kRoutes[] = {
+constexpr Route kPopRoutes[] = {
     pop_route("/api/v1/pop/queue/:queue", pop<Shape::wildcard>),
     pop_route("/api/v1/pop/queue/:queue/partition/:partition", pop<Shape::pinned>),
     pop_route("/api/v1/pop", pop<Shape::discovery>),
@@ -82,7 +82,7 @@ constexpr Route kRoutes[] = {
 } // namespace
 
 std::span<const Route> pop_routes() {
-    return kRoutes;
+    return kPopRoutes;
 }
 
 } // namespace queen::http

@@ -10,7 +10,7 @@ namespace queen::http {
 namespace {
 
 /// A pop is a GET that changes state, so a cache must never replay its response.
-Reply uncached(std::string body, int status = 200) {
+Reply uncached_json(std::string body, int status = 200) {
     Reply reply = json_reply(std::move(body), status);
     reply.headers.emplace_back("Cache-Control", "no-store");
     return reply;
@@ -21,10 +21,10 @@ Reply uncached(std::string body, int status = 200) {
 Reply empty_reply(const broker::Delivery& delivery) {
     const auto& info = delivery.info();
     if (info.paused && delivery.request().conflation.value_or(false)) {
-        return uncached(R"({"messages":[],"paused":true,"conflation":true})");
+        return uncached_json(R"({"messages":[],"paused":true,"conflation":true})");
     }
     const bool reports = !info.paused && (info.conflates || info.conflict);
-    return reports ? uncached(render_empty_pop(delivery)) : no_messages_reply();
+    return reports ? uncached_json(render_empty_pop(delivery)) : no_messages_reply();
 }
 
 /// The failure of a claim has a body of its own.
@@ -60,7 +60,7 @@ Reply deliver(Call& call, broker::Delivery delivery) {
     }
     call.if_undelivered(
         [sent = std::make_shared<broker::Delivery>(std::move(delivery))] { sent->release(); });
-    return uncached(std::move(rendered.body));
+    return uncached_json(std::move(rendered.body));
 }
 
 } // namespace
@@ -81,7 +81,7 @@ std::optional<std::string_view> contradiction_in(const broker::PopRequest& reque
 }
 
 Reply no_messages_reply() {
-    return uncached({}, 204);
+    return uncached_json({}, 204);
 }
 
 Reply pop_reply(Call& call, Result<broker::Delivery> delivery) {

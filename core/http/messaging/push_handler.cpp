@@ -120,7 +120,7 @@ Response post_push(Call& call) {
     co_return reply;
 }
 
-constexpr Route kRoutes[] = {
+constexpr Route kPushRoutes[] = {
     {.method = "POST",
      .pattern = "/api/v1/push",
      .level = Level::write_only,
@@ -131,7 +131,7 @@ constexpr Route kRoutes[] = {
 } // namespace
 
 std::span<const Route> push_routes() {
-    return kRoutes;
+    return kPushRoutes;
 }
 
 } // namespace queen::http

@@ -13,13 +13,13 @@ namespace {
 using broker::TimerOp;
 
 constexpr std::size_t kMaxPrefixBytes = 128;
-constexpr std::int32_t kDefaultLimit = 100;
+constexpr std::int32_t kDefaultTimers = 100;
 
 Reply bad_request(std::string reason, std::string detail) {
     return timer_refusal_reply({.reason = std::move(reason), .detail = std::move(detail)});
 }
 
-Reply failure(const Error& error) {
+Reply timer_failure(const Error& error) {
     return timer_refusal_reply(timer_refusal(error));
 }
 
@@ -108,7 +108,7 @@ Response cancel_timer(Call& call) {
     QUEEN_AWAIT(const auto verdicts,
                 call.engine().timers.apply(call.tenant(), call.subject(), std::span(&op, 1)));
     if (!verdicts) {
-        co_return failure(verdicts.error());
+        co_return timer_failure(verdicts.error());
     }
     Reply reply;
     json::Writer writer(reply.body);
@@ -125,7 +125,7 @@ Response peek_timer(Call& call) {
     }
     QUEEN_AWAIT(const auto timer, call.engine().timers.peek(call.tenant(), queue, key));
     if (!timer) {
-        co_return failure(timer.error());
+        co_return timer_failure(timer.error());
     }
     Reply reply;
     json::Writer writer(reply.body);
@@ -174,7 +174,7 @@ Response count_timers(Call& call) {
     QUEEN_AWAIT(const auto count,
                 call.engine().timers.count(call.tenant(), call.parameter("queue"), *prefix));
     co_return count ? json_reply(R"({"count":)" + std::to_string(*count) + "}")
-                    : failure(count.error());
+                    : timer_failure(count.error());
 }
 
 /// In the order of due time, a cursor is that time, a space and the key.
@@ -237,11 +237,11 @@ Response list_timers(Call& call) {
     }
     const auto queue = call.parameter("queue");
     QUEEN_AWAIT(const auto page, call.engine().timers.list(call.tenant(), queue, *after,
-                                                           limit->value_or(kDefaultLimit)));
-    co_return page ? page_reply(queue, *page, after->by_due) : failure(page.error());
+                                                           limit->value_or(kDefaultTimers)));
+    co_return page ? page_reply(queue, *page, after->by_due) : timer_failure(page.error());
 }
 
-constexpr Route kRoutes[] = {
+constexpr Route kTimerRoutes[] = {
     {"POST", "/api/v1/timers", Level::write_only, change_timers},
     {"GET", "/api/v1/timers/:queue", Level::read_only, list_timers},
     {"GET", "/api/v1/timers/:queue/*timerKey", Level::read_only, peek_timer},
@@ -251,7 +251,7 @@ constexpr Route kRoutes[] = {
 } // namespace
 
 std::span<const Route> timers_routes() {
-    return kRoutes;
+    return kTimerRoutes;
 }
 
 } // namespace queen::http

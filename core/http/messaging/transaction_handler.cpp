@@ -198,14 +198,14 @@ Response post_transaction(Call& call) {
     co_return reply_for(*body, result);
 }
 
-constexpr Route kRoutes[] = {
+constexpr Route kTransactionRoutes[] = {
     {"POST", "/api/v1/transaction", Level::read_write, post_transaction},
 };
 
 } // namespace
 
 std::span<const Route> transaction_routes() {
-    return kRoutes;
+    return kTransactionRoutes;
 }
 
 } // namespace queen::http

@@ -15,20 +15,21 @@ namespace queen::http {
 namespace {
 
 /// A key and two UUIDs must fit into PostgreSQL's index entry of 2,704 bytes.
-constexpr std::size_t kMaxKeyBytes = 2600;
+constexpr std::size_t kMaxStateKeyBytes = 2600;
 constexpr std::size_t kMaxElements = kMaxPushItems;
 /// Partitions in one claim or one page.
 constexpr std::int32_t kMaxPartitions = 1000;
 constexpr std::int32_t kMaxLeaseSeconds = 604800;
 
 /// Unlike names, keys may contain control characters: the clients use them as separators.
-Result<std::string> read_key(const std::string& name, BodyValue field) {
+Result<std::string> read_state_key(const std::string& name, BodyValue field) {
     std::string key = field.text();
     if (!field.is(json::Kind::string) || key.find('\0') != std::string::npos) {
         return fail(Errc::invalid_argument, name + " must be a string without NUL");
     }
-    if (key.size() > kMaxKeyBytes) {
-        return fail(Errc::too_large, name + " exceeds " + std::to_string(kMaxKeyBytes) + " bytes");
+    if (key.size() > kMaxStateKeyBytes) {
+        return fail(Errc::too_large,
+                    name + " exceeds " + std::to_string(kMaxStateKeyBytes) + " bytes");
     }
     return key;
 }
@@ -41,14 +42,14 @@ std::optional<std::int64_t> whole_millis(std::optional<double> time) {
     return static_cast<std::int64_t>(std::clamp(*time, -kLimit, kLimit));
 }
 
-std::string read_name(BodyObject& object, std::string_view field) {
+std::string read_stream_name(BodyObject& object, std::string_view field) {
     auto name = object.required(field);
     object.check(check_name(field, name));
     return name;
 }
 
-std::int32_t read_count(BodyObject& object, const std::string& name, std::int32_t fallback,
-                        std::int32_t max) {
+std::int32_t read_cycle_count(BodyObject& object, const std::string& name, std::int32_t fallback,
+                              std::int32_t max) {
     const double count = object.number(name).value_or(fallback);
     if (count < 0 || count > max || count != std::floor(count)) {
         object.reject(name + " must be a whole number from 0 to " + std::to_string(max));
@@ -59,13 +60,13 @@ std::int32_t read_count(BodyObject& object, const std::string& name, std::int32_
 
 std::string read_consumer_group(BodyObject& object) {
     return object.string("consumer_group").empty() ? std::string(kQueueModeGroup)
-                                                   : read_name(object, "consumer_group");
+                                                   : read_stream_name(object, "consumer_group");
 }
 
 Result<void> add_state_op(BodyValue json, broker::StreamCycle& cycle) {
     BodyObject op(json, {"type", "key", "value"});
     const auto type = op.required("type");
-    auto& change = cycle.changes[op.check(read_key("key", op["key"]))];
+    auto& change = cycle.changes[op.check(read_state_key("key", op["key"]))];
     if (type == "upsert") {
         const BodyValue value = op["value"];
         change = broker::StateValue{std::string(value.given() ? value.bytes() : "null"),
@@ -78,11 +79,11 @@ Result<void> add_state_op(BodyValue json, broker::StreamCycle& cycle) {
     return op.finish();
 }
 
-Result<void> add_push(BodyValue json, broker::TransactionRequest& transaction) {
+Result<void> add_cycle_push(BodyValue json, broker::TransactionRequest& transaction) {
     BodyObject fields(
         json, {"queue", "partition", "payload", "data", "transactionId", "messageId", "traceId"});
     broker::PushItem& item = transaction.pushes.emplace_back();
-    item.queue = read_name(fields, "queue");
+    item.queue = read_stream_name(fields, "queue");
     item.partition = fields.check(read_partition(fields.string("partition")));
     fields.check(check_fit(transaction.tenant, item.queue, {}, item.partition));
     item.transaction_id = fields.string("transactionId");
@@ -97,7 +98,7 @@ Result<void> add_push(BodyValue json, broker::TransactionRequest& transaction) {
     return fields.finish();
 }
 
-Result<void> add_ack(BodyValue json, CycleBody& body) {
+Result<void> add_cycle_ack(BodyValue json, CycleBody& body) {
     BodyObject fields(json, {"transactionId", "offset", "leaseId", "status", "count", "error"});
     broker::AckItem item;
     item.partition_id = to_string(body.cycle.partition_id);
@@ -116,7 +117,8 @@ Result<void> add_ack(BodyValue json, CycleBody& body) {
     if (!fields.string("error").empty()) {
         item.error = read_reason(fields["error"]);
     }
-    body.cycle.ack_count = read_count(fields, "count", 0, std::numeric_limits<std::int32_t>::max());
+    body.cycle.ack_count =
+        read_cycle_count(fields, "count", 0, std::numeric_limits<std::int32_t>::max());
     body.transaction.acks.push_back({std::move(item), body.cycle.group});
     return fields.finish();
 }
@@ -126,9 +128,9 @@ Result<void> add_ack(BodyValue json, CycleBody& body) {
 Result<broker::StreamQuery> read_stream_query(std::string_view body) {
     BodyObject root(body, {"name", "source_queue", "sink_queue", "config_hash", "reset"});
     broker::StreamQuery query;
-    query.name = read_name(root, "name");
-    query.source_queue = read_name(root, "source_queue");
-    query.config_hash = read_name(root, "config_hash");
+    query.name = read_stream_name(root, "name");
+    query.source_queue = read_stream_name(root, "source_queue");
+    query.config_hash = read_stream_name(root, "config_hash");
     query.sink_queue = root.check(read_label("sink_queue", root.string("sink_queue")));
     query.reset = root.boolean("reset", false);
     return root.finish(std::move(query));
@@ -140,12 +142,12 @@ Result<broker::StateFilter> read_state_filter(std::string_view body) {
     filter.query_id = root.uuid("query_id");
     filter.partition_id = root.uuid("partition_id");
     root.each("keys", kMaxElements, [&](BodyValue element) {
-        return read_key("key", element).map([&](std::string key) {
+        return read_state_key("key", element).map([&](std::string key) {
             filter.keys.push_back(std::move(key));
         });
     });
     if (root["key_prefix"].given()) {
-        filter.key_prefix = root.check(read_key("key_prefix", root["key_prefix"]));
+        filter.key_prefix = root.check(read_state_key("key_prefix", root["key_prefix"]));
     }
     filter.ripe_at = whole_millis(root.number("ripe_at_or_before"));
     return root.finish(std::move(filter));
@@ -158,8 +160,9 @@ Result<broker::StatePartitions> read_state_partitions(std::string_view body) {
         page.after = root.uuid("after");
     }
     constexpr auto kAny = std::numeric_limits<std::int32_t>::max();
-    page.limit = std::clamp(read_count(root, "limit", kMaxPartitions, kAny), 1, kMaxPartitions);
-    page.untouched = std::chrono::milliseconds(read_count(root, "untouched_for_ms", 0, kAny));
+    page.limit =
+        std::clamp(read_cycle_count(root, "limit", kMaxPartitions, kAny), 1, kMaxPartitions);
+    page.untouched = std::chrono::milliseconds(read_cycle_count(root, "untouched_for_ms", 0, kAny));
     return root.finish(page);
 }
 
@@ -178,7 +181,7 @@ Result<broker::StreamClaim> read_stream_claim(std::string_view body) {
         return {};
     });
     claim.group = read_consumer_group(root);
-    claim.lease_seconds = read_count(root, "lease_seconds", 0, kMaxLeaseSeconds);
+    claim.lease_seconds = read_cycle_count(root, "lease_seconds", 0, kMaxLeaseSeconds);
     return root.finish(std::move(claim));
 }
 
@@ -196,10 +199,10 @@ Result<CycleBody> read_cycle(std::string_view tenant, std::shared_ptr<const std:
         return add_state_op(op, read.cycle);
     });
     root.each("push_items", kMaxElements,
-              [&](BodyValue item) { return add_push(item, read.transaction); });
+              [&](BodyValue item) { return add_cycle_push(item, read.transaction); });
     read.cycle.group = read_consumer_group(root);
     if (root["ack"].given()) {
-        if (const auto ok = add_ack(root["ack"], read); !ok) {
+        if (const auto ok = add_cycle_ack(root["ack"], read); !ok) {
             root.reject("ack: " + ok.error().message, ok.error().code);
         }
     }

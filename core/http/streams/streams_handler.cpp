@@ -117,7 +117,7 @@ Response post_cycle(Call& call) {
     co_return reply;
 }
 
-constexpr Route kRoutes[] = {
+constexpr Route kStreamRoutes[] = {
     {"POST", "/streams/v1/queries", Level::read_write, post_query, "register failed"},
     {"POST", "/streams/v1/state/get", Level::read_only, post_state_get, "state read failed"},
     {"POST", "/streams/v1/state/partitions", Level::read_only, post_state_partitions,
@@ -129,7 +129,7 @@ constexpr Route kRoutes[] = {
 } // namespace
 
 std::span<const Route> streams_routes() {
-    return kRoutes;
+    return kStreamRoutes;
 }
 
 } // namespace queen::http

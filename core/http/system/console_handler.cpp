@@ -43,7 +43,7 @@ Response console_asset(Call& call) {
     co_return serve(call.services(), "console/" + std::string(call.parameter("file")));
 }
 
-constexpr Route kRoutes[] = {
+constexpr Route kConsoleRoutes[] = {
     {"GET", "/", Level::open, console_page},
     {"GET", "/console/:file", Level::open, console_asset},
 };
@@ -51,7 +51,7 @@ constexpr Route kRoutes[] = {
 } // namespace
 
 std::span<const Route> console_routes() {
-    return kRoutes;
+    return kConsoleRoutes;
 }
 
 } // namespace queen::http

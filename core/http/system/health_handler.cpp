@@ -57,7 +57,7 @@ Response get_status(Call& call) {
     co_return json_reply(std::move(body));
 }
 
-constexpr Route kRoutes[] = {
+constexpr Route kHealthRoutes[] = {
     {"GET", "/health", Level::page, get_health},
     {"GET", "/health/live", Level::open, get_liveness},
     {"GET", "/health/ready", Level::open, get_readiness},
@@ -67,7 +67,7 @@ constexpr Route kRoutes[] = {
 } // namespace
 
 std::span<const Route> health_routes() {
-    return kRoutes;
+    return kHealthRoutes;
 }
 
 } // namespace queen::http

@@ -71,7 +71,7 @@ Response auth_logout(Call& /*call*/) {
     co_return json_reply(R"({"ok":true})");
 }
 
-constexpr Route kRoutes[] = {
+constexpr Route kIdentityRoutes[] = {
     {"GET", "/auth/me", Level::open, auth_me},
     {"GET", "/auth/login", Level::open, auth_login},
     {"POST", "/auth/logout", Level::open, auth_logout},
@@ -80,7 +80,7 @@ constexpr Route kRoutes[] = {
 } // namespace
 
 std::span<const Route> identity_routes() {
-    return kRoutes;
+    return kIdentityRoutes;
 }
 
 } // namespace queen::http

@@ -39,7 +39,7 @@ Response get_mesh(Call& call) {
     co_return written_by(call.services().mesh);
 }
 
-constexpr Route kRoutes[] = {
+constexpr Route kMetricsRoutes[] = {
     {"GET", "/metrics", Level::page, get_metrics},
     {"GET", "/metrics/prometheus", Level::page, get_prometheus},
     {"GET", "/api/v1/system/candidates", Level::admin, get_candidates},
@@ -49,7 +49,7 @@ constexpr Route kRoutes[] = {
 } // namespace
 
 std::span<const Route> metrics_routes() {
-    return kRoutes;
+    return kMetricsRoutes;
 }
 
 } // namespace queen::http

@@ -9,14 +9,14 @@ Response openapi(Call& /*call*/) {
     co_return json_reply(std::string(openapi_document()));
 }
 
-constexpr Route kRoutes[] = {
+constexpr Route kOpenapiRoutes[] = {
     {"GET", "/openapi.json", Level::open, openapi},
 };
 
 } // namespace
 
 std::span<const Route> openapi_routes() {
-    return kRoutes;
+    return kOpenapiRoutes;
 }
 
 } // namespace queen::http

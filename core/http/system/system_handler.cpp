@@ -178,7 +178,7 @@ Response post_reload(Call& call) {
     co_return json_reply(std::move(report));
 }
 
-constexpr Route kRoutes[] = {
+constexpr Route kSystemRoutes[] = {
     {"GET", "/api/v1/system/maintenance", Level::admin, get_maintenance},
     {"POST", "/api/v1/system/maintenance", Level::admin, post_maintenance,
      "push maintenance failed"},
@@ -196,7 +196,7 @@ constexpr Route kRoutes[] = {
 } // namespace
 
 std::span<const Route> system_routes() {
-    return kRoutes;
+    return kSystemRoutes;
 }
 
 } // namespace queen::http

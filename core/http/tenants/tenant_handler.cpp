@@ -24,14 +24,14 @@ Response delete_tenant(Call& call) {
     co_return json_reply(std::move(body));
 }
 
-constexpr Route kRoutes[] = {
+constexpr Route kTenantRoutes[] = {
     {"DELETE", "/api/v1/resources/tenant", Level::admin, delete_tenant, "delete failed"},
 };
 
 } // namespace
 
 std::span<const Route> tenant_routes() {
-    return kRoutes;
+    return kTenantRoutes;
 }
 
 } // namespace queen::http

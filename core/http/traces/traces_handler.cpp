@@ -18,9 +18,9 @@ using broker::TracePage;
 constexpr std::size_t kMaxDataBytes = std::size_t{64} << 10;
 constexpr std::size_t kMaxNames = 32;
 
-constexpr std::int32_t kDefaultLimit = 100;
+constexpr std::int32_t kDefaultTraces = 100;
 
-std::vector<std::string> read_names(BodyObject& body) {
+std::vector<std::string> read_trace_names(BodyObject& body) {
     std::vector<std::string> names;
     const auto add = [&names](BodyValue name) -> Result<void> {
         if (!name.is(json::Kind::string)) {
@@ -55,7 +55,7 @@ Result<Trace> read_trace(std::string_view text) {
     if (trace.event_type.empty()) {
         trace.event_type = "info";
     }
-    trace.names = read_names(body);
+    trace.names = read_trace_names(body);
     if (!body["data"].given()) {
         body.reject("data is required");
     } else if (body["data"].bytes().size() > kMaxDataBytes) {
@@ -79,7 +79,7 @@ Response post_trace(Call& call) {
 }
 
 Result<TracePage> read_trace_page(const Call& call) {
-    return read_page(call.query(), kDefaultLimit).map([](const PageQuery& page) {
+    return read_page(call.query(), kDefaultTraces).map([](const PageQuery& page) {
         return TracePage{page.limit, page.offset};
     });
 }
@@ -106,7 +106,7 @@ Response get_of_message(Call& call) {
         call.report(broker::traces_of_message(call.engine(), call.tenant(), partition, id, page)));
 }
 
-constexpr Route kRoutes[] = {
+constexpr Route kTraceRoutes[] = {
     {"POST", "/api/v1/traces", Level::read_write, post_trace, "trace failed"},
     {"GET", "/api/v1/traces/names", Level::read_only, get_names, "read failed"},
     {"GET", "/api/v1/traces/by-name/:name", Level::read_only, get_by_name, "read failed"},
@@ -117,7 +117,7 @@ constexpr Route kRoutes[] = {
 } // namespace
 
 std::span<const Route> traces_routes() {
-    return kRoutes;
+    return kTraceRoutes;
 }
 
 } // namespace queen::http

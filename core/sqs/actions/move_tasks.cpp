@@ -143,7 +143,7 @@ Response cancel_move(Call& call) {
     co_return output;
 }
 
-constexpr Action kActions[] = {
+constexpr Action kMoveTaskActions[] = {
     {"StartMessageMoveTask", auth::Level::read_write, Action::Target::chosen, start_move},
     {"ListMessageMoveTasks", auth::Level::read_only, Action::Target::chosen, list_moves},
     {"CancelMessageMoveTask", auth::Level::read_write, Action::Target::chosen, cancel_move},
@@ -152,7 +152,7 @@ constexpr Action kActions[] = {
 } // namespace
 
 std::span<const Action> move_actions() {
-    return kActions;
+    return kMoveTaskActions;
 }
 
 } // namespace queen::sqs

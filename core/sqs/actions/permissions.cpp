@@ -83,7 +83,7 @@ Response remove_permission(Call& call) {
     QUEEN_RETURN(update_policy(call, label, nullptr));
 }
 
-constexpr Action kActions[] = {
+constexpr Action kPermissionActions[] = {
     {"AddPermission", auth::Level::read_write, Action::Target::queue, add_permission},
     {"RemovePermission", auth::Level::read_write, Action::Target::queue, remove_permission},
 };
@@ -91,7 +91,7 @@ constexpr Action kActions[] = {
 } // namespace
 
 std::span<const Action> permission_actions() {
-    return kActions;
+    return kPermissionActions;
 }
 
 } // namespace queen::sqs

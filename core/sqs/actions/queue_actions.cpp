@@ -287,7 +287,7 @@ Response delete_queue(Call& call) {
     co_return Value{};
 }
 
-constexpr Action kActions[] = {
+constexpr Action kQueueActions[] = {
     {"CreateQueue", Level::read_write, Target::chosen, create_queue},
     {"GetQueueUrl", Level::open, Target::chosen, get_queue_url},
     {"ListQueues", Level::read_only, Target::chosen, list_queues},
@@ -304,7 +304,7 @@ constexpr Action kActions[] = {
 } // namespace
 
 std::span<const Action> queue_actions() {
-    return kActions;
+    return kQueueActions;
 }
 
 } // namespace queen::sqs

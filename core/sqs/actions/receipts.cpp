@@ -104,7 +104,7 @@ constexpr EntriesHandler kDelete = acknowledge<AckStatus::completed>;
 constexpr EntriesHandler kChange = acknowledge<AckStatus::extend>;
 constexpr auto kLevel = auth::Level::read_write;
 
-constexpr Action kActions[] = {
+constexpr Action kReceiptActions[] = {
     {"DeleteMessage", kLevel, Action::Target::messages, single<kDelete>},
     {"DeleteMessageBatch", kLevel, Action::Target::messages, batch<kDelete>},
     {"ChangeMessageVisibility", kLevel, Action::Target::messages, single<kChange>},
@@ -129,7 +129,7 @@ broker::AckItem extension_of(const Receipt& receipt, seconds timeout) {
 }
 
 std::span<const Action> receipt_actions() {
-    return kActions;
+    return kReceiptActions;
 }
 
 } // namespace queen::sqs

@@ -111,8 +111,8 @@ StringMap system_attributes(const Call& call, const broker::DeliveredMessage& st
     return all;
 }
 
-Received describe(const Call& call, const Options& options, const Receipt& receipt,
-                  const broker::DeliveredMessage& stored, std::string_view partition) {
+Received describe_message(const Call& call, const Options& options, const Receipt& receipt,
+                          const broker::DeliveredMessage& stored, std::string_view partition) {
     Message message = from_stored(
         stored.payload,
         options.system_names.empty() && options.attribute_filters.empty() ? "" : stored.headers);
@@ -154,7 +154,7 @@ Task<ApiResult<std::vector<Received>>> take_messages(Call& call, const Options& 
         receipt.partition_id = partition.id;
         const auto visit = [&](const broker::DeliveredMessage& message) {
             receipt.offset = message.offset;
-            messages.push_back(describe(call, options, receipt, message, partition.name));
+            messages.push_back(describe_message(call, options, receipt, message, partition.name));
         };
         for (const std::string& problem : delivery.read(i, visit)) {
             Poco::Logger::get("sqs").error(damage = problem);
@@ -245,7 +245,7 @@ Task<Result<std::vector<Received>>> repeat_attempt(Call& call, const Options& op
     for (Received& message : messages) {
         const auto visit = [&](broker::DeliveredMessage stored) {
             stored.attempt = message.attempt;
-            message = describe(call, options, message.receipt, stored, message.group);
+            message = describe_message(call, options, message.receipt, stored, message.group);
         };
         QUEEN_CHECK(broker::visit_message(call.engine, message.receipt.partition_id,
                                           message.receipt.offset, visit));
@@ -281,14 +281,14 @@ Response receive_message(Call& call) {
     co_return output;
 }
 
-constexpr Action kActions[] = {
+constexpr Action kReceiveActions[] = {
     {"ReceiveMessage", auth::Level::read_write, Action::Target::messages, receive_message},
 };
 
 } // namespace
 
 std::span<const Action> receive_actions() {
-    return kActions;
+    return kReceiveActions;
 }
 
 } // namespace queen::sqs

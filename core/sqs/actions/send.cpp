@@ -154,7 +154,7 @@ Task<ApiResult<Results>> send(Call& call, Entries entries) {
     co_return results;
 }
 
-constexpr Action kActions[] = {
+constexpr Action kSendActions[] = {
     {"SendMessage", auth::Level::write_only, Action::Target::messages, single<send>},
     {"SendMessageBatch", auth::Level::write_only, Action::Target::messages, batch<send>},
 };
@@ -162,7 +162,7 @@ constexpr Action kActions[] = {
 } // namespace
 
 std::span<const Action> send_actions() {
-    return kActions;
+    return kSendActions;
 }
 
 } // namespace queen::sqs

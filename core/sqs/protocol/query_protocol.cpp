@@ -13,7 +13,7 @@ using Kind = Value::Kind;
 
 // The largest valid request has about 400 parameters, whose names have up to 6 parts.
 constexpr std::size_t kMaxParameters = 1'000;
-constexpr std::size_t kMaxDepth = 8;
+constexpr std::size_t kMaxNameParts = 8;
 
 constexpr std::string_view kProlog = R"(<?xml version="1.0"?>)";
 constexpr std::string_view kNamespace = R"( xmlns="http://queue.amazonaws.com/doc/2012-11-05/")";
@@ -54,7 +54,7 @@ constexpr Collection kCollections[] = {
 /// Stores a value under the parts of a dotted name.
 bool insert(Value& root, std::string_view name, std::string value) {
     Value* node = &root;
-    for (std::size_t depth = 0; depth < kMaxDepth; ++depth) {
+    for (std::size_t depth = 0; depth < kMaxNameParts; ++depth) {
         const std::string_view part = name.substr(0, name.find('.'));
         node->kind = Kind::object;
         const auto found = std::ranges::find(node->children, part, &Value::name);

@@ -1,18 +1,11 @@
 #include "store/pool/connect_backoff.hpp"
 
-#include <Poco/Logger.h>
+#include "store/loggers.hpp"
 
 #include <algorithm>
 #include <utility>
 
 namespace queen::store {
-namespace {
-
-Poco::Logger& logger() {
-    return Poco::Logger::get("queen.executor");
-}
-
-} // namespace
 
 SteadyTime ConnectBackoff::next_limit_probe(SteadyTime now) const {
     if (!limit_.active) {
@@ -48,7 +41,7 @@ void ConnectBackoff::end_attempt(Attempt attempt, const Result<void>& connected,
     }
     if (connected) {
         if (outage_.active) {
-            logger().information("database connection restored");
+            executor_logger().information("database connection restored");
         }
         outage_ = {};
         return;
@@ -65,7 +58,7 @@ void ConnectBackoff::end_attempt(Attempt attempt, const Result<void>& connected,
 void ConnectBackoff::extend_outage(const std::string& error, SteadyTime now) {
     if (!outage_.active) {
         outage_.backoff = first_;
-        logger().error("cannot connect to the database error=\"" + error + "\"");
+        executor_logger().error("cannot connect to the database error=\"" + error + "\"");
     } else if (now >= outage_.retry_at) { // concurrent failures count once
         outage_.backoff = std::min(outage_.backoff * 2, longest_);
     }
@@ -76,9 +69,10 @@ void ConnectBackoff::extend_outage(const std::string& error, SteadyTime now) {
 
 void ConnectBackoff::statement_succeeded(std::size_t pool_size) {
     if (limit_.active && !std::exchange(limit_.logged, true)) {
-        logger().warning("the database accepts fewer connections than database.sessions; using "
-                         "those that are open sessions=" +
-                         std::to_string(pool_size) + " error=\"" + limit_.error + "\"");
+        executor_logger().warning(
+            "the database accepts fewer connections than database.sessions; using "
+            "those that are open sessions=" +
+            std::to_string(pool_size) + " error=\"" + limit_.error + "\"");
     }
 }
 

@@ -2,8 +2,7 @@
 
 #include "base/assert.hpp"
 #include "base/resource_limits.hpp"
-
-#include <Poco/Logger.h>
+#include "store/loggers.hpp"
 
 #include <exception>
 #include <string_view>
@@ -15,12 +14,8 @@ namespace {
 constexpr std::array<std::string_view, kLanes> kLaneNames{"ack", "push", "pop", "admin"};
 constexpr std::chrono::seconds kSaturationWarningInterval{10};
 
-Poco::Logger& logger() {
-    return Poco::Logger::get("queen.executor");
-}
-
 void log_exception(std::string_view what, const std::exception& exception) {
-    logger().error(std::string(what) + " failed error=\"" + exception.what() + "\"");
+    executor_logger().error(std::string(what) + " failed error=\"" + exception.what() + "\"");
 }
 
 Error shutting_down() {
@@ -60,7 +55,7 @@ Executor::~Executor() {
 void Executor::post(std::function<void()> task) {
     Lock lock(mutex_);
     if (threads_.exited()) {
-        logger().debug("task dropped reason=stopped");
+        executor_logger().debug("task dropped reason=stopped");
         return;
     }
     tasks_.push_back(std::move(task));
@@ -275,7 +270,7 @@ void Executor::warn_saturated(Lane lane) {
         text += kLaneNames[i];
         text += "_waiting=" + std::to_string(jobs_.waiting(i));
     }
-    logger().warning(text);
+    executor_logger().warning(text);
 }
 
 void Executor::stop(std::chrono::milliseconds grace) {

@@ -1,6 +1,7 @@
 #include "store/pool/pg_session.hpp"
 
 #include "base/log_throttle.hpp"
+#include "store/loggers.hpp"
 #include "store/pool/cancel_request.hpp"
 #include "store/pool/conninfo.hpp"
 #include "store/pool/pg_errors.hpp"
@@ -10,7 +11,6 @@
 
 #include <Poco/Data/PostgreSQL/SessionHandle.h>
 #include <Poco/Exception.h>
-#include <Poco/Logger.h>
 #include <libpq-fe.h>
 #include <poll.h>
 #include <sys/eventfd.h>
@@ -31,10 +31,6 @@ using std::chrono::milliseconds;
 
 constexpr milliseconds kSetUpTime{5'000};
 constexpr std::chrono::seconds kTimeoutLogInterval{30};
-
-Poco::Logger& logger() {
-    return Poco::Logger::get("queen.store");
-}
 
 /// Sends a statement that has no parameters and returns binary results.
 bool send(PGconn* connection, const std::string& sql) {
@@ -251,11 +247,11 @@ void PgSession::on_notice(const PGresult* notice) {
                              error_field(notice, PG_DIAG_MESSAGE_PRIMARY) + "\"";
     if (severity == "FATAL" || severity == "PANIC") {
         quarantine(); // the server closed an idle connection
-        logger().information(text);
+        store_logger().information(text);
     } else if (severity == "WARNING") {
-        logger().warning(text);
+        store_logger().warning(text);
     } else {
-        logger().debug(text);
+        store_logger().debug(text);
     }
 }
 
@@ -319,7 +315,7 @@ Result<void> PgSession::await_result(SteadyTime& deadline, OnTimeout on_timeout)
         if (const auto sent = request_cancel(connection(), limits_.cancel_grace); sent) {
             outcome = wait_until(deadline);
         } else {
-            logger().debug("cancel request failed error=\"" + sent.error().message + "\"");
+            store_logger().debug("cancel request failed error=\"" + sent.error().message + "\"");
         }
     }
     switch (outcome) {
@@ -469,10 +465,10 @@ Result<Rows> PgSession::run(const Statement& statement, const Parameters& parame
     static LogThrottle timeouts(kTimeoutLogInterval);
     if (!rows && rows.error().code == Errc::timeout &&
         timeouts.allow(statement.name, clock_.now())) {
-        logger().warning("statement timed out name=" + std::string(statement.name) +
-                         " limit_ms=" + std::to_string(limits_.of(statement.limit).count()) +
-                         " link=" + (open_ ? "kept" : "dropped") + " error=\"" +
-                         rows.error().message + "\"");
+        store_logger().warning("statement timed out name=" + std::string(statement.name) +
+                               " limit_ms=" + std::to_string(limits_.of(statement.limit).count()) +
+                               " link=" + (open_ ? "kept" : "dropped") + " error=\"" +
+                               rows.error().message + "\"");
     }
     if (open_ && PQtransactionStatus(connection()) != PQTRANS_IDLE) {
         // No statement of ours leaves a transaction open; the next user must not see it.

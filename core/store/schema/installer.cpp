@@ -1,10 +1,9 @@
 #include "store/schema/installer.hpp"
 
 #include "base/text.hpp"
+#include "store/loggers.hpp"
 #include "store/pool/server_settings.hpp"
 #include "store/results.hpp"
-
-#include <Poco/Logger.h>
 
 #include <algorithm>
 
@@ -49,10 +48,6 @@ constexpr Statement kInvalid{"install_invalid", R"sql(
 select string_agg(c.relname, ', ') from pg_index i join pg_class c on c.oid = i.indexrelid
 where c.relnamespace = 'queen'::regnamespace and not i.indisvalid)sql"};
 
-Poco::Logger& logger() {
-    return Poco::Logger::get("queen.store");
-}
-
 std::string transaction_preamble() {
     std::string sql;
     for (const std::string& statement : transaction_settings()) {
@@ -73,7 +68,7 @@ std::optional<std::int64_t> version_of(std::string_view comment) {
 }
 
 /// The value of a diagnostic query, if it succeeded and found something.
-std::optional<std::string> text_of(const Result<Rows>& rows) {
+std::optional<std::string> first_value(const Result<Rows>& rows) {
     return read_result<std::optional<std::string>>(rows).value_or(std::nullopt);
 }
 
@@ -109,7 +104,7 @@ Result<InstallReport> Installer::run() {
         return fail(std::move(fit.error()));
     }
     if (session_.pooled()) {
-        logger().information("connected through a pooler; statements are not prepared");
+        store_logger().information("connected through a pooler; statements are not prepared");
     }
     if (options_.apply) {
         if (auto locked = lock(); !locked) {
@@ -151,10 +146,10 @@ Result<InstallReport> Installer::run() {
         }
     }
     unlock();
-    logger().information("schema ready version=" + std::to_string(options_.version) +
-                         " created=" + (report_.created ? "yes" : "no") +
-                         " statements=" + std::to_string(report_.statements) +
-                         " retries=" + std::to_string(report_.retries));
+    store_logger().information("schema ready version=" + std::to_string(options_.version) +
+                               " created=" + (report_.created ? "yes" : "no") +
+                               " statements=" + std::to_string(report_.statements) +
+                               " retries=" + std::to_string(report_.retries));
     return report_;
 }
 
@@ -213,8 +208,8 @@ Result<void> Installer::lock() {
                                                " ms: " + lock_holder());
         }
         if (waited >= log_at) {
-            logger().information("waiting for another schema installer holder=\"" + lock_holder() +
-                                 "\"");
+            store_logger().information("waiting for another schema installer holder=\"" +
+                                       lock_holder() + "\"");
             log_at = waited + kTurnLogEvery;
         }
         const milliseconds pause = std::min(kTurnPoll, options_.turn - waited);
@@ -226,7 +221,7 @@ Result<void> Installer::lock() {
 }
 
 std::string Installer::lock_holder() {
-    return text_of(session_.run(kHolder, parameters_of(kSchemaLock)))
+    return first_value(session_.run(kHolder, parameters_of(kSchemaLock)))
         .value_or("the lock is now free");
 }
 
@@ -283,8 +278,9 @@ Result<void> Installer::check_encoding(const SchemaState& found) const {
         return fail(Errc::unsupported,
                     problem + "create the database with ENCODING 'UTF8' TEMPLATE template0");
     }
-    logger().warning(problem + "requests with names or error texts outside that encoding fail; "
-                               "dump the database and restore it into a UTF8 database");
+    store_logger().warning(problem +
+                           "requests with names or error texts outside that encoding fail; "
+                           "dump the database and restore it into a UTF8 database");
     return {};
 }
 
@@ -345,9 +341,9 @@ Result<void> Installer::retry(const InstallStep& step) {
             return applied;
         }
         ++report_.retries;
-        logger().information("schema statement is waiting for a lock statement=\"" +
-                             step.description + "\" attempt=" + std::to_string(attempt) +
-                             " blockers=\"" + blockers_ + "\"");
+        store_logger().information("schema statement is waiting for a lock statement=\"" +
+                                   step.description + "\" attempt=" + std::to_string(attempt) +
+                                   " blockers=\"" + blockers_ + "\"");
         if (auto rested = session_.idle(pause_before(attempt + 1)); !rested) {
             return rested;
         }
@@ -375,12 +371,13 @@ void Installer::watch_blockers() {
     if (!watcher_->check() && !watcher_->connect()) {
         return;
     }
-    blockers_ = text_of(watcher_->run(kBlockers, parameters_of(Text(kTag)))).value_or(blockers_);
+    blockers_ =
+        first_value(watcher_->run(kBlockers, parameters_of(Text(kTag)))).value_or(blockers_);
 }
 
 void Installer::warn_invalid_indexes() {
-    if (const auto names = text_of(session_.run(kInvalid, {}))) {
-        logger().warning("schema has invalid indexes names=\"" + *names + "\"");
+    if (const auto names = first_value(session_.run(kInvalid, {}))) {
+        store_logger().warning("schema has invalid indexes names=\"" + *names + "\"");
     }
 }
 
