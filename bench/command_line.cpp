@@ -1,6 +1,6 @@
 #include "command_line.hpp"
 
-#include "base/text_input.hpp"
+#include "base/text/text_input.hpp"
 #include "commands.hpp"
 #include "queenctl/text_table.hpp"
 #include "settings/values.hpp"

@@ -1,6 +1,6 @@
 // Option handling that several commands share. A usage error is a std::invalid_argument.
 #pragma once
-#include "base/json.hpp"
+#include "base/json/json.hpp"
 #include "load/deployment.hpp"
 #include "load/workload.hpp"
 #include "queenctl/arguments.hpp"

@@ -4,7 +4,7 @@
 // the store (when the segment of the message was written) and that of a consumer who waits at the
 // first broker; all of them read one clock here.
 #include "base/clock.hpp"
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "cluster.hpp"
 #include "pause.hpp"
 #include "producers.hpp"

@@ -1,8 +1,8 @@
 #include "timer_client.hpp"
 
-#include "base/base64.hpp"
-#include "base/json.hpp"
-#include "base/text.hpp"
+#include "base/json/json.hpp"
+#include "base/text/base64.hpp"
+#include "base/text/text.hpp"
 
 #include <stdexcept>
 

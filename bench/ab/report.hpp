@@ -1,7 +1,7 @@
 // The results of an experiment as text, JSON and HTML.
 #pragma once
 #include "ab/experiment.hpp"
-#include "base/json.hpp"
+#include "base/json/json.hpp"
 
 #include <ostream>
 

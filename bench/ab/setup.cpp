@@ -1,6 +1,6 @@
 #include "ab/setup.hpp"
 
-#include "base/json.hpp"
+#include "base/json/json.hpp"
 #include "load/deployment.hpp"
 #include "pluginhost/plugin_check.hpp"
 #include "process_figures.hpp"

@@ -1,6 +1,6 @@
 #include "chaos/testbed.hpp"
 
-#include "base/json.hpp"
+#include "base/json/json.hpp"
 
 namespace queen::bench {
 

@@ -1,6 +1,6 @@
 #include "load/kv_writer.hpp"
 
-#include "base/json.hpp"
+#include "base/json/json.hpp"
 
 #include <algorithm>
 

@@ -1,6 +1,6 @@
 // Prints results as text for people and as JSON for programs.
 #pragma once
-#include "base/json.hpp"
+#include "base/json/json.hpp"
 #include "load/ratios.hpp"
 #include "load/suite.hpp"
 

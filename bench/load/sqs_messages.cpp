@@ -1,7 +1,7 @@
 #include "load/sqs_messages.hpp"
 
-#include "base/base64.hpp"
-#include "base/text.hpp"
+#include "base/text/base64.hpp"
+#include "base/text/text.hpp"
 
 #include <algorithm>
 #include <stdexcept>

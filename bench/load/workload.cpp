@@ -1,6 +1,6 @@
 #include "load/workload.hpp"
 
-#include "base/json.hpp"
+#include "base/json/json.hpp"
 #include "load/sqs_messages.hpp"
 #include "settings/values.hpp"
 #include "settings/yaml.hpp"

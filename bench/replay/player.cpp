@@ -2,9 +2,9 @@
 // These clients handle any name and size, and parse the responses as JSON.
 #include "replay/player.hpp"
 
-#include "base/json.hpp"
+#include "base/json/json.hpp"
 #include "base/splitmix.hpp"
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 
 #include <algorithm>
 #include <charconv>

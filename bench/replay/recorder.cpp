@@ -1,7 +1,7 @@
 #include "replay/recorder.hpp"
 
 #include "base/estimate.hpp"
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "pause.hpp"
 #include "queenctl/json_text.hpp"
 #include "queenctl/text_table.hpp"

@@ -1,6 +1,6 @@
 #pragma once
 #include "base/clock.hpp"
-#include "base/json.hpp"
+#include "base/json/json.hpp"
 #include "queenctl/client.hpp"
 #include "replay/recording.hpp"
 

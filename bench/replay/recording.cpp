@@ -1,7 +1,7 @@
 #include "replay/recording.hpp"
 
 #include "base/estimate.hpp"
-#include "base/json.hpp"
+#include "base/json/json.hpp"
 #include "load/event_loop.hpp"
 #include "model/names.hpp"
 #include "settings/values.hpp"

@@ -1,6 +1,6 @@
 // The results of the sweep, the rule that validates them, and their reports.
 #pragma once
-#include "base/json.hpp"
+#include "base/json/json.hpp"
 
 #include <iosfwd>
 

@@ -1,6 +1,6 @@
 // The request templates of the sweep. cases.yaml describes their syntax.
 #pragma once
-#include "base/json.hpp"
+#include "base/json/json.hpp"
 #include "support/http_client.hpp"
 
 #include <map>

@@ -1,6 +1,6 @@
 #pragma once
 #include "app/collect.hpp"
-#include "base/json.hpp"
+#include "base/json/json.hpp"
 
 #include <functional>
 #include <memory>

@@ -1,6 +1,6 @@
 #include "app/experiment_report.hpp"
 
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "broker/candidates/experiment_verdict.hpp"
 
 namespace queen::app {

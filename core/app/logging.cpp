@@ -1,8 +1,8 @@
 #include "app/logging.hpp"
 
 #include "app/log_writer.hpp"
-#include "base/json.hpp"
-#include "base/text.hpp"
+#include "base/json/json.hpp"
+#include "base/text/text.hpp"
 
 #include <Poco/AutoPtr.h>
 #include <Poco/Channel.h>

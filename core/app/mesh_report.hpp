@@ -1,5 +1,5 @@
 #pragma once
-#include "base/json.hpp"
+#include "base/json/json.hpp"
 #include "broker/cluster/meshes.hpp"
 #include "broker/cluster/peer_hints.hpp"
 #include "pluginhost/plugin_host.hpp"

@@ -2,7 +2,7 @@
 #include "app/broker_parts.hpp"
 #include "app/config_check.hpp"
 #include "auth/tls_context.hpp"
-#include "base/json.hpp"
+#include "base/json/json.hpp"
 #include "broker/candidates/sources.hpp"
 #include "broker/cluster/meshes.hpp"
 #include "broker/cluster/missed_hints.hpp"

@@ -6,7 +6,7 @@
 #include "app/mesh_report.hpp"
 #include "app/part_options.hpp"
 #include "app/plugin_services.hpp"
-#include "base/json.hpp"
+#include "base/json/json.hpp"
 #include "broker/ack/ack.hpp"
 #include "broker/candidates/sources.hpp"
 #include "broker/cluster/missed_hints.hpp"

@@ -2,8 +2,8 @@
 
 #include "auth/openssl.hpp"
 #include "base/assert.hpp"
-#include "base/base64.hpp"
-#include "base/json.hpp"
+#include "base/json/json.hpp"
+#include "base/text/base64.hpp"
 
 #include <openssl/bn.h>
 #include <openssl/core_names.h>

@@ -1,6 +1,6 @@
 #include "auth/queue_limit.hpp"
 
-#include "base/json.hpp"
+#include "base/json/json.hpp"
 #include "settings/routes.hpp"
 
 #include <algorithm>

@@ -1,9 +1,9 @@
 #include "model/encryption.hpp"
 
 #include "base/assert.hpp"
-#include "base/base64.hpp"
-#include "base/json.hpp"
-#include "base/text.hpp"
+#include "base/json/json.hpp"
+#include "base/text/base64.hpp"
+#include "base/text/text.hpp"
 
 #include <openssl/crypto.h>
 #include <openssl/evp.h>

@@ -1,6 +1,6 @@
 #include "model/headers.hpp"
 
-#include "base/json.hpp"
+#include "base/json/json.hpp"
 
 #include <array>
 #include <cstdint>

@@ -1,6 +1,6 @@
 #include "model/names.hpp"
 
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 
 namespace queen {
 namespace {

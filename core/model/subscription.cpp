@@ -1,6 +1,6 @@
 #include "model/subscription.hpp"
 
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 
 #include <algorithm>
 #include <array>

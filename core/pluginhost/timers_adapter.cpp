@@ -1,7 +1,7 @@
 #include "pluginhost/timers_adapter.hpp"
 
 #include "base/on_exit.hpp"
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 
 #include <algorithm>
 #include <utility>

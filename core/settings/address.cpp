@@ -1,6 +1,6 @@
 #include "settings/address.hpp"
 
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "settings/values.hpp"
 
 #include <arpa/inet.h>

@@ -1,5 +1,5 @@
 #pragma once
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "model/names.hpp"
 #include "settings/layers.hpp"
 #include "settings/values.hpp"

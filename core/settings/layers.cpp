@@ -1,7 +1,7 @@
 #include "settings/layers.hpp"
 
 #include "base/assert.hpp"
-#include "base/json.hpp"
+#include "base/json/json.hpp"
 #include "settings/builtin.hpp"
 #include "settings/connection.hpp"
 #include "settings/environment.hpp"

@@ -1,4 +1,4 @@
-#include "base/text_input.hpp"
+#include "base/text/text_input.hpp"
 #include "model/names.hpp"
 #include "settings/address.hpp"
 #include "settings/connection.hpp"

@@ -1,6 +1,6 @@
 #include "settings/routes.hpp"
 
-#include "base/json.hpp"
+#include "base/json/json.hpp"
 #include "settings/fields.hpp"
 #include "settings/values.hpp"
 

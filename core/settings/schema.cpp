@@ -1,4 +1,4 @@
-#include "base/json.hpp"
+#include "base/json/json.hpp"
 #include "settings/routes.hpp"
 #include "settings/sqs_options.hpp"
 #include "settings/table.hpp"

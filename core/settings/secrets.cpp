@@ -1,6 +1,6 @@
 #include "settings/secrets.hpp"
 
-#include "base/text_input.hpp"
+#include "base/text/text_input.hpp"
 #include "settings/values.hpp"
 
 #include <filesystem>

@@ -1,7 +1,7 @@
 // The rows of the table about who may do what: keys, tokens, tenants.
 #include "settings/security_options.hpp"
 
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "settings/units.hpp"
 #include "settings/values.hpp"
 

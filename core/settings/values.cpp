@@ -1,6 +1,6 @@
 #include "settings/values.hpp"
 
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 
 #include <algorithm>
 #include <array>

@@ -1,7 +1,7 @@
 #include "settings/yaml.hpp"
 
-#include "base/text.hpp"
-#include "base/text_input.hpp"
+#include "base/text/text.hpp"
+#include "base/text/text_input.hpp"
 
 #include <yaml-cpp/eventhandler.h>
 #include <yaml-cpp/exceptions.h>

@@ -1,6 +1,6 @@
 #include "spool/files.hpp"
 
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "spool/record.hpp"
 
 #include <fcntl.h>

@@ -1,7 +1,7 @@
 #include "sqs/fifo.hpp"
 
-#include "base/json.hpp"
-#include "base/text.hpp"
+#include "base/json/json.hpp"
+#include "base/text/text.hpp"
 #include "broker/push/pending_limits.hpp"
 #include "broker/transactions/transaction.hpp"
 #include "model/names.hpp"

@@ -1,8 +1,8 @@
 #include "sqs/message.hpp"
 
-#include "base/base64.hpp"
-#include "base/json.hpp"
-#include "base/text.hpp"
+#include "base/json/json.hpp"
+#include "base/text/base64.hpp"
+#include "base/text/text.hpp"
 #include "sqs/protocol/characters.hpp"
 #include "sqs/protocol/digest.hpp"
 

@@ -1,7 +1,7 @@
 #include "sqs/queue.hpp"
 
-#include "base/json.hpp"
-#include "base/text.hpp"
+#include "base/json/json.hpp"
+#include "base/text/text.hpp"
 #include "model/names.hpp"
 #include "sqs/message.hpp"
 #include "sqs/protocol/characters.hpp"

@@ -1,6 +1,6 @@
 #include "sqs/receipt_handle.hpp"
 
-#include "base/base64.hpp"
+#include "base/text/base64.hpp"
 #include "sqs/protocol/digest.hpp"
 
 #include <boost/endian/buffers.hpp>

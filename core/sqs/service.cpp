@@ -1,6 +1,6 @@
 #include "sqs/service.hpp"
 
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "http/routing/audit_log.hpp"
 #include "http/routing/browser_guard.hpp"
 #include "sqs/protocol/characters.hpp"

@@ -1,6 +1,6 @@
 #include "store/arguments.hpp"
 
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 
 #include <bit>
 

@@ -1,6 +1,6 @@
 #pragma once
 #include "app/embedded/child_process.hpp"
-#include "base/json.hpp"
+#include "base/json/json.hpp"
 
 #include <unistd.h>
 

@@ -1,4 +1,4 @@
-#include "base/text_input.hpp"
+#include "base/text/text_input.hpp"
 #include "bench/program.hpp"
 #include "replay/player.hpp"
 #include "replay/recorder.hpp"

@@ -1,5 +1,5 @@
 #pragma once
-#include "base/base64.hpp"
+#include "base/text/base64.hpp"
 #include "cluster/cluster.hpp"
 
 #include <gmock/gmock.h>

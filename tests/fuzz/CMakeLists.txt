@@ -21,13 +21,13 @@ endfunction()
 
 queen_fuzz(frames_fuzz SOURCES core/model/frame.cpp core/model/segment.cpp DEPENDS PkgConfig::zstd)
 queen_fuzz(http_fuzz
-  SOURCES core/base/clock.cpp core/base/json_writer.cpp core/base/text.cpp core/http/server/chunked.cpp
+  SOURCES core/base/clock.cpp core/base/json/json_writer.cpp core/base/text/text.cpp core/http/server/chunked.cpp
           core/http/server/codec.cpp core/http/server/gate.cpp core/http/server/reader.cpp
   DEPENDS Poco::Net)
 queen_fuzz(mesh_fuzz SOURCES plugins/mesh/wire.cpp plugins/shared/hint_json.cpp)
 queen_fuzz(spool_fuzz SOURCES core/model/frame.cpp core/spool/record.cpp DEPENDS PkgConfig::xxhash)
-set(sqs_sources core/base/base64.cpp core/base/json.cpp core/base/json_document.cpp core/base/json_writer.cpp
-  core/base/text.cpp core/base/text_time.cpp core/sqs/protocol/characters.cpp core/sqs/protocol/digest.cpp
+set(sqs_sources core/base/text/base64.cpp core/base/json/json.cpp core/base/json/json_document.cpp core/base/json/json_writer.cpp
+  core/base/text/text.cpp core/base/text/text_time.cpp core/sqs/protocol/characters.cpp core/sqs/protocol/digest.cpp
   core/sqs/protocol/error.cpp core/sqs/protocol/query_protocol.cpp core/sqs/protocol/value.cpp)
 queen_fuzz(sqs_form_fuzz SOURCES ${sqs_sources} core/sqs/message.cpp core/sqs/protocol/json_protocol.cpp
   DEPENDS OpenSSL::Crypto)

@@ -1,5 +1,5 @@
 // SQS requests in both protocols: whatever parses can be validated, stored and written back.
-#include "base/json.hpp"
+#include "base/json/json.hpp"
 #include "sqs/message.hpp"
 #include "sqs/protocol/characters.hpp"
 #include "sqs/protocol/json_protocol.hpp"

@@ -1,5 +1,5 @@
 // SigV4: no request verifies without the secret. The input is a line for each part of a request.
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "sqs/protocol/signature.hpp"
 #include "target.hpp"
 

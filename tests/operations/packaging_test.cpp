@@ -1,6 +1,6 @@
 // Compares the files in packaging/ with the programs that they are shipped with.
 #include "app/embedded/child_process.hpp"
-#include "base/text_input.hpp"
+#include "base/text/text_input.hpp"
 #include "metrics/families.hpp"
 #include "project/pattern.hpp"
 #include "support/api.hpp"

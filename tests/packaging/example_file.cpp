@@ -1,6 +1,6 @@
 #include "packaging/example_file.hpp"
 
-#include "base/text_input.hpp"
+#include "base/text/text_input.hpp"
 
 #include <stdexcept>
 

@@ -1,5 +1,5 @@
 // A broker behind the HAProxy and nginx examples. Only addresses and paths are replaced.
-#include "base/base64.hpp"
+#include "base/text/base64.hpp"
 #include "packaging/example_file.hpp"
 #include "postgresql/deployment.hpp"
 #include "support/exposition.hpp"

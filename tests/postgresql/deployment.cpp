@@ -1,6 +1,6 @@
 #include "postgresql/deployment.hpp"
 
-#include "base/text_input.hpp"
+#include "base/text/text_input.hpp"
 #include "cluster/tcp_proxy.hpp"
 
 #include <fcntl.h>

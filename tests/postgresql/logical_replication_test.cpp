@@ -1,5 +1,5 @@
 // Moves a broker's data to another server with the SQL of docs/postgresql.md.
-#include "base/text_input.hpp"
+#include "base/text/text_input.hpp"
 #include "postgresql/deployment.hpp"
 
 namespace queen::test {

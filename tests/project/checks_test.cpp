@@ -57,12 +57,13 @@ TEST(ProjectChecks, APluginThatReachesIntoTheCoreIsFound) {
     EXPECT_THAT(plugins_stand_alone({{"plugins/ring/a.cpp", "#include \"shared/a.hpp\"\n"},
                                      {"plugins/shared/a.hpp", "#include <map>\n"}}),
                 IsEmpty());
-    EXPECT_THAT(plugins_stand_alone({{"plugins/shared/a.hpp", "#include \"base/text.hpp\"\n"}}),
-                ElementsAre(HasSubstr("may not include base/text.hpp")));
-    EXPECT_THAT(plugins_stand_alone({{"plugins/ring/a.cpp", "#include \"base/text.hpp\"\n"}}),
-                ElementsAre(HasSubstr("may not include base/text.hpp")));
-    EXPECT_THAT(plugins_stand_alone({{"plugins/ring/a.cpp", "#include <base/text.hpp>\n"}}),
-                ElementsAre(HasSubstr("may not include base/text.hpp")));
+    EXPECT_THAT(
+        plugins_stand_alone({{"plugins/shared/a.hpp", "#include \"base/text/text.hpp\"\n"}}),
+        ElementsAre(HasSubstr("may not include base/text/text.hpp")));
+    EXPECT_THAT(plugins_stand_alone({{"plugins/ring/a.cpp", "#include \"base/text/text.hpp\"\n"}}),
+                ElementsAre(HasSubstr("may not include base/text/text.hpp")));
+    EXPECT_THAT(plugins_stand_alone({{"plugins/ring/a.cpp", "#include <base/text/text.hpp>\n"}}),
+                ElementsAre(HasSubstr("may not include base/text/text.hpp")));
     EXPECT_THAT(plugins_stand_alone({{"plugins/ring/a.cpp", "#include \"../scan/scan.hpp\"\n"},
                                      {"plugins/scan/scan.hpp", ""}}),
                 ElementsAre(HasSubstr("may not include ../scan/scan.hpp")));

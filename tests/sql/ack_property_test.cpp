@@ -1,7 +1,7 @@
 // One partition and one group: any order of pushes, pops, acks, expiries and moved cursors, against
 // a model in memory. Over the procedures as they are, and over broken ones: QUEEN_BREAK names what
 // is wrong with them.
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "model/hash.hpp"
 #include "model/names.hpp"
 #include "sql/ack_model.hpp"

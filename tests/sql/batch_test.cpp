@@ -1,5 +1,5 @@
 // The statements that serve many requests at once, and how their cost grows.
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "model/segment.hpp"
 #include "sql/sql_fixture.hpp"
 

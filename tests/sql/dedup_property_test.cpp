@@ -1,6 +1,6 @@
 // Brokers with dedup caches get the same results from the database as a model without a cache.
 // QUEEN_BREAK names a condition that is left out of the SQL; the property must then fail.
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "sql/dedup_world.hpp"
 #include "sql/property_session.hpp"
 

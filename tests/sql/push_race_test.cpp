@@ -1,5 +1,5 @@
 // Pushes against each other.
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "sql/sql_fixture.hpp"
 
 #include <algorithm>

@@ -1,4 +1,4 @@
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "sql/sql_fixture.hpp"
 
 namespace queen::test {

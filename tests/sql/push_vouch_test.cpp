@@ -1,6 +1,6 @@
 // What a broker compared by itself, and when the probe believes it (DED-4, F-13). A vouch that is
 // believed is shown by a lie: the duplicate it hides gets in.
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "sql/sql_fixture.hpp"
 
 namespace queen::test {

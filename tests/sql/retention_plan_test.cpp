@@ -1,7 +1,7 @@
 // F-21, F-22: rows read follow what is due, whatever the number of partitions and however long the
 // backlog; and what a push writes. As in pop_plan_test.cpp, auto_explain tells what the statements
 // inside of the functions did, with plans that were made while the tables were small.
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "sql/retention_fixture.hpp"
 
 namespace queen::test {

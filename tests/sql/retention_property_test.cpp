@@ -2,7 +2,7 @@
 // says what a step may and must remove: nothing younger than the cutoff, nothing that a known group
 // has not consumed, and everything else, up to the step's bound. QUEEN_BREAK names a condition that
 // is taken out of the procedures.
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "model/hash.hpp"
 #include "sql/property_session.hpp"
 

@@ -1,5 +1,5 @@
 // Steps of retention against pushes, pops and acks, and what each reads.
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "sql/retention_fixture.hpp"
 
 namespace queen::test {

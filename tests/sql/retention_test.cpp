@@ -1,5 +1,5 @@
 // What goes by age, what stays, and what every step leaves behind.
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "sql/retention_fixture.hpp"
 
 namespace queen::test {

@@ -1,6 +1,6 @@
 #include "sql/sql_fixture.hpp"
 
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "model/hash.hpp"
 #include "sql/short_calls.hpp"
 #include "support/postgres.hpp"

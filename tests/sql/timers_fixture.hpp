@@ -1,6 +1,6 @@
 // Calls of the procedures of timers.
 #pragma once
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "model/hash.hpp"
 #include "sql/transaction_fixture.hpp"
 

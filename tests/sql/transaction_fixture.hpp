@@ -1,6 +1,6 @@
 // Calls of log_transaction_v1.
 #pragma once
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "model/hash.hpp"
 #include "sql/sql_fixture.hpp"
 

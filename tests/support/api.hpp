@@ -1,6 +1,6 @@
 #pragma once
-#include "base/json.hpp"
-#include "base/text.hpp"
+#include "base/json/json.hpp"
+#include "base/text/text.hpp"
 #include "support/http_client.hpp"
 
 #include <optional>

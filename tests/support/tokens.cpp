@@ -1,7 +1,7 @@
 #include "support/tokens.hpp"
 
-#include "base/base64.hpp"
-#include "base/json.hpp"
+#include "base/json/json.hpp"
+#include "base/text/base64.hpp"
 
 #include <openssl/evp.h>
 #include <openssl/hmac.h>

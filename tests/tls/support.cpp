@@ -1,7 +1,7 @@
 #include "tls/support.hpp"
 
 #include "auth/tls_context.hpp"
-#include "base/text_input.hpp"
+#include "base/text/text_input.hpp"
 #include "support/temp_directory.hpp"
 
 #include <Poco/Process.h>

@@ -1,6 +1,6 @@
 #include "queenctl/arguments.hpp"
 
-#include "base/json.hpp"
+#include "base/json/json.hpp"
 #include "settings/values.hpp"
 
 #include <Poco/Util/OptionException.h>

@@ -1,9 +1,9 @@
 #include "queenctl/client.hpp"
 
 #include "auth/tls_context.hpp"
-#include "base/json.hpp"
-#include "base/text.hpp"
-#include "base/text_input.hpp"
+#include "base/json/json.hpp"
+#include "base/text/text.hpp"
+#include "base/text/text_input.hpp"
 #include "queenctl/text_table.hpp"
 #include "settings/values.hpp"
 

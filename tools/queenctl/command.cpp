@@ -1,7 +1,7 @@
 #include "queenctl/command.hpp"
 
 #include "auth/verifier.hpp"
-#include "base/text_input.hpp"
+#include "base/text/text_input.hpp"
 #include "queenctl/text_table.hpp"
 #include "settings/values.hpp"
 

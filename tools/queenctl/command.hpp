@@ -1,6 +1,6 @@
 // queenctl/command.hpp - the table of commands; the help, the parser and the docs read it.
 #pragma once
-#include "base/json.hpp"
+#include "base/json/json.hpp"
 #include "queenctl/arguments.hpp"
 #include "queenctl/client.hpp"
 #include "queenctl/terminal.hpp"

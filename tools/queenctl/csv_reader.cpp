@@ -1,7 +1,7 @@
 #include "queenctl/csv_reader.hpp"
 
-#include "base/json.hpp"
-#include "base/text.hpp"
+#include "base/json/json.hpp"
+#include "base/text/text.hpp"
 #include "settings/values.hpp"
 
 #include <algorithm>

@@ -1,5 +1,5 @@
 #pragma once
-#include "base/json.hpp"
+#include "base/json/json.hpp"
 
 #include <string>
 #include <string_view>

@@ -1,5 +1,5 @@
 #pragma once
-#include "base/text_input.hpp"
+#include "base/text/text_input.hpp"
 
 #include <array>
 #include <chrono>

@@ -1,6 +1,6 @@
 // Table cells that describe a message of a response. Each is empty if there is nothing to show.
 #pragma once
-#include "base/json.hpp"
+#include "base/json/json.hpp"
 
 #include <string>
 

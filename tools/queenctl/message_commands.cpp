@@ -1,5 +1,5 @@
 // messages and tail: looking at a queue without taking anything from it.
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "queenctl/command.hpp"
 #include "queenctl/json_text.hpp"
 #include "queenctl/message_cells.hpp"

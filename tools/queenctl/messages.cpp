@@ -1,7 +1,7 @@
 #include "queenctl/messages.hpp"
 
-#include "base/json.hpp"
-#include "base/text.hpp"
+#include "base/json/json.hpp"
+#include "base/text/text.hpp"
 #include "model/uuid7.hpp"
 #include "queenctl/json_text.hpp"
 #include "settings/values.hpp"

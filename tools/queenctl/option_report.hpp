@@ -1,6 +1,6 @@
 // Describes the options of a queue to the user.
 #pragma once
-#include "base/json.hpp"
+#include "base/json/json.hpp"
 #include "queenctl/text_table.hpp"
 
 #include <set>

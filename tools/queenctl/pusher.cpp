@@ -1,6 +1,6 @@
 #include "queenctl/pusher.hpp"
 
-#include "base/json.hpp"
+#include "base/json/json.hpp"
 #include "queenctl/text_table.hpp"
 
 #include <algorithm>

@@ -1,4 +1,4 @@
-#include "base/text_input.hpp"
+#include "base/text/text_input.hpp"
 #include "model/queue_options.hpp"
 #include "queenctl/command.hpp"
 #include "queenctl/json_text.hpp"

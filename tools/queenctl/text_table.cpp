@@ -1,6 +1,6 @@
 #include "queenctl/text_table.hpp"
 
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 
 #include <algorithm>
 #include <array>

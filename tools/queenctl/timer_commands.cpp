@@ -1,7 +1,7 @@
 // Messages that wait for their time.
-#include "base/base64.hpp"
-#include "base/text.hpp"
-#include "base/text_input.hpp"
+#include "base/text/base64.hpp"
+#include "base/text/text.hpp"
+#include "base/text/text_input.hpp"
 #include "model/uuid7.hpp"
 #include "queenctl/command.hpp"
 #include "queenctl/json_text.hpp"

@@ -1,6 +1,6 @@
 #include "app/embedded/data_directory.hpp"
 
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 
 #include <fcntl.h>
 #include <poll.h>

@@ -1,6 +1,6 @@
 #include "app/embedded/disk_keeper.hpp"
 
-#include "base/json.hpp"
+#include "base/json/json.hpp"
 #include "settings/units.hpp"
 #include "store/pool/pg_session.hpp"
 #include "store/pool/vacuum.hpp"

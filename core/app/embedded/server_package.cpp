@@ -1,6 +1,6 @@
 #include "app/embedded/server_package.hpp"
 
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 
 #include <unistd.h>
 

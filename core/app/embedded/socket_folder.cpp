@@ -1,6 +1,6 @@
 #include "app/embedded/socket_folder.hpp"
 
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 
 #include <sys/stat.h>
 #include <unistd.h>

@@ -1,7 +1,7 @@
 #include "broker/ack/ack.hpp"
 
 #include "base/await.hpp"
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "broker/ack/cursor_acks.hpp"
 #include "broker/ack/failed_messages.hpp"
 #include "broker/consumer_batches.hpp"

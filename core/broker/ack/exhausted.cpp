@@ -1,6 +1,6 @@
 #include "broker/ack/exhausted.hpp"
 
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "broker/ack/ack.hpp"
 #include "broker/queues/redrive_origin.hpp"
 #include "broker/transactions/transaction.hpp"

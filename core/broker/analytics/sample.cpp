@@ -1,7 +1,7 @@
 #include "broker/analytics/sample.hpp"
 
-#include "base/json.hpp"
-#include "base/text.hpp"
+#include "base/json/json.hpp"
+#include "base/text/text.hpp"
 #include "model/names.hpp"
 
 #include <numeric>

@@ -1,7 +1,7 @@
 #include "broker/cluster/peer_hints.hpp"
 
 #include "base/await.hpp"
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "model/names.hpp"
 
 #include <algorithm>

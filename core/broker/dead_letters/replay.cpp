@@ -1,6 +1,6 @@
 #include "broker/dead_letters/replay.hpp"
 
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "broker/cluster/announce.hpp"
 #include "broker/messages/message_view.hpp"
 #include "broker/push/encryption.hpp"

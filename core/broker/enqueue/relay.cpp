@@ -1,6 +1,6 @@
 #include "broker/enqueue/relay.hpp"
 
-#include "base/json.hpp"
+#include "base/json/json.hpp"
 #include "base/repeat.hpp"
 #include "broker/cluster/announce.hpp"
 #include "broker/push/append.hpp"

@@ -1,7 +1,7 @@
 #include "broker/fetch/fetch_response.hpp"
 
-#include "base/json.hpp"
-#include "base/text.hpp"
+#include "base/json/json.hpp"
+#include "base/text/text.hpp"
 #include "model/frame.hpp"
 #include "model/headers.hpp"
 #include "model/segment.hpp"

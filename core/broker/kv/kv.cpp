@@ -1,6 +1,6 @@
 #include "broker/kv/kv.hpp"
 
-#include "base/json.hpp"
+#include "base/json/json.hpp"
 #include "broker/kv/kv_arguments.hpp"
 #include "store/batcher.hpp"
 #include "store/replication.hpp"

@@ -1,6 +1,6 @@
 #include "broker/messages/deliveries.hpp"
 
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "broker/ack/ack.hpp"
 #include "broker/messages/message_queries.hpp"
 #include "store/database.hpp"

@@ -1,6 +1,6 @@
 #include "broker/messages/message_browser.hpp"
 
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "broker/messages/message_queries.hpp"
 #include "broker/messages/message_view.hpp"
 #include "broker/segments.hpp"

@@ -1,6 +1,6 @@
 #include "broker/messages/message_queries.hpp"
 
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "model/hash.hpp"
 #include "store/database.hpp"
 

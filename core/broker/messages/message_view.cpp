@@ -1,6 +1,6 @@
 #include "broker/messages/message_view.hpp"
 
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "model/encryption.hpp"
 #include "model/hash.hpp"
 #include "model/headers.hpp"

@@ -1,6 +1,6 @@
 #include "broker/messages/page_cursor.hpp"
 
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 
 namespace queen::broker {
 namespace {

@@ -1,6 +1,6 @@
 // Paging through a list that grows at its front.
 #pragma once
-#include "base/json.hpp"
+#include "base/json/json.hpp"
 #include "broker/messages/page_cursor.hpp"
 #include "broker/shared_reads.hpp"
 

@@ -1,7 +1,7 @@
 #include "broker/pop/delivery.hpp"
 
-#include "base/json.hpp"
-#include "base/text.hpp"
+#include "base/json/json.hpp"
+#include "base/text/text.hpp"
 #include "broker/ack/ack_registry.hpp"
 #include "broker/cluster/announce.hpp"
 #include "broker/pop/pop_state.hpp"

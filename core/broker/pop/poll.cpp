@@ -1,6 +1,6 @@
 #include "broker/pop/poll.hpp"
 
-#include "base/json.hpp"
+#include "base/json/json.hpp"
 #include "broker/ack/exhausted.hpp"
 #include "broker/candidates/sources.hpp"
 #include "broker/segments.hpp"

@@ -1,7 +1,7 @@
 #include "broker/pop/pop.hpp"
 
-#include "base/json.hpp"
-#include "base/text.hpp"
+#include "base/json/json.hpp"
+#include "base/text/text.hpp"
 #include "broker/pop/poll.hpp"
 #include "model/names.hpp"
 

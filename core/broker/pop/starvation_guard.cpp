@@ -1,7 +1,7 @@
 #include "broker/pop/starvation_guard.hpp"
 
 #include "base/await.hpp"
-#include "base/json.hpp"
+#include "base/json/json.hpp"
 #include "model/names.hpp"
 #include "store/database.hpp"
 

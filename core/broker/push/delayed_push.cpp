@@ -1,6 +1,6 @@
 #include "broker/push/delayed_push.hpp"
 
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "broker/spool/spool.hpp"
 #include "broker/timers/timers.hpp"
 #include "model/headers.hpp"

@@ -1,6 +1,6 @@
 #include "broker/push/pending_limits.hpp"
 
-#include "base/json.hpp"
+#include "base/json/json.hpp"
 #include "base/repeat.hpp"
 #include "model/names.hpp"
 #include "store/database.hpp"

@@ -1,7 +1,7 @@
 #include "broker/push/segment_packer.hpp"
 
 #include "base/assert.hpp"
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "model/frame.hpp"
 #include "model/headers.hpp"
 #include "model/names.hpp"

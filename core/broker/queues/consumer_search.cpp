@@ -1,6 +1,6 @@
 #include "broker/queues/consumer_search.hpp"
 
-#include "base/json.hpp"
+#include "base/json/json.hpp"
 #include "broker/pop/consumers.hpp"
 #include "broker/pop/pop.hpp"
 

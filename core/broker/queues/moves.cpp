@@ -1,7 +1,7 @@
 #include "broker/queues/moves.hpp"
 
 #include "base/await.hpp"
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "broker/pop/pop.hpp"
 #include "broker/queues/queue_records.hpp"
 #include "broker/queues/redrive_origin.hpp"

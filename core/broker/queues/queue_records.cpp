@@ -1,6 +1,6 @@
 #include "broker/queues/queue_records.hpp"
 
-#include "base/json.hpp"
+#include "base/json/json.hpp"
 #include "broker/push/delayed_push.hpp"
 #include "broker/queues/queues.hpp"
 #include "broker/timers/timers.hpp"

@@ -1,6 +1,6 @@
 #include "broker/queues/queues.hpp"
 
-#include "base/json.hpp"
+#include "base/json/json.hpp"
 #include "broker/cluster/announce.hpp"
 #include "broker/pop/pop.hpp"
 #include "broker/spool/spool.hpp"

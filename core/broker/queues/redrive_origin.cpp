@@ -1,6 +1,6 @@
 #include "broker/queues/redrive_origin.hpp"
 
-#include "base/json.hpp"
+#include "base/json/json.hpp"
 
 #include <algorithm>
 

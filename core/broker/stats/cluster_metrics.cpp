@@ -1,6 +1,6 @@
 #include "broker/stats/cluster_metrics.hpp"
 
-#include "base/json.hpp"
+#include "base/json/json.hpp"
 #include "store/database.hpp"
 
 #include <charconv>

@@ -1,6 +1,6 @@
 #include "broker/timers/cron.hpp"
 
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 
 #include <Poco/RegularExpression.h>
 #include <Poco/String.h>

@@ -1,6 +1,6 @@
 #include "broker/timers/timer_arguments.hpp"
 
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 
 #include <algorithm>
 

@@ -1,6 +1,6 @@
 // The SQL form of timer operations and their results, alone or in a transaction.
 #pragma once
-#include "base/json.hpp"
+#include "base/json/json.hpp"
 #include "broker/timers/timer_op.hpp"
 #include "store/query.hpp"
 

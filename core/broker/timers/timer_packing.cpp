@@ -1,6 +1,6 @@
 #include "broker/timers/timer_packing.hpp"
 
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "broker/timers/timer_payload.hpp"
 #include "model/frame.hpp"
 #include "model/hash.hpp"

@@ -1,7 +1,7 @@
 #include "broker/transactions/rejections.hpp"
 
-#include "base/json.hpp"
-#include "base/text.hpp"
+#include "base/json/json.hpp"
+#include "base/text/text.hpp"
 #include "broker/kv/kv_arguments.hpp"
 #include "broker/transactions/transaction_statement.hpp"
 

@@ -1,6 +1,6 @@
 #include "broker/transactions/transaction.hpp"
 
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "broker/push/lost_race.hpp"
 #include "broker/timers/timers.hpp"
 #include "broker/transactions/rejections.hpp"

@@ -1,6 +1,6 @@
 #include "http/admin/browsing.hpp"
 
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "http/routing/error_map.hpp"
 
 namespace queen::http {

@@ -1,4 +1,4 @@
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "broker/dead_letters/replay.hpp"
 #include "http/parsing/body_value.hpp"
 #include "http/routing/call.hpp"

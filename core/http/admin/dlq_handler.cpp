@@ -1,5 +1,5 @@
 // Listing, purging and replaying dead letters.
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "http/admin/browsing.hpp"
 #include "http/admin/rejection.hpp"
 #include "http/parsing/body_object.hpp"

@@ -1,5 +1,5 @@
 // Consumer groups: lists, seeks, subscriptions and deletion.
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "broker/groups/groups.hpp"
 #include "http/admin/groups_reader.hpp"
 #include "http/admin/rejection.hpp"

@@ -1,6 +1,6 @@
 #include "http/admin/groups_reader.hpp"
 
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "http/parsing/body_object.hpp"
 #include "http/parsing/query.hpp"
 

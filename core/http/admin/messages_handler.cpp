@@ -1,5 +1,5 @@
 // Browsing messages, and the dead letters of one message.
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "broker/messages/deliveries.hpp"
 #include "broker/messages/message_browser.hpp"
 #include "http/admin/browsing.hpp"

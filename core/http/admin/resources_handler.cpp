@@ -1,5 +1,5 @@
 // Queues as resources.
-#include "base/json.hpp"
+#include "base/json/json.hpp"
 #include "broker/queues/operations.hpp"
 #include "broker/queues/queues.hpp"
 #include "broker/stats/statistics.hpp"

@@ -1,6 +1,6 @@
 #include "http/fetch/fetch_reader.hpp"
 
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "http/parsing/body_object.hpp"
 #include "http/parsing/request_names.hpp"
 #include "model/names.hpp"

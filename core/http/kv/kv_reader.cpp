@@ -1,6 +1,6 @@
 #include "http/kv/kv_reader.hpp"
 
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 
 #include <algorithm>
 #include <set>

@@ -1,6 +1,6 @@
 // The parts of a response that the key-value routes and transactions share.
 #pragma once
-#include "base/json.hpp"
+#include "base/json/json.hpp"
 #include "broker/kv/kv_op.hpp"
 
 namespace queen::http::kv {

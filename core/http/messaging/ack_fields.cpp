@@ -1,6 +1,6 @@
 #include "http/messaging/ack_fields.hpp"
 
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 
 #include <algorithm>
 #include <cctype>

@@ -1,5 +1,5 @@
 // Acks and lease extensions.
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "broker/ack/ack.hpp"
 #include "broker/pop/pop.hpp"
 #include "http/messaging/ack_reader.hpp"

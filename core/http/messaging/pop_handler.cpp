@@ -1,5 +1,5 @@
 // The pop routes.
-#include "base/json.hpp"
+#include "base/json/json.hpp"
 #include "broker/pop/pop.hpp"
 #include "http/messaging/pop_reader.hpp"
 #include "http/messaging/pop_reply.hpp"

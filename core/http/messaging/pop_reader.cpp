@@ -1,6 +1,6 @@
 #include "http/messaging/pop_reader.hpp"
 
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "http/parsing/body_object.hpp"
 #include "http/parsing/request_names.hpp"
 #include "model/names.hpp"

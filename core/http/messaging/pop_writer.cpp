@@ -1,7 +1,7 @@
 #include "http/messaging/pop_writer.hpp"
 
-#include "base/json.hpp"
-#include "base/text.hpp"
+#include "base/json/json.hpp"
+#include "base/text/text.hpp"
 
 #include <algorithm>
 #include <optional>

@@ -1,6 +1,6 @@
 #include "http/messaging/position_reader.hpp"
 
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "http/parsing/request_names.hpp"
 
 #include <set>

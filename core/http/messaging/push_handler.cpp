@@ -1,5 +1,5 @@
-#include "base/json.hpp"
-#include "base/text.hpp"
+#include "base/json/json.hpp"
+#include "base/text/text.hpp"
 #include "http/messaging/push_reader.hpp"
 #include "http/routing/call.hpp"
 #include "http/routing/error_map.hpp"

@@ -1,6 +1,6 @@
 #include "http/messaging/push_reader.hpp"
 
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "http/messaging/message_headers.hpp"
 #include "http/parsing/body_events.hpp"
 #include "http/parsing/request_names.hpp"

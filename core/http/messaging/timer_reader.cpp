@@ -1,8 +1,8 @@
 #include "http/messaging/timer_reader.hpp"
 
-#include "base/base64.hpp"
-#include "base/json.hpp"
-#include "base/text.hpp"
+#include "base/json/json.hpp"
+#include "base/text/base64.hpp"
+#include "base/text/text.hpp"
 #include "broker/timers/timer_payload.hpp"
 #include "http/messaging/message_headers.hpp"
 #include "http/parsing/body_object.hpp"

@@ -1,7 +1,7 @@
 #include "http/messaging/timer_writer.hpp"
 
-#include "base/base64.hpp"
-#include "base/text.hpp"
+#include "base/text/base64.hpp"
+#include "base/text/text.hpp"
 #include "model/headers.hpp"
 
 namespace queen::http {

@@ -1,4 +1,4 @@
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "http/messaging/timer_reader.hpp"
 #include "http/messaging/timer_writer.hpp"
 #include "http/routing/call.hpp"

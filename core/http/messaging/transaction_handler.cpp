@@ -1,4 +1,4 @@
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "broker/timers/timers.hpp"
 #include "broker/transactions/transaction.hpp"
 #include "http/kv/kv_reader.hpp"

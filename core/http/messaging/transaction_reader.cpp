@@ -1,6 +1,6 @@
 #include "http/messaging/transaction_reader.hpp"
 
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "http/messaging/ack_fields.hpp"
 #include "http/messaging/message_headers.hpp"
 #include "http/messaging/position_reader.hpp"

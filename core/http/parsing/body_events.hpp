@@ -1,7 +1,7 @@
 // Follows a body while it is parsed. Only the push reader and RequestCheck do that, to save a pass.
 // Other readers use BodyObject.
 #pragma once
-#include "base/json.hpp"
+#include "base/json/json.hpp"
 #include "http/parsing/request_check.hpp"
 
 #include <optional>

@@ -1,7 +1,7 @@
 #include "http/parsing/body_object.hpp"
 
 #include "base/assert.hpp"
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 
 #include <algorithm>
 

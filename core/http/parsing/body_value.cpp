@@ -1,7 +1,7 @@
 // The scanning functions rely on valid JSON: they only look for the end of a token.
 #include "http/parsing/body_value.hpp"
 
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "http/parsing/request_check.hpp"
 
 #include <algorithm>

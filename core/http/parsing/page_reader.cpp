@@ -1,6 +1,6 @@
 #include "http/parsing/page_reader.hpp"
 
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "model/names.hpp"
 
 #include <algorithm>

@@ -1,6 +1,6 @@
 #include "http/parsing/path.hpp"
 
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 
 #include <algorithm>
 

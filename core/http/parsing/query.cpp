@@ -1,6 +1,6 @@
 #include "http/parsing/query.hpp"
 
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 
 #include <limits>
 

@@ -1,6 +1,6 @@
 #include "http/parsing/request_check.hpp"
 
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "http/parsing/body_events.hpp"
 #include "settings/values.hpp"
 

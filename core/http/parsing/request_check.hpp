@@ -1,6 +1,6 @@
 // Finds the parts of a request that its route does not read.
 #pragma once
-#include "base/json.hpp"
+#include "base/json/json.hpp"
 #include "http/parsing/query.hpp"
 #include "http/parsing/request_schema.hpp"
 

@@ -1,7 +1,7 @@
 #include "http/parsing/request_schema.hpp"
 
 #include "base/assert.hpp"
-#include "base/json.hpp"
+#include "base/json/json.hpp"
 #include "http/system/openapi.hpp"
 
 #include <Poco/String.h>

@@ -2,7 +2,7 @@
 
 #include "auth/authenticator.hpp"
 #include "base/assert.hpp"
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "http/parsing/path.hpp"
 #include "http/routing/error_map.hpp"
 #include "model/names.hpp"

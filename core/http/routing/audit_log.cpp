@@ -1,7 +1,7 @@
 #include "http/routing/audit_log.hpp"
 
-#include "base/json.hpp"
-#include "base/text.hpp"
+#include "base/json/json.hpp"
+#include "base/text/text.hpp"
 
 #include <Poco/Logger.h>
 

@@ -1,8 +1,8 @@
 #include "http/routing/body_decoder.hpp"
 
-#include "base/json.hpp"
+#include "base/json/json.hpp"
 #include "base/on_exit.hpp"
-#include "base/text_input.hpp"
+#include "base/text/text_input.hpp"
 #include "http/routing/error_map.hpp"
 
 #include <Poco/String.h>

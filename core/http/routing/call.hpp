@@ -1,5 +1,5 @@
 #pragma once
-#include "base/json.hpp"
+#include "base/json/json.hpp"
 #include "base/log_throttle.hpp"
 #include "base/workers.hpp"
 #include "broker/engine.hpp"

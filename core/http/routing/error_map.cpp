@@ -1,6 +1,6 @@
 #include "http/routing/error_map.hpp"
 
-#include "base/json.hpp"
+#include "base/json/json.hpp"
 
 #include <algorithm>
 #include <cctype>

@@ -1,6 +1,6 @@
 #include "http/routing/queue_checks.hpp"
 
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "broker/queues/queue_lookup.hpp"
 #include "broker/transactions/transaction_request.hpp"
 

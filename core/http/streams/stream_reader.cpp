@@ -1,6 +1,6 @@
 #include "http/streams/stream_reader.hpp"
 
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "http/messaging/ack_fields.hpp"
 #include "http/messaging/push_reader.hpp"
 #include "http/parsing/body_object.hpp"

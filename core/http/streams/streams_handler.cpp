@@ -1,5 +1,5 @@
 // The routes under /streams/v1.
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "broker/transactions/transaction.hpp"
 #include "http/routing/call.hpp"
 #include "http/routing/error_map.hpp"

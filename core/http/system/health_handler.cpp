@@ -1,4 +1,4 @@
-#include "base/json.hpp"
+#include "base/json/json.hpp"
 #include "broker/cluster/readiness.hpp"
 #include "http/routing/call.hpp"
 #include "http/routing/error_map.hpp"

@@ -1,6 +1,6 @@
 // The identity routes that consoles call. The broker has no users or logins, so it reports only
 // what the token says.
-#include "base/json.hpp"
+#include "base/json/json.hpp"
 #include "http/routing/access.hpp"
 #include "http/routing/call.hpp"
 #include "http/routing/error_map.hpp"

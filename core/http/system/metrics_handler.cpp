@@ -1,5 +1,5 @@
 // The metrics of this broker, and the reports on its candidate sources and meshes.
-#include "base/json.hpp"
+#include "base/json/json.hpp"
 #include "http/routing/call.hpp"
 #include "http/routing/error_map.hpp"
 #include "metrics/page.hpp"

@@ -1,5 +1,5 @@
 // The cluster-wide switches, the spool's status, and the refresh and reload commands.
-#include "base/json.hpp"
+#include "base/json/json.hpp"
 #include "broker/cluster/switches.hpp"
 #include "broker/push/push.hpp"
 #include "broker/stats/statistics.hpp"

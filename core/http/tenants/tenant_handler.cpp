@@ -1,4 +1,4 @@
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "broker/tenants/tenants.hpp"
 #include "http/routing/call.hpp"
 #include "http/routing/error_map.hpp"

@@ -1,6 +1,6 @@
 #include "sqs/actions/action.hpp"
 
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 
 #include <algorithm>
 

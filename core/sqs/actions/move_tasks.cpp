@@ -1,5 +1,5 @@
-#include "base/base64.hpp"
-#include "base/text.hpp"
+#include "base/text/base64.hpp"
+#include "base/text/text.hpp"
 #include "broker/queues/moves.hpp"
 #include "sqs/actions/action.hpp"
 #include "sqs/protocol/json_protocol.hpp"

@@ -1,5 +1,5 @@
 // Creating, finding, changing and deleting queues.
-#include "base/base64.hpp"
+#include "base/text/base64.hpp"
 #include "broker/queues/operations.hpp"
 #include "model/names.hpp"
 #include "sqs/actions/action.hpp"

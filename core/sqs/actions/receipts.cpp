@@ -1,6 +1,6 @@
 #include "sqs/actions/receipts.hpp"
 
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "broker/ack/ack.hpp"
 #include "model/names.hpp"
 #include "sqs/actions/batch.hpp"

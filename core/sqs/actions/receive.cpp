@@ -1,4 +1,4 @@
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "broker/ack/ack.hpp"
 #include "broker/messages/deliveries.hpp"
 #include "broker/messages/stored_message.hpp"

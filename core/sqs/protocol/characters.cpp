@@ -1,6 +1,6 @@
 #include "sqs/protocol/characters.hpp"
 
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 
 #include <algorithm>
 

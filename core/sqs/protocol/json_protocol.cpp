@@ -1,6 +1,6 @@
 #include "sqs/protocol/json_protocol.hpp"
 
-#include "base/json.hpp"
+#include "base/json/json.hpp"
 
 namespace queen::sqs {
 namespace {

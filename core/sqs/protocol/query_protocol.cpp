@@ -1,6 +1,6 @@
 #include "sqs/protocol/query_protocol.hpp"
 
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "sqs/protocol/characters.hpp"
 #include "sqs/protocol/json_protocol.hpp"
 

@@ -1,6 +1,6 @@
 #include "sqs/protocol/signature.hpp"
 
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "sqs/protocol/digest.hpp"
 #include "sqs/protocol/query_protocol.hpp"
 

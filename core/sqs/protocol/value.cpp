@@ -1,6 +1,6 @@
 #include "sqs/protocol/value.hpp"
 
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 
 namespace queen::sqs {
 

@@ -1,6 +1,6 @@
 #include "store/pool/disk_guard.hpp"
 
-#include "base/json.hpp"
+#include "base/json/json.hpp"
 #include "base/on_exit.hpp"
 
 #include <algorithm>

@@ -1,6 +1,6 @@
 #include "store/schema/install_plan.hpp"
 
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "model/hash.hpp"
 #include "store/schema/sql_script.hpp"
 

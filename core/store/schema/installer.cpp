@@ -1,6 +1,6 @@
 #include "store/schema/installer.hpp"
 
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "store/loggers.hpp"
 #include "store/pool/server_settings.hpp"
 #include "store/results.hpp"

@@ -1,5 +1,5 @@
-#include "base/base64.hpp"
-#include "base/json.hpp"
+#include "base/json/json.hpp"
+#include "base/text/base64.hpp"
 #include "model/encryption.hpp"
 
 #include <gmock/gmock.h>

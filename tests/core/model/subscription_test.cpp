@@ -1,4 +1,4 @@
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "model/subscription.hpp"
 
 #include <gtest/gtest.h>

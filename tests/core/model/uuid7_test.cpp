@@ -1,4 +1,4 @@
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "model/uuid7.hpp"
 
 #include <gtest/gtest.h>

@@ -1,4 +1,4 @@
-#include "base/json.hpp"
+#include "base/json/json.hpp"
 #include "settings/table.hpp"
 
 #include <gmock/gmock.h>

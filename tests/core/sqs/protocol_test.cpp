@@ -1,4 +1,4 @@
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "sqs/message.hpp"
 #include "sqs/protocol/json_protocol.hpp"
 #include "sqs/protocol/query_protocol.hpp"

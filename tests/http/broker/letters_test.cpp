@@ -1,6 +1,6 @@
 // Dead letters and messages over HTTP of a real broker on a server of its own, so that the test can
 // file letters itself.
-#include "base/json.hpp"
+#include "base/json/json.hpp"
 #include "support/api.hpp"
 #include "support/broker_process.hpp"
 #include "support/candidate_source.hpp"

@@ -1,6 +1,6 @@
 // Brokers of their own on one database.
 #pragma once
-#include "base/json.hpp"
+#include "base/json/json.hpp"
 #include "support/api.hpp"
 #include "support/broker_process.hpp"
 #include "support/candidate_source.hpp"

@@ -1,5 +1,5 @@
 // POST /api/v1/ack and /api/v1/ack/batch.
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "http/conformance/conformance.hpp"
 
 namespace queen::test {

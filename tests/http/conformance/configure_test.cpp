@@ -1,5 +1,5 @@
 // POST /api/v1/configure.
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "http/conformance/conformance.hpp"
 
 #include <map>

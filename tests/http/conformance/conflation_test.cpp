@@ -1,5 +1,5 @@
 // Conflating groups, and what a pop leaves to the broker: `conflation` and `autopilot`.
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "http/conformance/conformance.hpp"
 
 namespace queen::test {

@@ -1,6 +1,6 @@
 #include "http/conformance/conformance.hpp"
 
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "support/candidate_source.hpp"
 #include "support/postgres.hpp"
 

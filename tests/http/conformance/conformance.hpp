@@ -4,7 +4,7 @@
 // from the other: there is no mesh here, so what a broker learns late it learns from the database,
 // within the shortened intervals below.
 #pragma once
-#include "base/json.hpp"
+#include "base/json/json.hpp"
 #include "support/broker_process.hpp"
 #include "support/http_client.hpp"
 #include "support/temp_directory.hpp"

@@ -1,5 +1,5 @@
 // GET and DELETE /api/v1/dlq, POST /api/v1/dlq/:id/replay.
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "http/conformance/conformance.hpp"
 
 #include <set>

@@ -1,5 +1,5 @@
 // /api/v1/consumer-groups...: list, lagging, detail, delete, subscription, seek.
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "http/conformance/conformance.hpp"
 
 namespace queen::test {

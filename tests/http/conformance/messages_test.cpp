@@ -1,6 +1,6 @@
 // GET /api/v1/messages, GET and DELETE /api/v1/messages/:partitionId/:transactionId, POST
 // .../retry.
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "http/conformance/conformance.hpp"
 
 #include <set>

@@ -1,5 +1,5 @@
 // GET /api/v1/pop...: the three shapes of a pop, their parameters and answers.
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "http/conformance/conformance.hpp"
 
 namespace queen::test {

@@ -1,5 +1,5 @@
 // /api/v1/resources...
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "http/conformance/conformance.hpp"
 #include "model/queue_options.hpp"
 

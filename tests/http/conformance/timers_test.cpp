@@ -1,7 +1,7 @@
 // /api/v1/timers..., timers in a transaction, /api/v1/system/kv-timers. Nothing fires here: what is
 // set lies a day ahead, or is due and waits for a driver.
-#include "base/base64.hpp"
-#include "base/text.hpp"
+#include "base/text/base64.hpp"
+#include "base/text/text.hpp"
 #include "http/conformance/conformance.hpp"
 #include "support/exposition.hpp"
 

@@ -1,5 +1,5 @@
 #pragma once
-#include "base/json.hpp"
+#include "base/json/json.hpp"
 #include "support/broker_process.hpp"
 #include "support/http_client.hpp"
 #include "support/sql_session.hpp"

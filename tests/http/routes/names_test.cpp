@@ -1,6 +1,6 @@
 // One rule for names: whatever way a name takes into the broker, the verdict is the same, and a
 // name that is taken arrives byte for byte.
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "http/routes/api.hpp"
 
 namespace queen::test {

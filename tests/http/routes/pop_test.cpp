@@ -1,5 +1,5 @@
-#include "base/base64.hpp"
-#include "base/text.hpp"
+#include "base/text/base64.hpp"
+#include "base/text/text.hpp"
 #include "http/routes/api.hpp"
 #include "model/frame.hpp"
 #include "model/segment.hpp"

@@ -1,5 +1,5 @@
 // Setting and cancelling at /api/v1/timers.
-#include "base/base64.hpp"
+#include "base/text/base64.hpp"
 #include "http/routes/timer_routes.hpp"
 #include "model/encryption.hpp"
 #include "model/segment.hpp"

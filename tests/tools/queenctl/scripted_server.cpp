@@ -1,6 +1,6 @@
 #include "scripted_server.hpp"
 
-#include "base/json.hpp"
+#include "base/json/json.hpp"
 
 #include <Poco/Net/HTTPRequestHandler.h>
 #include <Poco/Net/HTTPRequestHandlerFactory.h>

@@ -1,5 +1,5 @@
-#include "base/base64.hpp"
-#include "base/json.hpp"
+#include "base/json/json.hpp"
+#include "base/text/base64.hpp"
 #include "command_line.hpp"
 #include "scripted_server.hpp"
 

@@ -1,4 +1,4 @@
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "model/encryption.hpp"
 #include "queenctl/operations/backup_files.hpp"
 #include "queenctl/operations/pg_tools.hpp"

@@ -1,8 +1,8 @@
 #include "queenctl/operations/backup_files.hpp"
 
 #include "app/embedded/data_directory.hpp"
-#include "base/json.hpp"
-#include "base/text_input.hpp"
+#include "base/json/json.hpp"
+#include "base/text/text_input.hpp"
 #include "queenctl/operations/installation.hpp"
 #include "spool/files.hpp"
 

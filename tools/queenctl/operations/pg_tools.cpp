@@ -1,6 +1,6 @@
 #include "queenctl/operations/pg_tools.hpp"
 
-#include "base/text_input.hpp"
+#include "base/text/text_input.hpp"
 
 #include <libpq-fe.h>
 #include <sys/mman.h>

@@ -1,5 +1,5 @@
 #pragma once
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "broker/ack/ack.hpp"
 #include "broker/consumer_batches.hpp"
 #include "broker/push/dedup_cache.hpp"

@@ -1,6 +1,6 @@
 #pragma once
-#include "base/json.hpp"
-#include "base/text.hpp"
+#include "base/json/json.hpp"
+#include "base/text/text.hpp"
 #include "broker/shared_reads.hpp"
 #include "model/frame.hpp"
 #include "model/hash.hpp"

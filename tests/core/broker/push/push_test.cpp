@@ -1,6 +1,6 @@
 // Pushes against PostgreSQL, with the order and the failures of statements under the test's
 // control.
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "broker/push/append.hpp"
 #include "core/broker/push/push_parts.hpp"
 #include "model/frame.hpp"

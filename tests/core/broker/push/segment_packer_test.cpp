@@ -1,4 +1,4 @@
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "broker/push/segment_packer.hpp"
 #include "model/frame.hpp"
 #include "model/segment.hpp"

@@ -1,8 +1,8 @@
 // The spool on real files, with threads and time under the test's control.
 // tests/crash/spool_test.cpp runs it against PostgreSQL.
 #include "base/await.hpp"
-#include "base/text.hpp"
-#include "base/text_input.hpp"
+#include "base/text/text.hpp"
+#include "base/text/text_input.hpp"
 #include "broker/spool/spool.hpp"
 #include "support/manual_database.hpp"
 #include "support/manual_ticker.hpp"

@@ -1,4 +1,4 @@
-#include "base/json.hpp"
+#include "base/json/json.hpp"
 #include "broker/analytics/recorder.hpp"
 #include "core/broker/system/system_fixture.hpp"
 

@@ -1,4 +1,4 @@
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 #include "core/broker/timers/sweeper_fixture.hpp"
 
 #include <set>

@@ -1,6 +1,6 @@
 // Compares the JSON reader with RapidJSON, which earlier releases used: the same events, and the
 // same error text and position. json_test.cpp covers the inputs on which they differ on purpose.
-#include "base/json.hpp"
+#include "base/json/json.hpp"
 
 #include <gtest/gtest.h>
 #include <rapidjson/error/en.h>

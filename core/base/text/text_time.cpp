@@ -1,5 +1,5 @@
 // Times as text: the wire's one written form, and the forms that are read.
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 
 #include <array>
 #include <chrono>

@@ -2,8 +2,8 @@
 //
 // RapidJSON cannot keep a number as text and still distinguish it from a string. The tree therefore
 // stores both as strings, and a real string keeps its opening quote.
-#include "base/json.hpp"
-#include "base/text.hpp"
+#include "base/json/json.hpp"
+#include "base/text/text.hpp"
 
 #include <rapidjson/document.h>
 

@@ -1,6 +1,6 @@
-// base/json.hpp - reads and writes JSON. RapidJSON is slow to compile, so this header hides it.
-// Reading is iterative, validates UTF-8 and keeps numbers as text, so depth cannot overflow a stack
-// and digits are never rounded.
+// base/json/json.hpp - reads and writes JSON. RapidJSON is slow to compile, so this header hides
+// it. Reading is iterative, validates UTF-8 and keeps numbers as text, so depth cannot overflow a
+// stack and digits are never rounded.
 #pragma once
 #include "base/result.hpp"
 

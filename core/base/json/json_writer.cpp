@@ -1,7 +1,7 @@
 #include "base/assert.hpp"
-#include "base/json.hpp"
-#include "base/json_plain.hpp"
-#include "base/text.hpp"
+#include "base/json/json.hpp"
+#include "base/json/json_plain.hpp"
+#include "base/text/text.hpp"
 
 #include <array>
 #include <charconv>

@@ -2,11 +2,11 @@
 // has an escape. docs/internals/decisions.md explains why it is not a library.
 //
 // The error texts and positions are those of RapidJSON's iterative parser, which clients of earlier
-// releases saw. tests/core/base/json_differential_test.cpp compares the two.
-#include "base/json.hpp"
+// releases saw. tests/core/base/json/json_differential_test.cpp compares the two.
+#include "base/json/json.hpp"
 
-#include "base/json_plain.hpp"
-#include "base/text.hpp"
+#include "base/json/json_plain.hpp"
+#include "base/text/text.hpp"
 
 #include <rapidjson/encodings.h>
 #include <rapidjson/error/en.h>

@@ -1,4 +1,4 @@
-#include "base/text_input.hpp"
+#include "base/text/text_input.hpp"
 
 #include <gmock/gmock.h>
 

@@ -1,6 +1,6 @@
-#include "base/text_input.hpp"
+#include "base/text/text_input.hpp"
 
-#include "base/text.hpp"
+#include "base/text/text.hpp"
 
 #include <fcntl.h>
 #include <iconv.h>
