@@ -1,3 +1,5 @@
+add_subdirectory(harness)
+
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS workloads.yaml)
 file(READ workloads.yaml workloads)
 configure_file(load/built_in.cpp.in built_in.cpp @ONLY)
@@ -42,9 +44,8 @@ add_library(queen_sweep STATIC
   sweep/script.cpp
   "${CMAKE_CURRENT_BINARY_DIR}/sweep_built_in.cpp")
 target_include_directories(queen_sweep PUBLIC "${CMAKE_CURRENT_SOURCE_DIR}")
-target_link_libraries(queen_sweep PUBLIC queen_test_support PRIVATE queen_warnings yaml-cpp)
+target_link_libraries(queen_sweep PUBLIC queen_harness PRIVATE queen_warnings yaml-cpp)
 
-# Starts brokers and talks HTTP as the tests do, so it shares their support code.
 add_executable(queen-bench
   ab/command.cpp
   ab/fixtures.cpp
@@ -87,5 +88,7 @@ add_executable(queen-bench
   timed.cpp
   timer_client.cpp
   vacuumed.cpp)
-target_link_libraries(queen-bench PRIVATE queen_warnings queen_ab_report queen_load queen_sweep queen_test_support yaml-cpp Poco::Net)
+target_link_libraries(queen-bench PRIVATE queen_warnings queen_ab_report queen_load queen_sweep queen_harness queen::version yaml-cpp Poco::Net)
 add_dependencies(queen-bench queend hotlist sqlscan ranked limits sticky mesh meshpg timers)
+queen_optimize_less(queen_ab_report queen_sweep queen-bench)
+queen_unit(queen-bench experiments ab chaos meshed.cpp parked.cpp acked.cpp)

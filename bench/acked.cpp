@@ -1,9 +1,9 @@
 // What it costs to ack a batch whose every message is named: looked up by their hashes, or known as
 // one batch. One consumer, one connection, so that nothing but the way of the ack differs.
+#include "harness/api.hpp"
 #include "queenctl/text_table.hpp"
 #include "scenario.hpp"
 #include "subject.hpp"
-#include "support/api.hpp"
 
 #include <stdexcept>
 #include <vector>

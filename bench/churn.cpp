@@ -1,10 +1,10 @@
 // Measures the broker's memory while clients keep using new queue and partition names.
 #include "base/clock.hpp"
+#include "harness/api.hpp"
 #include "pause.hpp"
 #include "queenctl/text_table.hpp"
 #include "scenario.hpp"
 #include "subject.hpp"
-#include "support/api.hpp"
 
 #include <algorithm>
 #include <array>

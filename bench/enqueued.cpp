@@ -1,4 +1,6 @@
 // What queen.enqueue costs its caller and an idle broker, and how soon its message arrives.
+#include "harness/api.hpp"
+#include "harness/sql_session.hpp"
 #include "load/deployment.hpp"
 #include "load/latency.hpp"
 #include "load/messages.hpp"
@@ -6,8 +8,6 @@
 #include "pause.hpp"
 #include "scenario.hpp"
 #include "subject.hpp"
-#include "support/api.hpp"
-#include "support/sql_session.hpp"
 
 #include <algorithm>
 #include <array>

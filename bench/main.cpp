@@ -1,5 +1,6 @@
 // queen-bench: the benchmark and fault-injection tool.
 #include "ab/command.hpp"
+#include "app/version.hpp"
 #include "commands.hpp"
 #include "queenctl/queenctl.hpp"
 #include "replay/record_command.hpp"
@@ -253,7 +254,7 @@ int run(const Command& command, const std::vector<std::string>& words) {
 int main(int argc, char** argv) {
     const std::vector<std::string> words(argv + 1, argv + argc);
     if (!words.empty() && (words.front() == "--version" || words.front() == "-V")) {
-        std::cout << "queen-bench " << queen::ctl::version() << "\n";
+        std::cout << "queen-bench " << queen::app::version() << "\n";
         return 0;
     }
     const std::vector<Command> commands = all_commands();

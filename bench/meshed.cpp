@@ -6,6 +6,8 @@
 // under load.
 #include "base/clock.hpp"
 #include "cluster.hpp"
+#include "harness/api.hpp"
+#include "harness/free_port.hpp"
 #include "pause.hpp"
 #include "producers.hpp"
 #include "quantiles.hpp"
@@ -13,8 +15,6 @@
 #include "scenario.hpp"
 #include "scrape.hpp"
 #include "subject.hpp"
-#include "support/api.hpp"
-#include "support/free_port.hpp"
 
 #include <poll.h>
 #include <sys/socket.h>

@@ -1,10 +1,10 @@
 // What waiting costs: memory and threads of parked pops, statements and CPU while nothing happens,
 // and who is woken when something does.
+#include "harness/api.hpp"
 #include "pause.hpp"
 #include "queenctl/text_table.hpp"
 #include "scenario.hpp"
 #include "subject.hpp"
-#include "support/api.hpp"
 
 #include <poll.h>
 

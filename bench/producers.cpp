@@ -1,6 +1,6 @@
 #include "producers.hpp"
 
-#include "support/api.hpp"
+#include "harness/api.hpp"
 
 #include <stdexcept>
 

@@ -1,12 +1,12 @@
 #include "scale.hpp"
 
+#include "harness/api.hpp"
+#include "harness/sql_session.hpp"
 #include "load/deployment.hpp"
 #include "load/sql_baseline.hpp"
 #include "pause.hpp"
 #include "quantiles.hpp"
 #include "subject.hpp"
-#include "support/api.hpp"
-#include "support/sql_session.hpp"
 
 #include <iostream>
 #include <map>
@@ -142,7 +142,7 @@ void idle(Deployment& deployment) {
               << " % of a core (target: 2 %)\n";
 }
 
-int run(const ctl::Arguments& arguments) {
+int run_scale(const ctl::Arguments& arguments) {
     const std::map<std::string, void (*)(Deployment&)> cases{
         {"leases", leases}, {"timers", timers}, {"idle", idle}};
     const auto names = split(arguments.text("cases", "leases,timers,idle"));
@@ -169,7 +169,7 @@ Command scale_command() {
             {{"cases", "A,B", "cases to run (leases,timers,idle)"},
              {"queend", "PATH", "broker program to start (the queend beside queen-bench)"},
              {"help", "", "show this help"}},
-            run};
+            run_scale};
 }
 
 } // namespace queen::bench

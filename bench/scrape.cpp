@@ -1,7 +1,7 @@
 #include "scrape.hpp"
 
+#include "harness/http_client.hpp"
 #include "pause.hpp"
-#include "support/http_client.hpp"
 
 #include <cstdlib>
 #include <stdexcept>

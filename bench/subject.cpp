@@ -1,7 +1,7 @@
 #include "subject.hpp"
 
 #include "base/clock.hpp"
-#include "support/candidate_source.hpp"
+#include "harness/candidate_source.hpp"
 
 #include <fstream>
 #include <iomanip>

@@ -1,8 +1,8 @@
 #pragma once
+#include "harness/broker_process.hpp"
+#include "harness/temp_directory.hpp"
 #include "process_figures.hpp"
 #include "scrape.hpp"
-#include "support/broker_process.hpp"
-#include "support/temp_directory.hpp"
 
 #include <queen/plugin/types.hpp>
 

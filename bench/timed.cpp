@@ -6,14 +6,14 @@
 #include "base/clock.hpp"
 #include "base/text/text.hpp"
 #include "cluster.hpp"
+#include "harness/api.hpp"
+#include "harness/sql_session.hpp"
 #include "pause.hpp"
 #include "producers.hpp"
 #include "quantiles.hpp"
 #include "queenctl/text_table.hpp"
 #include "scenario.hpp"
 #include "subject.hpp"
-#include "support/api.hpp"
-#include "support/sql_session.hpp"
 #include "timer_client.hpp"
 
 #include <array>

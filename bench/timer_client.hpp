@@ -1,6 +1,6 @@
 #pragma once
 #include "base/clock.hpp"
-#include "support/http_client.hpp"
+#include "harness/http_client.hpp"
 
 #include <chrono>
 #include <cstdint>

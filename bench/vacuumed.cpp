@@ -5,12 +5,12 @@
 // log says of each run; how many workers were seen at once is from looks at pg_stat_activity.
 #include "base/clock.hpp"
 #include "cluster.hpp"
+#include "harness/sql_session.hpp"
 #include "pause.hpp"
 #include "queenctl/text_table.hpp"
 #include "scenario.hpp"
 #include "scrape.hpp"
 #include "subject.hpp"
-#include "support/sql_session.hpp"
 #include "timer_client.hpp"
 
 #include <optional>

@@ -2,6 +2,7 @@
 #
 #   kind      targets                                   optimization
 #   product   programs, libraries and plugins           that of the build type
+#   cold      code that no message passes through       at most -O1
 #   test      test code and broken copies               -O0: it runs once, so compiling costs more
 #   property  property tests that need no database      -O1: it runs thousands of times
 #
@@ -12,10 +13,12 @@ set(queen_product_headers
   <filesystem> <functional> <future> <list> <map> <memory> <mutex> <optional> <random> <ranges> <set>
   <span> <sstream> <stop_token> <string> <string_view> <thread> <unordered_map> <unordered_set>
   <variant> <vector> <tl/expected.hpp>)
+set(queen_cold_headers ${queen_product_headers})
 set(queen_test_headers ${queen_product_headers} <fstream> <gtest/gtest.h> <gmock/gmock.h>)
 set(queen_property_headers ${queen_test_headers} <rapidcheck.h>)
 set(queen_test_version ${GTest_VERSION})
 set(queen_property_version ${GTest_VERSION})
+set(queen_cold_options $<$<CONFIG:RelWithDebInfo,Release>:-O1>)
 set(queen_test_options -O0)
 set(queen_property_options -O1)
 
@@ -33,11 +36,12 @@ function(queen_use_precompiled target kind)
     file(CONFIGURE OUTPUT "${CMAKE_BINARY_DIR}/CMakeFiles/queen_pch_${kind}.dir/cmake_pch.hxx${CMAKE_PCH_EXTENSION}.sum"
       CONTENT "${queen_${kind}_headers} ${tl-expected_VERSION} ${queen_${kind}_version}")
     add_library(queen_pch_${kind} OBJECT EXCLUDE_FROM_ALL "${source}")
+    set_target_properties(queen_pch_${kind} PROPERTIES UNITY_BUILD OFF)
     target_precompile_headers(queen_pch_${kind} PRIVATE ${queen_${kind}_headers})
     target_compile_options(queen_pch_${kind} PRIVATE ${queen_${kind}_options} ${queen_visibility})
     target_link_libraries(queen_pch_${kind} PRIVATE queen_warnings)
     target_compile_definitions(queen_pch_${kind} PRIVATE ${queen_poco_macros})
-    if(NOT kind STREQUAL "product")
+    if(kind MATCHES "test|property")
       target_link_libraries(queen_pch_${kind} PRIVATE GTest::gmock)
     endif()
   endif()
@@ -47,15 +51,22 @@ function(queen_use_precompiled target kind)
   target_compile_options(${target} PRIVATE -Wpedantic ${queen_${kind}_options} ${queen_visibility})
 endfunction()
 
-# Assigns a kind to each target in `folder` and below. Call it after the last add_subdirectory().
+# Assigns units and a kind to each target in `folder` and below. Call it after the last add_subdirectory().
 function(queen_precompile folder)
   get_directory_property(targets DIRECTORY "${folder}" BUILDSYSTEM_TARGETS)
   foreach(target IN LISTS targets)
     get_target_property(type ${target} TYPE)
     get_target_property(sources ${target} SOURCES)
     get_target_property(libraries ${target} LINK_LIBRARIES)
-    if(type MATCHES "UTILITY|INTERFACE" OR NOT sources MATCHES "\\.cpp" OR target MATCHES "^fixture_")
+    if(type MATCHES "UTILITY|INTERFACE" OR NOT sources MATCHES "\\.cpp")
       continue()
+    endif()
+    queen_main_unit(${target})
+    get_target_property(kind ${target} QUEEN_KIND)
+    if(target MATCHES "^fixture_")
+      continue()
+    elseif(kind)
+      queen_use_precompiled(${target} ${kind})
     elseif(sources MATCHES "property_test\\.cpp" AND libraries MATCHES "rapidcheck" AND NOT target MATCHES "^sql_")
       queen_use_precompiled(${target} property)
     elseif(libraries MATCHES "GTest::")

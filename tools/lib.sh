@@ -12,10 +12,9 @@ QUEEN_BUILD_PACKAGES=(
 )
 QUEEN_TEST_PACKAGES=(
     libgtest-dev libgmock-dev librapidcheck-dev
-    clang-14 libclang-rt-14-dev clang-format-14 clang-tidy-14
+    clang libclang-rt-dev clang-tidy
     chromium
     curl jq libfaketime openssl pgbouncer
-    postgresql-15-plpgsql-check
     mypy flake8 python3-psycopg eslint
     haproxy nginx libnss-wrapper
     awscli python3-boto3 python3-celery python3-pycurl
@@ -55,13 +54,15 @@ as_root() {
     fi
 }
 
-# Succeeds if a PostgreSQL server of version 15 or later is installed.
-have_postgresql() {
-    local initdb
+# Prints the major version of the newest PostgreSQL server that is installed, or 0.
+postgresql_major() {
+    local initdb major=0
     for initdb in "${QUEEN_POSTGRESQL_ROOT:-/usr/lib/postgresql}"/*/bin/initdb; do
-        [[ $initdb =~ /([0-9]+)/bin/initdb$ && ${BASH_REMATCH[1]} -ge 15 ]] && return 0
+        if [[ $initdb =~ /([0-9]+)/bin/initdb$ && ${BASH_REMATCH[1]} -gt $major ]]; then
+            major=${BASH_REMATCH[1]}
+        fi
     done
-    return 1
+    echo "$major"
 }
 
 # missing_packages NAME... : those of them that are not installed, one a line.
@@ -69,7 +70,7 @@ missing_packages() {
     local installed
     installed=$(dpkg-query -W -f '${Package} ${db:Status-Status}\n' "$@" 2>/dev/null |
         sed -n 's/ installed$//p' || true)
-    if have_postgresql; then installed+=$'\npostgresql'; fi
+    if [[ $(postgresql_major) -ge 15 ]]; then installed+=$'\npostgresql'; fi
     printf '%s\n' "$@" | grep -Fxv -f <(printf '%s\n' "$installed") || true
 }
 
@@ -129,12 +130,46 @@ ensure_packages() {
     [[ $status -eq 0 ]] || die "apt-get could not install ${missing[*]}"
 }
 
+# optional_check PACKAGE TESTS : installs the package if this system offers it. Otherwise it adds
+# TESTS, a regular expression, to QUEEN_SKIPPED_TESTS. CI skips nothing.
+QUEEN_SKIPPED_TESTS=()
+QUEEN_SKIPPED_NOTES=()
+optional_check() {
+    if [[ ${CI:-} == true ]] || { command -v dpkg-query >/dev/null &&
+        { [[ -z $(missing_packages "$1") ]] || apt-cache show "$1" 2>/dev/null | grep '^Version:' >/dev/null; }; }; then
+        ensure_packages "$1"
+    else
+        QUEEN_SKIPPED_TESTS+=("$2")
+        QUEEN_SKIPPED_NOTES+=("skipped $2, because this system has no package $1")
+    fi
+}
+
+# timed NAME COMMAND... : runs the command and records its duration for print_times.
+QUEEN_TIMES=()
+timed() {
+    local name=$1 begin=$SECONDS
+    shift
+    "$@"
+    local status=$?
+    QUEEN_TIMES+=("$name $(minutes $((SECONDS - begin)))")
+    return "$status"
+}
+
+minutes() { printf '%d:%02d' $(($1 / 60)) $(($1 % 60)); }
+
+print_times() {
+    local list
+    list=$(printf '%s, ' "${QUEEN_TIMES[@]}")
+    say "time: ${list}total $(minutes "$SECONDS")"
+}
+
 # configure PRESET TESTS(ON|OFF) : makes build/PRESET unless it is there, and brings it up to date
 # with changed CMake files.
 configure() {
     local preset=$1 tests=$2 cache=$QUEEN_ROOT/build/$1/CMakeCache.txt
     if [[ -f $QUEEN_ROOT/build/$preset/build.ninja ]] &&
         { [[ $tests == OFF ]] || grep -q '^QUEEN_BUILD_TESTS:BOOL=ON' "$cache"; } &&
+        [[ $cache -nt $QUEEN_ROOT/CMakePresets.json ]] &&
         ninja -C "$QUEEN_ROOT/build/$preset" build.ninja >/dev/null 2>&1; then
         return
     fi
@@ -147,6 +182,7 @@ configure() {
         die "cmake failed"
     fi
     rm -f "$log"
+    touch -r "$QUEEN_ROOT/build/$preset/build.ninja" "$cache"
 }
 
 # build PRESET TARGET... : silent when nothing is to do.

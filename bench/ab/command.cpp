@@ -26,7 +26,7 @@ using ctl::Arguments;
 
 constexpr const char* kDefaultWorkloads = "polling,waiting,saturated,noisy";
 
-constexpr ctl::Flag kFlags[] = {
+constexpr ctl::Flag kAbFlags[] = {
     {"a", "PLUGIN", "a shipped candidate source, or the path of a library (hotlist)"},
     {"a-options", "YAML", "its options, for example 'reseed: 10s, shards: 4'"},
     {"b", "PLUGIN", "the source to compare it with (sqlscan)"},
@@ -193,7 +193,7 @@ std::vector<std::string> chosen_names(const Arguments& arguments,
 
 std::string describe_command(const Arguments& arguments) {
     std::string command = "queen-bench ab";
-    for (const ctl::Flag& flag : kFlags) {
+    for (const ctl::Flag& flag : kAbFlags) {
         if (arguments.has(flag.name)) {
             command.append(" --").append(flag.name).append(" '");
             command.append(Poco::replace(arguments.text(flag.name), "'", R"('\'')")).append("'");
@@ -202,7 +202,7 @@ std::string describe_command(const Arguments& arguments) {
     return command;
 }
 
-Experiment plan(const Arguments& arguments) {
+Experiment plan_experiment(const Arguments& arguments) {
     const std::string config = arguments.has("config") ? read_file(arguments.text("config")) : "";
     Experiment experiment{
         .sides = {read_side(arguments, "a", "hotlist", config),
@@ -238,14 +238,14 @@ Experiment plan(const Arguments& arguments) {
     return experiment;
 }
 
-int run(const Arguments& arguments) {
+int run_ab(const Arguments& arguments) {
     if (arguments.has("list")) {
         std::vector<Workload> workloads = known_workloads(arguments);
         std::erase_if(workloads, std::not_fn(comparable));
         workloads.push_back(idle_workload());
         return list(workloads);
     }
-    Experiment experiment = plan(arguments);
+    Experiment experiment = plan_experiment(arguments);
     const fs::path page = arguments.text("report", "queen-ab.html");
     const fs::path charts = arguments.text("charts");
     if (!charts.empty()) {
@@ -277,7 +277,7 @@ int run(const Arguments& arguments) {
 
 Command command() {
     return {"ab", "compare two candidate sources and write an HTML report",
-            join({kFlags, kCommonFlags}), run};
+            join({kAbFlags, kCommonFlags}), run_ab};
 }
 
 } // namespace queen::bench::ab

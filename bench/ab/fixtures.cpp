@@ -1,6 +1,6 @@
 #include "ab/fixtures.hpp"
 
-#include "support/sql_session.hpp"
+#include "harness/sql_session.hpp"
 
 #include <algorithm>
 

@@ -1,8 +1,8 @@
 #pragma once
 #include "app/embedded/embedded_postgres.hpp"
 #include "chaos/link.hpp"
-#include "support/small_disk.hpp"
-#include "support/sql_session.hpp"
+#include "harness/small_disk.hpp"
+#include "harness/sql_session.hpp"
 
 #include <array>
 

@@ -1,7 +1,7 @@
 #include "load/deployment.hpp"
 
+#include "harness/sql_session.hpp"
 #include "process_figures.hpp"
-#include "support/sql_session.hpp"
 
 #include <yaml-cpp/yaml.h>
 

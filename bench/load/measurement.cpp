@@ -1,8 +1,8 @@
 #include "load/measurement.hpp"
 
+#include "harness/sql_session.hpp"
 #include "load/traffic.hpp"
 #include "queenctl/text_table.hpp"
-#include "support/sql_session.hpp"
 
 #include <cmath>
 

@@ -1,8 +1,8 @@
 #include "load/sql_baseline.hpp"
 
+#include "harness/sql_session.hpp"
 #include "load/sql_driver.hpp"
 #include "load/traffic.hpp"
-#include "support/sql_session.hpp"
 
 #include <algorithm>
 #include <cmath>

@@ -19,7 +19,7 @@ namespace {
 using namespace std::chrono_literals;
 using ctl::Arguments;
 
-constexpr ctl::Flag kFlags[] = {
+constexpr ctl::Flag kRecordFlags[] = {
     {"duration", "TIME", "record from now on for this long, or until Ctrl-C (60s)"},
     {"last", "TIME", "instead, read the stored messages of this period before now"},
     {"output", "FILE", "where to write the recording (queen-recording.jsonl)"},
@@ -53,7 +53,7 @@ std::string random_key() {
     return key;
 }
 
-int run(const Arguments& arguments) {
+int run_record(const Arguments& arguments) {
     const std::string& queue = arguments.words().back();
     const std::string shown_queue = settings::shown(queue);
     valid(check_name("queue", queue));
@@ -112,10 +112,10 @@ int run(const Arguments& arguments) {
 } // namespace
 
 Command record_command() {
-    std::vector<ctl::Flag> flags = join({ctl::global_flags(), kFlags});
+    std::vector<ctl::Flag> flags = join({ctl::global_flags(), kRecordFlags});
     std::erase_if(flags, [](const ctl::Flag& flag) { return flag.name == "json"; });
     return {"record", "record the traffic of a queue, without payloads, for ab --replay",
-            std::move(flags), run, "QUEUE"};
+            std::move(flags), run_record, "QUEUE"};
 }
 
 } // namespace queen::bench::replay

@@ -8,7 +8,7 @@
 namespace queen::bench::sweep {
 namespace {
 
-constexpr ctl::Flag kFlags[] = {
+constexpr ctl::Flag kSweepFlags[] = {
     {"quick", "", "use small sizes, and count buffers instead of CPU time"},
     {"dimensions", "A,B", "dimensions to grow (all)"},
     {"match", "TEXT", "run only the cases whose name contains TEXT"},
@@ -45,7 +45,7 @@ int run_command(const ctl::Arguments& arguments) {
 
 Command command() {
     return {"sweep", "measure how the cost of every route grows with the data",
-            join({kFlags, kCommonFlags}), run_command};
+            join({kSweepFlags, kCommonFlags}), run_command};
 }
 
 } // namespace queen::bench::sweep

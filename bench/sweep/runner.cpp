@@ -1,7 +1,7 @@
 #include "sweep/runner.hpp"
 
+#include "harness/sql_session.hpp"
 #include "load/deployment.hpp"
-#include "support/sql_session.hpp"
 
 #include <algorithm>
 #include <ctime>

@@ -1,7 +1,7 @@
 // The request templates of the sweep. cases.yaml describes their syntax.
 #pragma once
 #include "base/json/json.hpp"
-#include "support/http_client.hpp"
+#include "harness/http_client.hpp"
 
 #include <map>
 

@@ -40,10 +40,26 @@ queen_library(app
   DEPENDS queen::base queen::settings queen::pluginhost queen::broker queen::metrics queen::store Threads::Threads
   PRIVATE_DEPENDS queen::auth queen::console queen::http queen::http_front queen::sqs Poco::Foundation PostgreSQL::PostgreSQL)
 target_compile_definitions(queen_app PRIVATE QUEEN_VERSION="${PROJECT_VERSION}")
+queen_optimize_less(queen_app)
+
+# The commit is in a file of its own, so that a new commit recompiles nothing else.
+find_package(Git QUIET)
+execute_process(COMMAND "${GIT_EXECUTABLE}" rev-parse --path-format=absolute --git-path logs/HEAD
+  WORKING_DIRECTORY "${PROJECT_SOURCE_DIR}" OUTPUT_VARIABLE history OUTPUT_STRIP_TRAILING_WHITESPACE ERROR_QUIET)
+if(NOT EXISTS "${history}")
+  set(history "")
+endif()
+add_custom_command(OUTPUT commit.cpp
+  COMMAND "${CMAKE_COMMAND}" "-DGIT=${GIT_EXECUTABLE}" "-DROOT=${PROJECT_SOURCE_DIR}" -DOUTPUT=commit.cpp
+    -P "${CMAKE_CURRENT_SOURCE_DIR}/commit.cmake"
+  DEPENDS commit.cmake ${history} COMMENT "Reading the commit" VERBATIM)
+queen_library(version SOURCES version.cpp "${CMAKE_CURRENT_BINARY_DIR}/commit.cpp" PRIVATE_DEPENDS queen::store)
+target_compile_definitions(queen_version PRIVATE QUEEN_VERSION="${PROJECT_VERSION}")
+set_target_properties(queen_version PROPERTIES UNITY_BUILD OFF)
 
 add_executable(queend main.cpp)
-target_link_libraries(queend PRIVATE queen_warnings queen::app Poco::Util)
-target_compile_definitions(queend PRIVATE QUEEN_VERSION="${PROJECT_VERSION}")
+target_link_libraries(queend PRIVATE queen_warnings queen::app queen::version Poco::Util)
+queen_optimize_less(queen_version queend)
 if(NOT QUEEN_SANITIZE) # a sanitizer brings its own allocator
   target_sources(queend PRIVATE allocator.cpp)
   target_link_libraries(queend PRIVATE PkgConfig::jemalloc)

@@ -4,6 +4,7 @@
 #include "app/logging.hpp"
 #include "app/memory_budget.hpp"
 #include "app/stop_signal.hpp"
+#include "app/version.hpp"
 #include "base/resource_limits.hpp"
 #include "settings/settings.hpp"
 
@@ -23,10 +24,6 @@
 #include <map>
 #include <optional>
 #include <string>
-
-#ifndef QUEEN_VERSION
-#error "QUEEN_VERSION comes from CMake"
-#endif
 
 namespace queen::app {
 namespace {
@@ -186,7 +183,7 @@ int main(int argc, char** argv) {
             return 0;
         }
         if (line.version) {
-            std::cout << "queend " QUEEN_VERSION "\n";
+            std::cout << "queend " << version() << "\n";
             return 0;
         }
         const int status = getpid() == 1 ? queen::app::run_as_init(argv) : queen::app::run(line);

@@ -107,3 +107,5 @@ queen_library(broker
     transactions/transaction_statement.cpp
   DEPENDS queen::store queen::spool queen::model queen::metrics queen::plugin_api
   PRIVATE_DEPENDS queen::settings)
+queen_unit(queen_broker consume ack candidates pop consumer_batches.cpp segment_cache.cpp segments.cpp)
+queen_unit(queen_broker produce enqueue push spool streams timers transactions)

@@ -13,4 +13,4 @@ queen_library(pluginhost
     timers_adapter.cpp
   DEPENDS queen::model queen::settings queen::plugin_api
   PRIVATE_DEPENDS Boost::filesystem Boost::system ${CMAKE_DL_LIBS})
-set_source_files_properties(stamp.cpp PROPERTIES COMPILE_DEFINITIONS "QUEEN_VERSION=\"${PROJECT_VERSION}\"")
+target_compile_definitions(queen_pluginhost PRIVATE QUEEN_VERSION="${PROJECT_VERSION}")

@@ -12,6 +12,9 @@
 #include <string_view>
 #include <vector>
 
+// The linker defines it in every ELF program.
+extern "C" const Elf64_Ehdr __ehdr_start __attribute__((visibility("hidden")));
+
 namespace queen::pluginhost {
 namespace {
 
@@ -87,6 +90,11 @@ std::string machine_name(std::uint16_t machine) {
     return "machine number " + std::to_string(machine);
 }
 
+/// The machine in the ELF header of the running program.
+std::uint16_t host_machine() {
+    return __ehdr_start.e_machine;
+}
+
 Result<Elf64_Ehdr> read_header(const FileReader& file) {
     if (file.size() == 0) {
         return reject_file("is an empty file, not a shared library");
@@ -105,9 +113,9 @@ Result<Elf64_Ehdr> read_header(const FileReader& file) {
     if (!file.read(0, &header, sizeof header)) {
         return reject_file("is truncated inside its ELF header");
     }
-    if (header.e_machine != EM_X86_64) {
+    if (header.e_machine != host_machine()) {
         return reject_file("is built for " + machine_name(header.e_machine) +
-                           ", but this broker requires " + machine_name(EM_X86_64));
+                           ", but this broker requires " + machine_name(host_machine()));
     }
     if (header.e_type != ET_DYN) {
         return reject_file("is an ELF file, but not a shared library");
@@ -199,7 +207,7 @@ std::string sanitizer_text(std::uint32_t build) {
 
 const HostBuild& this_build() {
     static const HostBuild build{QUEEN_ABI_MAJOR, QUEEN_ABI_MINOR, plugin::build_flags(),
-                                 "linux-x86_64", QUEEN_VERSION};
+                                 QUEEN_PLATFORM, QUEEN_VERSION};
     return build;
 }
 

@@ -32,3 +32,4 @@ queen_library(settings
     "${CMAKE_CURRENT_BINARY_DIR}/builtin.cpp"
   DEPENDS queen::model
   PRIVATE_DEPENDS yaml-cpp PostgreSQL::PostgreSQL)
+queen_optimize_less(queen_settings)

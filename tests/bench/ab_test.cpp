@@ -2,7 +2,7 @@
 #include "ab/charts.hpp"
 #include "ab/report.hpp"
 #include "bench/program.hpp"
-#include "support/temp_directory.hpp"
+#include "harness/temp_directory.hpp"
 
 #include <gmock/gmock.h>
 #include <sys/wait.h>

@@ -1,10 +1,10 @@
 #include "base/text/text_input.hpp"
 #include "bench/program.hpp"
+#include "harness/broker_process.hpp"
+#include "harness/temp_directory.hpp"
 #include "replay/player.hpp"
 #include "replay/recorder.hpp"
-#include "support/broker_process.hpp"
 #include "support/postgres.hpp"
-#include "support/temp_directory.hpp"
 
 #include <gmock/gmock.h>
 #include <sys/wait.h>

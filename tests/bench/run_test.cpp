@@ -1,6 +1,6 @@
 #include "bench/program.hpp"
+#include "harness/broker_process.hpp"
 #include "load/traffic.hpp"
-#include "support/broker_process.hpp"
 #include "support/postgres.hpp"
 
 #include <gmock/gmock.h>

@@ -1,5 +1,5 @@
 #include "bench/program.hpp"
-#include "support/temp_directory.hpp"
+#include "harness/temp_directory.hpp"
 #include "sweep/growth.hpp"
 #include "sweep/plan.hpp"
 

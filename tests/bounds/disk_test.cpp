@@ -2,10 +2,10 @@
 #include "app/embedded/data_directory.hpp"
 #include "app/embedded/socket_folder.hpp"
 #include "bounds/support.hpp"
-#include "support/broker_process.hpp"
+#include "harness/broker_process.hpp"
+#include "harness/small_disk.hpp"
+#include "harness/sql_session.hpp"
 #include "support/postgres.hpp"
-#include "support/small_disk.hpp"
-#include "support/sql_session.hpp"
 
 #include <gmock/gmock.h>
 

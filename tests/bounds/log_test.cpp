@@ -1,6 +1,6 @@
 // A broker whose standard error accepts nothing.
 #include "bounds/support.hpp"
-#include "support/broker_process.hpp"
+#include "harness/broker_process.hpp"
 #include "support/postgres.hpp"
 
 #include <fcntl.h>

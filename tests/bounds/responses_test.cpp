@@ -1,6 +1,6 @@
 // Clients that request large responses and do not read them.
 #include "bounds/support.hpp"
-#include "support/broker_process.hpp"
+#include "harness/broker_process.hpp"
 #include "support/postgres.hpp"
 
 #include <gmock/gmock.h>

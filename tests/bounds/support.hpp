@@ -1,5 +1,5 @@
 #pragma once
-#include "support/api.hpp"
+#include "harness/api.hpp"
 #include "support/exposition.hpp"
 
 #include <random>

@@ -20,7 +20,6 @@ using testing::ElementsAre;
 using testing::HasSubstr;
 using testing::SizeIs;
 
-constexpr std::size_t kA = 0, kB = 1, kC = 2;
 const std::string kAll = "partitions=9&batch=99&autoAck=true";
 
 /// One cluster for all tests of the program; each has a queue of its own. Who waits on a broker has

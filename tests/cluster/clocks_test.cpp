@@ -1,7 +1,7 @@
 // Brokers whose clocks are three minutes apart: the database's alone decides. libfaketime moves the
 // wall clock of one broker and leaves the steady clock alone.
 #include "cluster/timers_bed.hpp"
-#include "support/sql_session.hpp"
+#include "harness/sql_session.hpp"
 
 #include <gmock/gmock.h>
 
@@ -12,8 +12,6 @@ namespace queen::test {
 namespace {
 
 using testing::ElementsAre;
-
-constexpr std::size_t kA = 0, kB = 1;
 
 #if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
 constexpr bool kSanitized = true;

@@ -1,11 +1,11 @@
 #pragma once
 #include "cluster/tcp_proxy.hpp"
-#include "support/api.hpp"
-#include "support/broker_process.hpp"
-#include "support/candidate_source.hpp"
+#include "harness/api.hpp"
+#include "harness/broker_process.hpp"
+#include "harness/candidate_source.hpp"
+#include "harness/temp_directory.hpp"
 #include "support/exposition.hpp"
 #include "support/postgres.hpp"
-#include "support/temp_directory.hpp"
 
 #include <map>
 #include <memory>
@@ -14,6 +14,9 @@
 #include <vector>
 
 namespace queen::test {
+
+/// The first brokers of a Cluster.
+inline constexpr std::size_t kA = 0, kB = 1, kC = 2;
 
 /// What carries the hints between brokers.
 enum class Transport {

@@ -14,7 +14,6 @@ namespace {
 
 using testing::ElementsAre;
 
-constexpr std::size_t kA = 0, kB = 1;
 constexpr int kRounds = 2;
 constexpr std::chrono::seconds kDelay{2};
 

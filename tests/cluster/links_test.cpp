@@ -14,7 +14,6 @@ using namespace std::chrono_literals;
 using testing::ElementsAre;
 using testing::HasSubstr;
 
-constexpr std::size_t kA = 0, kB = 1, kC = 2;
 const std::string kHeard = "queen_peer_hints_heard_total{kind=\"stored\"}";
 const std::string kConnected = "queen_mesh_peers_connected{plugin=\"mesh\"}";
 const std::string kReconnects = "queen_mesh_reconnects_total{plugin=\"mesh\"}";

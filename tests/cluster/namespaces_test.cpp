@@ -1,11 +1,11 @@
 // Two brokers on two machines, as far as their network goes: a network namespace each and a cable
 // between them that can be pulled. Reported as skipped where namespaces are not permitted.
 #include "app/embedded/child_process.hpp"
-#include "support/api.hpp"
-#include "support/broker_process.hpp"
+#include "harness/api.hpp"
+#include "harness/broker_process.hpp"
+#include "harness/temp_directory.hpp"
 #include "support/exposition.hpp"
 #include "support/postgres.hpp"
-#include "support/temp_directory.hpp"
 
 #include <fcntl.h>
 #include <gmock/gmock.h>

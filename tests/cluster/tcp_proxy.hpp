@@ -1,6 +1,6 @@
 #pragma once
 #include "app/embedded/child_process.hpp"
-#include "support/free_port.hpp"
+#include "harness/free_port.hpp"
 
 #include <chrono>
 #include <cstdint>

@@ -12,8 +12,6 @@ namespace {
 
 using testing::ElementsAre;
 
-constexpr std::size_t kA = 0, kB = 1;
-
 const Headers kFirst{{"x-queen-tenant", "11111111-1111-4111-8111-111111111111"}};
 const Headers kSecond{{"x-queen-tenant", "22222222-2222-4222-8222-222222222222"}};
 const std::string kPop = "/api/v1/pop/queue/q?wait=true&timeout=58000&autoAck=true";

@@ -1,7 +1,7 @@
 // Many timers that are due at once, with two brokers that fire them. QUEEN_TEST_TIMERS says how
 // many; ctest's slow run takes 100,000.
 #include "cluster/timers_bed.hpp"
-#include "support/sql_session.hpp"
+#include "harness/sql_session.hpp"
 
 #include <algorithm>
 #include <cstdlib>

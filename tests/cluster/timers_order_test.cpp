@@ -1,14 +1,12 @@
 // The timers of one partition are delivered in due order, however many claims and brokers fire
 // them.
 #include "cluster/timers_bed.hpp"
-#include "support/sql_session.hpp"
+#include "harness/sql_session.hpp"
 
 #include <gmock/gmock.h>
 
 namespace queen::test {
 namespace {
-
-constexpr std::size_t kA = 0;
 
 class OrderOfTimers : public testing::TestWithParam<int> {
 protected:

@@ -2,7 +2,7 @@
 // key belongs to one client, so that it knows the order of its answers; what must be delivered
 // follows from these answers alone. QUEEN_TEST_KEYS says how many keys.
 #include "cluster/timers_bed.hpp"
-#include "support/sql_session.hpp"
+#include "harness/sql_session.hpp"
 
 #include <gmock/gmock.h>
 

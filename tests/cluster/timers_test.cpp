@@ -2,7 +2,7 @@
 // have begun the one that fired, and brokers look for themselves so rarely that only a wake can
 // have answered the pop that waited.
 #include "cluster/timers_bed.hpp"
-#include "support/sql_session.hpp"
+#include "harness/sql_session.hpp"
 
 #include <gmock/gmock.h>
 
@@ -10,8 +10,6 @@ namespace queen::test {
 namespace {
 
 using testing::ElementsAre;
-
-constexpr std::size_t kA = 0, kB = 1;
 
 class TimersOfACluster : public testing::Test {
 protected:

@@ -1,7 +1,7 @@
 // `queenctl plugin new` and `queenctl plugin test`, run as a vendor runs them.
 #include "app/embedded/child_process.hpp"
-#include "support/api.hpp"
-#include "support/broker_process.hpp"
+#include "harness/api.hpp"
+#include "harness/broker_process.hpp"
 #include "support/postgres.hpp"
 
 #include <gmock/gmock.h>

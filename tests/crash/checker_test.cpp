@@ -1,10 +1,10 @@
 // Two brokers over one database, producers and consumers, and deaths in between: what was answered
 // `queued` reaches every group, what was acked stays acked, and order holds.
-#include "support/api.hpp"
-#include "support/broker_process.hpp"
-#include "support/candidate_source.hpp"
-#include "support/sql_session.hpp"
-#include "support/temp_directory.hpp"
+#include "harness/api.hpp"
+#include "harness/broker_process.hpp"
+#include "harness/candidate_source.hpp"
+#include "harness/sql_session.hpp"
+#include "harness/temp_directory.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

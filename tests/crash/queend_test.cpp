@@ -1,8 +1,8 @@
 // What happens when broker or database die, and what a start that cannot work says.
-#include "support/api.hpp"
-#include "support/broker_process.hpp"
-#include "support/sql_session.hpp"
-#include "support/temp_directory.hpp"
+#include "harness/api.hpp"
+#include "harness/broker_process.hpp"
+#include "harness/sql_session.hpp"
+#include "harness/temp_directory.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,9 +1,9 @@
 // A broker that dies with pops in flight, and what its successor offers: it starts with nothing in
 // memory, whatever its candidate source knew before.
-#include "support/api.hpp"
-#include "support/broker_process.hpp"
-#include "support/candidate_source.hpp"
-#include "support/temp_directory.hpp"
+#include "harness/api.hpp"
+#include "harness/broker_process.hpp"
+#include "harness/candidate_source.hpp"
+#include "harness/temp_directory.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

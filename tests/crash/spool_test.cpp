@@ -1,6 +1,6 @@
 // The disk spool of a real broker, across kills of the broker and of PostgreSQL.
-#include "support/api.hpp"
-#include "support/broker_process.hpp"
+#include "harness/api.hpp"
+#include "harness/broker_process.hpp"
 #include "support/postgres.hpp"
 
 #include <gmock/gmock.h>

@@ -1,6 +1,6 @@
 // Brokers and databases that die while timers wait, are claimed or are being fired.
 #include "cluster/timers_bed.hpp"
-#include "support/sql_session.hpp"
+#include "harness/sql_session.hpp"
 
 #include <gmock/gmock.h>
 
@@ -9,8 +9,6 @@ namespace {
 
 using testing::ElementsAre;
 using testing::UnorderedElementsAreArray;
-
-constexpr std::size_t kA = 0, kB = 1;
 
 class TimersOfTheDead : public testing::Test {
 protected:

@@ -1,10 +1,10 @@
 // Runs the manual's shell commands and checks its configuration examples.
 #include "docs/manual.hpp"
-#include "support/api.hpp"
-#include "support/broker_process.hpp"
+#include "harness/api.hpp"
+#include "harness/broker_process.hpp"
+#include "harness/sql_session.hpp"
+#include "harness/temp_directory.hpp"
 #include "support/postgres.hpp"
-#include "support/sql_session.hpp"
-#include "support/temp_directory.hpp"
 
 #include <Poco/String.h>
 #include <gmock/gmock.h>

@@ -1,6 +1,6 @@
 // The shipped example against a shipped broker, as a user runs them: from an install tree.
-#include "support/broker_process.hpp"
-#include "support/temp_directory.hpp"
+#include "harness/broker_process.hpp"
+#include "harness/temp_directory.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,8 +1,31 @@
 add_subdirectory(server)
 add_subdirectory(parsing)
 add_subdirectory(routes)
-add_subdirectory(streams)
-add_subdirectory(analytics)
-add_subdirectory(broker)
 add_subdirectory(conformance)
-add_subdirectory(resends)
+
+# Tests that start brokers of their own.
+queen_test_program(http_test DEPENDS queen_test_support queen_test_tokens queen::http)
+add_dependencies(http_test queend shipped_plugins)
+
+foreach(topic groups letters retention safety)
+  queen_suite(http_${topic}_test PROGRAM http_test EACH_SOURCE LABELS http SOURCES broker/${topic}_test.cpp)
+endforeach()
+foreach(topic data_cost metrics retry_delay system)
+  queen_suite(http_${topic}_test PROGRAM http_test LABELS http SOURCES broker/${topic}_test.cpp)
+endforeach()
+queen_suite(http_broker_test PROGRAM http_test EACH_SOURCE LABELS http
+  SOURCES broker/acks_test.cpp broker/broker_fixture.cpp broker/life_test.cpp broker/resources_test.cpp
+    broker/transaction_test.cpp broker/visibility_test.cpp broker/waiting_test.cpp)
+queen_suite(http_broker_stress_test PROGRAM http_test EACH_SOURCE LABELS slow TIMEOUT 600
+  SOURCES broker/stress_test.cpp)
+queen_suite(http_security_test PROGRAM http_test LABELS http
+  SOURCES broker/encryption_test.cpp broker/security_test.cpp broker/tenants_test.cpp)
+queen_suite(http_isolation_test PROGRAM http_test LABELS http
+  SOURCES broker/enqueue_test.cpp broker/isolation_test.cpp)
+queen_suite(http_analytics_test PROGRAM http_test LABELS http
+  SOURCES analytics/analytics_test.cpp analytics/fetch_test.cpp analytics/positions_test.cpp
+    analytics/tenant_delete_test.cpp analytics/traces_test.cpp)
+queen_suite(http_resends_test PROGRAM http_test LABELS http
+  SOURCES resends/resends_property_test.cpp resends/resends_test.cpp)
+queen_suite(http_streams_test PROGRAM http_test LABELS http crash SOURCES streams/streams_test.cpp)
+queen_unit(http_test second analytics resends streams tenants_test.cpp)

@@ -1,6 +1,6 @@
 #pragma once
 #include "cluster/cluster.hpp"
-#include "support/sql_session.hpp"
+#include "harness/sql_session.hpp"
 
 #include <gmock/gmock.h>
 

@@ -1,8 +1,8 @@
+#include "harness/api.hpp"
+#include "harness/broker_process.hpp"
+#include "harness/sql_session.hpp"
 #include "queenctl/operations/pg_tools.hpp"
-#include "support/api.hpp"
-#include "support/broker_process.hpp"
 #include "support/postgres.hpp"
-#include "support/sql_session.hpp"
 #include "tools/queenctl/command_line.hpp"
 
 #include <gmock/gmock.h>

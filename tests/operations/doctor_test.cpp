@@ -1,6 +1,6 @@
+#include "harness/sql_session.hpp"
 #include "queenctl/operations/checks.hpp"
 #include "support/postgres.hpp"
-#include "support/sql_session.hpp"
 #include "tools/queenctl/command_line.hpp"
 
 #include <gmock/gmock.h>

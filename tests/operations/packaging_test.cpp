@@ -1,10 +1,10 @@
 // Compares the files in packaging/ with the programs that they are shipped with.
 #include "app/embedded/child_process.hpp"
 #include "base/text/text_input.hpp"
+#include "harness/api.hpp"
+#include "harness/broker_process.hpp"
 #include "metrics/families.hpp"
 #include "project/pattern.hpp"
-#include "support/api.hpp"
-#include "support/broker_process.hpp"
 #include "support/exposition.hpp"
 #include "support/postgres.hpp"
 
@@ -121,6 +121,8 @@ TEST(Packaging, TheServiceConfigurationIsValid) {
 
 TEST(Packaging, TheProgramsReportTheSameVersion) {
     const auto broker = shell("queend --version");
+    EXPECT_THAT(broker, testing::ContainsRegex(
+                            R"(^queend [0-9.]+ \(commit ([0-9a-f]{8,}|unknown), schema [0-9]+\))"));
     EXPECT_EQ(shell("queenctl --version"), "queenctl" + broker.substr(broker.find(' ')));
 }
 

@@ -1,10 +1,10 @@
 // Two brokers on three PostgreSQL servers that Patroni runs from the example configuration.
 #include "app/embedded/data_directory.hpp"
 #include "chaos/background_traffic.hpp"
+#include "harness/free_port.hpp"
 #include "packaging/example_file.hpp"
 #include "pause.hpp"
 #include "postgresql/deployment.hpp"
-#include "support/free_port.hpp"
 
 #include <csignal>
 #include <filesystem>

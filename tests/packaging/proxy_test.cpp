@@ -1,9 +1,9 @@
 // A broker behind the HAProxy and nginx examples. Only addresses and paths are replaced.
 #include "base/text/base64.hpp"
+#include "harness/free_port.hpp"
 #include "packaging/example_file.hpp"
 #include "postgresql/deployment.hpp"
 #include "support/exposition.hpp"
-#include "support/free_port.hpp"
 #include "support/tokens.hpp"
 
 #include <fstream>

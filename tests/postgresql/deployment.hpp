@@ -1,9 +1,9 @@
 // The servers around a broker: a primary, a standby and PgBouncer.
 #pragma once
-#include "support/api.hpp"
-#include "support/broker_process.hpp"
+#include "harness/api.hpp"
+#include "harness/broker_process.hpp"
+#include "harness/sql_session.hpp"
 #include "support/postgres.hpp"
-#include "support/sql_session.hpp"
 
 #include <gmock/gmock.h>
 

@@ -95,6 +95,22 @@ install -D /dev/null "$QUEEN_POSTGRESQL_ROOT/17/bin/initdb"
 ensure postgresql
 check "an installed PostgreSQL 17 is used" test ! -s "$scratch/apt"
 
+# Only plpgsql-check is on offer.
+stand_in apt-cache <<'STUB'
+[[ $2 == *plpgsql-check ]] && echo 'Version: 1'
+STUB
+optional() {
+    : >"$scratch/apt"
+    CI=$1 bash -c 'source "$1/tools/lib.sh" && optional_check "$2" the_test && echo "${QUEEN_SKIPPED_NOTES[*]}"' \
+        _ "$root" "$2" >"$scratch/out" 2>"$scratch/err"
+}
+optional "" postgresql-17-plpgsql-check
+check "an optional package is installed when it is on offer" grep -q 'plpgsql-check$' "$scratch/apt"
+optional "" clang-format-14
+check "otherwise its check is skipped by name" grep -q 'skipped the_test, .* clang-format-14' "$scratch/out"
+optional true clang-format-14
+check "CI skips nothing" grep -q 'install .* clang-format-14$' "$scratch/apt"
+
 # Who is not root goes through sudo.
 stand_in id <<'STUB'
 echo 1000

@@ -2,12 +2,12 @@
 #include "base/clock.hpp"
 #include "base/descriptor.hpp"
 #include "cluster/timers_bed.hpp"
+#include "harness/broker_process.hpp"
+#include "harness/free_port.hpp"
+#include "harness/sql_session.hpp"
 #include "reload/verified_load.hpp"
-#include "support/broker_process.hpp"
 #include "support/exposition.hpp"
-#include "support/free_port.hpp"
 #include "support/postgres.hpp"
-#include "support/sql_session.hpp"
 
 #include <fcntl.h>
 

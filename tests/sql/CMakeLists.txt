@@ -6,6 +6,13 @@ target_link_libraries(queen_sql_test_support
   PUBLIC queen_test_support GTest::gtest
   PRIVATE queen::base queen::model PostgreSQL::PostgreSQL queen_warnings)
 
+# The dumps of the released schemas.
+set(dumps "${CMAKE_CURRENT_BINARY_DIR}/dumps")
+file(GLOB archives CONFIGURE_DEPENDS upgrade/*.tar.xz)
+foreach(archive IN LISTS archives)
+  file(ARCHIVE_EXTRACT INPUT "${archive}" DESTINATION "${dumps}")
+endforeach()
+
 # One entry: all tests share one cluster, and the races want the machine to themselves.
 set(mutation_checks "*.EveryBrokenVariantIsFalsified:*/Broken*.IsCaught/*")
 queen_test(sql_test WHOLE LABELS sql TIMEOUT 1500 ENVIRONMENT "GTEST_FILTER=-${mutation_checks}"
@@ -67,8 +74,9 @@ queen_test(sql_test WHOLE LABELS sql TIMEOUT 1500 ENVIRONMENT "GTEST_FILTER=-${m
     transaction_test.cpp
   DEPENDS queen_sql_test_support queen::model)
 target_compile_definitions(sql_test PRIVATE
-  QUEEN_LOOP_ORACLE="${CMAKE_CURRENT_SOURCE_DIR}/loop_oracle.sql"
-  QUEEN_RELEASE_1="${CMAKE_CURRENT_SOURCE_DIR}/upgrade/release_1.sql")
+  QUEEN_LOOP_ORACLE="${CMAKE_CURRENT_SOURCE_DIR}/loop_oracle.sql" QUEEN_RELEASE_1="${dumps}/release_1.sql")
+queen_unit(sql_test second ack_test.cpp conflation_property_test.cpp dlq_test.cpp)
+queen_unit(sql_test third groups_property_test.cpp resources_property_test.cpp)
 
 if(QUEEN_BUILD_MUTATIONS)
   queen_label_program(sql_test mutation)
@@ -76,8 +84,9 @@ if(QUEEN_BUILD_MUTATIONS)
   set_tests_properties(broken_copy.sql_test PROPERTIES LABELS mutation TIMEOUT 1500)
 endif()
 
-queen_test(sql_schema_test WHOLE PATHS LABELS sql
-  SOURCES schema/schema_test.cpp DEPENDS queen_sql_test_support)
+queen_test_program(sql_schema_test PATHS SOURCES schema/schema_test.cpp DEPENDS queen_sql_test_support)
+queen_suite(sql_schema_test PROGRAM sql_schema_test LABELS sql ARGUMENTS --gtest_filter=-*.PlpgsqlCheck*)
+queen_suite(sql_plpgsql_check PROGRAM sql_schema_test LABELS sql ARGUMENTS --gtest_filter=*.PlpgsqlCheck*)
 
 queen_test(sql_scaling_test WHOLE LABELS sql TIMEOUT 300
   SOURCES scaling_test.cpp DEPENDS queen_sql_test_support)
@@ -152,4 +161,5 @@ broken_sql(timers RC_PARAMS "seed=1 max_success=2000 max_size=80"
 queen_test(upgrade_test WHOLE PATHS LABELS sql TIMEOUT 900
   SOURCES upgrade/upgrade_test.cpp
   DEPENDS queen_sql_test_support queen::store queen::model)
+target_compile_definitions(upgrade_test PRIVATE QUEEN_DUMP_DIR="${dumps}")
 add_dependencies(upgrade_test queend hotlist timers sqlscan)

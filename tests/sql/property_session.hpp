@@ -1,5 +1,5 @@
 #pragma once
-#include "support/sql_session.hpp"
+#include "harness/sql_session.hpp"
 
 #include <map>
 #include <string>

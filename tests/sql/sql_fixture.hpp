@@ -1,6 +1,6 @@
 // What the SQL tests share: a database with the schema in it, empty, and its clock stopped.
 #pragma once
-#include "support/sql_session.hpp"
+#include "harness/sql_session.hpp"
 
 #include <gtest/gtest.h>
 

@@ -1,5 +1,5 @@
 #include "base/descriptor.hpp"
-#include "support/free_port.hpp"
+#include "harness/free_port.hpp"
 
 #include <gtest/gtest.h>
 #include <netinet/in.h>

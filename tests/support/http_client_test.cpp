@@ -1,5 +1,5 @@
 // The client that other suites trust, against a peer that says exactly what it is told.
-#include "support/http_client.hpp"
+#include "harness/http_client.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

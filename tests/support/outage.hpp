@@ -1,6 +1,6 @@
 #pragma once
+#include "harness/sql_session.hpp"
 #include "support/postgres.hpp"
-#include "support/sql_session.hpp"
 
 namespace queen::test {
 

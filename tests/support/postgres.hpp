@@ -1,6 +1,6 @@
 #pragma once
 #include "app/embedded/embedded_postgres.hpp"
-#include "support/temp_directory.hpp"
+#include "harness/temp_directory.hpp"
 
 #include <atomic>
 #include <map>

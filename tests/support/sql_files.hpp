@@ -1,6 +1,6 @@
 #pragma once
+#include "harness/sql_session.hpp"
 #include "store/schema/install_plan.hpp"
-#include "support/sql_session.hpp"
 
 #include <vector>
 

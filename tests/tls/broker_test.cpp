@@ -1,4 +1,4 @@
-#include "support/broker_process.hpp"
+#include "harness/broker_process.hpp"
 #include "support/postgres.hpp"
 #include "support/tokens.hpp"
 #include "tls/support.hpp"

@@ -2,7 +2,7 @@
 
 #include "auth/tls_context.hpp"
 #include "base/text/text_input.hpp"
-#include "support/temp_directory.hpp"
+#include "harness/temp_directory.hpp"
 
 #include <Poco/Process.h>
 #include <openssl/err.h>

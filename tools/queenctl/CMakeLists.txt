@@ -58,8 +58,9 @@ target_include_directories(queen_ctl PUBLIC "${PROJECT_SOURCE_DIR}/tools")
 target_link_libraries(queen_ctl PUBLIC queen::settings PRIVATE queen::auth queen::pluginhost queen_warnings Poco::Net Poco::Util Poco::Foundation)
 target_link_libraries(queen_ctl PRIVATE queen::app PostgreSQL::PostgreSQL PkgConfig::xxhash) # operations/
 target_link_libraries(queen_ctl PRIVATE Poco::NetSSL OpenSSL::SSL "${CSV_LIBRARY}")
-set_source_files_properties(queenctl.cpp PROPERTIES COMPILE_DEFINITIONS QUEEN_VERSION="${PROJECT_VERSION}")
+target_link_libraries(queen_ctl PRIVATE queen::version)
 
 add_executable(queenctl main.cpp)
 target_link_libraries(queenctl PRIVATE queen::ctl queen_warnings Poco::Foundation)
+queen_optimize_less(queen_ctl queenctl)
 install(TARGETS queenctl RUNTIME DESTINATION bin)

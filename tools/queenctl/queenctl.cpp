@@ -1,5 +1,6 @@
 #include "queenctl/queenctl.hpp"
 
+#include "app/version.hpp"
 #include "queenctl/command.hpp"
 #include "queenctl/text_table.hpp"
 #include "settings/values.hpp"
@@ -145,14 +146,10 @@ Exit help(std::vector<std::string> words, Terminal& terminal) {
 
 } // namespace
 
-std::string_view version() {
-    return QUEEN_VERSION;
-}
-
 Exit run(std::span<const std::string> words, Terminal& terminal) {
     std::vector<std::string> rest(words.begin(), words.end());
     if (!rest.empty() && (rest.front() == "--version" || rest.front() == "-V")) {
-        terminal.out << "queenctl " << version() << "\n";
+        terminal.out << "queenctl " << app::version() << "\n";
         return Exit::ok;
     }
     if (!rest.empty() && rest.front() == "help") {

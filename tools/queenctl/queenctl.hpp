@@ -7,8 +7,6 @@
 
 namespace queen::ctl {
 
-std::string_view version();
-
 /// Runs one command line (without the program's name).
 Exit run(std::span<const std::string> words, Terminal& terminal);
 

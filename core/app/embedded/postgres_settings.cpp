@@ -18,7 +18,7 @@ std::string megabytes(std::uint64_t bytes) {
 
 std::uint64_t shared_buffers(std::uint64_t memory) {
     // An eighth: the broker and the page cache want the rest. Segments are read once and soon.
-    return std::clamp(memory / 8, 64 * kMiB, 4'096 * kMiB);
+    return std::clamp<std::uint64_t>(memory / 8, 64 * kMiB, 4'096 * kMiB);
 }
 
 std::string postgres_configuration(int max_connections, bool durable, std::uint64_t memory,
@@ -26,7 +26,7 @@ std::string postgres_configuration(int max_connections, bool durable, std::uint6
     std::map<std::string, std::string> settings{
         {"max_connections", std::to_string(max_connections)},
         {"shared_buffers", megabytes(shared_buffers(memory))},
-        {"effective_cache_size", megabytes(std::max(memory / 2, 128 * kMiB))},
+        {"effective_cache_size", megabytes(std::max<std::uint64_t>(memory / 2, 128 * kMiB))},
         // Checkpoints by time, not by the rate of pushes, so that full-page images stay rare.
         {"checkpoint_timeout", "15min"},
         {"wal_buffers", "16MB"},

@@ -209,7 +209,7 @@ const queen_build_stamp queen_plugin_stamp = {
     .abi_major = QUEEN_ABI_MAJOR,
     .abi_minor = QUEEN_CANDIDATES_MINOR,
     .build = BUILT_WITH_ASAN | BUILT_WITH_TSAN,
-    .platform = "linux-x86_64",
+    .platform = QUEEN_PLATFORM,
     .plugin_id = "test.plain_c",
     .plugin_version = "1.0.0",
 };

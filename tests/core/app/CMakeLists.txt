@@ -13,6 +13,7 @@ queen_test(app_test LABELS unit
     log_writer_test.cpp
     mesh_report_test.cpp
   DEPENDS queen::app queen::store queen::http queen_test_support)
+queen_unit(app_test volume volume_test.cpp)
 
 # One entry: the tests are few and each starts servers, so side by side they only fight for cores.
 queen_test(embedded_postgres_test WHOLE LABELS crash TIMEOUT 600

@@ -1,6 +1,6 @@
 #include "app/memory_budget.hpp"
 #include "base/resource_limits.hpp"
-#include "support/temp_directory.hpp"
+#include "harness/temp_directory.hpp"
 
 #include <gmock/gmock.h>
 #include <sched.h>

@@ -1,14 +1,14 @@
 queen_test_objects(queen_auth_tests
-  SOURCES published_keys_test.cpp verifier_test.cpp ../../support/tokens.cpp
-  DEPENDS queen::auth OpenSSL::Crypto)
+  SOURCES published_keys_test.cpp verifier_test.cpp
+  DEPENDS queen_test_tokens queen::auth OpenSSL::Crypto)
 queen_test(auth_test LABELS unit
   SOURCES $<TARGET_OBJECTS:queen_auth_tests>
-  DEPENDS queen::auth queen::base OpenSSL::Crypto)
+  DEPENDS queen_test_tokens queen::auth)
 
 # Ways in which a token could be believed that must not be, and the test that sees each.
 function(broken_auth name source from to fails)
   queen_broken_copy(auth_${name} TEST_OBJECTS queen_auth_tests SOURCE auth/${source} FROM "${from}" TO "${to}"
-    FAILS ${fails} DEPENDS queen::auth queen::base OpenSSL::Crypto)
+    FAILS ${fails} DEPENDS queen_test_tokens queen::auth)
 endfunction()
 
 broken_auth(any_algorithm verifier.cpp "(rules_.algorithm && *rules_.algorithm != *algorithm)" "false"
@@ -31,5 +31,5 @@ broken_auth(forgets_its_keys published_keys.cpp "    auto text = fetch_();
 
 # Servers of its own, and an environment.
 queen_test(auth_fetch_test WHOLE LABELS unit TIMEOUT 60
-  SOURCES fetch_test.cpp ../../support/temp_directory.cpp
-  DEPENDS queen::auth queen::base Poco::NetSSL Poco::Net OpenSSL::SSL OpenSSL::Crypto)
+  SOURCES fetch_test.cpp
+  DEPENDS queen_temp_directory queen::auth queen::base Poco::NetSSL Poco::Net OpenSSL::SSL OpenSSL::Crypto)

@@ -1,6 +1,6 @@
 // Against servers of this process, on loopback: with and without TLS, honest and not.
 #include "auth/fetch.hpp"
-#include "support/temp_directory.hpp"
+#include "harness/temp_directory.hpp"
 
 #include <Poco/Net/Context.h>
 #include <Poco/Net/HTTPRequestHandler.h>

@@ -1,10 +1,12 @@
-# Tests of the parts that need no database. The other tests have a program for each subject.
+# Tests of the parts that need no database.
 queen_test(broker_test LABELS unit
   SOURCES
     ack/ack_registry_test.cpp
+    candidates/reseed_test.cpp
     cluster/queue_holders_test.cpp
     pop/consumers_test.cpp
     pop/fill_wait_test.cpp
+    pop/parking_test.cpp
     pop/pop_size_test.cpp
     pop/queue_configs_test.cpp
     pop/segment_cache_test.cpp
@@ -15,6 +17,9 @@ queen_test(broker_test LABELS unit
 
 # A program of its own, because it replaces operator new.
 queen_test(broker_memory_test LABELS unit SOURCES push/dedup_memory_test.cpp DEPENDS queen::broker)
+
+# Tests on a real database. Each subject adds a suite.
+queen_test_program(engine_test DEPENDS queen::broker queen_test_support)
 
 file(GLOB subjects CONFIGURE_DEPENDS */CMakeLists.txt)
 foreach(subject IN LISTS subjects)

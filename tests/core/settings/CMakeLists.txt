@@ -11,5 +11,4 @@ queen_test(settings_test
     table_test.cpp
     values_test.cpp
     yaml_test.cpp
-    ../../support/temp_directory.cpp
-  DEPENDS queen::settings)
+  DEPENDS queen_temp_directory queen::settings)

@@ -1,6 +1,6 @@
+#include "harness/temp_directory.hpp"
 #include "settings/secrets.hpp"
 #include "settings/settings.hpp"
-#include "support/temp_directory.hpp"
 
 #include <gmock/gmock.h>
 

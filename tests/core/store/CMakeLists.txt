@@ -10,6 +10,7 @@ queen_test(store_test
     pool/statement_counters_test.cpp
     schema/sql_script_test.cpp
   DEPENDS queen::store)
+queen_unit(store_test counters statement_counters_test.cpp)
 
 queen_test(store_sql_test
   WHOLE
@@ -20,6 +21,7 @@ queen_test(store_sql_test
     pool/relay.cpp
     schema/installer_test.cpp
   DEPENDS queen::store queen_test_support)
+queen_unit(store_sql_test executor pg_executor_test.cpp)
 
 # It links all of the broker, because nothing else refers to the declarations that it checks.
 queen_test(query_test WHOLE LABELS unit

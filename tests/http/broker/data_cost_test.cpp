@@ -1,12 +1,12 @@
 // The work of a read or a push does not depend on how much is stored or how it was pushed.
+#include "harness/api.hpp"
+#include "harness/broker_process.hpp"
+#include "harness/sql_session.hpp"
 #include "model/frame.hpp"
 #include "model/hash.hpp"
 #include "model/segment.hpp"
-#include "support/api.hpp"
-#include "support/broker_process.hpp"
 #include "support/exposition.hpp"
 #include "support/postgres.hpp"
-#include "support/sql_session.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,11 +1,11 @@
 // Consumer groups over two real brokers and one database, without a mesh: what one of them moves or
 // removes, the other makes its own. Where nothing else is said the backoff is a minute, so whoever
 // is answered sooner was told.
-#include "support/api.hpp"
-#include "support/broker_process.hpp"
-#include "support/candidate_source.hpp"
+#include "harness/api.hpp"
+#include "harness/broker_process.hpp"
+#include "harness/candidate_source.hpp"
+#include "harness/temp_directory.hpp"
 #include "support/postgres.hpp"
-#include "support/temp_directory.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

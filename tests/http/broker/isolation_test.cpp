@@ -1,8 +1,8 @@
 // One tenant's slow or large operation must not delay or fail the pushes of another.
-#include "support/api.hpp"
-#include "support/broker_process.hpp"
+#include "harness/api.hpp"
+#include "harness/broker_process.hpp"
+#include "harness/sql_session.hpp"
 #include "support/postgres.hpp"
-#include "support/sql_session.hpp"
 
 #include <gmock/gmock.h>
 

@@ -1,12 +1,12 @@
 // Dead letters and messages over HTTP of a real broker on a server of its own, so that the test can
 // file letters itself.
 #include "base/json/json.hpp"
-#include "support/api.hpp"
-#include "support/broker_process.hpp"
-#include "support/candidate_source.hpp"
+#include "harness/api.hpp"
+#include "harness/broker_process.hpp"
+#include "harness/candidate_source.hpp"
+#include "harness/sql_session.hpp"
+#include "harness/temp_directory.hpp"
 #include "support/postgres.hpp"
-#include "support/sql_session.hpp"
-#include "support/temp_directory.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

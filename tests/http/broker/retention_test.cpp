@@ -1,10 +1,10 @@
 // Retention and cleanup by real brokers on a server of their own, with short periods.
-#include "support/api.hpp"
-#include "support/broker_process.hpp"
-#include "support/candidate_source.hpp"
+#include "harness/api.hpp"
+#include "harness/broker_process.hpp"
+#include "harness/candidate_source.hpp"
+#include "harness/sql_session.hpp"
+#include "harness/temp_directory.hpp"
 #include "support/postgres.hpp"
-#include "support/sql_session.hpp"
-#include "support/temp_directory.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,10 +1,10 @@
 // K42: what comes again after a delay is delivered when it is due, to whoever waits, though nothing
 // else happens; and by whom it was noticed.
-#include "support/api.hpp"
-#include "support/broker_process.hpp"
-#include "support/candidate_source.hpp"
+#include "harness/api.hpp"
+#include "harness/broker_process.hpp"
+#include "harness/candidate_source.hpp"
+#include "harness/temp_directory.hpp"
 #include "support/exposition.hpp"
-#include "support/temp_directory.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,10 +1,10 @@
 // A real broker must report every message that it drops, repeats or cannot read, and lose no other.
-#include "support/api.hpp"
-#include "support/broker_process.hpp"
-#include "support/candidate_source.hpp"
+#include "harness/api.hpp"
+#include "harness/broker_process.hpp"
+#include "harness/candidate_source.hpp"
+#include "harness/sql_session.hpp"
 #include "support/exposition.hpp"
 #include "support/postgres.hpp"
-#include "support/sql_session.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -7,10 +7,10 @@
 //   - what is ready is found by a wake, without waiting for the floor.
 // Bounded by the number of messages. QUEEN_STRESS_SEED repeats the clients' choices, not the
 // threads' order; QUEEN_STRESS_SCALE multiplies the messages.
-#include "support/api.hpp"
-#include "support/broker_process.hpp"
-#include "support/candidate_source.hpp"
-#include "support/temp_directory.hpp"
+#include "harness/api.hpp"
+#include "harness/broker_process.hpp"
+#include "harness/candidate_source.hpp"
+#include "harness/temp_directory.hpp"
 
 #include <gtest/gtest.h>
 

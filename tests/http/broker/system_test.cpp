@@ -1,11 +1,11 @@
 // Switches, statistics and totals of real brokers over one database.
-#include "support/api.hpp"
-#include "support/broker_process.hpp"
-#include "support/candidate_source.hpp"
+#include "harness/api.hpp"
+#include "harness/broker_process.hpp"
+#include "harness/candidate_source.hpp"
+#include "harness/sql_session.hpp"
+#include "harness/temp_directory.hpp"
 #include "support/exposition.hpp"
 #include "support/postgres.hpp"
-#include "support/sql_session.hpp"
-#include "support/temp_directory.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

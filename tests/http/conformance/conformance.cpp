@@ -1,7 +1,7 @@
 #include "http/conformance/conformance.hpp"
 
 #include "base/text/text.hpp"
-#include "support/candidate_source.hpp"
+#include "harness/candidate_source.hpp"
 #include "support/postgres.hpp"
 
 #include <algorithm>

@@ -5,9 +5,9 @@
 // within the shortened intervals below.
 #pragma once
 #include "base/json/json.hpp"
-#include "support/broker_process.hpp"
-#include "support/http_client.hpp"
-#include "support/temp_directory.hpp"
+#include "harness/broker_process.hpp"
+#include "harness/http_client.hpp"
+#include "harness/temp_directory.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

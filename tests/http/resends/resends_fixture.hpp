@@ -1,8 +1,8 @@
 #pragma once
-#include "support/api.hpp"
-#include "support/broker_process.hpp"
+#include "harness/api.hpp"
+#include "harness/broker_process.hpp"
+#include "harness/sql_session.hpp"
 #include "support/postgres.hpp"
-#include "support/sql_session.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,6 +1,5 @@
 queen_test(http_routes_test WHOLE LABELS http
   SOURCES
-    ../../support/tokens.cpp
     access_test.cpp
     ack_test.cpp
     api.cpp
@@ -27,5 +26,6 @@ queen_test(http_routes_test WHOLE LABELS http
     timers_test.cpp
     transaction_test.cpp
     warnings_test.cpp
-  DEPENDS queen_test_support queen::http queen::model queen::settings OpenSSL::Crypto Poco::Foundation)
+  DEPENDS queen_test_support queen_test_tokens queen::http queen::model queen::settings OpenSSL::Crypto Poco::Foundation)
 add_dependencies(http_routes_test queend sqlscan)
+queen_unit(http_routes_test second body_encoding_test.cpp timers_show_test.cpp timers_test.cpp transaction_test.cpp)

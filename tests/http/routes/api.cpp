@@ -1,9 +1,9 @@
 #include "http/routes/api.hpp"
 
+#include "harness/temp_directory.hpp"
 #include "support/exposition.hpp"
 #include "support/outage.hpp"
 #include "support/postgres.hpp"
-#include "support/temp_directory.hpp"
 
 #include <algorithm>
 #include <cctype>

@@ -1,8 +1,8 @@
 #pragma once
 #include "base/json/json.hpp"
-#include "support/broker_process.hpp"
-#include "support/http_client.hpp"
-#include "support/sql_session.hpp"
+#include "harness/broker_process.hpp"
+#include "harness/http_client.hpp"
+#include "harness/sql_session.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -8,6 +8,7 @@ queen_test(http_front_parts_test
     gate_test.cpp
     reader_test.cpp
   DEPENDS queen::http_front)
+queen_unit(http_front_parts_test reader reader_test.cpp)
 
 queen_test(http_front_test
   LABELS http

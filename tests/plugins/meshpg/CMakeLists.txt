@@ -1,5 +1,6 @@
 # The class alone; its database is a real one. One entry for all: they share the server.
 add_library(meshpg_tests OBJECT EXCLUDE_FROM_ALL channel_test.cpp outbox_test.cpp)
+queen_unit(meshpg_tests outbox outbox_test.cpp)
 target_link_libraries(meshpg_tests PRIVATE queen_warnings meshpg_class queen_test_support GTest::gtest)
 target_include_directories(meshpg_tests PRIVATE "${PROJECT_SOURCE_DIR}/tests")
 queen_test(meshpg_test WHOLE LABELS sql SOURCES $<TARGET_OBJECTS:meshpg_tests> DEPENDS meshpg_class queen_test_support)

@@ -1,8 +1,8 @@
 // Brokers over one real database. Time is moved by hand; turns are made until something is so.
+#include "harness/sql_session.hpp"
 #include "meshpg/channel.hpp"
 #include "meshpg/meshpg.hpp"
 #include "support/postgres.hpp"
-#include "support/sql_session.hpp"
 
 #include <queen/plugin/testing.hpp>
 

@@ -1,13 +1,13 @@
 // ranked.so, limits.so and sticky.so in a real broker, through the C ABI.
 #include "broker/candidates/reseed_pages.hpp"
 #include "broker/consumer_batches.hpp"
+#include "harness/api.hpp"
+#include "harness/broker_process.hpp"
+#include "harness/temp_directory.hpp"
 #include "model/names.hpp"
-#include "support/api.hpp"
-#include "support/broker_process.hpp"
 #include "support/manual_database.hpp"
 #include "support/manual_workers.hpp"
 #include "support/started.hpp"
-#include "support/temp_directory.hpp"
 
 #include <gtest/gtest.h>
 

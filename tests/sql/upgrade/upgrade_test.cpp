@@ -1,13 +1,13 @@
 // The database of an earlier release under brokers of this version: its schema becomes that of a
 // fresh one, its data is still what it was, and its own brokers go on working meanwhile.
+#include "harness/api.hpp"
+#include "harness/broker_process.hpp"
+#include "harness/temp_directory.hpp"
 #include "sql/schema/describe.hpp"
 #include "sql/sql_fixture.hpp"
 #include "store/schema/installer.hpp"
-#include "support/api.hpp"
-#include "support/broker_process.hpp"
 #include "support/postgres.hpp"
 #include "support/sql_files.hpp"
-#include "support/temp_directory.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -68,7 +68,7 @@ class RestoredDump : public testing::Test {
 protected:
     explicit RestoredDump(const std::string& dump)
         : database(server().create_database()), sql(server().conninfo(database)) {
-        sql.script(text_of(dump));
+        sql.script(file_text(QUEEN_DUMP_DIR "/" + dump));
         sql.script("reset all");
     }
     static TestPostgres& server() {

@@ -34,3 +34,6 @@ queen_test(queenctl_http_test
     system_commands_test.cpp
     timer_commands_test.cpp
   DEPENDS queen::ctl Poco::Net Poco::Foundation)
+queen_unit(queenctl_http_test candidates candidates_command_test.cpp)
+queen_unit(queenctl_http_test groups groups_commands_test.cpp)
+queen_unit(queenctl_http_test mesh mesh_command_test.cpp)

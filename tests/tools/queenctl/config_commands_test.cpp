@@ -1,6 +1,6 @@
 #include "base/json/json.hpp"
 #include "command_line.hpp"
-#include "support/temp_directory.hpp"
+#include "harness/temp_directory.hpp"
 
 #include <gmock/gmock.h>
 

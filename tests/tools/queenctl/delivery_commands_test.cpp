@@ -1,5 +1,4 @@
-#include "command_line.hpp"
-#include "scripted_server.hpp"
+#include "at_server.hpp"
 
 #include <gmock/gmock.h>
 
@@ -7,12 +6,6 @@ namespace queen::ctl::testing {
 namespace {
 
 using ::testing::HasSubstr;
-
-Outcome at(const ScriptedServer& server, std::vector<std::string> words,
-           const std::string& input = {}) {
-    words.insert(words.end(), {"--url", server.url()});
-    return command_line(words, input);
-}
 
 Reaction reply(std::string body, int status = 200) {
     return {status, std::move(body), {}, false};

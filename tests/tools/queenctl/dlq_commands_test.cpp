@@ -1,5 +1,4 @@
-#include "command_line.hpp"
-#include "scripted_server.hpp"
+#include "at_server.hpp"
 
 #include <gmock/gmock.h>
 
@@ -7,11 +6,6 @@ namespace queen::ctl::testing {
 namespace {
 
 using ::testing::HasSubstr;
-
-Outcome at(const ScriptedServer& server, std::vector<std::string> words) {
-    words.insert(words.end(), {"--url", server.url()});
-    return command_line(words);
-}
 
 TEST(DlqCommands, ListShowsLettersTheirNumberAndHowToGoOn) {
     ScriptedServer server(

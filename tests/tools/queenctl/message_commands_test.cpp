@@ -1,5 +1,4 @@
-#include "command_line.hpp"
-#include "scripted_server.hpp"
+#include "at_server.hpp"
 
 #include <gmock/gmock.h>
 
@@ -10,11 +9,6 @@ using namespace std::chrono_literals;
 using ::testing::ElementsAre;
 using ::testing::HasSubstr;
 using ::testing::Not;
-
-Outcome at(const ScriptedServer& server, std::vector<std::string> words) {
-    words.insert(words.end(), {"--url", server.url()});
-    return command_line(words);
-}
 
 struct Row {
     std::string partition;

@@ -1,15 +1,9 @@
-#include "command_line.hpp"
-#include "scripted_server.hpp"
+#include "at_server.hpp"
 
 #include <gmock/gmock.h>
 
 namespace queen::ctl::testing {
 namespace {
-
-Outcome at(const ScriptedServer& server, std::vector<std::string> words) {
-    words.insert(words.end(), {"--url", server.url()});
-    return command_line(words);
-}
 
 TEST(SystemCommands, MaintenanceShowsBothSwitches) {
     ScriptedServer server(

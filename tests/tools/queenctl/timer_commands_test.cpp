@@ -1,7 +1,6 @@
+#include "at_server.hpp"
 #include "base/json/json.hpp"
 #include "base/text/base64.hpp"
-#include "command_line.hpp"
-#include "scripted_server.hpp"
 
 #include <gmock/gmock.h>
 
@@ -11,12 +10,6 @@ namespace queen::ctl::testing {
 namespace {
 
 using ::testing::HasSubstr;
-
-Outcome at(const ScriptedServer& server, std::vector<std::string> words,
-           const std::string& input = {}) {
-    words.insert(words.end(), {"--url", server.url()});
-    return command_line(words, input);
-}
 
 const Reaction kScheduled{
     200,

@@ -40,6 +40,19 @@
 #define QUEEN_MESH_MINOR 1u
 #define QUEEN_TIMERS_MINOR 1u
 
+/* The platform of this build. A plugin and its host must have the same one. */
+#if defined(__x86_64__)
+#define QUEEN_PLATFORM "linux-x86_64"
+#elif defined(__aarch64__)
+#define QUEEN_PLATFORM "linux-aarch64"
+#elif defined(__riscv)
+#define QUEEN_PLATFORM "linux-riscv64"
+#elif defined(__powerpc64__)
+#define QUEEN_PLATFORM "linux-ppc64le"
+#else
+#define QUEEN_PLATFORM "linux" /* the host still compares the machine in the ELF header */
+#endif
+
 #define QUEEN_BUILD_ASAN 0x1u
 #define QUEEN_BUILD_TSAN 0x2u
 
@@ -54,7 +67,7 @@ typedef struct queen_build_stamp {
     uint16_t abi_major;
     uint16_t abi_minor;      /* lowest host minor version that the plugin requires */
     uint32_t build;          /* QUEEN_BUILD_*; must equal the host's */
-    char platform[32];       /* "linux-x86_64" */
+    char platform[32];       /* QUEEN_PLATFORM */
     char exact_host[32];     /* required host version, or "" for any with this ABI */
     char plugin_id[48];      /* reverse-DNS for vendors: "com.acme.priority" */
     char plugin_version[16]; /* version of the plugin itself */

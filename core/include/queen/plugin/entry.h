@@ -46,7 +46,7 @@ static inline void* queen_fail(queen_error* error, const char* message) {
                                                   .abi_major = QUEEN_ABI_MAJOR,                    \
                                                   .abi_minor = MINOR,                              \
                                                   .build = QUEEN_BUILD_FLAGS,                      \
-                                                  .platform = "linux-x86_64",                      \
+                                                  .platform = QUEEN_PLATFORM,                      \
                                                   .plugin_id = ID,                                 \
                                                   .plugin_version = VERSION};                      \
     __attribute__((visibility("default"))) const queen_plugin_entry queen_plugin = {               \

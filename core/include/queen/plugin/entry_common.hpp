@@ -78,7 +78,7 @@ consteval queen_build_stamp make_stamp(std::string_view id, std::string_view ver
     stamp.abi_major = QUEEN_ABI_MAJOR;
     stamp.abi_minor = minor;
     stamp.build = build_flags();
-    detail::put(stamp.platform, "linux-x86_64");
+    detail::put(stamp.platform, QUEEN_PLATFORM);
     detail::put(stamp.exact_host, exact_host);
     detail::put(stamp.plugin_id, id);
     detail::put(stamp.plugin_version, version);

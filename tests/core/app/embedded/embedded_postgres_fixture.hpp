@@ -1,7 +1,7 @@
 #pragma once
 #include "app/embedded/data_directory.hpp"
 #include "app/embedded/embedded_postgres.hpp"
-#include "support/temp_directory.hpp"
+#include "harness/temp_directory.hpp"
 
 #include <gtest/gtest.h>
 #include <libpq-fe.h>

@@ -1,5 +1,5 @@
 #include "app/embedded/postgres_log.hpp"
-#include "support/temp_directory.hpp"
+#include "harness/temp_directory.hpp"
 
 #include <gtest/gtest.h>
 

@@ -1,5 +1,3 @@
-queen_test(reseed_test LABELS unit SOURCES reseed_test.cpp DEPENDS queen::broker)
-
 queen_property(broker_reseed_property SOURCES reseed_property_test.cpp DEPENDS queen::broker
   RUNS "seed=1 max_success=20000 max_size=60")
 

@@ -1,7 +1,7 @@
 // queen.enqueue and its batch forms, as an application calls them.
+#include "harness/sql_session.hpp"
 #include "model/names.hpp"
 #include "support/manual_database.hpp"
-#include "support/sql_session.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

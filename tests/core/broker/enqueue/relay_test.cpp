@@ -1,11 +1,11 @@
 #include "broker/enqueue/relay.hpp"
 #include "broker/push/dedup_cache.hpp"
 #include "core/broker/push/push_parts.hpp"
+#include "harness/sql_session.hpp"
 #include "model/frame.hpp"
 #include "model/headers.hpp"
 #include "model/segment.hpp"
 #include "support/manual_database.hpp"
-#include "support/sql_session.hpp"
 #include "support/started.hpp"
 
 #include <gmock/gmock.h>

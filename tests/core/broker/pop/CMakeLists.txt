@@ -1,8 +1,5 @@
-queen_test(pop_test WHOLE LABELS unit
-  SOURCES pop_fill_test.cpp pop_test.cpp reseed_pages_test.cpp source_order_test.cpp
-  DEPENDS queen::broker queen_test_support)
-
-queen_test(parking_test LABELS unit SOURCES parking_test.cpp DEPENDS queen::broker)
+queen_suite(pop_test PROGRAM engine_test LABELS unit
+  SOURCES pop_fill_test.cpp pop_test.cpp reseed_pages_test.cpp source_order_test.cpp)
 
 queen_property(broker_waiting_property SOURCES waiting_property_test.cpp DEPENDS queen::broker
   RUNS "seed=1 max_success=20000 max_size=60")

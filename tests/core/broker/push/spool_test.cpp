@@ -4,11 +4,11 @@
 #include "base/text/text.hpp"
 #include "base/text/text_input.hpp"
 #include "broker/spool/spool.hpp"
+#include "harness/temp_directory.hpp"
 #include "support/manual_database.hpp"
 #include "support/manual_ticker.hpp"
 #include "support/manual_workers.hpp"
 #include "support/started.hpp"
-#include "support/temp_directory.hpp"
 
 #include <gmock/gmock.h>
 #include <sys/resource.h>

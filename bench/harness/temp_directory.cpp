@@ -1,4 +1,4 @@
-#include "support/temp_directory.hpp"
+#include "harness/temp_directory.hpp"
 
 #include <fcntl.h>
 #include <sys/file.h>

@@ -1,4 +1,4 @@
-#include "support/small_disk.hpp"
+#include "harness/small_disk.hpp"
 
 #include "base/assert.hpp"
 

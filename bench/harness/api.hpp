@@ -1,7 +1,7 @@
 #pragma once
 #include "base/json/json.hpp"
 #include "base/text/text.hpp"
-#include "support/http_client.hpp"
+#include "harness/http_client.hpp"
 
 #include <optional>
 #include <stdexcept>

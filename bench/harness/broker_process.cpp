@@ -1,4 +1,4 @@
-#include "support/broker_process.hpp"
+#include "harness/broker_process.hpp"
 
 #include "app/embedded/data_directory.hpp"
 
@@ -50,11 +50,12 @@ std::vector<std::string> environment(const BrokerOptions& options) {
     return result;
 }
 
-/// An installed queen-bench has no build tree, so the queend beside the running program comes
-/// first.
+/// queen-bench is in bin/ with queend, and the test programs are in a folder beside it.
 std::string default_program() {
-    const auto beside = std::filesystem::read_symlink("/proc/self/exe").replace_filename("queend");
-    return std::filesystem::is_regular_file(beside) ? beside.string() : QUEEN_BIN_DIR "/queend";
+    const auto folder = std::filesystem::read_symlink("/proc/self/exe").parent_path();
+    return std::filesystem::is_regular_file(folder / "queend")
+               ? folder / "queend"
+               : folder.parent_path() / "bin/queend";
 }
 
 int exit_status(int status) {

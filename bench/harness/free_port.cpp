@@ -1,4 +1,4 @@
-#include "support/free_port.hpp"
+#include "harness/free_port.hpp"
 
 #include "base/descriptor.hpp"
 

@@ -1,4 +1,4 @@
-#include "support/sql_session.hpp"
+#include "harness/sql_session.hpp"
 
 #include <libpq-fe.h>
 

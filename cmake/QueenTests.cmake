@@ -1,0 +1,87 @@
+# tests_<label> builds the programs of a label and no more: ./test takes them from here.
+function(queen_label_program name)
+  foreach(label IN LISTS ARGN)
+    if(NOT TARGET tests_${label})
+      add_custom_target(tests_${label})
+    endif()
+    add_dependencies(tests_${label} ${name})
+  endforeach()
+endfunction()
+
+# queen_test_program(<name> [PATHS] [SOURCES ...] [DEPENDS ...])
+# A GoogleTest program. PATHS defines QUEEN_SOURCE_DIR, QUEEN_BIN_DIR, QUEEN_PLUGIN_DIR and
+# QUEEN_TEST_FIXTURE_DIR; the compiler cache then cannot share its objects between checkouts.
+function(queen_test_program name)
+  cmake_parse_arguments(ARG "PATHS" "" "SOURCES;DEPENDS" ${ARGN})
+  add_executable(${name} ${ARG_SOURCES})
+  target_link_libraries(${name} PRIVATE queen_warnings ${ARG_DEPENDS} queen_test_main GTest::gmock)
+  target_include_directories(${name} PRIVATE "${PROJECT_SOURCE_DIR}/tests")
+  if(ARG_PATHS)
+    target_compile_definitions(${name} PRIVATE
+      QUEEN_SOURCE_DIR="${PROJECT_SOURCE_DIR}" QUEEN_BIN_DIR="${CMAKE_RUNTIME_OUTPUT_DIRECTORY}"
+      QUEEN_PLUGIN_DIR="${QUEEN_PLUGIN_OUTPUT_DIRECTORY}" QUEEN_TEST_FIXTURE_DIR="${CMAKE_BINARY_DIR}/fixtures")
+  endif()
+  set_target_properties(${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${CMAKE_BINARY_DIR}/tests")
+endfunction()
+
+# queen_suite(<name> PROGRAM <program> LABELS ... [SOURCES ...] [EACH_SOURCE] [TIMEOUT s]
+#             [ARGUMENTS ...] [ENVIRONMENT ...])
+# One ctest entry. It adds SOURCES to the program and runs their tests in one process, so that they
+# share a server. Without SOURCES it runs the whole program. EACH_SOURCE makes one entry for each
+# of hotlist and sqlscan, named in QUEEN_TEST_SOURCE.
+function(queen_suite name)
+  cmake_parse_arguments(ARG "EACH_SOURCE" "PROGRAM;TIMEOUT" "LABELS;SOURCES;ARGUMENTS;ENVIRONMENT" ${ARGN})
+  if(ARG_SOURCES)
+    set(files "")
+    foreach(source IN LISTS ARG_SOURCES)
+      cmake_path(ABSOLUTE_PATH source NORMALIZE)
+      get_target_property(known ${ARG_PROGRAM} SOURCES)
+      if(NOT source IN_LIST known)
+        target_sources(${ARG_PROGRAM} PRIVATE "${source}")
+      endif()
+      cmake_path(RELATIVE_PATH source BASE_DIRECTORY "${PROJECT_SOURCE_DIR}")
+      list(APPEND files ${source})
+    endforeach()
+    list(JOIN files "," files)
+    list(APPEND ARG_ARGUMENTS --sources=${files})
+  endif()
+  queen_label_program(${ARG_PROGRAM} ${ARG_LABELS})
+  if(NOT ARG_TIMEOUT)
+    set(ARG_TIMEOUT 300)
+  endif()
+  set(entries ${name})
+  if(ARG_EACH_SOURCE)
+    set(entries ${name}.hotlist ${name}.sqlscan)
+  endif()
+  foreach(entry IN LISTS entries)
+    set(environment ${ARG_ENVIRONMENT})
+    if(entry MATCHES "\\.(hotlist|sqlscan)$" AND ARG_EACH_SOURCE)
+      list(APPEND environment QUEEN_TEST_SOURCE=${CMAKE_MATCH_1})
+    endif()
+    add_test(NAME ${entry} COMMAND ${ARG_PROGRAM} ${ARG_ARGUMENTS})
+    # COST starts the suites before the short tests, so that no core is idle at the end.
+    set_tests_properties(${entry} PROPERTIES
+      LABELS "${ARG_LABELS}" TIMEOUT ${ARG_TIMEOUT} COST ${ARG_TIMEOUT} ENVIRONMENT "${environment}")
+  endforeach()
+endfunction()
+
+# queen_test(<name> LABELS ... SOURCES ... DEPENDS ... [WHOLE] [PATHS] [TIMEOUT s] [ENVIRONMENT ...])
+# A program with a ctest entry for each test or, with WHOLE, one suite.
+function(queen_test name)
+  cmake_parse_arguments(ARG "WHOLE;PATHS" "TIMEOUT" "LABELS;SOURCES;DEPENDS;ENVIRONMENT" ${ARGN})
+  if(ARG_PATHS)
+    set(paths PATHS)
+  endif()
+  queen_test_program(${name} ${paths} SOURCES ${ARG_SOURCES} DEPENDS ${ARG_DEPENDS})
+  if(NOT ARG_TIMEOUT)
+    set(ARG_TIMEOUT 300)
+  endif()
+  if(ARG_WHOLE)
+    queen_suite(${name} PROGRAM ${name} LABELS ${ARG_LABELS} TIMEOUT ${ARG_TIMEOUT} ENVIRONMENT ${ARG_ENVIRONMENT})
+    return()
+  endif()
+  queen_label_program(${name} ${ARG_LABELS})
+  include(GoogleTest)
+  gtest_discover_tests(${name} DISCOVERY_MODE PRE_TEST DISCOVERY_TIMEOUT 60
+    PROPERTIES LABELS "${ARG_LABELS}" TIMEOUT ${ARG_TIMEOUT} ENVIRONMENT "${ARG_ENVIRONMENT}")
+endfunction()

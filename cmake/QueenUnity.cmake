@@ -1,0 +1,50 @@
+# Unity builds. With CMAKE_UNITY_BUILD, the files of a target are compiled as one unit, so that the
+# templates they share are instantiated once. Files in one unit need distinct file-local names.
+
+# queen_unit(<target> <unit> <file or folder>...)
+# Moves sources of the target into a unit of their own: to keep a name apart, or to keep the units
+# of a large library short enough to compile side by side.
+function(queen_unit target unit)
+  queen_cpp_sources(${target} sources)
+  foreach(name IN LISTS ARGN)
+    set(matching ${sources})
+    list(FILTER matching INCLUDE REGEX "/${name}(/|$)")
+    if(NOT matching)
+      message(FATAL_ERROR "queen_unit: ${target} has no source ${name}")
+    endif()
+    list(TRANSFORM matching PREPEND "${PROJECT_SOURCE_DIR}/")
+    set_source_files_properties(${matching} TARGET_DIRECTORY ${target} PROPERTIES UNITY_GROUP ${unit})
+  endforeach()
+endfunction()
+
+# Puts the remaining C++ sources of the target into its main unit.
+function(queen_main_unit target)
+  set_target_properties(${target} PROPERTIES UNITY_BUILD_MODE GROUP)
+  queen_cpp_sources(${target} sources)
+  list(TRANSFORM sources PREPEND "${PROJECT_SOURCE_DIR}/")
+  foreach(source IN LISTS sources)
+    get_source_file_property(unit "${source}" TARGET_DIRECTORY ${target} UNITY_GROUP)
+    if(NOT unit)
+      set_source_files_properties("${source}" TARGET_DIRECTORY ${target} PROPERTIES UNITY_GROUP main)
+    endif()
+  endforeach()
+endfunction()
+
+# The C++ sources of the target, relative to the root of the project.
+function(queen_cpp_sources target result)
+  get_target_property(sources ${target} SOURCES)
+  get_target_property(folder ${target} SOURCE_DIR)
+  list(FILTER sources INCLUDE REGEX "\\.cpp$")
+  set(paths "")
+  foreach(source IN LISTS sources)
+    cmake_path(ABSOLUTE_PATH source BASE_DIRECTORY "${folder}" NORMALIZE)
+    cmake_path(RELATIVE_PATH source BASE_DIRECTORY "${PROJECT_SOURCE_DIR}")
+    list(APPEND paths "${source}")
+  endforeach()
+  set(${result} ${paths} PARENT_SCOPE)
+endfunction()
+
+# queen_optimize_less(<target>...): for code that no message passes through. -O1 compiles faster.
+function(queen_optimize_less)
+  set_target_properties(${ARGN} PROPERTIES QUEEN_KIND cold)
+endfunction()

@@ -1,0 +1,14 @@
+#pragma once
+#include "tools/queenctl/command_line.hpp"
+#include "tools/queenctl/scripted_server.hpp"
+
+namespace queen::ctl {
+
+/// Runs a command line against the server.
+inline Outcome at(const ScriptedServer& server, std::vector<std::string> words,
+                  const std::string& input = {}) {
+    words.insert(words.end(), {"--url", server.url()});
+    return command_line(words, input);
+}
+
+} // namespace queen::ctl
