@@ -13,8 +13,8 @@ struct Address {
     bool loopback() const; ///< reachable from this machine only
 };
 
-/// `127.0.0.1:6632`, `[::1]:6632`, `localhost:0`. Names other than localhost are refused: where a
-/// broker listens must not depend on a name service.
+/// Parses an address such as `127.0.0.1:6632`, `[::1]:6632` or `localhost:0`. Host names other than
+/// localhost are rejected, because the listening address must not depend on name resolution.
 /// @errors invalid_argument
 Result<Address> parse_address(std::string_view text);
 std::string format_address(const Address& address);

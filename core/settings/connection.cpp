@@ -70,7 +70,7 @@ int base64_value(char c) {
     return c == '+' ? 62 : c == '/' ? 63 : -1;
 }
 
-/// The bytes of one PEM body, or nullopt when it is not base64.
+/// Decodes the body of a PEM block. Returns nullopt if it is not valid base64.
 std::optional<std::string> decode_base64(std::string_view body) {
     std::string out;
     std::uint32_t bits = 0;
@@ -98,7 +98,8 @@ std::optional<std::string> decode_base64(std::string_view body) {
     return out;
 }
 
-/// A certificate is one ASN.1 sequence that fills its bytes: enough to see a cut or mixed-up text.
+/// Whether the bytes are exactly one ASN.1 sequence, as a certificate is. This is enough to detect
+/// truncated or garbled text.
 bool whole_sequence(std::string_view der) {
     const auto byte = [&](std::size_t i) { return static_cast<unsigned char>(der[i]); };
     if (der.size() < 4 || byte(0) != 0x30) {
@@ -118,9 +119,10 @@ bool whole_sequence(std::string_view der) {
     return der.size() == 2 + count + length;
 }
 
-/// libpq takes root certificates as a file only. An anonymous file of this process holds them: no
-/// path to clean up, nothing another user could exchange. Open until exit, as sessions reconnect;
-/// the same content keeps its file, so that a reload opens no second one.
+/// Stores root certificates in an anonymous file and returns its path, because libpq reads them
+/// only from a file. An anonymous file needs no cleanup, and another user cannot replace it. It
+/// stays open until exit, because libpq reads it on every reconnect. The same content reuses its
+/// file, so a reload does not open another one.
 Result<std::string> anonymous_file(const std::string& certificates) {
     static std::mutex mutex;
     static std::map<std::string, std::string> files;
@@ -189,8 +191,8 @@ std::string masked_connection(const std::string& text) {
             continue;
         }
         const std::string_view value = o->val;
-        // An unescaped @ in a URI's password ends up in the host's name, an unescaped : or / of one
-        // in the port's or the database's.
+        // Part of a badly escaped URI password can end up in another field: in the host after an @,
+        // and in the port or database name after a : or /. Such a field is masked too.
         const std::string_view keyword = o->keyword;
         const bool stray = (keyword == "host" || keyword == "port" || keyword == "dbname") &&
                            value.find('@') != std::string_view::npos;

@@ -21,7 +21,7 @@ constexpr std::string_view kHead =
 
 std::string comment_of(const Option& option) {
     std::string out(option.meaning);
-    switch (option.type) { // where the value's form does not say it
+    switch (option.type) { // list the allowed values unless the default makes them obvious
     case Type::whole:
     case Type::real:
     case Type::duration:
@@ -73,7 +73,8 @@ void add_comment(std::string& out, std::string_view indent, std::string_view tex
     out += line + "\n";
 }
 
-/// A flow list of plugins as a block with a line each: that is how people write theirs.
+/// Converts a YAML flow list of plugins to a block list with one plugin per line, which is how
+/// users write it.
 std::string plugin_lines(std::string_view list) {
     Problems none;
     std::string out;

@@ -2,7 +2,8 @@
 #include <string>
 
 namespace queen::settings {
-/// The documented default file, from the table: every option with its meaning, what is allowed, its
-/// environment variables and its default. config/queen.yaml is this text (a test compares them).
+/// Generates the default configuration file from the option table. It lists every option with its
+/// description, allowed values, environment variables and default. A test checks that
+/// config/queen.yaml equals this text.
 std::string default_document();
 } // namespace queen::settings

@@ -12,10 +12,10 @@
 namespace queen::settings {
 namespace {
 
-/// A variable that only a plugin can do something about.
+/// An environment variable that has an effect only if a plugin reads it.
 struct OfPlugins {
     std::string_view name;
-    std::string_view asks_for; ///< "": it only tunes
+    std::string_view asks_for; ///< the feature that it requests; "" if it only tunes one
 };
 
 constexpr std::array kOfPlugins{
@@ -29,7 +29,8 @@ constexpr std::array kOfPlugins{
     OfPlugins{"QUEEN_SYNC_DEAD_THRESHOLD_MS", ""},
 };
 
-/// Beginnings of names. The variables of a plugin stand in its own option table and are not here.
+/// Name prefixes of unsupported variables. A plugin declares its own variables in its option table,
+/// so they are not listed here.
 constexpr std::array<std::string_view, 15> kUnsupported{
     "QUEEN_ADMISSION_", "QUEEN_SEG_",       "QUEEN_VEGAS_",        "QUEEN_V2_BUNDLE_",
     "QUEEN_V2_FUSION_", "QUEEN_POP_FUSION", "QUEEN_POP_AUTOPILOT", "QUEEN_ACK_FUSION",
@@ -37,7 +38,7 @@ constexpr std::array<std::string_view, 15> kUnsupported{
     "QUEEN_KV_",        "RUST_LOG",         "QUEEN_LOG_RATES_MS",
 };
 
-/// A variable of an option's row.
+/// Whether a row of the option table reads this variable.
 bool is_option(std::string_view name) {
     const auto all = options();
     return std::any_of(all.begin(), all.end(), [&](const Option& option) {
@@ -90,7 +91,7 @@ Environment without_service_links(const Environment& env, std::vector<std::strin
 void check_other_variables(const Environment& env, std::vector<std::string>& warnings) {
     check_connection_variables(env, warnings);
     for (const auto& entry : env) {
-        const std::string& name = entry.first; // a lambda of clang 14 captures no binding
+        const std::string& name = entry.first; // clang 14 cannot capture a structured binding
         const bool of_plugins =
             std::any_of(kOfPlugins.begin(), kOfPlugins.end(),
                         [&](const OfPlugins& variable) { return variable.name == name; });

@@ -29,7 +29,7 @@ bool is_section(std::string_view name) {
     });
 }
 
-/// The keys that may stand in a section, without its prefix.
+/// The keys that are valid in a section, without the section's prefix.
 std::vector<std::string> keys_of(const std::string& prefix) {
     std::vector<std::string> keys;
     for (const Option& option : options()) {
@@ -52,7 +52,8 @@ std::string joined(const std::vector<std::string>& words) {
     return out;
 }
 
-/// What was meant by a key nobody knows: a neighbour, else an option of that name elsewhere.
+/// Suggests a replacement for an unknown key. It prefers a similar key in the same section, then an
+/// option of that name in any section, then an option with a similar full name.
 std::string suggestion(const std::string& key, const std::string& prefix) {
     std::string near = nearest(key, keys_of(prefix));
     if (!near.empty()) {
@@ -387,7 +388,7 @@ void Layers::add_overrides(const std::map<std::string, std::string>& overrides) 
                 complain(place, option->name, "is not valid YAML; allowed: " + allowed(*option));
                 continue;
             }
-        } else { // as it is: a colon or a bracket of an address means nothing here
+        } else { // not parsed as YAML, so the colons and brackets of an address stay literal
             node.kind = text.empty() ? Node::Kind::null : Node::Kind::scalar;
             node.text = text;
         }

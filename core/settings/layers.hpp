@@ -1,5 +1,5 @@
-// settings/layers.hpp - one value per option, from layers that are read one after the other: the
-// built-in default, the file, the environment, the command line. A later layer replaces.
+// Resolves each option to one value. The layers are read in this order: built-in defaults, file,
+// environment, command line. A later layer overrides an earlier one.
 #pragma once
 #include "settings/table.hpp"
 #include "settings/yaml.hpp"
@@ -11,21 +11,21 @@
 
 namespace queen::settings {
 
-/// The value an option has so far.
+/// The value of an option after the layers read so far.
 struct Held {
     Value value;
     Place place;
-    bool built_in = true;   ///< nobody wrote it
+    bool built_in = true;   ///< no layer has overridden the default
     std::string reference;  ///< `file:PATH` the value was read from
     bool generated = false; ///< random, so it differs on every load
 };
 
 class Layers {
 public:
-    /// Reads the built-in default; a fault in it is a broken promise of ours and ends the program.
+    /// Reads the built-in defaults. An error in them is a bug in the broker and aborts the program.
     Layers();
 
-    /// @param folder where relative `file:` references start
+    /// @param folder the base directory of relative `file:` references
     /// @return false if the file holds nothing but white space and comments
     bool add_file(const std::string& name, const std::string& text, const std::string& folder);
     void add_environment(const Environment& env);
@@ -36,9 +36,10 @@ public:
     Problems& problems() { return problems_; }
     std::vector<std::string>& warnings() { return warnings_; }
 
-    /// Adds the problem `place: option: what`.
+    /// Records the error `place: option: what`.
     void complain(const Place& place, std::string_view option, const std::string& what);
-    /// Something was wrong with the option, so what it holds is not what was meant.
+    /// Whether an error was recorded for the option. If so, its value is not the one that the user
+    /// intended, and checks that depend on it should be skipped.
     bool faulty(std::string_view option) const;
 
 private:
@@ -51,7 +52,7 @@ private:
     PluginSettings read_plugin(const std::string& list_name, const yaml::Node& map);
     void unknown(const yaml::Node& member, const std::string& name, const std::string& prefix);
     void read_variable(const Option& option, std::string_view variable, const std::string& text);
-    /// The port of an address alone; its host stays what it was.
+    /// Sets the port of an address and keeps its host.
     void read_port(const Option& option, const Place& place, const std::string& text);
     void read_database_variables(const Environment& env);
     void put(std::string_view option, Value value, const Place& place);
@@ -61,7 +62,7 @@ private:
     Problems problems_;
     std::vector<std::string> warnings_;
     std::string folder_;
-    bool built_in_ = true; ///< the layer being read
+    bool built_in_ = true; ///< true while the built-in defaults are being read
 };
 
 } // namespace queen::settings

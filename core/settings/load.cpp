@@ -34,7 +34,8 @@ std::string folder_of(const std::string& file) {
     return parent.empty() ? "." : parent.string();
 }
 
-/// The later of two layers is the one somebody changed last, so that is where to look.
+/// The position at which to report a conflict between two options. A value that the user set is
+/// preferred to a built-in default, because the user can correct it there.
 const Place& written_place(const Held& a, const Held& b) {
     return a.built_in ? b.place : a.place;
 }
@@ -64,7 +65,7 @@ void resolve_data(Layers& layers, const Environment& env) {
     if (path == kAuto) {
         if (geteuid() == 0) {
             path = "/var/lib/queen";
-        } else if (xdg.starts_with('/')) { // the XDG rule: relative ones are not valid
+        } else if (xdg.starts_with('/')) { // the XDG specification ignores relative paths
             path = xdg + "/queen";
         } else if (home.starts_with('/')) {
             path = home + "/.local/share/queen";
@@ -82,7 +83,8 @@ void resolve_data(Layers& layers, const Environment& env) {
     }
 }
 
-/// Other brokers, administrators and the database are told the name.
+/// The id is sent to peers, shown to administrators and stored in the database, so it must be a
+/// valid name.
 void resolve_server_id(Layers& layers, const Environment& env) {
     const Held& held = layers.held("server_id");
     std::string& id = layers.held("server_id").value.text;
@@ -158,7 +160,7 @@ std::string text_of(const Option& option, const Value& value) {
     return {};
 }
 
-/// The core cannot know which of a plugin's options are secret, so it goes by the name.
+/// The core does not know which plugin options are secret, so it guesses from the name.
 bool secret_name(std::string_view name) {
     constexpr std::array<std::string_view, 4> kWords{"secret", "password", "token", "key"};
     return std::any_of(kWords.begin(), kWords.end(), [&](std::string_view word) {
@@ -264,7 +266,7 @@ tl::expected<Loaded, Problems> load_layers(const std::optional<std::string>& nam
     Layers layers;
     const bool blank_file = name && !layers.add_file(*name, yaml, folder_of(*name));
     Environment rest = without_service_links(env, layers.warnings());
-    // Named on the command line, the database is not a matter of the environment.
+    // A database given on the command line disables all PG_* variables.
     if (overrides.contains("database.url") || overrides.contains("database")) {
         std::erase_if(rest, [](const auto& entry) { return entry.first.starts_with("PG_"); });
     }

@@ -41,9 +41,10 @@ Result<Value> read_choice(const Option& option, std::string_view text) {
                                             (near.empty() ? "" : "; did you mean " + near + "?"));
 }
 
-/// Words of the contract's variables that this broker spells out.
+/// Translates the spellings that Queen MQ's environment variables accept, such as `info`, to the
+/// choices of the option.
 std::string spelled_out(const Option& option, std::string_view text) {
-    if (option.name == "auth.algorithm") { // names of a standard, in upper case
+    if (option.name == "auth.algorithm") { // the standard's names are case-sensitive
         return std::string(text);
     }
     std::string word(text);
@@ -81,7 +82,7 @@ Result<Value> check(const Option& option, std::string_view text) {
     case Type::texts:
     case Type::routes:
     case Type::keys:
-    case Type::plugins: // read from the tree (load.cpp), never from one text
+    case Type::plugins: // lists are read from the YAML tree, in layers.cpp
         return fail(Errc::invalid_argument, "is a single value");
     case Type::whole: {
         const auto number = parse_whole(text);
@@ -138,7 +139,7 @@ Result<Value> check(const Option& option, std::string_view text) {
     return fail(Errc::internal, "unknown type of option");
 }
 
-/// The contract's variables name their unit; sizes are in bytes unless they end so.
+/// A size variable is in MiB if its name ends in _MB, and in bytes otherwise.
 bool in_mebibytes(const Option& option) {
     return option.type == Type::size && option.env[0].ends_with("_MB");
 }
@@ -147,7 +148,7 @@ bool in_seconds(const Option& option) {
     return option.type == Type::duration && option.unit == "s";
 }
 
-/// Between commas, without the spaces around.
+/// Splits at commas, trims spaces and drops empty items.
 Value split_list(std::string_view text) {
     Value value;
     while (true) {
@@ -254,7 +255,8 @@ Result<Value> read_env_value(const Option& option, std::string_view text) {
     case Type::size: {
         const std::int64_t scale = in_mebibytes(option) ? 1 << 20 : in_seconds(option) ? 1000 : 1;
         const auto number = parse_whole(text);
-        // Beyond the bounds stays beyond them, so that the product cannot overflow.
+        // Clamp to just outside the bounds, so that scaling cannot overflow and an out-of-range
+        // value is still rejected.
         auto result =
             number
                 ? in_bounds(option, value,

@@ -9,7 +9,7 @@
 namespace queen::settings {
 namespace {
 
-/// What the editor shows beside an option.
+/// The help text that an editor shows for an option.
 std::string description(const Option& option) {
     std::string out(option.meaning);
     const std::string what = allowed(option);
@@ -163,7 +163,7 @@ void write_option(json::Writer& out, const Option& option, std::string_view key)
     out.key("description").string(description(option)).end_object();
 }
 
-/// The options of one section, which stand together in the table.
+/// Writes the options of one section, which are adjacent in the table.
 void write_section(json::Writer& out, std::string_view section, std::span<const Option> members) {
     const auto write_object = [&] {
         out.key("type").begin_array().string("object").string("null").end_array();
@@ -175,7 +175,7 @@ void write_section(json::Writer& out, std::string_view section, std::span<const 
         out.end_object();
     };
     out.key(section).begin_object();
-    if (section == "database") { // also in one word: `database: embedded`
+    if (section == "database") { // also accepts the short form `database: embedded`
         out.key("oneOf").begin_array().begin_object();
         write_text_type(out);
         out.key("description").string("Short for database.url.").end_object();

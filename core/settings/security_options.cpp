@@ -1,4 +1,4 @@
-// The rows of the table about who may do what: keys, tokens, tenants.
+// The options for TLS, encryption, authentication and tenancy, and the checks across them.
 #include "settings/security_options.hpp"
 
 #include "base/text/text.hpp"
@@ -12,12 +12,13 @@ namespace {
 
 using std::chrono::milliseconds;
 
-/// The word for "there is none", as `embedded` and `auto` are words.
+/// Converts the keyword `none`, which means that the option is not set, to an empty string.
 std::string if_any(std::string text) {
     return text == kNone ? std::string() : std::move(text);
 }
 
-/// PEM text that came through an environment often has its line breaks as two characters.
+/// Replaces each backslash-n with a line break. PEM text in an environment variable is often
+/// escaped that way.
 std::string with_line_breaks(std::string text) {
     for (std::size_t at = 0; (at = text.find("\\n", at)) != std::string::npos; ++at) {
         text.replace(at, 2, "\n");
@@ -380,7 +381,7 @@ void check_keys(Layers& layers) {
     const Held& algorithm = layers.held("auth.algorithm");
     for (const std::string_view option :
          {"auth.enabled", "auth.algorithm", "auth.secret", "auth.public_key", "auth.jwks_url"}) {
-        if (layers.faulty(option)) { // what it holds is not what was meant
+        if (layers.faulty(option)) { // the value is not the intended one
             return;
         }
     }
@@ -425,7 +426,7 @@ void check_keys(Layers& layers) {
         claim.value.text != "aud" && !given("auth.audience")) {
         layers.complain(claim.place, "auth.audience_claim", "needs auth.audience");
     }
-    constexpr std::size_t kShortSecret = 32; // RFC 7518, 3.2: as long as the hash's output
+    constexpr std::size_t kShortSecret = 32; // RFC 7518, 3.2: at least the size of the hash
     if (shared && layers.held("auth.secret").value.text.size() < kShortSecret) {
         layers.warnings().push_back(to_string(layers.held("auth.secret").place) +
                                     ": auth.secret: is shorter than 32 bytes; use a longer one, "

@@ -6,15 +6,15 @@
 
 namespace queen::settings {
 
-/// What an option says that may have no value.
+/// The value that leaves an optional setting unset.
 inline constexpr std::string_view kNone = "none";
 
-/// The part of the table about keys, tokens and tenants.
+/// The options for TLS, encryption, authentication and tenancy.
 std::span<const Option> security_options();
 
-/// What must fit together before anything starts: a protection that was asked for and cannot be
-/// given is a fault, one that is prepared and switched off a warning.
-/// @source CFG-10
+/// Checks that the security options are consistent. A protection that is requested but cannot work
+/// is an error, which prevents startup. A weak setup, or a key that is configured while
+/// authentication is disabled, causes a warning.
 void check_security(Layers& layers);
 
 } // namespace queen::settings

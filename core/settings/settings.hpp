@@ -11,7 +11,8 @@
 
 namespace queen::settings {
 
-/// Where a value was written. Lines and columns from 1; line 0: not from a file.
+/// The position at which a value was set. Lines and columns start at 1. Line 0 means that the value
+/// did not come from a file.
 struct Place {
     std::string file; ///< "config/queen.yaml", "the built-in default", "environment PORT"
     int line = 0;
@@ -30,7 +31,7 @@ struct DatabaseSettings {
 
 struct LimitSettings {
     std::int64_t head_bytes, uri_bytes, fields, body_bytes, bodies_in_flight_bytes, answer_bytes;
-    std::int64_t connections, parked; ///< 0: what the descriptor limit allows
+    std::int64_t connections, parked; ///< 0: derived from the file descriptor limit
     std::chrono::milliseconds head_time, body_progress_time, idle_time, write_time;
     std::chrono::milliseconds max_wait; ///< upper bound of `timeout`
     std::int64_t responses_in_flight_bytes;
@@ -46,16 +47,16 @@ struct DedupSettings {
     std::int64_t cache_bytes = 0;
 };
 
-/// What the broker does for itself now and then.
+/// Intervals of the broker's periodic background tasks.
 struct SystemSettings {
     std::chrono::milliseconds statistics_interval{10'000};
     std::chrono::milliseconds metrics_flush{60'000};
     std::chrono::milliseconds switches_refresh{60'000};
 };
 
-/// What a request may ask for.
+/// Limits on timer requests.
 struct TimerSettings {
-    std::int64_t max_payload = std::int64_t{1} << 20; ///< bytes of a message, packed and unpacked
+    std::int64_t max_payload = std::int64_t{1} << 20; ///< bytes, compressed or decompressed
     std::chrono::milliseconds max_horizon{7'776'000'000};
     std::int64_t max_ops = 256;
 };
@@ -111,7 +112,7 @@ struct EncryptionSettings {
     std::vector<std::string> decryption_keys{}; ///< further keys, which never encrypt
 };
 
-/// What a request's token must be. Texts that may be absent are "" then.
+/// The requirements for a request's token. An optional string is "" if it is not set.
 struct AuthSettings {
     bool enabled = false;
     std::string algorithm; ///< a JWS algorithm name, or auto
@@ -126,37 +127,37 @@ struct AuthSettings {
 };
 
 struct TenancySettings {
-    bool header = false;        ///< tenants come in x-queen-tenant
-    bool trusted_proxy = false; ///< and somebody trusted sets it
+    bool header = false;        ///< read the tenant from x-queen-tenant
+    bool trusted_proxy = false; ///< a trusted proxy sets that header
 };
 
-/// What one broker at a time does for all of them.
+/// Retention and cleanup, which one broker at a time runs for the whole cluster.
 struct MaintenanceSettings {
     std::chrono::milliseconds retention_interval{5'000};
     std::int64_t retention_batch = 1000;
     std::int64_t retention_parallelism = 1;
-    std::int64_t retention_due_cap = 0;                ///< 0: derived
-    std::chrono::milliseconds safety_walk{86'400'000}; ///< 0: only the first one
+    std::int64_t retention_due_cap = 0;                ///< 0: derived from batch and parallelism
+    std::chrono::milliseconds safety_walk{86'400'000}; ///< 0: scan only after an upgrade
     bool partition_cleanup = true;
     std::int64_t partition_cleanup_days = 30;
     std::int64_t history_days = 90;
 };
 
-/// A plugin named in YAML. Values are kept as text with their places until the plugin's own option
-/// table is known.
+/// A plugin entry of the configuration. Option values are kept as text, with their positions,
+/// because they can be validated only once the plugin's own option table has been loaded.
 struct PluginSettings {
     struct Value {
         std::string text;
         bool scalar = true; ///< false: a list or a map
-        Place place;        ///< of the value
+        Place place;        ///< position of the value
         Place key_place;
         /// Set for a list of scalars. `text` then holds the list as JSON.
         std::optional<std::vector<std::string>> items{};
     };
     std::string name;
-    std::string path; ///< as written; relative ones are looked up in the plugin folders
+    std::string path; ///< as written; a relative path is searched for in the plugin folders
     Place place;
-    std::vector<std::pair<std::string, Value>> options; ///< in order, repeated ones included
+    std::vector<std::pair<std::string, Value>> options; ///< in file order, including repeats
 };
 
 /// An entry of candidates.routes.
@@ -218,7 +219,8 @@ struct Settings {
     std::vector<std::string> plugin_folders; ///< searched in order for relative paths
 };
 
-/// What `queenctl config show` prints: effective value and where it came from, secrets masked.
+/// One row of `queenctl config show`: an option's effective value and its origin. Secrets are
+/// masked.
 struct Effective {
     std::string name, value, source;
     std::size_t fingerprint = 0; ///< changes with the configured value, even if `value` masks it
@@ -232,24 +234,26 @@ struct Loaded {
     bool blank_file = false; ///< the file holds nothing but white space and comments
 };
 
-/// One problem, ready to print: `file:line:column: option: what is wrong, what is allowed`.
+/// Error messages, each ready to print: `file:line:column: option: what is wrong, what is allowed`.
 using Problems = std::vector<std::string>;
 
 using Environment = std::map<std::string, std::string>;
 Environment process_environment();
 
-/// Built-in defaults, then the file (if any), then the environment, then `overrides` (command line:
-/// option name to its text; also `port` for the port of `listen`, `database` for database.url). All
-/// problems at once.
-/// @source CFG-1 to CFG-6, ENV-1 to ENV-6
+/// Loads the built-in defaults, the file (if any), the environment and `overrides`. Each overrides
+/// the ones before it. An empty environment variable counts as unset. An invalid value is an error
+/// and never falls back to the default. All errors are returned together, with their positions, and
+/// none quotes a secret.
+/// @param overrides the command line, as a map from option name to text; it also accepts `port` for
+/// the port of `listen`, and `database` for database.url
 tl::expected<Loaded, Problems> load(const std::optional<std::string>& file, const Environment& env,
                                     const std::map<std::string, std::string>& overrides);
-/// The same over text, `name` standing for the file in messages.
+/// Like load(), but takes the content of the file. Messages use `name` as the file name.
 tl::expected<Loaded, Problems> load_text(const std::string& name, const std::string& yaml,
                                          const Environment& env,
                                          const std::map<std::string, std::string>& overrides);
 
-/// JSON Schema of the file, from the same table.
+/// The JSON Schema of the configuration file, generated from the option table.
 std::string json_schema();
 
 } // namespace queen::settings

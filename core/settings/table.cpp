@@ -18,10 +18,10 @@ namespace {
 
 using std::chrono::milliseconds;
 
-constexpr std::int64_t kDescriptors = 1'048'576; ///< Linux' usual hard limit (fs.nr_open)
+constexpr std::int64_t kDescriptors = 1'048'576; ///< the usual hard limit on Linux (fs.nr_open)
 
-// Bounds without another source are guesses at what cannot be meant: wide enough for tests and for
-// odd machines, narrow enough to catch a slip of the unit.
+// A bound that cites no source is a guess. It is wide enough for tests and unusual machines, and
+// narrow enough to catch a value in the wrong unit.
 constexpr std::array kOptions{
     Option{"listen",
            Type::address,

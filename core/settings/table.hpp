@@ -1,5 +1,5 @@
-// settings/table.hpp - the one table of the core's options. The loader, `config show`, the JSON
-// Schema, the documented default file and its test all read it; an option exists by being a row.
+// The table that defines all core options, one per row. The loader, `config show`, the JSON Schema,
+// the default configuration file and its test all read this table.
 #pragma once
 #include "settings/settings.hpp"
 
@@ -14,16 +14,16 @@ namespace queen::settings {
 
 enum class Type {
     text,
-    whole, ///< a whole number; `unit` says of what
+    whole, ///< an integer; `unit` names what it counts
     real,  ///< a number with decimals
     boolean,
-    duration,   ///< with its unit in YAML, whole milliseconds inside
-    size,       ///< with its unit in YAML, bytes inside
+    duration,   ///< written with a unit in YAML, stored as whole milliseconds
+    size,       ///< written with a unit in YAML, stored as bytes
     choice,     ///< one of `choices`
     address,    ///< address:port
     connection, ///< `embedded`, a libpq URI or keyword list, or file:PATH; may hold a password
     secret,     ///< text that is never shown, or file:PATH to read it from
-    texts,      ///< a list of texts
+    texts,      ///< a list of strings
     routes,     ///< a list of {queue, tenant, source or split}
     keys,       ///< a list of {id, secret, role, tenant}
     plugins     ///< a list of {name, path, options}
@@ -34,7 +34,8 @@ constexpr bool is_list(Type type) noexcept {
            type == Type::plugins;
 }
 
-/// A checked value. `number` is whole, milliseconds, bytes or a port by the option's type.
+/// A validated value. Depending on the option's type, `number` is an integer, milliseconds, bytes
+/// or a port.
 struct Value {
     std::int64_t number = 0;
     double real = 0;
@@ -44,38 +45,38 @@ struct Value {
     std::vector<PluginSettings> plugins;
     std::vector<RouteSettings> routes;
     std::vector<SqsKey> keys;
-    std::string file; ///< of a connection: the absolute path that `text` was read from
+    std::string file; ///< for a connection: the absolute path that `text` was read from
 };
 
 struct Option {
-    std::string_view name; ///< dotted
+    std::string_view name; ///< dotted path, such as "limits.body"
     Type type;
-    /// For people: "messages", "" when the value carries it; of a duration what its environment
-    /// variable counts in, "" for ms.
+    /// For an integer, the unit shown to users, such as "messages". For a duration, the unit of its
+    /// environment variable, where "" means ms. Otherwise "".
     std::string_view unit;
-    std::string_view fallback;                    ///< YAML text
+    std::string_view fallback;                    ///< the default, as YAML text
     std::int64_t min, max;                        ///< inclusive; ms, bytes, or in `unit`
     std::string_view choices;                     ///< "a|b"
-    std::string_view meaning;                     ///< one line
-    std::array<std::string_view, 2> env;          ///< the first that is set wins
-    void (*put)(Settings& settings, Value value); ///< where the value goes
+    std::string_view meaning;                     ///< help text, on one line
+    std::array<std::string_view, 2> env;          ///< variable names; the first that is set wins
+    void (*put)(Settings& settings, Value value); ///< stores the value in `settings`
 };
 
-/// In the order of the documented file.
+/// All options, in the order of the default configuration file.
 std::span<const Option> options();
 const Option* find_option(std::string_view name);
 
-/// "250ms to 1h", "one of all, new": what is allowed, for messages and documents.
+/// Describes the allowed values for messages and documentation, such as "250ms to 1h".
 std::string allowed(const Option& option);
 
-/// The unit of an environment variable's number, "" for none: the contract's variables carry it in
-/// their names, or take it for granted.
+/// The unit of the option's environment variable, or "" if it has none. Queen MQ's variables hold
+/// bare numbers, whose unit is either part of the variable's name or implied.
 std::string_view env_unit(const Option& option);
 
-/// Reads the YAML text of a value and checks its bounds.
-/// @errors invalid_argument; what is wrong, what is allowed
+/// Parses a value from its YAML text and checks its bounds.
+/// @errors invalid_argument; the message says what is wrong and what is allowed
 Result<Value> read_value(const Option& option, std::string_view text);
-/// The same for an environment variable's text, whose numbers have no unit.
+/// Like read_value(), but for an environment variable, whose numbers have no unit suffix.
 Result<Value> read_env_value(const Option& option, std::string_view text);
 
 } // namespace queen::settings

@@ -1,4 +1,4 @@
-// The rows of the table about messages that wait for their time.
+// The options that limit timer requests.
 #include "settings/timer_options.hpp"
 
 #include "settings/units.hpp"

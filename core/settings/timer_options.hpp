@@ -5,7 +5,7 @@
 
 namespace queen::settings {
 
-/// The part of the table about timers.
+/// The options of timers.
 std::span<const Option> timer_options();
 
 } // namespace queen::settings

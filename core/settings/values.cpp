@@ -83,7 +83,7 @@ std::string shown(std::string_view text) {
     std::string out = "\"";
     for (std::size_t i = 0; i < text.size(); ++i) {
         const auto byte = static_cast<unsigned char>(text[i]);
-        if (i >= kMost && (byte & 0xc0) != 0x80) { // never in the middle of a character
+        if (i >= kMost && (byte & 0xc0) != 0x80) { // never cut inside a UTF-8 character
             return out + "...\"";
         }
         if (byte < 0x20 || byte == 0x7f) {
@@ -159,11 +159,12 @@ std::string format_real(double value) {
 }
 
 std::size_t edit_distance(std::string_view a, std::string_view b) {
-    constexpr std::size_t kMost = 100; // longer words are nobody's typing error
+    constexpr std::size_t kMost = 100; // longer words are not treated as typos
     if (a.size() > kMost || b.size() > kMost) {
         return std::max(a.size(), b.size());
     }
-    // Three rows: a swap of neighbours, the commonest slip, looks two back.
+    // Three rows are kept, because a swap of adjacent bytes, the most common typo, depends on the
+    // row before the previous one.
     std::vector<std::size_t> before(b.size() + 1), above(b.size() + 1), row(b.size() + 1);
     std::iota(row.begin(), row.end(), std::size_t{0});
     for (std::size_t i = 1; i <= a.size(); ++i) {

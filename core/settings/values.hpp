@@ -1,5 +1,5 @@
-// settings/values.hpp - how one value is written: durations and sizes with their units, whole
-// numbers, booleans. Used for the core's options, for plugins' and for environment variables.
+// Parses and formats single values: durations, sizes, numbers and booleans. Core options, plugin
+// options and environment variables all use these functions.
 #pragma once
 #include "base/result.hpp"
 
@@ -10,38 +10,39 @@
 
 namespace queen::settings {
 
-/// `30s`, `250ms`, `5m`, `1h`; units ns, us, ms, s, m, h, d. A bare number is an error, whole
-/// numbers only.
-/// @errors invalid_argument; the message goes on from "option: "
-/// @source CFG-5
+/// Parses a whole number followed by a unit, such as `30s` or `250ms`. The units are ns, us, ms, s,
+/// m, h and d. A number without a unit is an error.
+/// @errors invalid_argument; the message is worded to follow "option: "
 Result<std::chrono::nanoseconds> parse_duration(std::string_view text);
-std::string format_duration(std::chrono::nanoseconds value); ///< in the largest unit that fits
+std::string format_duration(std::chrono::nanoseconds value); ///< uses the largest exact unit
 
-/// `64MiB`, `16KiB`, `512B`; units B, KiB, MiB, GiB, TiB.
+/// Parses a size such as `64MiB` into bytes. The units are B, KiB, MiB, GiB and TiB.
 /// @errors invalid_argument
 Result<std::int64_t> parse_size(std::string_view text);
 std::string format_size(std::int64_t bytes);
 
-/// YAML's own words: true and false.
+/// Accepts only the YAML 1.2 spellings of true and false.
 /// @errors invalid_argument
 Result<bool> parse_yaml_boolean(std::string_view text);
 
-/// What environment variables say: true/1/yes/on and false/0/no/off in either case.
+/// Accepts true, 1, yes, on and false, 0, no, off, ignoring case. Any other value is an error and
+/// is not read as false.
 /// @errors invalid_argument
-/// @source ENV-1
 Result<bool> parse_env_boolean(std::string_view text);
 
 Result<std::int64_t> parse_whole(std::string_view text); ///< @errors invalid_argument
 Result<double> parse_real(std::string_view text);        ///< finite @errors invalid_argument
 std::string format_real(double value);
 
-/// The text in quotes for a message: control characters escaped, cut after 60 bytes.
+/// Quotes `text` for a message. It escapes control characters and truncates after 60 bytes.
 std::string shown(std::string_view text);
 
-/// The nearest of `known`, or "" when none is near enough to be what was meant.
+/// Returns the entry of `known` that is closest to `word`, or "" if none is close enough to
+/// suggest.
 template <class Range>
 std::string nearest(std::string_view word, const Range& known);
-/// Bytes inserted, removed, replaced, or swapped with their neighbour.
+/// The number of byte insertions, deletions, replacements and adjacent swaps that turn `a` into
+/// `b`.
 std::size_t edit_distance(std::string_view a, std::string_view b);
 
 template <class Range>

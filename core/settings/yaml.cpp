@@ -25,7 +25,7 @@ std::string to_string(const Place& place) {
 namespace yaml {
 namespace {
 
-/// Thrown by the builder to leave the parser at the first thing that is refused; caught in read().
+/// The builder throws this to stop the parser at the first rejected construct. read() catches it.
 struct Refused {
     Place place;
     std::string why;
@@ -45,7 +45,8 @@ public:
     }
 
     Node take() { return std::move(root_); }
-    /// yaml-cpp counts from 0, and columns in bytes; people and editors count characters from 1.
+    /// Converts a yaml-cpp position, which counts bytes from 0, to the position that an editor
+    /// shows, which counts characters from 1.
     Place place(const YAML::Mark& mark) const {
         if (mark.is_null()) {
             return {file_, 0, 0};
@@ -104,8 +105,8 @@ public:
             open_.back().key_read = true;
             return;
         }
-        // yaml-cpp reports only an absent value and `~` as null on every path; the written word is
-        // YAML's own name for it.
+        // yaml-cpp reliably reports only an absent value and `~` as null. The unquoted word `null`
+        // means the same in YAML, so it is handled here.
         const bool null = !quoted && (value.empty() || value == "~" || value == "null");
         Node& node = add(null ? Node::Kind::null : Node::Kind::scalar, mark);
         node.text = null ? std::string() : value;
@@ -123,8 +124,8 @@ public:
     void OnMapEnd() override { open_.pop_back(); }
 
 private:
-    /// An open list or map, as the path of child positions below the root: a pointer would not
-    /// survive its parent's vector growing.
+    /// A list or map that is still being read. The stack of these entries is a path of child
+    /// indexes from the root. A pointer would dangle when the parent's vector grows.
     struct Open {
         bool map;
         bool key_read = false;
@@ -163,7 +164,8 @@ private:
             }
         }
         node->kind = kind;
-        // The mark of an absent value is that of the next token, maybe lines below.
+        // The mark of an absent value points to the next token, which may be several lines below,
+        // so the position of the key is used instead.
         node->place =
             kind == Node::Kind::null && !node->key.empty() ? node->key_place : place(mark);
         return *node;
@@ -190,7 +192,7 @@ private:
     }
 
     const std::string& file_;
-    std::vector<std::string_view> lines_; ///< of the text, which outlives this
+    std::vector<std::string_view> lines_; ///< views of the text, which outlives the builder
     Node root_;
     std::vector<Open> open_;
     std::string key_;

@@ -8,40 +8,39 @@
 
 namespace queen::settings::yaml {
 
-/// One value of a YAML document with the place it was written at. Maps keep their members in order
-/// and repeated keys too: the parser underneath does not report them, so the reader of the tree has
-/// to.
+/// A YAML value and its position. A map keeps its members in order, including repeated keys.
+/// yaml-cpp does not report repeated keys, so the code that reads the tree must.
 struct Node {
     enum class Kind { null, scalar, list, map };
     Kind kind = Kind::null;
-    std::string text;        ///< of a scalar
-    bool quoted = false;     ///< a scalar in quotes
+    std::string text;        ///< the content of a scalar
+    bool quoted = false;     ///< the scalar was written in quotes
     Place place;             ///< where the value begins
-    std::vector<Node> items; ///< of a list
+    std::vector<Node> items; ///< the elements of a list
 
-    /// Place of the key and the key's text; empty for items of a list.
+    /// The key of a map member and its position. Both are empty for the items of a list.
     std::string key;
     Place key_place;
-    std::vector<Node> members; ///< of a map, each with its key
+    std::vector<Node> members; ///< the entries of a map, each with its key
 
     bool is(Kind other) const noexcept { return kind == other; }
 };
 
-/// Reads one document; empty text is a null node. Anchors, aliases, merge keys, tags, keys that are
-/// not scalars and a second document are refused: a settings file has no use for them, and an alias
-/// can make a small file huge.
-/// @param file stands in the places
-/// @param problems what is wrong, each as `file:line:column: text`; the node is usable when none
-/// was added
+/// Parses one YAML document. Empty text yields a null node. Anchors, aliases (and so merges of an
+/// aliased map), tags, non-scalar keys and a second document are rejected: a configuration file
+/// does not need them, and aliases can expand a small file to a huge size.
+/// @param file the file name to use in positions
+/// @param problems receives each error as `file:line:column: text`; the result is usable only if
+/// none was added
 /// @thread any
 Node read(const std::string& file, const std::string& text, Problems& problems);
 
-/// "a scalar", "a list" ... for messages.
+/// Names the node's kind for messages, such as "a single value" or "a list".
 std::string_view describe(const Node& node) noexcept;
 
 } // namespace queen::settings::yaml
 
 namespace queen::settings {
-/// `file:line:column`, or the file's name alone for places that are not in a file.
+/// Formats a position as `file:line:column`, or as just its name if it is not in a file.
 std::string to_string(const Place& place);
 } // namespace queen::settings
