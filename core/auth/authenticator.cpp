@@ -10,7 +10,7 @@ namespace queen::auth {
 namespace {
 
 Rules rules_of(const settings::AuthSettings& settings) {
-    return {.algorithm = algorithm_of(settings.algorithm), // `auto` is none of them
+    return {.algorithm = algorithm_of(settings.algorithm), // `auto` yields nullopt
             .issuer = settings.issuer,
             .audience = settings.audience,
             .audience_claim = settings.audience_claim,

@@ -25,8 +25,9 @@ Poco::Timespan to_poco(std::chrono::milliseconds time) {
     return {std::chrono::duration_cast<std::chrono::microseconds>(time).count()};
 }
 
-/// Poco asks its manager for a default context when a certificate is refused, and would look for
-/// one in the settings of an application that we are not.
+/// Returns the client context, which is also registered as Poco's default. Poco requests the
+/// default context when it rejects a certificate. Without one, it would read the configuration of a
+/// Poco::Util::Application, which the broker does not have.
 Poco::Net::Context::Ptr tls() {
     static Poco::Net::Context::Ptr context;
     static std::once_flag once;

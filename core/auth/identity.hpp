@@ -6,16 +6,16 @@
 
 namespace queen::auth {
 
-/// What somebody may do, as bits; a token may name several roles.
+/// The roles that a token can grant. Each is a bit, because a token may have several.
 enum class Role : std::uint8_t { read_only = 1, write_only = 2, read_write = 4, admin = 8 };
 
-/// What a route asks for.
+/// The access level that a route requires.
 enum class Level : std::uint8_t {
-    open,       ///< nobody is asked
-    page,       ///< without a token as long as its path is among auth.skip_paths, else as read_only
-    read_only,  ///< looks
-    write_only, ///< pushes
-    read_write, ///< takes, settles, configures
+    open,       ///< no token is required
+    page,       ///< open if the path is in auth.skip_paths, otherwise the same as read_only
+    read_only,  ///< reads state without changing it
+    write_only, ///< pushes messages
+    read_write, ///< pops, acknowledges and configures
     admin,
 };
 
@@ -29,9 +29,8 @@ public:
     constexpr bool has(Role role) const { return (bits_ & static_cast<std::uint8_t>(role)) != 0; }
     constexpr bool none() const { return bits_ == 0; }
 
-    /// admin may do what read-write may, read-write what read-only and write-only may; of these two
-    /// neither may do what the other does.
-    /// @source AUTH-2
+    /// Whether these roles grant `level`. admin includes read-write, which includes both read-only
+    /// and write-only. Neither read-only nor write-only includes the other.
     constexpr bool may(Level level) const {
         switch (level) {
         case Level::open:
@@ -54,9 +53,9 @@ private:
     std::uint8_t bits_ = 0;
 };
 
-/// Who sent a request, as the token says.
+/// The sender of a request, according to its token.
 struct Identity {
-    std::string subject; ///< "": the token names none
+    std::string subject; ///< "" if the token has no subject
     Roles roles;
     std::string tenant{}; ///< a UUID in lower case; "": the token is not bound to a tenant
     QueueLimit queues{};

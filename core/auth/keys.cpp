@@ -27,7 +27,7 @@ struct Scheme {
     std::string_view name;
     Algorithm algorithm;
     Family family;
-    const EVP_MD* (*digest)(); ///< null: the algorithm hashes by itself
+    const EVP_MD* (*digest)(); ///< null if the algorithm does its own hashing
     bool pss = false;          ///< otherwise RSA uses PKCS #1 v1.5 padding
 };
 constexpr std::array kSchemes{
@@ -53,7 +53,7 @@ const Scheme& scheme_of(Algorithm algorithm) {
 struct Curve {
     std::string_view name, openssl_name;
     Family family;
-    std::size_t bytes; ///< of a coordinate, and of each half of a signature
+    std::size_t bytes; ///< size of a coordinate, and of each half of a signature
 };
 constexpr std::array kCurves{
     Curve{"P-256", SN_X9_62_prime256v1, Family::p256, 32},
@@ -61,7 +61,7 @@ constexpr std::array kCurves{
     Curve{"P-521", SN_secp521r1, Family::p521, 66},
 };
 
-/// RFC 7518, 3.3. Shorter ones can be factored.
+/// The minimum of RFC 7518, 3.3. Shorter keys can be factored.
 constexpr int kMinRsaBits = 2048;
 constexpr std::size_t kEd25519Bytes = 32;
 
@@ -138,7 +138,7 @@ bool signature_fits(Algorithm algorithm, EVP_PKEY* key, std::string_view text,
         EVP_DigestVerify(context.get(), bytes_of(signature), signature.size(), bytes_of(text),
                          text.size()) == 1;
     if (!fits) {
-        ERR_clear_error(); // else it is found by the next who looks, the database's TLS for one
+        ERR_clear_error(); // or the thread's next OpenSSL caller, such as libpq, would see it
     }
     return fits;
 }
@@ -157,7 +157,7 @@ std::string short_rsa(const EVP_PKEY* key) {
            " bits is too short; allowed: at least " + std::to_string(kMinRsaBits);
 }
 
-/// nullopt: of a kind that is not known here, or damaged.
+/// Returns nullopt if the key is malformed or of an unsupported type.
 std::optional<Key> read_key(const json::Value& jwk) {
     const std::string_view kind = jwk["kty"].string();
     if (kind == "RSA") {
@@ -178,7 +178,7 @@ std::optional<Key> read_key(const json::Value& jwk) {
         const auto key = raw ? Key::ed25519(*raw) : Result<Key>(fail(Errc::invalid_argument, ""));
         return key ? std::optional(*key) : std::nullopt;
     }
-    return std::nullopt; // a secret ("oct") is never published
+    return std::nullopt; // includes "oct": a shared secret must not come from a public key set
 }
 
 } // namespace
@@ -212,7 +212,7 @@ Result<Key> Key::from_pem(std::string_view pem) {
         return unfit(
             pem.find("PRIVATE KEY") != std::string_view::npos
                 ? "this is a private key; provide the public key in PEM format (BEGIN PUBLIC KEY)"
-            : pem.size() < 200 ? "invalid Ed public key PEM" // one has about 110 bytes
+            : pem.size() < 200 ? "invalid Ed public key PEM" // an Ed key has about 110 bytes
                                : "invalid RSA public key PEM");
     }
     if (EVP_PKEY_is_a(key.get(), "RSA")) {

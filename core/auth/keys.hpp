@@ -1,7 +1,8 @@
-// auth/keys.hpp - what tokens are checked with, and the checking of a signature.
+// Verification keys and signature checks.
 //
-// A key knows its family, and an algorithm is used with keys of its family alone: a public RSA key,
-// which everybody may have, is never taken for the secret of an HMAC, and `none` is no algorithm.
+// Every key belongs to a family, and an algorithm works only with keys of its own family. A public
+// RSA key, which anyone may know, therefore cannot be used as an HMAC secret. The algorithm `none`
+// is not supported.
 #pragma once
 #include "base/result.hpp"
 
@@ -33,18 +34,19 @@ enum class Algorithm {
 };
 enum class Family { hmac, rsa, p256, p384, p521, ed25519 };
 
-std::optional<Algorithm> algorithm_of(std::string_view name); ///< exact spelling; nullopt: unknown
+std::optional<Algorithm> algorithm_of(std::string_view name); ///< case-sensitive; nullopt: unknown
 std::string_view name_of(Algorithm algorithm);
 Family family_of(Algorithm algorithm);
 
-/// A public key, or a secret. Copies share it.
+/// A public key or an HMAC secret. Copies share the key material.
 /// @thread any, concurrently
 class Key {
 public:
     static Key secret(std::string_view bytes);
     /// An RSA key of at least 2048 bits, an EC key on P-256, P-384 or P-521, or an Ed25519 key.
-    /// @errors invalid_argument: "invalid RSA public key PEM", "invalid Ed public key PEM" when the
-    /// text says which it was meant to be, or another sentence; never the key
+    /// @errors invalid_argument; the message never quotes the key. For text that does not parse, it
+    /// is "invalid Ed public key PEM" or "invalid RSA public key PEM", chosen by the length of the
+    /// text.
     static Result<Key> from_pem(std::string_view pem);
     static Result<Key> rsa(std::string_view modulus, std::string_view exponent); ///< big-endian
     static Result<Key> ed25519(std::string_view raw);                            ///< 32 bytes
@@ -52,7 +54,8 @@ public:
     static Result<Key> ec(std::string_view curve_name, std::string_view x, std::string_view y);
 
     Family family() const noexcept { return family_; }
-    /// In constant time where there is a secret. False for an algorithm of another family.
+    /// Checks the signature of `text`. An HMAC is compared in constant time. Returns false if the
+    /// algorithm belongs to another family.
     bool verifies(Algorithm algorithm, std::string_view text, std::string_view signature) const;
 
 private:
@@ -63,18 +66,18 @@ private:
     std::shared_ptr<const std::string> secret_;
 };
 
-/// A key of a published set.
+/// A key from a JSON Web Key Set (JWKS).
 struct NamedKey {
     std::string id;                ///< "kid"; "" when it has none
-    std::optional<Algorithm> only; ///< "alg": what the publisher signs with it
+    std::optional<Algorithm> only; ///< "alg": if set, the only algorithm allowed with this key
     Key key;
 };
 
 inline constexpr std::size_t kMaxSetKeys = 100;
 
-/// Reads a JWKS (RFC 7517). Keys of kinds that are not known here, for other uses, or that do not
-/// parse are left out, as the standard asks.
-/// @errors invalid_argument: not a set, or nothing in it is of use
+/// Parses a JWKS (RFC 7517). As the standard recommends, it skips keys that are malformed, of an
+/// unsupported type or not meant for signatures.
+/// @errors invalid_argument: the text is not a key set, or the set has no usable key
 Result<std::vector<NamedKey>> read_key_set(std::string_view json);
 
 } // namespace queen::auth

@@ -9,24 +9,26 @@
 
 namespace queen::auth {
 
-/// The keys of a JWKS address: read at the start, again at an interval, and soon after a token
-/// named one that is not there, at most once in `floor`. Reading blocks, so it happens on a ticker
-/// of its own; no request waits for it. What cannot be read later on leaves the keys as they are.
-/// Invariant: exactly one look is pending, or runs.
+/// Caches the keys of a JWKS URL. They are downloaded at startup and then every `refresh`. A token
+/// with an unknown key id brings the next download forward, but to no less than `floor` after the
+/// previous one. A failed refresh keeps the current keys.
+///
+/// Downloads block, so refreshes run on a dedicated ticker and no request waits for them.
+/// Invariant: exactly one refresh is scheduled or running.
 /// Locks: `mutex_` -> the ticker.
-/// @source AUTH-4
 class PublishedKeys final : public KeySource, public std::enable_shared_from_this<PublishedKeys> {
 public:
-    using Fetch = std::function<Result<std::string>()>; ///< the set's text; may take seconds
+    using Fetch = std::function<Result<std::string>()>; ///< downloads the JWKS; may take seconds
     struct Options {
         std::chrono::milliseconds refresh{std::chrono::hours(1)};
         std::chrono::milliseconds floor{std::chrono::minutes(1)};
-        std::function<void(const std::string&)> warn{}; ///< one line; null: nobody
+        std::function<void(const std::string&)> warn{}; ///< logs one line; may be null
     };
 
-    /// Reads them for the first time, on this thread.
-    /// @param ticker its thread is kept for this alone; outlived by nothing that is pending on it
-    /// @errors of the fetch, or invalid_argument: what is there is of no use
+    /// Runs the first download on the calling thread and schedules the next one.
+    /// @param ticker its thread must be reserved for these downloads, and it must outlive the tasks
+    /// scheduled on it
+    /// @errors the error of `fetch`, or invalid_argument if the response has no usable key
     static Result<std::shared_ptr<PublishedKeys>> start(Fetch fetch, Ticker& ticker,
                                                         const Clock& clock, Options options);
 
@@ -48,8 +50,8 @@ private:
 
     mutable std::mutex mutex_;
     std::shared_ptr<const std::vector<NamedKey>> keys_;
-    SteadyTime last_{};    ///< when the last look began
-    SteadyTime planned_{}; ///< when the pending one does
+    SteadyTime last_{};    ///< when the last download started
+    SteadyTime planned_{}; ///< when the scheduled download will start
     Ticker::Id pending_ = 0;
 };
 

@@ -20,8 +20,8 @@ tl::unexpected<Refusal> refuse(Refusal refusal) {
     return tl::unexpected<Refusal>(refusal);
 }
 
-/// Seconds since the epoch of a NumericDate, decimals cut off; nullopt: no number. Beyond what a
-/// clock can reach it stays there.
+/// Converts a NumericDate to whole seconds since the epoch, rounding down. Values far beyond the
+/// range of any clock are clamped. Returns nullopt if the value is not a number.
 std::optional<seconds> date_of(const Value& value) {
     if (!value.is(Kind::number)) {
         return std::nullopt;
@@ -142,13 +142,14 @@ tl::expected<Identity, Refusal> identity_of(const Value& claims, const Rules& ru
     return identity;
 }
 
-/// The times of a token against now. One that is there and no number is as bad as a wrong one.
+/// Validates exp, nbf and iat against `now`. Each is optional, but a value that is not a number
+/// fails its check.
 tl::expected<void, Refusal> check_times(const Value& claims, WallTime now, seconds skew) {
     const auto at = std::chrono::floor<seconds>(now.time_since_epoch());
     const auto given = [&](std::string_view name) { return !claims[name].is(Kind::missing); };
     if (given("exp")) {
         const auto end = date_of(claims["exp"]);
-        if (!end || at >= *end + skew) { // RFC 7519, 4.1.4: on or after
+        if (!end || at >= *end + skew) { // RFC 7519, 4.1.4: invalid from exp onwards
             return refuse(Refusal::expired);
         }
     }
@@ -167,7 +168,8 @@ tl::expected<void, Refusal> check_times(const Value& claims, WallTime now, secon
     return {};
 }
 
-/// Header, payload and signature; false when there are not exactly three parts.
+/// Splits a token into header, payload and signature. Returns false unless it has exactly three
+/// parts.
 bool split(std::string_view token, std::string_view (&parts)[3]) {
     for (std::size_t i = 0; i < 3; ++i) {
         const std::size_t dot = token.find('.');
@@ -236,7 +238,7 @@ tl::expected<Identity, Refusal> Verifier::verify(std::string_view token) const {
     const auto document = payload ? json::Document::parse(*payload)
                                   : Result<json::Document>(fail(Errc::invalid_argument, ""));
     if (!document || !document->root().is(Kind::object)) {
-        return refuse(Refusal::bad_header); // by somebody who has the key
+        return refuse(Refusal::bad_header); // correctly signed, but not a JSON object
     }
     const Value claims = document->root();
     if (auto times = check_times(claims, clock_(), rules_.skew); !times) {
@@ -261,7 +263,7 @@ tl::expected<Verifier::Header, Refusal> Verifier::read_header(std::string_view p
         return refuse(Refusal::bad_header);
     }
     const Value root = document->root();
-    // RFC 7515, 4.1.11: what must be understood and is not makes the token invalid.
+    // No header extension is supported, so `crit` makes the token invalid (RFC 7515, 4.1.11).
     if (!root["crit"].is(Kind::missing) ||
         !(root["kid"].is(Kind::missing) || root["kid"].is(Kind::string))) {
         return refuse(Refusal::bad_header);
@@ -274,7 +276,8 @@ tl::expected<Verifier::Header, Refusal> Verifier::read_header(std::string_view p
     return Header{*algorithm, std::string(root["kid"].string())};
 }
 
-/// Published keys may be of either kind at any time; a secret is never among them.
+/// Whether a key of this family may be available. A JWKS can gain a public key of any family at any
+/// time, but never supplies an HMAC secret.
 bool Verifier::offered(Family family) const {
     return (published_ && family != Family::hmac) ||
            std::any_of(keys_.begin(), keys_.end(),

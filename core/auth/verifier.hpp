@@ -1,8 +1,8 @@
-// auth/verifier.hpp - from the text of a token to who sent it.
+// Verifies a JSON Web Token and returns the identity of its sender.
 //
-// A token is believed when its algorithm is one that the settings allow and that a key of that
-// family stands for, its signature fits, and its times, issuer and audience are right. The
-// signature comes first: nothing of the payload is read before (AUTH-3).
+// The checks run in this order: the settings allow the algorithm, a key of its family exists, the
+// signature matches, and the times, issuer and audience are valid. The payload is not parsed until
+// the signature has been verified.
 #pragma once
 #include "auth/identity.hpp"
 #include "auth/keys.hpp"
@@ -20,9 +20,9 @@ namespace queen::auth {
 /// Room for about 1,200 group UUIDs. By default, limits.head is the tighter limit.
 inline constexpr std::size_t kMaxTokenBytes = 64 << 10;
 
-/// What a token must be. Texts that may be absent are "" then.
+/// The requirements for a token. An optional string is "" if it is not set.
 struct Rules {
-    std::optional<Algorithm> algorithm; ///< nullopt: any that there is a key for
+    std::optional<Algorithm> algorithm; ///< nullopt: any algorithm for which a key exists
     std::string issuer, audience, audience_claim{"aud"};
     std::chrono::seconds skew{30};
     std::string role_claim{"role"}, roles_claim{"roles"};
@@ -35,13 +35,13 @@ struct Rules {
 class KeySource {
 public:
     virtual ~KeySource() = default;
-    /// As last read; never null. @thread any
+    /// The most recently loaded keys; never null. @thread any
     virtual std::shared_ptr<const std::vector<NamedKey>> keys() const = 0;
-    /// A token named a key that is not there: have a look soon, some time. @thread any
+    /// Reports that a token named an unknown key, so that the source can reload soon. @thread any
     virtual void missed() = 0;
 };
 
-/// Why a token is not believed, in the words of the API; they tell a caller nothing that is secret.
+/// The reason for rejecting a token. text_of() returns the API's message, which reveals no secret.
 enum class Refusal {
     bad_header,
     unsupported_algorithm,
@@ -58,12 +58,11 @@ enum class Refusal {
 std::string_view text_of(Refusal refusal);
 
 /// @thread any, concurrently
-/// @source AUTH-3
 class Verifier {
 public:
     using WallClock = std::function<WallTime()>;
-    /// @param keys secrets and public keys of the settings; have no id
-    /// @param published null: none are
+    /// @param keys the secrets and public keys from the settings, which have no key id
+    /// @param published the keys of the JWKS; null if none is configured
     Verifier(Rules rules, std::vector<Key> keys, std::shared_ptr<KeySource> published,
              WallClock clock = SystemClock::wall);
 
