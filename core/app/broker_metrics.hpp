@@ -9,12 +9,11 @@
 
 namespace queen::app {
 
-/// The figures of a running broker: reads the components' counters when somebody asks. Nothing here
-/// asks the database (what it told is given to the page), and no component is locked for longer
-/// than it takes to copy its numbers.
+/// Collects the metrics of a running broker by reading the components' counters on demand. It never
+/// queries the database. The caller supplies those results, and a scrape waits at most 1 s for
+/// them. A component is locked only while its numbers are copied.
 ///
 /// Locks: none of its own.
-/// @source MET-2
 class BrokerMetrics {
 public:
     /// What is read; all of it outlives this.
