@@ -26,19 +26,20 @@ bool valid_utf8(std::string_view text) noexcept; ///< no surrogates, no overlong
 /// paragraph separators, and Unicode's Bidi_Control characters.
 bool affects_display(char32_t code) noexcept;
 
-/// Percent-decoding, once. `plus_is_space` for query values only (K25).
+/// Decodes percent escapes once. Set `plus_is_space` only for a query string; in a path, '+' is
+/// literal.
 /// @return nullopt on a bad escape
 std::optional<std::string> percent_decode(std::string_view text, bool plus_is_space);
 std::string percent_encode(std::string_view text); ///< everything but unreserved characters
 
-/// ISO-8601 UTC with microseconds and Z (FMT-14).
+/// Formats a time as ISO 8601 in UTC, with microseconds and the suffix Z.
 std::string format_micros(WallTime time);
-/// Reads date and time in ISO-8601: `T` or space, optional seconds and fraction (any number of
-/// digits, cut to micros), zone `Z`, `+hh:mm`, `+hhmm`, `+hh`; without a zone it is UTC. A space
-/// where the `+` of an unescaped offset stood is read as `+` (K19). A date alone is its midnight,
-/// and 24:00:00 the midnight that ends the day, as PostgreSQL reads them; a second of 60 is
-/// refused.
-/// @return nullopt when unreadable or outside the years 1 to 9999 in UTC
+/// Parses an ISO 8601 date and time, separated by `T` or a space. Seconds and the fraction are
+/// optional. The fraction may have any length and is truncated to microseconds. The zone is `Z`,
+/// `+hh:mm`, `+hhmm` or `+hh`, and defaults to UTC. A space in place of the zone's `+` is read as
+/// `+`, because query decoding turns an unescaped `+` into a space. As in PostgreSQL, a date alone
+/// means the start of that day, and 24:00:00 means its end. A seconds value of 60 is rejected.
+/// @return nullopt if the text is invalid, or the time is outside the years 1 to 9999 in UTC
 std::optional<WallTime> parse_time(std::string_view text);
 
 /// A whole decimal integer, optional '-', nothing else around it.
