@@ -5,7 +5,8 @@
 
 namespace queen::broker {
 
-/// Takes each name once and no more than asked for (CL-13); the plugin host counts what breaks it.
+/// Collects the partitions that a source offers. It ignores repeated names and stops at the
+/// requested limit. The plugin host counts such contract violations.
 class HeldSelection::Collector final : public plugin::Names {
 public:
     Collector(HeldSelection& held, std::uint64_t limit) : held_(held), limit_(limit) {}

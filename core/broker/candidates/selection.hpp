@@ -11,8 +11,9 @@
 
 namespace queen::broker {
 
-/// What a source picked for one round of a pop, until its verdicts are known. The drop guard: a
-/// selection that dies unsettled settles as requeue, so that no slot of a source leaks (SV-4).
+/// The candidates that a source selected for one round of a pop, held until their verdicts are
+/// known. If it is destroyed before the verdicts are reported, it reports requeue for every
+/// candidate, so that no slot of the source stays in flight forever.
 class HeldSelection {
 public:
     /// Asks `source`; keeps it alive until the settle.

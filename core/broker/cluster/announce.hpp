@@ -18,12 +18,12 @@ struct Arrival {
     std::uint64_t frames = 1;
 };
 
-/// The one place that tells the rest of this broker, and other brokers, that something may be
-/// popped, before the answer of whoever caused it goes out (POST-3). Marks go to every loaded
-/// source; then the wake gate opens; then the meshes hear of it. Without a mesh, or with one that
-/// nobody listens to, that last step is one look at a flag.
+/// Notifies this broker and its peers that messages may be ready to pop. Every such notification
+/// goes through this class, before the request that caused it gets its response. The order is
+/// fixed: mark every loaded source, open the wake gate, then publish a hint to the meshes. If there
+/// is no mesh or no peer is listening, the last step only reads a flag. A hint received from a peer
+/// is never forwarded.
 /// @thread worker
-/// @source ME-10, ME-11, ME-12
 class Announcer {
 public:
     /// @param meshes null: none
@@ -36,8 +36,8 @@ public:
     /// A lease ended before its time was up.
     void released(std::string_view tenant, std::string_view queue, std::string_view partition,
                   const Uuid& partition_id, std::string_view group, bool covered);
-    /// The queue has these settings now (RES-5). One waiter of each scope there, and of each
-    /// discovery, looks again.
+    /// Passes a queue's new settings to every source. Then it wakes one waiter of each scope of the
+    /// queue, and of each discovery scope, to poll again.
     void configured(std::string_view tenant, std::string_view queue,
                     const plugin::QueueConfig& config);
     /// What sources know of a queue or group is void; one waiter of each scope there, and of each

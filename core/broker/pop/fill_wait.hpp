@@ -9,10 +9,11 @@
 
 namespace queen::broker {
 
-/// The wait of one pop. It begins when something is ready that does not fill the batch, and ends
-/// when the batch is full, the queue's time is over or the caller's deadline has come, whichever is
-/// first; then the pop claims what there is (MW-1).
-/// @thread one look at a time
+/// Delays one pop so that its batch can fill (minPopWaitTime). The wait begins when some messages
+/// are ready, but fewer than a batch. It ends when the batch is full, the queue's wait time has
+/// elapsed or the caller's deadline arrives, whichever comes first. The pop then claims whatever is
+/// available.
+/// @thread one poll at a time
 class FillWait {
 public:
     FillWait(SteadyTime deadline, metrics::PopCounters& counters) noexcept

@@ -1,25 +1,27 @@
-// broker/pop/parking.hpp - where pops wait.
+// Parks the pops that wait for messages, and wakes them.
 //
-// A scope is what a pop waits for: a queue's partitions for one group, one partition, or all queues
-// with some labels. Per scope there is an eventcount with a FIFO:
+// A scope is what a pop waits for: the partitions of a queue for one group, a single partition, or
+// all queues with certain labels. Each scope has an eventcount and a FIFO of waiters:
 //
-//   pop:    ticket() -> look -> found: answer, and pass_on() while more is ready
-//                            -> nothing: park(); refused after a wake since ticket(): look again
-//   event:  state changes, then wake(): moves the ticket, resumes the first `count` waiters
+//   pop:    ticket() -> poll -> found: respond, and pass_on() while more is ready
+//                            -> nothing: park(); if woken since ticket(), poll again instead
+//   event:  change the state, then wake(): advance the ticket, resume the first `count` waiters
 //
-// Who wakes whom, and what happens when it fails:
-//   - A wake that comes between look and park is not lost: park() sees the moved ticket (LP-3).
-//   - A waiter that took something while more is ready wakes one more (chained wake), so a wake
-//     that was too narrow still reaches everyone who has work.
-//   - A waiter that was resumed and cannot look (its client went) passes its wake on.
-//   - A wake that never came (a lost hint, an expired lease), or whose look failed, costs at most
-//     one backoff interval: while anyone is parked the scope's floor timer runs and resumes one
-//     waiter, not all.
+// Who wakes whom, and what happens on failure:
+//   - A pop takes its ticket before it polls. A wake-up between the poll and park() is therefore
+//     not lost: park() sees that the ticket has advanced.
+//   - A waiter that claims messages while more are ready wakes one more waiter (a chained wake-up).
+//     An event that woke too few waiters thus still reaches all that have work.
+//   - A resumed waiter that cannot poll, because its client has gone, passes its wake-up on.
+//   - A missing wake-up (a lost hint, an expired lease) or a failed poll delays delivery by at most
+//     one backoff interval. While a scope has parked pops, its floor timer runs and resumes one of
+//     them, not all.
 //
-// A pop that found something, but less than it wants, is held instead (hold()): it comes after all
-// others in line, and among its like the one that needs least comes first. So a wake serves those
-// who take anything first, and tells a held pop only when nobody else can use it. Who is held for
-// the first time passes its wake on, since it does not use it; a held pop has a timer of its own.
+// A pop that found fewer messages than it wants is held instead of parked (hold()). Held pops queue
+// behind all other waiters, and the one that needs the fewest messages comes first among them. A
+// wake-up therefore goes first to the pops that accept any amount, and reaches a held pop only if
+// no other can use it. A pop that is held for the first time passes its wake-up on, because it does
+// not use it. Each held pop has its own timer.
 #pragma once
 #include "base/counter.hpp"
 #include "base/workers.hpp"
@@ -76,7 +78,8 @@ struct Backoff {
     double multiplier = 2.0;
     std::chrono::milliseconds max{1'000}; ///< the floor: no scope sleeps longer unlooked
 
-    /// LP-1: attempts up to the threshold wait `initial`, then initial x attempt x multiplier.
+    /// The delay for an attempt, capped at `max`. It is `initial` up to the threshold, and after
+    /// that initial x attempt x multiplier.
     Nanoseconds interval(std::int64_t attempt) const noexcept;
 };
 

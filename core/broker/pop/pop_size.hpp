@@ -14,7 +14,7 @@ struct PopSize {
     friend bool operator==(const PopSize&, const PopSize&) = default;
 };
 
-/// What a pop leaves to the broker (PF-2).
+/// The sizes that a pop leaves for the broker to choose. They are recomputed for every attempt.
 struct Autopilot {
     bool batch = false;
     bool partitions = false;
@@ -30,12 +30,11 @@ inline constexpr std::int32_t kChosenBatch = 100;
 /// Partitions when the source cannot tell what is ready (a guess).
 inline constexpr std::int32_t kBlindPartitions = 8;
 
-/// `asked`, with what is left to the broker filled in. Partitions: as many as it takes to fill the
-/// batch from what is ready, half of those that are ready at most, so that whoever pops beside this
-/// one finds some, too; with conflation one for each message of the batch. The same for the same
-/// estimate.
-/// @param ready what the source sees; nullopt when nobody was asked
-/// @source PF-2
+/// Returns `asked` with the sizes in `left` chosen by the broker. The partition count is the number
+/// needed to fill the batch from the ready messages. It is capped at half of the ready partitions,
+/// so that concurrent pops also find work. With conflation, it is one partition per message of the
+/// batch. The same estimate always gives the same result.
+/// @param ready the source's estimate; nullopt if no source was asked
 PopSize choose_size(PopSize asked, Autopilot left, const std::optional<plugin::Readiness>& ready,
                     bool conflates);
 

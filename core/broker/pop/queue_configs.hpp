@@ -28,8 +28,8 @@ public:
     /// nullopt when nothing is known, or what is known is older than `age` at `now`.
     std::optional<QueueSettings> known(const std::string& queue_key, SteadyTime now,
                                        Nanoseconds age) const;
-    /// The last one known, however old; zero when none is. While no queue ever had one this is one
-    /// atomic load (MW-2).
+    /// The queue's last known minPopWaitTime, however old, or zero if none is known. Until some
+    /// queue sets that option, a call costs one atomic load.
     Nanoseconds min_pop_wait(const std::string& queue_key) const;
     void forget(const std::string& queue_key);
     /// Adds the tenants of whose queues something is known. Locks for a part at a time.

@@ -11,9 +11,10 @@
 
 namespace queen::broker {
 
-/// Which (tenant, queue, group) have made first contact, and whether they conflate (CF-1). Positive
-/// knowledge only: unknown means the wildcard procedure, which provisions, registers and seeds
-/// (SV-2). The store says when the marker is gone (PopResult::seeded).
+/// Caches which (tenant, queue, group) are registered, and whether each conflates, which is fixed
+/// at registration. Only registered groups are cached. A pop for an unknown group runs the wildcard
+/// procedure, which creates the queue, registers the group and seeds its cursors. The store reports
+/// when a registration no longer exists (PopResult::seeded).
 /// Locks: `mutex_` is a leaf.
 /// @thread any
 class SeededGroups {
