@@ -20,13 +20,12 @@ struct GroupBodyError {
     bool unreadable = false;
 };
 
-/// {"toEnd": true} or {"timestamp": time}, one of them.
-/// @param empty_is_end no body at all asks for the end
-/// @source GRP-6, K19
+/// Reads the body of a seek, which must have exactly one target: {"toEnd": true} or {"timestamp":
+/// time}. An invalid time is an error.
+/// @param empty_is_end whether an empty body means a seek to the end
 tl::expected<SeekTarget, GroupBodyError> read_seek(std::string_view body, bool empty_is_end);
 
-/// {"subscriptionTimestamp": time}
-/// @source K19
+/// Reads {"subscriptionTimestamp": time}. A missing or invalid time is an error.
 tl::expected<WallTime, GroupBodyError> read_subscription(std::string_view body);
 
 } // namespace queen::http

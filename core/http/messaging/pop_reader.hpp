@@ -21,11 +21,10 @@ struct PopTarget {
     std::string_view partition; ///< pinned
 };
 
-/// Reads the parameters of a pop. What is malformed or out of bounds is an error that names the
-/// parameter and what is allowed, never a silent default; a longer `timeout` than the settings
-/// allow is shortened, one of 0 or less does not wait.
+/// Reads the parameters of a pop. A malformed or out-of-range value is never replaced by a default:
+/// it is an error that names the parameter and the allowed values. The exception is `timeout`,
+/// which is capped at the configured maximum. With a `timeout` of 0 or less, the pop does not wait.
 /// @errors invalid_argument, name_too_long
-/// @source POP-1, K19, K29
 Result<broker::PopRequest> read_pop(const PopTarget& target, const Query& query,
                                     const settings::Settings& settings);
 

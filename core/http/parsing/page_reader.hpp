@@ -19,9 +19,9 @@ struct PageQuery {
     std::optional<std::string> after; ///< as given, not empty
 };
 
-/// Reads `limit`, moved to its nearest bound, `offset`, `from`, `to` and `after`.
+/// Reads `limit`, `offset`, `from`, `to` and `after`. An out-of-range `limit` is clamped. A
+/// malformed value is an error.
 /// @errors invalid_argument
-/// @source QRY-1
 Result<PageQuery> read_page(const Query& query, std::int32_t default_limit);
 
 /// A whole number from `least` to `most`; `fallback` if it is absent.

@@ -7,11 +7,10 @@
 
 namespace queen::http {
 
-/// The segments of a path that begins with '/', each percent-decoded once after the split: an
-/// escaped slash stays inside its segment and '+' stays '+'. "/a//b/" has the segments a, "", b,
-/// "".
+/// Splits a path that begins with '/' into segments, and then percent-decodes each segment once. An
+/// escaped slash therefore stays inside its segment. A '+' is not changed. The path "/a//b/" has
+/// the segments "a", "", "b" and "".
 /// @errors invalid_argument on a bad escape or bytes that are not UTF-8
-/// @source PATH-1
 Result<std::vector<std::string>> decode_path(std::string_view path);
 
 } // namespace queen::http

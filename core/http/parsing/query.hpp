@@ -10,10 +10,9 @@
 
 namespace queen::http {
 
-/// The parameters of a query string, decoded once ('+' is a space). A reader asks for those it
-/// knows; RequestCheck reports the others. A known one that is repeated or malformed is an error
-/// that says what is allowed.
-/// @source QRY-1
+/// The parameters of a query string, decoded once ('+' is a space). A reader requests the
+/// parameters that it knows, and RequestCheck reports the others. A known parameter that is
+/// repeated or malformed is an error that states the allowed values.
 class Query {
 public:
     using Parameters = std::vector<std::pair<std::string, std::string>>;

@@ -6,10 +6,10 @@
 
 namespace queen::http {
 
-/// Names as they come in, through path, query or body alike: checked by the one rule of
-/// model/names.hpp, with the empty ones that mean something resolved.
+/// These functions read the names in a request. They apply the rule of model/names.hpp, whether the
+/// name comes from the path, the query or the body. Where an empty name has a meaning, they resolve
+/// it.
 /// @errors invalid_argument, name_too_long
-/// @source NAME-2
 
 Result<std::string> read_queue(std::string_view text);
 Result<std::string> read_partition(std::string_view text); ///< "" is kDefaultPartition

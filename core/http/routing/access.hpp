@@ -1,5 +1,5 @@
-// http/routing/access.hpp - who may pass, before anything of a request is read: first the token,
-// then the tenant, then the route (AUTH-1, TEN-1).
+// Access control, which runs before a handler reads the request. It checks the token first, then
+// the tenant, then the route.
 #pragma once
 #include "auth/identity.hpp"
 #include "auth/verifier.hpp"

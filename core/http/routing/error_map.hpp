@@ -14,8 +14,8 @@ struct ErrorRule {
     std::chrono::seconds retry_after{0}; ///< 0: no Retry-After header
 };
 
-/// The one map from errors to statuses. 5xx only for faults of ours.
-/// @source ERR-1
+/// The only mapping from error codes to HTTP statuses. A 5xx status always means a failure on the
+/// broker's side, never a bad request.
 ErrorRule rule_for(Errc code) noexcept;
 
 /// `{"error","code"}` with the rule's status. `context` ("configure failed") goes before the

@@ -22,10 +22,11 @@ public:
 
     explicit ChunkedBody(std::size_t most) noexcept : most_(most) {}
 
-    /// Decodes from the front of `bytes` and appends to `body`. `used` tells how many bytes were
-    /// taken; what follows the body's end is left alone.
-    /// @errors refusal 413 past `most` bytes, 431 for trailers, 400 else
-    /// @source FRM-5
+    /// Decodes from the start of `bytes` and appends the data to `body`. Sets `used` to the number
+    /// of bytes consumed. Bytes after the end of the body are not consumed. Chunk extensions and
+    /// trailers are validated and discarded.
+    /// @errors rejects with 413 if the body exceeds `most` bytes, 431 for oversized trailers, and
+    /// 400 otherwise
     Verdict feed(std::string_view bytes, std::size_t& used, std::string& body);
     Refusal take_refusal() { return std::move(refusal_); }
 

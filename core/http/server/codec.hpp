@@ -12,11 +12,10 @@
 
 namespace queen::http {
 
-/// Parses a head that the gate let pass; `bytes` begins where the gate's scan began.
-/// Fields are in order, names and values as sent.
-/// @errors invalid_argument when parser and gate do not agree on method, target and number of
-/// fields: better no answer of ours than a request of somebody else's
-/// @source FRM-1
+/// Parses a request head that the gate has accepted. `bytes` starts where the gate's scan started.
+/// The fields keep their order, and their names and values are as sent.
+/// @errors invalid_argument if the parser and the gate disagree on the method, the target or the
+/// number of fields; failing the request is safer than serving one that may have been smuggled
 Result<Request> parse_head(std::string_view bytes, const Head& head);
 
 /// How an answer goes out, beyond what the route said.
@@ -26,11 +25,11 @@ struct AnswerForm {
     bool say_keep_alive = false; ///< an HTTP/1.0 client that asked to stay
 };
 
-/// Status line and fields of an answer, up to the empty line. 204 and 304 have neither length nor
-/// type, everything else has the exact length of its body.
-/// Fields the front owns (Content-Length, Connection, Date, Transfer-Encoding) are dropped from the
-/// route's own, and control bytes in their values become blanks: no route can break the framing.
-/// @source POP-8 K26
+/// Builds the status line and fields of a response, up to the empty line. A 204 or 304 has no
+/// Content-Length or Content-Type. Every other response states the exact length of its body. A
+/// route cannot break the framing: the fields that the HTTP server owns (Content-Length,
+/// Connection, Date, Transfer-Encoding) are dropped from the route's fields, and control bytes in
+/// the values become spaces.
 std::string build_head(const Reply& reply, const AnswerForm& form);
 
 /// True when an answer of this status has a body.

@@ -14,15 +14,16 @@
 
 namespace queen::http {
 
-/// States, one at a time; there is never more than one request out:
+/// A client connection. It is in one of these states and has at most one request in flight:
 ///
-///   reading ---whole request--> in_flight --answer--> answering --all sent--> reading
-///      |                            |                     |
-///      +--refused: answering        +--peer gone: closed  +--last answer sent--> lingering
+///   reading --whole request--> in_flight --response--> answering --all sent--> reading
+///      |                           |                      |
+///      +--rejected: answering      +--peer gone: closed   +--last response sent--> lingering
 ///
-/// `lingering` has shut its sending side and throws away what still comes, until the peer closes or
-/// a bound is reached: closing with unread bytes would reset the connection, and a reset takes the
-/// answer away from the client before it read it (K22).
+/// In `lingering`, the sending side is shut down and incoming data is discarded until the peer
+/// closes or a limit is reached. Closing with unread bytes would reset the connection, and the
+/// client could then lose a response that it has not read yet, such as the 413 for an oversized
+/// body.
 struct Connection : DeadlineEntry {
     enum class State : std::uint8_t { reading, in_flight, answering, lingering, closed };
 

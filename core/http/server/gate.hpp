@@ -64,7 +64,9 @@ public:
 
     explicit Gate(const HeadLimits& limits) noexcept : limits_(&limits) {}
 
-    /// @source FRM-1 FRM-2 FRM-3 FRM-4
+    /// Validates the head as far as it has arrived, before any parser sees it. It rejects a head
+    /// that exceeds a limit, and names the limit. An ambiguous length, transfer encoding, line
+    /// ending or host is rejected with 400.
     Verdict scan(std::string_view bytes);
     const Head& head() const noexcept { return head_; } ///< after `passed`
     Refusal take_refusal() { return std::move(refusal_); }

@@ -82,7 +82,7 @@ Descriptor listen_on(const addrinfo& info, std::uint16_t port, bool only_v6, int
         error = errno;
         return {};
     }
-    set_option(socket.get(), SOL_SOCKET, SO_REUSEADDR, 1); // K33: a restart finds its port free
+    set_option(socket.get(), SOL_SOCKET, SO_REUSEADDR, 1); // lets a restart rebind the port at once
     if (info.ai_family == AF_INET6) {
         set_option(socket.get(), IPPROTO_IPV6, IPV6_V6ONLY, only_v6 ? 1 : 0);
     }

@@ -63,8 +63,9 @@ public:
     static constexpr std::chrono::milliseconds kAcceptPause{200}; ///< without any descriptor left
     static constexpr std::chrono::seconds kShortageLines{10};     ///< between two lines about it
 
-    /// How many connections are served. Those that are told 503 hold a descriptor as well, so they
-    /// are left out, or a crowd at the limit would cost the database its sessions (K14).
+    /// The maximum number of connections to serve. Connections that are being rejected with 503
+    /// also hold descriptors, so room is reserved for them. Otherwise a flood of clients at the
+    /// limit could leave no descriptors for database connections.
     static std::size_t connections_for(std::size_t configured,
                                        std::size_t descriptor_limit) noexcept;
 

@@ -23,7 +23,7 @@ using Parameters = std::vector<std::pair<std::string_view, std::string>>;
 
 struct Reply {
     int status = 200;
-    std::string body; ///< ignored for 204: no body, no Content-Length (POP-8)
+    std::string body; ///< ignored for 204, which has no body and no Content-Length
     std::string content_type = "application/json";
     std::vector<std::pair<std::string, std::string>> headers; ///< beyond the front's own
     bool close = false;             ///< end the connection after this answer
@@ -42,10 +42,11 @@ public:
     /// The connection is closed: the peer reset it, or closed its side while it was watched. A peer
     /// that only finished sending may still read, so without a watch it is answered. @thread any
     virtual bool gone() const noexcept = 0;
-    /// `on_gone` runs once on the front's thread when the peer goes before the answer; at once when
-    /// it already went. It must only hand work on. From here on a peer that finished sending (FIN)
-    /// counts as gone: a client that waits for a long poll has no reason to (K28). A later watch
-    /// takes the place of an earlier one. @thread any, by the holder of the exchange
+    /// Runs `on_gone` once, on the HTTP server's thread, if the peer disconnects before the
+    /// response. It runs immediately if the peer has already disconnected. The callback must only
+    /// hand work to another thread. After this call, a peer that has finished sending (FIN) counts
+    /// as disconnected, because a client that waits for a long poll has no reason to half-close. A
+    /// later watch replaces an earlier one. @thread any, by the holder of the exchange
     virtual void watch(std::function<void()> on_gone) = 0;
 };
 

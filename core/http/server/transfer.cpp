@@ -234,8 +234,8 @@ void Loop::deliver(Message& message) {
         }
         break;
     case Message::Kind::answer:
-        // A client that waited may have gone in this very moment; what it would have got is better
-        // given to the next one than sent into a closed socket (K28).
+        // A waiting client may have just disconnected. Check before sending, so that its messages
+        // can be released to another consumer instead of being written to a closed socket.
         if (connection != nullptr && connection->on_gone && hung_up(*connection)) {
             close(*connection);
             connection = nullptr;
