@@ -26,14 +26,13 @@ inline constexpr FigureKind kSweeperFigures{
 inline constexpr FigureKind kMeshFigures{"queen_mesh_", "plugin",
                                          "Reported by the mesh plugin. See the plugin's README."};
 
-/// One scrape on its way: every family of families.hpp with what was added to it, then the figures
-/// of plugins. Model and text are prometheus-cpp's, which nothing outside of page.cpp
-/// knows.
+/// Builds the response to one scrape: every family of families.hpp with the samples added to it,
+/// followed by the plugins' metrics. The data model and the serializer are those of prometheus-cpp,
+/// which only page.cpp uses.
 ///
-/// Invariant: the text is a valid exposition whatever was added: HELP and TYPE for each family, no
-/// series twice, label values escaped.
+/// Invariant: the text is a valid Prometheus exposition, whatever was added. Each family has HELP
+/// and TYPE, no series is repeated, and label values are escaped.
 /// @thread one at a time
-/// @source MET-1
 class Page {
 public:
     Page();
@@ -49,10 +48,11 @@ public:
     bool add(const Family& family, const LabelValues& labels,
              const LatencyHistogram::Snapshot& histogram);
 
-    /// A figure that a plugin names itself: a counter when the name ends in _total, else a gauge.
-    /// @return false, nothing added: the name is not 1 to 64 of [a-z0-9_], means something else on
-    /// this page, was given twice, or the value is no number
-    /// @source MET-4
+    /// Adds a metric that a plugin defines. It is a counter if the name ends in _total, and
+    /// otherwise a gauge.
+    /// @return false, with nothing added, if the name is not 1 to 64 characters of [a-z0-9_],
+    /// collides with another metric or is repeated, or if the value is not finite or is a negative
+    /// counter
     bool add_figure(const FigureKind& kind, std::string_view plugin, std::string_view name,
                     double value);
 
@@ -65,9 +65,9 @@ private:
     std::unique_ptr<Model> model_;
 };
 
-/// Puts what a plugin says of itself on the page: at most kMostFigures, what does not fit is left
-/// out and counted, so that no plugin can spoil the page or grow it without bound.
-/// @source MET-4
+/// Adds the metrics that a plugin reports to the page, up to kMostFigures. Invalid and excess
+/// metrics are dropped and counted, so that a plugin cannot corrupt the page or make it grow
+/// without bound.
 class PluginFigures final : public plugin::Stats {
 public:
     static constexpr std::size_t kMostFigures = 64;

@@ -58,10 +58,10 @@ struct QueueFigures {
     friend bool operator==(const QueueFigures&, const QueueFigures&) = default;
 };
 
-/// Invariant: no more than `most` names are held.
-/// Locks: a shard's mutex is a leaf; one is held at a time, for one line or one walk over its few.
+/// Invariant: the table holds at most `most` queue names, which bounds the number of series.
+/// Locks: a shard's mutex is a leaf. Only one is held at a time, to access one entry or to scan the
+/// shard's few entries.
 /// @thread any
-/// @source MET-3
 class QueueTable {
 public:
     static constexpr std::chrono::seconds kMinute{60};

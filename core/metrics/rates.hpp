@@ -37,9 +37,9 @@ struct Rates {
     std::chrono::duration<double> loop_lag{0}; ///< mean
 };
 
+/// Samples the counters periodically and logs the rates. An idle broker logs no rates.
 /// Locks: `mutex_` is a leaf.
 /// @thread any
-/// @source MET-6
 class RateWatch final : public std::enable_shared_from_this<RateWatch> {
 public:
     static constexpr std::chrono::seconds kEvery{10};
