@@ -1,11 +1,13 @@
-// model/encryption.hpp - payloads encrypted at rest.
+// Encryption of payloads at rest.
 //
-// A stored envelope is the JSON object {"encrypted","iv","authTag"}, standard base64: the payload
-// under AES-256-GCM, 16 random bytes, the tag of 16 bytes. Of the 16 bytes only the first 12 are
-// the nonce; all are stored because other brokers of this API write and read them so (ENC-2). The
-// frame's flag alone says that a payload is an envelope. A payload that merely looks like one is
-// its producer's own: to open it would let whoever may push and pop read what somebody else copied
-// out of the database (ENC-3).
+// An encrypted payload is stored as an envelope: the JSON object {"encrypted","iv","authTag"}. Its
+// values, in standard base64, are the AES-256-GCM ciphertext, a random 16-byte IV and the 16-byte
+// tag. Only the first 12 bytes of the IV are the nonce. All 16 are stored because other brokers
+// that implement the Queen MQ API read and write this format.
+//
+// Only the frame's flag marks a payload as an envelope. A payload that merely looks like one is the
+// producer's data and is never decrypted. Otherwise anyone who may push and pop could decrypt an
+// envelope that was copied out of the database.
 #pragma once
 #include "base/result.hpp"
 
@@ -21,7 +23,6 @@ namespace queen {
 /// its key, so open() tries them in order, and the authentication tag shows which one is right.
 /// Invariant: the keys are wiped with the object.
 /// @thread any, concurrently
-/// @source ENC-2
 class Cipher {
 public:
     /// @param key 64 hex digits, like each of `decryption_keys`
@@ -55,13 +56,12 @@ struct RenderedPayload {
     bool sealed = false;   ///< still an envelope: no key here opens it
 };
 
-/// Every reader's way to a payload: opens what the frame marks as encrypted, and delivers the
-/// envelope unchanged when there is no key or not the right one (ENC-3). Nothing stored reads as
-/// null (FMT-8).
-/// @param encrypted the frame's flag, or the column's
-/// @param cipher null without a key
-/// @param scratch holds an opened payload; reused from one call to the next
-/// @source ENC-3
+/// Returns a stored payload as clients see it. Every reader uses this function. It decrypts a
+/// payload only if it is flagged as encrypted, and returns the envelope unchanged if the key is
+/// missing or wrong. An empty payload is returned as `null`.
+/// @param encrypted the flag of the frame, or of the database column
+/// @param cipher null if no key is configured
+/// @param scratch holds the decrypted payload; each call reuses it
 RenderedPayload render_payload(std::string_view stored, bool encrypted, const Cipher* cipher,
                                std::string& scratch);
 

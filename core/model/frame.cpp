@@ -1,4 +1,4 @@
-// Layout of a frame, little-endian (FMT-5):
+// Layout of a frame, with little-endian integers:
 //   u32 length of the rest
 //   u8  flags: 1 trace id, 2 producer subject, 4 payload encrypted
 //   16  message id
@@ -118,7 +118,7 @@ std::optional<Frame> parse_body(std::string_view body) {
         }
         frame.producer_sub = *subject;
     }
-    frame.payload = cursor.done() ? std::string_view("null") : cursor.rest(); // FMT-8
+    frame.payload = cursor.done() ? std::string_view("null") : cursor.rest(); // empty means null
     frame.encrypted = (*flags & kEncrypted) != 0;
     return frame;
 }

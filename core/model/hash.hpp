@@ -6,9 +6,8 @@
 
 namespace queen {
 
-/// XXH3-128 (seed 0) of a transaction id in canonical big-endian form: the dedup identity inside a
-/// partition and the address of an ack.
-/// @source FMT-11
+/// The XXH3-128 hash (seed 0) of a transaction id, in canonical big-endian form. It identifies a
+/// message for deduplication within a partition, and in an ack.
 struct TxnHash {
     std::array<std::uint8_t, 16> bytes{};
     std::string_view view() const noexcept {

@@ -5,8 +5,8 @@
 namespace queen {
 namespace {
 
-/// Unicode's control characters: U+0000 to U+001F, U+007F to U+009F. `text` is valid UTF-8.
-/// Also keeps the key separator out of names (DM-7).
+/// Whether `text`, which must be valid UTF-8, contains a Unicode control character: U+0000 to
+/// U+001F or U+007F to U+009F. This check also keeps the key separator 0x1f out of names.
 bool has_control(std::string_view text) {
     for (std::size_t i = 0; i < text.size(); ++i) {
         const auto c = static_cast<unsigned char>(text[i]);

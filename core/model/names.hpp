@@ -16,10 +16,9 @@ inline constexpr std::size_t kMaxNameBytes = 255;
 inline constexpr std::size_t kMaxNamesBytes = 447; ///< tenant + queue + max(group, partition)
 inline constexpr std::size_t kMaxTransactionIdBytes = 65535;
 
-/// The one rule for names, the same through path, query and body: 1 to 255 bytes of UTF-8, no
-/// control characters, not "." or "..". `field` is named in the error.
+/// Validates a name. The same rule applies in a path, a query and a body: 1 to 255 bytes of UTF-8,
+/// no control characters, and not "." or "..". The error message names `field`.
 /// @errors invalid_argument; name_too_long
-/// @source NAME-1
 Result<void> check_name(std::string_view field, std::string_view name);
 
 /// The budget over names used together: the index row must hold them.
@@ -27,8 +26,8 @@ Result<void> check_name(std::string_view field, std::string_view name);
 Result<void> check_names_fit(std::string_view tenant, std::string_view queue,
                              std::string_view group_or_partition);
 
-/// 1 to 65,535 bytes of UTF-8 without control characters.
-/// @errors invalid_argument, also when it is too long (FMT-7)
+/// Validates a transaction id: 1 to 65,535 bytes of UTF-8 without control characters.
+/// @errors invalid_argument, also for an id that is too long, which is never truncated
 Result<void> check_transaction_id(std::string_view field, std::string_view id);
 
 /// tenant 0x1f queue: key of gates, marks and every other map over queues.

@@ -17,7 +17,8 @@ inline constexpr std::size_t kSegmentBytes = std::size_t{64} << 10;
 
 inline constexpr std::string_view kBundleMagic = "QSEG"; ///< see pack_segments()
 
-/// zstd over the frames of one segment; contexts are kept, one set per thread (FMT-1, FMT-2).
+/// Compresses the message frames of one segment into a single zstd frame, with no additional header
+/// or checksum. Each thread reuses its own zstd contexts.
 /// @thread any
 std::string compress_segment(std::string_view frames, int level = kDefaultZstdLevel);
 /// Compresses the frames for an append. Frames of more than kSegmentBytes become a *bundle* of

@@ -17,10 +17,10 @@ struct Subscription {
     std::string sql_from() const;               ///< '' or ISO time: p_sub_from
 };
 
-/// Reads subscriptionMode and subscriptionFrom. Modes: all; new, new-only, new_only, newonly. From:
-/// empty, `now` (as mode new), or a time in any form parse_time reads, which wins over the mode.
-/// What is not readable is an error, never "everything" (K19).
-/// @source POP-3
+/// Parses subscriptionMode and subscriptionFrom. The mode is `all` or `new` (also spelled new-only,
+/// new_only and newonly). `from` is empty, `now` (the same as mode `new`), or a time that
+/// parse_time accepts, which overrides the mode. An invalid value is an error and never falls back
+/// to all messages.
 /// @errors invalid_argument
 Result<Subscription> parse_subscription(std::string_view mode, std::string_view from,
                                         Subscription::Mode fallback);

@@ -7,10 +7,9 @@
 
 namespace queen {
 
-/// Mints UUIDv7: 48-bit milliseconds, then a sequence that keeps ids of one process ordered inside
-/// a millisecond and when the clock steps back; the rest is random.
+/// Generates UUIDv7 ids: 48 bits of milliseconds, a sequence number and random bits. The sequence
+/// keeps the ids of one process increasing within a millisecond and when the clock steps back.
 /// @thread any
-/// @source FMT-13
 class Uuid7 {
 public:
     Uuid7();
