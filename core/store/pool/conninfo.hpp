@@ -6,11 +6,11 @@
 
 namespace queen::store {
 
-/// The connection settings as libpq reads them (URI or keyword list), with our defaults for what
-/// was not said: application name, UTF-8, a bounded connect, and the probes that find a half-open
-/// TCP link in 25 s whether idle or waiting and in 20 s while sending (K32). What the operator set
-/// wins. With several hosts, the default is to connect only to one that accepts writes.
-/// @errors invalid_argument: libpq's own sentence
+/// Adds the broker's defaults to a libpq URI or keyword list: the application name, UTF-8, a
+/// connect timeout and TCP keepalives. They detect a half-open connection within 25 s while it is
+/// idle or waiting for a result, and within 20 s while it is sending. A value that the operator set
+/// is kept. With several hosts, the default is to connect only to one that accepts writes.
+/// @errors invalid_argument, with libpq's message
 Result<std::string> complete_conninfo(const std::string& url);
 
 /// Rotates a host list so that it starts at the given host. Any other string is returned unchanged.

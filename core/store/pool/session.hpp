@@ -17,7 +17,7 @@ enum class Repeat {
     once   ///< it only reads
 };
 
-/// How long a statement may run (PL-2: the broker decides, not the server).
+/// Selects how long a statement may run. The broker enforces the timeout, not the server.
 enum class StatementClass {
     normal,     ///< the configured time-out, 30 s by default
     probe,      ///< a health check
@@ -44,8 +44,8 @@ public:
     /// As far as known without a look at the network: false before connect(), and after a statement
     /// or check() found the link broken.
     virtual bool open() const noexcept = 0;
-    /// Looks at the socket without a round trip: finds links that the server closed while they were
-    /// idle (PL-9). @return open()
+    /// Checks the socket without a round trip, to detect a connection that the server closed while
+    /// it was idle. @return open()
     virtual bool check() = 0;
     /// Runs a statement to its end, its deadline or the loss of the link.
     /// @errors timeout, or the code that the SQLSTATE maps to. After an error without a SQLSTATE,

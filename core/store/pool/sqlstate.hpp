@@ -5,9 +5,8 @@
 
 namespace queen::store {
 
-/// The one map from what the server says to what the core knows. An empty SQLSTATE means that no
-/// answer came: the link broke, and whether the statement took effect is not known.
-/// @source ERR-2
+/// The only mapping from SQLSTATE to Errc. An empty SQLSTATE means that the connection broke before
+/// a result arrived. The statement may then have taken effect, so a write must not be resent.
 Errc errc_of_sqlstate(std::string_view sqlstate) noexcept;
 
 /// True when the server that said this is going away or was never the right one, so that the link

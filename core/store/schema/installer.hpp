@@ -53,9 +53,9 @@ struct SchemaState {
 
 Result<SchemaState> inspect_schema(Session& session);
 
-/// Whether the broker can live on such a server at all.
-/// @errors unsupported, unavailable
-/// @source DM-1
+/// Checks that the broker can use this server: it must run PostgreSQL 15 or later and must not be a
+/// standby.
+/// @errors unsupported for an older version, unavailable for a standby
 Result<void> fit_server(int version, bool standby);
 
 /// @thread main, but for interrupt()
