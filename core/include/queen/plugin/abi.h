@@ -8,9 +8,9 @@
  *   [worker]  any worker thread; calls may run concurrently
  *   [ticker]  a single thread that runs concurrently with the workers
  *   [any]     any of the above
- * The network thread never calls a plugin. Calls must not block on I/O. Each call has a budget of 1
- * ms of CPU time, or 1 ms per thousand marks or rows passed to it, and 100 times that in elapsed
- * time. Only the elapsed time is limited for mark(), forget() and stats().
+ * The network thread never calls a plugin. Calls must not block on I/O. Each call has a budget of
+ * 1 ms of CPU time, or 1 ms per thousand marks or rows passed to it, and 100 times that in elapsed
+ * time. Only the elapsed time is limited for mark(), forget(), publish() and stats().
  *
  * Memory. Arguments are valid until the callee returns, so it must copy anything that it keeps.
  * Only `cookie` changes owner: take() creates it and settle() receives it exactly once.
@@ -345,9 +345,9 @@ typedef struct queen_candidates {
      * many messages. */
     int32_t (*take_v2)(void* self, const queen_take* take, queen_str consumer,
                        const queen_name_sink* sink, queen_selection* out, uint64_t* max_messages);
-    /* [main] Called once, after create(). Non-zero declares that the source holds claimable
-     * partitions back on purpose. A pop that it gives nothing then does not search the database,
-     * and the host calls withheld_until() before it overrides the source. */
+    /* [main] Called once, after create(). A non-zero result declares that the source withholds
+     * claimable partitions on purpose. A pop that gets no candidates from it then does not search
+     * the database, and the host calls withheld_until() before it overrides the source. */
     int32_t (*withholds)(void* self);
     /* [worker] Called for a claimable partition that has had no delivery for a long time. Set
      * `*until`, which is INT64_MIN on entry, to the time until which the partition is or was

@@ -188,9 +188,9 @@ public:
     /// Return true to receive Verdict::backlog, ReseedRow::backlog and QueueConfig::priority, at
     /// the cost of a few index lookups per partition. The result must not change. @thread any
     virtual bool wants_backlog() const { return false; }
-    /// Return true if the source holds claimable partitions back on purpose. A pop that it gives
-    /// nothing then does not search the database, and the host calls withheld_until() before it
-    /// overrides the source. The result must not change. Needs ABI 1.3. @thread any
+    /// Return true if the source withholds claimable partitions on purpose. A pop that gets no
+    /// candidates from it then does not search the database, and the host calls withheld_until()
+    /// before it overrides the source. The result must not change. Needs ABI 1.3. @thread any
     virtual bool withholds_partitions() const { return false; }
     /// Called for a claimable partition that has had no delivery for a long time. Only a wait after
     /// the returned time counts as starvation, up to the broker's pop.withhold_limit. To wake

@@ -24,8 +24,8 @@ const Table& exported(const Table& table) {
     return table;
 }
 
-/// A plugin may copy `candidates<make>` and replace `take`. The host would prefer the take_v2 of
-/// the copy, which bypasses that replacement.
+/// A plugin may copy `candidates<make>` and replace `take`. The host prefers take_v2, which would
+/// bypass the replacement, so take_v2 is removed from such a table.
 inline queen_candidates exported(const queen_candidates& table) {
     queen_candidates result = table;
     if (table.take_v2 == source::take_v2 && table.take != source::take) {

@@ -18,9 +18,10 @@
 
 namespace queen::plugin {
 
-// ---- the build stamp ---------------------------------------------------------------------------
+// ---- ABI metadata -------------------------------------------------------------------------------
 
-/// Sanitizers this translation unit is built with. g++ defines macros, clang has __has_feature.
+/// The sanitizers that this translation unit is built with. GCC defines a macro for each one, and
+/// Clang has __has_feature.
 constexpr std::uint32_t build_flags() noexcept {
     std::uint32_t flags = 0;
 #if defined(__SANITIZE_ADDRESS__)
@@ -150,7 +151,7 @@ constexpr std::uint32_t option_count(NoOptions) noexcept {
 }
 } // namespace detail
 
-// ---- the host, as the plugin sees it -----------------------------------------------------------
+// ---- access to the host -------------------------------------------------------------------------
 
 static_assert(static_cast<int>(LogLevel::error) == QUEEN_LOG_ERROR &&
               static_cast<int>(LogLevel::debug) == QUEEN_LOG_DEBUG);
@@ -238,7 +239,7 @@ private:
     const queen_host* host_;
 };
 
-// ---- a class as a C table ----------------------------------------------------------------------
+// ---- exporting a class as a C table -------------------------------------------------------------
 
 namespace detail {
 

@@ -3,7 +3,8 @@
 //
 //     struct LargestFirst : RankedSource {
 //         explicit LargestFirst(Host& host) : RankedSource(host, host.clock()) {}
-//         double rank(const PendingPartition& p) const override { return -1.0 * p.backlog.messages;
+//         double rank(const PendingPartition& p) const override {
+//             return -1.0 * p.backlog.messages;
 //         }
 //     };
 //     QUEEN_RANKED_PLUGIN("com.acme.largest", "1.0.0", kNoOptions, LargestFirst)

@@ -34,7 +34,7 @@ public:
     void advance(Nanoseconds by) noexcept { now_.fetch_add(by.count(), std::memory_order_relaxed); }
 
 private:
-    std::atomic<std::int64_t> now_{1'000'000'000}; // not zero: zero is a default that hides bugs
+    std::atomic<std::int64_t> now_{1'000'000'000}; // not zero, which would hide unset times
 };
 
 /// Collects at most `limit` distinct names, as the host does.

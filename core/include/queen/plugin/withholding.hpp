@@ -8,13 +8,13 @@ namespace queen::plugin {
 /// Limits for one share of one consumer group on one broker. Zero means no limit.
 struct ShareLimits {
     double messages_per_second = 0;
-    /// An idle share saves up the messages of this much time, and at least one.
+    /// An idle share accumulates allowance for up to this long. The cap is at least one message.
     Nanoseconds burst = std::chrono::milliseconds(500);
     /// Partitions that are leased or being claimed.
     std::uint32_t partitions_in_flight = 0;
 };
 
-/// A function that throws counts in `rank_errors_total` and withholds nothing.
+/// If a function throws, the error is counted in `rank_errors_total` and nothing is withheld.
 /// @thread any. Calls run under a lock, so they must be quick and must not call the source.
 class Withholding {
 public:

@@ -33,7 +33,7 @@ public:
         bool retired = false; ///< listed in `retired_`
         std::set<Item*, ByKey> queued{};
         Throttle throttle{};
-        std::optional<SteadyTime> resumes_at{}; ///< max() until a partition leaves flight
+        std::optional<SteadyTime> resumes_at{}; ///< max() while it is at its limit of partitions
 
         auto key() const { return std::tie(service, name); }
     };
@@ -51,7 +51,8 @@ public:
         ++account.members;
         return account;
     }
-    /// An unused account is kept for a while, or a share could clear its debt by running empty.
+    /// Keeps an unused account for a while. Otherwise a share could clear its debt by running
+    /// empty.
     void leave(Account& account, SteadyTime now) {
         if (--account.members == 0 && !std::exchange(account.retired, true)) {
             retired_.push_back(&account);
@@ -87,7 +88,8 @@ public:
     bool empty() const { return active_.empty(); }
     /// Requires !empty(), as does advance().
     Item& front() const { return **(*active_.begin())->queued.begin(); }
-    /// Starts a turn. Shares that become active from now on are level with the front one.
+    /// Advances the virtual time at the start of a pop. A share that becomes active later starts
+    /// with at least as much service as the share that is now in front.
     void advance() { virtual_time_ = std::max(virtual_time_, (*active_.begin())->service); }
 
     /// @param messages a negative count refunds an estimate

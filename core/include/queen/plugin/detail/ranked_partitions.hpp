@@ -107,7 +107,7 @@ public:
         if (offers.list.empty()) {
             reserved_.remind(now);
         }
-        reserved_.polled(take.consumer, now); // what it has taken no longer waits for it
+        reserved_.polled(take.consumer, now); // the taken partitions no longer wait for it
         return offers;
     }
 
@@ -133,11 +133,11 @@ public:
         if (delivered) {
             reserved_.wake_again(offers.consumer, now);
         } else {
-            reserved_.take_wakes(); // or a pop whose claims fail would wake itself in a loop
+            reserved_.take_wakes(); // discard them, or a failing pop would keep waking itself
         }
     }
 
-    /// The consumers that partitions have begun to wait for.
+    /// Returns the consumers to wake because partitions are reserved for them, and clears the list.
     std::vector<std::string> take_wakes() { return reserved_.take_wakes(); }
 
     SteadyTime withheld_until(std::string_view partition, SteadyTime now) const {
@@ -462,7 +462,7 @@ private:
     void enqueue(Entry& entry, SteadyTime now) {
         const Throttle& throttle = entry.account->throttle;
         if (entry.leased && throttle.limits_partitions()) {
-            rechecks_.insert(&entry); // it already has its place in flight
+            rechecks_.insert(&entry); // it already counts as in flight
             return;
         }
         if (!entry.leased) { // any consumer may recheck a lease, because its holder may be gone
@@ -494,7 +494,8 @@ private:
         return {scope_, entry.name, sum(entry.backlog, entry.batch), priority_};
     }
 
-    /// Calls the source's Withholding. An exception would leave an entry detached.
+    /// Calls the source's Withholding. Returns `fallback` if the call throws, because an exception
+    /// would leave an entry detached.
     template <class Value, class Question>
     Value ask(Value fallback, const Question& question) {
         if (withholding_ == nullptr) {
@@ -536,7 +537,7 @@ private:
     FairQueue<Entry> order_;
     std::set<Entry*, ByReadyTime> unlimited_; ///< the entries of `order_` that may become overdue
     Reservations<Entry> reserved_;
-    std::set<Entry*, ByReadyTime> rechecks_; ///< of leases that count against a limit
+    std::set<Entry*, ByReadyTime> rechecks_; ///< leased entries that count against a limit
     std::set<Entry*, ByReadyTime> blocked_;
     std::uint64_t ready_partitions_ = 0;
     std::uint64_t ready_messages_ = 0;

@@ -7,8 +7,9 @@
 
 namespace queen::plugin::detail {
 
-/// The items that wait for particular consumers. A consumer in a long poll makes no call, so its
-/// silence proves nothing. It counts as absent only if it is woken for an item and does not come.
+/// The items that are reserved for particular consumers. A consumer makes no call during a long
+/// poll, so inactivity does not show that it has left. It counts as absent only if it is woken for
+/// an item and does not poll before its deadline.
 ///
 /// Invariant: `by_deadline_` holds exactly the consumers in `awaited_`.
 template <class Item>
@@ -58,7 +59,7 @@ public:
                                                                  : *at->second.queued.begin();
     }
 
-    /// Notes that the consumer is here.
+    /// Records a poll: the consumer is no longer absent, and its timeout restarts.
     void polled(std::string_view name, SteadyTime now) {
         if (const auto at = absent_.find(name); at != absent_.end()) {
             absent_.erase(at);
@@ -92,7 +93,8 @@ public:
         return nullptr;
     }
 
-    /// The first item of a consumer that has several, if `late` accepts it; else null.
+    /// Returns the first item of a consumer that has several, if `late` accepts that item. Returns
+    /// null if there is none.
     Item* surplus(const auto& late) const {
         int left = kMaxVisited;
         for (auto at = by_deadline_.begin(); at != by_deadline_.end() && left-- > 0; ++at) {
@@ -110,7 +112,7 @@ public:
             wake(at->second, now);
         }
     }
-    /// Wakes the consumers whose last wake-up has not helped, for example after a failed claim.
+    /// Wakes consumers again if their items are still waiting, for example after a failed claim.
     void remind(SteadyTime now) {
         int left = kMaxVisited;
         for (auto at = by_deadline_.begin(); at != by_deadline_.end() && left-- > 0; ++at) {
@@ -124,7 +126,7 @@ public:
 
 private:
     // All three are guesses.
-    static constexpr std::size_t kMaxAbsent = 1024; ///< a forgotten one costs another timeout
+    static constexpr std::size_t kMaxAbsent = 1024; ///< an evicted consumer costs another timeout
     static constexpr int kMaxVisited = 64;
     static constexpr Nanoseconds kReminderInterval = std::chrono::milliseconds(100);
 

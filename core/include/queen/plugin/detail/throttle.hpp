@@ -19,9 +19,9 @@ public:
     bool limits_rate() const { return rate_ > 0; }
     bool limits_partitions() const { return max_in_flight_ > 0; }
     bool limited() const { return limits_rate() || limits_partitions(); }
-    /// Whether every place for a partition in flight is taken.
+    /// Whether the share has reached its limit of partitions in flight.
     bool full() const { return limits_partitions() && in_flight_ >= max_in_flight_; }
-    /// Whether a new throttle would behave the same.
+    /// Whether the bucket is full, so that a new throttle would behave the same.
     bool rested(SteadyTime now) const { return !limits_rate() || tokens_at(now) >= capacity_; }
 
     /// When the rate allows the next claim. The time may have passed.
@@ -50,8 +50,8 @@ public:
 
 private:
     using Seconds = std::chrono::duration<double>;
-    /// An empty bucket refills for this long, so that a high rate does not cause tiny claims. A
-    /// guess.
+    /// An empty bucket refills for this long, so that a high rate does not cause tiny claims. The
+    /// value is a guess.
     static constexpr Seconds kMinPause{0.05};
     static constexpr Seconds kMaxPause{1e9}; ///< keeps a tiny rate from overflowing the clock
 
