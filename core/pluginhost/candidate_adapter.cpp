@@ -18,7 +18,7 @@ using plugin::Pick;
 using plugin::ReadyState;
 using plugin::to_c;
 
-/// Checks each name a plugin offers and passes the good ones on.
+/// Validates each name that a plugin offers and forwards the valid ones.
 class CheckedSink {
 public:
     CheckedSink(Guard& guard, plugin::Names& out, std::uint64_t limit) noexcept
@@ -48,7 +48,7 @@ private:
         }
         try {
             full_ = !out_.add(partition, token) || full_;
-        } catch (const std::exception& e) { // the core's own sink; the plugin's frames may be C
+        } catch (const std::exception& e) { // from the broker's sink; must not unwind through C
             guard_.count(Fault::exception, e.what());
             return 1;
         }
@@ -56,10 +56,10 @@ private:
         return full_ || accepted_ >= limit_ ? 1 : 0;
     }
 
-    /// False for a hash that is known. Open addressing, at most half full. Two names with one
-    /// 64-bit hash cost one candidate of one take.
+    /// Adds a hash to an open-addressing table that is at most half full. Returns false if it was
+    /// already there. A collision of two 64-bit hashes only drops one candidate from one take().
     bool remember(std::uint64_t hash) noexcept {
-        hash += hash == 0; // zero marks a free place
+        hash += hash == 0; // zero marks an empty slot
         for (std::size_t at = hash % seen_.size();; at = (at + 1) % seen_.size()) {
             if (seen_[at] == hash) {
                 return false;
@@ -96,8 +96,8 @@ std::vector<queen_backlog> backlogs_of(std::span<const Item> items) {
     return backlogs;
 }
 
-/// A selection on its way through a pop. Settles exactly once: with verdicts, or, when the core
-/// loses it, without any from its destructor.
+/// Holds a plugin's cookie during a pop and calls settle() exactly once. If the broker drops the
+/// selection without settling it, the destructor settles it without verdicts.
 class HeldCookie final : public plugin::Cookie {
 public:
     HeldCookie(std::shared_ptr<CandidateInstance> instance, const plugin::Scope& scope)
@@ -121,7 +121,8 @@ public:
             return;
         }
         CandidateInstance& instance = *instance_;
-        // Inside the guard: converting many verdicts allocates.
+        // The conversion runs inside the guard, because it allocates for many verdicts and can
+        // throw.
         instance.guard().run(
             Call::settle,
             [&] {
@@ -156,9 +157,9 @@ plugin::Selection scan() {
 CandidateAdapter::CandidateAdapter(std::shared_ptr<CandidateInstance> instance)
     : instance_(std::move(instance)) {}
 
-/// True while the plugin is paused. After a pause, and when marks were lost on their way here, the
-/// first call per scope makes the source forget what it knew: its "nothing" would be a lie.
-/// Forgotten means cold, and cold means a scan and a reseed.
+/// Returns true while the plugin is paused. After a pause or a loss of marks, the first call for
+/// each scope makes the source forget that scope, because it could wrongly report that nothing is
+/// pending. The scope is then cold, which leads to a database scan and a reseed.
 bool CandidateAdapter::left_alone(const plugin::Scope& scope) {
     Guard& guard = instance_->guard();
     if (guard.paused()) {
@@ -177,7 +178,7 @@ plugin::Readiness CandidateAdapter::peek(const plugin::Scope& scope) {
         found.next_due = instance_->guard().paused_until();
         return found;
     }
-    found.state = ReadyState::ask_store; // the safe answer of a source that fails
+    found.state = ReadyState::ask_store; // the safe result if the source fails
     const queen_scope c_scope = to_c(scope);
     queen_readiness answer{};
     answer.next_due = INT64_MAX;
@@ -214,7 +215,7 @@ plugin::Selection CandidateAdapter::take(const plugin::Take& take, plugin::Names
         return scan();
     }
     Guard& guard = instance_->guard();
-    // Made before the call: once the plugin has handed a cookie over, nothing may fail.
+    // Allocated before the call, because nothing may fail once the plugin has returned a cookie.
     auto held = std::make_unique<HeldCookie>(instance_, take.scope);
     CheckedSink sink(guard, out, take.limit);
     const queen_take c_take{to_c(take.scope), take.round, take.partitions, take.messages,
@@ -230,7 +231,7 @@ plugin::Selection CandidateAdapter::take(const plugin::Take& take, plugin::Names
                    : table.take(instance_->self(), &c_take, &c_sink, &made);
     };
     if (guard.run(Call::take, call, 0, budgeted(*instance_, c_take.limit)) != 0) {
-        return scan(); // a failed take hands nothing over, so there is nothing to settle
+        return scan(); // a failed take() transfers no cookie, so there is nothing to settle
     }
     if (made.cookie != nullptr || sink.accepted() > 0) {
         held->owe(made.cookie);
@@ -292,7 +293,8 @@ SteadyTime CandidateAdapter::withheld_until(const plugin::Scope& scope,
     return failed != 0 ? SteadyTime::min() : plugin::time_from_c(until);
 }
 
-/// The source may have lost a mark or a release: what it holds is no longer true in excess only.
+/// The source may have lost a mark or a release, so it must forget the queue. Extra candidates are
+/// harmless, but its state may now lack partitions that have messages.
 void CandidateAdapter::broadcast_failed(const plugin::Queue& queue, std::string_view group) {
     forget(queue.tenant, queue.name, group);
 }
@@ -347,7 +349,7 @@ void CandidateAdapter::learn(const plugin::Queue& queue, std::string_view partit
 void CandidateAdapter::forget(std::string_view tenant, std::string_view queue,
                               std::string_view group) {
     if (instance_->table().forget == nullptr || instance_->guard().paused()) {
-        return; // every scope forgets after a pause anyway
+        return; // every scope is forgotten after a pause anyway
     }
     const queen_str c_queue = to_c(queue);
     const queen_str c_group = to_c(group);
@@ -398,7 +400,7 @@ bool CandidateAdapter::reseed_page(const plugin::Scope& scope, plugin::Ticket ti
                QUEEN_RESEED_ENOUGH, budgeted(*instance_, rows.size())) == 0;
 }
 
-/// Also during a pause: the plugin counts on it exactly once per reseed() it asked for.
+/// Delivered even during a pause, because the plugin expects exactly one call for each reseed().
 void CandidateAdapter::reseed_done(const plugin::Scope& scope, plugin::Ticket ticket,
                                    bool complete) {
     if (instance_->table().reseed_done == nullptr) {
@@ -418,7 +420,7 @@ SteadyTime CandidateAdapter::tick(SteadyTime now) {
 
 bool CandidateAdapter::missed() {
     Guard& guard = instance_->guard();
-    // One that is paused is forgotten scope by scope afterwards anyway.
+    // A paused source is skipped, because each of its scopes is forgotten after the pause anyway.
     if (!guard.paused() &&
         (instance_->table().missed == nullptr ||
          guard.run(
@@ -433,7 +435,7 @@ void CandidateAdapter::stats(plugin::Stats& out) {
     instance_->stats(out);
 }
 
-// ---- the instance, and what it calls -----------------------------------------------------------
+// ---- the instance and its host callbacks --------------------------------------------------------
 
 const queen_host_candidates CandidateInstance::kHostCandidates{
     sizeof(queen_host_candidates), 0, host_wake, host_reseed, host_tick_at, host_wake_consumer};
@@ -451,7 +453,7 @@ CandidateInstance::create(Parts parts) {
         made.unmeasured("withholds: an exception of unknown type",
                         [&] { made.withholds_ = made.table_.withholds(made.self()) != 0; });
     }
-    // The first tick is due at once: only the plugin knows when it wants the next.
+    // The first tick is due immediately, because only the plugin knows when it needs the next one.
     if (instance && (*instance)->table_.tick != nullptr) {
         (*instance)->pull_tick((*instance)->clock().now());
     }

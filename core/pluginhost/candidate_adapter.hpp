@@ -1,10 +1,11 @@
-// pluginhost/candidate_adapter.hpp - a loaded candidates table as the core's port. What the core
-// sees is an ordinary CandidateSource; what the plugin sees is the C table of abi.h; in between
-// each answer is checked and each fault turned into the safe one: let the store scan.
+// pluginhost/candidate_adapter.hpp - presents the C table of a loaded candidate source (abi.h) to
+// the broker as an ordinary CandidateSource. The adapter validates each result. It counts a
+// contract violation and substitutes a safe result, which usually makes the database select the
+// partitions.
 //
-// Who owns what: the adapter and every selection that is not settled yet own the instance together.
-// When a source is dropped by a reload, pops that hold one of its selections settle with it as
-// before, and the last of them destroys it.
+// The adapter and all unsettled selections share ownership of the instance. After a reload drops a
+// source, pops that hold its selections still report their claim results to it, and the last of
+// them destroys it.
 #pragma once
 #include "pluginhost/instance.hpp"
 
@@ -15,7 +16,7 @@
 
 namespace queen::pluginhost {
 
-/// Most names that any take accepts, whatever its limit says.
+/// The maximum number of names that one take() accepts, even if its limit is higher.
 inline constexpr std::uint64_t kMostNames = 256;
 
 class CandidateInstance final : public Instance {
@@ -51,18 +52,17 @@ private:
     bool withholds_ = false;
 };
 
-/// The port. Copies nothing but names and scopes; one call costs two readings of the clock more
-/// than the plugin's own.
+/// The broker's interface to a candidate source. It copies only names and scopes, and adds two
+/// clock reads to each call. Each selection is settled exactly once.
 /// @thread any
-/// @source PLG-5, PLG-6, PLG-7
 class CandidateAdapter final : public plugin::CandidateSource {
 public:
     explicit CandidateAdapter(std::shared_ptr<CandidateInstance> instance);
 
     plugin::Readiness peek(const plugin::Scope& scope) override;
     plugin::Selection take(const plugin::Take& take, plugin::Names& out) override;
-    /// The verdicts go to the instance that made the cookie, which may be older than this one. A
-    /// null cookie has nothing to settle.
+    /// Passes the verdicts to the instance that created the cookie, which may be an instance from
+    /// before a reload. Does nothing if the cookie is null.
     void settle(const plugin::Scope& scope, std::unique_ptr<plugin::Cookie> cookie,
                 std::span<const plugin::Verdict> verdicts) override;
     void mark(const plugin::Queue& queue, std::string_view group, plugin::Origin origin,
@@ -78,8 +78,8 @@ public:
     void reseed_done(const plugin::Scope& scope, plugin::Ticket ticket, bool complete) override;
     SteadyTime tick(SteadyTime now) override;
     void stats(plugin::Stats& out) override;
-    /// Always true: of a source that does not look by itself each scope is forgotten when a pop
-    /// comes to it.
+    /// Always returns true. If the source does not recheck its scopes itself, the adapter makes it
+    /// forget each scope at that scope's next pop.
     bool missed() override;
     bool wants_backlog() const override { return instance_->wants_backlog(); }
     bool withholds_partitions() const override { return instance_->withholds(); }

@@ -8,8 +8,8 @@
 namespace queen::pluginhost {
 namespace {
 
-/// Scopes remembered after a pause. Beyond it some are forgotten and then called
-/// stale a second time, which costs each a reseed. A guess, not measured.
+/// The maximum number of scopes that stale() remembers. Beyond that, some are evicted and reported
+/// as stale again, which costs each of them another reseed. The value is a guess.
 constexpr std::size_t kMostRefreshed = 100'000;
 
 } // namespace
@@ -108,7 +108,7 @@ Guard::Guard(std::string plugin, GuardLimits limits, const HostServices& service
     : plugin_(std::move(plugin)), limits_(limits), services_(services) {}
 
 bool Guard::paused() const noexcept {
-    // Never paused is the rule: then no clock is read.
+    // Most plugins are never paused, and this check saves them a clock read.
     if (pauses_.load(std::memory_order_relaxed) == 0) {
         return false;
     }
@@ -161,7 +161,7 @@ void Guard::measured(Call call, Nanoseconds spent, std::optional<Nanoseconds> us
         return;
     }
     if (services_.thread_time != nullptr && !used && !waited) {
-        // A busy machine may have held the call up. The next call's CPU time is measured.
+        // A busy machine may have delayed the call, so measure the CPU time of the next one.
         std::uint32_t none = 0;
         streak.compare_exchange_strong(none, 1, std::memory_order_relaxed);
         return;
@@ -182,7 +182,7 @@ void Guard::slow(Call call, std::uint32_t in_a_row) noexcept {
     if (now.time_since_epoch().count() < until ||
         !paused_until_.compare_exchange_strong(until,
                                                (now + limits_.pause).time_since_epoch().count())) {
-        return; // a call that began before the pause, or one that lost the race to open it
+        return; // this call began before the pause, or another thread has just started one
     }
     pauses_.fetch_add(1, std::memory_order_release);
     outdate();
@@ -201,7 +201,7 @@ void Guard::count(Fault fault, std::string_view detail, std::uint64_t times) noe
     const std::uint64_t before =
         faults_[static_cast<std::size_t>(fault)].fetch_add(times, std::memory_order_relaxed);
     const std::uint64_t nth = before + times;
-    // A plugin that fails in every call must not fill the disk: the 1st, 2nd, 4th, 8th ... is told.
+    // Log only the 1st, 2nd, 4th, 8th and so on, or a plugin that always fails would fill the disk.
     if (!services_.log || std::bit_floor(nth) <= before) {
         return;
     }
@@ -210,7 +210,7 @@ void Guard::count(Fault fault, std::string_view detail, std::uint64_t times) noe
                       "fault=" + std::string(to_string(fault)) + " count=" + std::to_string(nth) +
                           " in=\"" + std::string(detail) + "\"");
     } catch (const std::exception&) {
-        // Out of memory for a log line: the counter has the fault all the same.
+        // There is no memory for the log line. The violation has still been counted.
         return;
     }
 }

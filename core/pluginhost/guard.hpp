@@ -1,18 +1,21 @@
-// pluginhost/guard.hpp - watches every call into a plugin. A plugin is trusted code, so this is no
-// fence: a call that never returns costs its worker, a crash is a crash. What it does: a fault is
-// counted by kind and logged with the plugin's name, and a plugin that is slow three times in a row
-// is left alone for a while, during which the broker goes on without it.
+// pluginhost/guard.hpp - monitors the calls into a plugin. It counts contract violations by kind
+// and logs them with the plugin's name. After three consecutive slow calls of one function, it
+// pauses the plugin, and the broker works without the plugin until the pause ends.
 //
-// Slow is what costs the processor's time: on a busy machine any call may take long by the clock,
-// and so may one that waits for a lock of another that was interrupted. The clock is cheap to read,
-// the thread's time is not. So the clock speaks first: one call that is slow by it makes a suspect
-// of its function, and of a suspect the thread's time is read as well, which confirms it or clears
-// it:
+// The guard is not a sandbox, because plugins are trusted code. A call that never returns blocks
+// its worker, and a crash in a plugin crashes the broker.
 //
-//   fine --slow by the clock--> suspect --slow by its thread's time, twice in a row--> paused
-//     ^--------------------------'  not slow by that
+// A call is slow if it uses too much CPU time. Elapsed time alone is misleading: on a busy machine,
+// any call can be preempted or can wait for a lock whose holder was preempted. However, the clock
+// is cheap to read and the thread's CPU time is not. The guard therefore measures only elapsed time
+// until a call exceeds the budget. That function is then a suspect, and the guard also measures the
+// CPU time of its next calls:
 //
-// A call that takes far longer by the clock, as one that waits for a network, is slow in any case.
+//   normal --elapsed time over budget--> suspect --CPU time over budget twice in a row--> paused
+//     ^-------CPU time within budget--------'
+//
+// A call that exceeds the much larger `wait_budget` in elapsed time is slow regardless of its CPU
+// time. This catches calls that block, for example on the network.
 #pragma once
 #include "base/counter.hpp"
 #include "pluginhost/host_services.hpp"
@@ -28,23 +31,23 @@
 
 namespace queen::pluginhost {
 
-/// What a plugin did wrong. Numbers index the counters.
+/// The kinds of contract violation. The values index the counters.
 enum class Fault {
-    error_return = 0, ///< a call answered non-zero
-    exception,        ///< a C++ exception came out of a call
-    bad_answer,       ///< a value outside of its enumeration
-    bad_name,         ///< no bytes, more than 255, or with a NUL
-    repeated_name,    ///< offered twice in one take
-    too_many_names,   ///< beyond the limit of the take
-    no_names,         ///< said "names" and gave none
-    unknown_name,     ///< the store knows no such partition; reported by the core
-    slow_call,        ///< longer than the budget
-    paused,           ///< three slow calls in a row: left alone for a while
-    unsettled,        ///< the core lost a selection; given back with no verdicts
-    bad_hint,         ///< a mesh heard what is no hint: its kind or a name
-    dropped_hint,     ///< news that a paused plugin was not told
-    bad_request,      ///< asked the host for what makes no sense, as a batch it does not have
-    out_of_turn,      ///< called the host before its start or after its stop
+    error_return = 0, ///< a call returned a non-zero value
+    exception,        ///< a call threw a C++ exception
+    bad_answer,       ///< a value is outside its enumeration
+    bad_name,         ///< a name is empty, is over 255 bytes or contains NUL
+    repeated_name,    ///< one take() offered the same name twice
+    too_many_names,   ///< take() offered more names than its limit
+    no_names,         ///< take() returned QUEEN_PICK_NAMES but offered no names
+    unknown_name,     ///< the database has no such partition; see PluginHost::report()
+    slow_call,        ///< a call exceeded its budget
+    paused,           ///< three consecutive slow calls paused the plugin
+    unsettled,        ///< the broker lost a selection, which was settled without verdicts
+    bad_hint,         ///< a mesh delivered a hint with an invalid kind or name
+    dropped_hint,     ///< a hint was not published because the mesh was paused
+    bad_request,      ///< an invalid host call, such as one for an unknown batch
+    out_of_turn,      ///< a host call before start() or after stop()
 };
 inline constexpr std::size_t kFaultKinds = 15;
 std::string_view to_string(Fault fault) noexcept;
@@ -57,7 +60,7 @@ struct FaultCounts {
     std::uint64_t total() const noexcept;
 };
 
-/// The functions of all tables that are measured, for counting slow streaks apart.
+/// The measured functions of all plugin kinds. Consecutive slow calls are counted per function.
 enum class Call {
     peek = 0,
     take,
@@ -84,21 +87,20 @@ std::string_view to_string(Call call) noexcept;
 
 struct GuardLimits {
     Nanoseconds budget =
-        std::chrono::milliseconds(1); ///< of one call, per thousand things it is given
-    std::uint32_t slow_calls = 3;     ///< in a row, of one function
+        std::chrono::milliseconds(1); ///< CPU time per call, or per thousand items passed to it
+    std::uint32_t slow_calls = 3;     ///< consecutive slow calls of one function that start a pause
     Nanoseconds pause = std::chrono::seconds(10);
-    Nanoseconds wait_budget = std::chrono::milliseconds(100); ///< by the clock, else as `budget`
+    Nanoseconds wait_budget = std::chrono::milliseconds(100); ///< elapsed; scaled like `budget`
 };
 
 /// @thread any
 /// Locks: `mutex_` is a leaf.
-/// @source PLG-6
 class Guard {
 public:
     Guard(std::string plugin, GuardLimits limits, const HostServices& services);
 
-    /// While one lives on a thread, time is the host's: what a plugin asks for inside of a call is
-    /// not held against it. May be nested.
+    /// Excludes the lifetime of this object from the measured time of the current thread's plugin
+    /// call. The host's work in a callback then does not count against the plugin. May be nested.
     class HostTime {
     public:
         explicit HostTime(const Clock& clock) noexcept
@@ -113,21 +115,22 @@ public:
         const SteadyTime begin_;
     };
 
-    /// Runs one call: measured, exceptions caught and counted. @return what the call answered, or
-    /// kThrew. `Body` returns int32_t; non-zero is counted as a fault unless it equals `fine`.
-    /// @param things marks or rows the call is given: one page of a walk has 10,000
+    /// Runs and measures one call, and catches and counts its exceptions. `Body` returns int32_t. A
+    /// non-zero result is counted as a contract violation unless it equals `fine`.
+    /// @param things the number of marks or rows passed to the call; a scan page has up to 10,000
+    /// @return the result of the call, or kThrew
     template <class Body>
     std::int32_t run(Call call, Body&& body, std::int32_t fine = 0,
                      std::size_t things = 1) noexcept;
     static constexpr std::int32_t kThrew = INT32_MIN;
 
-    /// True while the plugin is to be left alone.
+    /// Whether the plugin is paused.
     bool paused() const noexcept;
     SteadyTime paused_until() const noexcept;
-    /// True exactly once per scope after each pause or outdate(): what the source knew of it is
-    /// stale.
+    /// Whether the source's state for this scope is stale. Returns true once per scope after each
+    /// pause or outdate().
     bool stale(std::string_view queue_key, std::string_view group);
-    /// What the source knows is stale, of every scope.
+    /// Marks the source's state as stale for every scope.
     void outdate() noexcept { outdated_.fetch_add(1, std::memory_order_release); }
 
     void count(Fault fault, std::string_view detail, std::uint64_t times = 1) noexcept;
@@ -137,7 +140,7 @@ public:
     std::uint64_t reseed_pages() const noexcept { return reseed_pages_.value(); }
 
 private:
-    /// @param used of the processor; nothing when that was not read
+    /// @param used the CPU time of the call; nullopt if it was not measured
     void measured(Call call, Nanoseconds spent, std::optional<Nanoseconds> used,
                   std::size_t things) noexcept;
     void slow(Call call, std::uint32_t in_a_row) noexcept;
@@ -147,7 +150,7 @@ private:
     }
     void failed(Call call, const char* what) noexcept;
 
-    static thread_local Nanoseconds host_time_; ///< of calls into the host, on this thread
+    static thread_local Nanoseconds host_time_; ///< total time in HostTime scopes on this thread
 
     const std::string plugin_;
     const GuardLimits limits_;
@@ -157,11 +160,11 @@ private:
     Counter busy_nanoseconds_, reseed_pages_;
     std::atomic<std::int64_t> paused_until_{INT64_MIN};
     std::atomic<std::uint64_t> pauses_{0};
-    std::atomic<std::uint64_t> outdated_{0}; ///< times: by pauses and otherwise
+    std::atomic<std::uint64_t> outdated_{0}; ///< number of outdate() calls, including pauses
 
     std::mutex mutex_;
-    std::uint64_t refreshed_for_ = 0;           ///< that time of outdated_ refreshed_ belongs to
-    std::unordered_set<std::string> refreshed_; ///< scopes looked at since
+    std::uint64_t refreshed_for_ = 0;           ///< the `outdated_` value of `refreshed_`
+    std::unordered_set<std::string> refreshed_; ///< scopes that stale() has reported since then
 };
 
 template <class Body>
@@ -171,7 +174,7 @@ std::int32_t Guard::run(Call call, Body&& body, std::int32_t fine, std::size_t t
     const Nanoseconds used = suspected ? services_.thread_time() : Nanoseconds(0);
     const SteadyTime begin = services_.clock->now();
     std::int32_t answer = kThrew;
-    // The plugin boundary is one of the places where exceptions end.
+    // No exception may propagate beyond the plugin boundary.
     try {
         answer = body();
     } catch (const std::exception& e) {

@@ -1,4 +1,5 @@
-// pluginhost/host_services.hpp - what the core gives to the plugin host, and through it to plugins.
+// pluginhost/host_services.hpp - the services that the broker provides to the plugin host and,
+// through it, to plugins.
 #pragma once
 #include "base/clock.hpp"
 
@@ -14,30 +15,31 @@
 
 namespace queen::pluginhost {
 
-/// Every function may be called from any thread and returns at once. They must stay callable until
-/// the last selection has settled: a selection keeps its plugin instance alive. An empty function
-/// is skipped.
+/// Every function may be called from any thread and must return immediately. The functions must
+/// stay callable until the last selection has settled, because a selection keeps its plugin
+/// instance alive. An empty function is skipped.
 struct HostServices {
     const Clock* clock = nullptr; ///< required
-    /// What the calling thread has had of a processor. Empty: calls into plugins are judged by the
-    /// clock alone.
+    /// Returns the CPU time of the calling thread. If it is null, calls into plugins are measured
+    /// by elapsed time only.
     Nanoseconds (*thread_time)() noexcept = nullptr;
-    /// One line for the log; `plugin` is its name in YAML.
+    /// Writes one log line. `plugin` is the plugin's name in the configuration.
     std::function<void(std::string_view plugin, queen_log_level, std::string_view text)> log;
     /// Wakes parked pops of the queue; an empty group means every group.
     std::function<void(const plugin::Queue&, std::string_view group, std::uint64_t ready)> wake;
-    /// Walks the scope's partitions for the source of that name: reseed_page() per page, then
-    /// reseed_done() exactly once, on a worker and never inside this call.
+    /// Starts a scan of the scope's partitions for the named source. A worker calls reseed_page()
+    /// for each page and then reseed_done() exactly once. Neither runs inside this call.
     std::function<void(std::string_view source, const plugin::Scope&, plugin::Ticket,
                        Nanoseconds window)>
         reseed;
-    /// PluginHost::run_ticks() wants to be called at `when`, earlier than it said last.
+    /// Requests a call of PluginHost::run_ticks() at `when`, which may be earlier than the time
+    /// that run_ticks() last returned.
     std::function<void(SteadyTime when)> tick_at;
-    /// The mesh of that name heard hints of a peer; they are valid during the call. From its
-    /// start() to the end of its stop().
+    /// Delivers hints that the named mesh received from a peer. They are valid during the call.
+    /// Called only between the call to the mesh's start() and the return of its stop().
     std::function<void(std::string_view plugin, std::span<const plugin::Hint>)> heard = {};
-    /// The mesh of that name may have lost hints of peers. From its start() to the end of its
-    /// stop().
+    /// Reports that the named mesh may have lost hints from peers. Called only during the same
+    /// period as `heard`.
     std::function<void(std::string_view plugin)> missed = {};
     /// The current libpq connection string, for plugins that open their own connections. Null:
     /// plugins have no database access. @thread any

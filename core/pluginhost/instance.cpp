@@ -1,4 +1,4 @@
-// What all kinds share: the life of an instance, and what the plugin calls back.
+// The lifecycle and the host callbacks that all plugin kinds share.
 #include "pluginhost/instance.hpp"
 
 #include <algorithm>
@@ -67,13 +67,14 @@ void Instance::run_tick(Tick tick, SteadyTime now) {
     if (tick == nullptr || tick_due() > now) {
         return;
     }
-    // Emptied before the call: a tick_at() that arrives during it must not be overwritten.
+    // Cleared before the call, so that a tick_at() during the call is not overwritten.
     tick_due_.store(INT64_MAX);
     if (guard_.paused()) {
         pull_tick(guard_.paused_until());
         return;
     }
-    /// A tick that throws, or asks to be called in the past, must not spin the ticker.
+    /// The ticker must not spin. The next tick is at least 1 ms away, even if the plugin returns a
+    /// time in the past, and a tick that throws is retried after kAfterFault.
     constexpr Nanoseconds kAtLeast = std::chrono::milliseconds(1);
     std::int64_t next = plugin::to_c(now + kAfterFault);
     guard_.run(Call::tick, [&] {
@@ -108,7 +109,7 @@ void Instance::collect(void (*stats)(void*, void*, queen_stat_fn), plugin::Stats
     });
 }
 
-// ---- what the plugin calls ---------------------------------------------------------------------
+// ---- host callbacks -----------------------------------------------------------------------------
 
 int64_t Instance::host_now(const queen_host* host) noexcept {
     return plugin::to_c(of<Instance>(host).clock().now());

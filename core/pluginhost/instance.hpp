@@ -1,5 +1,5 @@
-// pluginhost/instance.hpp - one living instance of a plugin, of whatever kind: its `self`, its
-// options, its guard and its view of the host. What a kind adds stands with its adapter.
+// pluginhost/instance.hpp - the state that plugin instances of all kinds have: the `self` pointer,
+// the options, the guard and the host table. Each kind's subclass is declared with its adapter.
 #pragma once
 #include "base/result.hpp"
 #include "pluginhost/guard.hpp"
@@ -22,19 +22,20 @@
 
 namespace queen::pluginhost {
 
-/// Bytes of any name that crosses the border (the broker's limit on every name).
+/// The maximum length in bytes of a name that crosses the ABI. The broker limits all names to this.
 inline constexpr std::size_t kMostNameBytes = 255;
 
-/// Whether a name of a plugin's can be used: points somewhere, has no NUL, is not too long. An
-/// empty one can.
+/// Whether a name from a plugin is valid: it is not too long, contains no NUL, and has a non-null
+/// pointer unless it is empty. An empty name is valid.
 bool sound_name(const queen_str& name) noexcept;
 
-/// Invariant: `self_` is valid from create() on; destroy() is called exactly once, last.
+/// Invariant: `self_` is valid once create() has succeeded. destroy() is called exactly once, after
+/// all other calls.
 class Instance {
 public:
     struct Parts {
         std::string name;
-        settings::Place place; ///< of its entry in YAML
+        settings::Place place; ///< location of the plugin's entry in the configuration
         std::shared_ptr<const Library> library;
         OptionValues options;
         GuardLimits limits;
@@ -51,7 +52,7 @@ public:
     Guard& guard() noexcept { return guard_; }
     const Clock& clock() const noexcept { return *parts_.services.clock; }
 
-    /// When the instance wants its next tick; max() for never. The plugin pulls it forward.
+    /// The time of the next tick, or max() for none. The plugin can move it earlier with tick_at().
     SteadyTime tick_due() const noexcept { return plugin::time_from_c(tick_due_.load()); }
     /// Calls tick() if it is due. @thread ticker
     virtual void tick_if_due(SteadyTime /*now*/) {}
@@ -59,37 +60,40 @@ public:
 protected:
     explicit Instance(Parts parts);
 
-    /// What a kind's read() and constructor need to become an instance.
-    /// @return the instance, or the problem, ready to print
+    /// Reads the function table with Kind::read(), constructs a Kind and calls the plugin's
+    /// create().
+    /// @return the instance, or a printable error message
     template <class Kind, class... More>
     static tl::expected<std::shared_ptr<Kind>, std::string> make(Parts parts, More... more);
 
-    /// A plugin that failed is asked again after this long. A guess, not measured.
+    /// The delay before the next tick after a call has failed. The value is a guess.
     static constexpr Nanoseconds kAfterFault = std::chrono::seconds(1);
 
     using Create = void* (*)(const queen_host*, queen_error*);
     using Destroy = void (*)(void*);
     using Tick = int64_t (*)(void*, int64_t);
     std::optional<std::string> begin(Create create);
-    /// Of a kind's destructor, the last that it does.
+    /// Calls the plugin's destroy(). A subclass calls this from its destructor, as its last call
+    /// into the plugin.
     void end(Destroy destroy) noexcept;
     /// Lowers `earliest` to `when` if that is earlier.
     static void pull_forward(std::atomic<std::int64_t>& earliest, SteadyTime when) noexcept;
     void pull_tick(SteadyTime when) noexcept { pull_forward(tick_due_, when); }
-    void ask_for_tick(SteadyTime when) noexcept; ///< and tells the ticker
+    void ask_for_tick(SteadyTime when) noexcept; ///< pull_tick(), and notifies the ticker
     void run_tick(Tick tick, SteadyTime now);
-    /// Runs a call that may refuse in words of its own: it gets the error to fill and answers
-    /// whether it succeeded. Not measured: creation and start may take their time.
-    /// @param silent what is said of a plugin that gave no reason
-    /// @return the problem, ready to print, with the place of the option at fault
+    /// Runs a call that can fail with its own error message. `body` receives the queen_error to
+    /// fill in and returns whether it succeeded. The call is not measured, because create() and
+    /// start() may be slow.
+    /// @param silent the message to use if the plugin gives none
+    /// @return a printable error with the location of the invalid option, or nullopt on success
     template <class Body>
     std::optional<std::string> refusal_of(std::string_view silent, Body&& body) const;
     void collect(void (*stats)(void*, void*, queen_stat_fn), plugin::Stats& out);
-    /// Runs a call that is not measured: it is allowed to take its time.
+    /// Runs a call that has no time budget. Counts an exception and returns false if it throws.
     template <class Body>
     bool unmeasured(std::string_view what, Body&& body) noexcept;
 
-    /// What the host offers to this kind, nullptr for what it does not.
+    /// Returns the host table with this id, or nullptr if it is not available to this plugin kind.
     virtual const void* extension(std::string_view id) const noexcept = 0;
     const HostServices& services() const noexcept { return parts_.services; }
 
@@ -97,10 +101,11 @@ protected:
     static Kind& of(const queen_host* host) noexcept {
         return static_cast<Kind&>(*static_cast<Instance*>(host->self));
     }
-    /// An exception of the core's must not run through the plugin's frames, which may be C.
+    /// Runs a callback from the plugin and catches the broker's exceptions. They must not unwind
+    /// through the plugin's stack frames, which may be C code.
     template <class Kind, class Body>
     static void serve(const queen_host* host, Body&& body) noexcept;
-    /// The tick_at() of the kinds that have one.
+    /// Implements tick_at() for the host tables that have it.
     static void host_tick_at(const queen_host* host, int64_t when) noexcept;
 
 private:
@@ -117,7 +122,7 @@ private:
     static const queen_host_database kHostDatabase;
 
     const Parts parts_;
-    std::mutex conninfos_mutex_;      ///< a leaf
+    std::mutex conninfos_mutex_;      ///< a leaf lock
     std::set<std::string> conninfos_; ///< every version returned stays valid for the plugin
     Guard guard_;
     queen_host host_{};
@@ -166,7 +171,7 @@ void Instance::serve(const queen_host* host, Body&& body) noexcept {
 
 template <class Body>
 bool Instance::unmeasured(std::string_view what, Body&& body) noexcept {
-    // The plugin boundary is one of the places where exceptions end.
+    // No exception may propagate beyond the plugin boundary.
     try {
         body();
         return true;

@@ -30,7 +30,7 @@ struct MappedFile {
     timespec modified;
 };
 
-/// All that was ever mapped. Deliberately never destroyed: see the header.
+/// Every library that was ever loaded. It is never destroyed, for the reasons in library.hpp.
 struct Mapped {
     std::mutex mutex;
     std::map<FileIdentity, MappedFile> libraries;
@@ -44,14 +44,14 @@ tl::unexpected<Error> refuse(Errc code, const std::string& path, const std::stri
     return fail(code, path + " " + why);
 }
 
-/// The loader's own words, without what Boost wraps around them and with the path instead of the
-/// descriptor it knows.
+/// Extracts the dynamic loader's message from Boost's error text, and replaces the /proc/self/fd
+/// name with the library's path.
 std::string loader_text(std::string text, const std::string& by_descriptor,
                         const std::string& path) {
     constexpr std::string_view before = "dlerror system message: ";
     if (const std::size_t at = text.find(before); at != std::string::npos) {
         text.erase(0, at + before.size());
-        text.resize(std::min(text.size(), text.rfind("): "))); // an errno that nobody set
+        text.resize(std::min(text.size(), text.rfind("): "))); // drops a meaningless errno text
     }
     for (std::size_t at = text.find(by_descriptor); at != std::string::npos;
          at = text.find(by_descriptor, at + path.size())) {
@@ -60,7 +60,7 @@ std::string loader_text(std::string text, const std::string& by_descriptor,
     return text;
 }
 
-/// Maps the file behind the descriptor, or finds it mapped, and looks the entry up.
+/// Loads the open file unless it is already loaded, and returns its entry point.
 Result<const void*> map_entry(const std::string& path, Descriptor& file,
                               const FileIdentity& identity, const timespec& modified) {
     Mapped& all = mapped();
@@ -93,7 +93,7 @@ Result<const void*> map_entry(const std::string& path, Descriptor& file,
     return static_cast<const void*>(&library.get<const queen_plugin_entry>(QUEEN_ENTRY_SYMBOL));
 }
 
-/// True when a struct that grows at its end is long enough to have the field.
+/// Whether a size-prefixed struct of `size` bytes is long enough to contain the field.
 template <class Struct, class Field>
 bool has_field(std::uint32_t size, Field Struct::*field) {
     const Struct probe{};
@@ -129,7 +129,7 @@ const std::vector<std::string>& known_kinds() {
 
 Result<std::shared_ptr<const Library>> Library::open(const std::string& path,
                                                      const HostBuild& host) {
-    // Not blocking: a path may be a pipe, and the boot must not hang on it.
+    // O_NONBLOCK keeps startup from hanging if the path is a named pipe.
     Descriptor file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK));
     if (file.get() < 0) {
         const int error = errno;
@@ -166,7 +166,7 @@ Result<std::shared_ptr<const Library>> Library::open(const std::string& path,
 
 Result<void> Library::read_entry(const void* symbol) {
     std::uint32_t size = 0;
-    std::memcpy(&size, symbol, sizeof size); // the first field; the rest may not be there
+    std::memcpy(&size, symbol, sizeof size); // read only the first field; the rest may be missing
     if (!has_field(size, &queen_plugin_entry::get_factory)) {
         return fail(Errc::corrupt, "has an entry of " + std::to_string(size) +
                                        " bytes, this broker needs " +
@@ -215,12 +215,13 @@ namespace {
 template <class Table>
 struct TableRule {
     const char* kind;
-    const char* last;  ///< required function that stands last
-    std::size_t bytes; ///< up to the end of it
+    const char* last;  ///< name of the last required function
+    std::size_t bytes; ///< table size up to and including that function
     std::vector<std::pair<const char*, bool (*)(const Table&)>> required;
 };
 
-/// The table, filled up with nullptr when it is of an older minor and cut when of a newer one.
+/// Copies a function table. A table from an older ABI minor version is padded with nullptr, and one
+/// from a newer version is truncated.
 template <class Table>
 Result<Table> read_table(const void* factory, const TableRule<Table>& rule) {
     std::uint32_t size = 0;
@@ -231,7 +232,7 @@ Result<Table> read_table(const void* factory, const TableRule<Table>& rule) {
                                        rule.last);
     }
     Table table{};
-    // Whole pointers only: a size in the middle of a field does not bring half of it.
+    // Copy only whole pointers, in case `size` ends in the middle of a field.
     const std::size_t known = std::min<std::size_t>(size, sizeof table);
     std::memcpy(&table, factory, known - known % sizeof(void*));
     for (const auto& [name, present] : rule.required) {
@@ -286,7 +287,7 @@ Result<queen_timers> read_timers_table(const void* factory) {
 
 namespace {
 
-/// Whether the table of the library's kind can be used.
+/// Validates the function table for the library's kind.
 Result<void> check_table(const Library& library) {
     const void* factory = library.factory(library.kind());
     const auto verdict = [](const auto& table) -> Result<void> {

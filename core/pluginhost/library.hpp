@@ -1,11 +1,11 @@
-// pluginhost/library.hpp - a shared library that passed the gate. The order is fixed: open the
-// file, judge its stamp, and only then let the loader map it, through the same descriptor, so that
-// what runs is what was judged even if the path is replaced in between.
+// pluginhost/library.hpp - loads a compatible plugin library. The order is fixed: open the file,
+// validate its ABI metadata, and only then load it through the same descriptor. The code that runs
+// is therefore the code that was validated, even if the path is replaced in between.
 //
-// Nothing is ever unmapped: code of a plugin may still be on some thread's stack, and a plugin's
-// thread-local destructors run when threads end. A new build of a plugin is mapped beside the old
-// one. The descriptor stays open too, because the loader knows the library by its name
-// /proc/self/fd/N and must not meet that name again for another file.
+// A library is never unloaded, because its code may still be on a thread's stack and its
+// thread-local destructors run when threads exit. A new build of a plugin is loaded alongside the
+// old one. The descriptor also stays open: the dynamic loader identifies the library by the name
+// /proc/self/fd/N, so that name must never refer to another file.
 #pragma once
 #include "base/result.hpp"
 #include "pluginhost/options.hpp"
@@ -19,32 +19,33 @@
 
 namespace queen::pluginhost {
 
-/// The file that a path in YAML means: an absolute one as it is, else the first folder's that has
-/// it.
-/// @errors not_found: none has; the message begins with the path
+/// Resolves a plugin path from the configuration. An absolute path is returned unchanged. A
+/// relative path resolves to the first of `folders` that contains it.
+/// @errors not_found if no folder contains it; the message begins with the path
 Result<std::string> find_library(const std::vector<std::string>& folders, const std::string& path);
 
-/// The extensions of abi.h that this broker can use.
+/// The extension ids of the plugin kinds that this broker supports.
 const std::vector<std::string>& known_kinds();
 
 /// @thread main for open(); any for the rest
 class Library {
 public:
-    /// @errors unsupported: the stamp does not fit; not_found: no such file; corrupt: the loader
-    /// refuses it, or its entry is missing or broken; unsupported as well: it is of no kind that
-    /// this broker knows, or of several. The message begins with the path.
-    /// @source PLG-1, PLG-2, PLG-3, PLG-13
+    /// Validates the file and loads it. No plugin code runs unless the ABI metadata is compatible.
+    /// @errors not_found if the file does not exist. unsupported if the ABI metadata is
+    /// incompatible, or the library does not implement exactly one known kind. corrupt if the
+    /// dynamic loader rejects the file, or its entry point is missing or invalid. The message
+    /// begins with the path.
     static Result<std::shared_ptr<const Library>> open(const std::string& path,
                                                        const HostBuild& host);
 
     const std::string& path() const noexcept { return path_; }
     const Stamp& stamp() const noexcept { return stamp_; }
     const std::vector<OptionSpec>& options() const noexcept { return options_; }
-    /// The one of known_kinds() that the plugin is of.
+    /// The plugin's kind, which is one of known_kinds().
     const std::string& kind() const noexcept { return kind_; }
-    /// The table behind an extension id, nullptr when the plugin is not of that kind.
+    /// Returns the function table for an extension id, or nullptr if the plugin is of another kind.
     const void* factory(const std::string& kind) const;
-    /// Whether both are one file on disk, under whatever paths.
+    /// Whether both libraries are the same file on disk, even if their paths differ.
     bool same_file(const Library& other) const noexcept;
 
 private:
@@ -59,22 +60,22 @@ private:
     std::uint64_t device_ = 0, inode_ = 0;
 };
 
-/// The candidates table, cut or filled up to the size this broker knows: what the plugin does not
-/// have is nullptr.
-/// @errors corrupt: too short for the required functions, or one of them is missing
-/// @source PLG-3
+/// Copies the plugin's function table, truncated or padded to the size that this broker knows.
+/// Functions that the plugin does not have are nullptr.
+/// @errors corrupt if the table is too short for the required functions, or one of them is null
 Result<queen_candidates> read_candidates_table(const void* factory);
 Result<queen_mesh> read_mesh_table(const void* factory);     ///< likewise
 Result<queen_timers> read_timers_table(const void* factory); ///< likewise
 
-/// What `queenctl plugin inspect` prints of a file. Loads it when its stamp fits.
+/// The data that `queenctl plugin inspect` prints. inspect() loads the file if its ABI metadata is
+/// compatible.
 struct Inspection {
     std::string path;
-    std::optional<Stamp> stamp; ///< nullopt when the file has none that can be read
+    std::optional<Stamp> stamp; ///< nullopt if the file has no readable ABI metadata
     std::vector<std::string> kinds;
     std::vector<OptionSpec> options;
     bool fits = false;
-    std::string verdict; ///< "fits this broker", or the sentence of the refusal
+    std::string verdict; ///< says that the file is compatible, or why it was rejected
 };
 Inspection inspect(const std::string& path, const HostBuild& host = this_build());
 

@@ -11,7 +11,8 @@ namespace {
 
 using plugin::Converted;
 
-/// nullopt: none that the broker can use.
+/// Validates and converts a hint. Returns nullopt if its kind is unknown, a name is invalid, or its
+/// queue or switch is not named.
 std::optional<plugin::Hint> sound_hint(const queen_hint& raw) noexcept {
     for (const queen_str* name :
          {&raw.tenant, &raw.queue, &raw.partition, &raw.group, &raw.subject}) {
@@ -39,7 +40,7 @@ MeshInstance::~MeshInstance() {
 
 void MeshInstance::start() {
     QUEEN_ASSERT(!running_, "a mesh starts once");
-    open_ = true; // a peer may be quicker than the return
+    open_ = true; // a peer's hint may arrive before start() returns
     const auto refused =
         refusal_of("start() failed without an error message",
                    [&](queen_error* error) { return table_.start(self(), error) == 0; });
@@ -70,7 +71,7 @@ bool MeshInstance::listened() noexcept {
         answer = table_.listened(self()) != 0;
         return 0;
     });
-    if (listened_.load(std::memory_order_relaxed) != answer) { // else the line stays shared
+    if (listened_.load(std::memory_order_relaxed) != answer) { // keeps the cache line shared
         listened_.store(answer, std::memory_order_relaxed);
     }
     return answer;
@@ -120,7 +121,7 @@ void MeshInstance::peers(plugin::Peers& out) {
     });
 }
 
-// ---- what the plugin calls ---------------------------------------------------------------------
+// ---- host callbacks -----------------------------------------------------------------------------
 
 const void* MeshInstance::extension(std::string_view id) const noexcept {
     return id == QUEEN_HOST_MESH ? &kHostMesh : nullptr;

@@ -1,8 +1,10 @@
-// pluginhost/mesh_adapter.hpp - a loaded mesh table as the core's port. What the core says goes to
-// the plugin as it is; what the plugin hears is checked hint by hint before the core sees it.
+// pluginhost/mesh_adapter.hpp - presents the C table of a loaded mesh to the broker as a MeshLink.
+// Outgoing hints reach the plugin unchanged. Each incoming hint is validated before the broker
+// receives it.
 //
-// A hint may always be lost, so every fault ends in that: a failed publish() is not repeated, a
-// paused mesh is told nothing, and a hint that is none is left out. All of it is counted.
+// Hints are best effort, so the adapter recovers from every contract violation by dropping hints.
+// It does not repeat a failed publish(), publishes nothing to a paused mesh, and skips invalid
+// hints. It counts each of these cases.
 #pragma once
 #include "pluginhost/instance.hpp"
 
@@ -14,7 +16,7 @@
 
 namespace queen::pluginhost {
 
-/// Invariant: stop() follows each start() that succeeded, once, and comes before destroy().
+/// Invariant: stop() is called once after each successful start(), and before destroy().
 class MeshInstance final : public Instance {
 public:
     static constexpr const char* kKind = QUEEN_MESH;
@@ -25,7 +27,7 @@ public:
     }
     ~MeshInstance() override;
 
-    /// @errors throws the problem, ready to print. @thread main
+    /// @errors throws an exception with a printable message. @thread main
     void start();
     void stop() noexcept; ///< @thread main
     bool listened() noexcept;
@@ -45,21 +47,22 @@ private:
     static const queen_host_mesh kHostMesh;
 
     const queen_mesh table_;
-    std::atomic<bool> open_ = false;     ///< hints may come: from start() to the end of stop()
-    std::atomic<bool> running_ = false;  ///< hints may go: started and not being stopped
-    std::atomic<bool> listened_ = false; ///< what the plugin said last
+    std::atomic<bool> open_ = false;     ///< may receive: from start() until stop() returns
+    std::atomic<bool> running_ = false;  ///< may publish: started and not stopping
+    std::atomic<bool> listened_ = false; ///< the last result of the plugin's listened()
 };
 
-/// The port. Before start() and after stop() it is silent.
+/// The broker's interface to a mesh. The mesh is started once, and the adapter passes no hints
+/// before start() or after stop().
 /// @thread start() and stop() main; the rest any
-/// @source PLG-10, PLG-11
 class MeshAdapter final : public plugin::MeshLink {
 public:
     explicit MeshAdapter(std::shared_ptr<MeshInstance> instance) : instance_(std::move(instance)) {}
 
     void start() override { instance_->start(); }
     void stop() override { instance_->stop(); }
-    /// While the plugin is paused: as before, so that what it misses is counted by publish().
+    /// Returns the last result while the plugin is paused, so that publish() counts the dropped
+    /// hints.
     bool listened() const noexcept override { return instance_->listened(); }
     void publish(std::span<const plugin::Hint> hints) override { instance_->publish(hints); }
     void stats(plugin::Stats& out) override { instance_->stats(out); }

@@ -12,7 +12,7 @@ namespace {
 
 constexpr std::int64_t kUnbounded = std::numeric_limits<std::int64_t>::max();
 
-/// How a text was come by decides what it may look like.
+/// The origin of a value, which determines the syntax that is accepted.
 enum class Written { yaml, environment };
 
 std::string bound_text(const OptionSpec& option, std::int64_t bound) {
@@ -44,7 +44,7 @@ bool has_valid_shape(const OptionSpec& option, const settings::PluginSettings::V
     return value.scalar || (option.type == QUEEN_OPTION_LIST && value.items);
 }
 
-/// One text as a typed value, or what is wrong with it and what is allowed.
+/// Parses and validates one value. An error message gives the reason and the allowed values.
 Result<OptionValue> read_value(const OptionSpec& option, const std::string& text, Written written) {
     OptionValue value;
     value.type = option.type;
@@ -82,7 +82,7 @@ Result<OptionValue> read_value(const OptionSpec& option, const std::string& text
         break;
     }
     case QUEEN_OPTION_DURATION: {
-        // The contract's variables bear their unit in the name and a bare number as value.
+        // As in the Queen MQ API, a variable that ends in _MS takes a bare number of milliseconds.
         const auto bare = written == Written::environment && option.env.ends_with("_MS")
                               ? settings::parse_whole(text)
                               : Result<std::int64_t>(fail(Errc::invalid_argument, ""));
@@ -126,7 +126,8 @@ std::string known_names(const std::vector<OptionSpec>& table) {
     return names;
 }
 
-/// Checks keys and shapes of what YAML has, and keeps the usable ones by name.
+/// Reports unknown keys, duplicate keys and values of the wrong shape in the plugin's YAML options.
+/// Returns the first value of each known option, by name.
 std::map<std::string_view, const settings::PluginSettings::Value*>
 usable(const settings::PluginSettings& plugin, const std::vector<OptionSpec>& table,
        settings::Problems& problems) {
@@ -201,7 +202,7 @@ std::string allowed(const OptionSpec& option) {
 }
 
 Result<std::vector<OptionSpec>> read_option_table(const queen_option* rows, std::size_t count) {
-    constexpr std::size_t kMost = 1000; // more is a count that was never set
+    constexpr std::size_t kMost = 1000; // a larger count was probably never initialized
     if (count > kMost || (count > 0 && rows == nullptr)) {
         return bad_table("it declares " + std::to_string(count) + " rows" +
                          (count > kMost ? "" : " but provides none"));
@@ -273,7 +274,8 @@ check_options(const settings::PluginSettings& plugin, const std::vector<OptionSp
         const auto in_yaml = written.find(option.name);
         const auto in_core =
             option.inherits.empty() ? inherited.end() : inherited.find(option.inherits);
-        // A value that the environment overrides is still checked: the file must stay usable.
+        // Validate the YAML value even if the environment overrides it, so that the file also works
+        // without the variable.
         if (in_yaml != written.end() && has_valid_shape(option, *in_yaml->second)) {
             take(option, in_yaml->second->text, Written::yaml, in_yaml->second->place);
         }

@@ -1,5 +1,6 @@
-// pluginhost/options.hpp - a plugin's option table against what YAML and the environment say. All
-// of it happens before an instance exists, so a bad option costs one sentence and no plugin code.
+// pluginhost/options.hpp - validates the configuration and the environment against a plugin's
+// option table. This happens before an instance exists, so an invalid option produces an error
+// message without a call into the plugin.
 #pragma once
 #include "base/result.hpp"
 #include "settings/settings.hpp"
@@ -15,7 +16,7 @@
 
 namespace queen::pluginhost {
 
-/// One row of the table, copied out of the library.
+/// One row of the option table, copied from the library.
 struct OptionSpec {
     std::string name;
     queen_option_type type = QUEEN_OPTION_STRING;
@@ -27,17 +28,17 @@ struct OptionSpec {
     std::string inherits; ///< core setting, "" for none
 };
 
-/// Copies and checks a plugin's own table.
-/// @errors corrupt: a row without a name, a repeated name, an unknown type, bounds the wrong way
-/// round, a default that its own row does not accept
+/// Copies and validates a plugin's option table.
+/// @errors corrupt if a row has no name, a duplicate name, an unknown type, a minimum above its
+/// maximum, or a default that is not valid for that row
 Result<std::vector<OptionSpec>> read_option_table(const queen_option* rows, std::size_t count);
 
-/// The effective value of one option, and where it was written.
+/// The effective value of one option and the location where it was set.
 struct OptionValue {
     queen_option_type type = QUEEN_OPTION_STRING;
     std::int64_t number = 0; ///< integers, durations in ns, booleans as 0 or 1
-    std::string text;        ///< as written; of a list, the items, each followed by a NUL
-    settings::Place place;   ///< of the value; line 0 when it is not from a file
+    std::string text;        ///< as written; for a list, the items, each followed by a NUL
+    settings::Place place;   ///< location of the value; line is 0 if it is not from a file
 
     bool is_text() const noexcept {
         return type == QUEEN_OPTION_STRING || type == QUEEN_OPTION_LIST;
@@ -45,26 +46,26 @@ struct OptionValue {
 };
 using OptionValues = std::map<std::string, OptionValue, std::less<>>;
 
-/// Core settings by their name, as YAML text: what an option with `inherits` falls back to.
+/// The broker's settings by name, as YAML text. An option with `inherits` falls back to one of
+/// them.
 using Inherited = std::map<std::string, std::string, std::less<>>;
 
-/// Joins the table with what was written. The environment beats YAML, YAML beats the inherited
-/// setting, that beats the default. Every problem is reported, not the first alone, as
-/// `file:line:column: plugin 'hotlist': shards: what is wrong, what is allowed`.
-/// @source PLG-4
+/// Computes and validates the effective value of each option. The order of precedence is the
+/// environment, YAML, the inherited setting, and the default. All errors are reported, each as
+/// `file:line:column: plugin 'NAME': OPTION: REASON; allowed: VALUES`.
 tl::expected<OptionValues, settings::Problems>
 check_options(const settings::PluginSettings& plugin, const std::vector<OptionSpec>& table,
               const settings::Environment& environment, const Inherited& inherited);
 
-/// `file:line:column`, without the numbers for a place that is not in a file.
+/// Formats a location as `file:line:column`. The numbers are omitted if it is not in a file.
 std::string to_string(const settings::Place& place);
 
-/// One problem of a plugin, ready to print. `option` may be empty.
+/// Formats an error message about a plugin. `option` may be empty.
 std::string problem(const settings::Place& place, std::string_view plugin, std::string_view option,
                     std::string_view what);
 
-/// "1 to 64 partitions", "10ms or more", "true or false": what a row accepts, for messages and for
-/// `queenctl plugin inspect`.
+/// Describes the values that an option accepts, such as "1 to 64 partitions", "10ms or more" or
+/// "true or false". Error messages and `queenctl plugin inspect` use it.
 std::string allowed(const OptionSpec& option);
 
 } // namespace queen::pluginhost

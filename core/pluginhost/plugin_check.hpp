@@ -7,18 +7,19 @@
 
 namespace queen::pluginhost {
 
-/// What a broker with these settings would say of one of its plugins.
+/// The result of validating one configured plugin.
 struct PluginCheck {
-    std::string name; ///< as in YAML
+    std::string name; ///< the name in the configuration
     settings::Place place;
     Inspection inspection;
-    bool found = false;          ///< the file is on this machine
-    settings::Problems problems; ///< ready to print: its options, and what stands beside it. Nobody
-                                 ///< looks before the library fits
+    bool found = false; ///< the file exists on this machine
+    /// Printable errors about its options and about conflicts with other plugins. These are checked
+    /// only if the library is compatible.
+    settings::Problems problems;
 };
 
-/// Finds and judges each plugin and its options as load() would, in YAML's order, without making an
-/// instance: before a database is touched, or where there is none.
+/// Finds and validates each plugin and its options as load() would, in configuration order. It
+/// creates no instance, so it can run before the broker connects to a database, or without one.
 /// @thread main
 std::vector<PluginCheck> check_plugins(const settings::Loaded& loaded,
                                        const settings::Environment& environment);

@@ -8,7 +8,7 @@
 namespace queen::pluginhost {
 namespace {
 
-/// The sentences without their places, for the status of a refused plugin.
+/// Joins error messages into one string for the status of a rejected plugin.
 std::string joined(const settings::Problems& problems) {
     std::string text;
     for (const std::string& problem : problems) {
@@ -97,7 +97,7 @@ PluginHost::create(Instance::Parts parts, std::shared_ptr<TimerStoreSlot> timer_
     plugin.timer_store = std::move(timer_store);
     plugin.reseeds = std::make_shared<ReseedGate>(services_.reseed);
     parts.services.reseed = std::bind_front(&ReseedGate::request, plugin.reseeds);
-    /// Keeps what was made, and says why nothing was.
+    /// Stores a new instance and its adapter in `plugin`, or returns the error if creation failed.
     const auto keep = [&](auto made, auto wrap) -> std::optional<std::string> {
         if (!made) {
             return std::move(made.error());
@@ -134,8 +134,8 @@ std::string PluginHost::clash_of(const Library& library, const std::vector<Plugi
             continue;
         }
         const Library& loaded = other.instance->library();
-        // One file twice is two instances; two files of one id are two builds, and one is not
-        // meant.
+        // Listing one file twice creates two instances. Two files with the same id are two builds
+        // of one plugin, which is almost certainly a mistake.
         if (!loaded.same_file(library) && loaded.stamp().plugin_id == stamp.plugin_id) {
             return library.path() + " has the plugin id '" + stamp.plugin_id + "' (version " +
                    stamp.plugin_version + "), which " + loaded.path() + " (version " +
@@ -159,7 +159,7 @@ settings::Problems PluginHost::load(const std::vector<settings::PluginSettings>&
             loaded->reseeds->open();
         }
         const std::lock_guard lock(mutex_);
-        std::erase_if(plugins_, [&](const Plugin& plugin) { // refused earlier, tried again
+        std::erase_if(plugins_, [&](const Plugin& plugin) { // drop an earlier rejection
             return plugin.instance == nullptr && plugin.refused.name == settings.name;
         });
         if (loaded) {
@@ -256,7 +256,7 @@ void PluginHost::commit(std::vector<Plugin> next) {
 }
 
 bool PluginHost::unload(std::string_view name) {
-    Plugin dropped; // outlives the lock: its end calls into the plugin
+    Plugin dropped; // destroyed after the unlock, because that calls into the plugin
     const std::lock_guard lock(mutex_);
     const auto found = std::find_if(plugins_.begin(), plugins_.end(), [&](const Plugin& plugin) {
         return plugin.instance != nullptr && plugin.name == name;
@@ -357,7 +357,7 @@ SteadyTime PluginHost::run_ticks(SteadyTime now) {
         instance->tick_if_due(now);
     }
     SteadyTime next = SteadyTime::max();
-    for (const auto& instance : all) { // after all calls: one may have pulled another's forward
+    for (const auto& instance : all) { // after all ticks: one may have moved another earlier
         next = std::min(next, instance->tick_due());
     }
     return next;

@@ -1,5 +1,5 @@
-// pluginhost/plugin_host.hpp - the plugins of one broker: finds, judges, loads, configures and
-// keeps them, and tells what became of each. Knows no plugin by name.
+// pluginhost/plugin_host.hpp - finds, validates, loads, configures and owns the plugins of one
+// broker, and reports the status of each. It does not refer to any plugin by name.
 #pragma once
 #include "pluginhost/candidate_adapter.hpp"
 #include "pluginhost/guard.hpp"
@@ -21,39 +21,39 @@ namespace queen::pluginhost {
 class ReseedGate;
 
 struct NamedSource {
-    std::string name; ///< as in YAML
+    std::string name; ///< the name in the configuration
     std::shared_ptr<plugin::CandidateSource> source;
 };
 
 struct NamedMesh {
-    std::string name; ///< as in YAML
+    std::string name; ///< the name in the configuration
     std::shared_ptr<plugin::MeshLink> mesh;
 };
 
-/// What became of a plugin that YAML names. Of a refused one only name, path and verdict are set.
+/// The status of a configured plugin. For a rejected one, only name, path and verdict are set.
 struct PluginStatus {
     std::string name;
-    std::string path; ///< as found; as written when it was not found
+    std::string path; ///< the resolved path, or the configured one if the file was not found
     std::string id, version;
     std::vector<std::string> kinds;
     bool loaded = false;
-    bool paused = false; ///< slow three times in a row and left alone for now
-    std::string verdict; ///< "loaded", or the sentence of the refusal
+    bool paused = false; ///< paused after three consecutive slow calls
+    std::string verdict; ///< "loaded", or the reason for the rejection
     FaultCounts faults;
     Nanoseconds busy{0}; ///< spent in calls into the plugin
     std::uint64_t reseed_pages = 0;
 };
 
-/// What is wrong with a second driver of timers.
+/// The error message for a second timer driver. `first` and `place` identify the first one.
 std::string second_driver(std::string_view first, const settings::Place& place);
 
-/// One problem for each name in the candidates section that `is_source` rejects.
+/// Returns one error for each name in the candidates section that `is_source` rejects.
 settings::Problems check_routes(const settings::Settings& settings,
                                 const std::function<bool(const std::string&)>& is_source);
 
+/// A broker has at most one timer driver, and two different files may not have the same plugin id.
 /// @thread load(), reload() and unload() main; the rest any
 /// Locks: `mutex_` is a leaf; no plugin and no service is called while it is held.
-/// @source PLG-2 to PLG-13, K38
 class PluginHost {
 public:
     struct Config {
@@ -66,13 +66,14 @@ public:
     PluginHost(Config config, HostServices services);
     PluginHost(const PluginHost&) = delete;
     PluginHost& operator=(const PluginHost&) = delete;
-    /// Sources, meshes and drivers that are still held, and selections not settled yet, stay valid.
+    /// Sources, meshes and drivers that are still referenced stay valid, as do unsettled
+    /// selections.
     ~PluginHost();
 
-    /// Loads what is named, in order. A plugin that does not fit is refused and the rest goes on;
-    /// whether the broker starts without it is the caller's choice. Names that are loaded already
-    /// are refused.
-    /// @return all problems, ready to print; empty when everything is loaded
+    /// Loads the plugins in order. It rejects a plugin that is incompatible or whose name is
+    /// already loaded, and continues with the next. The caller decides whether the broker starts
+    /// without it.
+    /// @return printable errors; empty if every plugin was loaded
     settings::Problems load(const std::vector<settings::PluginSettings>& plugins);
 
     /// A plugin whose path now leads to a different file.
@@ -82,34 +83,38 @@ public:
     /// Makes the plugins match `settings`. A plugin whose library and options are unchanged keeps
     /// its instance. A replaced source lives until its last selection has settled. The caller stops
     /// a replaced driver or mesh and starts the new one; a new driver needs serve_timers().
-    /// @errors all problems, ready to print; nothing has changed then
+    /// @errors all errors, in printable form; in that case nothing has changed
     tl::expected<std::vector<Rebuilt>, settings::Problems>
     reload(const settings::Settings& settings);
 
-    /// Drops a plugin: it ends when nobody holds it any more and its last selection has settled. A
-    /// mesh or a driver that runs is stopped then.
-    /// @return false when there is none of that name
+    /// Removes a plugin. Its instance is destroyed when the last reference is gone and its last
+    /// selection has settled. A running mesh or driver is stopped at that point.
+    /// @return false if no loaded plugin has that name
     bool unload(std::string_view name);
 
-    std::vector<NamedSource> sources() const; ///< in YAML's order
+    std::vector<NamedSource> sources() const; ///< in configuration order
     std::shared_ptr<plugin::CandidateSource> source(std::string_view name) const; ///< or nullptr
-    /// Each loaded mesh, in YAML's order. The core starts them when it is ready to hear.
+    /// The loaded meshes, in configuration order. The broker starts them when it is ready to
+    /// receive hints.
     std::vector<NamedMesh> meshes() const;
-    /// The one driver of timers; nullptr: timers wait and nobody fires them.
+    /// The timer driver, or nullptr if none is loaded. Without one, this broker fires no timers.
     std::shared_ptr<plugin::TimerDriver> timer_driver() const;
-    /// Where the driver's calls go from here on. Before, and when the store is gone, they answer
-    /// that the broker stops: to be given before the first tick. Its tick_at() is never called.
+    /// Sets the store that serves the driver's calls. Call this before the first tick: until then,
+    /// and after the store is destroyed, the calls fail as they do during shutdown. The store's
+    /// tick_at() is never called.
     /// @thread any
     void serve_timers(std::weak_ptr<plugin::TimerHost> store);
 
-    std::vector<PluginStatus> status() const; ///< loaded and refused, in YAML's order
+    std::vector<PluginStatus> status() const; ///< loaded and rejected, in configuration order
 
-    /// Calls tick() of each source and driver whose time has come. @return when it wants to be
-    /// called next, max() for never; HostServices::tick_at tells when that moves forward.
+    /// Calls tick() on each source and driver that is due.
+    /// @return the time of the next call, or max() for none. HostServices::tick_at reports an
+    /// earlier time.
     /// @thread ticker
     SteadyTime run_ticks(SteadyTime now);
 
-    /// Counts a fault that only the core can see, as a name the store does not know.
+    /// Counts a contract violation that only the broker can detect, such as a partition name that
+    /// the database does not know.
     void report(std::string_view name, Fault fault, std::string_view detail);
 
 private:
@@ -117,11 +122,11 @@ private:
         std::string name;
         settings::Place place;
         std::shared_ptr<Instance> instance;
-        // By its kind, one of them:
+        // One of these three is set, depending on the plugin's kind.
         std::shared_ptr<plugin::CandidateSource> source;
         std::shared_ptr<plugin::MeshLink> mesh;
         std::shared_ptr<plugin::TimerDriver> driver;
-        PluginStatus refused = {}; ///< when there is no instance
+        PluginStatus refused = {}; ///< the status, if there is no instance
         std::shared_ptr<ReseedGate> reseeds = {};
         std::shared_ptr<TimerStoreSlot> timer_store = {}; ///< used by a driver
     };
@@ -142,7 +147,7 @@ private:
     const Config config_;
     const HostServices services_;
     mutable std::mutex mutex_;
-    /// That of the current driver.
+    /// The store slot of the current driver.
     std::shared_ptr<TimerStoreSlot> timer_store_ = std::make_shared<TimerStoreSlot>();
     std::vector<Plugin> plugins_;
 };

@@ -18,8 +18,8 @@ extern "C" const Elf64_Ehdr __ehdr_start __attribute__((visibility("hidden")));
 namespace queen::pluginhost {
 namespace {
 
-// Bounds of what is read into memory. A shared library has a few dozen sections and a name table
-// of a few hundred bytes; more is damage.
+// Limits on the data that is read into memory. A shared library has a few dozen sections and a name
+// table of a few hundred bytes, so a file that exceeds these limits is treated as damaged.
 constexpr std::uint64_t kMostSections = 4096;
 constexpr std::uint64_t kMostSegments = 512;
 constexpr std::uint64_t kMostNameBytes = 1 << 20;
@@ -28,7 +28,7 @@ tl::unexpected<Error> reject_file(std::string why) {
     return fail(Errc::unsupported, std::move(why));
 }
 
-/// Reads from one open file, never outside of it.
+/// Reads from an open file and checks every range against the file's size.
 class FileReader {
 public:
     FileReader(int descriptor, std::uint64_t size) : descriptor_(descriptor), size_(size) {}
@@ -123,7 +123,8 @@ Result<Elf64_Ehdr> read_header(const FileReader& file) {
     return header;
 }
 
-/// Every byte that the loader will map must be in the file: a mapping beyond its end is a SIGBUS.
+/// Checks that the file contains every byte that the loader will map. Accessing a mapping beyond
+/// the end of the file raises SIGBUS.
 Result<void> check_segments(const FileReader& file, const Elf64_Ehdr& header) {
     std::vector<Elf64_Phdr> segments;
     if (header.e_phentsize != sizeof(Elf64_Phdr) || header.e_phnum == 0 ||
@@ -140,7 +141,7 @@ Result<void> check_segments(const FileReader& file, const Elf64_Ehdr& header) {
     return {};
 }
 
-/// Where the stamp's section lies; nullopt when there is none of that name.
+/// Returns the header of the ABI metadata section, or nullopt if the file has no such section.
 Result<std::optional<Elf64_Shdr>> find_section(const FileReader& file, const Elf64_Ehdr& header) {
     std::vector<Elf64_Shdr> sections;
     if (header.e_shentsize != sizeof(Elf64_Shdr) || header.e_shnum > kMostSections ||

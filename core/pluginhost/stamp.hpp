@@ -1,9 +1,10 @@
-// pluginhost/stamp.hpp - the build stamp of a plugin, read from the file before anything of it is
-// mapped: a refused plugin never runs a line, not even a static constructor.
+// pluginhost/stamp.hpp - reads a plugin's ABI metadata from the file before the library is loaded.
+// A rejected plugin therefore runs no code, not even a static constructor.
 //
-// The reader trusts nothing: each offset and size is checked against the file's length, nothing is
-// mapped (a file cut short under a mapping would raise SIGBUS), and whatever does not add up is a
-// refusal of one sentence that goes on from "FILE: ".
+// The reader does not trust the file. It checks each offset and size against the file's length. It
+// does not use mmap, because a file that is truncated while it is mapped raises SIGBUS. Any
+// inconsistency rejects the file, with a one-sentence message that the caller prefixes with the
+// path.
 #pragma once
 #include "base/result.hpp"
 
@@ -14,10 +15,10 @@
 
 namespace queen::pluginhost {
 
-/// What a plugin says about how it was built.
+/// The ABI metadata of a plugin, which describes how it was built.
 struct Stamp {
     std::uint16_t abi_major = 0;
-    std::uint16_t abi_minor = 0; ///< the lowest host minor it can live on
+    std::uint16_t abi_minor = 0; ///< the lowest host minor version that the plugin requires
     std::uint32_t build = 0;     ///< QUEEN_BUILD_*
     std::string platform;
     std::string exact_host; ///< "" for any broker of this ABI
@@ -25,7 +26,7 @@ struct Stamp {
     std::string plugin_version;
 };
 
-/// What this broker is, for the comparison.
+/// The properties of this broker's build that a plugin's ABI metadata is compared with.
 struct HostBuild {
     std::uint16_t abi_major = QUEEN_ABI_MAJOR;
     std::uint16_t abi_minor = QUEEN_ABI_MINOR;
@@ -35,15 +36,16 @@ struct HostBuild {
 };
 const HostBuild& this_build();
 
-/// Reads the stamp section of an ELF file through an open descriptor, whose position is not moved.
+/// Reads the ABI metadata section of an open ELF file. The descriptor's position does not change.
 /// @thread any
-/// @errors unsupported: not a file, not ELF64 for x86-64 in little-endian, damaged, or no stamp
-/// @source PLG-1
+/// @errors unsupported if it is not a regular file, is not little-endian ELF64 for x86-64, is
+/// damaged, or has no ABI metadata
 Result<Stamp> read_stamp(int descriptor);
 
-/// Whether this broker may load what bears the stamp.
-/// @errors unsupported, with both sides' values in the sentence
-/// @source PLG-2, K38
+/// Checks that a plugin is compatible with this broker. The ABI major version, the platform and the
+/// sanitizers must be equal, and the plugin's minor version must not be newer. A plugin that is
+/// pinned to a broker version requires exactly that version.
+/// @errors unsupported; the message gives the values of both the plugin and the broker
 Result<void> judge(const Stamp& stamp, const HostBuild& host);
 
 } // namespace queen::pluginhost

@@ -45,9 +45,9 @@ void TickDriver::run_due(std::uint64_t task) {
     {
         const std::lock_guard lock(mutex_);
         if (!run_ || task != last_task_) {
-            return; // stopped, or cancelled too late to be caught
+            return; // the driver has stopped, or this task was cancelled too late
         }
-        armed_for_ = SteadyTime::max(); // a pull during the run arms anew
+        armed_for_ = SteadyTime::max(); // lets a pull() during the run schedule a new task
         run = run_;
     }
     const SteadyTime next = run(clock_.now());

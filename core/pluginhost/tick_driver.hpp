@@ -1,5 +1,5 @@
-// pluginhost/tick_driver.hpp - calls PluginHost::run_ticks() on the ticker's thread, when it is
-// due.
+// pluginhost/tick_driver.hpp - calls PluginHost::run_ticks() on the ticker's thread whenever a tick
+// is due.
 #pragma once
 #include "base/workers.hpp"
 
@@ -10,16 +10,18 @@
 
 namespace queen::pluginhost {
 
-/// Wiring: make the driver, give pull() to HostServices::tick_at, make the PluginHost, load, then
-/// start() with its run_ticks(). Stop it before the host goes.
+/// To set it up, create the driver and use its pull() as HostServices::tick_at. Then create the
+/// PluginHost, load the plugins and pass run_ticks() to start(). Stop the driver before the
+/// PluginHost is destroyed.
 ///
-/// Invariant: at most one task is armed, for the earliest time asked for.
-/// Locks: `running_` -> `mutex_`; the ticker is called with `mutex_` held and never calls back
-/// inside. Plugins run under `running_` alone, so they may call tick_at().
+/// Invariant: at most one task is scheduled, for the earliest time requested.
+/// Locks: `running_` -> `mutex_`. The ticker is called with `mutex_` held and never calls back
+/// synchronously. Plugins run with only `running_` held, so they may call tick_at().
 /// @thread any
 class TickDriver final : public std::enable_shared_from_this<TickDriver> {
 public:
-    /// Shared, because a task that the ticker has already taken up may come after the end.
+    /// Returns a shared_ptr, because a task that the ticker has already dequeued may run after the
+    /// driver is destroyed. The task holds a weak_ptr to detect that.
     static std::shared_ptr<TickDriver> make(Ticker& ticker, const Clock& clock) {
         return std::shared_ptr<TickDriver>(new TickDriver(ticker, clock));
     }
@@ -27,11 +29,12 @@ public:
     TickDriver& operator=(const TickDriver&) = delete;
     ~TickDriver() { stop(); }
 
-    /// @param run runs what is due at the given time and says when it wants to run next
+    /// @param run runs the ticks that are due at the given time and returns the time of the next
+    /// run
     void start(std::function<SteadyTime(SteadyTime now)> run);
-    /// Runs no later than at `when`. Before start() and after stop() it does nothing.
+    /// Schedules a run no later than `when`. Does nothing before start() or after stop().
     void pull(SteadyTime when);
-    /// When it returns, `run` is not running and will not run again. Not from inside `run`.
+    /// When this returns, `run` is not running and will not run again. Do not call it from `run`.
     void stop();
 
 private:
@@ -46,7 +49,7 @@ private:
     std::function<SteadyTime(SteadyTime)> run_; ///< empty while stopped
     SteadyTime armed_for_ = SteadyTime::max();
     Ticker::Id armed_ = 0;
-    std::uint64_t last_task_ = 0; ///< tells the armed task from one cancelled too late
+    std::uint64_t last_task_ = 0; ///< identifies the current task, to ignore one cancelled too late
 };
 
 } // namespace queen::pluginhost

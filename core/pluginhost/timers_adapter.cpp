@@ -10,10 +10,12 @@
 namespace queen::pluginhost {
 namespace {
 
-/// Of a driver's words about a failure; they are stored with each row. A guess, not measured.
+/// The maximum length of a driver's error message, which is stored with each row. The value is a
+/// guess.
 constexpr std::size_t kMostErrorBytes = 1'000;
 
-/// The words, or what is wrong with them: the store takes text only.
+/// Truncates a driver's error message. The database accepts only valid text, so a message with a
+/// NUL or invalid UTF-8 is replaced.
 std::string_view error_text(const queen_str& error) noexcept {
     if (error.data == nullptr) {
         return {};
@@ -22,7 +24,7 @@ std::string_view error_text(const queen_str& error) noexcept {
     if (text.size() > kMostErrorBytes) {
         std::size_t end = kMostErrorBytes;
         while (end > 0 && (static_cast<unsigned char>(text[end]) & 0xC0u) == 0x80u) {
-            --end; // not in the middle of a character
+            --end; // do not split a UTF-8 character
         }
         text = text.substr(0, end);
     }
@@ -58,7 +60,7 @@ TimersInstance::~TimersInstance() {
     end(table_.destroy);
     const auto store = store_->get();
     for (const auto& [batch, segments] : batches_) {
-        if (store != nullptr) { // which hands its rows back
+        if (store != nullptr) { // releasing a batch requeues its rows
             unmeasured("release: an exception of unknown type",
                        [&, named = batch] { store->release(named); });
         }
@@ -73,7 +75,8 @@ void TimersInstance::stop() noexcept {
     stopped_ = true;
 }
 
-/// Told before the next tick, whenever that is.
+/// Remembers a due time that the paused driver did not receive. It is reported before the next
+/// tick.
 void TimersInstance::missed(SteadyTime earliest) noexcept {
     pull_forward(missed_, earliest);
 }
@@ -89,13 +92,13 @@ void TimersInstance::scheduled(SteadyTime earliest) noexcept {
     }
     if (guard().run(Call::scheduled,
                     [&] { return table_.scheduled(self(), plugin::to_c(earliest)); }) != 0) {
-        ask_for_tick(clock().now() + kAfterFault); // the driver looks for itself
+        ask_for_tick(clock().now() + kAfterFault); // the driver can find the timer by polling
     }
 }
 
 void TimersInstance::answered(plugin::TimerCall call, const plugin::TimerAnswer& answer) noexcept {
     end_claim(call);
-    // Inside the guard: noting a batch and converting its segments allocates.
+    // Recording the batch and converting its segments allocate, so both run inside the guard.
     if (guard().run(
             Call::answered,
             [&] {
@@ -126,7 +129,7 @@ void TimersInstance::tick_if_due(SteadyTime now) {
 
 // ---- batches -----------------------------------------------------------------------------------
 
-/// Whether it was noted here or not. 0: there is none.
+/// Releases a batch in the store, even if it was never recorded in `batches_`. 0 means no batch.
 void TimersInstance::release(plugin::TimerBatch batch) {
     if (batch == 0) {
         return;
@@ -140,8 +143,8 @@ void TimersInstance::release(plugin::TimerBatch batch) {
     }
 }
 
-/// @return false when the driver has as many batches as it may, claims under way among them: each
-/// is payloads in memory
+/// @return false if the driver has reached its limit of batches, including claims in progress. The
+/// limit exists because each batch holds its payloads in memory.
 bool TimersInstance::begin_claim(plugin::TimerCall call) {
     const std::lock_guard lock(mutex_);
     if (batches_.size() + claims_.size() >= plugin::kTimerBatches) {
@@ -163,7 +166,8 @@ bool TimersInstance::holds(plugin::TimerBatch batch) const {
     return batches_.contains(batch);
 }
 
-/// Whether these are segments of a batch that it has, each once.
+/// Whether the driver holds the batch and `segments` is a non-empty list of distinct indexes into
+/// it.
 bool TimersInstance::holds(plugin::TimerBatch batch, const std::uint32_t* segments,
                            std::size_t count) const {
     std::size_t all = 0;
@@ -188,14 +192,14 @@ bool TimersInstance::holds(plugin::TimerBatch batch, const std::uint32_t* segmen
     return true;
 }
 
-// ---- what the plugin calls ---------------------------------------------------------------------
+// ---- host callbacks -----------------------------------------------------------------------------
 
 const void* TimersInstance::extension(std::string_view id) const noexcept {
     return id == QUEEN_HOST_TIMERS ? &kHostTimers : nullptr;
 }
 
-/// `ask` gets the instance and the store and answers whether the call was taken; nullopt says that
-/// it makes no sense.
+/// Runs one database call for the driver. `ask` receives the instance and the store. It returns
+/// whether the store accepted the call, or nullopt if the request is invalid.
 template <class Ask>
 int32_t TimersInstance::ask(const queen_host* host, const char* verb, Ask&& ask) noexcept {
     int32_t answer = 1;
@@ -279,7 +283,7 @@ int32_t TimersInstance::host_dead_letter(const queen_host* host, uint64_t call, 
                });
 }
 
-/// After stop() as well: a driver gives back what late answers brought.
+/// Also allowed after stop(), because the driver must release the batches of late results.
 void TimersInstance::host_release(const queen_host* host, uint64_t batch) noexcept {
     serve<TimersInstance>(host, [&](TimersInstance& self) {
         const Guard::HostTime aside(self.clock());

@@ -1,10 +1,12 @@
-// pluginhost/timers_adapter.hpp - a loaded timers table as the core's port, and the core's store
-// verbs as the driver's host.
+// pluginhost/timers_adapter.hpp - presents the C table of a loaded timer driver to the broker as a
+// TimerDriver, and forwards the driver's database calls to the broker's timer store.
 //
-// The driver asks, the core answers: each call that was taken is answered once, during a pause too.
-// A driver that fails on an answer has lost it: the host gives the batch it brought back to the
-// store, which hands its rows back, and calls tick() within a second, in which the driver
-// begins anew. What it is not told during a pause, that a timer becomes due, it is told after it.
+// Each accepted call gets exactly one result, even while the driver is paused. If the driver fails
+// to process a result, that result is not delivered again. The host releases any batch in it, which
+// requeues the rows, and calls tick() within a second so that the driver can reset its state.
+//
+// A paused driver receives no scheduled() calls. The host remembers the earliest due time and
+// reports it after the pause.
 #pragma once
 #include "pluginhost/instance.hpp"
 
@@ -19,7 +21,7 @@
 
 namespace queen::pluginhost {
 
-/// Where a driver's calls go: nowhere until the core has something to give.
+/// Holds the store that serves a driver's calls. It is empty until the broker provides one.
 /// @thread any
 class TimerStoreSlot {
 public:
@@ -37,7 +39,7 @@ private:
     std::weak_ptr<plugin::TimerHost> store_;
 };
 
-/// Invariant: `batches_` holds what the driver was given and has not released.
+/// Invariant: `batches_` holds the batches that the driver has received and not yet released.
 /// Locks: `mutex_` is a leaf; neither the driver nor the store is called while it is held.
 class TimersInstance final : public Instance {
 public:
@@ -86,17 +88,17 @@ private:
 
     const queen_timers table_;
     const std::shared_ptr<const TimerStoreSlot> store_;
-    std::atomic<bool> stopping_ = false; ///< told to stop
-    std::atomic<bool> stopped_ = false;  ///< its stop() has returned: no call begins any more
-    std::atomic<std::int64_t> missed_{INT64_MAX}; ///< the earliest time it was not told
+    std::atomic<bool> stopping_ = false; ///< stop() has been called
+    std::atomic<bool> stopped_ = false;  ///< stop() has returned; new database calls are rejected
+    std::atomic<std::int64_t> missed_{INT64_MAX}; ///< earliest due time not yet reported
     mutable std::mutex mutex_;
-    std::unordered_map<plugin::TimerBatch, std::size_t> batches_; ///< with their segments' count
-    std::multiset<plugin::TimerCall> claims_;                     ///< under way
+    std::unordered_map<plugin::TimerBatch, std::size_t> batches_; ///< batch -> segment count
+    std::multiset<plugin::TimerCall> claims_;                     ///< claims in progress
 };
 
-/// The port.
+/// The broker's interface to a timer driver. Contract violations are counted and do not reach the
+/// caller. Time that the driver spends in database calls does not count against its budget.
 /// @thread stop() main; the rest any
-/// @source PLG-10, PLG-12
 class TimersAdapter final : public plugin::TimerDriver {
 public:
     explicit TimersAdapter(std::shared_ptr<TimersInstance> instance)
@@ -107,7 +109,7 @@ public:
     void answered(plugin::TimerCall call, const plugin::TimerAnswer& answer) override {
         instance_->answered(call, answer);
     }
-    /// PluginHost::run_ticks() does this for the core.
+    /// The broker does not need this function, because PluginHost::run_ticks() ticks the instance.
     SteadyTime tick(SteadyTime now) override {
         instance_->tick_if_due(now);
         return instance_->tick_due();
