@@ -1,5 +1,5 @@
-// plugins/hotlist/agenda.hpp - who wants to be looked at by the next ticks, and when the host is
-// told.
+// plugins/hotlist/agenda.hpp - schedules rings and queues for future ticks, and decides when to
+// request a tick from the host.
 #pragma once
 #include <queen/plugin/types.hpp>
 
@@ -15,20 +15,21 @@
 
 namespace queen::hotlist {
 
-/// The rings and queues that wait for a time, earliest first, so that a tick touches those that are
-/// due and no others: its cost does not grow with the number of queues (F-51, HL-21).
+/// The rings and queues that need a tick, earliest first. A tick visits only those that are due, so
+/// its cost does not grow with the number of queues.
 ///
-/// Invariant: an item is listed once, for `scheduled()`, or not at all and then `scheduled()` is
-/// max(). Whoever makes an item due earlier calls note() after publishing the earlier time; a tick
-/// unlists an item before it reads the item's times. So one of the two always sees the other.
-/// Locks: `mutex_` is a leaf. It may be taken under the map's lock, never under a ring's.
+/// Invariant: an item is either listed once, at `scheduled()`, or is not listed and `scheduled()`
+/// is max(). A thread that makes an item due earlier publishes the new time and then calls note().
+/// A tick unlists an item and then reads its times. At least one of the two therefore sees the
+/// other's change.
+/// Locks: `mutex_` is a leaf. It may be taken under a QueueMap lock, but never under a sub-ring's.
 class Agenda {
 public:
-    /// Ticks come no closer together than this: at a thousand wheel entries a millisecond apart
-    /// each of them need not cost a wake of its own thread, and 5 ms is far below what a pad hides.
+    /// Minimum interval between ticks. Without it, a thousand wheel entries that are a millisecond
+    /// apart would each wake the ticker thread. 5 ms is negligible compared with `pad`.
     static constexpr Nanoseconds kSpacing = std::chrono::milliseconds(5);
-    /// Items looked at in one tick, so that ten thousand rings due at once do not hold the ticker
-    /// for long; the rest comes with the next tick.
+    /// Maximum number of items per tick, so that ten thousand rings that are due together do not
+    /// occupy the ticker for long. The next tick continues with the rest.
     static constexpr std::size_t kMostPerTick = 128;
 
     enum class Kind : std::uint8_t { ring, queue };
@@ -53,13 +54,14 @@ public:
         bool removed_ = false;   ///< guarded by the agenda's mutex_; stays true
     };
 
-    /// The item wants to be looked at no later than at `when`.
-    /// @return the time to give to tick_at(), when the host does not know of one early enough
+    /// Schedules the item for `when`, unless it is already scheduled earlier.
+    /// @return the time to pass to tick_at(), if the host has no earlier tick scheduled
     std::optional<SteadyTime> note(Item& item, SteadyTime when);
-    /// The item is dropped: it is never listed again.
+    /// Unlists an item that was dropped. Later calls of note() ignore it.
     void remove(Item& item);
 
-    /// Unlists what is due, at most kMostPerTick of it. Until end() no note() asks for a tick.
+    /// Starts a tick: unlists and returns up to kMostPerTick due items. Until end() is called,
+    /// note() requests no ticks.
     std::vector<std::shared_ptr<Item>> begin(SteadyTime now);
     /// @return when the next tick is due; max() when nothing is listed
     SteadyTime end();
@@ -68,7 +70,7 @@ private:
     mutable std::mutex mutex_;
     Item::List list_;
     SteadyTime last_tick_ = SteadyTime::min();
-    SteadyTime asked_ = SteadyTime::max(); ///< the next tick the host knows of
+    SteadyTime asked_ = SteadyTime::max(); ///< the next tick requested from the host
 };
 
 } // namespace queen::hotlist

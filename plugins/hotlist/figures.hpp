@@ -1,4 +1,4 @@
-// plugins/hotlist/figures.hpp - what the hot-list counts about itself.
+// plugins/hotlist/figures.hpp - the hot-list's metrics.
 #pragma once
 #include "shared/counter.hpp"
 
@@ -17,21 +17,22 @@ struct Counters {
     Counter marks_local, marks_remote, names_offered, scans;
     Counter took, empty, leased, requeued;
     Counter reseeds_full, reseeds_window, reseeds_failed, reseeds_dropped;
-    Counter reseed_rows;   ///< that made something ready or put it on the wheel
-    Counter marks_refused; ///< names of other brokers for which there was no room
+    Counter reseed_rows;   ///< reseed rows that made a slot ready
+    Counter marks_refused; ///< names from peers that were rejected because of the hearsay limit
     Counter renewals;      ///< queues rebuilt to free unused or nonexistent names
-    Counter trims;         ///< rings dropped because no pop came
-    Counter sweeps;        ///< queues dropped
+    Counter trims;         ///< rings dropped because no pop used them
+    Counter sweeps;        ///< idle queues dropped
 };
 
-/// Sums over all rings, kept up as they change, so that reading them costs the same with one ring
-/// as with ten thousand. In stripes, because every push and pop of the broker adds here.
+/// Totals over all rings. They are updated on every change, so the cost of reading them does not
+/// depend on the number of rings. Every push and pop updates them, so they are striped to avoid
+/// contention.
 /// @thread any
 class Totals {
 public:
     enum Sum : std::size_t { ready, wheel, in_flight, partitions, rings, queues, kSums };
 
-    /// @param stripe any number; who changes a sum often uses one of its own
+    /// @param stripe any number; a frequent writer should use its own
     void add(Sum sum, std::int64_t change, std::size_t stripe = 0) noexcept {
         if (change != 0) {
             stripes_[stripe % kStripes].sums[sum].fetch_add(change, std::memory_order_relaxed);
@@ -53,8 +54,8 @@ private:
     std::array<Stripe, kStripes> stripes_;
 };
 
-/// How long the last 4096 candidates had been ready when a pop took them.
-/// @thread any: samples may overwrite each other, which an estimate can bear
+/// How long each of the last 4096 candidates had been ready when a pop took it.
+/// @thread any. Concurrent samples may overwrite each other, which is acceptable for an estimate.
 class ReadyAges {
 public:
     static constexpr std::size_t kSamples = 4096;

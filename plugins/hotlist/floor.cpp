@@ -83,7 +83,7 @@ ReseedFloor::Outcome ReseedFloor::done(plugin::Ticket ticket, bool complete, Ste
     }
     failures_.store(0, std::memory_order_relaxed);
     if (full) {
-        // Stamped with the beginning: what was written during the walk may be missing from it.
+        // Record the start time, because the scan may have missed writes made while it ran.
         last_full_ = walk_began_;
         small_ = walk_pages_ <= 1;
         warm_.store(true, std::memory_order_release);
@@ -105,7 +105,7 @@ void ReseedFloor::hasten(SteadyTime now) {
     } else if (warm_.load(std::memory_order_relaxed) &&
                failures_.load(std::memory_order_relaxed) == 0) {
         set_due(std::min(due(), std::max(now, walk_began_ + kHastened)));
-    } // else one is due at once, or as soon as a failure allows
+    } // Otherwise a scan is already due, either now or when the backoff after a failure ends.
 }
 
 std::optional<SteadyTime> ReseedFloor::last_full() const {

@@ -1,5 +1,4 @@
-// plugins/hotlist/floor.hpp - when a ring's partitions are walked anew, and what a walk's end
-// means.
+// plugins/hotlist/floor.hpp - schedules the reseeds of one ring.
 #pragma once
 #include <queen/plugin/candidates.hpp>
 
@@ -11,81 +10,87 @@
 
 namespace queen::hotlist {
 
-/// The reseed floor of one ring: what a mark, a hint or a clear lost is found again by the next
-/// walk of the store (HL-12).
+/// The reseed floor of one ring. A reseed (a "walk" in the names below) is a database scan for the
+/// partitions that have messages for the ring's group. It recovers any partition that the ring has
+/// missed, whether a mark or a peer's hint was lost or a slot was cleared by mistake.
 ///
-///   no walk yet --start--> walking --done, complete--> waits interval + jitter --start--> ...
-///                            \--done, failed--> waits a growing time, stays full --start--> ...
+///   never scanned --start()--> scanning --done(), complete--> waits for interval + jitter
+///                                  \------done(), failed----> waits with exponential backoff
 ///
-/// hasten() has the next walk come soon after the last; one under way may have passed already what
-/// it is for.
+/// After either wait, start() begins the next scan. hurry() and hasten() shorten the wait. They
+/// also apply during a scan, because that scan may already have passed the partition in question.
 ///
-/// A walk is full while the last full one needed one page at most (a small queue), when none was
-/// ever complete, when the last full one failed, and each full interval; else it is windowed.
+/// A full scan reads all partitions, and a windowed scan only those written recently. A scan is
+/// full if no full scan has completed yet, if the last one needed at most one page (a small queue),
+/// or if `reseed_full` has elapsed since it began. A failed full scan is retried as a full scan.
+/// All other scans are windowed.
 ///
-/// Invariant: at most one walk is under way; only its own ticket can end it, so the end of a walk
-/// for a ring that was replaced stamps nothing. A windowed walk never moves the clock of full ones.
-/// Locks: `mutex_` is a leaf. @thread any
-/// @source HL-12, HL-13, F-45
+/// Invariant: at most one scan is running, and only its own ticket can end it. The result of a scan
+/// for a ring that has been replaced therefore has no effect on the new ring. A windowed scan never
+/// postpones the next full scan.
+/// Locks: `mutex_` is a leaf.
+/// @thread any
 class ReseedFloor {
 public:
     struct Intervals {
-        Nanoseconds reseed;      ///< between walks
-        Nanoseconds reseed_full; ///< between full walks of a large queue; 0: every walk is full
-        Nanoseconds window;      ///< of a windowed walk; 0: derived from `reseed`
+        Nanoseconds reseed;      ///< interval between scans
+        Nanoseconds reseed_full; ///< interval between full scans of a large queue; 0: always full
+        Nanoseconds window;      ///< how far back a windowed scan reads; 0: derived from `reseed`
     };
     struct Walk {
         plugin::Ticket ticket;
-        Nanoseconds window; ///< zero: full
+        Nanoseconds window; ///< zero for a full scan
     };
     enum class Ended { unknown_ticket, complete, failed };
     struct Outcome {
         Ended ended = Ended::unknown_ticket;
         bool full = false;
-        std::uint32_t failures = 0; ///< in a row, with failed
+        std::uint32_t failures = 0; ///< consecutive failures, if `ended` is `failed`
     };
 
-    /// @param spread any number that differs between scopes: it fixes the ring's jitter
+    /// @param spread a number that differs between scopes; it determines the ring's jitter
     ReseedFloor(Intervals intervals, std::uint64_t spread);
 
-    /// A walk to ask for, if one is due and none is under way.
+    /// Returns the scan to request from the host, if one is due and none is running.
     std::optional<Walk> start(SteadyTime now, plugin::Ticket ticket);
-    /// @return whether the page belongs to the walk under way
+    /// Counts a page of results. @return whether it belongs to the running scan
     bool page(plugin::Ticket ticket);
     Outcome done(plugin::Ticket ticket, bool complete, SteadyTime now);
-    /// The next walk is due at once; one under way may have passed what it is for, so another one
-    /// follows it. Of what kind it is does not change: a windowed one reaches back to before the
-    /// last.
+    /// Makes the next scan due immediately. If a scan is running, another follows it. The kind of
+    /// scan does not change: a windowed scan is enough, because it reaches back to before the
+    /// previous scan.
     void hurry(SteadyTime now);
 
-    /// There may be partitions that nobody can name: the next walk comes soon, and not before this.
+    /// Brings the next scan forward to kHastened after the start of the last one, but not before
+    /// `now`. Used when the ring may be missing partitions whose names it could not keep.
     void hasten(SteadyTime now);
 
-    /// When start() has something to ask for; max() while a walk is under way.
+    /// When the next scan is due; max() while one is running.
     SteadyTime due() const noexcept {
         return SteadyTime(Nanoseconds(due_.load(std::memory_order_seq_cst)));
     }
-    /// A full walk was complete: the ring knows what there is.
+    /// Whether a full scan has completed. Until then the ring is cold and may lack partitions.
     bool warm() const noexcept { return warm_.load(std::memory_order_acquire); }
     Nanoseconds jitter() const noexcept { return jitter_; }
-    /// Walks that failed in a row.
+    /// The number of consecutive failed scans.
     std::uint32_t failures() const noexcept { return failures_.load(std::memory_order_relaxed); }
-    /// Time since the last walk, and the last full one, was begun; nothing before the first.
+    /// When the last complete full scan began; empty while the ring is cold.
     std::optional<SteadyTime> last_full() const;
 
-    /// Most that a ring's jitter adds to its interval; at most half of the interval. Rings that
-    /// were registered together must not walk together for ever.
+    /// Upper bound of the jitter, which is also limited to half of the interval. Without jitter,
+    /// rings that were created together would always scan together.
     static constexpr Nanoseconds kMostJitter = std::chrono::seconds(15);
-    /// Least window that is derived, so that a short interval does not make a window too narrow for
-    /// a slow walk.
+    /// Lower bound of a derived window, so that a short interval does not make the window too
+    /// narrow for a slow scan.
     static constexpr Nanoseconds kLeastWindow = std::chrono::seconds(120);
     static constexpr Nanoseconds kMostWindow = std::chrono::hours(24 * 7);
-    /// First wait after a failed walk; doubles with each, up to the interval. A guess.
+    /// Delay after the first failed scan. It doubles with each failure, up to the interval. A
+    /// guess.
     static constexpr Nanoseconds kFirstRetry = std::chrono::seconds(1);
-    /// From the beginning of a walk to one that was hastened. A guess: a sixth of the usual
-    /// interval.
+    /// Time from the start of a scan to the start of a hastened one. A guess: a sixth of the
+    /// default interval.
     static constexpr Nanoseconds kHastened = std::chrono::seconds(5);
-    /// Least rest between the end of a walk and the next, when walks take longer than the interval.
+    /// Minimum pause between two scans. It matters when a scan takes longer than the interval.
     static constexpr Nanoseconds kLeastRest = std::chrono::seconds(1);
 
 private:
@@ -97,18 +102,18 @@ private:
     const Intervals intervals_;
     const Nanoseconds jitter_;
     const Nanoseconds window_;
-    std::atomic<std::int64_t> due_{0}; ///< at once: the first walk is owed from the start
+    std::atomic<std::int64_t> due_{0}; ///< the first scan is due immediately
     std::atomic<bool> warm_{false};
     std::atomic<std::uint32_t> failures_{0};
 
     mutable std::mutex mutex_;
     std::optional<Walk> walk_;
-    bool hastened_ = false; ///< since the walk under way began
+    bool hastened_ = false; ///< hasten() was called during the running scan
     SteadyTime walk_began_{};
     std::uint64_t walk_pages_ = 0;
-    bool again_ = false;     ///< hurried during the walk
-    SteadyTime last_full_{}; ///< when it was begun; meaningful once warm
-    bool small_ = true;      ///< the last full walk needed one page at most
+    bool again_ = false;     ///< hurry() was called during the running scan
+    SteadyTime last_full_{}; ///< start of the last complete full scan; valid once warm
+    bool small_ = true;      ///< the last full scan needed at most one page
 };
 
 } // namespace queen::hotlist

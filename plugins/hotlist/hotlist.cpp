@@ -17,14 +17,14 @@ using plugin::VerdictKind;
 
 namespace {
 
-/// Answers with names after which a ring that cannot be walked lets the store scan once: else a
-/// partition that nobody marks would starve behind those that are.
+/// While a cold ring's reseed is failing, a pop scans the database after this many selections of
+/// names. Otherwise unmarked partitions would starve behind marked ones.
 constexpr std::uint32_t kNamesInARow = 8;
 
-/// What a tick does before it leaves the other rings to the next one, 5 ms later, counted in wheel
-/// entries made ready, of about 50 ns each: it shall stay far below the millisecond a call may
-/// take. Asking the host for a walk costs as much as a hundred of them (a guess from its
-/// allocations and locks), and after an outage all rings ask at once.
+/// Work limit of a tick, which keeps it well below the 1 ms that a call may take. The remaining
+/// rings wait for the next tick, 5 ms later. The unit is one wheel entry made ready (about 50 ns).
+/// Requesting a reseed counts as 100 units (a guess from its allocations and locks), because after
+/// an outage all rings request one at once.
 constexpr std::size_t kMostWorkPerTick = 8192;
 constexpr std::size_t kWorkOfAWalk = 100;
 
@@ -48,7 +48,7 @@ std::size_t names_for(const plugin::Take& take) {
     return take.round == 0 ? std::min<std::size_t>(take.limit, enough) : take.limit;
 }
 
-/// What a take checked out. Token n stands for slots[n - 1]; 0 is the store's own find.
+/// The slots of one take. Token n refers to slots[n - 1], and 0 to a partition found by a scan.
 struct CheckedOutNames final : plugin::Cookie {
     ~CheckedOutNames() override {
         if (owns_scan) {
@@ -56,7 +56,7 @@ struct CheckedOutNames final : plugin::Cookie {
         }
     }
 
-    QueuePtr queue; ///< keeps a sweep away, and the names alive
+    QueuePtr queue; ///< prevents a sweep of the queue and keeps its names valid
     RingPtr ring;
     std::vector<CheckedOut> slots;
     SteadyTime taken_at{};
@@ -80,7 +80,7 @@ public:
         return rules;
     }
 
-    /// After something was put on the wheel.
+    /// Schedules a tick for the ring's wheel. Call it after parking a slot.
     void note(Ring& ring) { note(ring, ring.wheel_due()); }
     void note(Agenda::Item& item, SteadyTime when) {
         if (const auto tick = agenda.note(item, when)) {
@@ -112,10 +112,10 @@ public:
         return made;
     }
 
-    /// When a tick has to look at the ring again.
+    /// When the ring next needs a tick.
     SteadyTime next_look(Ring& ring, SteadyTime now) const {
         SteadyTime next = ring.wheel_due();
-        // A ring that was just made gets its first walk from the take that made it.
+        // A new ring's first reseed is requested by the take that created it.
         if (const SteadyTime due = ring.floor().due(); due != SteadyTime{}) {
             next = std::min(next, due);
         }
@@ -135,7 +135,7 @@ public:
                    : SteadyTime::max();
     }
 
-    /// @return whether one was due
+    /// Requests a reseed if one is due. @return whether it did
     bool ask_for_walk(Ring& ring, SteadyTime now) {
         const auto walk = ring.floor().start(now, next_ticket.fetch_add(1) + 1);
         if (walk) {
@@ -158,8 +158,7 @@ public:
         }
     }
 
-    /// @return entries made ready
-    /// @return how much work it was, see kMostWorkPerTick
+    /// @return the work done, in the units of kMostWorkPerTick
     std::size_t tick_ring(const RingPtr& ring, SteadyTime now) {
         if (ring->dropped.load(std::memory_order_relaxed)) {
             return 0;
@@ -182,7 +181,7 @@ public:
         const std::weak_ptr<Agenda::Item> weak = item;
         const auto* const queue = static_cast<TrackedQueue*>(item.get());
         const bool touched = static_cast<TrackedQueue&>(*item).take_touch();
-        item.reset(); // the map shall be the only holder
+        item.reset(); // sweep() requires that the map holds the only reference
         if (!touched && queues.sweep(facts->key, queue, agenda)) {
             counters.sweeps.add();
             return;
@@ -204,7 +203,7 @@ public:
         }
     }
 
-    /// Some of the rings: their walks are due now.
+    /// After missed(), makes the reseeds of all rings due, a few map shards per tick.
     void hurry_some(SteadyTime now) {
         if (missed.exchange(false)) {
             unhurried = QueueMap::kShards;
@@ -215,7 +214,7 @@ public:
         const auto next =
             queues.look_at_some(next_unhurried, Agenda::kMostPerTick, [&](Ring& ring) {
                 ring.floor().hurry(now);
-                agenda.note(ring, next_look(ring, now)); // asks for no tick: one runs
+                agenda.note(ring, next_look(ring, now)); // no tick_at(): this runs in a tick
             });
         const auto looked = (next + QueueMap::kShards - next_unhurried) % QueueMap::kShards;
         unhurried -= std::min(unhurried, looked == 0 ? QueueMap::kShards : looked);
@@ -233,8 +232,8 @@ public:
     ReadyAges ages;
     Report report;
     std::atomic<plugin::Ticket> next_ticket{0};
-    std::atomic<bool> missed{false}; ///< since the last tick
-    std::size_t unhurried = 0;       ///< shards of the map; the ticker's alone, as the next one
+    std::atomic<bool> missed{false}; ///< missed() was called since the last tick
+    std::size_t unhurried = 0;       ///< map shards left to hurry; this and the next: ticker only
     std::size_t next_unhurried = 0;
 };
 
@@ -299,7 +298,7 @@ plugin::Selection HotList::take(const plugin::Take& take, plugin::Names& out) {
     }
     if (cookie->slots.empty()) {
         if (warm) {
-            return selection; // none
+            return selection; // no candidates
         }
         // On a large queue, concurrent scans would slow down the reseed that makes them
         // unnecessary.
@@ -324,7 +323,7 @@ plugin::Selection HotList::take(const plugin::Take& take, plugin::Names& out) {
                                [&](std::size_t i, std::string_view name) { names[i] = name; });
     for (std::size_t i = 0; i < names.size(); ++i) {
         if (!out.add(names[i], i + 1)) {
-            break; // what was not offered has no verdict and comes back as not evaluated
+            break; // the rest get no verdict, so settle() treats them as not evaluated
         }
     }
     ring.names_in_a_row.fetch_add(1, std::memory_order_relaxed);
@@ -384,7 +383,7 @@ void HotList::settle(const Scope& /*scope*/, std::unique_ptr<plugin::Cookie> coo
             impl_->report.count(by_slot[i]->kind);
         }
     };
-    settle_those(false); // they stay ahead of those that were served
+    settle_those(false); // first, so that they stay ahead of the slots that were served
     settle_those(true);
     if (!found.empty()) {
         std::vector<Interner::Index> indices(found.size());
@@ -417,7 +416,7 @@ void HotList::mark(const plugin::Queue& queue, std::string_view group, plugin::O
         group.empty() ? std::span<const RingPtr>(*found.rings)
                       : std::span<const RingPtr>(&only, only == nullptr ? 0 : 1);
     if (rings.empty()) {
-        return; // nobody reads by this list: no name is kept
+        return; // no ring needs these marks, so do not store their names
     }
     const SteadyTime now = impl_->clock.now();
     std::vector<Interner::Index> indices(marks.size());
@@ -496,7 +495,7 @@ void HotList::configured(const plugin::Queue& queue, const plugin::QueueConfig& 
     if (!shorter) {
         return;
     }
-    // What waits for a time that was longer may be claimable by now; a tick makes it ready.
+    // Slots parked under the longer setting may be claimable now. The next tick makes them ready.
     const auto found = impl_->queues.find(queue.key);
     for (std::size_t i = 0; found && i < found.rings->size(); ++i) {
         Ring& ring = *(*found.rings)[i];
@@ -539,7 +538,7 @@ void HotList::reseed_done(const Scope& scope, plugin::Ticket ticket, bool comple
         ring == nullptr ? ReseedFloor::Outcome{} : ring->floor().done(ticket, complete, now);
     switch (outcome.ended) {
     case ReseedFloor::Ended::unknown_ticket:
-        // The ring it was for is gone or was made anew, and then owes a full walk of its own.
+        // The scan's ring was dropped or replaced. A new ring runs its own full scan.
         impl_->counters.reseeds_dropped.add();
         return;
     case ReseedFloor::Ended::complete:
@@ -563,7 +562,7 @@ SteadyTime HotList::tick(SteadyTime now) {
     std::size_t work = 0;
     for (auto& item : due) {
         if (work >= kMostWorkPerTick) {
-            impl_->note(*item, now); // for the next tick
+            impl_->note(*item, now); // defer it to the next tick
             continue;
         }
         switch (item->kind()) {

@@ -8,8 +8,8 @@
 namespace queen::hotlist {
 namespace {
 
-/// Chunks of text double from the first size to the second: a queue with one partition must not
-/// cost 64 KiB when there are ten thousand such queues.
+/// String chunks double in size from kFirstChunk to kLargestChunk. Starting small matters when
+/// there are ten thousand queues with one partition each.
 constexpr std::size_t kFirstChunk = 256;
 constexpr std::size_t kLargestChunk = 64 * 1024;
 constexpr std::size_t kFirstCells = 8;
@@ -49,7 +49,8 @@ void Interner::Table::insert(std::uint32_t hash, Index index) {
         moved_ = 0;
         used_ = 0;
     }
-    // Four a time, and it grows again after 5/16 of its cells were added: all are moved by then.
+    // Copy four cells per insertion. The table next grows after insertions that fill another 5/16
+    // of its cells, and all old cells have been copied by then.
     for (const std::size_t to = std::min(old_.size(), moved_ + 4); moved_ < to; ++moved_) {
         if (old_[moved_] != 0) {
             put(old_[moved_]);
@@ -78,7 +79,7 @@ void Interner::remember(std::span<const Known> ids) {
     {
         const std::shared_lock lock(mutex_);
         if (std::all_of(ids.begin(), ids.end(), is_known)) {
-            return; // all but the first time
+            return; // the usual case after a partition's first claim
         }
     }
     const std::lock_guard lock(mutex_);
@@ -129,7 +130,7 @@ std::size_t Interner::bytes() const {
     return entries_.bytes() + by_name_.bytes() + by_id_.bytes() + chunk_bytes_;
 }
 
-// ---- below, mutex_ is held ----------------------------------------------------------------------
+// ---- the functions below require mutex_ ---------------------------------------------------------
 
 Interner::Index Interner::find_name(std::string_view name, std::uint32_t hash) const {
     const Index found = by_name_.find(hash, [&](Index index) { return text(index) == name; });
@@ -164,7 +165,7 @@ Interner::Index Interner::add(std::string_view name, Index known, Standing stand
     entries_.reach(index);
     entries_[index] = {store(name), static_cast<std::uint32_t>(name.size()), standing, period_, {}};
     by_name_.insert(hash, index);
-    ++size_; // last: what throws before leaves nothing behind
+    ++size_; // only now, so that an exception above leaves no partial entry
     ++used_;
     hearsay_ += standing == Standing::proven ? 0 : 1;
     totals_.add(Totals::partitions, 1, hash);
@@ -175,8 +176,9 @@ void Interner::remember_one(Index index, const Uuid& id) {
     if (!id.known() || entries_[index].id == id) {
         return;
     }
-    // A cell of the id before stays behind and no longer matches: a name gets a new id only when
-    // its queue was made again, which forgets the whole interner on the broker that was asked.
+    // The cell of the previous id stays in the table but no longer matches. Such cells are rare: a
+    // name gets a new id only when its queue is recreated, and the broker that handles that request
+    // drops the whole interner.
     entries_[index].id = id;
     by_id_.insert(hash_of(id), index);
 }

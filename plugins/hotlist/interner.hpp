@@ -1,4 +1,4 @@
-// plugins/hotlist/interner.hpp - partition names of one queue as dense numbers.
+// plugins/hotlist/interner.hpp - maps the partition names of one queue to consecutive indices.
 #pragma once
 #include "figures.hpp"
 #include "segmented.hpp"
@@ -17,23 +17,23 @@
 
 namespace queen::hotlist {
 
-/// Name -> index, index -> name, partition id -> index. Everything else of a ring is flat arrays by
-/// index, so the texts exist once per queue, however many groups read it.
+/// Maps name to index, index to name, and partition id to index. Rings use only flat arrays by
+/// index, so each name is stored once per queue, however many groups read it.
 ///
-/// A name that other brokers alone have said is hearsay until somebody who has seen its partition
-/// says it too. What there is of that is bounded: any other name is backed by a partition, but a
-/// peer can think of names without end.
+/// A name that only peers have reported is "hearsay" until a local event, such as a push, claim or
+/// reseed, proves that its partition exists. The number of hearsay names is limited, because a peer
+/// can send any number of invented names. Every other name belongs to a real partition.
 ///
-/// Invariant: append-only. An index is never reused and a text never moves while the interner
-/// lives; of at most `most_hearsay` names nobody knows whether they exist. Locks: `mutex_` is a
-/// leaf: readers share it, only a name or id that is new takes it alone.
+/// Invariant: the interner is append-only. During its lifetime, an index is never reused and a
+/// string never moves. At most `most_hearsay` names are unproven.
+/// Locks: `mutex_` is a leaf. Lookups share it, and only changes take it exclusively.
 /// @thread any
 class Interner {
 public:
     using Index = std::uint32_t;
     static constexpr Index kNone = UINT32_MAX;
 
-    /// @param totals of what all interners hold; must outlive it
+    /// @param totals counts the names of all interners; it must outlive this one
     explicit Interner(Totals& totals, std::size_t most_hearsay = SIZE_MAX)
         : totals_(totals), most_hearsay_(most_hearsay) {}
     ~Interner();
@@ -42,7 +42,7 @@ public:
 
     struct Named {
         std::string_view name;
-        Uuid id; ///< all zero: not known
+        Uuid id; ///< all zero if unknown
     };
 
     /// Finds or adds each name, and remembers its id when that is known and new.
@@ -71,8 +71,8 @@ public:
             remember_one(out[i], one.id);
         }
     }
-    /// Likewise for what another broker said. Where there is no room for one, `out[i]` is kNone.
-    /// @return how many those are
+    /// Like intern(), for names reported by a peer. `out[i]` is kNone for a new name that exceeds
+    /// the hearsay limit. @return the number of such names
     template <class NameAt>
     std::size_t intern_hearsay(std::size_t count, NameAt name, Index* out) {
         std::size_t unknown = 0;
@@ -87,7 +87,7 @@ public:
             full = hearsay_ >= most_hearsay_;
         }
         if (unknown == 0 || full) {
-            return unknown; // who floods us takes no lock that others wait for
+            return unknown; // a flooding peer must not cause exclusive locking
         }
         const std::lock_guard lock(mutex_);
         for (std::size_t i = 0; i < count; ++i) {
@@ -113,23 +113,23 @@ public:
         Index index;
         Uuid id;
     };
-    /// Remembers ids of names that are there already.
+    /// Records the partition ids of names that are already interned, which proves those names.
     void remember(std::span<const Known> ids);
 
-    /// A claim found no partition of those names.
+    /// Records that a claim found no partitions with these names.
     void not_found(std::span<const Index> indices);
-    /// There is no room for hearsay, and half of what takes it does not exist. Indices cannot be
-    /// given back one by one: it is time to begin anew.
+    /// Whether the hearsay limit is reached and at least half of those names do not exist. Indices
+    /// cannot be freed individually, so the caller should then rebuild the queue.
     bool haunted() const;
 
     /// Starts a new period. @return how many names were added or looked up in the last one
     std::size_t take_used_count();
 
-    /// kNone for an id that nobody told. A queue that is made again gives its partitions new ids;
-    /// the last id told for a name is the one that counts.
+    /// Returns kNone for an unknown id. A recreated queue gives its partitions new ids, and only
+    /// the latest id of a name is found.
     Index find(const Uuid& id) const;
 
-    /// Gives `use(i, name)` the name of each index. The text stays valid as long as the interner.
+    /// Calls `use(i, name)` for each index. The string stays valid for the life of the interner.
     template <class Use>
     void names(std::size_t count, const Index* indices, Use use) const {
         const std::shared_lock lock(mutex_);
@@ -143,10 +143,10 @@ public:
     std::size_t bytes() const;
 
 private:
-    /// Open addressing over 64-bit cells: the upper half is the hash, the lower index + 1. A lookup
-    /// touches a text only when all 32 bits of the hash agree, growing touches no text at all. It
-    /// grows by degrees: each insertion moves a few cells, and until all are moved both are
-    /// searched.
+    /// An open-addressing hash table. Each 64-bit cell holds the hash in its upper half and index +
+    /// 1 in its lower half. A lookup compares a string only if all 32 bits of the hash match, and
+    /// growing reads no strings. The table grows incrementally: each insertion copies a few cells,
+    /// and lookups search both arrays until all are copied.
     class Table {
     public:
         template <class Same>
@@ -175,16 +175,16 @@ private:
             return kNone;
         }
         void put(std::uint64_t cell);
-        Cells cells_;           ///< size is a power of two, at most 5/8 full: misses stay short
-        Cells old_;             ///< while growing: the smaller one before, whole
-        std::size_t moved_ = 0; ///< cells of old_ that are in cells_ too
+        Cells cells_;           ///< size is a power of two; at most 5/8 full to keep probes short
+        Cells old_;             ///< the previous array, kept intact while the table grows
+        std::size_t moved_ = 0; ///< cells of old_ already copied to cells_
         std::size_t used_ = 0;
     };
 
     enum class Standing : std::uint8_t {
         proven,
-        hearsay, ///< only another broker said so
-        missing  ///< hearsay, and a claim did not find it
+        hearsay, ///< only peers have reported the name
+        missing  ///< hearsay, and a claim did not find the partition
     };
     struct Entry {
         const char* text;
@@ -192,13 +192,13 @@ private:
         Standing standing;
         /// The period of the last use. Written atomically under the shared lock.
         mutable std::uint16_t period;
-        Uuid id; ///< all zero: not known
+        Uuid id; ///< all zero if unknown
     };
 
     static std::uint32_t hash_of(std::string_view name) noexcept;
     static std::uint32_t hash_of(const Uuid& id) noexcept;
 
-    // All below require mutex_.
+    // The functions below require mutex_.
     Index find_name(std::string_view name, std::uint32_t hash) const;
     Index add(std::string_view name, Index known, Standing standing);
     void prove(Index index);
@@ -210,10 +210,10 @@ private:
 
     Totals& totals_;
     const std::size_t most_hearsay_;
-    std::size_t hearsay_ = 0; ///< names, those that are missing included
+    std::size_t hearsay_ = 0; ///< unproven names, including the missing ones
     std::size_t missing_ = 0;
     std::uint16_t period_ = 0;
-    mutable std::atomic<std::size_t> used_{0}; ///< names whose period is the current one
+    mutable std::atomic<std::size_t> used_{0}; ///< names used in the current period
     mutable std::shared_mutex mutex_;
     Segmented<Entry> entries_;
     std::uint32_t size_ = 0;

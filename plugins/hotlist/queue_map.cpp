@@ -83,7 +83,7 @@ void QueueMap::forget_in(Queues& queues, Queues::iterator at, std::string_view g
                          Agenda& agenda, Rings& dropped) {
     if (group.empty()) {
         dropped.insert(dropped.end(), at->second.rings->begin(), at->second.rings->end());
-        drop_queue(queues, at, agenda); // its rings live on in `dropped`
+        drop_queue(queues, at, agenda); // `dropped` keeps its rings alive
     } else if (const RingPtr ring = find_ring(*at->second.rings, group)) {
         dropped.push_back(ring);
         drop_ring(at->second, *ring, agenda);
@@ -120,10 +120,10 @@ Rings QueueMap::forget(std::string_view tenant, std::string_view queue, std::str
 bool QueueMap::trim(Ring& ring, SteadyTime unserved_since, Agenda& agenda) {
     const auto in_use = [&] { return ring.last_served() > unserved_since; };
     if (in_use()) {
-        return false; // the rule: a tick of a ring in use keeps nobody else from the map
+        return false; // the common case: a tick of a ring in use does not lock the map
     }
     Shard& shard = shard_of(ring.queue()->key);
-    Queues::node_type dropped; // ends after the lock
+    Queues::node_type dropped; // destroyed after the lock is released
     const std::lock_guard lock(shard.mutex);
     const auto at = shard.queues.find(ring.queue()->key);
     if (at == shard.queues.end() || ring.dropped.load(std::memory_order_relaxed) || in_use() ||
@@ -139,12 +139,13 @@ bool QueueMap::trim(Ring& ring, SteadyTime unserved_since, Agenda& agenda) {
 
 bool QueueMap::sweep(std::string_view key, const TrackedQueue* queue, Agenda& agenda) {
     Shard& shard = shard_of(key);
-    // Ends after the lock: with it go the rings, whose sub-rings have locks, and every name.
+    // Destroyed after the lock is released, because that frees every name and destroys the rings,
+    // which locks their sub-rings.
     Queues::node_type dropped;
     const std::lock_guard lock(shard.mutex);
     const auto at = shard.queues.find(key);
-    // Holding the lock alone, a count of one is exact: whoever is in the middle of something took
-    // its reference under this lock.
+    // Under the exclusive lock, a use count of one is reliable: every thread that works on the
+    // queue took its reference under this lock.
     if (at == shard.queues.end() || at->second.queue.get() != queue ||
         at->second.queue.use_count() != 1 || at->second.queue->touched()) {
         return false;

@@ -1,4 +1,4 @@
-// plugins/hotlist/queue_map.hpp - which queues and groups have rings.
+// plugins/hotlist/queue_map.hpp - the tracked queues and the rings of their groups.
 #pragma once
 #include "agenda.hpp"
 #include "interner.hpp"
@@ -23,16 +23,16 @@ namespace queen::hotlist {
 using RingPtr = std::shared_ptr<Ring>;
 using Rings = std::vector<RingPtr>; ///< ordered by group
 
-/// Null when there is none. The answer lives in `rings`.
+/// Returns a reference into `rings`, or to a null pointer if the group has no ring.
 const RingPtr& find_ring(const Rings& rings, std::string_view group);
 
-/// A queue that some group polls: its names and its rings.
+/// A queue that at least one group polls, with its partition names.
 class TrackedQueue final : public Agenda::Item {
 public:
     TrackedQueue(std::shared_ptr<QueueFacts> facts_in, Totals& totals, std::size_t most_hearsay)
         : Item(Agenda::Kind::queue), facts(std::move(facts_in)), names(totals, most_hearsay) {}
 
-    /// Anybody came by: the next sweep leaves it alone.
+    /// Records that the queue is in use, so that the next sweep keeps it.
     void touch() noexcept {
         if (!touched_.load(std::memory_order_relaxed)) {
             touched_.store(true, std::memory_order_relaxed);
@@ -50,12 +50,12 @@ private:
 
 using QueuePtr = std::shared_ptr<TrackedQueue>;
 
-/// Queues by key, in shards so that queues do not wait for each other.
+/// Queues by key. The map is sharded to reduce lock contention between queues.
 ///
-/// Invariant: only registering adds a queue or a ring; looking one up never does, whatever names a
-/// client thinks of.
-/// Locks: each shard's lock is shared by look-ups and taken alone to register and to drop. Under it
-/// the agenda's may be taken; a ring's never is.
+/// Invariant: only enlist() adds a queue or a ring. A lookup never does, so arbitrary names from
+/// clients cannot grow the map.
+/// Locks: lookups share a shard's lock; adding and dropping take it exclusively. The agenda's lock
+/// may be taken under it, but a sub-ring's lock never is.
 /// @thread any
 class QueueMap {
 public:
@@ -66,7 +66,7 @@ public:
 
     struct Found {
         QueuePtr queue;
-        std::shared_ptr<const Rings> rings; ///< a snapshot; not null when queue is not
+        std::shared_ptr<const Rings> rings; ///< a snapshot; non-null if `queue` is
         explicit operator bool() const noexcept { return queue != nullptr; }
     };
     struct Registered {
@@ -89,23 +89,25 @@ public:
         use(*at->second.queue, find_ring(*at->second.rings, group).get());
         return true;
     }
-    /// @param make_queue, make_ring called under the lock when there is none yet
+    /// Finds or creates the scope's queue and ring.
+    /// @param make_queue, make_ring called under the lock if the object does not exist yet
     Registered enlist(const plugin::Scope& scope, const std::function<QueuePtr()>& make_queue,
                       const std::function<RingPtr(std::shared_ptr<QueueFacts>)>& make_ring);
 
-    /// Drops rings, or whole queues when `group` is empty, of that tenant only (HL-22).
+    /// Drops the group's rings, or whole queues if `group` is empty. An empty `queue` means all
+    /// queues of the tenant. Other tenants are never affected.
     /// @return the rings that were dropped
     Rings forget(std::string_view tenant, std::string_view queue, std::string_view group,
                  Agenda& agenda);
-    /// Drops the ring if no pop came since `unserved_since` and nothing is checked out; a queue
-    /// whose last ring goes, goes with it unless somebody is in the middle of something.
+    /// Drops the ring if no pop has used it since `unserved_since` and no slot is in flight. The
+    /// queue is dropped with its last ring, unless another thread holds a reference to it.
     bool trim(Ring& ring, SteadyTime unserved_since, Agenda& agenda);
-    /// Drops the queue if nobody touched it, nobody is in the middle of something, and every entry
-    /// is idle. `queue` is only compared.
+    /// Drops the queue if it has not been touched, no other thread holds a reference to it, and all
+    /// its slots are idle. `queue` is compared but never dereferenced.
     bool sweep(std::string_view key, const TrackedQueue* queue, Agenda& agenda);
 
-    /// Calls `use(ring)` for rings of one map shard after the other, beginning at shard `from`,
-    /// until about `most` were looked at. @return the shard to go on with
+    /// Calls `use(ring)` for the rings of one map shard after another, starting at shard `from`,
+    /// until about `most` have been visited. @return the shard at which to continue
     template <class Use>
     std::size_t look_at_some(std::size_t from, std::size_t most, Use use) const {
         std::size_t looked = 0;
@@ -143,9 +145,9 @@ private:
     };
     Shard& shard_of(std::string_view key) { return shards_[TextHash{}(key) % kShards]; }
     const Shard& shard_of(std::string_view key) const { return shards_[TextHash{}(key) % kShards]; }
-    /// Requires the shard's mutex, alone.
+    /// Requires the shard's mutex, held exclusively.
     void drop_ring(Entry& entry, const Ring& ring, Agenda& agenda);
-    /// @return what was taken out of the map, for its end outside of the lock
+    /// @return the removed node, so that the caller can destroy it after unlocking
     Queues::node_type drop_queue(Queues& queues, Queues::iterator at, Agenda& agenda);
     void forget_in(Queues& queues, Queues::iterator at, std::string_view group, Agenda& agenda,
                    Rings& dropped);

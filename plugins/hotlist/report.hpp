@@ -1,4 +1,4 @@
-// plugins/hotlist/report.hpp - the hot-list's figures and log lines.
+// plugins/hotlist/report.hpp - reports the hot-list's metrics and writes its log lines.
 #pragma once
 #include "figures.hpp"
 #include "hotlist.hpp"
@@ -13,16 +13,16 @@
 
 namespace queen::hotlist {
 
-/// Locks: none; the log is called with none held.
+/// Locks: none. No lock is held while a line is logged.
 class Report {
 public:
-    /// Between two summaries, which are written only when something happened.
+    /// Interval between log summaries. A summary is skipped if there was no activity.
     static constexpr Nanoseconds kSummaryEvery = std::chrono::seconds(30);
-    /// Failed walks of a ring in a row from which on a warning is written, at powers of two.
+    /// A warning is logged at this many consecutive failed reseeds, and then at each power of two.
     static constexpr std::uint32_t kFirstWarning = 3;
 
-    /// Rings of which one call of stats() looks for the oldest entry, about: with more, calls take
-    /// turns. A ring costs about a microsecond.
+    /// Approximate number of rings that one stats() call searches for the oldest ready slot. The
+    /// next call continues with the following rings. A ring costs about a microsecond.
     static constexpr std::size_t kRingsLookedAt = 1024;
 
     Report(Counters& counters, const Totals& totals, const Log& log)
@@ -30,7 +30,7 @@ public:
 
     /// @thread any
     void count(plugin::VerdictKind kind);
-    /// @thread any. For queues that are traced.
+    /// Logs a trace line. Call it only for traced queues. @thread any
     void breadcrumb(std::string_view what, const QueueFacts& queue, std::string_view group,
                     std::size_t count, std::string_view partition);
     /// @thread any
@@ -49,7 +49,7 @@ private:
     const Totals& totals_;
     std::atomic<std::size_t> look_from_{0};
     const Log& log_;
-    // Of the ticker alone.
+    // Used only by the ticker thread.
     SteadyTime last_summary_{};
     std::uint64_t last_activity_ = 0, last_walks_ = 0, last_rows_ = 0;
 };

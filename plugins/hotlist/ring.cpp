@@ -75,18 +75,19 @@ std::size_t Ring::mark(std::span<const Marked> marks, SteadyTime now, const Rule
 Ring::Taken Ring::take(std::size_t limit, std::uint64_t messages, SteadyTime now,
                        const Rules& rules, ReadyAges& ages) {
     Taken taken;
-    for (SubRing& one : shards_) { // all of them first: what is due now came before what follows
+    for (SubRing& one : shards_) { // drain all first, so that due slots precede later arrivals
         one.drain(now, order_, kDrainAtOnce);
     }
     SubRing::Wanted wanted;
     wanted.names = limit;
     wanted.messages = messages;
-    // The entry longest in line, whatever sub-ring it is in: so the cursor of the round robin is
-    // the place in line, every entry comes round equally often, and a sub-ring with many is visited
-    // more often than one with few. Somebody else may empty a sub-ring between look and lock; the
-    // number of looks in vain is bounded. What becomes ready from the first checkout on is left for
-    // the next take: it may be what a row of a walk took back from this very one, and no name is
-    // offered twice.
+    // Always take the slot that has been ready longest, whichever sub-ring holds it. Every slot is
+    // then served equally often, even if the sub-rings differ in size. Another thread may empty a
+    // sub-ring between the read of its head and the lock, so `vain` limits such failed attempts.
+    //
+    // Slots that become ready after the first checkout are left for the next take. A concurrent
+    // reseed can make a slot ready again that this take has checked out, and no name may be offered
+    // twice.
     std::size_t vain = 0;
     std::int64_t newest = SubRing::kNever;
     while (wanted.names > 0 && (wanted.first || wanted.messages > 0) && !wanted.differs &&

@@ -1,4 +1,4 @@
-// plugins/hotlist/ring.hpp - the hot-list of one (tenant, queue, group), over its sub-rings.
+// plugins/hotlist/ring.hpp - the hot-list of one (tenant, queue, group), split into sub-rings.
 #pragma once
 #include "agenda.hpp"
 #include "figures.hpp"
@@ -19,43 +19,46 @@
 
 namespace queen::hotlist {
 
-/// What is configured for a queue, as last told. Read without a lock on the hot paths.
+/// The latest delay and window that the host has reported for a queue. Reads take no lock.
 /// @thread any
 class QueueRules {
 public:
-    /// An answer that is older than what is known changes nothing.
-    /// @return whether delay or window became shorter
+    /// Ignores a configuration that was read earlier than the current one.
+    /// @return whether the delay or the window became shorter
     bool set(const plugin::QueueConfig& config);
     void fill(Rules& rules, SteadyTime now) const noexcept;
 
-    /// A window is claimed as held only under a configuration read this lately.
+    /// A selection tells the claim to skip its window check only if the configuration was read
+    /// within this time.
     static constexpr Nanoseconds kFresh = std::chrono::seconds(30);
 
 private:
-    std::mutex mutex_; ///< of writers; a leaf
+    std::mutex mutex_; ///< serializes writers; a leaf
     std::atomic<std::int64_t> delay_{0}, window_{0};
-    std::atomic<std::int64_t> read_at_{INT64_MIN}; ///< stored last, so that it is never too new
+    std::atomic<std::int64_t> read_at_{INT64_MIN}; ///< stored last, so never newer than the values
 };
 
-/// A queue's names, which outlive the queue's entry in the map while a selection refers to them.
+/// A queue's identity and rules. They outlive its map entry while a selection refers to them.
 struct QueueFacts {
     QueueFacts(const plugin::Queue& queue, bool is_traced)
         : key(queue.key), tenant(queue.tenant), name(queue.name), traced(is_traced) {}
     plugin::Queue view() const noexcept { return {key, tenant, name}; }
 
     const std::string key, tenant, name;
-    const bool traced; ///< leaves breadcrumbs in the log
+    const bool traced; ///< events on this queue are logged
     QueueRules rules;
 };
 
-/// Locks: none of its own; each function takes the sub-rings' one after the other, never two.
+/// Partition index i belongs to sub-ring i % shards. The ready lists of all sub-rings share one
+/// order, so a ring serves its ready slots first in, first out.
+///
+/// Locks: none of its own. Each function locks one sub-ring at a time, never two.
 /// @thread any
-/// @source HL-1, HL-2b, HL-20
 class Ring final : public Agenda::Item {
 public:
     Ring(std::shared_ptr<QueueFacts> queue, std::string_view group, std::size_t shards,
          ReseedFloor::Intervals intervals, SteadyTime now, Totals& totals);
-    /// It was dropped from the map: what is left in it counts no longer.
+    /// Removes the ring's slots from the totals. Call it after dropping the ring from the map.
     void retire();
 
     struct Marked {
@@ -66,7 +69,7 @@ public:
     /// @return partitions that became ready
     std::size_t mark(std::span<const Marked> marks, SteadyTime now, const Rules& rules);
     struct Taken {
-        bool held = false; ///< all were held for the queue's window
+        bool held = false; ///< every slot has already waited for the queue's windowBuffer
         std::vector<CheckedOut> slots;
     };
     Taken take(std::size_t limit, std::uint64_t messages, SteadyTime now, const Rules& rules,
@@ -90,26 +93,27 @@ public:
     std::size_t reseed(std::span<const Interner::Index> indices, SteadyTime now,
                        const Rules& rules);
     void hasten(SteadyTime now);
-    /// Makes due wheel entries ready, at most kDrainAtOnce a sub-ring. @return how many
+    /// Makes due wheel entries ready, at most kDrainAtOnce per sub-ring. @return how many
     std::size_t drain(SteadyTime now);
 
     struct Depth {
         std::uint64_t ready = 0, wheel = 0, in_flight = 0, ready_messages = 0;
         std::uint64_t due_shards = 0;            ///< sub-rings with a wheel entry that is due
-        SteadyTime next_due = SteadyTime::max(); ///< of the wheel
+        SteadyTime next_due = SteadyTime::max(); ///< earliest due time on the wheel
         bool idle() const noexcept { return ready + wheel + in_flight == 0; }
     };
-    /// Reads no lock, allocates nothing.
+    /// Takes no lock and allocates nothing.
     Depth depth(SteadyTime now) const noexcept;
     SteadyTime wheel_due() const noexcept;
-    /// Place in line of the oldest ready entry; SubRing::kNever: none.
+    /// The ReadyOrder position of the oldest ready slot, or SubRing::kNever if there is none.
     std::int64_t oldest() const noexcept;
     std::size_t bytes() const;
 
-    /// A consumer came by. @source HL-16
+    /// Records that a consumer used the ring, which postpones its trim. Marks do not count as use,
+    /// so a broker that only receives pushes drops its rings.
     void served(SteadyTime now) noexcept {
         const std::int64_t at = now.time_since_epoch().count();
-        // Not for every look: a line that all consumers write would be the ring's one hot spot.
+        // Limit the writes, or all consumers would contend for this cache line on every poll.
         if (at - served_.load(std::memory_order_relaxed) > kServedGrain.count()) {
             served_.store(at, std::memory_order_relaxed);
         }
@@ -123,20 +127,20 @@ public:
     plugin::Scope scope() const noexcept { return {queue_->view(), group_}; }
     ReseedFloor& floor() noexcept { return floor_; }
     std::size_t shards() const noexcept { return shards_.size(); }
-    /// Names were answered this often in a row although the ring does not know all; a scan is due
-    /// now and then.
+    /// Selections of names since a pop last scanned the database. While the ring is cold and its
+    /// reseed is failing, this count forces an occasional scan.
     std::atomic<std::uint32_t> names_in_a_row{0};
     std::atomic<bool> scanning{false}; ///< a pop is scanning because the ring is cold
-    std::atomic<bool> dropped{false};  ///< no longer in the map: it wakes nobody
+    std::atomic<bool> dropped{false};  ///< removed from the map; it wakes no more pops
 
     static constexpr Nanoseconds kServedGrain = std::chrono::milliseconds(100);
-    /// Wheel entries made ready per sub-ring under one hold of its lock: a hundred thousand that
-    /// fall due together must not hold up marks and takes. A guess, about 50 us.
+    /// Maximum number of wheel entries that a sub-ring makes ready while it holds its lock, so that
+    /// 100,000 entries that are due together do not block marks and takes. A guess, about 50 us.
     static constexpr std::size_t kDrainAtOnce = 1024;
 
 private:
     SubRing& shard(std::size_t at) noexcept { return shards_[at]; }
-    Local local_of(Interner::Index index) const noexcept { // Slots of a shard lie without gaps.
+    Local local_of(Interner::Index index) const noexcept { // A shard's slots are contiguous.
         return static_cast<Local>(index / shards_.size());
     }
 

@@ -1,4 +1,4 @@
-// plugins/hotlist/segmented.hpp - flat arrays that grow without moving what they hold.
+// plugins/hotlist/segmented.hpp - arrays that grow without moving their elements.
 #pragma once
 #include <bit>
 #include <cstddef>
@@ -11,8 +11,8 @@
 
 namespace queen::hotlist {
 
-/// Memory that is all zero, and from the kernel untouched when it is large: growing costs no copy
-/// and no filling, so no call pays for a million elements at once.
+/// A block of zeroed memory. calloc() gets large blocks from the kernel without touching them, so
+/// no single call has to copy or fill a million elements.
 template <class T>
 class ZeroedBlock {
     static_assert(std::is_trivially_copyable_v<T> && std::is_trivially_destructible_v<T>);
@@ -38,10 +38,10 @@ private:
     std::size_t size_ = 0;
 };
 
-/// An array by index in blocks of 8, 8, 16, 32, ...: a reference stays valid, all-zero elements
-/// come into being by the block.
+/// An array stored in blocks of 8, 8, 16, 32, ... elements. Growing adds a block of zeroed
+/// elements, and references to existing elements stay valid.
 ///
-/// Invariant: T is meaningful when all its bytes are zero.
+/// Invariant: a T whose bytes are all zero is a valid value.
 template <class T>
 class Segmented {
 public:
@@ -51,9 +51,9 @@ public:
     const T& operator[](std::size_t at) const noexcept {
         return blocks_[block_of(at)][at - first_of(block_of(at))];
     }
-    /// Elements there are.
+    /// The number of allocated elements.
     std::size_t capacity() const noexcept { return first_of(blocks_.size()); }
-    /// Makes sure that there is an element `at`. @errors throws std::bad_alloc and changes nothing
+    /// Grows the array to include index `at`. @errors throws std::bad_alloc and changes nothing
     void reach(std::size_t at) {
         while (at >= capacity()) {
             const std::size_t block = blocks_.size();

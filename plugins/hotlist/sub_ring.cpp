@@ -13,7 +13,7 @@ std::int64_t count(SteadyTime time) noexcept {
     return time.time_since_epoch().count();
 }
 
-/// A window as slots remember it; 0 for none. Windows are whole seconds in the store.
+/// Converts a window to the unit of Slot::held_ms; 0 for none. The database stores whole seconds.
 std::uint32_t in_ms(Nanoseconds window) noexcept {
     const auto ms = std::chrono::ceil<std::chrono::milliseconds>(window).count();
     return ms <= 0 ? 0 : static_cast<std::uint32_t>(std::min<std::int64_t>(ms, UINT32_MAX));
@@ -47,7 +47,8 @@ std::size_t SubRing::mark(std::span<const Marked> marks, SteadyTime now, const R
     for (const Marked& mark : marks) {
         Slot& one = slot(mark.local);
         ++one.epoch;
-        // A ready or checked out slot without a count may hold older messages: its clock goes on.
+        // A ready or in-flight slot may hold older messages even if its count is zero, so its
+        // window does not restart.
         if (one.state == State::idle || (one.state == State::wheel && one.batch == 0)) {
             one.first_mark = count(now);
         }
@@ -72,15 +73,16 @@ std::size_t SubRing::mark(std::span<const Marked> marks, SteadyTime now, const R
             ready_messages_count_ += thought(one) - std::max(before, one.left);
             break;
         case State::wheel:
-            // A delay is never shortened. Without one, a lease park about to end is not worth
-            // waiting for (HL-7).
+            // A mark never shortens a delay. On a queue that is not deferred, a wait that ends
+            // within `pad` is cut short, because the lease has probably expired already.
             if (full || (!rules.deferred() && one.at <= count(now + rules.pad))) {
                 make_ready(mark.local, now, full ? in_ms(rules.window) : 0, order);
                 ++made_ready;
             } else if (rules.only_window() && one.held_ms != 0 && one.drained && before == 0 &&
                        one.batch > 0) {
-                // Held after a delivery that left nothing (HL-4): the window of the first message
-                // since begins now. At the end of the old one it would come early, and alone.
+                // The slot was parked after a delivery that drained the partition, and this is the
+                // first message since. Restart the window, or the message would be delivered early
+                // and alone when the old window ends.
                 park(mark.local, now + rules.window, in_ms(rules.window));
             } else if (one.awaits_recheck && one.at > count(now + rules.lease_recheck)) {
                 // The lease may have ended at another broker; a new message cancels the backoff.
@@ -88,7 +90,7 @@ std::size_t SubRing::mark(std::span<const Marked> marks, SteadyTime now, const R
             }
             break;
         case State::in_flight:
-            break; // the epoch keeps it from being cleared
+            break; // the new epoch prevents the verdict from clearing the slot
         }
     }
     publish();
@@ -136,7 +138,7 @@ void SubRing::take(Wanted& wanted, std::int64_t no_younger_than, std::uint16_t s
         }
         unlink_head();
         enter(one, State::in_flight);
-        // Left over from an older claim it would let the next covered ack clear a backlog (HL-2).
+        // A flag left from an older claim would let the next full ack clear a slot with a backlog.
         one.drained = false;
         ++one.visit;
         one.released = false;
@@ -155,7 +157,7 @@ void SubRing::settle(const CheckedOut& entry, SteadyTime taken_at, const Verdict
     const Local local = entry.local;
     Slot& one = slots_[local];
     if (one.state != State::in_flight || one.visit != entry.visit) {
-        return; // a reseed row took it back meanwhile (HL-8)
+        return; // a reseed has made the slot ready since this checkout, so the verdict is void
     }
     const bool quiet = one.epoch == entry.epoch;
     const bool rechecked = one.rechecking;
@@ -177,7 +179,7 @@ void SubRing::settle(const CheckedOut& entry, SteadyTime taken_at, const Verdict
             one.lease_end = count(verdict.until);
             park_leased(local, verdict.until, quiet, /*again=*/false, now, rules);
         } else if (rules.only_window()) {
-            // It just fired: the next message waits for others.
+            // A batch was just delivered, so a new window starts for the next messages.
             park(local, now + rules.window, in_ms(rules.window));
         } else {
             make_ready(local, now, 0, order);
@@ -187,7 +189,7 @@ void SubRing::settle(const CheckedOut& entry, SteadyTime taken_at, const Verdict
         settle_empty(local, quiet, taken_at, now, rules, order);
         break;
     case VerdictKind::leased:
-        if (one.released) { // the claim may have seen the very lease that has ended
+        if (one.released) { // the lease that the claim saw may be the one that has ended
             make_ready(local, now, 0, order);
             break;
         }
@@ -224,11 +226,11 @@ void SubRing::settle_empty(Local local, bool quiet, SteadyTime taken_at, SteadyT
     Slot& one = slots_[local];
     one.left = 0;
     if (!quiet) {
-        make_ready(local, now, 0, order); // that data is real, and nobody has claimed it
+        make_ready(local, now, 0, order); // messages may have arrived since the claim
         return;
     }
-    // Of the checkout, not of now: a slow statement saw nothing because of the delay, and by now
-    // the delay may be over.
+    // Compare with the time of the checkout, not with `now`. A slow claim may have found nothing
+    // because of a delay that has ended since.
     const SteadyTime ghost_at = SteadyTime(Nanoseconds(one.last_news)) +
                                 std::max(rules.delay, rules.window) + 2 * rules.pad + kGhostSlack;
     if (!rules.deferred() || taken_at >= ghost_at) {
@@ -268,15 +270,16 @@ void SubRing::found(Local local, const Verdict& verdict, SteadyTime now, const R
         }
         break;
     case State::wheel:
-        // There was no checkout, so nothing says whether this claim is newer than what the slot
-        // knows: it may only be taken as a reason to look, never as one to clear.
+        // Without a checkout, there is no epoch to show whether this claim is newer than the slot's
+        // state. It may therefore cause another claim, but must never allow a clear.
         one.drained = one.drained && verdict.drained;
         if (more && !rules.deferred()) {
             make_ready(local, now, 0, order);
         }
         break;
     case State::ready:
-        // A reseed ran beside the scan. The partition has had its turn, so the others go first.
+        // A reseed ran concurrently with the scan. The partition was just served, so it moves
+        // behind the others.
         if (local == first_ && verdict.kind == VerdictKind::took_leased) {
             unlink_head();
             make_ready(local, now, one.held_ms, order);
@@ -295,7 +298,8 @@ bool SubRing::released(Local local, bool covered, SteadyTime now, ReadyOrder& or
     bool ready = false;
     switch (one.state) {
     case State::wheel:
-        // A release after that lease's end is of another one, which may have taken less.
+        // A release after `lease_end` belongs to a later lease, which may not have drained the
+        // partition.
         if (covered && one.batch == 0 && one.drained && count(now) <= one.lease_end) {
             clear(one);
         } else {
@@ -307,8 +311,8 @@ bool SubRing::released(Local local, bool covered, SteadyTime now, ReadyOrder& or
         ++one.epoch; // whoever has it out must not clear it
         break;
     case State::idle:
-        // Given back, so there is something. It is idle when a release of the lease before came
-        // late and cleared it, or when nobody told of it.
+        // A release without a full ack leaves messages behind. The slot can be idle here if a late
+        // release of the previous lease cleared it, or if the partition was never marked.
         if (!covered) {
             one.first_mark = one.last_news = count(now);
             one.batch = 1;
@@ -337,7 +341,7 @@ std::size_t SubRing::reseed(std::span<const Local> locals, SteadyTime now, const
         case State::idle:
         case State::in_flight: // its pop may be gone for good (F-6)
             one.batch = std::max(one.batch, 1u);
-            // On a delayed queue as well: how long it has waited already nobody knows.
+            // This applies to delayed queues too, because the messages may already be due.
             one.walked = rules.delay.count() > 0;
             make_ready(local, now, 0, order);
             ++made_ready;
@@ -362,7 +366,7 @@ void SubRing::hasten(SteadyTime now) {
     for (Cell& cell : deadlines_) {
         cell.due = std::min(cell.due, count(now));
         slots_[cell.local].at = cell.due;
-        slots_[cell.local].held_ms = 0; // it did not wait that long
+        slots_[cell.local].held_ms = 0; // it has not waited for a whole window
     }
     std::make_heap(deadlines_.begin(), deadlines_.end(), later);
     publish();
@@ -374,7 +378,7 @@ std::size_t SubRing::bytes() const {
            (deadlines_.capacity() + rechecks_.capacity()) * sizeof(Cell);
 }
 
-// ---- below, mutex_ is held ----------------------------------------------------------------------
+// ---- the functions below require mutex_ ---------------------------------------------------------
 
 SubRing::Slot& SubRing::slot(Local local) {
     slots_.reach(local);
@@ -404,8 +408,8 @@ void SubRing::enter(Slot& slot, State to) {
     slot.state = to;
 }
 
-/// The rule that windowBuffer stands for: the window is over since the first mark, or the batch is
-/// full. A slot that stood in the wheel for its window has that on record.
+/// Whether windowBuffer allows delivery: the window has elapsed since the first mark, or the batch
+/// is full. `held_ms` shows that a slot has already spent its window on the wheel.
 bool SubRing::window_over(const Slot& one, SteadyTime now, const Rules& rules) const {
     return rules.window.count() > 0 &&
            (one.held_ms == in_ms(rules.window) || one.batch >= rules.window_batch ||

@@ -1,17 +1,28 @@
-// plugins/hotlist/sub_ring.hpp - every S-th partition of a ring: the states of its slots.
+// plugins/hotlist/sub_ring.hpp - the slot state machine. With S shards, a sub-ring holds the slots
+// of every S-th partition of a ring. The main transitions are:
 //
-//            mark, reseed row            take                 settle
-//     IDLE ------------------> READY ----------> IN FLIGHT -----------> READY   not evaluated,
-//     acked
-//       |                        ^                   |                  WHEEL   leased, deferred
-//       | deferred               | due, released     |                  IDLE    empty, and nothing
-//       +--------> WHEEL --------+                   |                          came meanwhile
-//                    ^                               |
-//                    +-------------------------------+
+//   State      Meaning                   Event                              Next state
+//   IDLE       no known messages         mark, reseed row, partial release  READY
+//                                        mark on a deferred queue           WHEEL
+//   READY      queued for a claim        take                               IN FLIGHT
+//   IN FLIGHT  a pop is claiming it      verdict: leased, or deferred       WHEEL
+//                                        verdict: empty, same epoch         IDLE
+//                                        other verdict, reseed row          READY
+//   WHEEL      waits for a lease, delay  due, lease released                READY
+//              or window to end          drained batch fully acknowledged   IDLE
 //
-// A slot is cleared (to IDLE) in two places only: an empty verdict whose epoch is the one of the
-// checkout, and a covered release of a drained claim. Everything else keeps it, which is the safe
-// side.
+// A queue is "deferred" if it has delayedProcessing or windowBuffer. A claim is "drained" if it
+// reached the end of the partition, and a release is "covered" if the whole batch was acknowledged.
+//
+// A push can commit after a claim has read the partition but before its verdict arrives. Each slot
+// therefore has an epoch, which is incremented by every mark, and by a release while the slot is in
+// flight. A take records the epoch. If it has changed when the verdict arrives, the verdict may be
+// stale, and an empty one makes the slot ready again.
+//
+// A slot is cleared (set to IDLE) in only two cases: an empty verdict with an unchanged epoch, and
+// a covered release of a drained claim with no mark since. In every doubtful case the slot is kept,
+// because that costs only an empty claim, while a wrong clear delays messages until the next
+// reseed.
 //
 // The wheel is two heaps. Deadlines (the end of a delay, window or lease) become ready when due.
 // Rechecks of leases that are still running usually find nothing, so they enter the ready list only
@@ -32,15 +43,15 @@
 
 namespace queen::hotlist {
 
-using Local = std::uint32_t; ///< place of a slot in its sub-ring
+using Local = std::uint32_t; ///< index of a slot in its sub-ring
 
-/// What stands in the options and what the queue is configured to, for the length of one call.
+/// A snapshot of the plugin's options and the queue's configuration, valid for one call.
 struct Rules {
-    Nanoseconds pad{0};             ///< added to delays and lease ends: clocks differ
+    Nanoseconds pad{0};             ///< added to delays and lease expiries, for clock skew
     std::uint64_t window_batch = 1; ///< messages that end a window early
     Nanoseconds delay{0};           ///< delayedProcessing
     Nanoseconds window{0};          ///< windowBuffer
-    bool config_fresh = false;      ///< read lately enough to claim that the window was held
+    bool config_fresh = false;      ///< recent enough to let the claim skip its window check
     /// A leased partition is rechecked after this long. The release may have been reported to
     /// another broker, and then nothing else brings the partition back.
     Nanoseconds lease_recheck = std::chrono::seconds(1);
@@ -60,19 +71,22 @@ inline constexpr std::uint32_t kRechecksInLine = 2;
 /// How far put_back() searches for a slot's place. Only slots that were put back can be ahead of
 /// it. A guess.
 inline constexpr std::size_t kLongestSearch = 128;
-/// Bounds of the next look at an empty partition of a deferred queue.
+/// Bounds of the interval at which an empty partition of a deferred queue is retried.
 inline constexpr Nanoseconds kLeastEmptyRevisit = std::chrono::milliseconds(50);
 inline constexpr Nanoseconds kMostEmptyRevisit = std::chrono::milliseconds(1000);
-/// What only a walk told of is looked at again after this part of the time since: late by as much
-/// at most, and a hundred thousand of them after a restart are not looked at each second. A guess.
+/// The age of a delayed message is unknown if only a reseed reported its partition. The retry
+/// interval is then the time since that reseed divided by this number. Delivery is late by at most
+/// that fraction, and 100,000 such slots are not retried every second after a restart. A guess.
 inline constexpr int kWalkedRevisitPart = 16;
 inline constexpr Nanoseconds kMostWalkedRevisit = std::chrono::seconds(30);
-/// Beyond delay or window and twice the pad, how long an empty partition of a deferred queue stays
-/// under suspicion. @source HL-10, F-7
+/// On a deferred queue, an empty claim may be hiding messages that are not yet visible. It clears
+/// the slot only if the last mark, delivery or reseed row is older than the longer of delay and
+/// window, plus twice the pad, plus this margin. Without a limit, the slot would be retried
+/// forever.
 inline constexpr Nanoseconds kGhostSlack = std::chrono::milliseconds(1000);
 
-/// The time part of a place in line: rises with every entry that becomes ready, in a whole ring, so
-/// it is an age and an order in one.
+/// Assigns positions in the ready order of a whole ring. A position is the current time in
+/// nanoseconds, made strictly increasing, so it gives both the order and the age of a ready slot.
 /// @thread any
 class ReadyOrder {
 public:
@@ -85,7 +99,7 @@ public:
         } while (!last_.compare_exchange_weak(last, mine, std::memory_order_relaxed));
         return mine;
     }
-    /// The last place given out: what becomes ready later is behind it.
+    /// The last position assigned. Slots that become ready later get higher ones.
     std::int64_t newest() const noexcept { return last_.load(std::memory_order_relaxed); }
 
 private:
@@ -94,20 +108,20 @@ private:
 
 /// A slot that a take checked out.
 struct CheckedOut {
-    std::uint32_t epoch; ///< when it was checked out: a clear with an older one is void
+    std::uint32_t epoch; ///< the slot's epoch at checkout; a later change prevents a clear
     Local local;
-    std::uint16_t visit; ///< tells this checkout from a later one of the same slot
+    std::uint16_t visit; ///< distinguishes this checkout from later ones of the same slot
     std::uint16_t shard;
 };
 
-/// Lists, wheel and slots of one shard of a ring.
+/// The slots, ready list and wheel of one shard of a ring.
 ///
-/// Invariant: a slot is linked into the ready list exactly while READY; a wheel cell counts only
-/// while its slot is WHEEL and due at the cell's time, other cells are dropped when they surface,
-/// and swept out when they outnumber the live ones. Locks: `mutex_` is a leaf, taken by each
-/// function. The figures below are read without it.
+/// Invariant: a slot is in the ready list if and only if it is READY. A wheel cell is live only
+/// while its slot is in state WHEEL and due at the cell's time. Stale cells are dropped when they
+/// reach the top of their heap, or all at once when they outnumber the live ones.
+/// Locks: `mutex_` is a leaf. Every public function that changes slots takes it. The counts, head()
+/// and due() are read without it.
 /// @thread any
-/// @source HL-2 to HL-10
 class alignas(64) SubRing {
 public:
     static constexpr Local kNoSlot = UINT32_MAX;
@@ -116,9 +130,9 @@ public:
     ~SubRing();
     SubRing(const SubRing&) = delete;
     SubRing& operator=(const SubRing&) = delete;
-    /// Once the ring is dropped: its entries are no longer part of the sums.
+    /// Subtracts this sub-ring's slots from the totals. Call it when the ring is dropped.
     void retire();
-    /// Once, before anything else. `totals` must outlive it.
+    /// Call once, before any other function. `totals` must outlive the sub-ring.
     void count_in(Totals& totals, std::size_t stripe) {
         totals_ = &totals;
         stripe_ = stripe;
@@ -129,50 +143,52 @@ public:
         Local local;
         std::uint32_t frames;
     };
-    /// What a take still wants, over all sub-rings.
+    /// The remaining demand of a take, shared by all sub-rings. A take stops once it expects a full
+    /// batch, which leaves the other slots to concurrent pops.
     struct Wanted {
-        std::size_t names = 0;      ///< at most this many more
-        std::uint64_t messages = 0; ///< stops once this many are thought to be taken
-        bool first = true;          ///< none taken yet: one is taken whatever it is thought to hold
-        bool held = false;          ///< of the first: its window was held
-        bool differs = false;       ///< the next one in line differs from the first in that
+        std::size_t names = 0;      ///< maximum number of further slots
+        std::uint64_t messages = 0; ///< messages still wanted, according to the slots' estimates
+        bool first = true;          ///< nothing taken yet; a take gets at least one ready slot
+        bool held = false;          ///< the first slot has already waited for its window
+        bool differs = false;       ///< the next slot differs in `held`, which ends the take
     };
 
     /// @return slots that became ready
     std::size_t mark(std::span<const Marked> marks, SteadyTime now, const Rules& rules,
                      ReadyOrder& order);
-    /// Makes at most `most` due wheel entries ready. @return how many became so
+    /// Makes at most `most` due wheel entries ready. @return how many
     std::size_t drain(SteadyTime now, ReadyOrder& order, std::size_t most);
-    /// Checks out from the head while entries are no younger in line than `no_younger_than`.
+    /// Checks out slots from the head of the ready list, up to position `no_younger_than`.
     void take(Wanted& wanted, std::int64_t no_younger_than, std::uint16_t shard, SteadyTime now,
               const Rules& rules, ReadyAges& ages, std::vector<CheckedOut>& out);
-    /// @param taken_at when it was checked out: a verdict speaks of a moment after that
+    /// Applies a claim's verdict to a slot that was checked out.
+    /// @param taken_at the time of the checkout; the claim read the partition after it
     void settle(const CheckedOut& entry, SteadyTime taken_at, const plugin::Verdict& verdict,
                 SteadyTime now, const Rules& rules, ReadyOrder& order);
-    /// Returns a slot to the place in line that it had before its checkout.
+    /// Returns a slot to the position in the ready list that it had before its checkout.
     /// @return false if nothing was done, and the slot still needs settle()
     bool put_back(const CheckedOut& entry);
-    /// A verdict on a partition that the store found itself.
+    /// Applies a verdict for a partition that a pop's database scan found, without a checkout.
     void found(Local local, const plugin::Verdict& verdict, SteadyTime now, const Rules& rules,
                ReadyOrder& order);
-    /// A lease ended. @return whether the slot became ready
+    /// Handles the end of a lease. @return whether the slot became ready
     bool released(Local local, bool covered, SteadyTime now, ReadyOrder& order);
-    /// Rows of a walk. @return slots that became ready
+    /// Applies the rows of a reseed. @return slots that became ready
     std::size_t reseed(std::span<const Local> locals, SteadyTime now, const Rules& rules,
                        ReadyOrder& order);
 
-    // Estimates that are exact when nobody is inside.
+    // These values are exact unless another thread is changing the sub-ring.
     std::uint64_t ready() const noexcept { return ready_.load(std::memory_order_relaxed); }
     std::uint64_t wheel() const noexcept { return wheel_.load(std::memory_order_relaxed); }
     std::uint64_t in_flight() const noexcept { return in_flight_.load(std::memory_order_relaxed); }
     std::uint64_t ready_messages() const noexcept {
         return ready_messages_.load(std::memory_order_relaxed);
     }
-    /// Place in line of the head of the ready list; kNever: empty.
+    /// The position of the first ready slot, or kNever if there is none.
     std::int64_t head() const noexcept { return head_.load(std::memory_order_acquire); }
     /// When the next wheel entry can become ready; kNever: none.
     std::int64_t due() const noexcept { return due_.load(std::memory_order_seq_cst); }
-    /// Delay or window became shorter: whatever waits is looked at by the next drain.
+    /// Makes all deadlines due now. Called when the delay or window has become shorter.
     void hasten(SteadyTime now);
     std::size_t bytes() const;
     static constexpr std::size_t slot_bytes() noexcept { return sizeof(Slot); }
@@ -180,25 +196,26 @@ public:
 private:
     enum class State : std::uint8_t { idle = 0, ready, wheel, in_flight };
 
-    /// All zero: idle, never heard of.
+    /// A zeroed slot is idle and has never been used.
     struct Slot {
-        std::int64_t at;         ///< READY, IN FLIGHT: place in line. WHEEL: when it is due.
-        std::int64_t first_mark; ///< since nothing was known to wait: the window counts from it
-        std::int64_t last_news;  ///< last mark, delivery or reseed row: the pending clock
-        std::int64_t lease_end;  ///< of the last leased claim: `drained` is of that lease
+        std::int64_t at;         ///< READY, IN FLIGHT: ReadyOrder position. WHEEL: due time.
+        std::int64_t first_mark; ///< start of the window: first mark since the slot had no messages
+        std::int64_t last_news;  ///< time of the last mark, delivery or reseed row
+        std::int64_t lease_end;  ///< expiry of the lease that `drained` refers to
         std::uint32_t epoch;
-        std::uint32_t batch; ///< messages marked since the last claim, biased low
-        /// Messages of the last claim if it left more behind, so about what the next will take:
-        /// without it a pop on a backlog that is not marked any more would take all candidates it
-        /// may.
+        std::uint32_t batch; ///< messages marked since the last claim; may be too low
+        /// The size of the last claim if it left messages behind, as an estimate for the next
+        /// claim. Without it, a pop on a backlog with no new marks would take the maximum number of
+        /// candidates.
         std::uint32_t left;
-        Local next; ///< in the ready list
-        /// READY: the window it was held for. WHEEL: the one it will have been, once due. 0: none.
+        Local next; ///< next slot in the ready list
+        /// The window that the slot has waited for (READY) or is waiting for (WHEEL); 0 for none.
         std::uint32_t held_ms;
         std::uint16_t visit;
         State state;
         bool drained : 1; ///< the last claim reached the partition's end
-        /// Delayed queue: only a walk told of it, so its age is not known.
+        /// On a delayed queue: only a reseed reported the partition, so its messages' age is
+        /// unknown.
         bool walked : 1;
         bool awaits_recheck : 1; ///< WHEEL: its cell is in rechecks_
         bool rechecking : 1;     ///< READY, IN FLIGHT: it came from rechecks_
@@ -213,9 +230,9 @@ private:
     using Heap = std::vector<Cell>; ///< min-heap by due
     static bool later(const Cell& a, const Cell& b) noexcept { return a.due > b.due; }
 
-    // All below require mutex_.
+    // The functions below require mutex_.
     Slot& slot(Local local);
-    /// Messages a claim is thought to find, biased low.
+    /// A low estimate of the number of messages that a claim will find.
     static std::uint32_t thought(const Slot& slot) noexcept {
         return std::max(slot.batch, slot.left);
     }
