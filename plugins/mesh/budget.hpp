@@ -1,7 +1,7 @@
-// mesh/budget.hpp - what peers may send in a second. A budget belongs to who sends, not to a
-// connection, so that nobody gets a fresh one by dialling again: to a server id that was proven
-// with the secret, else to the address, of IPv6 its first 64 bits, since one machine has all of the
-// rest.
+// mesh/budget.hpp - rate limits for what peers send. A budget belongs to the sender and not to a
+// connection, so reconnecting does not reset it. The sender is the server id if that was
+// authenticated with the secret, and otherwise the address. For IPv6 only the first 64 bits count,
+// because one machine can use all the addresses in a /64.
 #pragma once
 #include "options.hpp"
 
@@ -13,20 +13,20 @@
 
 namespace queen::mesh {
 
-/// Holds one second's worth at most; below zero its owner has to wait.
+/// A token bucket that holds at most one second's allowance. Below zero, its owner has to wait.
 struct Budget {
     double hints = 0, bytes = 0;
     SteadyTime filled;
 };
 
-/// Invariant: budgets that nobody uses are kept until they are full again, and are then as good as
-/// new ones.
+/// Invariant: an unused budget is kept until it has refilled. It then equals a new one, so dropping
+/// it gives its owner no advantage.
 class Budgets {
 public:
     explicit Budgets(const Options& options) : options_(options) {}
 
     std::shared_ptr<Budget> of(const std::string& owner, SteadyTime now);
-    /// @return when the owner may send again; `now` when at once
+    /// Deducts from the budget. @return when the owner may send again; `now` if there is no wait
     SteadyTime pay(Budget& budget, std::size_t hints, std::size_t bytes, SteadyTime now) const;
     std::size_t size() const noexcept { return all_.size(); }
 
@@ -34,13 +34,13 @@ private:
     void fill(Budget& budget, SteadyTime now) const;
     bool full(const Budget& budget) const noexcept;
 
-    static constexpr std::size_t kFewest = 64; ///< are kept without a look
+    static constexpr std::size_t kFewest = 64; ///< no cleanup below this many budgets
     const Options& options_;
     std::map<std::string, std::shared_ptr<Budget>, std::less<>> all_;
     std::size_t look_at_ = kFewest;
 };
 
-/// Who owns the budget of a connection whose id is not proven. @param host a number
+/// The budget owner for a connection without an authenticated id. @param host a numeric address
 std::string owner_at(const std::string& host);
 
 } // namespace queen::mesh

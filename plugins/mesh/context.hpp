@@ -1,4 +1,4 @@
-// mesh/context.hpp - what every connection of the mesh uses.
+// mesh/context.hpp - the objects that all connections of the mesh share.
 #pragma once
 #include "budget.hpp"
 #include "figures.hpp"
@@ -18,11 +18,11 @@ namespace queen::mesh {
 
 using Log = std::function<void(plugin::LogLevel, std::string_view)>; ///< @thread any
 
-/// Lines about what strangers do: at most one a second, the rest is only counted.
+/// Logs warnings that remote hosts can trigger, at most one per second. The rest are only counted.
 class Complaints {
 public:
     explicit Complaints(const Log& log) : log_(log) {}
-    /// @return whether it was written
+    /// @return whether the line was logged
     bool add(SteadyTime now, const std::string& line);
 
 private:

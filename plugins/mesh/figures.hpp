@@ -1,4 +1,4 @@
-// mesh/figures.hpp - what the mesh counts about itself.
+// mesh/figures.hpp - the mesh's metrics.
 #pragma once
 #include "shared/counter.hpp"
 
@@ -15,21 +15,21 @@ struct Figures {
     Counter dropped_full;   ///< frames: a peer's queue was full
     Counter dropped_stale;  ///< frames: their connection was lost
     Counter dropped_dirty;  ///< hints: the coalescing set was full
-    Counter items_skipped;  ///< received, with names that cannot be
-    Counter frames_unknown; ///< received, of types we do not know: skipped
-    Counter frames_early;   ///< received before the peer had shown who it is: ignored
-    Counter frames_bad;     ///< received: no length, too long, no JSON; ended the connection
-    Counter failed_hello;   ///< handshakes: the first frame was none, or had no id
-    Counter failed_mac;     ///< handshakes: the secret differs, or a recording was played
+    Counter items_skipped;  ///< received items with invalid names
+    Counter frames_unknown; ///< received frames of an unknown type, which are skipped
+    Counter frames_early;   ///< frames received before authentication, which are ignored
+    Counter frames_bad;     ///< empty, oversized or malformed frames; each closes its connection
+    Counter failed_hello;   ///< handshakes that did not begin with an acceptable hello
+    Counter failed_mac;     ///< handshakes with a different secret, or replayed ones
     Counter failed_late;    ///< handshakes that took too long
-    Counter refused;        ///< connections: too many at once
-    Counter silent;         ///< connections: nothing was heard for the dead threshold
-    Counter stalled;        ///< connections: nothing could be written for the dead threshold
-    Counter crowded;        ///< connections: buffers would have taken too much memory
-    Counter throttled;      ///< times that a peer's hints had to wait
+    Counter refused;        ///< connections that arrived at the connection limit
+    Counter silent;         ///< connections that received nothing for dead_threshold
+    Counter stalled;        ///< connections that could not send for dead_threshold
+    Counter crowded;        ///< connections closed at the limit on receive buffers
+    Counter throttled;      ///< times that reading from a peer paused at its rate limit
     Counter listen_failed;
     Counter dials, dials_failed, reconnects;
-    Counter faults; ///< exceptions in the mesh's own thread; all connections were ended
+    Counter faults; ///< exceptions in the mesh thread; each closes all connections
     std::atomic<std::uint64_t> listening{0}, accepted{0};
 
     std::uint64_t handshake_failures() const noexcept {

@@ -1,6 +1,6 @@
-// mesh/identity.hpp - telling brokers apart. Peers go by server ids, which operators choose and may
-// repeat: a copied data directory, a cloned machine. Beside it each process has an instance id, by
-// chance. Brokers that say none are known by their server id alone.
+// mesh/identity.hpp - distinguishes brokers. Operators choose server ids, and a copied data
+// directory or a cloned machine can duplicate one. Each process therefore also has a random
+// instance id. A broker that sends no instance id is identified by its server id alone.
 #pragma once
 #include "options.hpp"
 #include "shared/hint_json.hpp"

@@ -13,8 +13,8 @@ using hint_json::is_name;
 using plugin::HintKind;
 
 constexpr std::size_t kNonce = 32;
-constexpr int kReadsInARow = 4;                           // then others have a turn
-constexpr std::size_t kKeptTexts = std::size_t{64} << 10; // more is given back after a frame
+constexpr int kReadsInARow = 4;                           // then other connections are served
+constexpr std::size_t kKeptTexts = std::size_t{64} << 10; // larger buffers are freed after a frame
 
 bool is_nonce(std::string_view text) {
     return text.size() == kNonce && std::all_of(text.begin(), text.end(), [](char c) {
@@ -44,9 +44,9 @@ bool Incoming::tick(SteadyTime now) {
     }
     if (paused_) {
         paused_ = false;
-        heard_ = now; // it was we who did not listen
+        heard_ = now; // we paused reading, so the peer's silence does not count
         context_.poller.change(socket_, key_, Poller::kRead);
-        return cut(now); // frames that came before the pause
+        return cut(now); // handle the frames that were buffered before the pause
     }
     if (state_ == State::proven) {
         return reject(context_.figures.silent, "was silent for too long", now);
@@ -59,7 +59,7 @@ bool Incoming::tick(SteadyTime now) {
 
 bool Incoming::event(SteadyTime now) {
     if (paused_) {
-        return false; // nothing is asked for, so this is the end of the connection
+        return false; // a paused socket reports only errors and hangups
     }
     for (int i = 0; i < kReadsInARow && !paused_; ++i) {
         std::size_t size = 0;
@@ -132,8 +132,8 @@ bool Incoming::handle(const FrameReader::Frame& frame, SteadyTime now) {
     case State::proven:
         break;
     }
-    // The peer writes its first frame once it sends us what it says, whatever protocol it is of:
-    // what it said before then is lost, what it says from then on comes.
+    // In either protocol, a peer sends its first frame after the handshake once it has begun to
+    // queue hints for us. Earlier hints are lost, and later ones will arrive.
     if (!told_missed_) {
         told_missed_ = true;
         context_.host.missed();
@@ -206,7 +206,7 @@ bool Incoming::send_challenge() {
     const std::string frame = make_frame(FrameType::challenge, json);
     const std::array<std::string_view, 1> pieces{frame};
     std::size_t size = 0;
-    // The first bytes on a connection fit, unless somebody made its buffers absurdly small.
+    // The first write on a connection fits into any reasonably sized socket buffer.
     return send(socket_, pieces, size) == Flow::done && size == frame.size();
 }
 
@@ -223,7 +223,7 @@ bool Incoming::answered(std::string_view json, SteadyTime now) {
 }
 
 void Incoming::become_proven(SteadyTime now) {
-    // The answer covers the id; a hello does not, and says whatever it likes.
+    // Only the challenge response authenticates the server id. A hello can claim any id.
     budget_ = context_.budgets.of(
         state_ == State::challenged ? "id " + server_id_ : owner_at(host_), now);
     state_ = State::proven;
@@ -261,7 +261,7 @@ bool Incoming::hints(const FrameReader::Frame& frame) {
     case FrameType::hello:
     case FrameType::challenge:
     case FrameType::answer:
-        return true; // it was heard of; there is nothing else in it
+        return true; // these frames only show that the peer is alive
     case FrameType::missed:
         context_.host.missed();
         return true;

@@ -1,14 +1,15 @@
-// mesh/incoming.hpp - a connection that a peer dialled; its hints come in on it.
+// mesh/incoming.hpp - a connection that a peer opened, on which we receive its hints.
 //
-//   fresh (no hello yet) -> challenged (answer awaited) -> proven
+//   fresh (awaits hello) -> challenged (awaits the response) -> proven
 //                       `-> proven (without a secret, or with require_challenge off)
-//                       `-> ourselves (our own instance: told so, and left to hang up)
+//                       `-> ourselves (this process dialled itself; the dialling side hangs up)
 //
-// The first frame after that tells the broker that hints may have been missed: what the peer said
-// before there was this connection went nowhere.
+// The first frame after the handshake makes us report missed hints to the host, because the peer
+// discarded its hints while it had no connection to us.
 //
-// Until it is proven a connection gets 4 KiB of memory and the dead threshold's time, and what it
-// sends beside its handshake is ignored. Afterwards it lives for as long as it is heard from.
+// Until it is proven, a connection is limited to 4 KiB of memory and to `dead_threshold`, and
+// frames outside the handshake are not processed. A proven connection stays open as long as data
+// keeps arriving.
 #pragma once
 #include "context.hpp"
 #include "shared/hint_json.hpp"
@@ -21,7 +22,8 @@
 
 namespace queen::mesh {
 
-/// @thread the mesh's own. Every call that returns false asks to be closed.
+/// When tick() or event() returns false, the caller must close the connection.
+/// @thread mesh thread
 class Incoming {
 public:
     Incoming(Context& context, Accepted accepted, SteadyTime now);
@@ -33,8 +35,8 @@ public:
     const std::string& host() const noexcept { return host_; }           ///< without the port
     SteadyTime since() const noexcept { return since_; }
     std::size_t memory() const noexcept { return reader_.memory(); }
-    /// Another connection is proven that has the same server id. When both go on to speak and are
-    /// of different processes, that is told.
+    /// Call when `other` has become proven. If it has the same server id but belongs to another
+    /// process, and this connection keeps receiving frames, a duplicate id warning is logged.
     void beware_of(const Incoming& other);
     SteadyTime due() const noexcept;
     bool tick(SteadyTime now);
@@ -66,7 +68,7 @@ private:
     bool told_missed_ = false;
     FrameReader reader_;
     std::string server_id_, instance_, hello_nonce_, challenge_nonce_;
-    std::string rival_, rival_instance_; ///< address of who has the same server id
+    std::string rival_, rival_instance_; ///< another process with the same server id
     SteadyTime heard_;
 
     std::shared_ptr<Budget> budget_; ///< once proven

@@ -12,8 +12,8 @@ namespace queen::mesh {
 namespace {
 
 constexpr std::chrono::seconds kAfterAFault{1};
-constexpr std::chrono::milliseconds kLastWords{100}; // for what was said just before the stop
-constexpr std::size_t kShortSecret = 16; // bytes; shorter ones are guessed from one recorded hello
+constexpr std::chrono::milliseconds kLastWords{100}; // time to send pending hints at shutdown
+constexpr std::size_t kShortSecret = 16; // bytes; less is guessable from a captured hello
 
 std::uint64_t random_seed() {
     std::random_device device;
@@ -95,7 +95,7 @@ void Mesh::run() noexcept {
             log_(plugin::LogLevel::warning,
                  std::string("restarting all connections after an error: ") + e.what());
             network_->close_all();
-            // Whatever it was may last: then the broker's log and a core are to stay usable.
+            // The error may persist. Pause, so that retries do not flood the log or occupy a core.
             std::unique_lock lock(stop_mutex_);
             stop_.wait_for(lock, kAfterAFault, [&] { return stopping_.load(); });
         }

@@ -1,4 +1,4 @@
-// mesh/mesh.hpp - the mesh as the broker sees it: a network on a thread of its own.
+// mesh/mesh.hpp - implements the mesh plugin interface by running a Network on its own thread.
 #pragma once
 #include "network.hpp"
 #include "options.hpp"
@@ -13,19 +13,19 @@
 
 namespace queen::mesh {
 
-/// Hints over TCP to and from every configured peer. Hints only: whatever is lost, doubled or late,
-/// brokers look for themselves soon after (ME-1).
+/// Exchanges hints with every configured peer over TCP. Hints may be lost, duplicated or late
+/// without harm: a hint only triggers a database read, and brokers also poll the database.
 ///
-/// Without peers, or switched off, there is neither a port nor a thread.
+/// If the mesh is disabled or has no peers, it opens no port and starts no thread.
 class Mesh final : public plugin::MeshLink {
 public:
-    /// @errors ConfigError; std::system_error when the kernel gives no descriptors
+    /// @errors ConfigError; std::system_error if a file descriptor cannot be created
     Mesh(Options options, const Clock& clock, plugin::MeshHost& host, Log log,
          std::unique_ptr<Resolver> resolver = make_system_resolver());
     ~Mesh() override;
 
     void start() override;
-    /// What was published before it is written to who reads it, for a tenth of a second at most.
+    /// Sends the pending hints to connected peers, for up to 100 ms, before it closes the mesh.
     void stop() override;
     bool listened() const noexcept override {
         return network_ != nullptr && network_->outbox().listened();
@@ -44,7 +44,7 @@ private:
     const Clock& clock_;
     const Log log_;
     std::unique_ptr<Resolver> resolver_;
-    std::unique_ptr<Network> network_; ///< none when the mesh is off
+    std::unique_ptr<Network> network_; ///< null when the mesh is disabled
     std::mutex stop_mutex_;
     std::condition_variable stop_;
     std::atomic<bool> stopping_{false};

@@ -9,7 +9,7 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr std::chrono::seconds kComplainEvery{1};
-constexpr std::chrono::seconds kWithoutDescriptors{1}; // until accepting is tried again
+constexpr std::chrono::seconds kWithoutDescriptors{1}; // pause before accepting again
 constexpr int kAcceptsInARow = 64;
 
 } // namespace
@@ -40,7 +40,7 @@ Network::Network(const Options& options, const Clock& clock, plugin::MeshHost& h
 }
 
 Network::~Network() {
-    resolver_.stop(); // it calls back into the mail
+    resolver_.stop(); // its callback writes to mail_
 }
 
 void Network::open() {
@@ -169,7 +169,7 @@ void Network::serve(const epoll_event& event, SteadyTime now) {
     }
 }
 
-/// Who holds most goes, not who happens to come next: that may be anybody.
+/// Closes the connection with the largest buffer. The one that crossed the limit may be harmless.
 void Network::drop_largest(SteadyTime now) {
     const auto largest =
         std::max_element(incoming_.begin(), incoming_.end(), [](const auto& a, const auto& b) {
@@ -182,8 +182,9 @@ void Network::drop_largest(SteadyTime now) {
     drop(largest->first);
 }
 
-/// Who can dial us can be dialled, most likely: it restarted, or the line is back. It is one of our
-/// peers by the id that answered there before, else by its address, which several may share.
+/// A peer that connects to us is probably reachable again after a restart or an outage, so dial it
+/// without waiting for the backoff. The peer is matched by the server id that it gave earlier, or
+/// else by its address, which several peers may share.
 void Network::dial_back(const Incoming& connection, SteadyTime now) {
     const auto peer = roster_.find(connection.server_id());
     for (std::size_t i = 0; i < outgoing_.size(); ++i) {
@@ -206,7 +207,7 @@ void Network::accept_all(SteadyTime now) {
             return;
         }
         if (!make_room(now)) {
-            continue; // closed by leaving the scope
+            continue; // the destructor of `accepted` closes the socket
         }
         auto made = std::make_unique<Incoming>(context_, std::move(accepted), now);
         memory_ += made->memory();
@@ -216,8 +217,8 @@ void Network::accept_all(SteadyTime now) {
     }
 }
 
-/// Who has not shown that it is a peer makes room for who comes next, the oldest first: strangers
-/// cannot keep peers out.
+/// At the connection limit, closes the oldest connection that is not proven, so that
+/// unauthenticated clients cannot lock peers out.
 bool Network::make_room(SteadyTime now) {
     if (incoming_.size() < options_.connections) {
         return true;
@@ -256,7 +257,7 @@ void Network::take_mail(SteadyTime now) {
     }
     for (auto& [ticket, found] : mail) {
         for (const auto& peer : outgoing_) {
-            peer->resolved(ticket, found, now); // takes its own ticket alone
+            peer->resolved(ticket, found, now); // each peer ignores the tickets of others
         }
     }
 }
@@ -296,7 +297,7 @@ void Network::drain(Nanoseconds most) {
         const auto wait = std::chrono::ceil<std::chrono::milliseconds>(end - now);
         const auto events = poller_.wait(busy ? 0 : static_cast<int>(wait.count()));
         if (events.empty() && !busy) {
-            return; // that was all of the time
+            return; // timed out
         }
         for (const epoll_event& event : events) {
             serve(event, clock_.now());

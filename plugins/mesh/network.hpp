@@ -1,5 +1,5 @@
-// mesh/network.hpp - all connections of the mesh, one turn at a time. Knows no thread: Mesh runs it
-// on one, tests by hand.
+// mesh/network.hpp - the event loop for all connections of the mesh. It starts no thread itself:
+// Mesh calls turn() from its thread, and tests call it directly.
 #pragma once
 #include "context.hpp"
 #include "incoming.hpp"
@@ -19,31 +19,32 @@
 
 namespace queen::mesh {
 
-/// One turn: what is due; wait; serve what is ready; flush coalesced hints; write what waits.
-/// Locks: mail_mutex_ is a leaf, held to append names that were resolved.
-/// @thread its owner's, but for what is tagged
+/// Each turn() handles timeouts, waits for events, serves the ready sockets, flushes coalesced
+/// hints and writes pending frames.
+/// Locks: mail_mutex_ is a leaf. It guards the results that the resolver delivers.
+/// @thread the owner's thread, unless a function says otherwise
 class Network {
 public:
-    /// @errors throws when the kernel gives no epoll set
+    /// @errors throws if the epoll set cannot be created
     Network(const Options& options, const Clock& clock, plugin::MeshHost& host, const Log& log,
             Resolver& resolver, std::uint64_t seed);
     ~Network();
     Network(const Network&) = delete;
     Network& operator=(const Network&) = delete;
 
-    /// Listens and begins to dial. An address that cannot be had is a warning (ME-2).
+    /// Starts listening and connecting. If the address cannot be bound, it only logs a warning.
     void open();
-    /// @param most to wait for; less when something is due
+    /// @param most the longest time to wait for events; a timeout that is due sooner shortens it
     void turn(Nanoseconds most);
-    /// Writes what waits for peers that are connected, and hears nothing more: the last thing
-    /// before close(). Waits only while a peer's buffer is full, and for `most` in all.
+    /// Stops receiving and writes the pending frames to connected peers. Call it just before
+    /// close(). It waits only while a socket buffer is full, and for at most `most` in total.
     void drain(Nanoseconds most);
-    void close_all();                        ///< after a fault; connections come back by themselves
-    void close();                            ///< for good: nothing is heard or sent any more
-    void wake() noexcept { wakeup_.wake(); } ///< ends a turn's wait. @thread any
+    void close_all();                        ///< after an error; connections reopen automatically
+    void close();                            ///< permanently stops sending and receiving
+    void wake() noexcept { wakeup_.wake(); } ///< interrupts the wait in turn(). @thread any
 
     std::uint16_t port() const noexcept { return port_; }        ///< 0: not listening
-    Outbox& outbox() noexcept { return outbox_; }                ///< @thread as the outbox says
+    Outbox& outbox() noexcept { return outbox_; }                ///< @thread see Outbox
     const Roster& roster() const noexcept { return roster_; }    ///< @thread any
     const Figures& figures() const noexcept { return figures_; } ///< @thread any
     Figures& figures() noexcept { return figures_; }             ///< @thread any
@@ -81,10 +82,10 @@ private:
     SteadyTime listen_again_;
     SteadyTime flush_at_ = SteadyTime::max();
     SteadyTime monitor_at_ = SteadyTime::min();
-    bool busy_ = false; ///< something stopped for others' sake: the next turn does not wait
+    bool busy_ = false; ///< a connection yielded with work left, so the next turn does not wait
     std::vector<std::unique_ptr<Outgoing>> outgoing_;
     std::unordered_map<Poller::Key, std::unique_ptr<Incoming>> incoming_;
-    std::size_t memory_ = 0; ///< of incoming_'s buffers
+    std::size_t memory_ = 0; ///< total size of the receive buffers in incoming_
 
     std::mutex mail_mutex_;
     std::vector<std::pair<std::uint64_t, Resolved>> mail_;

@@ -11,9 +11,9 @@ namespace {
 using plugin::Hint;
 using plugin::HintKind;
 
-constexpr char kSeparator = '\x1f'; // in no name of the broker
+constexpr char kSeparator = '\x1f'; // cannot occur in a valid name
 
-/// What coalesces: tenant, queue, partition and group.
+/// Hints with the same tenant, queue, partition and group have the same key and are coalesced.
 void write_key(std::string& key, const Hint& hint) {
     key.clear();
     for (const std::string_view part : {hint.tenant, hint.queue, hint.partition, hint.group}) {
@@ -37,7 +37,7 @@ Hint hint_of(std::string_view key) {
     return hint;
 }
 
-/// Peers look at a partition for a stored hint, and for a group's when its cursor was moved there.
+/// Whether the hint asks peers to check one partition, after a push or a move of a group's cursor.
 bool is_dirty(const Hint& hint) {
     return (hint.kind == HintKind::stored || hint.kind == HintKind::moved) &&
            !hint.partition.empty();
@@ -81,7 +81,7 @@ void Outbox::append(const OutFrame& frame) {
 }
 
 void Outbox::mark_dirty(std::span<const Hint> hints) {
-    thread_local std::string key; // a partition that is in the set already costs no allocation
+    thread_local std::string key; // reused, so a partition already in the set allocates nothing
     for (const Hint& hint : hints) {
         if (!is_dirty(hint)) {
             continue;
@@ -119,11 +119,11 @@ std::deque<OutFrame> Outbox::discard(Queue& queue) {
 }
 
 void Outbox::set_connected(std::size_t peer, bool connected) {
-    std::deque<OutFrame> gone; // up to 32 MiB: workers must not wait for their end
+    std::deque<OutFrame> gone; // up to 32 MiB; freed after unlocking so workers do not wait
     const std::lock_guard lock(mutex_);
     Queue& queue = queues_[peer];
     gone = discard(queue);
-    queue.lost = false; // a new connection says so by itself
+    queue.lost = false; // the peer assumes missed hints on every new connection
     if (queue.connected != connected) {
         queue.connected = connected;
         connected_.fetch_add(connected ? 1 : std::size_t(-1), std::memory_order_relaxed);

@@ -11,8 +11,8 @@ namespace queen::mesh {
 namespace {
 
 constexpr std::size_t kBatch = 64;          // frames in one write
-constexpr int kWritesInARow = 16;           // then other connections have a turn
-constexpr std::size_t kFramesFromPeer = 64; // in a heartbeat's time, of a peer that sends one
+constexpr int kWritesInARow = 16;           // then other connections are served
+constexpr std::size_t kFramesFromPeer = 64; // limit per heartbeat interval; a peer needs only one
 
 } // namespace
 
@@ -38,7 +38,7 @@ void Outgoing::tick(SteadyTime now) {
         dial(now);
         return;
     case State::resolving:
-        return; // the resolver answers each question
+        return; // no timeout: the resolver always delivers a result
     case State::connecting:
         last_error_ = "connection timed out";
         connect_next(now);
@@ -59,7 +59,7 @@ void Outgoing::tick(SteadyTime now) {
         }
         if (now >= due_) {
             due_ = now + context_.options.heartbeat;
-            if (writing_.empty()) { // else it is heard from anyway, once it reads
+            if (writing_.empty()) { // otherwise the pending frames serve as a heartbeat
                 say(heartbeat_frame(context_.options.server_id));
                 write(now);
             }
@@ -233,7 +233,8 @@ bool Outgoing::challenged(std::string_view json, SteadyTime now) {
     return static_cast<bool>(socket_);
 }
 
-/// @param by_id whether it is known by nothing else
+/// Stops using a peer address that leads to this broker.
+/// @param by_id the peer sent no instance id, so only its server id matched
 void Outgoing::leave_alone(bool by_id, SteadyTime now) {
     if (told_error_ != "ourselves") {
         told_error_ = "ourselves";
@@ -261,7 +262,7 @@ void Outgoing::become_ready(SteadyTime now) {
     context_.outbox.set_connected(index_, true);
     context_.roster.set_connected(index_, true);
     context_.log(plugin::LogLevel::info, "peer " + address_.text() + " is connected");
-    say(heartbeat_frame(context_.options.server_id)); // it hears of us at once
+    say(heartbeat_frame(context_.options.server_id)); // so the peer sees us immediately
     write(now);
 }
 
@@ -363,7 +364,7 @@ bool Outgoing::is_at(std::string_view host) const {
 }
 
 void Outgoing::wait_longer(SteadyTime now) {
-    // Up to a quarter less, so that brokers that lost each other at once do not dial in step.
+    // Jitter of up to 25 %, so that brokers that were disconnected together do not redial together.
     std::uniform_real_distribution<double> part(0.75, 1.0);
     state_ = State::idle;
     due_ = now + std::chrono::duration_cast<Nanoseconds>(retry_ * part(random_));

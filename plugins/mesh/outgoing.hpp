@@ -1,13 +1,14 @@
-// mesh/outgoing.hpp - the connection that we dial to one peer; hints go out on it.
+// mesh/outgoing.hpp - the connection that we open to one peer, on which we send our hints.
 //
-//   idle -> resolving -> connecting -> greeting -> ready -> idle (lost, with a longer wait each
-//   time)
-//                                         `-> ourselves: our own instance answered; asked again
-//                                         rarely
+//   idle -> resolving -> connecting -> greeting -> ready
+//                                              `-> ourselves (the address leads to this process)
 //
-// In greeting the hello is out. With a secret we wait for the peer's challenge: without it nothing
-// goes out, unless require_challenge is off, when a peer that says nothing for a heartbeat's time
-// is taken for one of the old protocol. Without a secret there is nothing to wait for.
+// A failure returns to idle, and the next attempt follows with exponential backoff. In state
+// ourselves, the address is checked again after `ourselves_again`.
+//
+// In state greeting, the hello has been sent. With a secret, no hints are sent until the peer's
+// challenge arrives. If require_challenge is off, a peer that is silent for one heartbeat interval
+// is assumed to use the old protocol. Without a secret, the connection is ready immediately.
 #pragma once
 #include "context.hpp"
 #include "resolver.hpp"
@@ -21,7 +22,7 @@
 
 namespace queen::mesh {
 
-/// @thread the mesh's own
+/// @thread mesh thread
 class Outgoing {
 public:
     Outgoing(Context& context, Resolver& resolver, std::size_t index, std::uint64_t seed);
@@ -30,18 +31,18 @@ public:
     void tick(SteadyTime now);
     bool owns(Poller::Key key) const noexcept { return socket_ && key == key_; }
     void event(std::uint32_t events, SteadyTime now);
-    /// @param ticket of an older dial: ignored
+    /// Ignores a result whose ticket belongs to an earlier attempt or to another peer.
     void resolved(std::uint64_t ticket, Resolved found, SteadyTime now);
-    /// Writes what waits. @return whether it stopped for others' sake, not for want of room
+    /// Writes queued frames. @return true if it yielded to other connections and may have more
     bool pump(SteadyTime now);
     bool unsent() const noexcept { return state_ == State::ready && !writing_.empty(); }
     void lose(const std::string& why, SteadyTime now);
-    /// The peer seems to be there: a wait before the next dial ends. At most once in the longest
-    /// wait, so that whoever comes and goes makes us dial twice as often at most.
+    /// Ends the backoff because the peer seems to be reachable. It acts at most once per
+    /// `last_retry`, so a client that keeps reconnecting can at most double our dial rate.
     void hurry(SteadyTime now);
-    /// Whether this was one of the peer's addresses at the last dial. @param host a number
+    /// Whether `host`, a numeric address, was among the peer's addresses at the last dial.
     bool is_at(std::string_view host) const;
-    void close(); ///< without a word, for good
+    void close(); ///< closes the socket without logging or scheduling a retry
 
 private:
     enum class State { idle, resolving, connecting, greeting, ready, ourselves };
@@ -50,10 +51,10 @@ private:
     void connect_next(SteadyTime now);
     void greet(SteadyTime now);
     void read(SteadyTime now);
-    bool challenged(std::string_view json, SteadyTime now); ///< @return false: connection is over
+    bool challenged(std::string_view json, SteadyTime now); ///< @return false if it disconnected
     void leave_alone(bool by_id, SteadyTime now);
     void become_ready(SteadyTime now);
-    bool write(SteadyTime now); ///< @return whether all of writing_ is out
+    bool write(SteadyTime now); ///< @return whether all of writing_ was sent
     void say(std::string frame);
     void wait_longer(SteadyTime now);
 
@@ -64,27 +65,27 @@ private:
     std::mt19937_64 random_;
 
     State state_ = State::idle;
-    SteadyTime due_ = SteadyTime::min(); ///< of the state's deadline; in ready: the next heartbeat
+    SteadyTime due_ = SteadyTime::min(); ///< the state's deadline; when ready, the next heartbeat
     Nanoseconds retry_;
     SteadyTime hurry_again_ = SteadyTime::min();
     std::uint64_t ticket_ = 0;
     std::vector<Endpoint> endpoints_;
     std::size_t next_endpoint_ = 0;
     std::string last_error_;
-    std::string told_error_; ///< that was logged, so that a peer that stays away costs one line
+    std::string told_error_; ///< the last error logged; a repeated error is not logged again
     bool was_ready_ = false;
 
     Descriptor socket_;
     Poller::Key key_ = 0;
     FrameReader reader_;
-    SteadyTime window_; ///< since when frames_in_window_ are counted
+    SteadyTime window_; ///< start of the period that frames_in_window_ covers
     std::size_t frames_in_window_ = 0;
     std::string nonce_;
-    bool answered_ = false;         ///< one challenge a connection
-    std::vector<OutFrame> writing_; ///< taken from the outbox, or said by ourselves
-    std::size_t written_ = 0;       ///< bytes of the first
+    bool answered_ = false;         ///< only one challenge is accepted per connection
+    std::vector<OutFrame> writing_; ///< frames from the outbox, handshake frames and heartbeats
+    std::size_t written_ = 0;       ///< bytes of the first frame that are already sent
     bool blocked_ = false;          ///< the kernel's buffer is full
-    SteadyTime progress_;           ///< when something was written last, or nothing waited
+    SteadyTime progress_;           ///< time of the last successful write
     SteadyTime ready_since_;
 };
 

@@ -1,5 +1,5 @@
-// mesh/poller.hpp - an epoll set. Each registration has a key of its own for good, so that an event
-// of a descriptor that was closed and whose number is in use again reaches nobody.
+// mesh/poller.hpp - an epoll set. Each registration gets a key that is never reused, so an event
+// for a closed descriptor cannot reach a new connection that has the same descriptor number.
 #pragma once
 #include "sockets.hpp"
 
@@ -17,9 +17,9 @@ public:
     static constexpr std::uint32_t kRead = EPOLLIN, kWrite = EPOLLOUT;
 
     Poller(); ///< @errors throws std::system_error
-    Key add(const Descriptor& descriptor, std::uint32_t events); ///< @errors throws likewise
+    Key add(const Descriptor& descriptor, std::uint32_t events); ///< @errors as the constructor
     void change(const Descriptor& descriptor, Key key, std::uint32_t events);
-    /// @return what is ready, until the next call; nothing after `timeout_ms`
+    /// @return the ready events, valid until the next call; empty on timeout
     std::span<const epoll_event> wait(int timeout_ms);
 
 private:

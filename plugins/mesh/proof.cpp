@@ -34,7 +34,8 @@ std::string hmac(std::string_view secret, std::string_view message) {
     return hex(std::span(digest).first(size));
 }
 
-/// Ids and nonces hold no line feed: the readers of the frames see to it.
+/// A line feed is a safe separator, because ids and nonces that contain one are rejected on
+/// receipt.
 std::string message(std::string_view word, const Exchange& exchange) {
     std::string out(word);
     for (const std::string_view part :

@@ -1,4 +1,4 @@
-// mesh/proof.hpp - how brokers show each other that they know the secret.
+// mesh/proof.hpp - the handshake by which brokers prove to each other that they know the secret.
 //
 //   dialler                                   acceptor
 //   HELLO {server_id, instance, nonce, ->
@@ -6,35 +6,38 @@
 //                                      <-     CHALLENGE {server_id, instance, nonce, mac}
 //   ANSWER {mac}                       ->
 //
-// The hello's mac is the old protocol's: it proves the secret to whoever sees it for the first
-// time, and for ever to whoever recorded it. The answer covers a nonce that the acceptor made for
-// this connection, so that a recording is worth nothing; both ids, so that it is worth nothing at
-// another broker; and both instances, so that a broker whose frames somebody in between sends back
-// to it knows itself. The challenge's own mac covers the dialler's nonce, so hints go to none but
-// peers. Each kind of mac begins with a word of its own, so one can never pass for another.
+// The hello's MAC comes from the old protocol, and anyone who captures it can replay it. The MAC in
+// the ANSWER frame therefore covers:
+//
+//   - the acceptor's nonce for this connection, so that it cannot be replayed;
+//   - both server ids, so that it is not valid at another broker;
+//   - both instance ids, so that a broker recognizes its own frames if they are reflected to it.
+//
+// The challenge's MAC covers the dialler's nonce, so the dialler sends hints only to real peers.
+// The challenge and the answer use different prefixes, so one MAC cannot be used as another.
 #pragma once
 #include <string>
 #include <string_view>
 
 namespace queen::mesh {
 
-/// 32 hex digits from the system's random source. @errors throws when that has none
+/// Returns 32 random hex digits. @errors throws if the system's random source fails
 std::string make_nonce();
 
-/// HMAC-SHA256 as 64 hex digits, over the nonce's text alone. @source ME-6
+/// The HMAC-SHA256 of the nonce string alone, as 64 hex digits. The old protocol defines it.
 std::string hello_mac(std::string_view secret, std::string_view nonce);
 
-/// What both macs of the challenge are made over.
+/// The values that the MACs of the challenge and of its answer cover.
 struct Exchange {
     std::string_view dialler, acceptor; ///< server ids
     std::string_view hello_nonce, challenge_nonce;
-    /// Part of it when both said one: brokers before it say none.
+    /// Covered only if both sides sent one, because older brokers do not.
     std::string_view dialler_instance{}, acceptor_instance{};
 };
 std::string challenge_mac(std::string_view secret, const Exchange& exchange);
 std::string answer_mac(std::string_view secret, const Exchange& exchange);
 
-/// Takes as long for texts that differ early as for those that differ late.
+/// Compares in constant time, so that timing does not reveal where the strings differ.
 bool same_mac(std::string_view a, std::string_view b) noexcept;
 
 } // namespace queen::mesh

@@ -48,7 +48,7 @@ public:
 private:
     /// Shared with the thread, which may outlive the resolver.
     struct State {
-        std::mutex mutex; ///< held while `done` runs, so that stop() is the end of it
+        std::mutex mutex; ///< held while `done` runs, so that no call outlasts stop()
         std::condition_variable changed;
         std::deque<std::pair<std::uint64_t, Address>> asked;
         Done done;

@@ -1,5 +1,4 @@
-// mesh/resolver.hpp - names to addresses, away from the mesh's thread: a name service may take
-// long.
+// mesh/resolver.hpp - resolves host names outside the mesh thread, because a lookup can be slow.
 #pragma once
 #include "sockets.hpp"
 
@@ -11,16 +10,16 @@ namespace queen::mesh {
 
 class Resolver {
 public:
-    /// @thread any; comes once for each ask()
+    /// Called once for each ask(). @thread any
     using Done = std::function<void(std::uint64_t ticket, Resolved)>;
     virtual ~Resolver() = default;
     virtual void start(Done done) = 0;
-    virtual void ask(std::uint64_t ticket, const Address& address) = 0; ///< returns at once
-    virtual void stop() = 0; ///< when it has returned, `done` is not called any more
+    virtual void ask(std::uint64_t ticket, const Address& address) = 0; ///< does not block
+    virtual void stop() = 0; ///< `done` is not called after this returns
 };
 
-/// Asks the system, on one thread of its own; names wait for each other. A call of the name service
-/// that does not return when stop() comes is left behind: it holds nothing of the mesh.
+/// Uses the system resolver on one thread, so lookups run one at a time. stop() does not wait for a
+/// running lookup. That is safe because the thread then holds no reference to the mesh.
 std::unique_ptr<Resolver> make_system_resolver();
 
 } // namespace queen::mesh

@@ -1,4 +1,4 @@
-// mesh/roster.hpp - who the other brokers are and when they were heard of.
+// mesh/roster.hpp - the other brokers, and when we last received a frame from each.
 #pragma once
 #include "options.hpp"
 #include "outbox.hpp"
@@ -16,17 +16,18 @@
 
 namespace queen::mesh {
 
-/// A configured peer is an address; who answers there is known once it said its id, which brokers
-/// of the old protocol never do. Whom we hear is known by id. Both are one row where the ids agree.
+/// Outgoing connections are known by their configured address. Their server id is learned from the
+/// challenge, which brokers of the old protocol never send. Incoming connections are known by
+/// server id. The report merges the two into one row when the ids match.
 /// Locks: mutex_ is taken before the outbox's.
 class Roster {
 public:
     Roster(const Options& options, const Outbox& outbox);
 
-    // The mesh's thread.
+    // Unless tagged otherwise, the functions below are for the mesh thread only.
     void set_connected(std::size_t peer, bool connected);
     void learnt(std::size_t peer, std::string_view server_id);
-    /// Which configured peer said that id last.
+    /// The index of the configured peer whose last challenge had this id.
     std::optional<std::size_t> find(std::string_view server_id) const;
     void sent(std::size_t peer, std::uint64_t frames);
     void heard(std::string_view server_id, std::string_view from, std::uint64_t frames,
@@ -35,7 +36,8 @@ public:
         std::string server_id;
         bool alive = false;
     };
-    /// Who came to life or fell silent since the last call (ME-7).
+    /// The brokers that have become alive, or been silent for `dead_threshold`, since the last
+    /// call.
     std::vector<Change> monitor(SteadyTime now);
 
     struct Counts {
@@ -54,7 +56,7 @@ private:
         std::string from;
         SteadyTime last;
         std::uint64_t received = 0;
-        bool alive = false; ///< as monitor() told last
+        bool alive = false; ///< as last reported by monitor()
     };
     bool is_alive(const Server& server, SteadyTime now) const noexcept;
 

@@ -16,7 +16,7 @@ namespace queen::mesh {
 namespace {
 
 void set_flag(int fd, int level, int option, int value) noexcept {
-    // Refused at worst, and then hints come later or a dead peer is noticed later.
+    // A failure is ignored: it only delays hints or the detection of a dead peer.
     static_cast<void>(setsockopt(fd, level, option, &value, sizeof value));
 }
 
@@ -54,7 +54,7 @@ std::string error_text(int error) {
 }
 
 std::string host_of(const Endpoint& endpoint) {
-    constexpr std::string_view kMapped = "::ffff:"; // IPv4 by a socket of IPv6
+    constexpr std::string_view kMapped = "::ffff:"; // prefix of an IPv4-mapped IPv6 address
     std::array<char, NI_MAXHOST> host{};
     if (getnameinfo(reinterpret_cast<const sockaddr*>(&endpoint.address), endpoint.size,
                     host.data(), host.size(), nullptr, 0, NI_NUMERICHOST) != 0) {
@@ -171,7 +171,7 @@ Flow send(const Descriptor& socket, std::span<const std::string_view> pieces,
     std::array<iovec, kMost> parts;
     const std::size_t count = std::min(pieces.size(), kMost);
     for (std::size_t i = 0; i < count; ++i) {
-        // sendmsg does not write to it.
+        // The cast is safe because sendmsg() only reads the buffer.
         parts[i] = {const_cast<char*>(pieces[i].data()), pieces[i].size()};
     }
     msghdr message{};

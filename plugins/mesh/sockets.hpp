@@ -1,5 +1,4 @@
-// mesh/sockets.hpp - the few calls of the socket interface that the mesh needs. Nothing here blocks
-// but what says so.
+// mesh/sockets.hpp - wrappers for the socket calls that the mesh needs. Only resolve() can block.
 #pragma once
 #include "options.hpp"
 #include "shared/descriptor.hpp"
@@ -17,30 +16,30 @@ namespace queen::mesh {
 
 using shared::Descriptor;
 
-/// Where a socket can connect to or listen at.
+/// An address to connect to or listen on.
 struct Endpoint {
     sockaddr_storage address{};
     socklen_t size = 0;
 };
 
-/// Its address as a number; one of IPv4 is the same whatever socket it came by.
+/// The numeric address. An IPv4-mapped IPv6 address is returned as plain IPv4.
 std::string host_of(const Endpoint& endpoint);
 
 struct Resolved {
     std::vector<Endpoint> endpoints; ///< in the order of preference
-    std::string error;               ///< when there is none
+    std::string error;               ///< set if there are no endpoints
 };
 
-/// May block for as long as the name service takes, unless `numeric`.
+/// Can block for the duration of a name lookup, unless `numeric` is set.
 Resolved resolve(const Address& address, bool numeric);
 
-/// Bound and listening, or none with the reason. @param port what it listens at
+/// Returns a listening socket and sets `port`, or returns an empty descriptor and sets `error`.
 Descriptor listen_at(const Endpoint& endpoint, std::uint16_t& port, std::string& error);
 
-/// Under way, or none with the reason. What was written and is not acknowledged for `user_timeout`
-/// ends the connection, so that a peer behind a cut line is noticed.
+/// Starts to connect, or returns an empty descriptor and sets `error`. The connection fails if sent
+/// data stays unacknowledged for `user_timeout`, which detects a broken network path.
 Descriptor connect_to(const Endpoint& endpoint, Nanoseconds user_timeout, std::string& error);
-/// What became of a connect that is over: 0, or an errno.
+/// The result of a finished connect: 0, or an errno.
 int connect_error(const Descriptor& socket) noexcept;
 
 struct Accepted {
@@ -48,14 +47,14 @@ struct Accepted {
     std::string from; ///< host:port
     std::string host; ///< without the port, as host_of()
     bool exhausted =
-        false; ///< no descriptors or memory are left; else no socket means nobody waits
+        false; ///< out of descriptors or memory; if false, no socket means none was pending
 };
 Accepted accept_from(const Descriptor& listener);
 
 enum class Flow { done, blocked, closed };
-/// One receive. @param size received, 0 unless done
+/// Calls recv() once. @param size the bytes received; 0 unless the result is `done`
 Flow receive(const Descriptor& socket, std::span<char> into, std::size_t& size) noexcept;
-/// One send of several pieces. @param size sent, 0 unless done
+/// Sends the pieces in one call. @param size the bytes sent; 0 unless the result is `done`
 Flow send(const Descriptor& socket, std::span<const std::string_view> pieces,
           std::size_t& size) noexcept;
 

@@ -11,10 +11,10 @@ namespace {
 using plugin::Hint;
 using plugin::HintKind;
 
-constexpr std::size_t kHead = 4;                         // of a frame: its length
-constexpr std::size_t kFirstRoom = kMaxUnproven + kHead; // all that an unproven peer ever gets
+constexpr std::size_t kHead = 4;                         // size of the length field
+constexpr std::size_t kFirstRoom = kMaxUnproven + kHead; // the whole buffer of an unproven peer
 constexpr std::size_t kPeerRoom = std::size_t{64} << 10;
-constexpr std::size_t kKeptRoom = std::size_t{256} << 10; // more is given back when it is empty
+constexpr std::size_t kKeptRoom = std::size_t{256} << 10; // a larger buffer is freed when empty
 constexpr std::string_view kItems = "{\"items\":[";
 
 void write_length(std::string& frame) {
@@ -43,8 +43,8 @@ OutFrame names_frame(FrameType type, const Hint& hint, bool partition) {
     return share(std::move(frame), 1);
 }
 
-/// Old brokers have a type for each of two switches, and believe it: of another switch they must
-/// not hear there. They skip ours.
+/// The old protocol has a frame type for each of the two maintenance switches. Any other switch
+/// must use the `switched` type, which old brokers skip, or they would take it for maintenance.
 OutFrame switch_frame(const Hint& hint) {
     const bool pushes = hint.subject == "maintenance";
     const bool pops = hint.subject == "pop_maintenance";
@@ -84,7 +84,7 @@ std::vector<OutFrame> frames_of(std::span<const Hint> hints) {
         switch (hint.kind) {
         case HintKind::stored: {
             Hint plain = hint;
-            plain.group = {}; // old brokers know no group here
+            plain.group = {}; // the old protocol has no group in this frame type
             batch.add(plain);
             if (batch.full()) {
                 out.push_back(batch.finish());
