@@ -1,11 +1,11 @@
-// shared/counter.hpp - what a plugin counts about itself.
+// shared/counter.hpp - a counter for plugin metrics.
 #pragma once
 #include <atomic>
 #include <cstdint>
 
 namespace queen::shared {
 
-/// One rising number. @thread any
+/// A counter that only increases. @thread any
 class Counter {
 public:
     void add(std::uint64_t n = 1) noexcept { value_.fetch_add(n, std::memory_order_relaxed); }

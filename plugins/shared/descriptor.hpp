@@ -1,4 +1,4 @@
-// shared/descriptor.hpp - a descriptor that is closed with its owner.
+// shared/descriptor.hpp - owns a file descriptor and closes it on destruction.
 #pragma once
 #include <unistd.h>
 

@@ -62,7 +62,7 @@ void append_names(std::string& out, const plugin::Hint& hint, bool partition) {
     }
 }
 
-/// Takes the parser's events. Level 1 is the text's own object, level 3 an object of `items`.
+/// Handles the parser's events. Level 1 is the top-level object, and level 3 an element of `items`.
 class ReadingBuilder {
 public:
     explicit ReadingBuilder(Reading& out) : out_(out) {}
@@ -74,7 +74,7 @@ public:
         }
         return scalar();
     }
-    // Never called: numbers come as texts.
+    // Never called, because numbers are parsed as strings.
     bool Int(int) { return false; }
     bool Uint(unsigned) { return false; }
     bool Int64(std::int64_t) { return false; }
@@ -159,14 +159,14 @@ private:
         return found == kFields.end() ? Field::other : found->second;
     }
 
-    /// Whether a member that comes now belongs to the text itself, or to an item that is kept.
+    /// Whether the current member belongs to the top-level object or to an item that is kept.
     bool here() const noexcept { return level_ == 1 || (level_ == 3 && in_items_ && keeping_); }
     Item& target() noexcept { return level_ == 1 ? out_.top_ : out_.items_.back(); }
 
     void take(std::string_view text) {
         std::string_view* to = place();
         if (to != nullptr) {
-            // The capacity holds the whole text, so nothing that was stored before moves.
+            // read() reserved room for the whole document, so earlier views stay valid.
             const std::size_t at = out_.texts_.size();
             out_.texts_ += text;
             *to = std::string_view(out_.texts_).substr(at);
@@ -222,12 +222,12 @@ private:
 
 void Reading::clear() {
     *this = Reading();
-    std::string().swap(texts_); // a string that is moved from keeps its target's memory
+    std::string().swap(texts_); // move assignment may keep the string's old buffer
 }
 
 bool Reading::read(std::string_view text) {
     clear();
-    texts_.reserve(text.size()); // a decoded text is never longer than its escapes
+    texts_.reserve(text.size()); // decoding never makes a string longer
     rapidjson::Reader reader;
     rapidjson::MemoryStream stream(text.data(), text.size());
     ReadingBuilder builder(*this);
@@ -247,8 +247,8 @@ bool is_name(std::string_view text) noexcept {
         std::any_of(text.begin(), text.end(), is_control)) {
         return false;
     }
-    // The parser lets a lone surrogate's escape through: three bytes that are no UTF-8. C1 controls
-    // are 0xc2 and a byte below 0xa0.
+    // The parser accepts an escaped lone surrogate, which decodes to three bytes of invalid UTF-8
+    // that start with 0xed. C1 control characters are 0xc2 followed by a byte below 0xa0.
     for (std::size_t i = 0; i + 1 < text.size(); ++i) {
         const auto lead = static_cast<unsigned char>(text[i]);
         const auto next = static_cast<unsigned char>(text[i + 1]);

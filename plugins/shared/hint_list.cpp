@@ -45,7 +45,7 @@ void HintList::clear() {
 }
 
 std::string_view HintList::tenant(std::string_view text) {
-    if (tenants_.empty() || text != last_tenant_) { // most texts are of one tenant
+    if (tenants_.empty() || text != last_tenant_) { // consecutive items usually share a tenant
         tenants_.push_back(tenant_of(text));
         last_tenant_ = text;
     }

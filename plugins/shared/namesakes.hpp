@@ -1,4 +1,4 @@
-// shared/namesakes.hpp - who was told of for sharing a server id with another broker.
+// shared/namesakes.hpp - remembers which duplicate server ids have been logged.
 #pragma once
 #include <cstddef>
 #include <set>
@@ -7,7 +7,7 @@
 
 namespace queen::shared {
 
-/// Instances, each told of once.
+/// The instance ids for which a warning was logged, so that each is reported only once.
 class Namesakes {
 public:
     bool told(std::string_view instance) const { return told_.contains(instance); }

@@ -1,4 +1,4 @@
-// shared/servers.hpp - the other brokers that a mesh has heard of, by id.
+// shared/servers.hpp - the other brokers from which a mesh has received messages, by server id.
 #pragma once
 #include <queen/plugin/types.hpp>
 
@@ -13,17 +13,17 @@
 namespace queen::shared {
 
 inline constexpr std::size_t kMostServers = 1024;
-inline constexpr std::chrono::hours kForgotten{1}; ///< silence after which an id is no dead broker
+inline constexpr std::chrono::hours kForgotten{1}; ///< a broker silent for this long is forgotten
 
-/// `last` of a Server is when it was heard of last.
-/// Invariant: at most kMostServers ids are kept; the one silent for longest goes first.
+/// `Server::last` must be the time of the last message from that broker.
+/// Invariant: at most kMostServers ids are kept. The one that has been silent longest is evicted.
 template <class Server>
 class Servers {
 public:
     using Rows = std::map<std::string, Server, std::less<>>;
     using Row = typename Rows::value_type;
 
-    /// The row of an id that was heard of, and whether it is a new one.
+    /// The result of heard(): the id's row, and whether it was just added.
     struct Heard {
         Row& row;
         bool added;
@@ -44,7 +44,7 @@ public:
     void forget(SteadyTime now) {
         std::erase_if(rows_, [&](const Row& row) { return now - row.second.last > kForgotten; });
     }
-    /// Those heard of within the threshold.
+    /// The number of brokers whose last message is more recent than `threshold`.
     std::size_t alive(SteadyTime now, Nanoseconds threshold) const {
         return static_cast<std::size_t>(
             std::count_if(rows_.begin(), rows_.end(),

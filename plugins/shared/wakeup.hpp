@@ -1,4 +1,4 @@
-// shared/wakeup.hpp - ends the wait of a thread that waits for descriptors.
+// shared/wakeup.hpp - wakes a thread that is waiting on file descriptors.
 #pragma once
 #include "shared/descriptor.hpp"
 
@@ -13,7 +13,7 @@ namespace queen::shared {
 
 class Wakeup {
 public:
-    /// @errors std::system_error when the kernel gives no descriptor
+    /// @errors std::system_error if the eventfd cannot be created
     Wakeup() : event_(eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)) {
         if (!event_) {
             throw std::system_error(errno, std::generic_category(), "eventfd");
@@ -21,10 +21,10 @@ public:
     }
     void wake() noexcept { ///< @thread any
         const std::uint64_t one = 1;
-        // Fails only when the counter is full: then the wait ends anyway.
+        // The write fails only if the counter is full, and then the descriptor is readable already.
         static_cast<void>(write(event_.get(), &one, sizeof one));
     }
-    void reset() noexcept { ///< the next wait does not end by what woke this one
+    void reset() noexcept { ///< consumes the wake-up, so that the next wait blocks again
         std::uint64_t count = 0;
         static_cast<void>(read(event_.get(), &count, sizeof count));
     }
