@@ -103,7 +103,7 @@ void Channel::lose(const std::string& why, SteadyTime now) {
         figures_.connects_failed.add();
     }
     figures_.dropped_stale.add(outbox_.set_listened(false));
-    if (told_error_ != why) { // a database that stays away costs one line
+    if (told_error_ != why) { // a repeated error is not logged again
         told_error_ = why;
         log_(plugin::LogLevel::warning, "cannot send or receive hints: " + why);
     }
@@ -130,13 +130,13 @@ void Channel::serve(SteadyTime now) {
     if (!listening_) {
         listening_ = true;
         connected_at_ = now;
-        heartbeat_at_ = now; // whoever is there hears of us at once
+        heartbeat_at_ = now; // announce this broker immediately
         figures_.connected.store(true, std::memory_order_relaxed);
         figures_.reconnects.add(was_connected_ ? 1 : 0);
         was_connected_ = true;
         told_error_.clear();
         log_(plugin::LogLevel::info, "listening to channel " + options_.channel);
-        host_.missed(); // what others said before it is not told to this session
+        host_.missed(); // notifications sent before LISTEN are not delivered to this connection
     }
 }
 
@@ -146,7 +146,7 @@ void Channel::hear(std::string_view payload, int sender, SteadyTime now) {
         return;
     }
     if (reading_.instance() == instance_) {
-        return; // PostgreSQL tells the sender too
+        return; // PostgreSQL also delivers a notification to its sender
     }
     figures_.notifications_received.add();
     bool missed = meet(reading_.server_id(), reading_.instance(), sender, now);
@@ -206,26 +206,28 @@ bool Channel::meet(std::string_view server_id, std::string_view instance, int se
     const bool news = added || now - server.last >= options_.dead_threshold;
     server.last = now;
     ++server.received;
-    // It sends hints only while it knows of others. What it said first may have been said to
-    // nobody in particular; the second thing answers our heartbeat, or comes after it.
+    // A peer sends hints only while it knows of another broker, so it may still be discarding them
+    // after its first notification. Its second one follows our heartbeat. Both therefore report
+    // missed hints.
     const bool missed = news || server.new_here;
     server.new_here = news;
-    if (server.instance != instance) { // a new process of it, or one of two that take turns
+    if (server.instance != instance) { // a restart, or two brokers with the same server id
         if (!server.former.empty() && server.former == instance) {
             tell_of_namesake("two brokers have the server id " + id, instance, sender);
         }
         server.former = std::exchange(server.instance, instance);
     }
     if (news) {
-        heartbeat_at_ = now; // it may not know of us
+        heartbeat_at_ = now; // it may not know this broker yet
         log_(plugin::LogLevel::info, "broker " + id + " is alive");
     }
     return missed;
 }
 
-/// Notifications cannot be made to wait: what one session does not read fills a queue that all of
-/// the database shares. So what is too much is dropped. A payload says what it likes, so the sender
-/// is known by what PostgreSQL says, its session. Who makes a new one begins with a quarter.
+/// Applies the rate limit. Excess hints are dropped and not delayed, because unread notifications
+/// fill a queue that the whole server shares. A payload can claim any id, so the sender is
+/// identified by the backend process id that PostgreSQL reports. A new sender starts with a quarter
+/// of one second's allowance, which limits what it can gain by reconnecting.
 bool Channel::allowed(int sender, std::size_t hints, SteadyTime now) {
     constexpr std::size_t kMostSenders = 1024;
     const auto rate = static_cast<double>(options_.hints_per_second);
@@ -258,8 +260,8 @@ void Channel::look_after(SteadyTime now) {
     }
     const bool listened = listening_ && alive() > 0;
     if (listened != outbox_.listened()) {
-        // Whoever we did not hear may have heard us: when he is back he is told that there was
-        // more.
+        // A peer that seems dead may still be listening. Hints are discarded from now on, so a
+        // `missed` item is sent when a peer returns.
         lost_ = lost_ || !listened;
         figures_.dropped_stale.add(outbox_.set_listened(listened));
     }
@@ -276,7 +278,7 @@ void Channel::send(SteadyTime now) {
     }
     std::size_t hints = 0;
     if (now >= flush_at_ && outbox_.size() > 0) {
-        // The first hint after a rest goes at once, those of the next moments together.
+        // The first hint after a pause is sent immediately, and later ones are batched.
         flush_at_ = now + options_.flush;
         hints = outbox_.take(head_, options_.payload, options_.payloads, payloads);
     }
@@ -307,12 +309,12 @@ void Channel::drain(Nanoseconds most) {
     for (SteadyTime now = clock_.now(); now < end && listening_; now = clock_.now()) {
         flush_at_ = now;
         send(now);
-        // A statement that is not answered may not be done when the session ends.
+        // Wait for the result, because closing the connection could abort a running statement.
         if (session_.state() != Session::State::busy && outbox_.size() == 0) {
             return;
         }
         if (!wait(end - now) && std::exchange(waited, true)) {
-            return; // the first time it may have been a wake
+            return; // the first wait may have ended early because of wake()
         }
         serve(clock_.now());
     }

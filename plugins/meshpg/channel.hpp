@@ -1,11 +1,13 @@
-// meshpg/channel.hpp - all that the mesh over NOTIFY does, one turn at a time. Knows no thread:
-// MeshPg runs it on one, tests by hand.
+// meshpg/channel.hpp - the event loop of the LISTEN/NOTIFY mesh. MeshPg calls turn() from its
+// thread, and tests call it directly.
 //
-//   away -> connecting -> listening (a session that sends and hears) -> away, with a longer wait
+//   closed -> connecting -> listening (one connection both sends and receives)
 //
-// Others are known by what they say. While none was heard within the dead threshold nothing but
-// heartbeats is sent; a broker that hears a new one says its own heartbeat at once, so that both
-// know of each other within one exchange.
+// A failure closes the connection, and the next attempt follows with exponential backoff.
+//
+// Brokers discover each other from their notifications. A broker that has received none within
+// `dead_threshold` sends only heartbeats. When it sees a new broker, it sends a heartbeat
+// immediately, so both know each other after one exchange.
 #pragma once
 #include "options.hpp"
 #include "outbox.hpp"
@@ -35,33 +37,33 @@ using shared::Counter;
 struct Figures {
     Counter notifications_sent, notifications_received;
     Counter hints_sent, hints_received;
-    Counter dropped_full;  ///< hints: too many waited
-    Counter dropped_stale; ///< hints: the session was lost, or nobody else listens any more
+    Counter dropped_full;  ///< hints dropped because the outbox was full
+    Counter dropped_stale; ///< hints dropped because the connection or the last peer was lost
     Counter dropped_flood; ///< hints received beyond hints_per_second
-    Counter bad;           ///< notifications: no JSON object, or without a server id
-    Counter items_skipped; ///< received, of kinds we do not know or with names that cannot be
+    Counter bad;           ///< notifications that are not a JSON object or have no server id
+    Counter items_skipped; ///< received items with an unknown kind or an invalid name
     Counter connects, connects_failed, reconnects;
-    Counter faults; ///< exceptions in the mesh's own thread
+    Counter faults; ///< exceptions in the mesh thread
     std::atomic<bool> connected{false};
 };
 
 /// Locks: servers_mutex_ is a leaf.
-/// @thread its owner's, but for what is tagged
+/// @thread the owner's thread, unless a function says otherwise
 class Channel {
 public:
-    /// @param instance no other broker's; tells our own notifications from others'
+    /// @param instance an id unique to this process, by which it recognizes its own notifications
     Channel(const Options& options, const Clock& clock, plugin::MeshHost& host, const Log& log,
             std::string instance, Session::Connect connect = Session::by_libpq);
     Channel(const Channel&) = delete;
     Channel& operator=(const Channel&) = delete;
 
     void turn(Nanoseconds most);
-    /// Sends what waits: the last thing before close(). Waits for the database's answer to it, for
-    /// `most` at most.
+    /// Sends the pending hints and waits up to `most` for the database to confirm them. Call it
+    /// just before close().
     void drain(Nanoseconds most);
     void close();
-    void fault(const std::string& why);      ///< an exception went through turn()
-    void wake() noexcept { wakeup_.wake(); } ///< ends a turn's wait. @thread any
+    void fault(const std::string& why);      ///< call after turn() has thrown
+    void wake() noexcept { wakeup_.wake(); } ///< interrupts the wait in turn(). @thread any
 
     bool listened() const noexcept { return outbox_.listened(); } ///< @thread any
     /// Whether the connection is open and no statement is running on it.
@@ -70,13 +72,13 @@ public:
     void stats(plugin::Stats& out) const;                        ///< @thread any
     void peers(plugin::Peers& out) const;                        ///< @thread any
     const Figures& figures() const noexcept { return figures_; } ///< @thread any
-    std::size_t alive() const;                                   ///< other brokers. @thread any
+    std::size_t alive() const;                                   ///< live peers. @thread any
 
 private:
     struct Server {
         SteadyTime last;
         std::uint64_t received = 0;
-        bool new_here = false; ///< said one thing since it came
+        bool new_here = false; ///< only one notification since it appeared or returned
         std::string instance, former;
     };
 
@@ -84,7 +86,7 @@ private:
     void lose(const std::string& why, SteadyTime now);
     void serve(SteadyTime now);
     void hear(std::string_view payload, int sender, SteadyTime now);
-    /// @return whether it may have said more than was heard
+    /// Records a notification from another broker. @return whether we may have missed its hints
     bool meet(std::string_view server_id, std::string_view instance, int sender, SteadyTime now);
     void tell_of_namesake(const std::string& who, std::string_view instance, int sender);
     bool allowed(int sender, std::size_t hints, SteadyTime now);
@@ -97,7 +99,7 @@ private:
     const Clock& clock_;
     plugin::MeshHost& host_;
     const Log& log_;
-    const std::string head_; ///< of each payload, up to the first item
+    const std::string head_; ///< the start of every payload, up to the first item
     const std::string instance_;
     Figures figures_;
     shared::Wakeup wakeup_;
@@ -106,20 +108,20 @@ private:
 
     bool was_connected_ = false;
     bool listening_ = false;
-    bool lost_ = false;           ///< hints for others, since they were told so
-    std::uint64_t told_full_ = 0; ///< of dropped_full
+    bool lost_ = false;           ///< hints were dropped since the last `missed` item
+    std::uint64_t told_full_ = 0; ///< the value of dropped_full at the last check
     Nanoseconds retry_;
     SteadyTime retry_at_ = SteadyTime::min();
-    SteadyTime patience_until_ = SteadyTime::max(); ///< while something is asked of the database
+    SteadyTime patience_until_ = SteadyTime::max(); ///< deadline of a running connect or statement
     SteadyTime connected_at_;
     SteadyTime heartbeat_at_ = SteadyTime::max();
-    SteadyTime flush_at_ = SteadyTime::min(); ///< not before
+    SteadyTime flush_at_ = SteadyTime::min(); ///< earliest time of the next flush
     std::string told_error_;
     struct Allowance {
-        double left; ///< hints
+        double left; ///< hints that the sender may still send
         SteadyTime filled;
     };
-    std::map<int, Allowance> allowances_; ///< by the sender's session
+    std::map<int, Allowance> allowances_; ///< by the sender's backend process id
 
     shared::Namesakes namesakes_;
     hint_json::Reading reading_;

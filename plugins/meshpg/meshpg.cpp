@@ -10,14 +10,14 @@
 namespace queen::meshpg {
 namespace {
 
-constexpr std::chrono::milliseconds kLastWords{100}; // for what was said just before the stop
+constexpr std::chrono::milliseconds kLastWords{100}; // time to send pending hints at shutdown
 
 Options checked(Options options) {
     check(options);
     return options;
 }
 
-/// 128 random bits as hex: told apart, not proved.
+/// 128 random bits in hex. The id distinguishes processes but does not authenticate them.
 std::string make_instance() {
     constexpr std::string_view kDigits = "0123456789abcdef";
     std::random_device device;

@@ -1,5 +1,5 @@
-// meshpg/meshpg.hpp - the mesh over LISTEN and NOTIFY, as the broker sees it: a channel on a thread
-// of its own.
+// meshpg/meshpg.hpp - implements the mesh plugin interface over LISTEN/NOTIFY by running a Channel
+// on its own thread.
 #pragma once
 #include "channel.hpp"
 #include "options.hpp"
@@ -12,8 +12,8 @@
 
 namespace queen::meshpg {
 
-/// For brokers that reach the database but not each other. Slower than TCP, and each notification
-/// is a transaction of the database that serves the messages.
+/// For brokers that can reach the database but not each other. It is slower than the TCP mesh, and
+/// each batch of notifications costs a transaction in the database that holds the messages.
 class MeshPg final : public plugin::MeshLink {
 public:
     /// @errors ConfigError

@@ -11,7 +11,7 @@ namespace queen::meshpg {
 using plugin::ConfigError;
 
 void check(const Options& options) {
-    constexpr std::size_t kLongest = 63; // an identifier of PostgreSQL
+    constexpr std::size_t kLongest = 63; // PostgreSQL's limit for an identifier
     const std::string& channel = options.channel;
     const auto plain = [](char c) {
         return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '_';

@@ -13,7 +13,7 @@ using plugin::HintKind;
 std::string_view word_of(HintKind kind) noexcept {
     switch (kind) {
     case HintKind::stored:
-        return {}; // the most frequent, so it goes without saying
+        return {}; // the most frequent kind is the default, which saves space
     case HintKind::moved:
         return "moved";
     case HintKind::configured:
@@ -59,7 +59,7 @@ std::size_t Outbox::publish(std::span<const Hint> hints) {
     for (const Hint& hint : hints) {
         std::string item = item_of(hint);
         const std::lock_guard lock(mutex_);
-        // A switch is told as often as it was set: the last one counts.
+        // Switch changes are not deduplicated, because the last value must arrive last.
         const bool once = hint.kind != HintKind::switched;
         if (!listened() || (once && waiting_.known.contains(item))) {
             continue;
@@ -82,7 +82,7 @@ std::size_t Outbox::publish(std::span<const Hint> hints) {
 }
 
 std::size_t Outbox::set_listened(bool listened) {
-    Batch gone; // freed without the lock
+    Batch gone; // freed after unlocking
     std::size_t lost = 0;
     {
         const std::lock_guard lock(mutex_);

@@ -1,4 +1,4 @@
-// meshpg/outbox.hpp - hints that wait for the next notification: as JSON, each once.
+// meshpg/outbox.hpp - the hints for the next notification, encoded as JSON and deduplicated.
 #pragma once
 #include <queen/plugin/mesh.hpp>
 
@@ -16,40 +16,41 @@
 
 namespace queen::meshpg {
 
-/// Invariant: holds nothing while nobody listens, and never more than `most` hints.
+/// Invariant: it holds at most `most` hints, and none while no peer is listening.
 /// Locks: mutex_ is a leaf, held to append or to swap.
 class Outbox {
 public:
-    /// @param wake called by the thread that left the first hint; holds no lock
+    /// @param wake called, with no lock held, by the thread that adds the first hint of a batch
     Outbox(std::size_t most, std::function<void()> wake);
 
     /// @thread any. One relaxed load.
     bool listened() const noexcept { return listened_.load(std::memory_order_relaxed); }
-    /// @thread any. @return how many were dropped because it is full
+    /// @thread any. @return the number of hints dropped because the outbox is full
     std::size_t publish(std::span<const plugin::Hint> hints);
     std::size_t size() const noexcept { return size_.load(std::memory_order_relaxed); }
 
-    // The mesh's thread.
-    /// When nobody listens any more, what waits is discarded. @return how many
+    // The functions below are for the mesh thread only.
+    /// With `false`, discards the pending hints. @return how many were discarded
     std::size_t set_listened(bool listened);
-    /// Up to `most` payloads of at most `bytes`, each `head` and then items, closed as JSON. Hints
-    /// that do not fit into one are left out. @return how many hints are in them
+    /// Fills `payloads` up to `most` entries of at most `bytes` each. A payload consists of `head`,
+    /// the items and the closing brackets. A hint that is too large for any payload is dropped.
+    /// @return the number of hints in the payloads
     std::size_t take(std::string_view head, std::size_t bytes, std::size_t most,
                      std::vector<std::string>& payloads);
 
 private:
     struct Batch {
-        std::deque<std::string> items;              ///< in the order they came
+        std::deque<std::string> items;              ///< in order of arrival
         std::unordered_set<std::string_view> known; ///< points into items
     };
 
     const std::size_t most_;
     const std::function<void()> wake_;
     std::atomic<bool> listened_{false};
-    std::atomic<std::size_t> size_{0}; ///< of both batches
+    std::atomic<std::size_t> size_{0}; ///< total size of waiting_ and taken_
     std::mutex mutex_;
     Batch waiting_;
-    std::deque<std::string> taken_; ///< the mesh's thread alone
+    std::deque<std::string> taken_; ///< used only by the mesh thread
 };
 
 } // namespace queen::meshpg

@@ -19,7 +19,7 @@ std::string one_line(const char* text) {
     return out;
 }
 
-/// As a literal of an array. Payloads hold neither NUL nor anything but UTF-8.
+/// Formats the strings as a PostgreSQL array literal. They must be valid UTF-8 without NUL.
 std::string array_of(const std::vector<std::string>& texts) {
     std::string out = "{";
     for (const std::string& text : texts) {
@@ -43,7 +43,7 @@ void Session::Closer::operator()(pg_conn* connection) const {
 }
 
 struct Session::Attempt {
-    std::mutex mutex; ///< held while `wake` runs, so that close() is the end of it
+    std::mutex mutex; ///< held while `wake` runs, so that no call outlasts close()
     bool done = false;
     bool abandoned = false;
     std::unique_ptr<pg_conn, Closer> connection;
@@ -51,8 +51,8 @@ struct Session::Attempt {
 };
 
 pg_conn* Session::by_libpq(const std::string& conninfo) {
-    // A time limit that the connection string does not replace keeps threads that were left behind
-    // from staying for good.
+    // The timeout keeps an abandoned thread from running forever. The connection string can
+    // override it.
     constexpr std::array<const char*, 5> kKeys{"connect_timeout", "dbname", "application_name",
                                                "client_encoding", nullptr};
     const std::array<const char*, 5> values{"30", conninfo.c_str(), "queen-meshpg", "UTF8",
@@ -88,7 +88,7 @@ bool Session::open(const std::string& conninfo, const std::string& channel) {
             attempt->wake();
         }
     });
-    attempt_ = begun; // now there is one: making a thread may fail
+    attempt_ = begun; // only now, because creating the thread may throw
     state_ = State::connecting;
     return true;
 }
@@ -126,7 +126,7 @@ bool Session::fail() {
     return false;
 }
 
-/// What the thread has brought, if it is back.
+/// Takes over the connection if the connecting thread has finished, and sends LISTEN.
 bool Session::adopt() {
     {
         const std::lock_guard lock(attempt_->mutex);

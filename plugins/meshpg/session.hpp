@@ -1,9 +1,9 @@
-// meshpg/session.hpp - one session of libpq that never waits: each call does what can be done now.
+// meshpg/session.hpp - a non-blocking libpq connection.
 //
-// To connect may take long, and not only on the network: libpq asks the name service in the call,
-// for one host after the other. So a thread of its own connects, and hands the session over. Who
-// does not want it any more leaves that thread behind; it holds nothing of the mesh, and there is
-// one at most.
+// Even an asynchronous connect can block, because libpq resolves each host name synchronously. A
+// separate thread therefore connects and hands the connection over. close() does not wait for that
+// thread. An abandoned thread holds no reference to the mesh, and open() does not start another
+// until it has finished.
 #pragma once
 #include <cstdint>
 #include <functional>
@@ -21,30 +21,29 @@ class Session {
 public:
     enum class State { closed, connecting, busy, idle };
 
-    /// Returns a connection, good or bad, that the caller frees. May block.
+    /// Returns a connection, possibly a failed one, that the caller must free. May block.
     using Connect = std::function<pg_conn*(const std::string& conninfo)>;
     static pg_conn* by_libpq(const std::string& conninfo);
 
-    /// @param wake called once for each open(), when there is something to advance() to. @thread
-    /// any
+    /// @param wake called from the connecting thread when its attempt ends; call advance() then
     explicit Session(std::function<void()> wake, Connect connect = by_libpq);
     ~Session();
     Session(const Session&) = delete;
     Session& operator=(const Session&) = delete;
 
-    /// Begins to connect, and to listen afterwards.
-    /// @return false when an earlier attempt that was closed has not come back yet
+    /// Starts to connect. LISTEN is sent once the connection is open.
+    /// @return false if an earlier, abandoned attempt is still running
     bool open(const std::string& conninfo, const std::string& channel);
     void close();
     State state() const noexcept { return state_; }
     int socket() const; ///< -1 when closed
     bool wants_write() const noexcept { return wants_write_; }
 
-    /// Something may have happened on the socket. @return false when the session is over; error()
-    /// says why
-    /// @param heard gets each notification and the process id of the session that sent it
+    /// Does the I/O that is possible without blocking.
+    /// @param heard receives each notification and the sender's backend process id
+    /// @return false if the connection is closed; error() gives the reason
     bool advance(const std::function<void(std::string_view payload, int sender)>& heard);
-    /// Only while idle. @return as advance()
+    /// Sends the payloads in one statement. Requires state idle. @return as advance()
     bool notify(const std::string& channel, const std::vector<std::string>& payloads);
     const std::string& error() const noexcept { return error_; }
 
@@ -59,7 +58,7 @@ private:
     };
     const std::function<void()> wake_;
     const Connect connect_;
-    std::shared_ptr<Attempt> attempt_; ///< the last one
+    std::shared_ptr<Attempt> attempt_; ///< the latest attempt
     std::thread connecting_;
     std::unique_ptr<pg_conn, Closer> connection_;
     std::string channel_;
