@@ -9,7 +9,7 @@ using plugin::Pick;
 using plugin::ReadyState;
 using plugin::VerdictKind;
 
-/// What a take offered. Token n is the n-th name, so that verdicts need no search.
+/// The names that a take offered. A token is an index into `names`, so verdicts need no search.
 struct SqlScan::OfferedNames final : plugin::Cookie {
     struct Name {
         std::string partition;
@@ -75,7 +75,7 @@ plugin::Selection SqlScan::take(const plugin::Take& take, plugin::Names& out) {
         offered->names.push_back({std::move(partition)});
         return more && room();
     };
-    // First what the group knows of: it has waited longest.
+    // Names to offer again go first, because they have waited longest.
     bool more = room();
     std::size_t kept = 0;
     for (Again& again : group.again) {
@@ -132,8 +132,8 @@ void SqlScan::settle(const plugin::Scope& scope, std::unique_ptr<plugin::Cookie>
     if (group == nullptr) {
         return;
     }
-    // Who was served goes behind those who still wait: a partition with a huge backlog must not be
-    // the first of every claim (K12).
+    // Served partitions go behind those that are still waiting. Otherwise a partition with a large
+    // backlog would be first in every claim and starve the others.
     std::vector<const plugin::Verdict*> served;
     for (const plugin::Verdict& verdict : verdicts) {
         if (verdict.token >= offered->names.size()) {
@@ -141,7 +141,7 @@ void SqlScan::settle(const plugin::Scope& scope, std::unique_ptr<plugin::Cookie>
         }
         auto& name = offered->names[verdict.token];
         if (name.partition != verdict.partition || std::exchange(name.settled, true)) {
-            continue; // a partition that the store found itself
+            continue; // a partition that a scan found, or a repeated verdict
         }
         switch (verdict.kind) {
         case VerdictKind::empty:
@@ -177,7 +177,7 @@ void SqlScan::mark(const plugin::Queue& queue, std::string_view group, plugin::O
     const std::lock_guard lock(mutex_);
     Hints& hints = hints_of(queue);
     if (group.empty()) {
-        // Of a batch larger than the ring only the last names would stay.
+        // If the batch is larger than the ring, only its last names would be kept.
         for (const plugin::Mark& mark : marks.last(std::min(marks.size(), options_.hints))) {
             hint(hints, mark.partition);
         }
@@ -248,7 +248,7 @@ void SqlScan::stats(plugin::Stats& out) {
     out.add("queues_evicted_total", static_cast<double>(evicted_));
 }
 
-// ---- below, mutex_ is held ----------------------------------------------------------------------
+// ---- the functions below require mutex_ ---------------------------------------------------------
 
 SqlScan::Hints& SqlScan::hints_of(const plugin::Queue& queue) {
     if (const auto found = queues_.find(queue.key); found != queues_.end()) {
@@ -325,7 +325,7 @@ void SqlScan::hint(Hints& hints, std::string_view partition) {
         return known.hash == hash && known.partition == partition;
     });
     if (same != hints.ring.end()) {
-        // To the end, whole: every group sees it once more.
+        // Move the hint to the end with a new sequence number, so that every group sees it again.
         std::rotate(same, same + 1, hints.ring.end());
         hints.ring.back().sequence = ++sequence_;
         return;
@@ -348,14 +348,14 @@ void SqlScan::offer_again(Group& group, std::string_view partition, const Uuid& 
         }
     }
     if (group.again.size() >= options_.hints || again_count_ >= kMostAgain) {
-        return; // a scan finds it
+        return; // no room; a scan will find the partition
     }
     group.again.push_back({std::string(partition), id, due});
     ++again_count_;
 }
 
-/// True for a partition that the group waits for and whose release will be told: offering it
-/// before is a wasted claim. Without an id the release cannot be matched, so it is offered.
+/// Whether the group is waiting for this partition's lease to end, so that offering it would waste
+/// a claim. A partition with an unknown id is not held back, because released() could not match it.
 bool SqlScan::held_back(const Group* group, std::string_view partition, SteadyTime now) const {
     return group != nullptr &&
            std::any_of(group->again.begin(), group->again.end(), [&](const Again& again) {

@@ -1,12 +1,18 @@
-// plugins/sqlscan - candidates from the store's own scan, sharpened by the partitions that were
-// just pushed to. It keeps no picture of the backlog: SQL does (partitions written lately, ahead of
-// the group's cursor, without a live lease). What it keeps is a short ring of hints per queue, so
-// that a pop woken by a push claims the pushed partition by name instead of scanning for it.
+// plugins/sqlscan - a candidate source that relies on database scans. It does not track the
+// backlog: the scan finds partitions that were written recently, have messages beyond the group's
+// cursor and have no live lease. The plugin keeps only a short ring of hints per queue, which names
+// the partitions of recent pushes. A pop that a push wakes can then claim that partition without a
+// scan.
 //
-// Life of a hint, per group: marked -> unseen -> offered once in a round 0 -> settled. Empty drops
-// it. Not evaluated, or not drained, offers it again at once; leased by someone else, when that
-// lease ends or is released. A later push makes it unseen again. All of it may be lost at any time
-// (ring full, queue evicted): then a scan finds the partition, later by one round.
+// Each group is offered a hint once, in round 0 of a pop. The verdict decides what follows:
+//
+//   empty, or drained            the name is not offered again
+//   not evaluated                it is offered again immediately
+//   delivered, but not drained   it is offered again, after the lease if there is one
+//   leased by another consumer   it is offered again when that lease expires or is released
+//
+// A later push renews the hint for all groups. A hint may be lost at any time, when the ring is
+// full or the queue is evicted. A scan then finds the partition one round later.
 #pragma once
 #include <queen/plugin/candidates.hpp>
 
@@ -25,29 +31,30 @@
 namespace queen::sqlscan {
 
 struct Options {
-    std::size_t hints = 64;    ///< hinted partitions kept per queue, and per group to offer again
-    std::size_t queues = 1024; ///< queues with hints; the one used least lately goes first
-    Nanoseconds scan_every = std::chrono::seconds(1); ///< between scans while hints keep coming
+    std::size_t hints = 64;    ///< limit on hints per queue, and on `again` names per group
+    std::size_t queues = 1024; ///< limit on queues; the least recently used is evicted
+    Nanoseconds scan_every = std::chrono::seconds(1); ///< interval between forced scans
 };
 
-/// Hints only: the store alone decides who gets a lease, so a stale hint costs one empty claim.
+/// Candidates are only hints. The database decides who gets a lease, so a stale hint costs one
+/// empty claim.
 ///
-/// Invariant: at most `queues` queues, of each at most `hints` hints and kMostGroups groups; in all
-/// at most kMostAgain names to offer again. So no choice of names by a client grows memory.
+/// Invariant: there are at most `queues` queues, each with at most `hints` hints and kMostGroups
+/// groups, and at most kMostAgain names to offer again in total. Memory is therefore bounded,
+/// whatever names clients use.
 /// Locks: `mutex_` is a leaf; the host is never called while it is held.
-/// @source LP-2, LP-4, SC-3
 class SqlScan final : public plugin::CandidateSource {
 public:
-    /// `host` is asked to wake pops when a held partition is released; nullptr to ask nobody.
+    /// `host`, which may be null, is used to wake a pop when a leased partition is released.
     SqlScan(Options options, const Clock& clock, plugin::CandidateHost* host = nullptr);
     ~SqlScan() override;
 
-    /// Ready while the group has a hint to look at, else the store must be asked.
-    /// @thread worker, creates nothing
+    /// Returns `ready` if there is a name to offer to the group, and `ask_store` otherwise. It
+    /// creates no state. @thread worker
     plugin::Readiness peek(const plugin::Scope& scope) override;
-    /// Round 0 names the group's hints; without any, and in later rounds, the store scans. It also
-    /// scans after kNamesInARow answers with names, once per `scan_every`: hinted partitions must
-    /// not starve one that nobody hinted at.
+    /// Offers the group's hints in round 0. Requests a scan if there are none, and in later rounds.
+    /// After kNamesInARow selections of names it also requests a scan, at most once per
+    /// `scan_every`, so that hinted partitions cannot starve those without a hint.
     /// @thread worker
     plugin::Selection take(const plugin::Take& take, plugin::Names& out) override;
     /// @thread worker
@@ -61,37 +68,37 @@ public:
                   bool covered) override;
     /// @thread worker
     void forget(std::string_view tenant, std::string_view queue, std::string_view group) override;
-    /// The store is asked each time: there is nothing to look at again. @thread worker
+    /// Lost hints need no recovery, because a pop without hints scans anyway. @thread worker
     bool missed() override { return true; }
     /// @thread any
     void stats(plugin::Stats& out) override;
 
-    /// Answers with names after which a scan is due. Fewer would make a parked consumer scan for
-    /// what it was just told. A guess.
+    /// Consecutive selections of names after which a scan is due. With fewer, a parked pop would
+    /// scan for a partition that it already has a hint for. A guess.
     static constexpr std::uint32_t kNamesInARow = 8;
-    /// Groups remembered per queue; the one that took least lately goes first and sees all hints
-    /// anew when it returns. A guess: few queues have more than a handful.
+    /// Limit on groups per queue. The least recently used group is evicted, and is offered all
+    /// hints again when it returns. A guess: few queues have more than a handful of groups.
     static constexpr std::size_t kMostGroups = 64;
-    /// Names to offer again, over all queues: 20 MB if every name has the full 255 bytes.
+    /// Limit on names to offer again, over all queues: 20 MB if every name has the full 255 bytes.
     static constexpr std::size_t kMostAgain = 65'536;
 
 private:
     struct Hint {
-        std::uint64_t sequence; ///< rises with each mark; hints lie in its order
-        std::size_t hash;       ///< of the name: most of a search needs no more
+        std::uint64_t sequence; ///< increases with each mark; the ring is sorted by it
+        std::size_t hash;       ///< hash of the name, which avoids most string comparisons
         std::string partition;
     };
-    /// A name that a group was offered and that has, or may have, more for it.
+    /// A partition to offer to a group again, because it has or may have more messages.
     struct Again {
         std::string partition;
         Uuid partition_id;
-        SteadyTime due; ///< not offered before: someone's lease runs until then
+        SteadyTime due; ///< not offered before this time, at which its lease expires
     };
     struct Group {
         std::uint64_t seen = 0; ///< sequence of the last hint offered
-        std::uint64_t used = 0; ///< turn of the last use, for eviction
+        std::uint64_t used = 0; ///< value of turn_ at the last use, for eviction
         SteadyTime last_scan{};
-        std::uint32_t names_in_a_row = 0; ///< answers with names since the last scan
+        std::uint32_t names_in_a_row = 0; ///< selections of names since the last scan
         std::vector<Again> again;
     };
     struct TextHash {
@@ -109,7 +116,7 @@ private:
     };
     struct OfferedNames;
 
-    // All below require mutex_.
+    // The functions below require mutex_.
     Hints& hints_of(const plugin::Queue& queue);
     Group& group_of(Hints& hints, std::string_view group);
     void touch(Hints& hints);
@@ -127,7 +134,7 @@ private:
 
     std::mutex mutex_;
     std::unordered_map<std::string, Hints, TextHash, std::equal_to<>> queues_; ///< by queue key
-    std::list<std::string_view> ages_; ///< keys of queues_, least lately used first
+    std::list<std::string_view> ages_; ///< keys of queues_, least recently used first
     std::uint64_t sequence_ = 0;
     std::uint64_t turn_ = 0;
     std::size_t again_count_ = 0;
