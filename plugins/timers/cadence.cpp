@@ -1,4 +1,4 @@
-// When the sweeper looks next: how a cycle ends and how long it sleeps then.
+// Ends a cycle of the sweeper and decides how long to sleep before the next one.
 #include "sweeper.hpp"
 
 #include <algorithm>
@@ -51,13 +51,15 @@ Sweeper::End Sweeper::end_after(TimerOutcome failure) {
     return End::refused;
 }
 
-/// SW-3, and SW-7 for a store that refuses.
+/// The time until the next cycle. With nothing due, the sweeper sleeps until the next timer, but at
+/// most `max_sleep`, because other brokers schedule timers too. After `idle_after` idle cycles,
+/// that limit doubles up to `idle_max_sleep`. Permanent errors back off exponentially.
 Nanoseconds Sweeper::sleep_after(End end) {
     idle_cycles_ = end == End::nothing_due ? idle_cycles_ + 1 : 0;
     refusals_ = end == End::refused ? std::min(refusals_ + 1, 30) : 0;
     switch (end) {
     case End::worked:
-        return options_.min_sleep; // there may be more
+        return options_.min_sleep; // more timers may be due
     case End::nothing_claimed: {
         ++counts_.empty_claims;
         std::uniform_int_distribution<Nanoseconds::rep> between(options_.empty_claim_min.count(),

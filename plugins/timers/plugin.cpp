@@ -1,4 +1,4 @@
-// The only file of this plugin that knows how it is loaded.
+// The plugin's options and entry point. No other file of the plugin depends on how it is loaded.
 #include "sweeper.hpp"
 
 #include <queen/plugin/entry.hpp>

@@ -1,4 +1,4 @@
-// What the sweeper tells: its figures and its log lines.
+// The sweeper's metrics and log lines.
 #include "sweeper.hpp"
 
 #include <utility>
@@ -11,7 +11,7 @@ using plugin::TimerOutcome;
 
 namespace {
 
-/// Backoffs without a lock in the way after which the next is another matter. A guess.
+/// Lock contention is logged again after this many `transient_backoff` periods without it. A guess.
 constexpr int kSameLock = 10;
 
 double seconds(Nanoseconds time) {
@@ -27,7 +27,8 @@ void Sweeper::say(LogLevel level, std::string line) {
     }});
 }
 
-/// One line a cycle and class, and one for an outage or a lock however long it is.
+/// Logs a failure. Permanent and configuration errors are each logged once per cycle. An outage or
+/// lock contention is logged once, however long it lasts.
 void Sweeper::complain(TimerOutcome outcome, std::string_view what, std::string_view error) {
     const std::string line = std::string(what) + " failed: " + std::string(error);
     switch (outcome) {

@@ -31,7 +31,7 @@ Sweeper::Sweeper(Options options, const Clock& clock, TimerHost& host, Log log)
     }
 }
 
-// ---- what comes in ----
+// ---- calls from the host ----
 
 void Sweeper::stop() {
     std::unique_lock lock(mutex_);
@@ -78,7 +78,8 @@ SteadyTime Sweeper::tick(SteadyTime now) {
         broken_ = true;
         throw;
     }
-    // While a cycle runs its end asks for the tick; this one is there in case it came too early.
+    // A running cycle requests the next tick when it ends. This tick is a fallback, in case that
+    // request comes before this call returns or the cycle never ends.
     return running_ ? now + options_.max_sleep : wake_;
 }
 
@@ -92,7 +93,7 @@ void Sweeper::answered(TimerCall call, const TimerAnswer& answer) {
         broken_ = true;
         for (Lane& lane : lanes_) {
             if (answer.batch != 0 && lane.batch == answer.batch) {
-                lane.batch = 0; // the host gives it back
+                lane.batch = 0; // the host releases a batch if answered() throws
             }
         }
         throw;
@@ -110,7 +111,7 @@ void Sweeper::take(TimerCall call, const TimerAnswer& answer) {
     });
     if (lane == lanes_.end()) {
         ++counts_.unknown_answers;
-        if (answer.batch != 0) { // of a cycle that was given up
+        if (answer.batch != 0) { // claimed by an abandoned cycle
             actions_.push_back({[batch = answer.batch](TimerHost& host) {
                 host.release(batch);
                 return true;
@@ -146,15 +147,15 @@ void Sweeper::begin_cycle(SteadyTime now) {
     cycle_ = Cycle{};
     cycle_.began = now;
     cycle_.rows_left = options_.cycle_rows;
-    // Before the probe: see the head of sweeper.hpp.
+    // This must precede the probe, or a timer scheduled during the probe could be missed.
     earliest_.store(SteadyTime::max().time_since_epoch().count());
     probe_ = ask([cap = options_.due_cap](TimerHost& host, TimerCall call) {
         return host.due(call, kAllShards, cap);
     });
 }
 
-/// The end of a cycle of which nothing is heard any more. Its rows come back: the host hands back
-/// what is released.
+/// Abandons a cycle that timed out or threw. No timers are lost, because the host requeues the
+/// unfired timers of a released batch.
 void Sweeper::give_up() {
     ++counts_.given_up;
     say(LogLevel::warning, broken_ ? "a timer cycle failed; starting a new cycle"
@@ -216,7 +217,7 @@ void Sweeper::claim(Lane& lane) {
     lane.step = Step::claiming;
     lane.asked = rows;
     lane.claimed_at = clock_.now();
-    // A tenant has what others leave, and never less than its rows.
+    // Each tenant gets an equal share of the batch, but at least `tenant_rows`.
     const std::uint32_t share = cycle_.tenants == 0 ? 0 : options_.batch / cycle_.tenants;
     lane.call = ask([lease = options_.lease, rows, each = std::max(options_.tenant_rows, share)](
                         TimerHost& host, TimerCall call) {
@@ -233,7 +234,7 @@ void Sweeper::claimed(Lane& lane, const TimerAnswer& answer) {
         end_lane(lane);
         return;
     }
-    if (answer.batch == 0) { // locked by others, or nothing is due
+    if (answer.batch == 0) { // other brokers hold the due timers, or none is left
         cycle_.rows_left += lane.asked;
         end_lane(lane);
         return;
@@ -249,7 +250,8 @@ void Sweeper::claimed(Lane& lane, const TimerAnswer& answer) {
         lane.segments.push_back({tenant, segment.rows, segment.attempts, segment.bytes});
         rows += segment.rows;
     }
-    cycle_.rows_left += lane.asked - std::clamp(rows, 1U, lane.asked); // an end, whatever is said
+    // A batch counts as at least one row, so the cycle ends whatever the host reports.
+    cycle_.rows_left += lane.asked - std::clamp(rows, 1U, lane.asked);
     cycle_.claimed += rows;
     cycle_.tenants = static_cast<std::uint32_t>(tenants.size());
     counts_.rows += rows;
@@ -258,9 +260,10 @@ void Sweeper::claimed(Lane& lane, const TimerAnswer& answer) {
     fire_next(lane);
 }
 
-/// Transactions of up to `fire_bytes`, in the order of the batch. A segment without bytes is one
-/// that could not be packed: together with others it would only fail them too. Nor do tenants pay
-/// for each other where failures are not isolated.
+/// Splits the batch, in order, into transactions of up to `fire_bytes`. A segment of zero bytes
+/// could not be packed and is fired alone, because it would make the others fail. Without
+/// `isolate`, tenants never share a transaction, so that one tenant's failure cannot affect
+/// another.
 void Sweeper::group(Lane& lane) {
     lane.groups.clear();
     std::uint64_t bytes = 0;
@@ -292,7 +295,7 @@ void Sweeper::fire_next(Lane& lane) {
         return;
     }
     if (stopped_) {
-        release(lane); // the host hands back what is left
+        release(lane); // the host requeues the unfired timers
         end_lane(lane);
         return;
     }
@@ -300,8 +303,8 @@ void Sweeper::fire_next(Lane& lane) {
         hand_back(lane, Nanoseconds{0}, "requeued: the cycle ended early");
         return;
     }
-    // Something goes, or fails alone, however long the claim took and whatever was in the way: else
-    // a slow store, or a lock, would keep a batch from ever getting any further.
+    // The time limit applies only once the batch has made progress. Otherwise a slow claim or a
+    // lock could get the same batch requeued forever.
     if (lane.got_on && half_a_lease_since(lane.claimed_at)) {
         hand_back(lane, Nanoseconds{0}, "requeued: half of the lease elapsed");
         return;
@@ -359,8 +362,9 @@ void Sweeper::fired(Lane& lane, const TimerAnswer& answer) {
          counted ? backoff_after(attempts) : options_.transient_backoff, answer.error, counted);
 }
 
-/// A tenant that has so many destinations locked waits with all of its segments: each that is tried
-/// costs the others the time that a fire waits for a lock. @return rows
+/// Counts a lock conflict for the tenant. From kMostLocks on, adds its remaining segments to
+/// `firing`, so that they are requeued untried: each attempt would delay the other tenants by a
+/// lock timeout. @return the number of timers added
 std::uint32_t Sweeper::give_up_on_tenant(Lane& lane) {
     const std::size_t tenant = lane.segments[lane.firing.front()].tenant;
     if (++lane.locks[tenant] < kMostLocks) {
@@ -399,8 +403,8 @@ void Sweeper::count_results(const Lane& lane, const TimerAnswer& answer) {
     }
 }
 
-/// Of several that failed together each goes alone. @return false when it was alone, or is not to
-/// be
+/// Retries the segments of a failed transaction one at a time.
+/// @return false if there was only one segment, or `isolate` is off
 bool Sweeper::isolate(Lane& lane) {
     if (lane.firing.size() < 2 || !options_.isolate) {
         return false;
@@ -436,7 +440,7 @@ void Sweeper::fail(Lane& lane, Segments segments, Nanoseconds backoff, std::stri
 }
 
 void Sweeper::failed(Lane& lane, const TimerAnswer& answer) {
-    if (answer.outcome != TimerOutcome::ok) { // the host tries once more when it is released
+    if (answer.outcome != TimerOutcome::ok) { // the host retries when the batch is released
         count_failure(answer.outcome);
         complain(answer.outcome, "requeuing timers", answer.error);
         if (answer.outcome == TimerOutcome::transient) {
@@ -459,7 +463,8 @@ void Sweeper::failed(Lane& lane, const TimerAnswer& answer) {
     fire_next(lane);
 }
 
-/// What could not be filed is claimed again after its backoff, fails again, and is filed then.
+/// If storing the dead letters fails, the timers are claimed again after their backoff. They then
+/// fail again and are stored at that point.
 void Sweeper::filed(Lane& lane, const TimerAnswer& answer) {
     if (answer.outcome == TimerOutcome::ok) {
         counts_.dead_letters += answer.rows;
@@ -496,7 +501,7 @@ void Sweeper::end_lane(Lane& lane) {
     }
 }
 
-// ---- what goes out ----
+// ---- calls to the host ----
 
 TimerCall Sweeper::ask(std::function<bool(TimerHost&, TimerCall)> call) {
     const TimerCall id = ++last_call_;
@@ -514,7 +519,7 @@ void Sweeper::ask_for_tick() {
 
 void Sweeper::make_calls(std::unique_lock<std::mutex>& lock) {
     if (calling_) {
-        return; // whoever makes them makes ours too
+        return; // the call of make_calls() that is in progress will run our actions too
     }
     calling_ = true;
     caller_ = std::this_thread::get_id();
@@ -532,7 +537,7 @@ void Sweeper::make_calls(std::unique_lock<std::mutex>& lock) {
                 refused(action.call);
             }
         }
-    } catch (...) { // of the host
+    } catch (...) { // thrown by the host
         if (!lock.owns_lock()) {
             lock.lock();
         }
@@ -548,7 +553,7 @@ void Sweeper::calls_made() {
     called_.notify_all();
 }
 
-/// The broker stops and no answer comes.
+/// The host rejected a call because the broker is stopping, so no result will arrive.
 void Sweeper::refused(TimerCall call) {
     if (call == probe_) {
         probe_ = 0;

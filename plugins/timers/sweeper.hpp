@@ -1,35 +1,36 @@
-// plugins/timers - puts messages into the log when their time has come. It keeps no list of timers:
-// the store has it, and every broker's sweeper works on the same one. What makes that safe is the
-// store's claim and the fire, which are transactions; what happens here is when to look, how much
-// to take, and what to do about failures.
+// plugins/timers - delivers scheduled messages when they are due. The timers are stored only in the
+// database, and the sweepers of all brokers work on the same table. That is safe because claiming
+// and firing are transactions. The sweeper decides when to poll, how many timers to claim and how
+// to handle failures.
 //
-// A cycle:
+// A cycle starts with a probe, which counts the due timers. Up to `parallelism` lanes then each
+// claim and fire one batch at a time:
 //
-//   asleep --tick--> probe (due) --nothing--> asleep
+//   asleep --tick--> probe --nothing due--> asleep
 //                      |
-//                      v        each lane, until a claim returns nothing, the rows of a cycle are
-//                    claim <-+  used up, or half a lease is spent
+//                      v        a lane repeats until a claim returns nothing, the cycle's row
+//                    claim <-+  limit is reached, or half of the lease has elapsed
 //                      |     |
 //                      v     |
-//                    fire ---+-- all of the batch is done --> release
-//                      | permanent: one segment at a time
-//                      v permanent, alone
-//                    fail --exhausted--> dead_letter
+//                    fire ---+-- whole batch done --> release
+//                      | permanent error: retry one segment at a time
+//                      v permanent error of a single segment
+//                    fail --attempts exhausted--> dead_letter
 //
-// Who wakes whom: tick() begins a cycle; answered() takes it on; the last lane ends it and asks for
-// the next tick. scheduled() pulls that tick forward. What it says is forgotten when the next cycle
-// begins, before the probe is sent: whatever committed earlier is seen by that probe, whatever
-// comes later is remembered for the end of the cycle. Forgetting it any later would lose timers
-// that were scheduled while the probe was on its way, for up to a sleep (F-39).
+// tick() starts a cycle and answered() advances it. The last lane to finish ends the cycle and
+// requests the next tick. scheduled() brings that tick forward and records the timer's due time.
+// That time is reset at the start of a cycle, before the probe is sent. The probe sees every timer
+// that committed earlier, and later ones are remembered for the end of the cycle. With a later
+// reset, a timer scheduled during the probe could be late by a whole sleep.
 //
-// A failure of the database costs time only: what was claimed is handed back uncounted (F-41). A
-// failure that is a segment's own fault counts for the rows of that segment, and for no others
-// (F-40). Whoever is in the way of a destination, by a lock that he keeps, holds up that
-// destination, and a tenant whose destinations are locked more often than that all of its own;
-// nothing counts.
+// A database outage only causes a delay: the claimed timers are requeued, and no attempt is
+// counted. A permanent error counts an attempt for the timers of the segment that caused it, and
+// for no others. A lock held on a destination delays only that destination and counts no attempt.
+// Once a batch has met kMostLocks such locks in one tenant, that tenant's other segments are
+// requeued too.
 //
-// A cycle whose answer never comes, or could not be dealt with for want of memory, is given up by a
-// tick: its calls are void, and whatever they bring yet is released.
+// If a result never arrives, or handling it throws (for example when memory runs out), a tick
+// abandons the cycle. Late results are ignored, and any batch that they carry is released.
 #pragma once
 #include <queen/plugin/timers.hpp>
 
@@ -51,60 +52,59 @@
 namespace queen::timers {
 
 struct Options {
-    bool enabled = true; ///< else timers wait for another broker
+    bool enabled = true; ///< if false, another broker must fire the timers
     Nanoseconds min_sleep = std::chrono::milliseconds(5);
     Nanoseconds max_sleep = std::chrono::seconds(1);
     Nanoseconds idle_max_sleep = std::chrono::seconds(1); ///< no less than max_sleep
-    std::uint32_t idle_after = 5;                         ///< cycles with nothing near
+    std::uint32_t idle_after = 5;                         ///< idle cycles before the sleep grows
     Nanoseconds empty_claim_min = std::chrono::milliseconds(25);
     Nanoseconds empty_claim_max = std::chrono::milliseconds(200);
     Nanoseconds lease = std::chrono::seconds(30);
-    std::uint32_t batch = 1000;      ///< rows a claim
-    std::uint32_t cycle_rows = 5000; ///< in all lanes together
+    std::uint32_t batch = 1000;      ///< limit on timers per claim
+    std::uint32_t cycle_rows = 5000; ///< limit on timers per cycle, over all lanes
     std::uint32_t due_cap = 2000;
     std::uint64_t fire_bytes = std::uint64_t{8}
-                               << 20; ///< of a transaction; one segment may be more
+                               << 20; ///< Limit per transaction. A single segment may exceed it.
     std::int32_t attempts = 5;
     std::uint32_t parallelism = 1; ///< lanes, 1 to 8
     bool isolate = true;
-    std::uint32_t tenant_rows = 50; ///< rows a tenant has in a claim while others want some
+    std::uint32_t tenant_rows = 50; ///< timers per tenant in a claim, when tenants compete
     Nanoseconds backoff_min = std::chrono::seconds(1);
     Nanoseconds backoff_max = std::chrono::seconds(60);
     Nanoseconds transient_backoff = std::chrono::seconds(1);
-    std::uint64_t seed = 1; ///< of the random sleeps
+    std::uint64_t seed = 1; ///< seed for the random sleeps
 };
 
-/// A state machine without threads of its own: it runs inside the calls it gets.
+/// A state machine without threads of its own. It runs inside the host's calls.
 ///
-/// Invariant: one cycle at a time; each lane has one call under way at most; a batch is released
-/// exactly once, by the lane that claimed it, stopped or not.
-/// Locks: `mutex_` is a leaf; the host is called, and lines are logged, with nothing held. Calls
-/// are queued under the lock and made by whoever finds nobody making them, so that answers that
-/// come inside a call do not nest.
-/// @source SW-1 to SW-9
+/// Invariant: one cycle runs at a time, and each lane has at most one call outstanding. A batch is
+/// released exactly once, by the lane that claimed it, even after stop().
+/// Locks: `mutex_` is a leaf, and is not held while calling the host or logging. Calls are queued
+/// under the lock, and one thread at a time runs the queue. A result that is delivered during a
+/// call therefore causes no nested calls.
 class Sweeper final : public plugin::TimerDriver {
 public:
     using Log = std::function<void(plugin::LogLevel, std::string_view)>;
     Sweeper(Options options, const Clock& clock, plugin::TimerHost& host, Log log);
 
-    /// Returns when no call into the store is being made any more. @thread main, or inside a call
+    /// Waits until no other thread is calling the host. @thread main, or inside a call to the host
     void stop() override;
-    /// Costs one load of an atomic when an earlier time is known. @thread worker
+    /// Costs one atomic load if an earlier due time is already known. @thread worker
     void scheduled(SteadyTime earliest) override;
     void answered(plugin::TimerCall call, const plugin::TimerAnswer& answer) override;
     SteadyTime tick(SteadyTime now) override;
     void stats(plugin::Stats& out) override;
 
-    /// An answer that takes longer is taken for lost: longer than the broker waits, by its
-    /// defaults, for a session and a statement together. If it comes all the same, what it brings
-    /// is released. A guess.
+    /// A call with no result after this time is considered lost. It exceeds the broker's default
+    /// timeouts for a pooled connection and a statement together. If the result still arrives, its
+    /// batch is released. A guess.
     static constexpr Nanoseconds kLostAfter = std::chrono::minutes(2);
-    static constexpr int kMostLocks = 3; ///< of a tenant's that a batch waits for. A guess
+    static constexpr int kMostLocks = 3; ///< lock waits per tenant and batch; a guess
 
 private:
-    using Segments = std::vector<std::uint32_t>; ///< places in a batch
+    using Segments = std::vector<std::uint32_t>; ///< indices of segments in a batch
     struct Segment {
-        std::size_t tenant = 0; ///< its place among the tenants of the batch
+        std::size_t tenant = 0; ///< index among the tenants of the batch
         std::uint32_t rows = 0;
         std::int32_t attempts = 0;
         std::uint64_t bytes = 0;
@@ -113,34 +113,34 @@ private:
     struct Lane {
         Step step = Step::over;
         plugin::TimerCall call = 0;
-        std::uint32_t asked = 0; ///< rows, of the claim under way
+        std::uint32_t asked = 0; ///< timers requested by the running claim
         SteadyTime claimed_at{}; ///< when the claim was sent
         plugin::TimerBatch batch = 0;
         std::vector<Segment> segments;
-        std::deque<Segments> groups;      ///< not fired yet, each a transaction
-        Segments firing;                  ///< under way
-        bool got_on = false;              ///< something of the batch was fired, or failed alone
-        std::map<std::size_t, int> locks; ///< in the way of this batch, by tenant
+        std::deque<Segments> groups;      ///< not yet fired; one transaction per group
+        Segments firing;                  ///< the group that is being fired
+        bool got_on = false;              ///< a group was fired, or has failed for good
+        std::map<std::size_t, int> locks; ///< lock conflicts of this batch, by tenant
     };
     enum class End { nothing_due, worked, nothing_claimed, paused, transient, refused, stopping };
     struct Cycle {
         SteadyTime began{};
-        SteadyTime probed{}; ///< when it was known what is due
+        SteadyTime probed{}; ///< when the probe returned
         Nanoseconds next_in = Nanoseconds::max();
         std::uint32_t rows_left = 0;
         std::uint64_t claimed = 0;
-        std::uint32_t tenants = 0; ///< in the last claim; 0: none yet
-        std::size_t lanes = 0;     ///< that work
+        std::uint32_t tenants = 0; ///< tenants in the last claim; 0 before the first
+        std::size_t lanes = 0;     ///< active lanes
         End end = End::worked;
-        bool cut = false; ///< lanes take nothing new
+        bool cut = false; ///< the cycle is ending early, so lanes start no new work
         bool complained_permanent = false, complained_config = false;
     };
     struct Action {
         std::function<bool(plugin::TimerHost&)> run;
-        plugin::TimerCall call = 0; ///< 0: no call into the store
+        plugin::TimerCall call = 0; ///< 0 if the action is not a database call
     };
 
-    // All below require mutex_.
+    // The functions below require mutex_.
     void begin_cycle(SteadyTime now);
     void take(plugin::TimerCall call, const plugin::TimerAnswer& answer);
     void give_up();
@@ -163,18 +163,18 @@ private:
     void end_lane(Lane& lane);
     void end_cycle(End end);
     void cut_cycle(End end);
-    static End end_after(plugin::TimerOutcome failure); ///< when a cycle cannot go on
+    static End end_after(plugin::TimerOutcome failure); ///< how a failure ends the cycle
     bool half_a_lease_since(SteadyTime start) const;
     Nanoseconds sleep_after(End end);
     void count_failure(plugin::TimerOutcome outcome);
     void complain(plugin::TimerOutcome outcome, std::string_view what, std::string_view error);
     void say(plugin::LogLevel level, std::string line);
     plugin::TimerCall ask(std::function<bool(plugin::TimerHost&, plugin::TimerCall)> call);
-    void ask_for_tick(); ///< at wake_
+    void ask_for_tick(); ///< requests a tick at wake_
     void refused(plugin::TimerCall call);
     Nanoseconds backoff_after(std::int32_t attempts) const;
 
-    /// Makes the calls that are queued, unless somebody does already. Gives the lock back for each.
+    /// Runs the queued actions, unless that is already in progress. Unlocks around each action.
     void make_calls(std::unique_lock<std::mutex>& lock);
     void calls_made();
 
@@ -183,28 +183,28 @@ private:
     plugin::TimerHost& host_;
     const Log log_;
 
-    /// Of timers scheduled since the last cycle began; max(): none.
+    /// The earliest due time of the timers scheduled since the last cycle began; max() if none.
     std::atomic<SteadyTime::rep> earliest_;
 
     std::mutex mutex_;
     std::deque<Action> actions_;
     bool calling_ = false;
     std::thread::id caller_;
-    std::condition_variable called_; ///< with mutex_: nobody makes calls
+    std::condition_variable called_; ///< signalled when calling_ becomes false
     bool stopped_ = false;
-    bool running_ = false; ///< a cycle
-    bool broken_ = false;  ///< by an exception: it cannot go on
-    SteadyTime heard_{};   ///< when it got its last answer
+    bool running_ = false; ///< a cycle is running
+    bool broken_ = false;  ///< an exception interrupted the cycle, which must be abandoned
+    SteadyTime heard_{};   ///< when the cycle began or last received a result
     SteadyTime wake_ = SteadyTime::min();
-    SteadyTime not_before_ = SteadyTime::min(); ///< no schedule wakes earlier
+    SteadyTime not_before_ = SteadyTime::min(); ///< scheduled() cannot move wake_ before this
     Cycle cycle_;
     std::vector<Lane> lanes_;
-    plugin::TimerCall probe_ = 0; ///< under way
+    plugin::TimerCall probe_ = 0; ///< the outstanding probe; 0 if none
     plugin::TimerCall last_call_ = 0;
     std::uint32_t idle_cycles_ = 0;
-    std::int32_t refusals_ = 0; ///< cycles in a row that the store refused for good
-    bool outage_ = false;       ///< the last cycle ended for want of the database
-    SteadyTime contended_at_ = SteadyTime::min(); ///< when a lock was last in the way
+    std::int32_t refusals_ = 0; ///< consecutive cycles that ended with a permanent error
+    bool outage_ = false;       ///< a transient database error was logged and has not cleared
+    SteadyTime contended_at_ = SteadyTime::min(); ///< time of the last lock conflict
     std::minstd_rand random_;
 
     struct Counts {
