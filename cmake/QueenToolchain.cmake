@@ -55,6 +55,9 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
 endif()
 # With precompiled headers, GCC 12 reports false overflows inside std::string concatenation.
 target_compile_options(queen_warnings INTERFACE -Wno-array-bounds -Wno-stringop-overflow -Wno-stringop-overread)
+if(CMAKE_UNITY_BUILD) # GCC takes the files of a unit for headers, which may not use file-local types
+  target_compile_options(queen_warnings INTERFACE $<$<COMPILE_LANGUAGE:CXX>:-Wno-subobject-linkage>)
+endif()
 if(QUEEN_SANITIZE)
   # GCC sees through a sanitizer's checks worse and calls what is initialised uninitialised (its manual says
   # so of -fsanitize). The release build, with the same sources and more optimisation, keeps the warning.

@@ -183,7 +183,7 @@ int main(int argc, char** argv) {
             return 0;
         }
         if (line.version) {
-            std::cout << "queend " << version() << "\n";
+            std::cout << "queend " << queen::app::version() << "\n";
             return 0;
         }
         const int status = getpid() == 1 ? queen::app::run_as_init(argv) : queen::app::run(line);

@@ -49,7 +49,7 @@ using Consume = Query<std::vector<R>(Runs, std::vector<Candidate>, std::vector<L
                                      bool shared, Bytea cached, More...)>;
 
 // The first three differ only in their metrics and priority.
-const Consume<Row> kList{"pop_list", "select * from " QUEEN_CONSUME, {.lane = Lane::pop}};
+const Consume<Row> kPopList{"pop_list", "select * from " QUEEN_CONSUME, {.lane = Lane::pop}};
 const Consume<Row> kPinned{"pop_specific", "select * from " QUEEN_CONSUME, {.lane = Lane::pop}};
 const Consume<Row> kBoth{"ack_and_pop", "select * from " QUEEN_CONSUME, {.lane = Lane::ack}};
 const Consume<BacklogRow, std::vector<bool>> kListWithBacklogs{
@@ -93,7 +93,7 @@ public:
                 read(row->row, row->backlogs.at(0, ClockPair()));
             }
         } else {
-            const Consume<Row>& query = !runs_.empty() ? kBoth : pinned_ ? kPinned : kList;
+            const Consume<Row>& query = !runs_.empty() ? kBoth : pinned_ ? kPinned : kPopList;
             QUEEN_TRY(auto rows, database.run(query(runs_, candidates_, pops_, shared, cached)
                                                   .until(deadline)
                                                   .accepting_unreplicated(auto_ack_)));

@@ -144,7 +144,7 @@ usable(const settings::PluginSettings& plugin, const std::vector<OptionSpec>& ta
         if (const auto seen = first.find(name); seen != first.end()) {
             problems.push_back(problem(value.key_place, plugin.name, name,
                                        "is given twice, first at " +
-                                           pluginhost::to_string(seen->second->key_place)));
+                                           settings::to_string(seen->second->key_place)));
             continue;
         }
         first.emplace(name, &value);
@@ -161,16 +161,9 @@ usable(const settings::PluginSettings& plugin, const std::vector<OptionSpec>& ta
 
 } // namespace
 
-std::string to_string(const settings::Place& place) {
-    if (place.line <= 0) {
-        return place.file;
-    }
-    return place.file + ":" + std::to_string(place.line) + ":" + std::to_string(place.column);
-}
-
 std::string problem(const settings::Place& place, std::string_view plugin, std::string_view option,
                     std::string_view what) {
-    std::string text = pluginhost::to_string(place);
+    std::string text = settings::to_string(place);
     if (!text.empty()) {
         text += ": ";
     }

@@ -57,9 +57,6 @@ tl::expected<OptionValues, settings::Problems>
 check_options(const settings::PluginSettings& plugin, const std::vector<OptionSpec>& table,
               const settings::Environment& environment, const Inherited& inherited);
 
-/// Formats a location as `file:line:column`. The numbers are omitted if it is not in a file.
-std::string to_string(const settings::Place& place);
-
 /// Formats an error message about a plugin. `option` may be empty.
 std::string problem(const settings::Place& place, std::string_view plugin, std::string_view option,
                     std::string_view what);

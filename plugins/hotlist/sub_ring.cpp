@@ -339,7 +339,7 @@ std::size_t SubRing::reseed(std::span<const Local> locals, SteadyTime now, const
         one.first_mark = one.last_news = count(now);
         switch (one.state) {
         case State::idle:
-        case State::in_flight: // its pop may be gone for good (F-6)
+        case State::in_flight: // its pop may never report a verdict
             one.batch = std::max(one.batch, 1u);
             // This applies to delayed queues too, because the messages may already be due.
             one.walked = rules.delay.count() > 0;

@@ -9,7 +9,7 @@
 namespace queen::ctl {
 namespace {
 
-constexpr std::array kAckFlags{
+constexpr std::array kAckOptions{
     Flag{"offset", "N", "Offset of the message. Its transaction id is then optional."},
     Flag{"lease", "ID", "Lease id returned by the pop. If omitted, the lease is not checked."},
     Flag{"group", "NAME", "Consumer group (default: queue mode)."},
@@ -22,7 +22,7 @@ constexpr std::array<std::string_view, 4> kStatuses{"completed", "failed", "retr
 
 } // namespace
 
-constinit const std::span<const Flag> kAckFlags = kAckFlags;
+constinit const std::span<const Flag> kAckFlags = kAckOptions;
 
 Result<Exit> ack(Session& session) {
     const Arguments& arguments = session.arguments;

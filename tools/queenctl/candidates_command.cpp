@@ -19,7 +19,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr std::array kCandidatesFlags{
+constexpr std::array kCandidatesOptions{
     Flag{"watch", "", "Refresh and show rates until Ctrl-C."},
     Flag{"every", "TIME", "Refresh interval for --watch (default: 2s)."},
 };
@@ -273,7 +273,7 @@ void print(std::ostream& out, json::Value root, const std::optional<Look>& befor
 
 } // namespace
 
-constinit const std::span<const Flag> kCandidatesFlags = kCandidatesFlags;
+constinit const std::span<const Flag> kCandidatesFlags = kCandidatesOptions;
 
 Result<Exit> candidates(Session& session) {
     const auto words = session.arguments.expect(0, 0, "");

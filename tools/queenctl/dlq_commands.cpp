@@ -11,7 +11,7 @@ namespace {
 
 constexpr std::size_t kErrorColumns = 60; ///< of an error in the table, without --full
 
-constexpr std::array kDlqListFlags{
+constexpr std::array kDlqListOptions{
     Flag{"group", "NAME", "Filter by consumer group."},
     Flag{"partition", "NAME", "Filter by partition."},
     Flag{"from", "TIME", "Earliest failure time, such as 2026-01-31T12:00:00Z."},
@@ -25,7 +25,7 @@ constexpr std::array kReplay{
     Flag{"partition", "NAME", "Replay into this partition instead."},
     Flag{"to-group", "", "Deliver only to the consumer group that failed."},
 };
-constexpr std::array kDlqDeleteFlags{
+constexpr std::array kDlqDeleteOptions{
     Flag{"offset", "N", "Offset of the message, if several have the transaction id."},
 };
 constexpr std::array kPurge{
@@ -71,9 +71,9 @@ Result<Exit> remove(Session& session, const std::string& target, const Query& qu
 
 } // namespace
 
-constinit const std::span<const Flag> kDlqListFlags = kDlqListFlags;
+constinit const std::span<const Flag> kDlqListFlags = kDlqListOptions;
 constinit const std::span<const Flag> kDlqReplayFlags = kReplay;
-constinit const std::span<const Flag> kDlqDeleteFlags = kDlqDeleteFlags;
+constinit const std::span<const Flag> kDlqDeleteFlags = kDlqDeleteOptions;
 constinit const std::span<const Flag> kDlqPurgeFlags = kPurge;
 
 Result<Exit> dlq_list(Session& session) {

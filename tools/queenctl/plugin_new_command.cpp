@@ -16,7 +16,7 @@ namespace {
 
 namespace fs = std::filesystem;
 
-constexpr std::array kPluginNewFlags{
+constexpr std::array kPluginNewOptions{
     Flag{"kind", "candidates|timers|mesh", "Kind of plugin (default: candidates)."},
     Flag{"language", "c++|c", "Language of the source file (default: c++)."},
 };
@@ -115,7 +115,7 @@ Result<void> validate(const std::string& name) {
 
 } // namespace
 
-const std::span<const Flag> kPluginNewFlags = kPluginNewFlags;
+const std::span<const Flag> kPluginNewFlags = kPluginNewOptions;
 
 Result<Exit> plugin_new(Session& session) {
     if (auto words = session.arguments.expect(1, 1, "NAME"); !words) {
@@ -125,8 +125,8 @@ Result<Exit> plugin_new(Session& session) {
     if (auto valid = validate(name); !valid) {
         return fail(valid.error());
     }
-    const auto kind = choose(session.arguments, kPluginNewFlags[0], kKinds);
-    const auto language = choose(session.arguments, kPluginNewFlags[1], kLanguages);
+    const auto kind = choose(session.arguments, kPluginNewOptions[0], kKinds);
+    const auto language = choose(session.arguments, kPluginNewOptions[1], kLanguages);
     if (!kind || !language) {
         return fail(kind ? language.error() : kind.error());
     }

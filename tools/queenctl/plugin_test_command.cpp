@@ -16,7 +16,7 @@ namespace {
 
 using settings::yaml::Node;
 
-constexpr std::array kPluginTestFlags{
+constexpr std::array kPluginTestOptions{
     Flag{"options", "YAML", "Plugin options, such as 'order: fair, weights: [gold=4]'."},
     Flag{"partitions", "A,B", "Partition names to add to the simulated queue."},
     Flag{"database", "URL", "Scratch database for a plugin that connects to PostgreSQL."},
@@ -96,7 +96,7 @@ void print(std::ostream& out, const Outcome& outcome) {
     out.flush();
 }
 
-std::string to_json(const std::vector<Outcome>& outcomes) {
+std::string report_json(const std::vector<Outcome>& outcomes) {
     std::string text;
     json::Writer writer(text);
     writer.begin_array();
@@ -114,7 +114,7 @@ std::string to_json(const std::vector<Outcome>& outcomes) {
 
 } // namespace
 
-const std::span<const Flag> kPluginTestFlags = kPluginTestFlags;
+const std::span<const Flag> kPluginTestFlags = kPluginTestOptions;
 
 Result<Exit> plugin_test(Session& session) {
     const auto target = read_target(session.arguments);
@@ -148,7 +148,7 @@ Result<Exit> plugin_test(Session& session) {
         }
     }
     if (session.json()) {
-        out << to_json(outcomes) << "\n";
+        out << report_json(outcomes) << "\n";
     } else {
         out << "\n"
             << printable(target->library.stamp->plugin_id) << " passed " << passed << " of "

@@ -13,7 +13,7 @@ using namespace std::chrono_literals;
 
 constexpr std::size_t kDataColumns = 60; ///< of a payload in the table, without --full
 
-constexpr std::array kPopFlags{
+constexpr std::array kPopOptions{
     Flag{"group", "NAME", "Consumer group (default: queue mode)."},
     Flag{"consumer-id", "NAME", "Identifies this consumer to sources such as sticky."},
     Flag{"partition", "NAME", "Pop from this partition only."},
@@ -192,7 +192,7 @@ Result<Exit> acknowledge(Session& session, Client& client, json::Value root) {
 
 } // namespace
 
-constinit const std::span<const Flag> kPopFlags = kPopFlags;
+constinit const std::span<const Flag> kPopFlags = kPopOptions;
 
 Result<Exit> pop(Session& session) {
     const auto request = request_of(session.arguments);

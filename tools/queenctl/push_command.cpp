@@ -16,7 +16,7 @@ constexpr std::chrono::milliseconds kLinger{
     200}; ///< a partial batch waits this long for more lines
 constexpr std::chrono::seconds kProgressEvery{1};
 
-constexpr std::array kPushFlags{
+constexpr std::array kPushOptions{
     Flag{"format", "FORMAT", "lines (default), or csv to send each row as a JSON object."},
     Flag{"delimiter", "CHAR", "CSV delimiter, or the word tab (default: from the header)."},
     Flag{"skip-lines", "N", "Skip the first N lines, such as a title above the CSV header."},
@@ -283,7 +283,7 @@ private:
 
 } // namespace
 
-constinit const std::span<const Flag> kPushFlags = kPushFlags;
+constinit const std::span<const Flag> kPushFlags = kPushOptions;
 
 Result<Exit> push(Session& session) {
     const Arguments& arguments = session.arguments;

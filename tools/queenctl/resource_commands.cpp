@@ -8,15 +8,15 @@
 namespace queen::ctl {
 namespace {
 
-constexpr std::array kPageFlags{
+constexpr std::array kPageOptions{
     Flag{"limit", "N", "Page size, 1 to 10000. Totals always cover all partitions."},
     Flag{"after", "NAME", "List the partitions after this name."},
 };
 
 constexpr std::array kDepth{
     Flag{"group", "NAME", "Consumer group to report on. Use \"\" for queue mode."},
-    kPageFlags[0],
-    kPageFlags[1],
+    kPageOptions[0],
+    kPageOptions[1],
 };
 
 constexpr std::array kOverview{
@@ -68,7 +68,7 @@ Result<Exit> labels(Session& session, const std::string& label) {
 
 } // namespace
 
-constinit const std::span<const Flag> kPageFlags = kPageFlags;
+constinit const std::span<const Flag> kPageFlags = kPageOptions;
 constinit const std::span<const Flag> kDepthFlags = kDepth;
 constinit const std::span<const Flag> kOverviewFlags = kOverview;
 

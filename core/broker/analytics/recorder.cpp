@@ -13,9 +13,9 @@ using namespace store;
 constexpr std::size_t kManyQueues = 1'000;
 constexpr std::chrono::minutes kMinute{1};
 
-const Query<void(Jsonb sample)> kRecord{"analytics_record",
-                                        "select queen.analytics_record_v1($1)",
-                                        {.repeat = Repeat::once, .growth = Growth::data}};
+const Query<void(Jsonb sample)> kAnalyticsRecord{"analytics_record",
+                                                 "select queen.analytics_record_v1($1)",
+                                                 {.repeat = Repeat::once, .growth = Growth::data}};
 
 /// Samples are aligned to the wall clock, so that none spans two minutes and all brokers' sums
 /// cover the same time.
@@ -80,7 +80,7 @@ Task<> AnalyticsRecorder::send(PendingJob::Request request) {
             unsent_.pop_front();
             unsent_bytes_ -= sample.size();
         }
-        QUEEN_AWAIT(const auto stored, database_.run(kRecord(sample)));
+        QUEEN_AWAIT(const auto stored, database_.run(kAnalyticsRecord(sample)));
         if (!stored) {
             const std::lock_guard lock(mutex_);
             unsent_bytes_ += sample.size();

@@ -21,9 +21,9 @@ using ScopedReport = Query<Json(Tenant, Scope)>;
 
 const ScopedReport kStatus{"report_status", "select queen.report_status_v1(" QUEEN_SCOPE ")",
                            kRead};
-const Query<Json(Tenant, Scope, Count limit, Count offset)> kQueues{
+const Query<Json(Tenant, Scope, Count limit, Count offset)> kReportQueues{
     "report_queues", "select queen.report_queues_v1(" QUEEN_SCOPE ", $8, $9)", kRead};
-const Query<Json(Tenant, Name queue, Name after, Count limit)> kQueue{
+const Query<Json(Tenant, Name queue, Name after, Count limit)> kReportQueue{
     "report_queue", "select queen.report_queue_v1($1, $2, $3, $4)", kRead};
 const Query<Json(Tenant, Scope, Text interval)> kPushes{
     "report_pushes",
@@ -50,7 +50,7 @@ const Query<Json(Tenant, Scope, Count limit)> kLiveness{
     "report_liveness", "select queen.report_liveness_v1(" QUEEN_SCOPE ", $8)", kRead};
 const Query<Json()> kPostgres{"report_postgres", "select queen.report_postgres_v1()", kRead};
 
-const Query<bool(std::chrono::milliseconds max_age, std::int64_t max_rows)> kPrune{
+const Query<bool(std::chrono::milliseconds max_age, std::int64_t max_rows)> kAnalyticsPrune{
     "analytics_prune", "select queen.analytics_prune_v1($1, $2)"};
 
 Bound<Json> statement_for(ReportKind kind, Tenant tenant, const ReportQuery& query) {
@@ -60,9 +60,9 @@ Bound<Json> statement_for(ReportKind kind, Tenant tenant, const ReportQuery& que
     case ReportKind::status:
         return kStatus(tenant, scope);
     case ReportKind::queues:
-        return kQueues(tenant, scope, query.limit, query.offset);
+        return kReportQueues(tenant, scope, query.limit, query.offset);
     case ReportKind::queue:
-        return kQueue(tenant, query.queue, query.after, query.limit);
+        return kReportQueue(tenant, query.queue, query.after, query.limit);
     case ReportKind::pushes:
         return kPushes(tenant, scope, query.interval);
     case ReportKind::queue_lag:
@@ -98,7 +98,7 @@ Task<Report> analytics_report(Engine& engine, std::string_view tenant, ReportKin
 
 Task<Result<bool>> prune_analytics(Database& database, std::chrono::milliseconds max_age,
                                    std::int64_t max_rows) {
-    return database.run(kPrune(max_age, max_rows));
+    return database.run(kAnalyticsPrune(max_age, max_rows));
 }
 
 } // namespace queen::broker

@@ -13,7 +13,7 @@ using namespace store;
 /// The first reload comes early, for a broker that could not read the switches at startup.
 constexpr std::chrono::milliseconds kFirstReload{5'000};
 
-const Query<SwitchStates()> kLoad{
+const Query<SwitchStates()> kReadSwitches{
     "read_switches", "select *, queen.kv_enabled_v1() from queen.read_switches_v1()", kRead};
 const Query<void(Text key, bool enabled)> kStore{
     "set_switch", "select queen.set_switch_v1($1, $2)" QUEEN_REPLICATED};
@@ -46,7 +46,7 @@ std::string_view subject_of(SwitchKey key) {
 Task<> Switches::reload(PendingJob::Request request) {
     QUEEN_AWAIT(const auto turn, turn_.lock());
     request.reset();
-    QUEEN_AWAIT(const auto states, database_.run(kLoad()));
+    QUEEN_AWAIT(const auto states, database_.run(kReadSwitches()));
     if (states) {
         apply(*states);
     } else if (!failing_ && options_.log) {

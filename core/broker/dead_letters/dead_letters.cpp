@@ -24,18 +24,18 @@ struct ListRow {
 const Query<std::vector<ListRow>(Tenant, DeadLetterFilter, std::optional<WallTime> after_time,
                                  std::optional<Uuid> after_id, std::int32_t limit,
                                  std::int32_t skip, std::int64_t max_bytes)>
-    kList{"dlq_list",
-          "select total, " QUEEN_DEAD_LETTER_COLUMNS
-          " from queen.log_dlq_list_v1($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11)",
-          kRead};
-const Query<std::optional<DeadLetter>(Tenant, Uuid)> kFind{
+    kDlqList{"dlq_list",
+             "select total, " QUEEN_DEAD_LETTER_COLUMNS
+             " from queen.log_dlq_list_v1($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11)",
+             kRead};
+const Query<std::optional<DeadLetter>(Tenant, Uuid)> kDlqFind{
     "dlq_find", "select " QUEEN_DEAD_LETTER_COLUMNS " from queen.log_dlq_find_v1($1, $2)", kRead};
 const Query<std::optional<DeadLetter>(Tenant, MessageAddress)> kNewest{
     "dlq_newest",
     "select " QUEEN_DEAD_LETTER_COLUMNS " from queen.log_dlq_newest_v1($1, $2, $3, $4)", kRead};
-const Query<std::int64_t(Tenant, MessageAddress)> kDelete{
+const Query<std::int64_t(Tenant, MessageAddress)> kDlqDelete{
     "dlq_delete", "select queen.delete_message_v1($1, $2, $3, $4)" QUEEN_REPLICATED};
-const Query<std::int64_t(Tenant, Text queue, std::optional<std::string> group)> kPurge{
+const Query<std::int64_t(Tenant, Text queue, std::optional<std::string> group)> kDlqPurge{
     "dlq_purge",
     "select queen.purge_dlq_v1($1, $2, $3)" QUEEN_REPLICATED,
     {.limit = StatementClass::maintenance}};
@@ -54,9 +54,9 @@ Task<Report> DeadLetterBrowser::list(std::string_view tenant, const DeadLetterFi
 Task<Report> DeadLetterBrowser::read_page(std::string_view tenant, const DeadLetterFilter& filter,
                                           const Page<DeadLetterKey>& page) {
     QUEEN_TRY(const auto rows,
-              database_.run(kList(tenant, filter, field_of(page.after, &DeadLetterKey::failed_at),
-                                  field_of(page.after, &DeadLetterKey::id), page.limit, page.skip,
-                                  kMaxPageBytes)));
+              database_.run(kDlqList(
+                  tenant, filter, field_of(page.after, &DeadLetterKey::failed_at),
+                  field_of(page.after, &DeadLetterKey::id), page.limit, page.skip, kMaxPageBytes)));
     std::string body;
     json::Writer out(body);
     out.begin_object().key("messages").begin_array();
@@ -79,7 +79,7 @@ Task<Report> DeadLetterBrowser::read_page(std::string_view tenant, const DeadLet
 }
 
 Task<FoundDeadLetter> find_dead_letter(Database& database, std::string_view tenant, Uuid id) {
-    return database.run(kFind(tenant, id));
+    return database.run(kDlqFind(tenant, id));
 }
 
 Task<FoundDeadLetter> newest_dead_letter(Database& database, std::string_view tenant,
@@ -89,13 +89,13 @@ Task<FoundDeadLetter> newest_dead_letter(Database& database, std::string_view te
 
 Task<Result<std::int64_t>> delete_dead_letters(Engine& engine, std::string_view tenant,
                                                const MessageAddress& address) {
-    return engine.database.run(kDelete(tenant, address));
+    return engine.database.run(kDlqDelete(tenant, address));
 }
 
 Task<Result<std::int64_t>> purge_dead_letters(Engine& engine, std::string_view tenant,
                                               std::string_view queue,
                                               const std::optional<std::string>& group) {
-    return engine.database.run(kPurge(tenant, queue, group));
+    return engine.database.run(kDlqPurge(tenant, queue, group));
 }
 
 } // namespace queen::broker

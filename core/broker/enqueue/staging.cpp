@@ -15,7 +15,7 @@ struct Skipped {
     Text queue, partition;
 };
 
-struct StagedRow {
+struct StagedMessageRow {
     std::int64_t id;
     StagingTarget target;
     std::optional<std::string> transaction_id, headers;
@@ -32,13 +32,13 @@ select (select id from queen.log_staged order by id limit 1) is not null,
        pg_relation_size('queen.log_staged') > 0)sql",
                                    {.lane = Lane::push, .repeat = Repeat::once}};
 
-const Query<std::vector<StagedRow>(std::int32_t, std::int64_t, std::vector<Skipped>)> kReadStaged{
-    "staged_read",
-    R"sql(
+const Query<std::vector<StagedMessageRow>(std::int32_t, std::int64_t, std::vector<Skipped>)>
+    kReadStaged{"staged_read",
+                R"sql(
 select id, tenant_id::text, queue, partition, transaction_id, headers, payload, encrypted,
        deduplicates, is_last
 from queen.log_staged_read_v1($1, $2, $3, $4, $5))sql",
-    {.lane = Lane::push, .repeat = Repeat::once}};
+                {.lane = Lane::push, .repeat = Repeat::once}};
 
 const Query<std::vector<AppendRow>(std::vector<SegmentArguments>, std::vector<Tenant>, bool wait,
                                    std::span<const StagedRow>)>
@@ -54,10 +54,10 @@ const Query<StagingBacklog()> kBacklog{
 /// The relay takes turns with flushes and transactions under this name.
 constexpr std::string_view kOwner = "relay";
 
-StagedBatch group_by_partition(std::vector<StagedRow> rows) {
+StagedBatch group_by_partition(std::vector<StagedMessageRow> rows) {
     StagedBatch batch;
     std::map<StagingTarget, std::size_t> places;
-    for (StagedRow& row : rows) {
+    for (StagedMessageRow& row : rows) {
         const auto [place, added] = places.try_emplace(row.target, batch.partitions.size());
         if (added) {
             batch.partitions.push_back({std::move(row.target), row.encrypted, row.deduplicates});

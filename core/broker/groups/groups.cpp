@@ -20,13 +20,13 @@ struct SeekResult {
 /// For statements that may change every cursor of a queue.
 constexpr QueryOptions kWholeQueue{.limit = StatementClass::maintenance};
 
-const Query<Json(Tenant, GroupPage)> kList{
+const Query<Json(Tenant, GroupPage)> kListGroups{
     "list_groups", "select queen.get_consumer_groups_v4($1, $2, $3, $4)", kRead};
 const Query<Json(Tenant, std::int32_t min_lag_seconds, std::int32_t limit)> kLagging{
     "lagging", "select queen.get_lagging_partitions_v1($1, $2, $3)", kRead};
-const Query<Json(Tenant, Text group, Name queue)> kDetail{
+const Query<Json(Tenant, Text group, Name queue)> kGroupDetail{
     "group_detail", "select queen.get_consumer_group_detail_v1($1, $2, $3)", kRead};
-const Query<std::int64_t(Text group, WallTime from, Tenant)> kSubscribe{
+const Query<std::int64_t(Text group, WallTime from, Tenant)> kSubscribeGroup{
     "subscribe_group",
     "select queen.update_consumer_group_subscription_v1($1, $2, $3)" QUEEN_REPLICATED};
 
@@ -43,7 +43,7 @@ select r ->> 'error', (r ->> 'partitionsUpdated')::int8, (r ->> 'partitionId')::
        (r ->> 'waits')::boolean
 from queen.log_seek_partition_v1($1, $2, $3, $4, $5, $6) r)sql" QUEEN_REPLICATED};
 
-const Query<DeletedGroup(Text group, bool subscriptions, Tenant, Name queue)> kDelete{
+const Query<DeletedGroup(Text group, bool subscriptions, Tenant, Name queue)> kDeleteGroup{
     "delete_group", R"sql(
 select (r ->> 'deletedPartitions')::int8, (r ->> 'metadataDeleted')::boolean,
        array(select jsonb_array_elements_text(r -> 'queues'))
@@ -53,7 +53,7 @@ from queen.log_delete_consumer_group_v1($1, $2, $3, $4) r)sql" QUEEN_REPLICATED,
 } // namespace
 
 Task<Report> list_groups(Engine& engine, std::string_view tenant, const GroupPage& page) {
-    return engine.database.run(kList(tenant, page));
+    return engine.database.run(kListGroups(tenant, page));
 }
 
 Task<Report> lagging_partitions(Engine& engine, std::string_view tenant,
@@ -63,7 +63,7 @@ Task<Report> lagging_partitions(Engine& engine, std::string_view tenant,
 
 Task<Report> group_detail(Engine& engine, std::string_view tenant, std::string_view group,
                           const std::optional<std::string>& queue) {
-    return engine.database.run(kDetail(tenant, group, queue));
+    return engine.database.run(kGroupDetail(tenant, group, queue));
 }
 
 Task<Result<std::int64_t>> seek_group(Engine& engine, std::string_view tenant, const Seek& seek) {
@@ -88,7 +88,7 @@ Task<Result<DeletedGroup>> delete_group(Engine& engine, std::string_view tenant,
                                         std::string_view group,
                                         const std::optional<std::string>& queue,
                                         bool subscriptions) {
-    QUEEN_TRY(auto deleted, engine.database.run(kDelete(group, subscriptions, tenant, queue)));
+    QUEEN_TRY(auto deleted, engine.database.run(kDeleteGroup(group, subscriptions, tenant, queue)));
     for (const std::string& name : deleted.queues) {
         announce_cursor_change(engine.pop, engine.announcer,
                                {std::string(tenant), name, std::string(group)});
@@ -98,7 +98,7 @@ Task<Result<DeletedGroup>> delete_group(Engine& engine, std::string_view tenant,
 
 Task<Result<std::int64_t>> set_subscription(Engine& engine, std::string_view tenant,
                                             std::string_view group, WallTime from) {
-    return engine.database.run(kSubscribe(group, from, tenant));
+    return engine.database.run(kSubscribeGroup(group, from, tenant));
 }
 
 } // namespace queen::broker

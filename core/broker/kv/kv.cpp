@@ -38,7 +38,7 @@ const Query<Results(Tenant, Jsonb ops)> kWriteKeys{
     "kv_write", "select queen.kv_apply_v1($1, $2)" QUEEN_REPLICATED, {.lane = Lane::push}};
 const Query<std::string(Tenant, Jsonb ops)> kLocks{
     "kv_locks", "select queen.kv_locks_v1($1, $2)" QUEEN_REPLICATED};
-const Query<std::string(Tenant, Jsonb page, bool include_expired)> kList{
+const Query<std::string(Tenant, Jsonb page, bool include_expired)> kKvList{
     "kv_list", "select queen.kv_list_v1($1, $2, $3)", kRead};
 const Query<std::string(Tenant)> kNamespaces{"kv_namespaces", "select queen.kv_namespaces_v1($1)",
                                              kRead};
@@ -136,7 +136,7 @@ Task<Result<std::string>> KeyValues::locks(std::string_view tenant, std::span<co
 
 Task<Result<std::string>> KeyValues::list(std::string_view tenant, const KvOp& page,
                                           bool include_expired) {
-    return database_.run(kList(tenant, encode_op(page), include_expired));
+    return database_.run(kKvList(tenant, encode_op(page), include_expired));
 }
 
 Task<Result<std::string>> KeyValues::namespaces(std::string_view tenant) {

@@ -73,7 +73,7 @@ struct WatermarkStep {
     bool done;
 };
 
-const Query<std::vector<Retention::Due>(Text list, Retention::Position after, Limit)> kDue{
+const Query<std::vector<Retention::Due>(Text list, Retention::Position after, Limit)> kRetentionDue{
     "retention_due", "select * from queen.log_due_v1($1, $2, $3, $4, $5)", kRead};
 const Query<MessagesStep(Uuid partition, Cutoff, Cutoff completed, Limit)> kDeleteMessages{
     "retention_step", "select deleted, messages, bytes, done, consumed_deleted, consumed_messages, "
@@ -141,8 +141,8 @@ Task<Result<bool>> Retention::work_through(WorkList list, const TaskLease& lease
     while (more && read < cap) {
         QUEEN_CHECK(lease.check());
         const std::size_t limit = std::min(kPageSize, cap - read);
-        QUEEN_TRY(const auto entries, database_.run(kDue(kListNames[index_of(list)], after,
-                                                         static_cast<Limit>(limit))));
+        QUEEN_TRY(const auto entries, database_.run(kRetentionDue(kListNames[index_of(list)], after,
+                                                                  static_cast<Limit>(limit))));
         QUEEN_TRY(const bool page_deleted, process_page(list, entries, lease));
         deleted = deleted || page_deleted;
         read += entries.size();

@@ -22,11 +22,11 @@ struct Claim {
     milliseconds late;
 };
 
-const Query<void(Text task, milliseconds period)> kRegister{
+const Query<void(Text task, milliseconds period)> kTaskRegister{
     "task_register", "select queen.task_register_v1($1, $2)"};
-const Query<std::optional<Claim>(Text task, Text holder, milliseconds lease)> kClaim{
+const Query<std::optional<Claim>(Text task, Text holder, milliseconds lease)> kTaskClaim{
     "task_claim", "select * from queen.task_claim_v1($1, $2, $3)"};
-const Query<void(Text task, std::int64_t fence, bool complete)> kRelease{
+const Query<void(Text task, std::int64_t fence, bool complete)> kTaskRelease{
     "task_release", "select queen.task_release_v1($1, $2, $3)"};
 
 /// Turns an exception into an error, so that the lease is still released.
@@ -95,13 +95,13 @@ Task<> Scheduler::poll(Entry& task, std::stop_token stop) {
 
 Task<Result<void>> Scheduler::run_if_due(Entry& task, std::stop_token stop) {
     if (!task.registered) {
-        QUEEN_CHECK(database_.run(kRegister(task.name, task.period)));
+        QUEEN_CHECK(database_.run(kTaskRegister(task.name, task.period)));
         task.registered = true;
     }
     // The lease is timed from before the claim, so it ends here sooner than in the database.
     const milliseconds length = lease_time(task.period);
     const TaskLease lease(clock_, clock_.now() + length - kMargin, stop);
-    QUEEN_TRY(const auto claim, database_.run(kClaim(task.name, options_.holder, length)));
+    QUEEN_TRY(const auto claim, database_.run(kTaskClaim(task.name, options_.holder, length)));
     if (!claim) {
         co_return {};
     }
@@ -122,7 +122,7 @@ Task<Result<void>> Scheduler::run_if_due(Entry& task, std::stop_token stop) {
     if (!interrupted && !stop.stop_requested()) {
         log_change(task, result);
     }
-    QUEEN_RETURN(database_.run(kRelease(task.name, claim->fence, !interrupted)));
+    QUEEN_RETURN(database_.run(kTaskRelease(task.name, claim->fence, !interrupted)));
 }
 
 void Scheduler::log_change(Entry& task, const Result<void>& result) const {

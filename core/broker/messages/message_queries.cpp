@@ -34,7 +34,7 @@ const Query<std::string(Tenant, Name queue, Name partition, Name name_space, Nam
 const Query<std::vector<SegmentRow>(std::span<const SegmentId>)> kSegments{
     "message_segments", "select * from queen.log_segments_v1($1, $2)", kRead};
 const Query<std::optional<MessageRow>(Tenant, Uuid partition, Bytea hash, std::optional<Offset>)>
-    kFind{"message", "select * from queen.log_message_v1($1, $2, $3, $4)", kRead};
+    kMessage{"message", "select * from queen.log_message_v1($1, $2, $3, $4)", kRead};
 
 auto malformed(std::string_view what) {
     return fail(Errc::internal, "the database returned a malformed " + std::string(what));
@@ -175,7 +175,7 @@ Task<Result<std::optional<FoundMessage>>> find_message(Database& database, std::
                                                        const MessageAddress& address) {
     const TxnHash hash = hash_transaction_id(address.transaction_id);
     QUEEN_TRY(auto row,
-              database.run(kFind(tenant, address.partition_id, hash.view(), address.offset)));
+              database.run(kMessage(tenant, address.partition_id, hash.view(), address.offset)));
     std::optional<FoundMessage> found;
     if (row) {
         const auto document = json::Document::parse(row->partition);

@@ -19,9 +19,9 @@ using Mode = ClaimedPartition::Mode;
 
 /// Returns the positions, from 1, of the partitions that the lease still held.
 const Query<std::vector<std::size_t>(std::vector<Uuid> partitions, Text group, Text lease_id)>
-    kRelease{"release_undelivered",
-             "select queen.log_release_batches_v1($1, $2, $3)",
-             {.lane = Lane::ack}};
+    kReleaseUndelivered{"release_undelivered",
+                        "select queen.log_release_batches_v1($1, $2, $3)",
+                        {.lane = Lane::ack}};
 
 /// After a failure, the lease expires in its own time.
 Task<> release_batches(PopContext& context, std::string tenant, std::string group,
@@ -31,7 +31,8 @@ Task<> release_batches(PopContext& context, std::string tenant, std::string grou
         ids.push_back(batch.partition_id);
         batch.segments.clear();
     }
-    QUEEN_AWAIT(const auto released, context.database.run(kRelease(ids, group, lease_id)));
+    QUEEN_AWAIT(const auto released,
+                context.database.run(kReleaseUndelivered(ids, group, lease_id)));
     for (std::size_t i = 0; released && i < released->size(); ++i) {
         const ClaimedPartition& batch = batches.at((*released)[i] - 1);
         context.activity->pop.given_back.add();

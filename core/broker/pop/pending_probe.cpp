@@ -11,23 +11,23 @@ namespace {
 using namespace store;
 
 constexpr QueryOptions kProbe{.lane = Lane::pop, .repeat = Repeat::once};
-const Query<bool(Text queue, Text group, Tenant)> kQueue{
+const Query<bool(Text queue, Text group, Tenant)> kHasPending{
     "has_pending", "select queen.log_has_pending_v1($1, $2, $3)", kProbe};
 const Query<bool(Text queue, Text group, Tenant)> kRecent{
     "recent_has_pending", "select queen.log_recent_has_pending_v1($1, $2, $3)", kProbe};
 const Query<bool(Text queue, Text partition, Text group, Tenant)> kPartition{
     "partition_has_pending", "select queen.log_partition_has_pending_v1($1, $2, $3, $4)", kProbe};
-const Query<bool(Text ns, Text task, Text group, Tenant)> kLabels{
+const Query<bool(Text ns, Text task, Text group, Tenant)> kDiscoverHasPending{
     "discover_has_pending", "select queen.log_discover_has_pending_v1($1, $2, $3, $4)", kProbe};
 
 Bound<bool> probe_of(const PopRequest& pop, bool recent_only) {
     if (pop.shape == PopRequest::Shape::discovery) {
-        return kLabels(pop.ns, pop.task, pop.group, pop.tenant);
+        return kDiscoverHasPending(pop.ns, pop.task, pop.group, pop.tenant);
     }
     if (pop.shape == PopRequest::Shape::pinned) {
         return kPartition(pop.queue, pop.partition, pop.group, pop.tenant);
     }
-    return (recent_only ? kRecent : kQueue)(pop.queue, pop.group, pop.tenant);
+    return (recent_only ? kRecent : kHasPending)(pop.queue, pop.group, pop.tenant);
 }
 
 /// Names hold no control characters, and those that a shape does not use are empty.

@@ -28,7 +28,7 @@ const Query<std::optional<Uuid>(Tenant, Text source, Text destination, std::int3
     kStart{"start_move", "select queen.start_move_v1($1, $2, $3, $4, $5)"};
 const Query<bool(Uuid, std::int64_t moved, Text status, Text failure)> kUpdate{
     "update_move", "select queen.update_move_v1($1, $2, $3, $4)"};
-const Query<std::vector<Move>(Tenant, Text source)> kList{
+const Query<std::vector<Move>(Tenant, Text source)> kListMoves{
     "list_moves", "select * from queen.list_moves_v1($1, $2)", kRead};
 const Query<std::vector<Move>()> kAdopt{"adopt_moves", "select * from queen.adopt_moves_v1()"};
 
@@ -131,7 +131,7 @@ Task<Result<std::optional<Uuid>>> Moves::start(Move move) {
 }
 
 Task<Result<std::vector<Move>>> Moves::list(std::string_view tenant, std::string_view source) {
-    return engine_.database.run(kList(tenant, source));
+    return engine_.database.run(kListMoves(tenant, source));
 }
 
 Task<Result<void>> Moves::cancel(const Move& move) {

@@ -25,7 +25,7 @@ struct PurgeStep {
 
 const Query<std::optional<Resumed>(Tenant, Text queue, bool paused)> kPause{
     "pause_queue", "select groups from queen.pause_queue_v1($1, $2, $3)" QUEEN_REPLICATED};
-const Query<std::optional<PurgeStep>(Tenant, Text queue, PurgePosition)> kPurge{
+const Query<std::optional<PurgeStep>(Tenant, Text queue, PurgePosition)> kPurgeQueue{
     "purge_queue",
     "select * from queen.purge_queue_step_v1($1, $2, $3, $4)" QUEEN_REPLICATED,
     {.limit = StatementClass::maintenance}};
@@ -58,7 +58,7 @@ Task<Result<std::int64_t>> purge_queue(Engine& engine, std::string_view tenant,
     std::int64_t messages = 0;
     PurgePosition position;
     do {
-        QUEEN_TRY(const auto step, engine.database.run(kPurge(tenant, queue, position)));
+        QUEEN_TRY(const auto step, engine.database.run(kPurgeQueue(tenant, queue, position)));
         if (!step) {
             co_return no_such_queue();
         }

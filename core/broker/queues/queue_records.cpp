@@ -12,20 +12,20 @@ namespace {
 
 using namespace store;
 
-const Query<std::optional<QueueRecord>(Tenant, Text queue)> kRecord{
+const Query<std::optional<QueueRecord>(Tenant, Text queue)> kQueueRecord{
     "queue_record", "select * from queen.queue_record_v1($1, $2)", kRead};
 const Query<std::optional<std::string>(Tenant, Text queue, std::optional<Uuid> id,
                                        std::int64_t version, Jsonb options, Jsonb metadata)>
     kSave{"save_queue_record",
           "select queen.save_queue_record_v1($1, $2, $3, $4, $5, $6)" QUEEN_REPLICATED};
-const Query<std::vector<std::string>(Tenant, QueueFilter)> kNames{
+const Query<std::vector<std::string>(Tenant, QueueFilter)> kQueueNames{
     "queue_names", "select * from queen.queue_names_v1($1, $2, $3, $4, $5)", kRead};
 
 } // namespace
 
 Task<Result<std::optional<QueueRecord>>> read_queue_record(Engine& engine, std::string_view tenant,
                                                            std::string_view queue) {
-    return engine.database.run(kRecord(tenant, queue));
+    return engine.database.run(kQueueRecord(tenant, queue));
 }
 
 Task<Result<bool>> save_queue_record(Engine& engine, std::string_view tenant,
@@ -42,7 +42,7 @@ Task<Result<bool>> save_queue_record(Engine& engine, std::string_view tenant,
 
 Task<Result<std::vector<std::string>>> queue_names(Engine& engine, std::string_view tenant,
                                                    const QueueFilter& filter) {
-    return engine.database.run(kNames(tenant, filter));
+    return engine.database.run(kQueueNames(tenant, filter));
 }
 
 Task<Result<MessageCounts>> count_messages(Engine& engine, std::string_view tenant,

@@ -14,19 +14,19 @@ using Json = std::optional<std::string>;
 
 const Query<std::string(Text queue, Jsonb options, Tenant)> kConfigure{
     "configure_queue", "select queen.configure_queue_v1($1, $2, $3)" QUEEN_REPLICATED};
-const Query<bool(Tenant, Text queue)> kDelete{
+const Query<bool(Tenant, Text queue)> kDeleteQueue{
     "delete_queue",
     "select queen.delete_queue_v1($1, $2)" QUEEN_REPLICATED,
     {.limit = StatementClass::maintenance}};
-const Query<Json(Tenant, Text queue, PartitionPage)> kDetail{
+const Query<Json(Tenant, Text queue, PartitionPage)> kQueueDetail{
     "queue_detail", "select queen.queue_detail_v1($1, $2, $3, $4)", kRead};
 const Query<Json(Text queue, std::optional<std::string> group, Tenant, PartitionPage)> kDepth{
     "queue_depth", "select queen.log_queue_depth_v1($1, $2, $3, $4, $5)", kRead};
 const Query<Json(Tenant, Text queue, PartitionPage)> kSizes{
     "queue_sizes", "select queen.queue_sizes_v1($1, $2, $3, $4)", kRead};
-const Query<Json(Tenant)> kList{"list_queues", "select queen.list_queues_v1($1)", kRead};
-const Query<Json(Tenant, Text label)> kLabels{"list_labels", "select queen.list_labels_v1($1, $2)",
-                                              kRead};
+const Query<Json(Tenant)> kListQueues{"list_queues", "select queen.list_queues_v1($1)", kRead};
+const Query<Json(Tenant, Text label)> kListLabels{"list_labels",
+                                                  "select queen.list_labels_v1($1, $2)", kRead};
 const Query<Json(Tenant)> kOverview{"overview", "select queen.resources_overview_v1($1)", kRead};
 
 /// Extracts the settings that pops use. Returns nullopt if the database rejected the configuration.
@@ -66,7 +66,7 @@ Task<Result<std::string>> configure_queue(Engine& engine, std::string_view tenan
 }
 
 Task<Result<bool>> delete_queue(Engine& engine, std::string_view tenant, std::string_view queue) {
-    QUEEN_TRY(const bool existed, engine.database.run(kDelete(tenant, queue)));
+    QUEEN_TRY(const bool existed, engine.database.run(kDeleteQueue(tenant, queue)));
     if (existed) {
         engine.pop.forget(tenant, queue);
         engine.announcer.forget(tenant, queue, {});
@@ -78,7 +78,7 @@ Task<Result<bool>> delete_queue(Engine& engine, std::string_view tenant, std::st
 
 Task<Report> queue_detail(Engine& engine, std::string_view tenant, std::string_view queue,
                           const PartitionPage& page) {
-    return engine.database.run(kDetail(tenant, queue, page));
+    return engine.database.run(kQueueDetail(tenant, queue, page));
 }
 
 Task<Report> queue_depth(Engine& engine, std::string_view tenant, std::string_view queue,
@@ -92,11 +92,11 @@ Task<Report> queue_sizes(Engine& engine, std::string_view tenant, std::string_vi
 }
 
 Task<Report> list_queues(Engine& engine, std::string_view tenant) {
-    return engine.database.run(kList(tenant));
+    return engine.database.run(kListQueues(tenant));
 }
 
 Task<Report> list_labels(Engine& engine, std::string_view tenant, Label label) {
-    return engine.database.run(kLabels(tenant, label == Label::task ? "task" : "namespace"));
+    return engine.database.run(kListLabels(tenant, label == Label::task ? "task" : "namespace"));
 }
 
 Task<Report> resources_overview(Engine& engine, std::string_view tenant) {

@@ -18,7 +18,7 @@ using Delta = std::vector<Increase>;
 using Counts = std::map<std::string, std::uint64_t>;
 
 // Safe to repeat, because the database ignores a number that it has seen from this process.
-const Query<void(Uuid process, std::int64_t number, Delta)> kAdd{
+const Query<void(Uuid process, std::int64_t number, Delta)> kAddCounts{
     "add_counts", "select queen.add_counts_v1($1, $2, $3, $4)", {.repeat = Repeat::once}};
 
 /// Returns what was counted since `last`, and updates `last`.
@@ -48,7 +48,8 @@ Task<> store_cluster_counts(Database& database, Ticker& ticker, Workers& workers
         }
         bool stored = false;
         if (!unconfirmed.empty()) {
-            QUEEN_AWAIT(const auto added, database.run(kAdd(options.process, number, unconfirmed)));
+            QUEEN_AWAIT(const auto added,
+                        database.run(kAddCounts(options.process, number, unconfirmed)));
             stored = added.has_value();
         }
         if (stored) {

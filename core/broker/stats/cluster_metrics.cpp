@@ -10,7 +10,7 @@ namespace {
 
 constexpr std::int32_t kMaxListed = 500; ///< queues, and groups
 
-const store::Query<std::string(std::int32_t max_listed)> kLoad{
+const store::Query<std::string(std::int32_t max_listed)> kClusterFigures{
     "cluster_figures", "select queen.cluster_figures_v1($1)", store::kRead};
 
 ClusterMetrics::Seconds seconds_of(json::Value value) {
@@ -72,7 +72,7 @@ Task<ClusterMetricsCache::Snapshot> ClusterMetricsCache::get() {
 }
 
 Task<Result<ClusterMetricsCache::Snapshot>> ClusterMetricsCache::load(SteadyTime deadline) {
-    QUEEN_AWAIT(const auto text, database_.run(kLoad(kMaxListed).until(deadline)));
+    QUEEN_AWAIT(const auto text, database_.run(kClusterFigures(kMaxListed).until(deadline)));
     const Snapshot metrics = text ? parse(*text) : nullptr;
     const std::lock_guard lock(mutex_);
     cached_ = metrics;

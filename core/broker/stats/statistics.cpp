@@ -33,9 +33,9 @@ const Query<void(milliseconds took)> kFinish{"stats_refreshed",
 const Query<void()> kCountTimers{"stats_timers",
                                  "select queen.refresh_timer_stats_v1()",
                                  {.limit = StatementClass::maintenance}};
-const Query<std::optional<std::string>(Tenant)> kQueues{
+const Query<std::optional<std::string>(Tenant)> kStatsQueues{
     "stats_queues", "select queen.list_queues_cached_v1($1)", kRead};
-const Query<std::optional<std::string>(Tenant)> kOverview{
+const Query<std::optional<std::string>(Tenant)> kStatsOverview{
     "stats_overview", "select queen.resources_overview_cached_v1($1)", kRead};
 
 } // namespace
@@ -91,11 +91,11 @@ Task<Result<Refreshed>> Statistics::recount(const Run& run) {
 }
 
 Task<Report> cached_queues(Engine& engine, std::string_view tenant) {
-    return engine.database.run(kQueues(tenant));
+    return engine.database.run(kStatsQueues(tenant));
 }
 
 Task<Report> cached_overview(Engine& engine, std::string_view tenant) {
-    return engine.database.run(kOverview(tenant));
+    return engine.database.run(kStatsOverview(tenant));
 }
 
 } // namespace queen::broker

@@ -9,7 +9,7 @@ using namespace store;
 /// No row for an unknown query, and NULL for a result that is too large.
 using Documents = std::vector<std::optional<std::string>>;
 
-const Query<StreamRegistration(Tenant, StreamQuery)> kRegister{
+const Query<StreamRegistration(Tenant, StreamQuery)> kStreamRegister{
     "stream_register",
     "select * from queen.stream_register_v1($1, $2, $3, $4, $5, $6)" QUEEN_REPLICATED,
     {.limit = StatementClass::maintenance}};
@@ -19,7 +19,7 @@ const Query<Documents(Tenant, StateFilter)> kState{
     {.lane = Lane::pop, .repeat = Repeat::once}};
 const Query<Documents(Tenant, StatePartitions)> kPartitions{
     "stream_partitions", "select * from queen.stream_partitions_v1($1, $2, $3, $4, $5)", kRead};
-const Query<Documents(Tenant, StreamClaim)> kClaim{
+const Query<Documents(Tenant, StreamClaim)> kStreamClaim{
     "stream_claim", "select * from queen.stream_claim_v1($1, $2, $3, $4, $5)", {.lane = Lane::pop}};
 
 Task<Result<std::string>> read_document(Database& database, Bound<Documents> statement) {
@@ -38,7 +38,7 @@ Task<Result<std::string>> read_document(Database& database, Bound<Documents> sta
 
 Task<Result<StreamRegistration>> register_query(Engine& engine, std::string_view tenant,
                                                 const StreamQuery& query) {
-    return engine.database.run(kRegister(tenant, query));
+    return engine.database.run(kStreamRegister(tenant, query));
 }
 
 Task<Result<std::string>> read_state(Engine& engine, std::string_view tenant,
@@ -53,7 +53,7 @@ Task<Result<std::string>> list_state_partitions(Engine& engine, std::string_view
 
 Task<Result<std::string>> claim_idle_partitions(Engine& engine, std::string_view tenant,
                                                 const StreamClaim& claim) {
-    return read_document(engine.database, kClaim(tenant, claim));
+    return read_document(engine.database, kStreamClaim(tenant, claim));
 }
 
 } // namespace queen::broker

@@ -31,7 +31,7 @@ struct DueRow {
     bool capped;
     microseconds late;
 };
-struct SegmentArguments {
+struct FiredSegment {
     Tenant tenant;
     Text queue, partition;
     std::int32_t count;
@@ -55,18 +55,19 @@ struct FailedRow {
 };
 
 constexpr QueryOptions kWrite{.lane = Lane::push};
-const Query<DueRow(std::int64_t shards, std::int32_t cap)> kDue{
+const Query<DueRow(std::int64_t shards, std::int32_t cap)> kTimersDue{
     "timers_due",
     "select * from queen.log_timers_due_v1($1, $2)",
     {.lane = Lane::push, .repeat = Repeat::once}};
 const Query<std::vector<ClaimedTimer>(std::int64_t shards, milliseconds lease, std::int32_t rows,
                                       std::int32_t rows_per_tenant, std::int64_t bytes)>
-    kClaim{"timers_claim", "select * from queen.log_timers_claim_v1($1, $2, $3, $4, $5)", kWrite};
-const Query<std::vector<FiredRow>(std::vector<SegmentArguments>, std::vector<MemberArguments>)>
-    kFire{"timers_fire",
-          "select status = 'fired', pid from queen.log_timers_fire_v1($1, $2, $3, $4, $5, $6, $7, "
-          "$8, $9)",
-          {.lane = Lane::push, .growth = Growth::data}};
+    kTimersClaim{"timers_claim", "select * from queen.log_timers_claim_v1($1, $2, $3, $4, $5)",
+                 kWrite};
+const Query<std::vector<FiredRow>(std::vector<FiredSegment>, std::vector<MemberArguments>)> kFire{
+    "timers_fire",
+    "select status = 'fired', pid from queen.log_timers_fire_v1($1, $2, $3, $4, $5, $6, $7, "
+    "$8, $9)",
+    {.lane = Lane::push, .growth = Growth::data}};
 const Query<FailedRow(std::vector<TimerClaim>, TimerFiring::Failure)> kFail{
     "timers_fail", "select * from queen.log_timers_fail_v1($1, $2, $3, $4, $5, $6, $7, $8)",
     kWrite};
@@ -118,8 +119,8 @@ bool TimerFiring::due(TimerCall call, TimerShards shards, std::uint32_t cap) {
 }
 
 TimerFiring::Operation TimerFiring::run_due(TimerCall call, TimerShards shards, std::uint32_t cap) {
-    QUEEN_TRY(const DueRow row,
-              services_.database.run(kDue(static_cast<std::int64_t>(shards), to_integer(cap))));
+    QUEEN_TRY(const DueRow row, services_.database.run(kTimersDue(static_cast<std::int64_t>(shards),
+                                                                  to_integer(cap))));
     TimerAnswer answer;
     answer.next_in = row.next_in ? Nanoseconds(*row.next_in) : Nanoseconds::max();
     services_.metrics.due = answer.due = row.due;
@@ -148,9 +149,9 @@ TimerFiring::Operation TimerFiring::run_claim(TimerCall call, TimerShards shards
     const std::uint32_t limit = std::min(max_rows, row_limit_.load());
     const SteadyTime lease_end = services_.clock.now() + lease;
     QUEEN_TRY(auto rows,
-              services_.database.run(
-                  kClaim(static_cast<std::int64_t>(shards), std::chrono::ceil<milliseconds>(lease),
-                         to_integer(limit), to_integer(rows_per_tenant), kBatchBytes)));
+              services_.database.run(kTimersClaim(
+                  static_cast<std::int64_t>(shards), std::chrono::ceil<milliseconds>(lease),
+                  to_integer(limit), to_integer(rows_per_tenant), kBatchBytes)));
     const SteadyTime claimed_at = services_.clock.now();
 
     PackedClaim packed;
@@ -207,7 +208,7 @@ TimerFiring::Operation TimerFiring::run_fire(TimerCall call, Batch& batch, Index
         answer_failure(call, TimerOutcome::paused);
         co_return {};
     }
-    std::vector<SegmentArguments> segments;
+    std::vector<FiredSegment> segments;
     std::vector<MemberArguments> members;
     for (const std::uint32_t index : indexes) {
         const PackedTimers& segment = batch.segments.at(index);

@@ -33,8 +33,8 @@ const Query<std::vector<VerdictRow>(Tenant, std::vector<TimerArguments>, Text pr
            {.lane = Lane::push}};
 const Query<std::optional<WaitingTimer>(Tenant, Text queue, Text key)> kPeek{
     "timers_peek", "select * from queen.log_timers_peek_v2($1, $2, $3)", kRead};
-const Query<std::vector<WaitingTimer>(Tenant, Text queue, Text after, std::int32_t limit)> kList{
-    "timers_list", "select * from queen.log_timers_list_v2($1, $2, $3, $4)", kRead};
+const Query<std::vector<WaitingTimer>(Tenant, Text queue, Text after, std::int32_t limit)>
+    kTimersList{"timers_list", "select * from queen.log_timers_list_v2($1, $2, $3, $4)", kRead};
 const Query<std::vector<WaitingTimer>(Tenant, Text queue, std::optional<WallTime> due, Text key,
                                       std::int32_t limit)>
     kListByDue{"timers_by_due", "select * from queen.log_timers_by_due_v1($1, $2, $3, $4, $5)",
@@ -195,7 +195,7 @@ Task<Result<TimerPage>> Timers::list(std::string_view tenant, std::string_view q
     if (after.by_due) {
         QUEEN_TRY(page.rows, database_.run(kListByDue(tenant, queue, after.due, after.key, limit)));
     } else {
-        QUEEN_TRY(page.rows, database_.run(kList(tenant, queue, after.key, limit)));
+        QUEEN_TRY(page.rows, database_.run(kTimersList(tenant, queue, after.key, limit)));
     }
     page.truncated = std::ssize(page.rows) > limit; // the function returns one extra row
     if (page.truncated) {

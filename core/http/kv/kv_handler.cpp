@@ -180,7 +180,7 @@ constexpr Route kKvRoutes[] = {
 namespace queen::http {
 
 std::span<const Route> kv_routes() {
-    return kv::kRoutes;
+    return kv::kKvRoutes;
 }
 
 } // namespace queen::http

@@ -14,7 +14,7 @@
 namespace queen::http {
 namespace {
 
-using Shape = broker::PopRequest::Shape;
+using PopShape = broker::PopRequest::Shape;
 
 Reply rejection_reply(std::string_view reason) {
     return json_reply(R"({"success":false,"error":)" + json::quoted(reason) +
@@ -34,7 +34,7 @@ void warn_of_subscription(Call& call) {
     }
 }
 
-template <Shape shape>
+template <PopShape shape>
 Response pop(Call& call) {
     const PopTarget target{shape, call.tenant(), call.parameter("queue"),
                            call.parameter("partition")};
@@ -74,9 +74,9 @@ constexpr Route pop_route(std::string_view pattern, Handle handle) {
 }
 
 constexpr Route kPopRoutes[] = {
-    pop_route("/api/v1/pop/queue/:queue", pop<Shape::wildcard>),
-    pop_route("/api/v1/pop/queue/:queue/partition/:partition", pop<Shape::pinned>),
-    pop_route("/api/v1/pop", pop<Shape::discovery>),
+    pop_route("/api/v1/pop/queue/:queue", pop<PopShape::wildcard>),
+    pop_route("/api/v1/pop/queue/:queue/partition/:partition", pop<PopShape::pinned>),
+    pop_route("/api/v1/pop", pop<PopShape::discovery>),
 };
 
 } // namespace

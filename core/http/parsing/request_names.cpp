@@ -5,7 +5,7 @@
 namespace queen::http {
 namespace {
 
-Result<std::string> checked(std::string_view field, std::string_view text) {
+Result<std::string> valid_name(std::string_view field, std::string_view text) {
     if (auto ok = check_name(field, text); !ok) {
         return fail(ok.error());
     }
@@ -15,19 +15,19 @@ Result<std::string> checked(std::string_view field, std::string_view text) {
 } // namespace
 
 Result<std::string> read_queue(std::string_view text) {
-    return checked("queue", text);
+    return valid_name("queue", text);
 }
 
 Result<std::string> read_partition(std::string_view text) {
-    return text.empty() ? std::string(kDefaultPartition) : checked("partition", text);
+    return text.empty() ? std::string(kDefaultPartition) : valid_name("partition", text);
 }
 
 Result<std::string> read_group(std::string_view text) {
-    return text.empty() ? std::string(kQueueModeGroup) : checked("consumerGroup", text);
+    return text.empty() ? std::string(kQueueModeGroup) : valid_name("consumerGroup", text);
 }
 
 Result<std::string> read_label(std::string_view field, std::string_view text) {
-    return text.empty() ? std::string() : checked(field, text);
+    return text.empty() ? std::string() : valid_name(field, text);
 }
 
 Result<void> check_fit(std::string_view tenant, std::string_view queue, std::string_view group,

@@ -10,12 +10,12 @@
 namespace queen::http {
 namespace {
 
-constexpr std::size_t kMaxBytes = 1024; // a guess that leaves room for all options of a queue
+constexpr std::size_t kMaxAuditBytes = 1024; // a guess that leaves room for all options of a queue
 
 /// A JSON string, with escapes also for the characters that JSON would allow to change the display.
 std::string quote(std::string_view text) {
-    const std::string quoted = json::quoted(std::string(text.substr(0, kMaxBytes)) +
-                                            (text.size() > kMaxBytes ? "..." : ""));
+    const std::string quoted = json::quoted(std::string(text.substr(0, kMaxAuditBytes)) +
+                                            (text.size() > kMaxAuditBytes ? "..." : ""));
     std::string out;
     for (std::string_view rest = quoted; !rest.empty();) {
         const auto character = rest.substr(0, std::max<std::size_t>(utf8_length(rest), 1));

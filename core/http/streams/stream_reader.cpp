@@ -18,8 +18,8 @@ namespace {
 constexpr std::size_t kMaxStateKeyBytes = 2600;
 constexpr std::size_t kMaxElements = kMaxPushItems;
 /// Partitions in one claim or one page.
-constexpr std::int32_t kMaxPartitions = 1000;
-constexpr std::int32_t kMaxLeaseSeconds = 604800;
+constexpr std::int32_t kMaxStreamPartitions = 1000;
+constexpr std::int32_t kMaxClaimSeconds = 604800;
 
 /// Unlike names, keys may contain control characters: the clients use them as separators.
 Result<std::string> read_state_key(const std::string& name, BodyValue field) {
@@ -160,8 +160,8 @@ Result<broker::StatePartitions> read_state_partitions(std::string_view body) {
         page.after = root.uuid("after");
     }
     constexpr auto kAny = std::numeric_limits<std::int32_t>::max();
-    page.limit =
-        std::clamp(read_cycle_count(root, "limit", kMaxPartitions, kAny), 1, kMaxPartitions);
+    page.limit = std::clamp(read_cycle_count(root, "limit", kMaxStreamPartitions, kAny), 1,
+                            kMaxStreamPartitions);
     page.untouched = std::chrono::milliseconds(read_cycle_count(root, "untouched_for_ms", 0, kAny));
     return root.finish(page);
 }
@@ -172,7 +172,7 @@ Result<broker::StreamClaim> read_stream_claim(std::string_view body) {
     if (!root["partition_ids"].given()) {
         root.reject("partition_ids is required");
     }
-    root.each("partition_ids", kMaxPartitions, [&](BodyValue element) -> Result<void> {
+    root.each("partition_ids", kMaxStreamPartitions, [&](BodyValue element) -> Result<void> {
         const auto id = parse_uuid(element.text());
         if (!id) {
             return fail(Errc::invalid_argument, "a partition id must be a UUID");
@@ -181,7 +181,7 @@ Result<broker::StreamClaim> read_stream_claim(std::string_view body) {
         return {};
     });
     claim.group = read_consumer_group(root);
-    claim.lease_seconds = read_cycle_count(root, "lease_seconds", 0, kMaxLeaseSeconds);
+    claim.lease_seconds = read_cycle_count(root, "lease_seconds", 0, kMaxClaimSeconds);
     return root.finish(std::move(claim));
 }
 

@@ -126,7 +126,7 @@ broken_schedule(settles_what_another_pop_has sub_ring.cpp
   "if (one.state != State::in_flight) {"
   HotListSchedule.Hl8_NorWhatAnotherPopHasCheckedOutSince)
 broken_schedule(leaves_the_stranded sub_ring.cpp
-  "        case State::in_flight: // its pop may be gone for good (F-6)
+  "        case State::in_flight: // its pop may never report a verdict
 "
   ""
   HotListSchedule.F6_WhatNobodySettlesIsOfferedAgainByTheFloor)
@@ -259,7 +259,7 @@ broken_schedules(no_tick_is_asked_for hotlist.cpp
   "host.tick_at(*tick);" ""
   SleepersAreToldOfAllThatBecomesReady)
 broken_schedules(the_stranded_stay sub_ring.cpp
-  "        case State::in_flight: // its pop may be gone for good (F-6)
+  "        case State::in_flight: // its pop may never report a verdict
 "
   ""
   NothingStaysUnreachablePastOneFloor)
@@ -283,7 +283,7 @@ broken_schedules(no_queue_is_swept hotlist.cpp
 
 queen_broken_copy(hotlist_leaves_the_stranded_to_the_threads TEST_OBJECTS queen_schedule_stress
   SOURCE plugins/hotlist/sub_ring.cpp
-  FROM "        case State::in_flight: // its pop may be gone for good (F-6)
+  FROM "        case State::in_flight: // its pop may never report a verdict
 "
   TO ""
   FAILS HotListStress.EverythingIsDeliveredOnceWithThreadsThatDie

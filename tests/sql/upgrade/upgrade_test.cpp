@@ -3,8 +3,7 @@
 #include "harness/api.hpp"
 #include "harness/broker_process.hpp"
 #include "harness/temp_directory.hpp"
-#include "sql/schema/describe.hpp"
-#include "sql/sql_fixture.hpp"
+#include "sql/upgrade/restored_dump.hpp"
 #include "store/schema/installer.hpp"
 #include "support/postgres.hpp"
 #include "support/sql_files.hpp"
@@ -35,22 +34,6 @@ constexpr const char* kPartitionA = "357ff118-0340-43dd-afb8-49aa3833e9c0"; ///<
 constexpr const char* kPartitionB = "d95985f5-c35e-4cca-aabe-056ec2fe5afb"; ///< orders: b1
 constexpr const char* kAuditLease = "01a22a08-e17a-7152-b5d4-0837970db95c"; ///< of b, by audit
 
-std::string text_of(const std::string& file) {
-    return file_text(QUEEN_SOURCE_DIR "/tests/sql/upgrade/" + file);
-}
-
-/// Everything a broker relies on, but for the order of columns, which follows history.
-std::string schema(SqlSession& session) {
-    return describe_schema(session, true) + session.one(R"sql(
-        select string_agg(x, e'\n' order by x) from (
-            select concat_ws(' ', p.oid::regprocedure, pg_get_function_arguments(p.oid),
-                             pg_get_function_result(p.oid), md5(p.prosrc), p.provolatile, p.proconfig)
-            from pg_proc p where p.pronamespace = 'queen'::regnamespace
-            union all select k.conname from pg_constraint k
-            where k.connamespace = 'queen'::regnamespace
-            union all select obj_description('queen'::regnamespace, 'pg_namespace')) t (x))sql");
-}
-
 /// Runs at the end of the scope, however that is left.
 class Finally {
 public:
@@ -61,31 +44,6 @@ public:
 
 private:
     std::function<void()> run_;
-};
-
-/// A database restored from the dump of a release.
-class RestoredDump : public testing::Test {
-protected:
-    explicit RestoredDump(const std::string& dump)
-        : database(server().create_database()), sql(server().conninfo(database)) {
-        sql.script(file_text(QUEEN_DUMP_DIR "/" + dump));
-        sql.script("reset all");
-    }
-    static TestPostgres& server() {
-        static TestPostgres postgres(
-            std::map<std::string, std::string>{{"max_connections", "160"}});
-        return postgres;
-    }
-    /// The schema as it is made on an empty database.
-    static std::string fresh_schema() {
-        const auto name = server().create_database();
-        EXPECT_TRUE(store::Installer(server().conninfo(name)).run());
-        SqlSession session(server().conninfo(name));
-        return schema(session);
-    }
-
-    const std::string database;
-    SqlSession sql;
 };
 
 class Upgrade : public RestoredDump {

@@ -2,7 +2,7 @@
 #include "tools/queenctl/command_line.hpp"
 #include "tools/queenctl/scripted_server.hpp"
 
-namespace queen::ctl {
+namespace queen::ctl::testing {
 
 /// Runs a command line against the server.
 inline Outcome at(const ScriptedServer& server, std::vector<std::string> words,
@@ -11,4 +11,4 @@ inline Outcome at(const ScriptedServer& server, std::vector<std::string> words,
     return command_line(words, input);
 }
 
-} // namespace queen::ctl
+} // namespace queen::ctl::testing

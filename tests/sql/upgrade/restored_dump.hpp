@@ -1,0 +1,51 @@
+// The fixture of the upgrade tests.
+#pragma once
+#include "sql/schema/describe.hpp"
+#include "sql/sql_fixture.hpp"
+#include "store/schema/installer.hpp"
+#include "support/postgres.hpp"
+
+namespace queen::test {
+
+inline std::string text_of(const std::string& file) {
+    return file_text(QUEEN_SOURCE_DIR "/tests/sql/upgrade/" + file);
+}
+
+/// Everything a broker relies on, but for the order of columns, which follows history.
+inline std::string schema(SqlSession& session) {
+    return describe_schema(session, true) + session.one(R"sql(
+        select string_agg(x, e'\n' order by x) from (
+            select concat_ws(' ', p.oid::regprocedure, pg_get_function_arguments(p.oid),
+                             pg_get_function_result(p.oid), md5(p.prosrc), p.provolatile, p.proconfig)
+            from pg_proc p where p.pronamespace = 'queen'::regnamespace
+            union all select k.conname from pg_constraint k
+            where k.connamespace = 'queen'::regnamespace
+            union all select obj_description('queen'::regnamespace, 'pg_namespace')) t (x))sql");
+}
+
+/// A database restored from the dump of a release.
+class RestoredDump : public testing::Test {
+protected:
+    explicit RestoredDump(const std::string& dump)
+        : database(server().create_database()), sql(server().conninfo(database)) {
+        sql.script(file_text(QUEEN_DUMP_DIR "/" + dump));
+        sql.script("reset all");
+    }
+    static TestPostgres& server() {
+        static TestPostgres postgres(
+            std::map<std::string, std::string>{{"max_connections", "160"}});
+        return postgres;
+    }
+    /// The schema as it is made on an empty database.
+    static std::string fresh_schema() {
+        const auto name = server().create_database();
+        EXPECT_TRUE(store::Installer(server().conninfo(name)).run());
+        SqlSession session(server().conninfo(name));
+        return schema(session);
+    }
+
+    const std::string database;
+    SqlSession sql;
+};
+
+} // namespace queen::test
