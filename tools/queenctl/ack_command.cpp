@@ -13,12 +13,13 @@ constexpr std::array kAckOptions{
     Flag{"offset", "N", "Offset of the message. Its transaction id is then optional."},
     Flag{"lease", "ID", "Lease id returned by the pop. If omitted, the lease is not checked."},
     Flag{"group", "NAME", "Consumer group (default: queue mode)."},
-    Flag{"status", "WORD", "completed (the default), failed, retry or dlq."},
-    Flag{"delay", "TIME", "Delay before the redelivery, with --status failed or retry."},
+    Flag{"status", "WORD", "completed (the default), failed, retry, dlq or postponed."},
+    Flag{"delay", "TIME", "Delay before the redelivery, with --status failed, retry or postponed."},
     Flag{"error", "TEXT", "Reason for the failure, stored with the dead letter."},
 };
 
-constexpr std::array<std::string_view, 4> kStatuses{"completed", "failed", "retry", "dlq"};
+constexpr std::array<std::string_view, 5> kStatuses{"completed", "failed", "retry", "dlq",
+                                                    "postponed"};
 
 } // namespace
 
@@ -39,10 +40,10 @@ Result<Exit> ack(Session& session) {
     const std::string status = arguments.text("status", "completed");
     if (std::find(kStatuses.begin(), kStatuses.end(), status) == kStatuses.end()) {
         return fail(Errc::invalid_argument,
-                    "--status " + status + ": must be completed, failed, retry or dlq");
+                    "--status " + status + ": must be completed, failed, retry, dlq or postponed");
     }
-    if (*delay && status != "failed" && status != "retry") {
-        return fail(Errc::invalid_argument, "--delay needs --status failed or retry");
+    if (*delay && (status == "completed" || status == "dlq")) {
+        return fail(Errc::invalid_argument, "--delay needs --status failed, retry or postponed");
     }
     std::string body;
     json::Writer out(body);

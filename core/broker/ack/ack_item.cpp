@@ -5,8 +5,8 @@
 namespace queen::broker {
 
 std::string_view name_of(AckStatus status) {
-    constexpr std::array<std::string_view, 5> kNames{"completed", "failed", "retry", "dlq",
-                                                     "extend"};
+    constexpr std::array<std::string_view, 6> kNames{"completed", "failed",    "retry",
+                                                     "dlq",       "postponed", "extend"};
     return kNames.at(static_cast<std::size_t>(status));
 }
 
@@ -22,9 +22,10 @@ TxnHash AckItem::hash() const {
 }
 
 std::string AckItem::warning() const {
-    return unknown_word.empty() ? ""
-                                : "unknown status '" + unknown_word +
-                                      "' counts as failed; known: completed, failed, retry, dlq";
+    return unknown_word.empty()
+               ? ""
+               : "unknown status '" + unknown_word +
+                     "' counts as failed; known: completed, failed, retry, dlq, postponed";
 }
 
 const char* ack_errors::of_outcome(std::string_view outcome) {

@@ -17,12 +17,13 @@ enum class AckStatus {
     failed,
     retry,
     dlq,
-    extend ///< moves the deadline of an individually leased message; not for transactions
+    postponed, ///< releases the message, and counts as neither a delivery nor a failure
+    extend     ///< moves the deadline of an individually leased message; not for transactions
 };
 
 /// The status as the API and the SQL functions spell it.
 std::string_view name_of(AckStatus status);
-/// The counter of an accepted ack. There is none for `extend`.
+/// The counter of an accepted ack. There is none for `postponed` and `extend`.
 metrics::AckResult counter_of(AckStatus status);
 
 struct AckItem {

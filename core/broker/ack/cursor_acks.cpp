@@ -42,7 +42,7 @@ void announce_effect(Announcer& announcer, AckRegistry* registry, const LeasedCu
 }
 
 void AckTally::add(AckStatus status, bool accepted) {
-    if (status == AckStatus::extend) {
+    if (status == AckStatus::extend || (status == AckStatus::postponed && accepted)) {
         return;
     }
     const auto counter = accepted ? counter_of(status) : metrics::AckResult::refused;

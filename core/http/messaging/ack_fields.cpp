@@ -11,7 +11,7 @@ namespace {
 using broker::AckStatus;
 
 constexpr std::string_view kAllowedWords =
-    "completed, success, acked, ok, failed, retry, dlq or left out";
+    "completed, success, acked, ok, failed, retry, dlq, postponed or left out";
 // Stands for a leaseId that is not an id: no pop ever mints it, so no lease fits it.
 constexpr std::string_view kNobodysLease = "00000000-0000-0000-0000-000000000000";
 
@@ -30,6 +30,9 @@ std::optional<AckStatus> status_of(std::string_view word) {
     }
     if (lower == "dlq") {
         return AckStatus::dlq;
+    }
+    if (lower == "postponed") {
+        return AckStatus::postponed;
     }
     return std::nullopt;
 }

@@ -236,6 +236,9 @@ DECLARE
     v_implied record;
     v_release boolean;
     v_hold    timestamptz;
+    v_given   text[] := p_statuses;
+    v_nack    record;
+    v_refund  boolean := false;
 BEGIN
     error := v_at.error;
     queue := v_at.queue;
@@ -266,6 +269,11 @@ BEGIN
         RETURN;
     END IF;
     FOR i IN 1..cardinality(outcomes) LOOP
+        -- `postponed` is a `retry` that needs the lease, and whose delivery does not count.
+        IF p_statuses[i] = 'postponed' THEN
+            p_statuses[i] := 'retry';
+            outcomes[i] := CASE WHEN p_worker = '' THEN 'lost' ELSE outcomes[i] END;
+        END IF;
         IF outcomes[i] <> 'applied' THEN
             IF p_once AND outcomes[i] = 'noop' AND p_statuses[i] = 'completed'
                AND v_cursor.implied @> v_offsets[i] AND p_worker IN ('', v_cursor.implied_lease) THEN
@@ -300,10 +308,12 @@ BEGIN
         WHEN v_delayed THEN v_plan.charge IS NOT NULL OR v_plan.target >= v_cursor.retry_offset
         ELSE head IS NOT NULL OR v_plan.target >= v_cursor.batch_end END, false);
     IF head IS NOT NULL AND v_release THEN
+        -- The first nack that is redelivered decides.
+        SELECT a.delay, a.status INTO v_nack FROM unnest(v_offsets, v_given, p_delays) AS a (pos, status, delay)
+        WHERE a.pos > v_plan.target AND a.status <> 'completed' ORDER BY a.pos LIMIT 1;
+        v_refund := coalesce(v_nack.status = 'postponed', false) AND v_plan.charge IS NULL;
         v_hold := nullif(v_now + coalesce(
-            -- The first nack that is redelivered decides.
-            (SELECT a.delay * interval '1 ms' FROM unnest(v_offsets, p_statuses, p_delays) AS a (pos, status, delay)
-             WHERE a.pos > v_plan.target AND a.status <> 'completed' ORDER BY a.pos LIMIT 1),
+            v_nack.delay * interval '1 ms',
             CASE WHEN v_plan.charge IS NOT NULL THEN queen._retry_delay(
                 v_at.settings, CASE WHEN v_plan.charge <= v_cursor.retry_offset AND NOT v_plan.passed
                                     THEN v_cursor.batch_retry_count ELSE 0 END) END), v_now);
@@ -325,7 +335,7 @@ BEGIN
         PERFORM queen._settle(
             p_pid, p_group, v_plan.target, v_release, v_plan.charge,
             v_plan.passed OR v_newest AND coalesce(head > v_cursor.retry_offset, false),
-            acked - conflated, v_hold, v_implied.offsets, v_implied.lease);
+            acked - conflated, v_hold, v_implied.offsets, v_implied.lease, v_refund);
     ELSIF v_late <> '{}' THEN
         UPDATE queen.log_consumers c SET implied = v_implied.offsets
         WHERE c.partition_id = p_pid AND c.consumer_group = p_group;

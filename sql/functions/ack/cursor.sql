@@ -4,6 +4,7 @@
 --   p_charge   the offset that uses one retry; null for none
 --   p_reset    gives the next message a full retry limit and a first delivery attempt
 --   p_hold     with p_release: the group gets nothing from the partition until then
+--   p_refund   the delivery of the next message does not count
 --   p_implied  replaces `implied` unless it is null; p_implied_lease likewise
 --
 -- An incomplete batch keeps its attempt count at its first open offset, so that the next delivery
@@ -12,7 +13,8 @@
 CREATE OR REPLACE FUNCTION queen._settle(
     p_pid uuid, p_group text, p_committed bigint, p_release boolean, p_charge bigint,
     p_reset boolean, p_consumed bigint, p_hold timestamptz DEFAULT NULL,
-    p_implied int8multirange DEFAULT NULL, p_implied_lease text DEFAULT NULL)
+    p_implied int8multirange DEFAULT NULL, p_implied_lease text DEFAULT NULL,
+    p_refund boolean DEFAULT false)
 RETURNS void
 LANGUAGE plpgsql AS $$
 BEGIN
@@ -27,9 +29,8 @@ BEGIN
         attempt_offset = CASE WHEN p_committed = c.committed THEN c.attempt_offset
                               WHEN p_reset THEN NULL
                               WHEN p_committed < c.batch_end THEN p_committed + 1 END,
-        attempt_count = CASE WHEN p_committed = c.committed THEN c.attempt_count
-                             WHEN p_reset THEN 0
-                             WHEN p_committed < c.batch_end THEN c.attempt_count ELSE 0 END,
+        attempt_count = CASE WHEN p_committed = c.committed OR NOT p_reset AND p_committed < c.batch_end
+                             THEN greatest(c.attempt_count - p_refund::integer, 0) ELSE 0 END,
         implied = coalesce(p_implied, c.implied),
         implied_lease = coalesce(p_implied_lease, c.implied_lease),
         prior_attempt_offset = NULL,

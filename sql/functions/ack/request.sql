@@ -13,8 +13,8 @@ END $$;
 CREATE OR REPLACE FUNCTION queen._require_statuses(p_statuses text[]) RETURNS void
 LANGUAGE plpgsql IMMUTABLE AS $$
 BEGIN
-    IF NOT p_statuses <@ ARRAY['completed', 'failed', 'retry', 'dlq'] THEN
-        RAISE EXCEPTION 'unknown ack status; allowed: completed, failed, retry, dlq'
+    IF NOT p_statuses <@ ARRAY['completed', 'failed', 'retry', 'dlq', 'postponed'] THEN
+        RAISE EXCEPTION 'unknown ack status; allowed: completed, failed, retry, dlq, postponed'
             USING ERRCODE = '22023';
     END IF;
 END $$;

@@ -120,10 +120,11 @@ BEGIN
             WHEN v_ack.hash <> v_row.hash THEN 'mismatch'
             WHEN v_ack.worker <> '' AND (v_ack.worker IS DISTINCT FROM v_row.lease
                                          OR v_row.visible_at <= v_now AND NOT p_cursor.shared) THEN 'lost'
+            WHEN v_status = 'postponed' AND v_ack.worker = '' THEN 'lost'
             -- The message was not delivered since its last nack, so this one uses no retry.
             WHEN v_row.lease IS NULL AND v_status IN ('failed', 'retry') THEN 'undelivered'
             WHEN v_status = 'failed' AND v_row.failures < queen._retry_limit(p_queue, v_row.attempts)
-                 OR v_status IN ('completed', 'retry', 'extend') THEN 'applied'
+                 OR v_status IN ('completed', 'retry', 'postponed', 'extend') THEN 'applied'
             WHEN v_status = 'failed' AND NOT (p_queue.dead_letter_queue OR p_queue.dlq_after_max_retries)
                 THEN 'dropped'
             WHEN p_final AND v_pos <> ALL (v_available) THEN 'rejected'
@@ -149,6 +150,7 @@ BEGIN
                 v_ack.delay * interval '1 ms',
                 CASE WHEN v_status = 'failed' THEN queen._retry_delay(p_queue, v_row.failures) END, '0');
             v_row.failures := v_row.failures + (v_status = 'failed' AND v_outcome = 'applied')::integer;
+            v_row.attempts := greatest(v_row.attempts - (v_status = 'postponed')::integer, 0);
             v_row.lease := CASE WHEN v_status = 'extend' THEN v_row.lease END;
         END IF;
     END LOOP;

@@ -82,7 +82,7 @@ BEGIN
                 v_claim.verdict := 'empty';
                 v_claim.base_offset := NULL;
             ELSIF p_limits AND v_queue.max_deliveries > 0 AND NOT p_auto_ack[v_claim.pop] THEN
-                IF v_cursor.attempt_offset = v_claim.batch_start THEN
+                IF v_cursor.attempt_offset = v_claim.batch_start AND v_cursor.attempt_count > 0 THEN
                     IF v_cursor.attempt_count >= v_queue.max_deliveries
                        AND (v_claim.batch_start <= v_cursor.narrowed_to
                             OR v_claim.batch_start = v_cursor.batch_end) THEN

@@ -52,7 +52,7 @@ TEST(AckCommand, ChecksItsWords) {
     ScriptedServer server(in_order({{200, "[]", {}, false}}));
     EXPECT_EQ(ack_at(server, {"id"}).exit, Exit::usage);
     EXPECT_EQ(ack_at(server, {"id", "t", "--status", "done"}).err,
-              "queenctl ack: --status done: must be completed, failed, retry or dlq\n");
+              "queenctl ack: --status done: must be completed, failed, retry, dlq or postponed\n");
     EXPECT_TRUE(server.seen().empty());
 }
 

@@ -72,7 +72,7 @@ TEST(DeliveryCommands, OnlyANackTakesADelay) {
     EXPECT_EQ(at(server, {"ack", "p", "t", "--status", "retry", "--delay", "2s"}).exit, Exit::ok);
     EXPECT_THAT(server.seen().at(0).body, HasSubstr(R"("status":"retry","delayMs":2000)"));
     EXPECT_EQ(at(server, {"ack", "p", "t", "--delay", "2s"}).err,
-              "queenctl ack: --delay needs --status failed or retry\n");
+              "queenctl ack: --delay needs --status failed, retry or postponed\n");
 }
 
 TEST(DeliveryCommands, PushesWithHeadersAndADelay) {
