@@ -19,6 +19,7 @@ queen_test(sql_test WHOLE LABELS sql TIMEOUT 1500 ENVIRONMENT "GTEST_FILTER=-${m
   SOURCES
     ack_letters_test.cpp
     ack_test.cpp
+    bad_messages_test.cpp
     batch_test.cpp
     bundle_test.cpp
     cleanup_test.cpp

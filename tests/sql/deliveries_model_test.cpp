@@ -16,6 +16,7 @@ constexpr int kMaxDeliveries = 5;
 struct Message {
     int attempts = 0;
     int failures = 0;
+    bool timed_out = false; ///< a lease of it has expired
     std::string lease;
     std::int64_t visible_at = 0; ///< ms
     bool finished = false;
@@ -61,6 +62,11 @@ protected:
         return offsets;
     }
 
+    static bool is_last(const Message& message) {
+        return message.attempts + 1 == kMaxDeliveries &&
+               (message.timed_out || !message.lease.empty());
+    }
+
     void consume() {
         Pops pops{.workers = {}, .messages = pick(1, 4), .lease = pick(1, 8)};
         for (int i = pick(1, 3); i > 0; --i) {
@@ -74,10 +80,16 @@ protected:
         }
         const auto rows = sql.query(
             std::string("select o, (claim).pop, attempt, (claim).verdict = 'exhausted', "
-                        "o between bases[1] and ends[cardinality(ends)] from ") +
+                        "o between bases[1] and ends[cardinality(ends)], "
+                        "(claim).verdict like 'last%' from ") +
                 kClaim + ", generate_series((claim).batch_start, (claim).batch_end) o order by o",
             arguments(pops));
-        ASSERT_EQ(rows.size(), std::min(expected.size(), wanted));
+        // A last delivery takes a whole pop.
+        if (std::ranges::any_of(expected, [&](auto offset) { return is_last(at(offset)); })) {
+            ASSERT_GT(rows.size(), 0U);
+        } else {
+            ASSERT_EQ(rows.size(), std::min(expected.size(), wanted));
+        }
         std::map<std::string, int> taken;
         std::vector<Receipt> exhausted;
         for (std::size_t i = 0; i < rows.size(); ++i) {
@@ -87,13 +99,16 @@ protected:
                 << offset;
             Message& message = at(offset);
             const bool over_limit = message.attempts >= kMaxDeliveries;
+            const bool last = is_last(message);
+            message.timed_out = message.timed_out || !message.lease.empty();
             message.attempts += over_limit ? 0 : 1;
             message.lease = pops.workers.at(static_cast<std::size_t>(rows.integer(i, 1) - 1));
             message.visible_at = now_ + std::int64_t{1000} * pops.lease;
             EXPECT_EQ(rows.integer(i, 2), message.attempts);
             EXPECT_EQ(rows.get(i, 3) == "t", over_limit);
             EXPECT_EQ(rows.get(i, 4), "t");
-            EXPECT_LE(++taken[message.lease], pops.messages);
+            EXPECT_EQ(rows.get(i, 5) == "t", last);
+            EXPECT_LE(taken[message.lease] += last ? pops.messages : 1, pops.messages);
             (over_limit ? exhausted : receipts_).push_back({offset, message.lease});
         }
         for (const auto& receipt : exhausted) {
@@ -121,6 +136,7 @@ protected:
         }
         message.finished = ack.status == "completed";
         message.failures += failed ? 1 : 0;
+        message.attempts -= ack.status == "postponed" ? 1 : 0;
         message.visible_at = now_ + (ack.delay >= 0 ? ack.delay : failed ? kRetryDelayMs : 0);
         if (ack.status != "extend") {
             message.lease.clear();
@@ -152,14 +168,15 @@ protected:
     }
 
     void respond_at_random() {
-        static const Strings statuses = {"completed", "completed", "completed", "failed", "failed",
-                                         "retry",     "extend",    "extend",    "dlq"};
+        static const Strings statuses = {"completed", "completed", "completed", "failed",
+                                         "failed",    "retry",     "extend",    "extend",
+                                         "dlq",       "postponed"};
         const int last = static_cast<int>(receipts_.size()) - 1;
         std::vector<Ack> acks;
         for (int i = pick(1, 3); i > 0 && last >= 0; --i) {
             const auto receipt = static_cast<std::size_t>(pick(std::max(last - 7, 0), last));
             acks.push_back(
-                ack_of(receipts_[receipt], statuses[static_cast<std::size_t>(pick(0, 8))]));
+                ack_of(receipts_[receipt], statuses[static_cast<std::size_t>(pick(0, 9))]));
         }
         respond(acks);
     }

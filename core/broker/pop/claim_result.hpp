@@ -51,6 +51,7 @@ struct ClaimedPartition {
     Mode mode = Mode::cumulative;
     std::optional<std::chrono::milliseconds> lease_left; ///< nullopt with auto-ack
     bool drained = false;                                ///< the batch ends with the last message
+    bool last_delivery = false; ///< its only message may be what kills its consumers
     std::vector<ClaimedSegment> segments;
 };
 

@@ -6,6 +6,10 @@ namespace {
 using std::chrono::milliseconds;
 using std::chrono::seconds;
 
+bool is_shared(const ClaimRow& row) {
+    return row.verdict == "shared" || row.verdict == "last_shared" || row.verdict == "hidden";
+}
+
 /// Appends a row's messages to the batch of its partition. Individual delivery has a row for each
 /// run of consecutive messages.
 void add_run(std::vector<ClaimedPartition>& batches, ClaimRow& row, bool auto_ack) {
@@ -14,13 +18,14 @@ void add_run(std::vector<ClaimedPartition>& batches, ClaimRow& row, bool auto_ac
         batches.push_back({.queue = row.queue.value(),
                            .partition = row.partition.value(),
                            .partition_id = row.partition_id,
-                           .mode = row.verdict == "took"     ? Mode::cumulative
-                                   : row.verdict == "shared" ? Mode::shared
-                                                             : Mode::individual,
+                           .mode = row.verdict == "took" ? Mode::cumulative
+                                   : is_shared(row)      ? Mode::shared
+                                                         : Mode::individual,
                            .lease_left = auto_ack ? std::nullopt : row.lease_left});
     }
     ClaimedPartition& batch = batches.back();
     const std::int64_t start = row.batch_start.value(), end = row.batch_end.value();
+    batch.last_delivery = row.verdict == "last" || row.verdict == "last_shared";
     batch.drained = end >= row.last_offset.value();
     for (std::size_t i = 0; i < row.blobs.size(); ++i) {
         const std::int64_t base = row.bases.at(i), first = std::max(base, start);
@@ -51,7 +56,7 @@ void add_row(std::optional<ClaimResult>& result, ClaimRow& row, bool auto_ack,
     if (!result) {
         result = settings_of(row);
     }
-    const bool shared = row.verdict == "shared" || row.verdict == "hidden";
+    const bool shared = is_shared(row);
     result->unordered = result->unordered || shared;
     if (row.candidate == 0) {
         return;

@@ -127,7 +127,8 @@ std::vector<std::string> Delivery::read(std::size_t index,
             const auto content = detach_headers(
                 render_payload(frame.payload, frame.encrypted, options.cipher, decrypted).json);
             visit({frame.message_id, frame.trace_id, frame.transaction_id, frame.producer_sub,
-                   content.payload, content.headers, offset, segment.created_at, segment.attempt});
+                   content.payload, content.headers, offset, segment.created_at, segment.attempt,
+                   batch.last_delivery});
             if (!auto_ack && options.registry != nullptr && batch.mode != Mode::individual) {
                 hashes_[index].push_back(hash_transaction_id(frame.transaction_id));
             }

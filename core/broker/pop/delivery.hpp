@@ -24,6 +24,7 @@ struct DeliveredMessage {
     Offset offset;
     WallTime created_at;
     std::int32_t attempt;
+    bool last_delivery = false; ///< a lease has expired, and maxDeliveries permits no more
 };
 
 /// What a pop has claimed: a batch from each of zero or more partitions.

@@ -133,6 +133,9 @@ void Poll::add_to_batch(ClaimedPartition partition) {
         size.batch -= static_cast<std::int32_t>(segment.take);
         pop.max_bytes -= static_cast<std::int64_t>(segment.size());
     }
+    if (partition.last_delivery) {
+        size.batch = 0;
+    }
     pop.partitions.push_back(std::move(partition));
 }
 

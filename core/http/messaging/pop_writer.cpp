@@ -45,6 +45,9 @@ public:
         }
         out_.append(R"(,"producerSub":)")
             .append(message.producer_sub.empty() ? "null" : json::quoted(message.producer_sub));
+        if (message.last_delivery) {
+            out_.append(R"(,"lastDelivery":true)");
+        }
         out_.append(shared_).append(std::to_string(message.offset.value())).push_back('}');
     }
 

@@ -100,7 +100,8 @@ LANGUAGE sql IMMUTABLE AS $$
            AND (p_messages = 1 OR p_end = p_first OR p_size <= p_bytes)
 $$;
 
--- The shortcut for cumulative cursors, in queues without a delay, a window or a delivery limit.
+-- The shortcut for cumulative cursors, in queues without a delay, a window or a delivery limit. It
+-- leaves out a redelivery that may have expired.
 CREATE OR REPLACE FUNCTION queen._claim_one_segment(
     p_pops integer[], p_at integer[], p_queues text[], p_partitions text[], p_tenants uuid[],
     p_groups text[], p_workers text[], p_messages integer[], p_bytes bigint[], p_lease_s integer[],
@@ -121,7 +122,8 @@ BEGIN
     FOR v_locked IN
         SELECT i, k.tid, p.last_offset, q.lease_time, q.min_pop_wait_time
         FROM unnest(p_pops) i,
-             LATERAL (SELECT q.id, q.lease_time, q.min_pop_wait_time FROM queen.queues q
+             LATERAL (SELECT q.id, q.lease_time, q.min_pop_wait_time, queen._lifetime(q) AS lifetime
+                      FROM queen.queues q
                       WHERE q.tenant_id = p_tenants[i] AND q.name = p_queues[p_at[i]]
                         AND q.ack_mode = 'cumulative' AND NOT (q.paused OR q.has_group_segments)
                         AND q.delayed_processing = 0 AND q.window_buffer = 0 AND q.max_deliveries = 0
@@ -133,6 +135,7 @@ BEGIN
              LATERAL (SELECT k.ctid AS tid FROM queen.log_consumers k
                       WHERE k.partition_id = p.id AND k.consumer_group BETWEEN p_groups[i] AND p_groups[i]
                         AND k.committed < p.last_offset AND k.delivered_to IS NULL
+                        AND (q.lifetime > 0 AND k.attempt_offset > k.committed) IS NOT TRUE
                         AND (k.worker_id IS NOT NULL AND k.lease_expires_at >= v_now) IS NOT TRUE
                       ORDER BY k.consumer_group DESC LIMIT 1 FOR UPDATE SKIP LOCKED) k
     LOOP

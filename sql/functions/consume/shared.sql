@@ -24,6 +24,7 @@ DECLARE
     v_pop     integer;
     v_next    bigint;
     v_until   timestamptz;
+    v_wait    boolean := true;  -- one timeout at most, because other queues share the statement
 BEGIN
     FOR v_at IN
         SELECT g.*, t.*
@@ -42,7 +43,8 @@ BEGIN
           AND (g.runs IS NOT NULL OR t.pending AND t.undelivered IS NOT FALSE)
         ORDER BY t.id, g.grp
     LOOP
-        v_cursor := queen._try_lock_cursor(v_at.id, v_at.grp, true);
+        v_cursor := queen._try_lock_cursor(v_at.id, v_at.grp, v_wait);
+        v_wait := v_wait AND v_cursor.partition_id IS NOT NULL;
         v_now := queen._clock();
         -- Messages that were delivered before a change of mode have to finish first.
         CONTINUE WHEN v_cursor.partition_id IS NULL

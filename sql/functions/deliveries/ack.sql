@@ -246,6 +246,7 @@ LANGUAGE plpgsql SET enable_bitmapscan = off SET enable_hashjoin = off SET enabl
 DECLARE
     v_at     record;
     v_cursor queen.log_consumers;
+    v_wait   boolean := true;  -- one timeout at most, because other queues share the statement
 BEGIN
     FOR v_at IN
         SELECT s.pid, s.grp, p.queue, p.partition, q.settings, a.*
@@ -264,7 +265,8 @@ BEGIN
         WHERE p.tenant_id = s.tenant
         ORDER BY s.pid, s.grp
     LOOP
-        v_cursor := queen._try_lock_cursor(v_at.pid, v_at.grp, true);
+        v_cursor := queen._try_lock_cursor(v_at.pid, v_at.grp, v_wait);
+        v_wait := v_wait AND v_cursor.partition_id IS NOT NULL;
         CONTINUE WHEN v_cursor.partition_id IS NULL OR NOT queen._acks_individually(v_cursor, v_at.settings);
         RETURN QUERY
         SELECT r.n, v_at.queue, v_at.partition, coalesce(r.completed, 0), 0::bigint, r.released,

@@ -4,6 +4,9 @@
 --
 --   individual  the pop has leased the run, and the partition is hidden for lease_ms
 --   shared      the same with `ordering: none`: other pops can go on claiming the partition
+--   last, last_shared
+--               the same for the last delivery of a message whose lease has expired before. It may
+--               be what kills its consumers, so the pop gets nothing else.
 --   exhausted   the run has reached maxDeliveries; the broker must dead-letter it under the pop's lease
 --   leased      the oldest unfinished message is hidden for lease_ms
 --   hidden      `ordering: none`: nothing is visible for lease_ms, unless a message is pushed
@@ -53,6 +56,38 @@ BEGIN
                  WHERE e.visible);
 END $$;
 
+-- The unfinished messages to deliver again to pops that want p_wanted messages, and those among the
+-- visible ones that have expired instead.
+--
+-- Redeliveries come first. Without ordering, every fourth delivery of a cursor is the turn of the new
+-- messages, so that neither kind can starve the other.
+CREATE OR REPLACE FUNCTION queen._redeliveries(
+    p_cursor queen.log_consumers, p_queue queen.queues, p_wanted integer, p_last_offset bigint,
+    p_now timestamptz, OUT again queen.log_deliveries[], OUT expired bigint[])
+LANGUAGE plpgsql STABLE AS $$
+DECLARE
+    v_pid     uuid := p_cursor.partition_id;
+    v_first   bigint;
+    v_expired bigint;
+BEGIN
+    IF p_cursor.shared AND p_queue.ordering = 'none' AND p_cursor.attempt_count % 4 = 3 THEN
+        v_first := queen._first_for_group(v_pid, p_cursor.consumer_group, p_cursor.delivered_to + 1,
+                                          p_last_offset);
+        IF (SELECT s.created_at <= queen._older(p_now, p_queue.delayed_processing)
+            FROM queen._next_segment(v_pid, v_first) s) THEN
+            p_wanted := greatest(p_wanted - (p_last_offset - v_first + 1), 0);
+        END IF;
+    END IF;
+    again := queen._redeliverable(p_cursor, p_wanted, p_now);
+    expired := '{}';
+    IF queen._lifetime(p_queue) > 0 THEN
+        v_expired := queen._expired_until(v_pid, queen._lifetime(p_queue), p_cursor.committed,
+                                          p_cursor.delivered_to, p_now);
+        expired := ARRAY(SELECT d."offset" FROM unnest(again) d WHERE d."offset" <= v_expired);
+        again := again[cardinality(expired) + 1:];
+    END IF;
+END $$;
+
 -- The messages to hand out, numbered in order: p_again, then up to p_new messages from p_start on that
 -- are due. `repeats` is the number of the previous message with the same transaction id.
 CREATE OR REPLACE FUNCTION queen._next_messages(
@@ -87,13 +122,14 @@ $$;
 -- Shares the visible messages of one locked cursor among the pops p_pops, in their order, and returns
 -- their rows without segments. p_base has the fields that all rows have in common. p_messages and p_bytes
 -- are what each pop of the statement still wants. A pop gets no row if the statement has no room for it.
+-- p_started are the pops that have messages of other partitions already.
 --
 -- A pop's messages have distinct transaction ids, so that an ack by id names one message. A queue whose
 -- mode has changed gets no new messages until those of the old mode are finished.
 CREATE OR REPLACE FUNCTION queen._deliver(
     p_cursor queen.log_consumers, p_queue queen.queues, p_base queen.claim, p_pops integer[],
     p_workers text[], p_messages integer[], p_bytes bigint[], p_lease_s integer[], p_auto_ack boolean[],
-    p_room bigint, p_now timestamptz)
+    p_started integer[], p_room bigint, p_now timestamptz)
 RETURNS queen.claim_result[]
 LANGUAGE plpgsql AS $$
 DECLARE
@@ -118,17 +154,21 @@ DECLARE
     v_segment bigint;        -- of its last message
     v_verdict text;
     v_cost    bigint;
+    v_last    boolean;
+    v_back    record;
 BEGIN
     FOREACH v_pop IN ARRAY CASE WHEN v_shared THEN p_pops ELSE p_pops[:1] END LOOP
         v_wanted := least(v_wanted::bigint + p_messages[v_pop], 1000000);
     END LOOP;
     IF v_recheck THEN
-        v_again := queen._redeliverable(p_cursor, v_wanted, p_now);
+        v_back := queen._redeliveries(p_cursor, p_queue, v_wanted, p_base.last_offset, p_now);
+        v_again := v_back.again;
+        v_removed := v_back.expired;
     END IF;
     p_cursor.shared := v_shared;
     p_cursor.delivered_to := v_before;
     IF p_queue.ack_mode = 'individual' AND v_shared = (p_queue.ordering = 'none')
-       AND (v_shared OR cardinality(v_again) = coalesce(p_cursor.unfinished, 0))
+       AND (v_shared OR cardinality(v_again) + cardinality(v_removed) = coalesce(p_cursor.unfinished, 0))
        AND v_before < p_base.last_offset THEN
         v_new := v_wanted - cardinality(v_again);
         p_cursor.delivered_to := queen._first_for_group(
@@ -151,14 +191,20 @@ BEGIN
         ELSE
             v_row.attempts := v_row.attempts + 1;
         END IF;
+        v_last := v_verdict <> 'exhausted' AND v_row.attempts = p_queue.max_deliveries
+                  AND (v_row.expiries > 0 OR v_row.lease IS NOT NULL);
+        IF v_last THEN
+            v_verdict := CASE WHEN v_shared THEN 'last_shared' ELSE 'last' END;
+        END IF;
 
         -- Every run carries its segments, and pays for them.
         v_cost := CASE WHEN v_message.pos = v_run.batch_end + 1 AND v_message.base_offset = v_segment
                             AND v_row.attempts = v_attempt AND v_verdict = v_run.verdict
                        THEN 0 ELSE v_message.bytes END;
         IF v_served = 0 OR p_messages[v_pop] = 0 OR v_cost > greatest(p_bytes[v_pop], 0)
-           OR v_message.repeats >= v_first THEN
+           OR v_message.repeats >= v_first OR v_last THEN
             EXIT WHEN v_served = cardinality(p_pops) OR v_served > 0 AND (NOT v_shared OR p_room <= 0);
+            EXIT WHEN v_last AND p_pops[v_served + 1] = ANY (p_started);
             v_served := v_served + 1;
             v_pop := p_pops[v_served];
             v_first := v_message.n;
@@ -185,7 +231,7 @@ BEGIN
         v_run.bytes := v_run.bytes + v_cost;
         v_results[v_runs] := ROW(v_run, v_attempt, NULL, NULL, NULL, NULL)::queen.claim_result;
         v_segment := v_message.base_offset;
-        p_messages[v_pop] := p_messages[v_pop] - 1;
+        p_messages[v_pop] := CASE WHEN v_last THEN 0 ELSE p_messages[v_pop] - 1 END;
         p_bytes[v_pop] := p_bytes[v_pop] - v_cost;
         p_room := p_room - v_cost;
 
@@ -222,7 +268,8 @@ BEGIN
     IF v_run.verdict = 'hidden' AND v_runs = 0 AND v_new > 0 AND p_cursor.delivered_to < p_base.last_offset THEN
         v_run.lease_ms := least(v_run.lease_ms, 1000);  -- the queue's delay holds new messages back
     END IF;
-    IF v_runs = 0 OR v_run.verdict = 'leased' AND v_run.lease_ms > 0
+    IF v_runs = 0 AND (v_removed = '{}' OR v_run.verdict = 'empty')
+       OR v_run.verdict = 'leased' AND v_run.lease_ms > 0
        OR coalesce(p_cursor.delivered_to, p_cursor.committed) >= p_base.last_offset
           AND (p_cursor.lease_expires_at <= p_now) IS NOT TRUE THEN
         FOREACH v_pop IN ARRAY p_pops[v_served + 1:] LOOP
@@ -255,6 +302,7 @@ DECLARE
     v_at      record;
     v_pop     integer;
     v_counted integer;
+    v_started integer[] := '{}';
 BEGIN
     FOREACH v_claim IN ARRAY p_from LOOP
         v_pop := v_claim.pop;
@@ -301,7 +349,7 @@ BEGIN
             IF v_cursor.unfinished IS NOT NULL
                OR v_cursor.partition_id IS NOT NULL AND (v_cursor.lease_expires_at >= v_now) IS NOT TRUE THEN
                 v_rows := queen._deliver(v_cursor, v_at.settings, v_claim, v_at.pops, p_workers, p_messages,
-                                         p_bytes, p_lease_s, p_auto_ack, p_room, v_now);
+                                         p_bytes, p_lease_s, p_auto_ack, v_started, p_room, v_now);
             ELSE
                 v_rows := '{}';
                 FOREACH v_pop IN ARRAY v_at.pops LOOP
@@ -318,7 +366,9 @@ BEGIN
                 v_row.claim := v_claim;
                 v_results := array_append(v_results, v_row);
                 CONTINUE WHEN v_claim.messages IS NULL;
-                p_messages[v_pop] := p_messages[v_pop] - v_claim.messages;
+                v_started := array_append(v_started, v_pop);
+                p_messages[v_pop] := CASE WHEN v_claim.verdict IN ('last', 'last_shared') THEN 0
+                                          ELSE p_messages[v_pop] - v_claim.messages END;
                 p_bytes[v_pop] := p_bytes[v_pop] - v_claim.bytes;
                 p_room := p_room - v_claim.bytes;
                 p_max_partitions[v_pop] := p_max_partitions[v_pop] - (v_pop <> v_counted)::integer;

@@ -33,7 +33,7 @@ RETURNS TABLE (queue_id uuid, lease_time integer, delay_s integer, window_s inte
                min_wait_ms integer, due timestamptz, registered boolean, conflates boolean, id uuid,
                last_offset bigint, log_start bigint, cursor_row tid, held_until timestamptz,
                pending boolean, individual boolean, unordered boolean, shared boolean,
-               undelivered boolean, restricted boolean)
+               undelivered boolean, restricted boolean, lifetime integer)
 LANGUAGE sql STABLE AS $$
     SELECT q.id, q.lease_time, q.delayed_processing, q.window_buffer, q.min_pop_wait_time,
            queen._older(p_now, q.delayed_processing), q.conflation IS NOT NULL,
@@ -46,10 +46,10 @@ LANGUAGE sql STABLE AS $$
                     OR p.newest_at <= queen._older(p_now, q.window_buffer)),
            c.delivered_to IS NOT NULL OR q.ack_mode = 'individual'
                AND NOT coalesce(q.conflation, queen._conflates(p_group, p_conflate)),
-           q.ordering = 'none', c.shared IS TRUE, c.delivered_to < p.last_offset, q.restricted
+           q.ordering = 'none', c.shared IS TRUE, c.delivered_to < p.last_offset, q.restricted, q.lifetime
     FROM (SELECT) one
     LEFT JOIN (SELECT q.id, q.lease_time, q.delayed_processing, q.window_buffer, q.min_pop_wait_time,
-                      q.paused, q.ack_mode, q.ordering,
+                      q.paused, q.ack_mode, q.ordering, queen._lifetime(q) AS lifetime,
                       q.max_deliveries > 0 OR q.has_group_segments AS restricted,
                       (SELECT m.conflation FROM queen.consumer_groups_metadata m
                        WHERE m.queue_id = q.id AND m.consumer_group = p_group LIMIT 1)
@@ -128,14 +128,14 @@ $$;
 -- Creates and locks a missing cursor. Returns no row if that would mean waiting.
 CREATE OR REPLACE FUNCTION queen._lock_new_cursor(
     p_qid uuid, p_pid uuid, p_group text, p_sub_mode text, p_sub_from text, p_now timestamptz)
-RETURNS TABLE (tid tid, committed bigint)
+RETURNS TABLE (tid tid, committed bigint, attempt_offset bigint)
 LANGUAGE plpgsql ROWS 1 AS $$
 DECLARE
     v_sub record := queen._subscription(p_sub_mode, p_sub_from);
 BEGIN
     IF queen._create_cursor(p_qid, p_pid, p_group, v_sub.mode, v_sub.at) THEN
         RETURN QUERY
-        SELECT k.ctid, k.committed FROM queen.log_consumers k
+        SELECT k.ctid, k.committed, k.attempt_offset FROM queen.log_consumers k
         WHERE k.partition_id = p_pid AND k.consumer_group = p_group AND k.delivered_to IS NULL
           AND (k.worker_id IS NOT NULL AND k.lease_expires_at >= p_now) IS NOT TRUE
         FOR UPDATE SKIP LOCKED;
@@ -277,7 +277,7 @@ BEGIN
             p_conflate[w.pop], p_skip_window[w.pop], v_now) t
         -- Lock the cursor. Only a missing one is inserted: inserts make pops wait for each other.
         LEFT JOIN LATERAL (
-            SELECT * FROM (SELECT k.ctid AS tid, k.committed FROM queen.log_consumers k
+            SELECT * FROM (SELECT k.ctid AS tid, k.committed, k.attempt_offset FROM queen.log_consumers k
                            WHERE t.pending AND t.held_until IS NULL AND k.ctid = t.cursor_row
                              AND NOT t.individual AND k.delivered_to IS NULL
                              AND (k.worker_id IS NOT NULL AND k.lease_expires_at >= v_now) IS NOT TRUE
@@ -287,13 +287,16 @@ BEGIN
                                                  p_sub_modes[w.pop], p_sub_from[w.pop], v_now)
             WHERE t.pending AND t.cursor_row IS NULL AND NOT t.individual
             LIMIT 1) k ON true
-        -- Find the start of the batch. A conflating group starts at the newest message that is due.
+        -- Find the start of the batch. A conflating group starts at the newest message that is due,
+        -- and a redelivery after the messages that have expired.
         LEFT JOIN LATERAL (
             SELECT s.base_offset, greatest(s.base_offset, f.wanted) AS start
             FROM (SELECT greatest(k.committed + 1, CASE
                       WHEN t.conflates AND t.due = 'infinity' THEN t.last_offset
                       WHEN t.conflates THEN queen._offset_until(
-                          t.id, t.due, greatest(k.committed, t.log_start - 1), t.last_offset) END)
+                          t.id, t.due, greatest(k.committed, t.log_start - 1), t.last_offset) END, CASE
+                      WHEN t.lifetime > 0 AND k.attempt_offset > k.committed THEN 1 + queen._expired_until(
+                          t.id, t.lifetime, greatest(k.committed, t.log_start - 1), t.last_offset, v_now) END)
                       AS wanted
                   WHERE k.committed < t.last_offset OFFSET 0) f,
                  queen._next_segment(t.id, f.wanted) s

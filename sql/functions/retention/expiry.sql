@@ -7,6 +7,24 @@
 --
 -- Only _expire_deliveries waits for a lock, and only briefly. A retention step holds the partition FOR UPDATE.
 
+-- After how many seconds the messages of a queue expire, consumed or not; null if they never do.
+CREATE OR REPLACE FUNCTION queen._lifetime(q queen.queues) RETURNS integer
+LANGUAGE sql IMMUTABLE AS $$
+    SELECT least(nullif(q.ttl, 0), nullif(q.max_wait_time_seconds, 0),
+                 CASE WHEN q.retention_enabled THEN nullif(q.retention_seconds, 0) END)
+$$;
+
+-- The last offset after p_after and up to p_last that has expired; p_after if there is none. Retention
+-- spares a leased message, and a waiting consumer leases it again before retention returns. Claims
+-- therefore check what they deliver again.
+CREATE OR REPLACE FUNCTION queen._expired_until(
+    p_pid uuid, p_lifetime integer, p_after bigint, p_last bigint, p_now timestamptz)
+RETURNS bigint
+LANGUAGE sql STABLE AS $$
+    SELECT queen._offset_until(p_pid, p_now - make_interval(secs => p_lifetime) - interval '1 microsecond',
+                               p_after, p_last)
+$$;
+
 -- The first offset older than p_cutoff that is, or may be about to be, under a lease; null if there is
 -- none. The other cursors that could claim such an offset are locked until the caller commits, so
 -- claims skip them. A cursor that is locked already may be in the middle of a claim and counts as

@@ -137,6 +137,31 @@ TEST_F(WorkQueueContract, APopDeadLettersAMessageThatReachedMaxDeliveries) {
     EXPECT_EQ(letters.at("messages.0.errorMessage"), "maxDeliveries reached after 2 deliveries");
 }
 
+TEST_F(WorkQueueContract, APostponedMessageDoesNotApproachMaxDeliveries) {
+    configure(R"({"ordering":"none","maxDeliveries":2})");
+    push(queue(), "p", {"0"});
+    for (int i = 0; i < 4; ++i) {
+        const auto messages = take(queue());
+        ASSERT_THAT(named(messages), ElementsAre("t0#1"));
+        ack(messages[0], "postponed");
+    }
+}
+
+TEST_F(WorkQueueContract, TheLastDeliveryAfterAnExpiredLeaseIsAloneAndMarked) {
+    configure(R"({"ordering":"none","maxDeliveries":2})");
+    push(queue(), "p", {"0", "1"});
+    const auto first = take(queue(), "batch=10");
+    ASSERT_THAT(first, SizeIs(2));
+    for (const Delivery& message : first) {
+        change_lease(message, "0");
+    }
+    for (const char* id : {"t0", "t1"}) {
+        const auto last = get("/api/v1/pop/queue/" + queue() + "?batch=10&wait=true&timeout=30000");
+        EXPECT_THAT(last.column("messages", "transactionId"), ElementsAre(id));
+        EXPECT_EQ(last.at("messages.0.lastDelivery"), "true");
+    }
+}
+
 TEST_F(WorkQueueContract, ARedriveQueueReceivesItInstead) {
     configure(R"({"ordering":"none","maxDeliveries":1,"redriveQueue":")" + queue("dead") + "\"}");
     const auto pushed = push(queue(), "p", {R"({"n": 0})", "1"});
