@@ -26,13 +26,13 @@ BEGIN
     RETURN queen._await_replication();
 END $$;
 
--- Times on the wire of procedures: UTC with microseconds (FMT-14).
+-- Formats a time for the results of messaging functions: UTC with microseconds.
 CREATE OR REPLACE FUNCTION queen._iso(p_at timestamptz) RETURNS text
 LANGUAGE sql STABLE PARALLEL SAFE AS $$
     SELECT to_char(p_at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.US"Z"')
 $$;
 
--- Times in administrative JSON: UTC with milliseconds (FMT-14).
+-- Formats a time for administrative JSON: UTC with milliseconds.
 CREATE OR REPLACE FUNCTION queen._iso_ms(p_at timestamptz) RETURNS text
 LANGUAGE sql STABLE PARALLEL SAFE AS $$
     SELECT to_char(p_at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.MS"Z"')
@@ -46,7 +46,7 @@ LANGUAGE sql IMMUTABLE PARALLEL SAFE ROWS 100 AS $$
     FROM generate_series(0, octet_length(p_hashes) / 16 - 1) AS i
 $$;
 
--- Labels of a queue nobody configured, from its dotted name (PROV-2).
+-- The labels of a queue that was not configured: the first two parts of its dotted name.
 CREATE OR REPLACE FUNCTION queen._labels(p_name text, OUT namespace text, OUT task text)
 LANGUAGE sql IMMUTABLE PARALLEL SAFE AS $$
     SELECT split_part(p_name, '.', 1), split_part(p_name, '.', 2)

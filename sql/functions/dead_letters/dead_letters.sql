@@ -1,14 +1,15 @@
--- Dead letters: reading, removing and replaying them. Filing them is the acks' and
--- the timers' business.
+-- Lists, deletes and replays dead letters. The ack and timer functions create them.
 --
--- Order: a letter's place in a list is (failed_at, id), newest first, so that equal stamps have an
--- order too (K41). Nothing here tells one tenant about another's letters: each statement joins the
--- queue.
--- Lock order: log_dlq_move_v1 takes its letter before the partition it appends to, the other way
--- round than a delete of the letter's queue, which reaches the letters last. So it holds the queue
--- row first, FOR KEY SHARE, which such a delete waits for; the letter next; then what a push takes.
--- Several letters are locked by ascending id.
--- Errors: 22023 for an empty destination; those of a push from a move: the letter stays.
+-- Lists are sorted by (failed_at, id), newest first. The id breaks ties, so paging neither repeats
+-- nor skips a row. Each statement joins the queue, so no tenant sees another tenant's dead letters.
+--
+-- Lock order: log_dlq_move_v1 locks the dead letter before the partition that it appends to. Deleting
+-- the dead letter's queue locks them in the opposite order. To avoid a deadlock, the move first locks
+-- the queue row FOR KEY SHARE, which makes such a deletion wait. It then locks the dead letter, and
+-- then the rows that a push locks. Several dead letters are locked in ascending id order.
+--
+-- Errors: 22023 for an empty destination. A move can also raise the errors of a push, and the dead
+-- letter then stays.
 
 -- The dead letters of one message, newest first. Among the messages with this transaction id it is the
 -- one at p_offset or, with null, the one that failed last. Timers have the offset -1.
@@ -32,11 +33,13 @@ LANGUAGE sql STABLE SET enable_seqscan = off AS $$
         ORDER BY m.failed_at DESC, m.id DESC)
 $$;
 
--- Letters by id, in the order of the ids, with the names they go by. From the first letter that
--- brings payloads and error texts over p_bytes together, payloads stay behind (o_available is
--- false) and errors are cut to 1,000 characters; the first letter is always whole.
--- Those that hand it on have its columns, so all four come in one transaction (DM-4). A version
--- before this one had no timer_key.
+-- The dead letters with these ids, in the order of p_ids, with their queue and partition names. Once
+-- payloads and error texts together exceed p_bytes, that entry and the later ones have no payload
+-- (available is false), and their errors are cut to 1,000 characters. The first entry is always
+-- complete.
+--
+-- The functions that return these rows declare the same columns, so they must change together. The
+-- installer replaces them in one transaction. An earlier version had no timer_key.
 CREATE OR REPLACE FUNCTION queen._letters(p_ids uuid[], p_bytes bigint)
 RETURNS TABLE (id uuid, partition_id uuid, queue text, partition text, consumer_group text,
                "offset" bigint, message_id uuid, transaction_id text, trace_id uuid,
@@ -60,14 +63,14 @@ LANGUAGE sql STABLE AS $$
     ORDER BY d.ord
 $$;
 
--- A page of a tenant's letters, newest first, and in each row how many match in all; one row
--- without an id when the page is empty. Null filters match everything. p_to is exclusive. A page
--- that goes on behind (p_after_at, p_after_id) has no offset.
+-- A page of a tenant's dead letters, newest first. Each row carries the total number of matches, and
+-- an empty page is one row without an id. A null filter matches everything, and p_to is exclusive. A
+-- page that continues after (p_after_at, p_after_id) has no offset.
 --
--- The page is taken before anything is joined or aggregated, from as many index steps as offset and
--- page together have letters, for each queue (F-62); a filter for a group reads past the others, one
--- for a partition past the timers' letters of its queue that were for another.
--- The total is counted, over index entries when there is no filter for a group.
+-- The page is selected before any join or aggregation, so it reads at most p_offset + p_limit index
+-- entries per queue. A group filter also reads past the entries of other groups. A partition filter
+-- also reads past the queue's failed timers for other partitions. Without a group filter, the total
+-- is counted from the index alone.
 CREATE OR REPLACE FUNCTION queen.log_dlq_list_v1(
     p_tenant uuid, p_queue text, p_group text, p_partition text, p_from timestamptz,
     p_to timestamptz, p_after_at timestamptz, p_after_id uuid, p_limit integer, p_offset integer,
@@ -236,18 +239,23 @@ BEGIN
     ORDER BY l.failed_at, l."offset", l.id LIMIT p_limit;
 END $$;
 
--- Puts a letter back into a queue and removes it, both or neither (DQ-4): appends p_blob, one frame
--- whose hash is p_hashes, to the destination, which is made if need be, like a push. The frame's
--- transaction id is 'dlq:' and the letter's, so whatever was replayed once is a duplicate later,
--- and the original's own id, in the dedup window or not, is no obstacle (K45).
--- Result: {result: moved, consumerGroup, queue, partition, partitionId, offset}; {result:
--- duplicate, ...} with the offset of what is there, and the letter stays; {result: gone} when there
--- is no such letter, or somebody else moved it first: he holds it until he is done; {result:
--- refused, encrypted, ...} when the destination wants the frame in the other form, which encrypted
--- says, and the letter stays (ENC-5).
--- p_encrypted: whether the frame is; null: as the letter is stored. p_to_group: only the group that
--- failed receives the message. A timer's dead letter has no such group, and goes to all.
--- The predecessor goes in the same transaction: two that fit one call would fail it (DM-4).
+-- Replays a dead letter: appends it to a queue and deletes it, atomically. p_blob is one frame, and
+-- p_hashes is the hash of its transaction id. The destination is created if necessary, as by a push.
+-- The transaction id is 'dlq:' followed by the dead letter's id. A second replay is therefore a
+-- duplicate, and it does not matter whether the original id is still in the dedup window.
+--
+-- p_encrypted says whether the frame is encrypted; null means the same as the stored dead letter.
+-- With p_to_group, only the group that failed receives the message. A timer's dead letter has no
+-- such group, and goes to all groups.
+--
+-- The "result" field of the return value is one of:
+--   moved      with consumerGroup, queue, partition, partitionId and offset
+--   duplicate  with the offset of the existing message; the dead letter stays
+--   gone       the dead letter does not exist, or a concurrent replay locked it first and moved it
+--   refused    the destination needs the encryption mode in "encrypted"; the dead letter stays
+--
+-- The installer drops the earlier signature in the transaction that creates this one, because a
+-- call that matches both would fail as ambiguous.
 CREATE OR REPLACE FUNCTION queen.log_dlq_move_v1(
     p_tenant uuid, p_id uuid, p_queue text, p_partition text, p_hashes bytea, p_blob bytea,
     p_encrypted boolean DEFAULT NULL, p_to_group boolean DEFAULT false)

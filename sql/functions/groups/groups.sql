@@ -1,27 +1,26 @@
--- Consumer groups as an operator sees and moves them: list, lag, detail; delete,
--- subscription, seek; and the repairs that tell other brokers.
+-- Administration of consumer groups: the list, lag and detail reports, deletion, subscription
+-- changes, seeks, and the offset change events that notify other brokers.
 --
--- The figures only read, one snapshot an answer. done, lag and the seed of a registered group
--- without a cursor row mean what they mean in queues/resources.sql (ST-2); the age of a lag is that of the segment
--- that holds the first message above the cursor, one step on the primary key (GRP-2).
+-- A report only reads, from one snapshot. It defines done, lag and the start of a registered group
+-- without a cursor as queues/resources.sql does. The time lag is the age of the segment that holds
+-- the first message above the cursor, which is one primary key lookup.
 --
--- What moves cursors, in lock order:
---   group of queue, exclusive     a seek takes that of its queue, a delete those of all its queues
---                                 by ascending key. Pops only try it: while it is held they create
---                                 no cursor of the group and register it nowhere
---   queues                        FOR KEY SHARE, by name: from here on a queue's delete waits
---   log_partitions                FOR KEY SHARE, by id (seek only)
---   log_consumers                 FOR UPDATE, by (partition_id, consumer_group)
---   leaves                        consumer_groups_metadata, consumer_watermarks, hotlist_repairs
--- So a seek or a delete may wait for a pop, an ack or a delete of the queue; a pop never waits for
--- one: it skips the locked rows and sees them leased for a quarter of a second (LK-3, CL-12). Acks
--- of the same group wait; other groups, and all pushes, go on.
+-- Functions that move cursors take locks in this order:
+--   group key, exclusive   A seek locks the key of its queue, and a deletion those of all the
+--                          group's queues in ascending order. Pops only try this lock. While it
+--                          is held, they neither register the group nor create its cursors.
+--   queues                 FOR KEY SHARE, by name. Deleting the queue waits from here on.
+--   log_partitions         FOR KEY SHARE, by id (seek only)
+--   log_consumers          FOR UPDATE, by (partition_id, consumer_group)
+--   leaf tables            consumer_groups_metadata, consumer_watermarks, hotlist_repairs
+-- A seek or deletion may therefore wait for a pop, an ack or the deletion of the queue. A pop never
+-- waits for them: it skips the locked cursors and reports them as leased for 250 ms. Acks of the
+-- same group wait. Other groups and all pushes continue.
 --
--- Cost of one call over 100,000 partitions: see _seek. It is one transaction, so that a group is
--- never half moved.
--- Isolation: READ COMMITTED. Cursor rows are locked by a statement of their own before they are
--- written, so the write sees what whoever held them left, and what was pushed until then (GRP-5).
--- Expected refusals are values ("error"); errors are raised for none of them.
+-- Each call is one transaction, even over 100,000 partitions, so a group is never partly moved.
+-- The functions assume READ COMMITTED. They lock cursors in one statement and write them in the
+-- next, so the write sees the previous lock holder's changes and every push committed until then.
+-- Expected failures are returned in an "error" field, not raised.
 
 -- The cursors of some queues for the groups from p_first to p_last, where null is no bound. A
 -- registered group without a cursor appears where it will start, with is_row false. oldest_at is when
@@ -250,9 +249,10 @@ BEGIN
     RETURN v_rows;
 END $$;
 
--- Tells every broker that cursors of a group were moved by hand (F-43). One row for a queue and
--- group; repairs of different partitions become one of the whole queue, since a reader may have
--- seen neither. Its time moves on whatever the clock does, for that is what readers compare.
+-- Records an offset change event, from which every broker learns that an operator moved a group's
+-- cursors. There is one row per queue and group. Events for different partitions merge into one for
+-- the whole queue, because a reader may have seen neither. Readers compare repair_at, so it advances
+-- even if the clock was set back.
 CREATE OR REPLACE FUNCTION queen._note_repair(
     p_tenant uuid, p_queue text, p_group text, p_partition text, p_reason text)
 RETURNS void
@@ -320,16 +320,16 @@ LANGUAGE sql AS $$
                                FOR UPDATE) c)
 $$;
 
--- Moves the cursors of a group in a queue, or in one partition of it: to the end, or just before
--- the first segment that was not stored before p_at, which is the end when there is none (GRP-4).
--- Cursors that are missing are created. Leases end: acks and extensions of them are refused from
--- here on, but for the completion of what the cursor has passed, which changes nothing. Retry and
--- attempt counters start anew. Result: {error} and nothing moved, or {partitionsUpdated,
--- partitionId (of one partition), waits}.
+-- Moves a group's cursors in a queue, or in one partition of it. The target is the end, or just
+-- before the first segment stored at or after p_at (the end if there is none). Missing cursors are
+-- created, and retry and attempt counters are reset. Leases end, so their acks and extensions are
+-- rejected, except that completing a message behind the new cursor is a no-op. Returns {error} if
+-- nothing moved, or {partitionsUpdated, partitionId (for one partition), waits}.
 --
 -- The group need not exist yet. Its first pop registers it and keeps these cursors.
 --
--- Plans: as for the claim, every step goes from the queue's partitions by primary key (F-54).
+-- As in the claim, the planner settings make each step a primary key lookup from the queue's
+-- partitions, even with outdated statistics.
 CREATE OR REPLACE FUNCTION queen._seek(
     p_tenant uuid, p_queue text, p_partition text, p_group text, p_to_end boolean,
     p_at timestamptz)

@@ -1,14 +1,16 @@
 -- Registers consumer groups and creates their cursors.
 --
--- No pop ever waits for another transaction (LK-3). A cursor row that is locked is skipped; a row
--- that must be created is created only under a lock got without waiting; a row that a foreign key
--- check would wait for is locked first, with SKIP LOCKED. What is skipped comes back in the next
--- pop. Who creates what under which lock:
---   queue row             its creation key
---   marker, cursors of all partitions, watermark row       group key, exclusive
---   one cursor            group key, shared, and the cursor's own key
--- Assumes READ COMMITTED. Raises 22023 for an unknown subscription mode,
--- 22007 and 22008 for an unreadable time.
+-- A pop never waits for another transaction here. It skips a locked cursor, and creates a row only
+-- under a lock that it got without waiting. If a foreign key check could wait for a row, the pop
+-- first locks that row with SKIP LOCKED. The next pop retries whatever was skipped.
+--
+-- To create                                             a pop holds
+--   a queue                                             the queue's creation key
+--   a group's registration, all cursors and watermark   the group key, exclusive
+--   one cursor                                          the group key, shared, and the cursor's key
+--
+-- Assumes READ COMMITTED. Raises 22023 for an unknown subscription mode, and 22007 or 22008 for an
+-- invalid time.
 
 -- What a pop says about where a new group begins. Modes: all, new, timestamp; at: their time.
 CREATE OR REPLACE FUNCTION queen._subscription(
@@ -79,10 +81,10 @@ BEGIN
                      ORDER BY s.base_offset LIMIT 1), p_last_offset);
 END $$;
 
--- Registers a group with a queue and seeds its cursor in every partition, once (CL-4). Returns
--- whether the group conflates, as whoever registered it wanted; null when somebody else is at it, or
--- the queue is being deleted: then the caller leaves the queue alone this time. Queue mode always
--- begins at the start.
+-- Registers a group with a queue and creates its cursor in every partition. This happens once, on
+-- the group's first wildcard or discovery pop. Returns whether the group conflates, as that pop
+-- requested. Returns null if another transaction is registering the group or deleting the queue;
+-- the caller then skips the queue this time. Queue mode always starts at the beginning.
 CREATE OR REPLACE FUNCTION queen._register_group(
     p_tenant uuid, p_qid uuid, p_group text, p_mode text, p_at timestamptz, p_conflate boolean)
 RETURNS boolean
@@ -131,9 +133,9 @@ BEGIN
     RETURN v_is;
 END $$;
 
--- Creates the cursor row of (partition, group) where its group begins. False when that would mean
--- waiting (CL-2). Preference: the stored subscription, the intent of this pop, the start; queue
--- mode skips the first two (CL-3).
+-- Creates a group's cursor in one partition. Returns false if that would require waiting for a lock.
+-- The cursor starts at the stored subscription, or else at the one that this pop requests, or else
+-- at the beginning. Queue mode always starts at the beginning.
 CREATE OR REPLACE FUNCTION queen._create_cursor(
     p_qid uuid, p_pid uuid, p_group text, p_mode text, p_at timestamptz)
 RETURNS boolean

@@ -1,22 +1,22 @@
--- Looking at messages without taking them.
+-- Lists messages without consuming them. These functions only read.
 --
--- A list is the question "the newest messages of these partitions before this position", its answer
--- a list of slices: ranges of offsets inside one segment each. No message is opened here, and no
--- blob is read: whoever asks fetches the segments of the slices he shows. Only reads.
+-- A list request asks for the newest messages of some partitions before a position. The result is a
+-- list of slices, each a range of offsets within one segment. No blob is read here: the caller
+-- fetches the segments of the slices that it shows.
 --
--- Order: created_at descending, then the partition's id ascending, then offset descending: stamps
--- grow with the offsets of a partition (ORD-1), so inside one it is offset order, and equal stamps
--- of different partitions have an order too (K41). A position is (created_at, partition, offset) of
--- the message last seen.
+-- The order is created_at descending, then partition id ascending, then offset descending. Timestamps
+-- grow with the offsets of a partition, so this is offset order within one. The partition id breaks
+-- ties, so paging neither repeats nor skips a message. A position is the (created_at, partition,
+-- offset) of the last message seen.
 --
--- Words: a message is completed when it lies at or below `done` of its partition, as figures have
--- it (ST-2, ST-5); processing above that and inside a live lease; pending else. A dead letter
--- with its position goes before all of that.
+-- A message's status agrees with the counts in queues/resources.sql. It is completed at or below its
+-- partition's `done` offset, processing above that within a live lease, and otherwise pending. A
+-- dead letter at its offset takes precedence over all three.
 --
--- Bounds, each told by `complete` being false: a tenant's 10,000 newest queues, 100,000 partitions
--- (20,000 when a status is asked for), and 10,000 of them that were written to behind the position,
--- for each of which the position has to be searched for. Within them the work is that of the page:
--- one step for each partition that may have something in it, then the slices.
+-- `complete` is false if a list reaches one of these limits: the tenant's 10,000 newest queues,
+-- 100,000 partitions (20,000 with a status filter), or 10,000 partitions written after the position,
+-- each of which needs a search for that position. Within the limits, a page costs one lookup for
+-- each partition that may contribute to it, plus its slices.
 
 -- The cursors of a partition: groups that have one, and registered groups that have none yet, where
 -- theirs will begin, as _partition_figures has it. leased_to and expires_at are those of a live

@@ -8,12 +8,12 @@
 -- A partition that is written during a scan keeps its place (in id order) or moves ahead and is seen
 -- twice (in last_write_at order). None is skipped.
 --
--- Plans (F-53, F-54). A plan made for the table as it was may not fit the table as it will be: with
--- one large queue in the statistics a page over the primary key, or over the whole table and a
--- sort, looks as good as one over the queue's own index range. So the ranges are written as
--- comparisons of rows that begin with the queue's id, which only the queue's own indexes can
--- answer in order, and log_reseed_v1 disables the other plan types.
--- Isolation: one snapshot a page. Errors: none of its own.
+-- A cached plan can become wrong as the table changes. If the statistics show one large queue, then
+-- a primary key scan, or a full scan with a sort, looks as cheap as the queue's own index range. The
+-- ranges are therefore row comparisons that start with the queue id, which only the per-queue
+-- indexes can return in order, and log_reseed_v1 disables the other plan types.
+--
+-- Each page reads one snapshot. These functions raise no errors of their own.
 
 -- By how much last_write_at may lie before the moment at which its push became visible: a second,
 -- since pushes move it at most that often, and the time from the update to the commit, which is

@@ -16,9 +16,9 @@ BEGIN
                     'epoch') - interval '2 minutes';
 END $$;
 
--- After a scan of these queues that took nothing: moves the watermark of each to p_scan_at, when
--- the last check is 30 s old and nothing at all is pending there, leases ignored. Otherwise only
--- the check is noted, so that a backlog under somebody's lease stays in sight (SC-2, K10). A check
+-- Called after a scan of these queues claimed nothing. Moves each queue's watermark to p_scan_at if
+-- its last check is 30 s old and it has no pending messages, leased or not. If it has some, only the
+-- time of the check is recorded, so later scans still find a backlog that is leased now. A check
 -- in the future was made before the clock was set back, and counts as old.
 CREATE OR REPLACE FUNCTION queen._note_empty_scan(
     p_qids uuid[], p_group text, p_scan_at timestamptz)

@@ -1,8 +1,8 @@
 -- Settings of a queue.
 --
--- Lock order: the queue's creation key, then its row. The row is locked FOR NO KEY UPDATE: pops
--- check foreign keys against it and must not wait (LK-3). Mistakes of the caller are answers, not
--- exceptions: {error, invalid: [option names]}.
+-- Lock order: the queue's creation key, then its row. The row is locked FOR NO KEY UPDATE, because
+-- pops check foreign keys against it and must never wait. Validation errors are returned, not
+-- raised: {error, invalid: [option names]}.
 
 -- The options of configure with their column, type, default and bounds, in the order in which they
 -- are echoed. clamped: out of bounds is brought to the bound, as the contract has it, not refused.
@@ -79,8 +79,7 @@ LANGUAGE sql IMMUTABLE AS $$
                               CASE WHEN p_queue.ttl IS NULL THEN 'ttl' END], NULL)
 $$;
 
--- The options that are kept and shown while nothing acts on them (OPT-3, and
--- docs/internals/decisions.md).
+-- The options that are stored and returned but have no effect. docs/internals/decisions.md says why.
 CREATE OR REPLACE FUNCTION queen._stored_only() RETURNS text[]
 LANGUAGE sql IMMUTABLE AS $$
     SELECT ARRAY['maxSize', 'priority', 'retentionSinkHold', 'retentionSinkHoldMaxSeconds']
@@ -126,12 +125,13 @@ BEGIN
     RETURN NULL;
 END $$;
 
--- Creates a queue or sets its options; creates no partition. Options that are absent go back to
--- their default, or with "mode": "merge" keep their value; null is the default in either mode
--- (K36). Labels are options too. An option nobody knows is refused by name (K37).
--- Result: {configured, queueId, partitionId: null, queue, namespace, task, storage, options,
--- storedOnly}. options tells maxSize under its other name as well, maxQueueSize; storedOnly, which of
--- the given options nothing acts on, is there when there are some.
+-- Creates a queue or sets its options, including its labels. It creates no partition. An omitted
+-- option returns to its default, or keeps its value with "mode": "merge". Null selects the default
+-- in either mode. An unknown option is rejected, and the error names it.
+--
+-- Returns {configured, queueId, partitionId: null, queue, namespace, task, storage, options,
+-- storedOnly}. options also reports maxSize as maxQueueSize. storedOnly lists the given options that
+-- have no effect, and is present only if there are any.
 CREATE OR REPLACE FUNCTION queen.configure_queue_v1(
     p_name text, p_options jsonb,
     p_tenant uuid DEFAULT '00000000-0000-0000-0000-000000000001')

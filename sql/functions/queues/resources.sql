@@ -1,32 +1,30 @@
--- What there is: queues, their depth and sizes, namespaces, tasks.
+-- Reports on queues, their depth and sizes, namespaces and tasks.
 --
--- Every figure is counted at the moment of the question, from partition and cursor rows and never
--- by reading messages: the cost is that of the partitions, whatever the backlog. Only reads: no
--- locks but those of any SELECT, one snapshot an answer.
+-- Every count is computed on request from partition and cursor rows, without reading messages, so
+-- its cost depends on the partitions and not on the backlog. A report only reads, from one snapshot.
 --
--- The words (ST-1, ST-2), the same in every answer:
+-- All reports use these definitions:
 --   total       stored messages, consumed or not
---   backlog     stored messages above a cursor; for a queue as a whole, above the lowest cursor of
---               its named groups, of queue mode where no group is named, else all; without those
---               that were acknowledged individually
---   processing  the part of the backlog that live leases hold
---   pending     the rest of it: backlog - processing
---   ready       the part of pending that a pop would get now: nothing of a partition that is
---               leased or that the window holds back, nothing that is younger than the delay
---   dead        dead letters, one for each group that gave a message up; dead_kept: the messages of
---               them that are stored still and below the backlog
+--   backlog     stored messages above a cursor, except those acknowledged individually. A whole
+--               queue uses the lowest cursor of its named groups, or else that of queue mode;
+--               without either, every stored message counts.
+--   processing  the part of the backlog under live leases
+--   pending     backlog - processing
+--   ready       the part of pending that a pop would get now. It excludes partitions that are leased
+--               or held back by the window, and messages that are younger than the delay.
+--   dead        dead letters, one for each group that gave up on a message
+--   dead_kept   dead-lettered messages that are still stored and below the backlog
 --   dropped     stored messages below the backlog that a group gave up on without a dead letter
 --   completed   total - backlog - dead_kept - dropped
--- Groups count in a partition when they have a cursor there. A group that is registered with the
--- queue and has none yet counts where its cursor will begin, as _create_cursor has it; a group
--- nobody has heard of begins at the start.
+-- A group counts in each partition where it has a cursor. A registered group without one counts from
+-- where _create_cursor would start it. An unknown group counts from the beginning.
 --
--- Plans. The functions that clients call switch sequential scans off: whatever the statistics say,
--- one queue is one index range of the partitions and one key range of the cursors for each (F-54).
--- _queue_figures and _group_figures are inlined into their callers, so they must stay single
--- STABLE selects without SET, called with plain variables; else each answer is written to a
--- temporary file in between. OFFSET 0 keeps a subquery a lookup by key: as a join, planned without
--- statistics, it can become quadratic. tests/sql/scaling_test.cpp checks every operation for that.
+-- The functions that clients call disable sequential scans. Whatever the statistics say, a queue is
+-- then one index range of partitions, and one key range of cursors for each partition.
+-- _queue_figures and _group_figures must be inlined, or each result goes through a temporary file.
+-- Keep them single STABLE selects without SET, and call them with plain variables. OFFSET 0 keeps a
+-- subquery a lookup by key; as a join planned without statistics, it can become quadratic.
+-- tests/sql/scaling_test.cpp checks every operation for that.
 --
 -- Measured with 100,000 partitions of the queue beside 100,000 of another, two groups each, a tenth
 -- leased, all behind and all written to in the last minutes, which is the worst (2026-11-29,
@@ -34,9 +32,9 @@
 -- delay 0.9 s, detail 0.8 s, sizes 0.03 s, list and labels 0.5 s, overview 1.5 s for each 100,000.
 -- Two of them at a time are the most that a broker asks for (broker/stats/figure_reads.hpp).
 
--- The last offset of (p_low, p_high] that was stored at p_at or before, p_low when there is none.
--- A search by halves over the primary key, since stamps grow with offsets (ORD-1): 20 steps for a
--- million messages, where a walk would read every segment of the time.
+-- The last offset in (p_low, p_high] that was stored at or before p_at, or p_low if there is none.
+-- Timestamps grow with offsets, so this is a binary search over the primary key. It takes 20 steps
+-- for a million messages, where a scan would read every segment of the period.
 CREATE OR REPLACE FUNCTION queen._offset_until(
     p_pid uuid, p_at timestamptz, p_low bigint, p_high bigint)
 RETURNS bigint

@@ -1,29 +1,31 @@
--- Removing what is not wanted any more: messages by age, their hashes,
--- partitions that nobody uses, and whole queues.
+-- Removes expired messages, their hashes, unused partitions and whole queues.
 --
--- What goes when. Only whole segments go, from the front of a partition (RT-4):
---   retention             older than retentionSeconds, consumed or not; needs retentionEnabled
---   completed_retention   older than completedRetentionSeconds and consumed by every group that is
---                         known; needs retentionEnabled. Known is a group with a cursor in the
---                         partition, and one that is registered, with the queue or its labels, and
---                         has none yet: it counts where it would begin. Of a partition without a
---                         known group this rule removes nothing: the first may still come (K05).
---   max_wait_time_eviction   older than maxWaitTimeSeconds, or than ttl where somebody set it;
---                         whatever retentionEnabled says (RT-8)
--- A zero switches a rule off. Leased messages stay (functions/retention/expiry.sql). A cursor below log_start
--- goes on with the next segment that exists (RT-9).
+-- Retention removes only whole segments, from the front of a partition. It has three rules:
+--   retention               Older than retentionSeconds, consumed or not. Needs retentionEnabled.
+--   completed_retention     Older than completedRetentionSeconds and consumed by every known group.
+--                           Needs retentionEnabled. A group is known if it has a cursor in the
+--                           partition. A group that is registered with the queue or its labels is
+--                           known too, and counts from where its cursor would start. Without a known
+--                           group nothing is removed, because the first one may still arrive.
+--   max_wait_time_eviction  Older than maxWaitTimeSeconds, or than ttl if that was set explicitly.
+--                           Applies even without retentionEnabled.
+-- An age of zero disables its rule. Leased messages stay (functions/retention/expiry.sql). A cursor
+-- below log_start continues with the next segment that exists.
 --
--- Each step is one short transaction: bounded in rows and bytes, one partition locked at a time
--- (LK-4); the cleanup, which needs many, takes them by id and skips those in use. Lock order:
--- timers, creation key, queue, partitions by id, cursors, leaves.
--- Isolation: READ COMMITTED; whatever decides is read by a statement after the one that locked.
--- Errors: 22004 for a cutoff that must not be null, 55P03 when a row stays locked.
+-- Each step is one short transaction that is bounded in rows and bytes and locks one partition. The
+-- cleanup needs many partitions, so it locks them in id order and skips those in use. The lock order
+-- is timers, creation key, queue, partitions by id, cursors, leaf tables.
+--
+-- The functions assume READ COMMITTED: they lock in one statement and read what they decide on in a
+-- later one. They raise 22004 for a missing cutoff, and 55P03 if a row stays locked.
 
--- Removes a queue with its partitions, segments, sidecar rows, cursors, subscriptions and
--- watermarks, and the timers that were to go into it: one that stayed would make it anew when it
--- fires (F-64). True when there was any of that. In-flight pushes are waited for; pushes that waited
--- here find their partition gone and fail (40001), pops skip what is locked. A fire under way is
--- waited for; one that comes later finds its rows gone.
+-- Deletes a queue with its partitions, segments, hashes, cursors, subscriptions and watermarks. It
+-- also deletes the queue's timers, which would otherwise recreate it when they fire. Returns true if
+-- any of that existed.
+--
+-- It waits for pushes and timer fires in progress. A push that waited for the deletion finds its
+-- partition gone and fails with 40001, and a later fire finds its timers gone. Pops skip the locked
+-- rows.
 CREATE OR REPLACE FUNCTION queen.delete_queue_v1(p_tenant uuid, p_name text) RETURNS boolean
 LANGUAGE plpgsql SET enable_seqscan = off SET jit = off AS $$
 DECLARE
@@ -32,7 +34,7 @@ DECLARE
     v_rows tid[] := '{}';
     v_staged boolean;
 BEGIN
-    -- First of all (LK-1). During the boot that makes that table there is none yet.
+    -- Timers come first in the lock order. Their table is missing until the installer creates it.
     IF to_regclass('queen.log_timers') IS NOT NULL THEN
         v_rows := ARRAY(SELECT t.ctid FROM queen.log_timers t
                         WHERE t.tenant_id = p_tenant AND t.queue = p_name
@@ -68,14 +70,16 @@ CREATE OR REPLACE FUNCTION queen._hash_lifetime(p_dedup_window integer, p_comple
 RETURNS integer
 LANGUAGE sql IMMUTABLE AS $$ SELECT greatest(p_dedup_window, p_completed_retention, 900) $$;
 
--- A page of the partitions in which a rule has something to look at, from behind the key given;
--- nulls begin. p_work: retention, max_wait or txns. Queue by queue, oldest first; a page shorter
--- than p_limit is the last. The cutoffs are those of the queue by the database's clock, null where
--- a rule is off; completed_cutoff is of retention only. Rows read follow what is due, whatever the
--- number of partitions (F-21). The scan alternates between the next queue that has data and the next
--- that has a rule, so empty queues cost nothing.
--- Hashes are kept for the dedup window, completedRetentionSeconds and 900 s, the longest of these,
--- and for as long as their messages: an ack names a message by its hash however old it is (RT-7).
+-- A page of the partitions in which a rule may have work, after the given key; nulls start at the
+-- beginning. p_work is retention, max_wait or txns. Rows come queue by queue, oldest first, and a
+-- page shorter than p_limit is the last. The cutoffs come from the queue's options and the database
+-- clock, and are null for a disabled rule. Only retention has a completed_cutoff.
+--
+-- The cost depends on the partitions that are due, not on how many exist. The scan alternates
+-- between the next queue that has data and the next that has a rule, so empty queues cost nothing.
+--
+-- A hash is kept for the longest of the dedup window, completedRetentionSeconds and 900 s. It also
+-- stays as long as its message, because an ack can name a message of any age by its hash.
 CREATE OR REPLACE FUNCTION queen.log_due_v1(
     p_work text, p_after_queue uuid, p_after_at timestamptz, p_after_id uuid, p_limit integer)
 RETURNS TABLE (queue_id uuid, oldest_at timestamptz, partition_id uuid, cutoff timestamptz,
@@ -199,14 +203,16 @@ LANGUAGE sql STABLE AS $$
 $$;
 
 -- Removes whole segments from the front of a partition: those older than p_all_cutoff, and those
--- older than p_completed_cutoff that every known group has consumed; null switches a rule off
--- (RT-2, RT-3). At most p_max_rows segments and _step_bytes(), one segment at least; done says
--- that nothing is left which these cutoffs would take. The walk begins at log_start and looks at
--- one segment more than it may take, so it reads neither what was removed before nor a long stale
--- backlog (RT-5, F-22). p_history_type: instead of retention.
--- consumed_*: the part of it that went because it was consumed.
--- The partition lock also keeps cursors from being created or moved back: a group is known before it
--- is served, or begins behind what is gone.
+-- older than p_completed_cutoff that every known group has consumed. A null cutoff disables its rule.
+-- A step stops at p_max_rows segments or _step_bytes(), but removes at least one segment that is due.
+-- The scan starts at log_start and reads one segment more than it may remove, so it reads neither
+-- the dead rows of earlier steps nor all of a long expired backlog.
+--
+-- done means that these cutoffs have nothing left to remove. The consumed_ columns count the part
+-- that was removed because it was consumed. p_history_type replaces 'retention' in the history.
+--
+-- The partition lock also keeps cursors from being created or moved back. A group is therefore
+-- either known to this step, or starts after the removed segments.
 CREATE OR REPLACE FUNCTION queen.log_retention_step_v1(
     p_pid uuid, p_all_cutoff timestamptz, p_completed_cutoff timestamptz, p_max_rows integer,
     p_history_type text DEFAULT NULL)
@@ -314,7 +320,7 @@ BEGIN
                         v_walk.consumed_size;
 END $$;
 
--- The first rule by another name: what waited too long (RT-8).
+-- The step for maxWaitTimeSeconds and ttl: removal by age, recorded under its own name in the history.
 CREATE OR REPLACE FUNCTION queen.log_evict_max_wait_step_v1(
     p_pid uuid, p_cutoff timestamptz, p_max_rows integer)
 RETURNS TABLE (deleted bigint, new_log_start bigint, done boolean, messages bigint, bytes bigint)
@@ -392,11 +398,11 @@ LANGUAGE sql STABLE AS $$
                   ORDER BY s.base_offset LIMIT 1) AS live OFFSET 0) o
 $$;
 
--- A page of the walk over all partitions that sets right when their oldest rows were stored, from
--- behind p_after; null begins. After an upgrade from a release that did not keep these times it
--- fills them in, and until it has come by retention does not see a partition. Rows that are right
--- are not written; at most 200 are repaired in a step, then the page ends there. Locked by id and
--- looked at again under the lock, so a push or a step in between is not undone (RT-11).
+-- One page of the scan that corrects each partition's oldest_live_at and oldest_txn_at. It starts
+-- after p_after, or at the beginning for null. After an upgrade from a release without these columns,
+-- the scan fills them in, and retention does not see a partition until then. Correct rows are not
+-- written, and a page ends after 200 corrections. Rows are locked in id order and recomputed under
+-- the lock, so a concurrent push or retention step is not undone.
 CREATE OR REPLACE FUNCTION queen.log_watermark_walk_step_v1(
     p_after uuid, p_max_rows integer DEFAULT 5000)
 RETURNS TABLE (scanned bigint, repaired bigint, last_id uuid, done boolean)
@@ -438,14 +444,15 @@ BEGIN
                         v_page.rows < v_limit AND cardinality(v_wrong) < c_repairs;
 END $$;
 
--- Whether a partition may go: made and last written before p_cutoff, nothing of it is left (no
--- segment, dead letter or stream state), no id of it is in the dedup window, nobody holds a lease, no
--- cursor was made, leased or left to expire since the cutoff (RT-13). A lease that ran out long ago
--- keeps nothing. A named group that is not registered with the queue keeps the partitions it read:
--- it only ever popped by partition name, and where it would begin in a partition made anew is
--- written nowhere but in its cursor (K49).
--- In SQL on purpose: names are looked up as the function is made, and this file comes before
--- those of features that must not hold up a cleanup (DM-5).
+-- Whether a partition is unused and may be deleted. All of these must hold:
+--   - It was created and last written before p_cutoff.
+--   - It has no segments, dead letters or stream state, and no id in the dedup window.
+--   - Nobody holds a lease, and no cursor was created, was leased or had its lease expire since the
+--     cutoff. A lease that expired earlier does not count.
+--   - Every named group with a cursor is registered with the queue. An unregistered group only used
+--     pinned pops, so only its cursor records where it would start in a recreated partition.
+--
+-- Do not read the tables of timers or keys here: the cleanup must not slow down as they grow.
 CREATE OR REPLACE FUNCTION queen.log_partition_dead_v1(p_pid uuid, p_cutoff timestamptz)
 RETURNS boolean
 LANGUAGE sql STABLE AS $$
@@ -474,12 +481,13 @@ LANGUAGE sql STABLE AS $$
                                            AND m.partition_name = '' OFFSET 0)))))
 $$;
 
--- Removes dead partitions of all queues: looks at p_max_rows partitions without messages, longest
--- unwritten first, from behind the key given; nulls begin. A partition in use is skipped. What is
--- dead is asked again under the locks, which nobody can get past: a push that waited for one finds
--- its partition gone and fails with 40001, and makes it anew when it is tried again, with a new id
--- and from offset 0; a group begins there as its subscription says (RT-14, PROV-6, K49). Brokers
--- learn by queues.partitions_deleted that names they keep are of no use any more.
+-- Deletes unused partitions of all queues. It examines p_max_rows partitions without messages, least
+-- recently written first, after the given key; nulls start at the beginning. It skips locked
+-- partitions, and checks the others again under locks that exclude every writer.
+--
+-- A push that waited for such a lock finds its partition gone and fails with 40001. Its retry
+-- recreates the partition with a new id at offset 0, and each group starts there according to its
+-- subscription. From queues.partitions_deleted, brokers learn that their cached names are obsolete.
 CREATE OR REPLACE FUNCTION queen.log_partition_cleanup_step_v1(
     p_cutoff timestamptz, p_max_rows integer, p_after_at timestamptz DEFAULT NULL,
     p_after_id uuid DEFAULT NULL)

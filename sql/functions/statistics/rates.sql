@@ -26,9 +26,9 @@ LANGUAGE sql STABLE AS $$
     GROUP BY r.id
 $$;
 
--- How much pushed and consumed grew per second over the 5 minutes before p_now, or over what is
--- known of them; null when that is less than 3 s (ST-4). p_pushed and p_consumed are the values at
--- p_now. Values that fell (a group or a partition was deleted) count as no growth.
+-- The growth of pushed and consumed per second over the 5 minutes before p_now, or over the part of
+-- them that has samples; null if that is under 3 s. p_pushed and p_consumed are the values at p_now.
+-- A value that fell, because a group or partition was deleted, counts as no growth.
 CREATE OR REPLACE FUNCTION queen._rates(
     p_stats queen.queue_stats, p_now timestamptz, p_pushed bigint, p_consumed bigint,
     OUT pushed numeric, OUT consumed numeric)

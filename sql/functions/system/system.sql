@@ -1,10 +1,10 @@
--- What brokers keep about themselves: switches, statistics, counts.
+-- State that brokers share: switches, statistics and counters.
 --
--- Statistics are the figures of queues/resources.sql, remembered: counting 100,000 partitions takes seconds, reading
--- what a refresh wrote some milliseconds. They buy rates too, which a single look cannot give. A
--- refresh goes over all queues by id, so many of them a transaction, and writes only the rows that
--- differ (ST-6). Sizes need no lane of their own: a partition's row has its exact segment_count and
--- stored_bytes, so a refresh never has to guess or to keep them (ST-3, F-61).
+-- Statistics cache the counts of queues/resources.sql. Counting 100,000 partitions takes seconds,
+-- and reading the result of a refresh takes milliseconds. Successive refreshes also yield rates. A
+-- refresh visits all queues in id order, a limited number per transaction, and writes only the rows
+-- that changed. Sizes need no separate task and are never estimated, because each partition's row
+-- has its exact segment_count and stored_bytes.
 --
 -- Lock order: counts are added by name, in a transaction of their own. All tables here are leaves.
 --
@@ -12,8 +12,8 @@
 -- in CPU time of the server: a refresh 3.9 s when nobody is behind, 4.6 s when all are; list and
 -- overview 0.7 s and 0.15 s from the statistics, 1.7 s and 2.3 s live (2026-11-30, PostgreSQL 15).
 
--- Whether pushes, and pops, are in maintenance; whether timers are taken, and fired. Nothing but an
--- outspoken true puts into maintenance, and nothing but an outspoken false stops timers (SWI-3).
+-- Whether pushes and pops are in maintenance, and whether timers are accepted and fired. Only an
+-- explicit true starts maintenance, and only an explicit false stops timers.
 CREATE OR REPLACE FUNCTION queen.read_switches_v1(
     OUT maintenance boolean, OUT pop_maintenance boolean,
     OUT timers_schedule boolean, OUT timers_fire boolean)

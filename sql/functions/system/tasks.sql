@@ -1,10 +1,12 @@
--- Whose turn it is to do a task that one broker at a time does for all.
+-- Schedules the tasks that one broker at a time runs for the whole cluster.
 --
--- A turn is a lease of the task's row. It is due when next_due_at is over, and free when it was
--- given back or its lease ran out; fence rises with each turn, so whoever gives back a turn that is
--- somebody else's by now changes nothing (MA-1). next_due_at moves as a turn is given back: moved
--- as it is taken, a holder that dies would cost a whole period as well (MA-2).
--- Lock order: a row of maintenance_leases, in a transaction of its own. Errors: none of its own.
+-- A broker runs a task under a lease on the task's row. The task is due once next_due_at has passed,
+-- and free once its lease was released or has expired. Each run increments fence, so a broker whose
+-- lease was taken over changes nothing when it releases it. next_due_at advances on release. If it
+-- advanced on acquisition, a broker that died would also delay the task by a whole period.
+--
+-- Each call locks one row of maintenance_leases, in a transaction of its own. These functions raise
+-- no errors of their own.
 
 -- Makes a task known. Whoever starts last says how often; a shorter period holds at once. enabled
 -- is the operator's and stays as it is.

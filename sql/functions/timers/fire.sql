@@ -30,15 +30,19 @@ END $$;
 CREATE OR REPLACE FUNCTION queen._fire_lock_timeout() RETURNS text
 LANGUAGE sql IMMUTABLE AS $$ SELECT '1s' $$;
 
--- Stores segments and deletes the timers that they are made of: one transaction, so a timer is
--- either still here or in the log (TM-4). Segments by place, at most one a (tenant, queue,
--- partition); rows by p_row_segments, from 1, as many as the segment has messages.
--- Every row has to be in the caller's hands still. If one is not (cancelled, claimed by another
--- after the lease, or locked at this moment), its segment is stale: nothing of it is stored, and
--- what is left of its rows is given back at once.
+-- Appends segments and deletes their timers in one transaction, so a timer is either still scheduled
+-- or in the log. The first six arrays have one element per segment, with at most one segment per
+-- (tenant, queue, partition). The p_row arrays have one element per message, and p_row_segments
+-- gives the index of its segment, counted from 1.
+--
+-- The caller must still hold every timer of a segment. If one was cancelled, was claimed by another
+-- broker after the lease expired, or is locked right now, the segment is stale. None of it is stored,
+-- and its remaining timers are released at once.
+--
 -- Queues and partitions are created as by a push. Messages keep the encryption mode in which they
 -- were scheduled, and they are not checked against the dedup window.
--- Result, by segment: fired or stale; pid and first_offset of what was fired.
+--
+-- Returns one row per segment: fired, with its pid and first_offset, or stale.
 CREATE OR REPLACE FUNCTION queen.log_timers_fire_v1(
     p_tenants uuid[], p_queues text[], p_partitions text[], p_counts integer[], p_hashes bytea[],
     p_blobs bytea[], p_row_segments integer[], p_row_keys text[], p_row_tokens uuid[])
@@ -122,10 +126,11 @@ BEGIN
     ORDER BY r.n;
 END $$;
 
--- Gives rows back that are in the caller's hands: not visible to the claim for p_backoff_ms, or, with
--- none, in the place that they had; free to be cancelled at once. p_counted: this was an attempt, and
--- p_error is kept; an outage is none (F-41). Exhausted are those that have had p_most attempts with this
--- one. Locked: how many are in the caller's hands still, because somebody else has them locked.
+-- Releases the timers that the caller holds, so that they can be cancelled at once. The claim does
+-- not see them for p_backoff_ms; without a backoff, they keep their place. With p_counted, the failure
+-- counts as an attempt and p_error is stored. The caller does not count a database outage, which must
+-- not dead-letter timers. Returns the timers that have now had p_most attempts, and in locked the
+-- number that the caller still holds because another transaction has locked them.
 CREATE OR REPLACE FUNCTION queen.log_timers_fail_v1(
     p_tenants uuid[], p_queues text[], p_keys text[], p_tokens uuid[], p_backoff_ms bigint,
     p_error text, p_counted boolean, p_most integer)
