@@ -274,7 +274,7 @@ Findings silent_catches(const Tree& tree) {
 Findings rule_citations(const Tree& tree) {
     static const std::string id(R"(\b([A-Z]{1,5})-(\d{1,3})\b|\bK\d{1,3}\b)");
     static const std::string source(R"(@source\s+([A-Z]{1,5}-\d{1,3}|K\d{1,3})\b)");
-    const std::string index = "docs/internals/rules";
+    const std::string index = "tests/rules";
     Findings findings;
     std::set<std::string> known;
     std::set<std::string> prefixes{"K"};

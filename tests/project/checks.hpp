@@ -31,7 +31,7 @@ Findings clocks(const Tree& tree);
 /// Nothing is caught and forgotten: `catch (...)` does something, a known type says at least why
 /// not.
 Findings silent_catches(const Tree& tree);
-/// Each rule id that code or tests cite is listed exactly once in docs/internals/rules.
+/// Each rule id that code or tests cite is listed exactly once in tests/rules.
 Findings rule_citations(const Tree& tree);
 /// Each test that docs/semantics.md names, as `Suite.Name` or `Suite.*` or `Suite.Begin*`, exists.
 Findings proofs(const Tree& tree);

@@ -140,14 +140,14 @@ TEST(ProjectChecks, ASilentCatchIsFoundEvenWithACommentInIt) {
 
 TEST(ProjectChecks, ARuleThatStandsNowhereIsFound) {
     const std::string page = "| CL-12 | skipped rows | \n| F-36 | x |\n| K25 | y |\n";
-    const std::string index = "docs/internals/rules/pop.md";
+    const std::string index = "tests/rules/README.md";
     EXPECT_THAT(rule_citations({{index, page + "| F-1, K25 | see CL-12 |\n"}}),
                 ElementsAre(index + ":4: K25 is listed twice"));
     EXPECT_THAT(rule_citations({{index, page},
                                 {"core/a/a.cpp", "/// @source CL-12\n// K25, UTF-8, SHA-256\n"}}),
                 IsEmpty());
     EXPECT_THAT(rule_citations({{index, page}, {"core/a/a.cpp", "\n// keeps CL-13\n"}}),
-                ElementsAre("core/a/a.cpp:2: CL-13 is not listed in docs/internals/rules"));
+                ElementsAre("core/a/a.cpp:2: CL-13 is not listed in tests/rules"));
     EXPECT_THAT(rule_citations({{index, page}, {"core/a/a.cpp", "/// @source XY-9\n"}}),
                 ElementsAre(HasSubstr("XY-9")));
     EXPECT_THAT(rule_citations({{index, page}, {"tests/a/b_test.cpp", "TEST(F, K26)\n"}}),
