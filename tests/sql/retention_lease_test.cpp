@@ -36,11 +36,11 @@ TEST_F(RetentionLease, TheLowestLeaseOfAnyGroupCounts) {
     EXPECT_EQ(step(), "0 of 0 messages, from 0, done");
 }
 
-TEST_F(RetentionLease, ASparedMessageCanBeRetried) {
+TEST_F(RetentionLease, ASparedMessageHasExpiredAndIsNotRetried) {
     pop({.budget = 1});
     step();
     ack({{"b", "failed"}});
-    EXPECT_EQ(pop({.budget = 1}), "1+0*1");
+    EXPECT_EQ(pop({.budget = 1}), "4+0*1");
 }
 
 TEST_F(RetentionLease, AConsumerThatAlwaysHoldsALeaseDoesNotStopExpiry) {

@@ -7,7 +7,7 @@
 -- the cursors that it reaches. The one exception is in functions/deliveries/claim.sql. Assumes
 -- READ COMMITTED.
 
--- The lease a pop gives: what it asks for, else the queue's, else a minute (POP-2).
+-- The length of a lease: what the pop asks for, else the queue's setting, else a minute.
 CREATE OR REPLACE FUNCTION queen._lease_seconds(p_asked integer, p_queue integer) RETURNS integer
 LANGUAGE sql IMMUTABLE PARALLEL SAFE AS $$
     SELECT coalesce(nullif(greatest(p_asked, 0), 0), nullif(greatest(p_queue, 0), 0), 60)
