@@ -1,0 +1,93 @@
+// Sends the messages of one queue. A lone message goes out at once, and those that arrive during a
+// request share the next one. With one request in flight, messages are stored in the order of the calls.
+import { setImmediate } from 'node:timers/promises';
+import { BrokerError, QueenError } from './errors.js';
+import type { Message, Receipt } from './message.js';
+import type { Transport } from './transport.js';
+
+// These are guesses, far below the broker's limits.
+const MAX_MESSAGES = 1000;
+const MAX_CHARACTERS = 2 ** 20;
+/** A request has the deadline of its newest message, so this bounds how late its oldest one fails. */
+const MAX_DEADLINE_SPREAD_MS = 1000;
+
+interface Entry {
+  readonly message: Message;
+  readonly deadline: number;
+  resolve(receipt: Receipt): void;
+  reject(error: unknown): void;
+}
+
+interface PushResult {
+  status: 'queued' | 'duplicate' | 'buffered' | 'error' | 'failed';
+  error?: string;
+}
+
+export class Outbox {
+  readonly #transport: Transport;
+  readonly #prepare: (deadline: number) => Promise<void>;
+  readonly #entries: Entry[] = [];
+
+  /** Resolves when no message is left. The owner must not add one after that. */
+  readonly done: Promise<void>;
+
+  /** `prepare` runs before each request. `onEmpty` is called in the same tick in which the last request ends. */
+  constructor(transport: Transport, prepare: (deadline: number) => Promise<void>, onEmpty: () => void) {
+    this.#transport = transport;
+    this.#prepare = prepare;
+    this.done = this.#run(onEmpty);
+  }
+
+  add(message: Message, deadline: number): Promise<Receipt> {
+    return new Promise((resolve, reject) => this.#entries.push({ message, deadline, resolve, reject }));
+  }
+
+  async #run(onEmpty: () => void): Promise<void> {
+    await setImmediate(); // collects the calls of this turn of the event loop
+    while (this.#entries.length > 0) await this.#send(this.#take());
+    onEmpty();
+  }
+
+  #take(): Entry[] {
+    const latest = this.#entries[0]!.deadline + MAX_DEADLINE_SPREAD_MS;
+    let count = 0;
+    let size = 0;
+    for (const { message, deadline } of this.#entries) {
+      size += message.json.length;
+      if (count > 0 && (count === MAX_MESSAGES || size > MAX_CHARACTERS || deadline > latest)) break;
+      count++;
+    }
+    return this.#entries.splice(0, count);
+  }
+
+  /** Settles every entry, and never rejects. */
+  async #send(batch: Entry[]): Promise<void> {
+    const { deadline } = batch.at(-1)!;
+    const body = `{"items":[${batch.map((entry) => entry.message.json).join(',')}]}`;
+    try {
+      await this.#prepare(deadline);
+      const results = await this.#transport.request<PushResult[]>('push', { body, deadline });
+      const failed = batch.filter((entry, index) => {
+        const { status } = results[index]!;
+        if (status === 'error' || status === 'failed') return true;
+        entry.resolve({ id: entry.message.id, duplicate: status === 'duplicate' });
+        return false;
+      });
+      if (failed.length === batch.length) throw new QueenError(`the push failed: ${results[0]?.error}`);
+      // When these are sent on their own, the status says whether their failure is temporary.
+      if (failed.length > 0) await this.#send(failed);
+    } catch (error) {
+      if (batch.length > 1 && error instanceof BrokerError && isCausedByAnItem(error)) {
+        await this.#send(batch.slice(0, batch.length >> 1));
+        await this.#send(batch.slice(batch.length >> 1));
+      } else {
+        for (const entry of batch) entry.reject(error);
+      }
+    }
+  }
+}
+
+/** The broker rejects a whole request for one invalid item, which must not fail the other callers. */
+function isCausedByAnItem({ status, code }: BrokerError): boolean {
+  return status === 400 || status === 413 || (status === 403 && code !== 'forbidden');
+}

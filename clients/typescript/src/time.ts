@@ -1,0 +1,14 @@
+import { setTimeout } from 'node:timers/promises';
+
+/** The longest delay of a Node.js timer. A longer one would fire at once. */
+export const MAX_TIMER_MS = 2 ** 31 - 1;
+
+/** Milliseconds on a monotonic clock. Every deadline in this library is a reading of it. */
+export function now(): number {
+  return performance.now();
+}
+
+/** Waits for `ms`, or until `signal` is aborted. It never rejects. */
+export async function pause(ms: number, signal?: AbortSignal): Promise<void> {
+  await setTimeout(Math.min(Math.max(ms, 0), MAX_TIMER_MS), undefined, { signal }).catch(() => undefined);
+}

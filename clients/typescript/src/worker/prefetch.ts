@@ -1,0 +1,31 @@
+/** A worker prefetches the jobs that it expects to start within this time. A guess: several round trips. */
+const HORIZON_MS = 100;
+/** With empty jobs, a higher limit saves no CPU time in `clients/bench`. */
+export const MAX_PREFETCH = 2000;
+/** The weight of the newest duration in the mean. A guess. */
+const WEIGHT = 0.1;
+
+/** Estimates from the duration of recent jobs how many should wait in the worker. */
+export class Prefetch {
+  readonly #concurrency: number;
+  #meanMs?: number;
+
+  constructor(concurrency: number) {
+    this.#concurrency = concurrency;
+  }
+
+  /** Zero until a job has finished, and for slow jobs. */
+  get target(): number {
+    if (this.#meanMs === undefined) return 0;
+    return Math.min(Math.floor((this.#concurrency * HORIZON_MS) / this.#meanMs), MAX_PREFETCH);
+  }
+
+  record(durationMs: number): void {
+    this.#meanMs = WEIGHT * durationMs + (1 - WEIGHT) * (this.#meanMs ?? durationMs);
+  }
+
+  /** Forgets an estimate that has proved too high. */
+  reset(): void {
+    this.#meanMs = undefined;
+  }
+}
