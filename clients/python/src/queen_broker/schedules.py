@@ -1,0 +1,36 @@
+"""Recurring jobs, which the broker keeps as timers."""
+import base64
+from dataclasses import dataclass
+
+from .message import to_json
+from .transport import Transport
+
+
+@dataclass(frozen=True)
+class Schedule:
+    name: str
+    payload: str
+    """JSON."""
+    cron: str | None
+    timezone: str | None
+    every: float | None
+
+    def __post_init__(self) -> None:
+        if (self.cron is None) == (self.every is None):
+            raise ValueError("a schedule needs either cron or every")
+
+
+async def register(transport: Transport, queue: str, schedule: Schedule) -> None:
+    """Sets the timer. Every worker does this: an unchanged timer keeps its next occurrence."""
+    timer = {
+        "op": "schedule",
+        "queue": queue,
+        "timerKey": f"schedule:{schedule.name}",
+        "txn": schedule.name,
+        "payload": base64.b64encode(schedule.payload.encode()).decode(),
+        "cron": schedule.cron,
+        "timezone": schedule.timezone,
+        "everyMs": None if schedule.every is None else round(schedule.every * 1000),
+    }
+    given = {key: value for key, value in timer.items() if value is not None}
+    await transport.request("timers", to_json([given]))

@@ -1,0 +1,99 @@
+"""One call of a handler."""
+import asyncio
+import contextvars
+import inspect
+from collections.abc import Callable
+from contextlib import suppress
+
+from ..job import CURRENT_JOB, Handler, Interruption, Job, Subscription
+from ..tracing import traced
+from .delivery import Delivery
+from .outcome import COMPLETED, RELEASED, Outcome, outcome_of
+from .state import WorkerState
+
+
+class Execution:
+    """A thread cannot be killed, so a handler that ignores its interruption is left behind."""
+
+    def __init__(self, state: WorkerState, job: Delivery, subscription: Subscription) -> None:
+        self.job = job
+        self.outcome: asyncio.Future[Outcome] = state.loop.create_future()
+        self._state = state
+        self._timer: asyncio.TimerHandle | None = None
+        self._task: asyncio.Task[None] | None = None
+        try:
+            handler = subscription.route(job.payload)
+            self._timer = state.loop.call_later(handler.timeout, self._time_out, handler.timeout)
+            if handler.is_async:
+                self._start_task(handler.run)
+            else:
+                context = contextvars.copy_context()
+                state.threads.start(lambda: context.run(self._run_in_thread, handler))
+        except Exception as error:
+            self._fail(error)
+
+    def interrupt(self, interruption: Interruption) -> None:
+        if self.job.interruption is None:
+            self.job.interruption = interruption
+            self.job.interrupted.set()
+        if self._task:
+            self._task.cancel()
+
+    def abandon(self) -> None:
+        """Releases the job without waiting for the handler."""
+        self._finish(RELEASED)
+        self.interrupt("shutdown")
+
+    def _run_in_thread(self, handler: Handler) -> None:
+        CURRENT_JOB.set(self.job)
+        result, failure = None, None
+        try:
+            with traced(self.job):
+                result = handler.run(self.job)
+        except BaseException as error:
+            failure = error
+        with suppress(RuntimeError):  # the worker has ended, and its loop is closed
+            self._state.loop.call_soon_threadsafe(self._thread_returned, result, failure)
+
+    def _thread_returned(self, result: object, failure: BaseException | None) -> None:
+        self._state.threads.finished()
+        if failure is not None:
+            self._fail(failure)
+        elif result is not None and inspect.isawaitable(result) and not self.outcome.done():
+            self._start_task(lambda _: result)  # a plain decorator around an async function
+        else:
+            self._finish(COMPLETED)
+
+    def _start_task(self, run: Callable[[Job], object]) -> None:
+        self._task = self._state.loop.create_task(self._run_in_task(run))
+        self._task.add_done_callback(self._task_ended)
+
+    async def _run_in_task(self, run: Callable[[Job], object]) -> None:
+        CURRENT_JOB.set(self.job)
+        with traced(self.job):
+            result = run(self.job)
+            assert inspect.isawaitable(result)
+            await result
+
+    def _task_ended(self, task: asyncio.Task[None]) -> None:
+        try:
+            task.result()
+        except BaseException as error:
+            self._fail(error)
+        else:
+            self._finish(COMPLETED)
+
+    def _time_out(self, timeout: float) -> None:
+        self._finish({"status": "failed", "error": f"the job timed out after {timeout:g} s"})
+        self.interrupt("timeout")
+
+    def _fail(self, error: BaseException) -> None:
+        # A handler that stops because its lease is lost has not failed.
+        self._finish(RELEASED if self.job.interruption else outcome_of(error))
+
+    def _finish(self, outcome: Outcome) -> None:
+        """The first outcome counts."""
+        if self._timer:
+            self._timer.cancel()
+        if not self.outcome.done():
+            self.outcome.set_result(outcome)
