@@ -1,0 +1,13 @@
+# The client libraries: their linters, and the same scenarios for both against a real broker.
+set(queen_clients_run "${CMAKE_CURRENT_SOURCE_DIR}/run" "${CMAKE_CURRENT_BINARY_DIR}/work")
+
+add_test(NAME clients.build COMMAND ${queen_clients_run} build)
+set_tests_properties(clients.build PROPERTIES LABELS sdk FIXTURES_SETUP clients_build TIMEOUT 300)
+foreach(language IN ITEMS python typescript)
+  add_test(NAME clients.${language}_lint COMMAND ${queen_clients_run} ${language}_lint)
+  add_test(NAME clients.${language} COMMAND ${queen_clients_run} ${language})
+  add_test(NAME clients.${language}_slow COMMAND ${queen_clients_run} ${language} slow_scenarios)
+  set_tests_properties(clients.${language}_lint clients.${language} clients.${language}_slow PROPERTIES
+    LABELS sdk FIXTURES_REQUIRED clients_build TIMEOUT 300 ENVIRONMENT "QUEEND=$<TARGET_FILE:queend>")
+  set_tests_properties(clients.${language}_slow PROPERTIES LABELS slow)
+endforeach()

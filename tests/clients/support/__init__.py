@@ -1,0 +1,1 @@
+"""Brokers, a faulty proxy and the drivers of both libraries. Everything listens on loopback."""

@@ -1,0 +1,70 @@
+"""An HTTP proxy in front of a broker, which records requests and injects failures."""
+import http.client
+import json
+import threading
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+
+LOSE = "lose"
+
+
+class Proxy(ThreadingHTTPServer):
+    """`inject` adds faults. A fault is LOSE or a response: (status, headers, JSON value)."""
+
+    def __init__(self, broker):
+        super().__init__(("127.0.0.1", 0), _Handler)
+        self.url = f"http://127.0.0.1:{self.server_port}"
+        self.broker = broker
+        self.requests = []
+        self.faults = {}
+        threading.Thread(target=self.serve_forever, args=[0.02], daemon=True).start()
+
+    def inject(self, route, faults):
+        """Applies `faults` to the next requests whose path starts with /api/v1/`route`.
+
+        None forwards a request. LOSE forwards it, and closes the connection instead of responding.
+        """
+        self.faults[route] = iter(faults)
+
+    def bodies(self, route):
+        return [body for name, body in self.requests if name == route]
+
+    def close(self):
+        self.shutdown()
+        self.server_close()
+
+    def handle_error(self, request, client_address):
+        """A worker that stops closes its connections, which is not an error."""
+
+
+class _Handler(BaseHTTPRequestHandler):
+    protocol_version = "HTTP/1.1"
+    disable_nagle_algorithm = True
+
+    def do_GET(self):
+        route = self.path.split("/")[3]
+        body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        fault = next(self.server.faults.get(route, iter(())), None)
+        self.server.requests.append((route, json.loads(body or "null")))
+        if isinstance(fault, tuple):
+            self._respond(fault[0], fault[1], json.dumps(fault[2]).encode())
+            return
+        upstream = http.client.HTTPConnection("127.0.0.1", self.server.broker.port)
+        try:
+            upstream.request(self.command, self.path, body or None)
+            response = upstream.getresponse()
+            content = response.read()
+        finally:
+            upstream.close()
+        if fault == LOSE:
+            self.close_connection = True
+        else:
+            self._respond(response.status, {}, content)
+
+    do_POST = do_GET
+
+    def _respond(self, status, headers, content):
+        self.send_response_only(status)
+        for name, value in {**headers, "Content-Length": len(content)}.items():
+            self.send_header(name, value)
+        self.end_headers()
+        self.wfile.write(content)

@@ -1,0 +1,151 @@
+"""The base class of the scenarios, which run for each library."""
+import json
+import os
+import subprocess
+import sys
+import threading
+import unittest
+import uuid
+from pathlib import Path
+from urllib.parse import quote
+
+from .broker import Broker, eventually, shared_broker
+from .proxy import Proxy
+
+WORK = Path(os.environ["QUEEN_CLIENTS_WORK"])
+LANGUAGE = os.environ.get("QUEEN_CLIENTS_LANGUAGE")
+DRIVERS = {
+    "python": [sys.executable, Path(__file__).parent.parent / "drivers/driver.py"],
+    "typescript": ["node", WORK / "typescript/tests/driver.mjs"],
+}
+
+
+def steps(numbers, **fields):
+    return [{"n": n, **fields} for n in numbers]
+
+
+class Events:
+    """What the drivers of one test report. They share a pipe, so the events have one order."""
+
+    def __init__(self):
+        reader, self.writer = os.pipe()
+        self.all = []
+        self._changed = threading.Condition()
+        self._thread = threading.Thread(target=self._read, args=[reader])
+        self._thread.start()
+
+    def find(self, event, **fields):
+        wanted = {"event": event, **fields}.items()
+        return [each for each in self.all if wanted <= each.items()]
+
+    def numbers(self, event, **fields):
+        return [each["n"] for each in self.find(event, **fields)]
+
+    def wait(self, event, count=1, **fields):
+        """Returns the matching events when there are at least `count`."""
+        self.until(lambda: len(self.find(event, **fields)) >= count)
+        return self.find(event, **fields)
+
+    def wait_for_log(self, text, count=1):
+        self.until(lambda: sum(text in each["text"] for each in self.find("log")) >= count)
+
+    def until(self, condition):
+        with self._changed:
+            assert self._changed.wait_for(condition, 60), f"the last events: {self.all[-20:]}"
+
+    def close(self):
+        os.close(self.writer)
+        self._thread.join()
+
+    def _read(self, reader):
+        rest = b""
+        while chunk := os.read(reader, 2**16):
+            *lines, rest = (rest + chunk).split(b"\n")
+            with self._changed:
+                self.all += map(json.loads, lines)
+                self._changed.notify_all()
+        os.close(reader)
+
+
+class Driver:
+    """A process that uses a library."""
+
+    def __init__(self, language, settings, events, stderr):
+        self._events = events
+        self._sent = 0
+        self.process = subprocess.Popen(
+            [*DRIVERS[language], json.dumps(settings)],
+            stdin=subprocess.PIPE, stdout=events.writer, stderr=stderr, text=True)
+        self.pid = self.process.pid
+
+    def open(self, gate):
+        self._command(open=gate)
+
+    def start_sending(self, calls, **transaction):
+        self._sent += len(calls)
+        self._command(send=calls, **transaction)
+
+    def send(self, calls, **transaction):
+        """Makes the calls concurrently, and returns their results."""
+        self.start_sending(calls, **transaction)
+        return self._events.wait("sent", self._sent, pid=self.pid)[-len(calls):]
+
+    def exit_status(self):
+        return self.process.wait(60)
+
+    def stop(self):
+        self.process.terminate()
+        assert self.exit_status() == 0
+
+    def kill(self):
+        self.process.kill()
+        self.process.communicate()
+
+    def _command(self, **command):
+        print(json.dumps(command), file=self.process.stdin, flush=True)
+
+
+class Scenario(unittest.TestCase):
+    settings = {}
+
+    def setUp(self):
+        self.broker = shared_broker()
+        self.queue = f"a/b +%é {uuid.uuid4().hex}"  # must be escaped in paths and queries
+        self.escaped_queue = quote(self.queue, safe="")
+        self.events = Events()
+        self.addCleanup(self.events.close)
+
+    def tearDown(self):
+        self.assertEqual(self.broker.ignored_fields(), [])
+
+    def driver(self, *, language=LANGUAGE, via=None, stderr=None, **settings):
+        defaults = {"urls": [(via or self.broker).url], "tasks": [self.queue], **self.settings}
+        driver = Driver(language, defaults | settings, self.events, stderr)
+        self.addCleanup(driver.kill)
+        return driver
+
+    def worker(self, concurrency=10, work=None, **settings):
+        return self.driver(work={"concurrency": concurrency, **(work or {})}, **settings)
+
+    def proxy(self):
+        proxy = Proxy(self.broker)
+        self.addCleanup(proxy.close)
+        return proxy
+
+    def second_broker(self, config=""):
+        broker = Broker(config, beside=self.broker)
+        self.addCleanup(broker.close)
+        return broker
+
+    def create_queue(self, **options):
+        # A job that depends on the end of its lease must ask for a short one.
+        self.broker.configure(self.queue, **{"ordering": "none", "leaseTime": 600, **options})
+
+    def wait_until_finished(self):
+        eventually(lambda: self.broker.depth(self.queue) == (0, 0))
+
+    def assert_each_ran_once(self, numbers):
+        self.wait_until_finished()
+        self.events.wait("end", len(numbers))
+        self.assertCountEqual(self.events.numbers("start"), numbers)
+        self.assertCountEqual(self.events.numbers("end"), numbers)
