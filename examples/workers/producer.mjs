@@ -1,14 +1,7 @@
-// Pushes one job for each address: producer.mjs ADDRESS...
-import { call } from './broker.mjs';
+// Enqueues a job for each address: producer.mjs ADDRESS...
+import { welcome } from './tasks.mjs';
 
-async function produce(addresses) {
-  const items = addresses.map((to) => ({ queue: 'mail', payload: { to }, transactionId: `welcome:${to}` }));
-  for (const result of await call('push', { items })) {
-    if (['error', 'failed'].includes(result.status)) {
-      throw new Error(`${result.transaction_id}: ${result.error}`);
-    }
-    console.log(result.status, result.transaction_id);
-  }
+for (const to of process.argv.slice(2)) {
+  const receipt = await welcome.enqueue({ to }, { id: `welcome:${to}` });
+  console.log(receipt.duplicate ? 'duplicate' : 'queued', receipt.id);
 }
-
-produce(process.argv.slice(2));

@@ -1,4 +1,4 @@
-"""Stores a user and enqueues a job in one transaction: sign_up.py CONNINFO ADDRESS"""
+"""Stores a user and enqueues a message with SQL alone: sign_up.py CONNINFO ADDRESS"""
 import sys
 
 import psycopg

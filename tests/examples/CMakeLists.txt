@@ -3,6 +3,6 @@ target_compile_definitions(package_history_test PRIVATE
   QUEEN_BUILD_DIR="${CMAKE_BINARY_DIR}" QUEEN_SOURCE_DIR="${PROJECT_SOURCE_DIR}")
 add_dependencies(package_history_test queend queenctl hotlist timers sqlscan package-history)
 
-# docs_test runs these examples.
+# docs_test and tests/clients run these examples.
 add_test(NAME examples.lint_workers COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/lint-workers")
 set_tests_properties(examples.lint_workers PROPERTIES LABELS sdk TIMEOUT 300)
