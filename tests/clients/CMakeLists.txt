@@ -11,3 +11,7 @@ foreach(language IN ITEMS python typescript)
     LABELS sdk FIXTURES_REQUIRED clients_build TIMEOUT 300 ENVIRONMENT "QUEEND=$<TARGET_FILE:queend>")
   set_tests_properties(clients.${language}_slow PROPERTIES LABELS slow)
 endforeach()
+
+add_test(NAME clients.packages COMMAND ${queen_clients_run} packages)
+set_tests_properties(clients.packages PROPERTIES
+  LABELS slow FIXTURES_REQUIRED clients_build TIMEOUT 300 ENVIRONMENT "QUEEND=$<TARGET_FILE:queend>")
