@@ -27,7 +27,12 @@ def main() -> None:
     arguments = parser.parse_args()
 
     module, _, name = arguments.app.partition(":")
-    app = getattr(importlib.import_module(module), name or "app", None)
+    try:
+        app = getattr(importlib.import_module(module), name or "app", None)
+    except ModuleNotFoundError as error:
+        if not f"{module}.".startswith(f"{error.name}."):
+            raise  # an import in the application has failed, and the traceback shows which
+        worker.error(f"cannot find module {module}")
     if not isinstance(app, App):
         worker.error(f"module {module} has no App named {name or 'app'}")
     # This has no effect if the application has configured logging.
