@@ -1,6 +1,6 @@
 /** A worker prefetches the jobs that it expects to start within this time. A guess: several round trips. */
 const HORIZON_MS = 100;
-/** With empty jobs, a higher limit saves no CPU time in `clients/bench`. */
+/** The most jobs that wait in a worker, however short they are. A guess: two full pops. */
 export const MAX_PREFETCH = 2000;
 /** The weight of the newest duration in the mean. A guess. */
 const WEIGHT = 0.1;
