@@ -1,0 +1,84 @@
+"""What only the Python library has: a command line, and calls that block."""
+import os
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+import psycopg
+
+from queen_broker import App, BrokerError
+from support.scenario import Scenario, steps
+
+MODULE = """
+from queen_broker import App
+app = App()
+renamed = App()
+for each in (app, renamed):
+    for queue in {queues!r}:
+        each.task(queue=queue, name="step")(lambda n: print("ran", n))
+"""
+
+
+class CommandLine(Scenario):
+    def run_worker(self, *arguments):
+        folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        (folder / "tasks.py").write_text(MODULE.format(queues=[self.queue, self.queue + "-other"]))
+        return subprocess.run(
+            [sys.executable, "-m", "queen_broker", "worker", *arguments], cwd=folder,
+            env={**os.environ, "QUEEN_URL": self.broker.url},
+            capture_output=True, text=True, timeout=60)
+
+    def test_a_worker_drains_the_chosen_queue_and_exits(self):
+        self.create_queue()
+        self.broker.enqueue(self.queue, steps(range(2)))
+        self.broker.enqueue(self.queue + "-other", steps([2]))
+        result = self.run_worker("tasks:renamed", "--queue", self.queue, "--concurrency", "1",
+                                 "--grace", "45", "--drain")
+        self.assertEqual((result.returncode, result.stdout), (0, "ran 0\nran 1\n"))
+        self.assertIn("running jobs have 45 s", result.stderr)
+        self.assertEqual(self.broker.depth(self.queue), (0, 0))
+
+    def test_wrong_arguments_are_reported_without_a_traceback(self):
+        for arguments, status, text in [(["tasks:missing"], 2, "has no App named missing"),
+                                        (["missing:app"], 2, "cannot find module missing"),
+                                        (["tasks", "--concurrency", "0"], 1, "must be positive")]:
+            result = self.run_worker(*arguments)
+            self.assertEqual(result.returncode, status, result.stderr)
+            self.assertIn(text, result.stderr)
+            self.assertNotIn("Traceback", result.stderr)
+
+
+class BlockingCalls(Scenario):
+    def task(self, **options):
+        app = App(self.broker.url, **options)
+        self.addCleanup(app.close)
+        return app.task(queue=self.queue, name="step", remote=True)(lambda n: None)
+
+    def stored(self):
+        return [(each["transactionId"], each["data"]["args"]["n"])
+                for each in self.broker.take(self.queue)]
+
+    def test_enqueue_returns_a_receipt_or_raises_in_the_caller(self):
+        task = self.task()
+        receipt = task.enqueue(0)
+        self.assertTrue(task.options(id=receipt.id).enqueue(n=1).duplicate)
+        self.assertRaises(TypeError, task.enqueue, unknown=2)
+        self.assertRaises(TypeError, task.enqueue, n=object())
+        self.assertRaises(BrokerError, task.options(partition="p" * 300).enqueue, n=3)
+        self.assertEqual(self.stored(), [(receipt.id, 0)])
+
+    def test_enqueue_many_keeps_the_order_of_more_jobs_than_the_buffer_holds(self):
+        task = self.task(max_buffer_bytes=4000)
+        receipts = task.enqueue_many(steps(range(200)))
+        self.assertRaises(ValueError, task.options(id="shared").enqueue_many, steps(range(2)))
+        self.assertEqual(self.stored(), [(receipt.id, n) for n, receipt in enumerate(receipts)])
+        self.assertEqual(len(receipts), 200)
+
+    def test_both_calls_join_a_transaction(self):
+        with psycopg.connect(**self.broker.database) as connection:
+            task = self.task().options(connection=connection)
+            task.enqueue_many(steps([-1]))
+            connection.rollback()
+            first, [second] = task.enqueue(0), task.enqueue_many(steps([1]))
+        self.assertEqual(self.stored(), [(first.id, 0), (second.id, 1)])
