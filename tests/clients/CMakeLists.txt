@@ -6,7 +6,7 @@ set_tests_properties(clients.build PROPERTIES LABELS sdk FIXTURES_SETUP clients_
 foreach(language IN ITEMS python typescript)
   add_test(NAME clients.${language}_lint COMMAND ${queen_clients_run} ${language}_lint)
   add_test(NAME clients.${language} COMMAND ${queen_clients_run} ${language})
-  add_test(NAME clients.${language}_slow COMMAND ${queen_clients_run} ${language} slow_scenarios)
+  add_test(NAME clients.${language}_slow COMMAND ${queen_clients_run} ${language} --slow)
   set_tests_properties(clients.${language}_lint clients.${language} clients.${language}_slow PROPERTIES
     LABELS sdk FIXTURES_REQUIRED clients_build TIMEOUT 300 ENVIRONMENT "QUEEND=$<TARGET_FILE:queend>")
   set_tests_properties(clients.${language}_slow PROPERTIES LABELS slow)

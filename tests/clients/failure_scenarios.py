@@ -4,7 +4,7 @@ from collections import Counter
 
 from support.broker import eventually
 from support.proxy import LOSE
-from support.scenario import Scenario, steps
+from support.scenario import Scenario, slow, steps
 
 
 class Failures(Scenario):
@@ -33,6 +33,7 @@ class Failures(Scenario):
         worker.send([{"args": step} for step in steps(range(50, 100))])
         self.assert_each_ran_once(range(100))
 
+    @slow
     def test_a_worker_and_its_acks_outlast_an_outage(self):
         self.create_queue()
         only = self.second_broker()
@@ -48,6 +49,7 @@ class Failures(Scenario):
         self.events.wait("sent", 5)
         self.assert_each_ran_once(range(10))
 
+    @slow
     def test_a_worker_outlasts_errors_that_are_not_temporary(self):
         self.create_queue()
         self.broker.enqueue(self.queue, steps([0]))
@@ -90,6 +92,7 @@ class Failures(Scenario):
         self.assert_each_ran_once(range(300))
         self.assertEqual({each["attempt"] for each in self.events.find("start")}, {1})
 
+    @slow
     def test_a_job_that_crashes_workers_takes_no_other_job_along(self):
         self.create_queue(leaseTime=1, maxDeliveries=2)
         self.broker.enqueue(self.queue, [{"n": 0, "gate": "crash", "crash": True}])

@@ -9,7 +9,7 @@ import uuid
 
 from support.broker import reserve_port
 from support.proxy import LOSE
-from support.scenario import LANGUAGE, Scenario, steps
+from support.scenario import LANGUAGE, Scenario, slow, steps
 
 SECRET = "s" * 32
 
@@ -89,6 +89,7 @@ class Producing(Scenario):
         [result] = self.driver(via=proxy).send(calls([0]))
         self.assertIn("no space", result["text"])
 
+    @slow
     def test_retry_after_is_obeyed_and_the_deadline_reports_the_cause(self):
         self.create_queue()
         proxy = self.proxy()
@@ -98,6 +99,7 @@ class Producing(Scenario):
         self.assertIn("is full", result["text"])
         self.assertEqual(len(proxy.bodies("push")), 1)
 
+    @slow
     def test_the_buffer_is_bounded_while_the_broker_is_down(self):
         producer = self.driver(urls=[self.unreachable_url()], pushTimeoutMs=300, maxBufferBytes=10)
         for _ in range(2):  # a failure frees the buffer
@@ -112,6 +114,7 @@ class Producing(Scenario):
                          [result["id"]])
         self.assertEqual(self.broker.options(self.queue)["ordering"], "none")
 
+    @slow
     def test_a_transaction_needs_no_broker_and_keeps_the_tenant(self):
         tenant = str(uuid.uuid4())
         self.broker = self.second_broker("tenancy: {header: true, trusted_proxy: true}")
@@ -121,6 +124,7 @@ class Producing(Scenario):
             calls([1]), database=self.broker.database, commit=True)
         self.assertEqual(self.stored(headers={"x-queen-tenant": tenant}), [1])
 
+    @slow
     def test_tls_and_a_token_that_is_refreshed(self):
         folder = self.enterContext(tempfile.TemporaryDirectory())
         subprocess.run(

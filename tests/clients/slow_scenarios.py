@@ -1,8 +1,9 @@
 """Scenarios that wait for one of the libraries' long intervals."""
 from support.broker import eventually
-from support.scenario import Scenario, steps
+from support.scenario import Scenario, slow, steps
 
 
+@slow
 class Slow(Scenario):
     def test_a_worker_notices_that_its_queue_has_become_ordered(self):
         self.create_queue()

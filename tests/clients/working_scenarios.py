@@ -5,7 +5,7 @@ import subprocess
 import unittest
 
 from support.broker import eventually
-from support.scenario import LANGUAGE, Scenario, steps
+from support.scenario import LANGUAGE, Scenario, slow, steps
 
 
 class Handlers(Scenario):
@@ -46,6 +46,7 @@ class Handlers(Scenario):
         self.assertEqual([errors[0], errors[1]], ["the job timed out after 0.2 s"] * 2)
         worker.stop()
 
+    @slow
     def test_a_handler_learns_that_its_lease_is_lost(self):
         self.create_queue(leaseTime=1, retryLimit=0)
         self.broker.enqueue(self.queue, steps([0], gate="work"))
@@ -68,6 +69,7 @@ class Handlers(Scenario):
         self.assertEqual([each["deliveryAttempt"] for each in self.broker.take(self.queue)], [1, 1])
 
 
+@slow
 @unittest.skipUnless(LANGUAGE == "python", "only Python has two kinds of handlers")
 class AsyncHandlers(Handlers):
     settings = {"async": True}
@@ -93,6 +95,7 @@ class Working(Scenario):
         second.open("work")
         self.assert_each_ran_once(range(20))
 
+    @slow
     def test_prefetched_jobs_are_released_when_jobs_become_slow(self):
         self.create_queue()
         self.broker.enqueue(self.queue, steps(range(100)) + steps(range(100, 120), gate="shut"))
@@ -122,6 +125,7 @@ class Working(Scenario):
         worker.open("work")
         self.assert_each_ran_once([0])
 
+    @slow
     def test_a_lease_that_cannot_be_renewed_is_lost(self):
         self.create_queue(leaseTime=1)
         self.broker.enqueue(self.queue, steps([0], gate="shut"))
@@ -130,6 +134,7 @@ class Working(Scenario):
         self.worker(1, via=proxy)
         self.assertEqual(self.events.wait("interrupted")[0]["reason"], "lease_lost")
 
+    @slow
     def test_each_group_receives_every_message(self):
         self.broker.push(self.queue, steps(range(30)))
         groups = [{"queue": self.queue, "group": group} for group in ("a&b", "c")]
@@ -138,6 +143,7 @@ class Working(Scenario):
         self.assertCountEqual([each["n"] for each in self.events.wait("end", 60)],
                               list(range(30)) * 2)
 
+    @slow
     def test_schedules_are_registered_for_the_queues_of_a_worker(self):
         schedules = [
             {"name": "often", "args": {"n": "tick"}, "everyMs": 1000},
@@ -152,6 +158,7 @@ class Working(Scenario):
         queues = [each["name"] for each in self.broker.call("resources/queues")["queues"]]
         self.assertNotIn(other, queues)
 
+    @slow
     def test_an_invalid_schedule_stops_the_worker(self):
         worker = self.worker(schedules=[{"name": "bad", "args": {"n": 0}, "cron": "often"}],
                              stderr=subprocess.PIPE)

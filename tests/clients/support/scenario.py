@@ -20,6 +20,12 @@ DRIVERS = {
 }
 
 
+def slow(test):
+    """Moves a test, or a class of tests, to the label `slow`."""
+    test.slow = True
+    return test
+
+
 def steps(numbers, **fields):
     return [{"n": n, **fields} for n in numbers]
 
