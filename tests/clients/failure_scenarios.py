@@ -128,6 +128,7 @@ class Ordering(Scenario):
     def test_cumulative_partitions_run_in_parallel_and_each_in_sequence(self):
         self.check_order(ackMode="cumulative")
 
+    @slow
     def test_individual_partitions_run_in_parallel_and_each_in_sequence(self):
         self.check_order(ackMode="individual")
 

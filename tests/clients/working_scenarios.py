@@ -33,6 +33,7 @@ class Handlers(Scenario):
             self.assertEqual([each["retryCount"] for each in dead if text in each["errorMessage"]],
                              retries, text)
 
+    @slow
     def test_a_job_that_times_out_fails_and_frees_its_slot(self):
         self.create_queue(retryLimit=0)
         self.broker.enqueue(self.queue, [
@@ -87,7 +88,7 @@ class Working(Scenario):
     def test_slow_jobs_are_left_to_other_workers(self):
         self.create_queue()
         self.broker.enqueue(self.queue, steps(range(20), gate="work"))
-        first, second = self.worker(3), self.worker(4)
+        first, second = self.worker(3), self.worker(4, **{"async": True})
         self.events.wait("start", 3, pid=first.pid)
         self.events.wait("start", 4, pid=second.pid)
         self.assertEqual(self.broker.depth(self.queue), (13, 7))
