@@ -1,4 +1,4 @@
-# Debian 12 packages only; docs/dependencies.md says what each is for.
+# Debian packages only; docs/dependencies.md says what each is for.
 find_package(Threads REQUIRED)
 find_package(Poco REQUIRED COMPONENTS Foundation Net NetSSL Crypto Util DataPostgreSQL)
 find_package(OpenSSL 3.0 REQUIRED)
@@ -13,7 +13,7 @@ pkg_check_modules(jemalloc REQUIRED IMPORTED_TARGET jemalloc)
 # Its own CMake package wants curl and a web server for parts that are not used.
 pkg_check_modules(prometheus REQUIRED IMPORTED_TARGET prometheus-cpp-core)
 find_library(CSV_LIBRARY csv REQUIRED) # it has no package file
-find_package(Boost 1.74 REQUIRED COMPONENTS filesystem system)
+find_package(Boost 1.74 CONFIG REQUIRED COMPONENTS filesystem system)
 if(QUEEN_BUILD_TESTS)
   find_package(GTest REQUIRED)
 endif()

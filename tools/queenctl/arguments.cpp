@@ -77,7 +77,10 @@ Result<Arguments> Arguments::parse(std::span<const std::string> words,
             return flag ? usage("--" + std::string(flag->name) + problem) : fail(flag.error());
         }
         out.values_[std::string(flag->name)] = value;
-        incomplete = name.empty() ? std::optional(*flag) : std::nullopt;
+        incomplete.reset();
+        if (name.empty()) {
+            incomplete = *flag;
+        }
     }
     if (incomplete) {
         return usage("--" + std::string(incomplete->name) + " needs a value (" +

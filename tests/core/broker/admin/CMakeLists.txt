@@ -10,7 +10,7 @@ function(broken_admin name source from to fails)
 endfunction()
 
 broken_admin(replay_hides_a_lost_response dead_letters/replay.cpp
-  "Status::unknown : Status::failed" "Status::failed : Status::failed"
+  "may_have_committed(error) ?" "false ?"
   DeadLetters.ALostResponseLeavesTheOutcomeUnknown)
 broken_admin(replay_stores_an_envelope dead_letters/replay.cpp "if (opened.sealed)" "if (false)"
   DeadLetters.APayloadThatCannotBeConvertedStays)
