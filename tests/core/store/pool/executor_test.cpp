@@ -182,9 +182,9 @@ TEST_F(ExecutorTest, ABlockedTenantLeavesTheSpareSessionToOthers) {
 }
 
 TEST_F(ExecutorTest, ALaneLeavesASessionToEachOther) {
-    auto executor = this->executor(6);
     Gate let_go;
     std::promise<void> three;
+    auto executor = this->executor(6);
     std::atomic<int> started{0};
     std::vector<std::future<Result<int>>> pops;
     for (int i = 0; i < 10; ++i) {
@@ -310,8 +310,8 @@ TEST_F(ExecutorTest, DeadlinesAreSeenWithoutAWakeByAnyone) {
 }
 
 TEST_F(ExecutorTest, TheLastFreeThreadRunsTasksBeforeStatements) {
-    auto executor = this->executor(1, 1);
     Gate busy, let_go;
+    auto executor = this->executor(1, 1);
     executor->post([&] {
         busy.open();
         let_go.wait();
@@ -339,9 +339,9 @@ TEST_F(ExecutorTest, TheLastFreeThreadRunsTasksBeforeStatements) {
 /// A worker keeps the first piece of work it hands in for itself and wakes another for the second,
 /// so that a long continuation delays no more than one.
 TEST_F(ExecutorTest, WorkHandedInByAWorkerIsSharedFromTheSecondOn) {
-    auto executor = this->executor(1, 1);
     Gate first_ran, second_ran;
     std::promise<void> end;
+    auto executor = this->executor(1, 1);
     executor->post([&] {
         executor->post([&] { first_ran.open(); });
         executor->post([&] { second_ran.open(); });
@@ -442,8 +442,8 @@ TEST_F(ExecutorTest, StopFailsWhatWaitsAndFinishesWhatRuns) {
 }
 
 TEST_F(ExecutorTest, StopCutsOffAStatementThatOutlivesItsGrace) {
-    auto executor = this->executor(2);
     Gate started;
+    auto executor = this->executor(2);
     auto stuck = ask(*executor, Lane::push, [&](Session& session) -> Result<int> {
         started.open();
         static_cast<FakeSession&>(session).await_interrupt();
