@@ -2,6 +2,7 @@
 
 #include "base/assert.hpp"
 #include "pluginhost/reseed_gate.hpp"
+#include "settings/yaml.hpp"
 
 #include <algorithm>
 
