@@ -24,7 +24,7 @@
 #include "broker/enqueue/relay.hpp"
 #include "broker/fetch/fetcher.hpp"
 #include "broker/groups/cursor_changes.hpp"
-#include "broker/jobs/parents.hpp"
+#include "broker/jobs/checks.hpp"
 #include "broker/kv/kv.hpp"
 #include "broker/maintenance/retention.hpp"
 #include "broker/maintenance/scheduler.hpp"
@@ -118,7 +118,9 @@ Result<void> BrokerApp::Parts::open_network(const std::stop_token&) {
     pending_limits_job.start(pending_limits->run(*ticker, *executor, pending_limits_job.token()));
     cluster_shares_job.start(cluster_shares->run(*ticker, *executor, cluster_shares_job.token()));
     event_job.start(event_reporter->run(event_job.token()));
-    parents_job.start(parents->run(parents_job.token()));
+    checks_job.start(broker::run_job_checks(
+        *engine, [](const std::string& line) { Poco::Logger::get("queend").warning(line); },
+        checks_job.token()));
     peer_writes_job.start(peer_writes->run(peer_writes_job.token()));
     front->start();
     if (const auto errors = open_meshes(); !errors.empty()) {
@@ -177,7 +179,7 @@ void BrokerApp::stop(std::chrono::milliseconds grace) {
     parts.cursor_job.stop();
     parts.pending_limits_job.stop();
     parts.event_job.stop();
-    parts.parents_job.stop();
+    parts.checks_job.stop();
     parts.cluster_shares_job.stop();
     parts.peer_writes_job.stop();
     parts.relay_job.stop(std::min(grace, kLastCalls)); // its last batch is announced to the peers

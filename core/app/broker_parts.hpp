@@ -46,7 +46,6 @@ class Parking;
 class PeerHints;
 class ClusterShares;
 class EventReporter;
-class Parents;
 class PeerWrites;
 class PendingLimits;
 class Pop;
@@ -185,8 +184,7 @@ struct BrokerApp::Parts {
     BackgroundJob cluster_counts_job;
     std::unique_ptr<broker::EventReporter> event_reporter;
     BackgroundJob event_job;
-    std::unique_ptr<broker::Parents> parents;
-    BackgroundJob parents_job;
+    BackgroundJob checks_job;
     std::unique_ptr<broker::PeerWrites> peer_writes;
     BackgroundJob peer_writes_job;
     std::unique_ptr<broker::ClusterMetricsCache> cluster_metrics;

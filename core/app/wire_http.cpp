@@ -12,7 +12,6 @@
 #include "broker/claims/consumer_batches.hpp"
 #include "broker/cluster/switches.hpp"
 #include "broker/engine.hpp"
-#include "broker/jobs/parents.hpp"
 #include "broker/kv/kv.hpp"
 #include "broker/maintenance/retention.hpp"
 #include "broker/maintenance/scheduler.hpp"
@@ -122,9 +121,6 @@ void BrokerApp::Parts::make_routes() {
     event_reporter = std::make_unique<broker::EventReporter>(broker::EventReporter::Dependencies{
         *database, activity->events, activity->tasks, pop->consumers(), *ticker, *executor, clock,
         [](const std::string& line) { Poco::Logger::get("queend").warning(line); }});
-    parents = std::make_unique<broker::Parents>(broker::Parents::Dependencies{
-        *database, *timers, *ticker, *executor, clock,
-        [](const std::string& line) { Poco::Logger::get("queend").warning(line); }});
     engine = std::make_unique<broker::Engine>(broker::Engine{
         .database = *database,
         .reads = reads,
@@ -146,7 +142,6 @@ void BrokerApp::Parts::make_routes() {
         .transactions = *transactions,
 
         .timers = *timers,
-        .parents = *parents,
         .kv = *kv,
 
         .dead_letters = *dead_letters,

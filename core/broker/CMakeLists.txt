@@ -68,7 +68,6 @@ queen_library(broker
     spool/write_rules.cpp
     spool/replay.cpp
     spool/spool.cpp
-    spool/spooled_job.cpp
     streams/streams.cpp
     timers/active_driver.cpp
     timers/cron.cpp
@@ -90,8 +89,10 @@ queen_library(broker
     dead_letters/replay.cpp
     groups/cursor_changes.cpp
     groups/groups.cpp
+    jobs/checks.cpp
+    jobs/children.cpp
     jobs/many_jobs.cpp
-    jobs/parents.cpp
+    jobs/repair.cpp
     jobs/steps.cpp
     maintenance/lease_purge.cpp
     maintenance/retention.cpp

@@ -21,7 +21,6 @@ class EventReporter;
 class Fetcher;
 class KeyValues;
 class MessageBrowser;
-class Parents;
 class PendingLimits;
 class Pop;
 class QueueLookup;
@@ -59,7 +58,6 @@ struct Engine {
     Transactions& transactions;
 
     Timers& timers;
-    Parents& parents;
     KeyValues& kv;
 
     DeadLetterBrowser& dead_letters;

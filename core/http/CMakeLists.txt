@@ -26,6 +26,7 @@ queen_library(http
     routing/call.cpp
     routing/error_map.cpp
     "${CMAKE_CURRENT_BINARY_DIR}/openapi.cpp"
+    messaging/job_options.cpp
     messaging/job_reader.cpp
     messaging/jobs_handler.cpp
     messaging/pop_handler.cpp
@@ -65,6 +66,8 @@ queen_library(http
     admin/search_handler.cpp
     admin/selection_reader.cpp
     admin/steps_handler.cpp
+    admin/steps_reader.cpp
+    admin/steps_writer.cpp
     analytics/analytics_handler.cpp
     system/console_handler.cpp
     system/health_handler.cpp

@@ -22,6 +22,8 @@ constexpr auto kValues = [] {
     return values;
 }();
 
+constexpr std::string_view kOptionsStart = R"({"queen.job":)", kOptionsEnd = "}\n";
+
 unsigned value_of(char digit) {
     return kValues[static_cast<unsigned char>(digit)];
 }
@@ -35,7 +37,15 @@ std::string_view without_trailer(std::string_view text) {
 
 } // namespace
 
-std::string attach_headers(std::string_view payload, std::string_view headers) {
+std::string attach_headers(std::string_view payload, std::string_view headers,
+                           std::string_view options) {
+    std::string both;
+    // Headers that look like options get empty ones, and so come back unchanged.
+    if (!options.empty() || headers.starts_with(kOptionsStart)) {
+        both.append(kOptionsStart).append("{").append(options).append(kOptionsEnd);
+        const bool none = headers.find_first_not_of(kDigits, 1) + 1 >= headers.size();
+        headers = both.append(none ? "}" : ",").append(none ? "" : headers.substr(1));
+    }
     if (headers.empty()) {
         return std::string(payload);
     }
@@ -68,7 +78,28 @@ Content detach_headers(std::string_view stored) {
     if (!headers.starts_with('{') || !json::check(headers)) {
         return {stored, {}};
     }
-    return {payload, std::move(headers)};
+    Content content{payload, std::move(headers)};
+    split_options(content);
+    return content;
+}
+
+void split_options(Content& content) {
+    std::string& headers = content.headers;
+    const std::size_t first = kOptionsStart.size() + 1;
+    if (!headers.starts_with(kOptionsStart) || headers[first - 1] != '{') {
+        return;
+    }
+    const std::size_t end = headers.find(kOptionsEnd, first);
+    const std::size_t rest = end + kOptionsEnd.size();
+    if (end == std::string::npos || rest == headers.size()) {
+        return;
+    }
+    std::string own = headers[rest] == ',' ? '{' + headers.substr(rest + 1) : "";
+    if (own.empty() ? headers[rest] == '}' : json::check(own).has_value()) {
+        content.options = headers.substr(first, end - first);
+        content.wrapped = true;
+        headers = std::move(own);
+    }
 }
 
 } // namespace queen

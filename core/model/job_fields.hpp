@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <string_view>
 
 namespace queen {
 
@@ -14,13 +15,21 @@ constexpr std::int32_t clamp_priority(std::optional<std::int64_t> number) {
     return static_cast<std::int32_t>(std::clamp<std::int64_t>(number.value_or(0), 0, kMaxPriority));
 }
 
-/// What makes a message a job. The database ignores a field that the queue does not support.
+/// The options that are stored with a message. The database keeps the first two in its rows, and
+/// ignores one that the queue does not support. The others are carried with the payload; see
+/// headers.hpp.
 struct JobFields {
     std::int32_t priority = 0; ///< higher first; needs a queue without ordering
     std::string id{};          ///< the job is tracked under it; needs per-message acks
-    std::string task{};        ///< stored with a tracked job and with a timer
+    std::string task{};
 
+    /// Whether the database has something to keep.
     bool any() const noexcept { return priority > 0 || !id.empty(); }
+    /// The carried options as the members of a JSON object, named as in the API; "" for none.
+    /// @param all includes the others
+    std::string members(bool all = false) const;
+    /// Reverses members(). It skips whatever it cannot read.
+    static JobFields of_members(std::string_view members);
 };
 
 /// Delayed messages of a queue that share a key replace each other while they wait.

@@ -109,8 +109,8 @@ Result<Exit> plugin_inspect(Session& session);
 Result<Exit> plugin_list(Session& session);
 
 extern const std::span<const Flag> kBackupFlags, kRestoreFlags, kDoctorFlags, kCompactFlags;
-extern const std::span<const Flag> kLeaseFlags, kDlqAddFlags, kJobFlags, kJobsFlags, kRetryingFlags,
-    kTaskStatsFlags, kFreezeFlags, kDlqReplayAllFlags;
+extern const std::span<const Flag> kLeaseFlags, kDlqAddFlags, kJobFlags, kJobRetryFlags, kJobsFlags,
+    kRetryingFlags, kTaskStatsFlags, kFreezeFlags, kDlqReplayAllFlags;
 extern const std::span<const Flag> kPushFlags, kPopFlags, kAckFlags, kConfigureFlags, kPageFlags,
     kDepthFlags, kCandidatesFlags, kOverviewFlags, kLaggingFlags, kSeekFlags, kDeleteGroupFlags,
     kMessagesFlags, kTailFlags, kDlqListFlags, kDlqReplayFlags, kDlqDeleteFlags, kDlqPurgeFlags,

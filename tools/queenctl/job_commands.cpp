@@ -6,12 +6,17 @@
 
 #include <array>
 #include <ostream>
+#include <sstream>
 
 namespace queen::ctl {
 namespace {
 
 constexpr std::array kJobOptions{
     Flag{"wait", "", "Wait until the job has finished. Exits with 1 unless it is completed."}};
+
+constexpr std::array kJobRetryOptions{
+    Flag{"forget", "STEPS", "Forget these steps of a dead job first, separated by commas."},
+    Flag{"children", "", "Retry the dead children of a dead job too."}};
 
 Result<std::string> job_path(const Session& session) {
     return session.arguments.expect(2, 2, "QUEUE or ID").map([&] {
@@ -21,17 +26,27 @@ Result<std::string> job_path(const Session& session) {
 }
 
 void add_steps(Session& session, TextTable& table) {
-    const auto reply = ask_quietly(session, "GET", job_path(session).value_or("") + "/steps");
+    const auto reply =
+        ask_quietly(session, "GET", job_path(session).value_or("") + "/steps", {{"version", "2"}});
     if (!reply) {
         table.add({"steps", reply.error().message});
         return;
     }
     const json::Value root = reply->document.root();
-    for (std::size_t i = 0; i < root["steps"].size(); ++i) {
-        const json::Value step = root["steps"].at(i);
-        const std::string value = printable(to_json(step["value"]));
+    for (const char* list : {"steps", "signals"}) {
+        for (std::size_t i = 0; i < root[list].size(); ++i) {
+            const json::Value step = root[list].at(i);
+            const std::string value = printable(to_json(step["value"]));
+            const std::string kind =
+                list == std::string_view("steps") ? to_plain(step["kind"]) : "received";
+            table.add(
+                {kind + " " + to_plain(step["name"]), session.full() ? value : cut_to(value, 80)});
+        }
+    }
+    for (std::size_t i = 0; i < root["pending"].size(); ++i) {
+        const json::Value step = root["pending"].at(i);
         table.add({to_plain(step["kind"]) + " " + to_plain(step["name"]),
-                   session.full() ? value : cut_to(value, 80)});
+                   "until " + to_plain(step["deadline"])});
     }
     for (std::size_t i = 0; i < root["children"].size(); ++i) {
         const json::Value step = root["children"].at(i);
@@ -49,7 +64,7 @@ void print_job(Session& session, const Reply& reply) {
     TextTable table({{"FIELD"}, {"VALUE"}});
     for (const char* name :
          {"jobId", "taskName", "state", "priority", "partition", "offset", "attempts", "waitsFor",
-          "createdAt", "runAt", "startedAt", "finishedAt"}) {
+          "failedStep", "createdAt", "runAt", "startedAt", "finishedAt"}) {
         if (!job[name].is(json::Kind::null) && !job[name].is(json::Kind::missing)) {
             table.add({name, to_plain(job[name])});
         }
@@ -74,10 +89,12 @@ void print_job(Session& session, const Reply& reply) {
     table.print(session.terminal.out);
 }
 
-Result<Exit> change_job(Session& session, const std::string& method, const std::string& suffix) {
+Result<Exit> change_job(Session& session, const std::string& method, const std::string& suffix,
+                        const std::string& body = {}) {
     return job_path(session)
-        .and_then(
-            [&](const std::string& path) { return ask_quietly(session, method, path + suffix); })
+        .and_then([&](const std::string& path) {
+            return ask_quietly(session, method, path + suffix, {}, body);
+        })
         .map([&](const Reply& reply) {
             print_job(session, reply);
             return Exit::ok;
@@ -87,6 +104,7 @@ Result<Exit> change_job(Session& session, const std::string& method, const std::
 } // namespace
 
 constinit const std::span<const Flag> kJobFlags = kJobOptions;
+constinit const std::span<const Flag> kJobRetryFlags = kJobRetryOptions;
 
 Result<Exit> show_job(Session& session) {
     const auto path = job_path(session);
@@ -115,7 +133,18 @@ Result<Exit> cancel_job(Session& session) {
 }
 
 Result<Exit> retry_job(Session& session) {
-    return change_job(session, "POST", "/retry");
+    std::string body;
+    if (session.arguments.has("forget") || session.arguments.has("children")) {
+        json::Writer out(body);
+        out.begin_object().key("children").boolean(session.arguments.has("children"));
+        out.key("forget").begin_array();
+        std::istringstream names(session.arguments.text("forget"));
+        for (std::string name; std::getline(names, name, ',');) {
+            out.string(name);
+        }
+        out.end_array().end_object();
+    }
+    return change_job(session, "POST", "/retry", body);
 }
 
 Result<Exit> signal_job(Session& session) {
@@ -131,8 +160,10 @@ Result<Exit> signal_job(Session& session) {
     return reply.map([&](const Reply& sent) {
         const bool stored = sent.document.root()["stored"].boolean() == true;
         if (!session.json()) {
-            session.terminal.out << (stored ? "sent\n"
-                                            : "not sent: the job already has this step\n");
+            session.terminal.out
+                << (stored
+                        ? "sent\n"
+                        : "not sent: the job has this signal already, or its wait has timed out\n");
         }
         return stored ? Exit::ok : Exit::failed;
     });

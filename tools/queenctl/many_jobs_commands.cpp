@@ -10,7 +10,9 @@ namespace {
 
 constexpr Flag kPageSize{"limit", "N", "Page size, 1 to 1000 (default: 100)."};
 constexpr std::array kJobsOptions{
-    Flag{"state", "STATE", "Filter by state, such as retrying or dead."},
+    Flag{"state", "STATE", "Filter by state, such as suspended, retrying or dead."},
+    Flag{"parent", "QUEUE/ID", "Filter by parent."},
+    Flag{"waits-for", "NAME", "Filter by a wait or signal of a suspended job."},
     kTaskFilter,
     kErrorTypeFilter,
     kErrorFilter,
@@ -69,10 +71,11 @@ void print_jobs(Session& session, json::Value page) {
                 {"STATE"},
                 {"PARTITION"},
                 {"ATTEMPTS", true},
-                TextTable::if_used("ERROR TYPE")},
+                TextTable::if_used("ERROR TYPE"),
+                TextTable::if_used("WAITS FOR")},
                "no job matches", [](json::Value job) {
                    return cells_of(job, {"createdAt", "jobId", "taskName", "state", "partition",
-                                         "attempts", "errorType"});
+                                         "attempts", "errorType", "waitsFor"});
                });
 }
 

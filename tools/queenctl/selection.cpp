@@ -23,6 +23,11 @@ std::string page_body(const Query& fields, bool to_group) {
     return body;
 }
 
+/// A page examines a bounded number of rows, so one of a sparse selection may be empty.
+bool is_empty_before_more(json::Value page) {
+    return !page["next"].string().empty() && page["jobs"].size() + page["messages"].size() == 0;
+}
+
 void print_total(Session& session, const BulkCommand& command, std::int64_t changed,
                  std::int64_t skipped) {
     if (!session.json()) {
@@ -43,7 +48,7 @@ Query selection_of(const Arguments& arguments) {
         {"group", "consumerGroup"},  {"partition", "partition"}, {"task", "taskName"},
         {"error-type", "errorType"}, {"error", "error"},         {"state", "state"},
         {"id-prefix", "idPrefix"},   {"from", "from"},           {"to", "to"},
-        {"after", "after"}};
+        {"after", "after"},          {"parent", "parent"},       {"waits-for", "waitsFor"}};
     Query query;
     for (const auto& [flag, name] : kNames) {
         if (arguments.has(flag)) {
@@ -62,9 +67,16 @@ Result<Exit> show_selected(Session& session, const std::string& path,
     const bool count = session.arguments.has("count");
     Query query = selection_of(session.arguments);
     query.emplace_back(count ? "count" : "limit", count ? "true" : std::to_string(*limit));
-    return ask(session, "GET", path, query).map([&](const Reply& reply) {
+    auto page = ask_quietly(session, "GET", path, query);
+    while (page && !count && is_empty_before_more(page->document.root())) {
+        std::erase_if(query, [](const auto& field) { return field.first == "after"; });
+        query.emplace_back("after", page->document.root()["next"].string());
+        page = ask_quietly(session, "GET", path, query);
+    }
+    return page.map([&](const Reply& reply) {
         const json::Value root = reply.document.root();
         if (session.json()) {
+            session.terminal.out << reply.body << "\n";
             return Exit::ok;
         }
         if (count) {

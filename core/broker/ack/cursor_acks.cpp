@@ -87,7 +87,8 @@ void AckTally::add(const AckEffect& effect) {
 }
 
 void AckTally::add_attempt(const AckItem& item, bool dead_letter) {
-    const bool failed = item.status == AckStatus::failed || item.status == AckStatus::dlq;
+    const bool failed =
+        item.status == AckStatus::failed || item.status == AckStatus::dlq || item.redriven;
     if (item.task.empty() || (!failed && item.status != AckStatus::completed)) {
         return;
     }
@@ -95,7 +96,7 @@ void AckTally::add_attempt(const AckItem& item, bool dead_letter) {
     tasks[{item.task, failed ? item.error_type : std::string_view()}].add(
         {.completed = failed ? 0 : 1,
          .failed = failed ? 1 : 0,
-         .dead = dead_letter ? 1 : 0,
+         .dead = dead_letter || item.redriven ? 1 : 0,
          .timed = item.duration ? 1 : 0,
          .duration_ms = duration,
          .longest_ms = duration,

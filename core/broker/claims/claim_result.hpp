@@ -1,6 +1,7 @@
 #pragma once
 #include "base/clock.hpp"
 #include "broker/segment_cache.hpp"
+#include "model/offset_range.hpp"
 #include "model/segment.hpp"
 #include "store/fields.hpp"
 
@@ -66,6 +67,7 @@ struct ClaimedPartition {
     bool last_delivery = false; ///< its only message may be what kills its consumers
     std::vector<ClaimedSegment> segments;
     std::map<Offset, ClaimedJob> jobs{}; ///< the tracked ones
+    std::vector<OffsetRange> expired{};  ///< the messages whose previous lease has expired
 };
 
 /// Messages that have reached their queue's maxDeliveries, and the lease that a pop has on them.

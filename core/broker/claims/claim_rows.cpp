@@ -52,8 +52,9 @@ ClaimResult settings_of(const ClaimRow& row) {
 
 } // namespace
 
-void add_row(std::optional<ClaimResult>& result, const ClaimRow& row, ClaimedSegments& segments,
-             bool auto_ack, std::optional<plugin::Backlog> backlog) {
+void add_row(std::optional<ClaimResult>& result, const ConsumedRow& consumed,
+             ClaimedSegments& segments, bool auto_ack, std::optional<plugin::Backlog> backlog) {
+    const ClaimRow& row = consumed.claim.value();
     if (!result) {
         result = settings_of(row);
     }
@@ -81,6 +82,10 @@ void add_row(std::optional<ClaimResult>& result, const ClaimRow& row, ClaimedSeg
             result->states.pop_back();
         }
         add_run(result->partitions, row, segments, auto_ack);
+        if (consumed.follows_expiry) {
+            auto& expired = result->partitions.back().expired;
+            expired.insert(expired.end(), row.offsets.ranges.begin(), row.offsets.ranges.end());
+        }
     }
     result->states.push_back(std::move(state));
 }

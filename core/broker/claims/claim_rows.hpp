@@ -30,12 +30,18 @@ struct ClaimRow {
                   waiting_priority, jobs, failures)
 };
 
-/// A row of log_consume_v3, which has one of the three.
+/// A row of log_consume_v3, which has one of the first three.
 struct ConsumedRow {
     std::optional<AckEffect> ack;
     std::optional<ClaimRow> claim;
     std::optional<SegmentRow> segment;
+    bool follows_expiry; ///< the previous lease of the claim's messages has expired
 };
+
+/// The columns of a ConsumedRow, from the row `r` of a function and the pop of its claim.
+#define QUEEN_CONSUMED_ROW(pop)                                                                    \
+    "r.*, case when (r.claim).attempt > 1 then queen.follows_expiry_v1(r.claim, (" pop             \
+    ").consumer_group) else false end"
 
 /// Moves the segments of a result to `segments`, and returns the rows that have a claim in the
 /// order of delivery.
@@ -59,7 +65,7 @@ std::vector<const Row*> read_claims(std::vector<Row>& rows, ClaimedSegments& seg
 
 /// Adds a row to the result of its pop. sql/functions/pop/claim.sql and deliveries/claim.sql
 /// explain the verdicts.
-void add_row(std::optional<ClaimResult>& result, const ClaimRow& row, ClaimedSegments& segments,
-             bool auto_ack, std::optional<plugin::Backlog> backlog = {});
+void add_row(std::optional<ClaimResult>& result, const ConsumedRow& consumed,
+             ClaimedSegments& segments, bool auto_ack, std::optional<plugin::Backlog> backlog = {});
 
 } // namespace queen::broker

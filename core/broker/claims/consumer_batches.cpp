@@ -40,18 +40,20 @@ using Consume = Query<std::vector<R>(Completions, std::vector<ClaimTerms>, std::
                                      bool wait, Bytea cached, bool shared, bool whole, More...)>;
 
 // The first four differ only in their metrics and priority.
-constexpr const char* kConsumeText =
-    "select * from queen.log_consume_v3($1, $2, $3, $4, $5, $6, $7)";
+constexpr const char* kConsumeText = "select " QUEEN_CONSUMED_ROW(
+    "$2[(r.claim).pop]") " from queen.log_consume_v3($1, $2, $3, $4, $5, $6, $7) r";
 const Consume<ConsumedRow> kPopList{"pop_list", kConsumeText, {.lane = Lane::pop}};
 const Consume<ConsumedRow> kPinned{"pop_specific", kConsumeText, {.lane = Lane::pop}};
 const Consume<ConsumedRow> kComplete{"ack_multi", kConsumeText, {.lane = Lane::ack}};
 const Consume<ConsumedRow> kBoth{"ack_and_pop", kConsumeText, {.lane = Lane::ack}};
 const Consume<BacklogRow, std::vector<bool>> kListWithBacklogs{
     "pop_list_backlog",
-    "select r.*, b.* from queen.log_consume_v3($1, $2, $3, $4, $5, $6, $7) r, "
-    "queen.log_backlogs_v1("
-    "case when $8[(r.claim).pop] then array[(r.claim).partition_id] end, "
-    "($2[(r.claim).pop]).consumer_group, coalesce((r.claim).batch_end, -1)) b",
+    "select " QUEEN_CONSUMED_ROW(
+        "$2[(r.claim).pop]") ", b.* from queen.log_consume_v3($1, $2, $3, $4, $5, $6, $7) r, "
+                             "queen.log_backlogs_v1("
+                             "case when $8[(r.claim).pop] then array[(r.claim).partition_id] end, "
+                             "($2[(r.claim).pop]).consumer_group, coalesce((r.claim).batch_end, "
+                             "-1)) b",
     {.lane = Lane::pop}};
 
 /// One statement.
@@ -75,7 +77,7 @@ public:
                                        .until(deadline)
                                        .accepting_unreplicated(auto_ack_)));
             for (const BacklogRow* row : read_claims(rows, segments_, &BacklogRow::row)) {
-                read(*row->row.claim, row->backlogs.at(0, ClockPair()));
+                read(row->row, row->backlogs.at(0, ClockPair()));
             }
             co_return outcomes();
         }
@@ -88,7 +90,7 @@ public:
                                               .until(deadline)
                                               .accepting_unreplicated(auto_ack_)));
         for (const ConsumedRow* row : read_claims(rows, segments_)) {
-            read(*row->claim, std::nullopt);
+            read(*row, std::nullopt);
         }
         for (ConsumedRow& row : rows) {
             if (row.ack) {
@@ -122,9 +124,9 @@ private:
         shared_ = shared_ && claim.shared;
     }
 
-    void read(const ClaimRow& claim, std::optional<plugin::Backlog> backlog) {
-        const std::size_t index = claim.pop - 1;
-        add_row(results_.at(index), claim, segments_, pops_.at(index).auto_ack, backlog);
+    void read(const ConsumedRow& row, std::optional<plugin::Backlog> backlog) {
+        const std::size_t index = row.claim.value().pop - 1;
+        add_row(results_.at(index), row, segments_, pops_.at(index).auto_ack, backlog);
     }
 
     Outcomes outcomes() {

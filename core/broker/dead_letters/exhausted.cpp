@@ -40,9 +40,11 @@ std::vector<Offset> exhausted_offsets(const ClaimedPartition& batch) {
 }
 
 std::vector<AckItem> acks_of(const Exhausted& messages, AckStatus status,
-                             std::span<const std::string> errors) {
+                             std::span<const std::string> errors, const Cipher* cipher) {
     std::vector<AckItem> items;
+    std::string decrypted;
     for (const ClaimedSegment& segment : messages.batch.segments) {
+        const auto decoded = segment.decode();
         for (std::uint32_t i = 0; i < segment.take; ++i) {
             const std::string& last_error = errors[items.size()];
             AckItem& item = items.emplace_back();
@@ -51,11 +53,16 @@ std::vector<AckItem> acks_of(const Exhausted& messages, AckStatus status,
             item.offset = Offset{segment.base.value() + segment.start + i};
             item.status = status;
             item.redriven = status == AckStatus::completed;
+            item.error_type = last_error.empty() ? "MaxDeliveriesReached" : "";
+            if (const Frame* frame = decoded ? (*decoded)->at(segment.start + i) : nullptr) {
+                const auto payload =
+                    render_payload(frame->payload, frame->encrypted, cipher, decrypted);
+                item.task = JobFields::of_members(detach_headers(payload.json).options).task;
+            }
             if (status == AckStatus::dlq) {
                 item.error = "maxDeliveries reached after " + std::to_string(segment.attempt) +
                              (segment.attempt == 1 ? " delivery" : " deliveries") +
                              (last_error.empty() ? "" : "; last error: " + last_error);
-                item.error_type = last_error.empty() ? "MaxDeliveriesReached" : "";
                 item.delay = kDrainRetryPause;
             }
         }
@@ -105,7 +112,8 @@ std::optional<TransactionRequest> redrive_of(const Exhausted& messages, const st
                  .transaction_id = "redrive:" + std::string(messages.lease_id) + ":" +
                                    to_string(batch.partition_id) + ":" +
                                    std::to_string(segment.base.value() + i),
-                 .payload = storage.strings.emplace_back(attach_headers(content.payload, headers)),
+                 .payload = storage.strings.emplace_back(
+                     attach_headers(content.payload, headers, content.options)),
                  .trace_id = frame.trace_id,
                  .producer_sub = frame.producer_sub,
                  .message_id = frame.message_id,
@@ -113,7 +121,7 @@ std::optional<TransactionRequest> redrive_of(const Exhausted& messages, const st
                  .job = {.priority = segment.priority}});
         }
     }
-    for (AckItem& item : acks_of(messages, AckStatus::completed, errors)) {
+    for (AckItem& item : acks_of(messages, AckStatus::completed, errors, cipher)) {
         request.acks.push_back({std::move(item), std::string(messages.group)});
     }
     return request;
@@ -139,7 +147,7 @@ Task<Result<void>> remove_exhausted(Database& database, Acks& acks, Transactions
         co_return fail(moved.error);
     }
     const AckRequest request{std::string(messages.tenant), std::string(messages.group),
-                             acks_of(messages, AckStatus::dlq, found.errors)};
+                             acks_of(messages, AckStatus::dlq, found.errors, cipher)};
     QUEEN_AWAIT(const auto results, acks.ack(request));
     for (const AckItemResult& result : results) {
         if (!result.success) {

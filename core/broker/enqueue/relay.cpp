@@ -49,7 +49,8 @@ std::vector<PushItem> items_of(const StagingTarget& target,
                          .headers = message.headers,
                          .deduplicate = !message.transaction_id.empty(),
                          .job = message.job,
-                         .debounce = message.debounce});
+                         .debounce = message.debounce,
+                         .at = message.deliver_at});
     }
     return items;
 }
@@ -187,8 +188,6 @@ Task<> Relay::schedule(const StagedPartition& partition) {
     for (std::size_t i = 0; i < items.size(); ++i) {
         rows.push_back(partition.delayed[i].id);
         timers.push_back(timer_for(items[i], layout.slots[i].message_id));
-        timers.back().delay.reset();
-        timers.back().at = partition.delayed[i].deliver_at;
     }
     const std::string& tenant = partition.target.tenant;
     QUEEN_AWAIT(const auto staged, with_.timers.stage(tenant, timers));

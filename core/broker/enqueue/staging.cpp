@@ -2,6 +2,7 @@
 
 #include "broker/push/append.hpp"
 #include "broker/timers/timer_arguments.hpp"
+#include "model/headers.hpp"
 #include "store/database.hpp"
 
 #include <map>
@@ -77,13 +78,18 @@ StagedBatch group_by_partition(std::vector<StagedMessageRow> rows) {
             batch.partitions.push_back({std::move(row.target), row.encrypted, row.deduplicates});
         }
         StagedPartition& partition = batch.partitions[place->second];
+        Content content{{}, std::move(row.headers).value_or("")};
+        split_options(content);
+        JobFields job = JobFields::of_members(content.options);
+        job.priority = row.priority;
+        job.id = std::move(row.job_id).value_or("");
+        job.task = std::move(row.task).value_or("");
         (row.deliver_at ? partition.delayed : partition.messages)
             .push_back({row.id,
                         std::move(row.transaction_id).value_or(""),
-                        std::move(row.headers).value_or(""),
+                        std::move(content.headers),
                         std::move(row.payload),
-                        {row.priority, std::move(row.job_id).value_or(""),
-                         std::move(row.task).value_or("")},
+                        std::move(job),
                         row.deliver_at,
                         {std::move(row.debounce_key).value_or(""), row.max_wait}});
         batch.truncated = row.is_last;

@@ -53,7 +53,7 @@ Written write_records(json::Writer& out, const LogSlice& slice, std::int64_t fro
              ++i) {
             const Frame& frame = frames[i];
             const auto rendered = render_payload(frame.payload, frame.encrypted, cipher, scratch);
-            const auto [payload, headers] = detach_headers(rendered.json);
+            const auto [payload, headers, options, wrapped] = detach_headers(rendered.json);
             const auto size = std::ssize(payload) + std::ssize(headers) +
                               std::ssize(frame.transaction_id) + kRecordOverhead;
             if (written.bytes > 0 && written.bytes + size > max_bytes) {

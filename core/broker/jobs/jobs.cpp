@@ -35,9 +35,9 @@ struct RetriedJob {
     Uuid dead_letter;
 };
 
-const Query<std::optional<JobRow>(Tenant, Text queue, Text id)> kReadJob{
+const Query<std::optional<JobRow>(Tenant, Text queue, Text id, bool polls)> kReadJob{
     "job_read",
-    "select * from queen.job_v2($1, $2, $3)",
+    "select * from queen.job_v2($1, $2, $3, $4)",
     {.lane = Lane::pop, .repeat = Repeat::once}};
 const Query<std::optional<FreedPartition>(Tenant, Text queue, Text id)> kCancelJob{
     "job_cancel",
@@ -53,10 +53,6 @@ const Query<std::vector<CancelledJob>(Tenant, std::span<const std::string> lease
     "select * from queen.cancelled_jobs_v1($1, $2)",
     {.lane = Lane::pop, .repeat = Repeat::once}};
 const Query<bool()> kForgetStep{"forget_step", "select queen.forget_step_v1()"};
-
-auto no_such_job() {
-    return fail(Errc::not_found, "Job not found");
-}
 
 void announce_freed(Engine& engine, JobName job, const FreedPartition& partition) {
     if (partition.name) {
@@ -80,22 +76,24 @@ Task<Result<void>> replay_job(Engine& engine, JobName job, Uuid dead_letter) {
 Task<Result<std::string>> read_job(Engine& engine, JobName job, std::chrono::milliseconds wait,
                                    std::stop_token stop) {
     const SteadyTime start = engine.clock.now();
-    for (bool waits = true;;) {
-        QUEEN_TRY(auto row, engine.database.run(
-                                kReadJob(job.tenant, job.queue, job.id).owned_by(job.tenant)));
+    for (bool waits = wait.count() > 0;;) {
+        QUEEN_TRY(auto row,
+                  engine.database.run(
+                      kReadJob(job.tenant, job.queue, job.id, waits).owned_by(job.tenant)));
         if (!row) {
             co_return no_such_job();
         }
-        const SteadyTime now = engine.clock.now();
-        if (row->finished || !waits || now >= start + wait || engine.stopping.stop_requested()) {
+        if (row->finished || !waits) {
             row->result.add_to(row->json, "result", engine.encryption.cipher());
             row->progress.add_to(row->json, "progress", engine.encryption.cipher());
             co_return std::move(row->json);
         }
+        const SteadyTime now = engine.clock.now();
         const auto pause =
             std::clamp<Nanoseconds>((now - start) / 4, kFirstJobPause, kLongestJobPause);
         QUEEN_AWAIT(waits, sleep_until(engine.ticker, engine.workers,
                                        std::min(now + pause, start + wait), stop));
+        waits = waits && now + pause < start + wait && !engine.stopping.stop_requested();
     }
 }
 

@@ -18,6 +18,10 @@ struct JobName {
     std::string_view tenant, queue, id;
 };
 
+inline tl::unexpected<Error> no_such_job() {
+    return fail(Errc::not_found, "Job not found");
+}
+
 // These three return the job as a JSON object, and fail with not_found if there is none.
 
 /// @param wait for the job to finish; after that time, its current state is returned

@@ -1,5 +1,6 @@
 #include "broker/jobs/many_jobs.hpp"
 
+#include "base/json/json.hpp"
 #include "broker/cluster/announce.hpp"
 #include "broker/groups/cursor_changes.hpp"
 #include "broker/stats/event_reporter.hpp"
@@ -30,12 +31,13 @@ template <class R, class... More>
 using PageQuery =
     Query<R(Tenant, Text queue, JobSelection, OptionalText after, std::int32_t limit, More...)>;
 
-const PageQuery<OptionalText, bool> kListJobs{
-    "list_jobs", "select queen.list_jobs_v1($1, $2, $3, $4, $5, $6)", kRead};
+const PageQuery<OptionalText, bool, OwnedJsonb> kListJobs{
+    "list_jobs", "select queen.list_jobs_v1($1, $2, $3, $4, $5, $6, $7)", kRead};
 const PageQuery<OptionalText, bool> kSearchRetrying{
     "search_retrying", "select queen.search_retrying_v1($1, $2, $3, $4, $5, $6)", kRead};
-const PageQuery<std::optional<ChangedJobs>, Text> kChangeJobs{
-    "change_jobs", "select * from queen.change_jobs_v1($1, $2, $6, $3, $4, $5)" QUEEN_REPLICATED};
+const PageQuery<std::optional<ChangedJobs>, Text, OwnedJsonb> kChangeJobs{
+    "change_jobs",
+    "select * from queen.change_jobs_v1($1, $2, $6, $3, $4, $5, $7)" QUEEN_REPLICATED};
 const PageQuery<std::optional<ReleasedRetries>> kRunRetries{
     "run_retries", "select * from queen.run_retries_v2($1, $2, $3, $4, $5)" QUEEN_REPLICATED};
 const Query<OptionalText(Tenant, Text queue, std::int32_t limit)> kListRetrying{
@@ -53,22 +55,16 @@ Task<Result<R>> run_page(Engine& engine, const PageQuery<R, More...>& query, con
             .owned_by(page.tenant));
 }
 
-} // namespace
-
-Task<Report> list_jobs(Engine& engine, const JobPage& page, bool count) {
-    return run_page(engine, kListJobs, page, count);
+/// The filters that JobSelection lacks, because released brokers send that type too.
+OwnedJsonb more_filters(const JobPage& page) {
+    const auto value = [](const OptionalText& text) { return text ? json::quoted(*text) : "null"; };
+    return {R"({"parentQueue":)" + value(page.parent_queue) + R"(,"parentId":)" +
+            value(page.parent_id) + R"(,"waitsFor":)" + value(page.waits_for) + '}'};
 }
 
-Task<Report> search_retrying(Engine& engine, const JobPage& page, bool count) {
-    return run_page(engine, kSearchRetrying, page, count);
-}
-
-Task<Report> list_retrying(Engine& engine, const JobPage& page) {
-    return engine.database.run(kListRetrying(page.tenant, page.queue, page.limit));
-}
-
-Task<Result<BulkResult>> change_jobs(Engine& engine, const JobPage& page, std::string_view action) {
-    QUEEN_TRY(auto changed, run_page(engine, kChangeJobs, page, action));
+Task<Result<BulkResult>> change_some_jobs(Engine& engine, const JobPage& page,
+                                          std::string_view action) {
+    QUEEN_TRY(auto changed, run_page(engine, kChangeJobs, page, action, more_filters(page)));
     if (!changed) {
         co_return fail(Errc::not_found, "Queue not found");
     }
@@ -84,6 +80,45 @@ Task<Result<BulkResult>> change_jobs(Engine& engine, const JobPage& page, std::s
     result.changed += changed->count;
     result.next = result.error ? page.after : changed->next;
     co_return result;
+}
+
+} // namespace
+
+Task<Report> list_jobs(Engine& engine, const JobPage& page, bool count) {
+    return run_page(engine, kListJobs, page, count, more_filters(page));
+}
+
+Task<Report> search_retrying(Engine& engine, const JobPage& page, bool count) {
+    return run_page(engine, kSearchRetrying, page, count);
+}
+
+Task<Report> list_retrying(Engine& engine, const JobPage& page) {
+    return engine.database.run(kListRetrying(page.tenant, page.queue, page.limit));
+}
+
+Task<Result<BulkResult>> change_jobs(Engine& engine, const JobPage& page, std::string_view action) {
+    constexpr std::int32_t kPerTransaction = 100; // keeps a cursor locked for some milliseconds
+    JobPage part = page;
+    BulkResult total;
+    for (std::int32_t left = page.limit; left > 0; left -= part.limit) {
+        part.limit = std::min(left, kPerTransaction);
+        QUEEN_AWAIT(auto result, change_some_jobs(engine, part, action));
+        if (!result && left == page.limit) {
+            co_return result;
+        }
+        if (!result) {
+            total.error = result.error();
+            break;
+        }
+        total.changed += result->changed;
+        total.skipped.insert(total.skipped.end(), result->skipped.begin(), result->skipped.end());
+        total.error = result->error;
+        total.next = part.after = result->next;
+        if (total.error || !total.next) {
+            break;
+        }
+    }
+    co_return total;
 }
 
 Task<Result<BulkResult>> run_retries(Engine& engine, const JobPage& page) {

@@ -11,6 +11,8 @@ struct JobPage {
     JobSelection selection;
     std::optional<std::string> after; ///< the `next` of the previous page
     std::int32_t limit;
+    std::optional<std::string> parent_queue{}, parent_id{}; ///< selects the children of this job
+    std::optional<std::string> waits_for{};                 ///< a wait or a signal
 };
 
 /// @param count returns the number of selected jobs instead

@@ -1,39 +1,89 @@
-// The steps, signals and children of tracked jobs. sql/functions/steps has the rules.
+// The steps, waits and signals of tracked jobs. sql/functions/steps has the rules.
 #pragma once
+#include "base/sql_row.hpp"
 #include "broker/jobs/jobs.hpp"
-#include "broker/push/push_request.hpp"
 
 namespace queen::broker {
 
-/// What a worker writes for a job that it holds.
-struct StepWrite {
-    enum class Kind { step, progress, wait };
-    static constexpr std::chrono::days kLongestWait{90};
+inline constexpr std::chrono::days kLongestWait{90};
 
+struct StepWait {
+    std::string name;
+    std::string kind; ///< wait, sleep or join
+    std::optional<std::string> parent{};
+    std::vector<std::string> signals{};
+    std::optional<std::chrono::milliseconds> wait_ms{};
+    std::optional<WallTime> until{};
+    QUEEN_SQL_ROW(step_wait, name, kind, parent, signals, wait_ms, until)
+};
+
+/// What a worker writes for a job that it holds.
+struct StepRequest {
     Uuid partition_id;
     Offset offset{-1};
     std::string lease;
-    Kind kind = Kind::step;
-    std::string name;       ///< empty for the progress
-    std::string_view value; ///< JSON
-    std::chrono::milliseconds wait = kLongestWait;
+    std::string kind{}; ///< sql/functions/steps/write.sql lists them
+    std::string name{};
+    std::optional<std::string> parent{};
+    std::string_view value{}; ///< JSON
+    std::optional<std::chrono::milliseconds> duration{}, wait{};
+    std::optional<std::int32_t> attempts{};
+    bool renews = false;
+    std::vector<StepWait> waits{};
+
+    bool may_suspend() const { return kind == "suspend" || kind == "wait"; }
 };
 
-// Each of these returns a JSON object, which docs/api/steps.md describes.
+/// An entry, a pending record or a signal; see sql/functions/steps/records.sql.
+struct StepRecord {
+    std::string name, kind;
+    std::optional<std::string> parent;
+    std::optional<std::int64_t> seq;
+    std::string value; ///< JSON; its envelope if this broker cannot decrypt it
+    bool encrypted;
+    std::int64_t bytes;
+    std::optional<WallTime> started_at;
+    WallTime at;
+    std::optional<std::int64_t> attempts;
+    std::optional<std::string> signal;
+    std::vector<std::string> signals;
+    std::optional<WallTime> deadline;
+    std::int64_t remaining_ms;
+    QUEEN_SQL_ROW(step_record, name, kind, parent, seq, value, encrypted, bytes, started_at, at,
+                  attempts, signal, signals, deadline, remaining_ms)
 
-/// A wait is also the ack of its message.
-Task<Result<std::string>> write_steps(Engine& engine, std::string_view tenant,
-                                      std::span<const StepWrite> writes);
-/// Creates the children of the step `parent.name` from the position `first` on, all or none.
-Task<Result<std::string>> create_children(Engine& engine, const StepWrite& parent,
-                                          std::int32_t first, PushRequest& children);
-/// @errors not_found; conflict: the job cannot have this step
-Task<Result<std::string>> signal_job(Engine& engine, JobName job, std::string_view name,
-                                     std::string_view value);
+    bool is_signal() const { return kind == "sent"; }
+    bool is_pending() const { return kind == "wait" || kind == "join" || kind == "attempt"; }
+    bool is_entry() const { return !is_signal() && !is_pending(); }
+};
+
+struct StepResult {
+    std::string status;
+    std::optional<std::string> error{};
+    std::optional<std::string> name{}; ///< of the wait that is rejected
+    std::vector<StepRecord> records{};
+};
+
+struct FanOut {
+    std::string name;
+    std::int64_t created, finished;
+    QUEEN_SQL_ROW(fan_out, name, created, finished)
+};
+
+struct JobSteps {
+    std::optional<std::string> waits_for, failed_step;
+    std::vector<StepRecord> records; ///< the entries are in the order of completion
+    std::vector<FanOut> fan_outs;
+};
+
+/// A request that suspends its job is also the ack of its message.
+Task<Result<std::vector<StepResult>>> write_steps(Engine& engine, std::string_view tenant,
+                                                  std::span<const StepRequest> requests);
+/// @return false if the job has this signal already, or its wait has timed out
+/// @errors not_found; conflict: the job cannot have this signal
+Task<Result<bool>> signal_job(Engine& engine, JobName job, std::string_view name,
+                              std::string_view value);
 /// @errors not_found
-Task<Result<std::string>> read_steps(Engine& engine, JobName job);
-/// @param after the position of a child, or -1 @errors not_found
-Task<Result<std::string>> read_children(Engine& engine, JobName job, std::string_view step,
-                                        std::int32_t after, std::int32_t limit);
+Task<Result<JobSteps>> read_steps(Engine& engine, JobName job);
 
 } // namespace queen::broker

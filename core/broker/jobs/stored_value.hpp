@@ -6,7 +6,15 @@
 
 namespace queen::broker {
 
-/// A result or a step as the database returns it.
+/// @param cipher null: an encrypted value stays its envelope
+inline void decrypt_value(std::string& value, bool encrypted, const Cipher* cipher) {
+    if (encrypted) {
+        std::string decrypted;
+        value = std::string(render_payload(value, true, cipher, decrypted).json);
+    }
+}
+
+/// A result or a progress as the database returns it.
 struct StoredValue {
     std::optional<std::string> bytes;
     bool encrypted = false;

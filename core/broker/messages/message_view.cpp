@@ -4,6 +4,7 @@
 #include "model/encryption.hpp"
 #include "model/hash.hpp"
 #include "model/headers.hpp"
+#include "model/job_fields.hpp"
 
 namespace queen::broker {
 namespace {
@@ -32,11 +33,14 @@ void write_origin(json::Writer& out, const Frame& frame) {
 /// The stored bytes are spliced in unchanged unless they are encrypted.
 void write_payload(json::Writer& out, const Frame& frame, bool available, const Cipher* cipher) {
     std::string scratch;
-    const auto [json, headers] = detach_headers(
+    const auto [json, headers, options, wrapped] = detach_headers(
         available ? render_payload(frame.payload, frame.encrypted, cipher, scratch).json : "null");
     out.key("data").raw(json).key("payload").raw(json);
     if (!headers.empty()) {
         out.key("headers").raw(headers);
+    }
+    if (const std::string members = JobFields::of_members(options).members(); !members.empty()) {
+        out.key("options").raw('{' + members + '}');
     }
     out.key("payloadAvailable").boolean(available).key("isEncrypted").boolean(frame.encrypted);
 }

@@ -9,8 +9,11 @@
 #include "model/encryption.hpp"
 #include "model/frame.hpp"
 #include "model/headers.hpp"
+#include "model/job_fields.hpp"
 #include "model/segment.hpp"
 #include "store/database.hpp"
+
+#include <algorithm>
 
 namespace queen::broker {
 namespace {
@@ -95,6 +98,30 @@ std::string describe_damage(const ClaimedPartition& batch, const ClaimedSegment&
            to_string(batch.partition_id) + "', " + std::to_string(segment.base.value()) + ");";
 }
 
+/// Reads the options of a partition's messages. Neighbours mostly have the same ones.
+class CarriedOptions {
+public:
+    void read(const std::string& stored) {
+        if (stored != stored_) {
+            stored_ = stored;
+            fields_ = JobFields::of_members(stored);
+            members_ = fields_.members();
+        }
+    }
+    const std::string& task() const { return fields_.task; }
+    const std::string& members() const { return members_; }
+
+private:
+    std::string stored_, members_;
+    JobFields fields_;
+};
+
+bool has_expired_before(const ClaimedPartition& batch, Offset offset) {
+    return std::ranges::any_of(batch.expired, [offset](const OffsetRange& range) {
+        return range.first <= offset && offset <= range.last;
+    });
+}
+
 } // namespace
 
 Delivery::Delivery(std::unique_ptr<PopState> pop) : pop_(std::move(pop)) {}
@@ -142,19 +169,27 @@ std::vector<std::string> Delivery::read(std::size_t index,
     std::vector<std::string> damage;
     std::string decrypted;
     bool sealed = false;
+    CarriedOptions carried;
     for (const ClaimedSegment& segment : batch.segments) {
         const auto done = read_frames(segment, [&](const Frame& frame, Offset offset) {
             const auto payload =
                 render_payload(frame.payload, frame.encrypted, options.cipher, decrypted);
             const auto content = detach_headers(payload.json);
             sealed = sealed || payload.sealed;
+            carried.read(content.options);
+            if (!carried.task().empty() && has_expired_before(batch, offset)) {
+                pop_->context.activity->tasks.add(
+                    pop_->request.tenant, batch.queue,
+                    {{{carried.task(), "LeaseExpired"}, {.failed = 1}}});
+            }
             static const ClaimedJob kUntracked;
             const auto found = batch.jobs.find(offset);
             const ClaimedJob& job = found != batch.jobs.end() ? found->second : kUntracked;
             visit({frame.message_id, frame.trace_id, frame.transaction_id, frame.producer_sub,
                    content.payload, content.headers, offset, segment.created_at,
                    segment.attempt + job.attempts, batch.last_delivery, segment.priority, job.id,
-                   payload.sealed, segment.failures + job.failures, job.has_steps});
+                   payload.sealed, segment.failures + job.failures, job.has_steps,
+                   carried.members()});
             if (!auto_ack && options.registry != nullptr) {
                 hashes_[index].push_back(hash_transaction_id(frame.transaction_id));
             }

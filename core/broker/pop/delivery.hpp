@@ -30,6 +30,7 @@ struct DeliveredMessage {
     bool undecryptable = false; ///< the payload is still its encrypted envelope
     std::int32_t failures = 0;
     bool has_steps = false;
+    std::string_view options{}; ///< see JobFields::members()
 };
 
 /// What a pop has claimed: a batch from each of zero or more partitions.

@@ -7,7 +7,7 @@
 namespace queen::broker {
 
 inline bool is_delayed(const PushItem& item) noexcept {
-    return item.delay.count() > 0 || !item.debounce.key.empty();
+    return item.delay.count() > 0 || item.at || !item.debounce.key.empty();
 }
 
 /// push() for a request with delayed items. The timer's key comes from the partition and the

@@ -55,8 +55,10 @@ void add_job(PushSegment& segment, const PushItem& item) {
 
 } // namespace
 
-std::string_view PushItem::content(std::string& buffer) const {
-    return headers.empty() ? payload : buffer = attach_headers(payload, headers);
+std::string_view PushItem::content(std::string& buffer, bool all) const {
+    const std::string options = job.members(all);
+    return headers.empty() && options.empty() ? payload
+                                              : buffer = attach_headers(payload, headers, options);
 }
 
 PushLayout lay_out(std::vector<PushItem>& items, Uuid7& ids) {

@@ -28,9 +28,11 @@ struct PushItem {
     bool deduplicate = false;           ///< a delayed message cannot be scheduled twice
     JobFields job{};
     Debounce debounce{};
+    std::optional<WallTime> at{}; ///< in place of `delay`
 
-    /// The payload with its headers, which `buffer` holds if there are any.
-    std::string_view content(std::string& buffer) const;
+    /// The payload with its headers and options, which `buffer` holds if there are any.
+    /// @param all includes the options that the database keeps in its rows
+    std::string_view content(std::string& buffer, bool all = false) const;
 };
 
 /// The messages of one request with their ids, grouped by the partition that they go to.

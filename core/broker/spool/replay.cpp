@@ -1,6 +1,7 @@
 #include "broker/spool/replay.hpp"
 
-#include "broker/spool/spooled_job.hpp"
+#include "base/json/json.hpp"
+#include "model/headers.hpp"
 
 #include <set>
 #include <unordered_set>
@@ -9,6 +10,30 @@
 namespace queen::broker {
 
 using namespace spool;
+
+namespace {
+
+/// The options of a spooled message. Release 0.1.0 has wrapped the headers in them:
+/// {"queen.job":[5,"id","task"],"headers":{...}}
+JobFields take_spooled_options(Content& content) {
+    constexpr std::string_view kJob = R"({"queen.job":)", kHeaders = R"(,"headers":)";
+    const std::string_view wrapper = content.headers;
+    const std::size_t end = wrapper.find(kHeaders);
+    if (content.wrapped || !wrapper.starts_with(kJob) || end == std::string_view::npos) {
+        return JobFields::of_members(content.options);
+    }
+    const auto fields = json::Document::parse(wrapper.substr(kJob.size(), end - kJob.size()));
+    if (!fields) {
+        return {};
+    }
+    std::string_view own = wrapper.substr(end + kHeaders.size());
+    own.remove_suffix(1);
+    content.headers = std::string(own == "null" ? "" : own);
+    return {clamp_priority(fields->root().at(0).integer()),
+            std::string(fields->root().at(1).string()), std::string(fields->root().at(2).string())};
+}
+
+} // namespace
 
 bool is_outage(const PushItemResult& result) {
     return result.status == PushStatus::error &&
@@ -19,7 +44,7 @@ bool is_outage(const PushItemResult& result) {
 FileReplay::FileReplay(std::string file, const Cipher* cipher)
     : file_(std::move(file)), contents_(decode_file(file_)),
       payloads_(std::make_shared<std::string>()) {
-    std::string scratch, unwrapped;
+    std::string scratch;
     for (const Message& message : contents_.messages) {
         const auto partition = hash_partition(message.tenant, message.queue, message.partition);
         const auto payload =
@@ -29,11 +54,12 @@ FileReplay::FileReplay(std::string file, const Cipher* cipher)
             continue;
         }
         const auto offset = payloads_->size();
-        JobFields job;
-        payloads_->append(message.frame.producer_sub)
-            .append(without_job(payload.json, job, unwrapped));
-        pending_.push_back(
-            {&message, partition, offset, payloads_->size() - offset, std::move(job)});
+        Content content = detach_headers(payload.json);
+        JobFields job = take_spooled_options(content);
+        payloads_->append(message.frame.producer_sub).append(content.payload);
+        pending_.push_back({&message, partition, offset, payloads_->size() - offset,
+                            content.headers.size(), std::move(job)});
+        payloads_->append(content.headers);
     }
 }
 
@@ -63,6 +89,8 @@ PushRequest FileReplay::next_request() {
         const auto text = std::string_view(*payloads_).substr(pending.offset, pending.size);
         item.producer_sub = text.substr(0, frame.producer_sub.size());
         item.payload = text.substr(frame.producer_sub.size());
+        item.headers =
+            std::string_view(*payloads_).substr(pending.offset + pending.size, pending.headers);
         item.always_encrypt = frame.encrypted && item.payload.starts_with(kEncryptedQueueMark);
         item.payload.remove_prefix(item.always_encrypt ? 1 : 0);
         sent_.push_back(i);

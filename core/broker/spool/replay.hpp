@@ -38,6 +38,7 @@ private:
         const spool::Message* message;
         spool::PartitionHash partition;
         std::size_t offset, size; ///< of its subject and payload in payloads_
+        std::size_t headers;      ///< the size of those, which follow
         JobFields job;
         int errors = 0;
         bool finished = false;

@@ -1,7 +1,6 @@
 #include "broker/spool/spool.hpp"
 
 #include "base/await.hpp"
-#include "broker/spool/spooled_job.hpp"
 
 #include <algorithm>
 #include <deque>
@@ -277,7 +276,7 @@ Result<Files::Records> Spool::encode(Job& job) {
             continue;
         }
         result.status = PushStatus::buffered;
-        const auto content = spooled_content(item, buffers.emplace_back());
+        const auto content = item.content(buffers.emplace_back(), true);
         messages.push_back({request.tenant, item.queue, item.partition,
                             Frame{result.message_id, item.trace_id, item.transaction_id,
                                   request.producer_sub, content}});

@@ -26,8 +26,11 @@ TimerOp timer_for(const PushItem& item, const Uuid& message_id) {
     op.max_wait = item.debounce.max_wait;
     op.transaction_id = item.transaction_id;
     op.partition = item.partition;
-    op.delay = item.delay;
-    op.payload = attach_headers(item.payload, item.headers);
+    op.at = item.at;
+    if (!item.at) {
+        op.delay = item.delay;
+    }
+    op.payload = attach_headers(item.payload, item.headers, item.job.members());
     op.message_id = message_id;
     op.job = item.job;
     op.deduplicate = item.deduplicate || !item.job.id.empty();

@@ -49,8 +49,9 @@ std::vector<TimerArgument> timer_arguments(std::span<const TimerOp> ops,
                              op.key, op.transaction_id, op.partition, delay_of(op), op.at,
                              recurrence_of(op), op.message_id, op.payload, op.payload_zstd,
                              op.encrypted, producer, op.job.priority,
-                             store::unless_empty(op.job.id), op.deduplicate,
-                             store::unless_empty(op.job.task), op.max_wait});
+                             op.tracks_each && op.recurs() ? std::optional<store::Text>("")
+                                                           : store::unless_empty(op.job.id),
+                             op.deduplicate, store::unless_empty(op.job.task), op.max_wait});
     }
     return arguments;
 }

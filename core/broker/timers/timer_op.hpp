@@ -41,6 +41,7 @@ struct TimerOp {
     bool encrypted = false; ///< what the client expects; after staging, what the payload is
     Uuid message_id;        ///< staging assigns one if it is unknown
     JobFields job;
+    bool tracks_each = false; ///< if it recurs, each occurrence gets its own job id
     bool deduplicate = false; ///< its key cannot be set again within the queue's dedup window
     std::optional<std::chrono::milliseconds> max_wait; ///< see Debounce
 };

@@ -1,4 +1,5 @@
 // Lists of jobs, retrying messages and tasks, and commands on many jobs.
+#include "base/text/text.hpp"
 #include "broker/jobs/many_jobs.hpp"
 #include "http/admin/selection_reader.hpp"
 #include "http/parsing/page_reader.hpp"
@@ -10,8 +11,8 @@ namespace {
 
 using broker::JobPage;
 
-/// Keeps the cursors of a page locked for some tens of milliseconds.
 constexpr std::int32_t kCommandPage = 1'000;
+constexpr std::array kRelations{"parent", "waitsFor"};
 
 Result<JobPage> read_list_page(const Call& call, Selected subject) {
     auto selection = read_selection(call.query(), subject);
@@ -27,6 +28,22 @@ Result<JobPage> read_list_page(const Call& call, Selected subject) {
     return page;
 }
 
+/// Sets the filter `parent`, which is QUEUE/ID, or `waitsFor`.
+Result<void> set_relation(JobPage& page, std::string_view name, std::string_view text) {
+    if (name == "waitsFor") {
+        page.waits_for = text;
+        return check_name(name, text);
+    }
+    // A queue's name may have slashes too, so it is percent-encoded.
+    const std::size_t slash = std::min(text.find('/'), text.size());
+    page.parent_queue = percent_decode(text.substr(0, slash), false);
+    page.parent_id = text.substr(std::min(slash + 1, text.size()));
+    if (!check_name(name, page.parent_queue.value_or("")) || !check_name(name, *page.parent_id)) {
+        return fail(Errc::invalid_argument, "parent must be QUEUE/ID");
+    }
+    return {};
+}
+
 struct JobCommand {
     JobPage page;
     std::string action{};
@@ -40,6 +57,9 @@ Result<JobCommand> read_job_command(Call& call, Selected subject,
         if (name == "action") {
             command.action = value.text();
             return {};
+        }
+        if (name == "parent" || name == "waitsFor") {
+            return set_relation(command.page, name, value.text());
         }
         command.paged = true;
         if (name == "limit") {
@@ -58,13 +78,20 @@ Result<JobCommand> read_job_command(Call& call, Selected subject,
 }
 
 Response get_jobs(Call& call) {
-    QUEEN_TRY(const auto page, read_list_page(call, Selected::jobs));
+    QUEEN_TRY(auto page, read_list_page(call, Selected::jobs));
+    for (const char* name : kRelations) {
+        QUEEN_TRY(const auto text, call.query().text(name));
+        if (!text.value_or("").empty()) {
+            QUEEN_CHECK(set_relation(page, name, *text));
+        }
+    }
     QUEEN_TRY(const auto count, call.query().boolean("count"));
     QUEEN_RETURN(call.report(broker::list_jobs(call.engine(), page, count == true)));
 }
 
 Response post_jobs(Call& call) {
-    const std::initializer_list<std::string_view> others{"action", "limit", "after"};
+    const std::initializer_list<std::string_view> others{"action", "limit", "after", "parent",
+                                                         "waitsFor"};
     QUEEN_TRY(const auto command, read_job_command(call, Selected::jobs, others));
     const std::string& action = command.action;
     if (action != "cancel" && action != "retry" && action != "delete") {

@@ -34,8 +34,9 @@ std::string either_of(std::span<const std::string_view> names) {
 }
 
 Result<void> set_filter(JobSelection& selection, std::string_view name, std::string_view text) {
-    static constexpr std::array<std::string_view, 8> kStates{
-        "scheduled", "waiting", "running", "retrying", "completed", "dead", "cancelled", "removed"};
+    static constexpr std::array<std::string_view, 9> kStates{"scheduled", "suspended", "waiting",
+                                                             "running",   "retrying",  "completed",
+                                                             "dead",      "cancelled", "removed"};
     if (name == "from" || name == "to") {
         return read_time_limit(name, text).map([&](WallTime time) {
             (name == "from" ? selection.from_at : selection.to_at) = time;

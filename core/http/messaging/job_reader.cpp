@@ -12,64 +12,7 @@ namespace {
 /// Bounds the lookups of a request that names many queues.
 constexpr std::size_t kMaxCheckedQueues = 16;
 
-void warn_of_value(std::string_view bytes, RequestCheck* check, std::string_view text) {
-    if (check != nullptr && !bytes.empty() && bytes != "null") {
-        check->warn(std::string(text));
-    }
-}
-
 } // namespace
-
-std::int32_t read_priority(std::string_view bytes, RequestCheck* check) {
-    const auto priority = parse_int(bytes);
-    if (!priority) {
-        warn_of_value(bytes, check, "priority is ignored because it is not a whole number");
-    }
-    return clamp_priority(priority);
-}
-
-std::string read_job_id(std::string_view bytes, std::string_view text, RequestCheck* check) {
-    if (bytes.starts_with('"') && check_name("jobId", text)) {
-        return std::string(text);
-    }
-    warn_of_value(
-        bytes, check,
-        "jobId is ignored because it is not a string of 1 to 255 bytes without control characters");
-    return {};
-}
-
-bool read_deduplicate(std::string_view bytes, RequestCheck* check) {
-    if (bytes != "true" && bytes != "false") {
-        warn_of_value(bytes, check, "deduplicate is ignored because it is not a boolean");
-    }
-    return bytes == "true";
-}
-
-JobFields read_job_fields(const BodyObject& message, RequestCheck* check) {
-    return {read_priority(message["priority"].bytes(), check),
-            read_job_id(message["jobId"].bytes(), message["jobId"].text(), check),
-            as_label(message["taskName"].text())};
-}
-
-Result<Debounce> read_debounce(std::string_view key, std::string_view max_wait) {
-    Debounce debounce;
-    if (!key.empty() && key != "null") {
-        debounce.key = BodyValue::parse(key).value_or(BodyValue()).text();
-        if (!check_name("debounceKey", debounce.key) ||
-            debounce.key.size() > Debounce::kMaxKeyBytes) {
-            return fail(Errc::invalid_argument, "debounceKey must be a string of 1 to 200 bytes "
-                                                "without control characters");
-        }
-    }
-    if (!max_wait.empty() && max_wait != "null") {
-        debounce.max_wait.emplace(parse_int(max_wait).value_or(-1));
-        if (debounce.key.empty() || debounce.max_wait->count() < 0) {
-            return fail(Errc::invalid_argument,
-                        "maxWaitMs must be a whole number, 0 or more, and needs debounceKey");
-        }
-    }
-    return debounce;
-}
 
 std::string as_label(std::string_view text) {
     constexpr std::size_t kMaxBytes = 255;
@@ -110,6 +53,11 @@ Result<void> check_delays(std::span<const broker::PushItem> items,
                         (item.delay > horizon ? "delayMs of item " : "maxWaitMs of item ") +
                             std::to_string(i) + " must not exceed " +
                             std::to_string(limits.max_horizon.count()));
+        }
+        if (item.at && *item.at - SystemClock::wall() > horizon) {
+            return fail(Errc::invalid_argument,
+                        "deliverAt of item " + std::to_string(i) + " must not be more than " +
+                            std::to_string(horizon.count()) + " ms from now");
         }
         if (broker::is_delayed(item) && std::ssize(item.payload) > limits.max_payload) {
             return fail(Errc::too_large, "the payload of the delayed item " + std::to_string(i) +

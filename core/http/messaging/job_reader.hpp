@@ -1,4 +1,4 @@
-// The job fields of a message. An unusable one is ignored with a warning, like an unknown field.
+// The names of jobs and tasks in requests, and the checks of job options that need the broker.
 #pragma once
 #include "base/task.hpp"
 #include "broker/jobs/jobs.hpp"
@@ -14,16 +14,6 @@
 namespace queen::http {
 
 class Call;
-
-// `bytes` is the field's JSON value, and `text` its content if it is a string. `check` may be null.
-
-std::int32_t read_priority(std::string_view bytes, RequestCheck* check);
-std::string read_job_id(std::string_view bytes, std::string_view text, RequestCheck* check);
-bool read_deduplicate(std::string_view bytes, RequestCheck* check);
-JobFields read_job_fields(const BodyObject& message, RequestCheck* check);
-/// Takes the JSON values of `debounceKey` and `maxWaitMs`. Ignoring one would change how often a
-/// job runs, so it is an error.
-Result<Debounce> read_debounce(std::string_view key, std::string_view max_wait);
 
 /// A task name or an error type as it is stored: at most 255 bytes, with U+FFFD in place of each
 /// control character.

@@ -1,9 +1,11 @@
 // Single tracked jobs.
 #include "broker/jobs/jobs.hpp"
+#include "broker/jobs/repair.hpp"
 #include "http/messaging/job_reader.hpp"
 #include "http/parsing/page_reader.hpp"
 #include "http/routing/call.hpp"
 #include "http/routing/error_map.hpp"
+#include "http/routing/queue_checks.hpp"
 
 namespace queen::http {
 namespace {
@@ -21,17 +23,52 @@ Response get_job(Call& call) {
     co_return json_reply(std::move(body));
 }
 
-template <auto change>
-Response change_job(Call& call) {
+Response delete_job(Call& call) {
     QUEEN_TRY(const auto job, job_in_path(call));
-    QUEEN_TRY(auto body, change(call.engine(), job));
+    QUEEN_TRY(auto body, broker::cancel_job(call.engine(), job));
+    co_return json_reply(std::move(body));
+}
+
+struct Repair {
+    std::vector<std::string> forget;
+    bool children = false;
+};
+
+Result<Repair> read_repair(std::string_view body) {
+    constexpr std::size_t kMaxNames = 1'000;
+    // A retry without these options may have any body.
+    BodyObject fields(BodyValue::parse(body.find('{') == std::string_view::npos ? "{}" : body),
+                      {"forget", "children"});
+    Repair repair{{}, fields.boolean("children", false)};
+    fields.each("forget", kMaxNames, [&](BodyValue name) {
+        return check_name("the name of a step", repair.forget.emplace_back(name.text()));
+    });
+    return fields.finish(std::move(repair));
+}
+
+Response post_retry(Call& call) {
+    QUEEN_TRY(const auto job, job_in_path(call));
+    QUEEN_TRY(const auto repair, bad_body(read_repair(call.request().body)));
+    if (repair.forget.empty() && !repair.children) {
+        QUEEN_TRY(auto body, broker::retry_job(call.engine(), job));
+        co_return json_reply(std::move(body));
+    }
+    if (!call.may(Level::read_write)) {
+        co_return fail(Errc::forbidden, "forget and children need the role read-write");
+    }
+    std::vector<broker::DeadChildren> children;
+    if (repair.children) {
+        QUEEN_TRY(children, broker::find_dead_children(call.engine(), job));
+        QUEEN_CHECK(check_queues(call, children, &broker::DeadChildren::queue));
+    }
+    QUEEN_TRY(auto body, broker::repair_job(call.engine(), job, repair.forget, children));
     co_return json_reply(std::move(body));
 }
 
 constexpr Route kJobRoutes[] = {
     {"GET", "/api/v1/jobs/:queue/:jobId", Level::follow, get_job},
-    {"DELETE", "/api/v1/jobs/:queue/:jobId", Level::consume, change_job<broker::cancel_job>},
-    {"POST", "/api/v1/jobs/:queue/:jobId/retry", Level::consume, change_job<broker::retry_job>},
+    {"DELETE", "/api/v1/jobs/:queue/:jobId", Level::consume, delete_job},
+    {"POST", "/api/v1/jobs/:queue/:jobId/retry", Level::consume, post_retry},
 };
 
 } // namespace

@@ -60,6 +60,9 @@ public:
         if (message.failures > 0) {
             json::Writer(out_ += R"(,"failures":)").integer(message.failures);
         }
+        if (!message.options.empty()) {
+            out_.append(",").append(message.options);
+        }
         if (!message.job_id.empty()) {
             json::Writer(out_ += R"(,"jobId":)").string(message.job_id);
             out_.append(message.has_steps ? R"(,"hasSteps":true)" : "");

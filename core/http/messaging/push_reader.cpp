@@ -1,7 +1,7 @@
 #include "http/messaging/push_reader.hpp"
 
 #include "base/text/text.hpp"
-#include "http/messaging/job_reader.hpp"
+#include "http/messaging/job_options.hpp"
 #include "http/messaging/message_headers.hpp"
 #include "http/parsing/body_events.hpp"
 #include "http/parsing/request_names.hpp"
@@ -25,7 +25,7 @@ bool has_control(std::string_view text) noexcept {
 class Reader final : public BodyEvents {
 public:
     Reader(std::string_view tenant, std::string_view body, RequestCheck* check)
-        : BodyEvents(body), tenant_(tenant), warnings_(check) {
+        : BodyEvents(body), tenant_(tenant), options_(check) {
         observe(check);
         items_.reserve(std::min(body.size() / kGuessedItemBytes, kMaxReserved));
     }
@@ -35,22 +35,7 @@ public:
 
 private:
     enum class Place { outside, root, items, item };
-    enum class Field {
-        ignored,
-        items,
-        queue,
-        partition,
-        payload,
-        transaction_id,
-        headers,
-        delay,
-        priority,
-        job_id,
-        deduplicate,
-        task,
-        debounce_key,
-        max_wait
-    };
+    enum class Field { ignored, items, queue, partition, payload, transaction_id, headers, option };
 
     std::string item_text() const { return "item " + std::to_string(items_.size()); }
 
@@ -58,19 +43,13 @@ private:
         if (place_ == Place::root) {
             field_ = name == "items" ? Field::items : Field::ignored;
         } else {
-            field_ = name == "queue"           ? Field::queue
-                     : name == "partition"     ? Field::partition
-                     : name == "payload"       ? Field::payload
-                     : name == "transactionId" ? Field::transaction_id
-                     : name == "headers"       ? Field::headers
-                     : name == "delayMs"       ? Field::delay
-                     : name == "priority"      ? Field::priority
-                     : name == "jobId"         ? Field::job_id
-                     : name == "deduplicate"   ? Field::deduplicate
-                     : name == "taskName"      ? Field::task
-                     : name == "debounceKey"   ? Field::debounce_key
-                     : name == "maxWaitMs"     ? Field::max_wait
-                                               : Field::ignored;
+            field_ = name == "queue"                                   ? Field::queue
+                     : name == "partition"                             ? Field::partition
+                     : name == "payload"                               ? Field::payload
+                     : name == "transactionId"                         ? Field::transaction_id
+                     : name == "headers"                               ? Field::headers
+                     : (option_ = JobOptionReader::find(name)).empty() ? Field::ignored
+                                                                       : Field::option;
         }
     }
 
@@ -148,27 +127,8 @@ private:
         case Field::headers:
             headers_ = bytes;
             return true;
-        case Field::delay:
-            delay_ = kind == Scalar::null ? 0 : parse_int(bytes).value_or(-1);
-            return delay_ >= 0 ||
-                   stop("delayMs of " + item_text() + " must be a whole number, 0 or more");
-        case Field::priority:
-            job_.priority = read_priority(bytes, warnings_);
-            return true;
-        case Field::job_id:
-            job_.id = read_job_id(bytes, text, warnings_);
-            return true;
-        case Field::deduplicate:
-            deduplicate_ = read_deduplicate(bytes, warnings_);
-            return true;
-        case Field::task:
-            job_.task = as_label(kind == Scalar::string ? text : "");
-            return true;
-        case Field::debounce_key:
-            debounce_key_ = bytes;
-            return true;
-        case Field::max_wait:
-            max_wait_ = bytes;
+        case Field::option:
+            options_.add(option_, bytes);
             return true;
         case Field::queue:
             return string_field(queue_, "queue", kind, text);
@@ -199,7 +159,7 @@ private:
             return stop("items is not an array");
         }
         if (place_ == Place::item && (field_ == Field::queue || field_ == Field::partition ||
-                                      field_ == Field::transaction_id || field_ == Field::delay)) {
+                                      field_ == Field::transaction_id)) {
             return field_value({}, Scalar::other, {});
         }
         return skip(begin);
@@ -219,10 +179,8 @@ private:
         partition_.reset();
         transaction_id_.reset();
         payload_.reset();
-        headers_ = debounce_key_ = max_wait_ = {};
-        delay_ = 0;
-        deduplicate_ = false;
-        job_ = {};
+        headers_ = {};
+        options_.clear();
         return true;
     }
 
@@ -252,19 +210,15 @@ private:
         if (!headers) {
             return stop(item_text() + ": " + headers.error().message, headers.error().code);
         }
-        auto debounce = read_debounce(debounce_key_, max_wait_);
-        if (!debounce) {
-            return stop(item_text() + ": " + debounce.error().message);
+        broker::PushItem item{.queue = std::move(*queue_),
+                              .partition = std::move(*partition_),
+                              .transaction_id = std::move(transaction_id_).value_or(std::string()),
+                              .payload = *payload_,
+                              .headers = *headers};
+        if (const auto valid = options_.read(item); !valid) {
+            return stop(item_text() + ": " + valid.error().message);
         }
-        items_.push_back({.queue = std::move(*queue_),
-                          .partition = std::move(*partition_),
-                          .transaction_id = std::move(transaction_id_).value_or(std::string()),
-                          .payload = *payload_,
-                          .headers = *headers,
-                          .delay = std::chrono::milliseconds(delay_),
-                          .deduplicate = deduplicate_,
-                          .job = std::move(job_),
-                          .debounce = std::move(*debounce)});
+        items_.push_back(std::move(item));
         return true;
     }
 
@@ -291,16 +245,14 @@ private:
     }
 
     const std::string_view tenant_;
-    RequestCheck* const warnings_; ///< may be null
+    JobOptionReader options_;
     Place place_ = Place::outside;
     Field field_ = Field::ignored;
     bool has_items_ = false;
     std::optional<std::string> queue_, partition_, transaction_id_;
     std::optional<std::string_view> payload_;
-    std::string_view headers_, debounce_key_, max_wait_;
-    std::int64_t delay_ = 0;
-    bool deduplicate_ = false;
-    JobFields job_;
+    std::string_view headers_;
+    std::string_view option_; ///< the name of the current one
     std::vector<broker::PushItem> items_;
 };
 

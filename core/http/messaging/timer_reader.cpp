@@ -4,7 +4,7 @@
 #include "base/text/base64.hpp"
 #include "base/text/text.hpp"
 #include "broker/timers/timer_payload.hpp"
-#include "http/messaging/job_reader.hpp"
+#include "http/messaging/job_options.hpp"
 #include "http/messaging/message_headers.hpp"
 #include "http/parsing/body_object.hpp"
 #include "http/parsing/request_names.hpp"
@@ -111,12 +111,8 @@ std::chrono::microseconds read_delay(BodyObject& fields, const settings::TimerSe
 }
 
 std::optional<WallTime> read_at(BodyObject& fields, const settings::TimerSettings& limits) {
-    const std::string text = fields["at"].text();
-    // The offset is required, so that nobody takes the time for a local one.
-    constexpr std::size_t kDateLength = 10;
-    const bool has_offset = text.find_first_of("Zz+-", kDateLength) != std::string::npos;
-    const auto at = has_offset ? parse_time(text) : std::nullopt;
-    if (!at || *at < WallTime{}) {
+    const auto at = parse_instant(fields["at"].text());
+    if (!at) {
         fields.reject_as(
             kBadSchedule,
             "at must be a time since 1970 with a UTC offset, such as 2030-01-31T09:00:00Z");
@@ -216,14 +212,15 @@ void read_message(std::string_view tenant, BodyObject& fields,
     op.encrypted = fields.boolean("encrypted", false);
     op.payload =
         read_payload(fields, op.payload_zstd, static_cast<std::size_t>(limits.max_payload));
-    if (const auto headers = fields.check(read_headers(fields["headers"].bytes()));
-        !headers.empty() && fields.ok()) {
+    const auto headers = fields.check(read_headers(fields["headers"].bytes()));
+    const std::string carried = op.job.members();
+    if ((!headers.empty() || !carried.empty()) && fields.ok()) {
         const bool compressed = std::exchange(op.payload_zstd, false);
         op.payload = attach_headers(
             compressed ? fields.check(broker::unpack_timer_payload(
                              op.payload, static_cast<std::size_t>(limits.max_payload)))
                        : op.payload,
-            headers);
+            headers, carried);
     }
 }
 
@@ -356,17 +353,20 @@ read_timer_ops(std::string_view tenant, BodyValue array, const settings::TimerSe
                                                          std::to_string(limits.max_ops) +
                                                          " operations in one request"});
         }
+        JobOptionReader options(check);
         BodyObject fields(element.value,
                           {"op", "queue", "timerKey", "txn", "partition", "delayMs", "at",
                            "everyMs", "cron", "timezone", "payload", "payloadZstd", "encrypted",
-                           "headers", "priority", "jobId", "taskName"});
+                           "headers"},
+                          options.collector());
         TimerOp& op = ops.emplace_back();
         op.kind = read_kind(fields);
         reject_server_owned(element.value, fields);
         read_identity(fields, op);
         if (op.kind != TimerOp::Kind::cancel) {
+            op.job = options.fields();
+            op.tracks_each = options["track"] == "true" && options["jobId"].empty();
             read_message(tenant, fields, limits, op);
-            op.job = read_job_fields(fields, check);
         }
         if (!keys.emplace(op.queue, op.key).second) {
             fields.reject_as("timers_duplicate_key",

@@ -2,7 +2,7 @@
 
 #include "base/text/text.hpp"
 #include "http/messaging/ack_fields.hpp"
-#include "http/messaging/job_reader.hpp"
+#include "http/messaging/job_options.hpp"
 #include "http/messaging/message_headers.hpp"
 #include "http/messaging/position_reader.hpp"
 #include "http/parsing/request_names.hpp"
@@ -36,7 +36,7 @@ tl::unexpected<Error> unknown_type(const std::string& type) {
                     (misplaced ? "; put kv and timers in their own top-level arrays" : ""));
 }
 
-Result<void> add_push(BodyObject& fields, TransactionBody& body, RequestCheck* check) {
+Result<void> add_push(BodyObject& fields, const JobOptionReader& options, TransactionBody& body) {
     broker::PushItem& item = body.request.pushes.emplace_back();
     body.order.push_back(TransactionBody::Kind::push);
     const std::string queue = read_text(fields, "queue");
@@ -54,15 +54,7 @@ Result<void> add_push(BodyObject& fields, TransactionBody& body, RequestCheck* c
     item.payload = read_payload(fields);
     item.headers = fields.check(read_headers(fields["headers"].bytes()));
     item.trace_id = parse_uuid(fields["traceId"].text()).value_or(Uuid{});
-    item.job = read_job_fields(fields, check);
-    item.debounce =
-        fields.check(read_debounce(fields["debounceKey"].bytes(), fields["maxWaitMs"].bytes()));
-    item.deduplicate = read_deduplicate(fields["deduplicate"].bytes(), check);
-    if (const auto delay = parse_int(fields["delayMs"].bytes()); delay >= 0) {
-        item.delay = std::chrono::milliseconds(delay.value_or(0));
-    } else if (fields["delayMs"].given() && check != nullptr) {
-        check->warn("delayMs is ignored because it is not a whole number, 0 or more");
-    }
+    fields.check(options.read(item, true));
     return fields.finish();
 }
 
@@ -108,10 +100,12 @@ Result<std::vector<BodyValue>> list_items(std::size_t operation, BodyValue array
 Result<void> add_items(std::size_t operation, std::span<const BodyValue> items,
                        TransactionBody& body, RequestCheck* check) {
     for (std::size_t i = 0; i < items.size(); ++i) {
-        BodyObject fields(items[i], {"queue", "partition", "transactionId", "payload", "data",
-                                     "traceId", "headers", "delayMs", "deduplicate", "priority",
-                                     "jobId", "taskName", "debounceKey", "maxWaitMs"});
-        if (const auto added = add_push(fields, body, check); !added) {
+        JobOptionReader options(check);
+        BodyObject fields(
+            items[i],
+            {"queue", "partition", "transactionId", "payload", "data", "traceId", "headers"},
+            options.collector());
+        if (const auto added = add_push(fields, options, body); !added) {
             return fail_at(operation, i, added.error().message, added.error().code);
         }
     }
@@ -123,13 +117,17 @@ Result<void> add_operation(std::size_t index, BodyValue value, TransactionBody& 
     if (!value.is(Kind::object)) {
         return fail_at(index, {}, "is not an object");
     }
+    JobOptionReader options(check);
     BodyObject fields(value,
                       {"type",       "transactionId", "partitionId", "leaseId",    "consumerGroup",
                        "status",     "offset",        "error",       "items",      "queue",
                        "partition",  "payload",       "data",        "traceId",    "delayMs",
-                       "headers",    "deduplicate",   "priority",    "jobId",      "result",
-                       "taskName",   "debounceKey",   "maxWaitMs",   "retryLimit", "errorType",
-                       "durationMs", "waitMs"});
+                       "headers",    "result",        "taskName",    "retryLimit", "errorType",
+                       "durationMs", "waitMs"},
+                      options.collector());
+    for (const std::string_view name : {"delayMs", "taskName"}) { // an ack has these too
+        options.add(name, fields[name].bytes());
+    }
     const std::size_t room = kMaxTransactionItems - body.order.size();
     const auto items = list_items(index, fields["items"], room);
     if (!items) {
@@ -150,7 +148,7 @@ Result<void> add_operation(std::size_t index, BodyValue value, TransactionBody& 
     if (room == 0) {
         return too_many_items();
     }
-    if (const auto added = type == "push" ? add_push(fields, body, check) : add_ack(fields, body);
+    if (const auto added = type == "push" ? add_push(fields, options, body) : add_ack(fields, body);
         !added) {
         return fail_at(index, {}, added.error().message, added.error().code);
     }

@@ -14,7 +14,8 @@ auto find_member(auto& members, std::string_view name) {
 
 } // namespace
 
-BodyObject::BodyObject(const Result<BodyValue>& value, Names names) {
+BodyObject::BodyObject(const Result<BodyValue>& value, Names names,
+                       const std::function<void(std::string_view, BodyValue)>& other) {
     members_.reserve(names.size());
     for (const auto name : names) {
         members_.emplace_back(name, BodyValue());
@@ -27,6 +28,8 @@ BodyObject::BodyObject(const Result<BodyValue>& value, Names names) {
         for (const auto& child : *value) {
             if (const auto member = find_member(members_, child.name); member != members_.end()) {
                 member->second = child.value;
+            } else if (other) {
+                other(child.name, child.value);
             }
         }
     }

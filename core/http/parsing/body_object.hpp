@@ -22,7 +22,9 @@ public:
     /// Reads a whole body, and validates its syntax.
     BodyObject(std::string_view body, Names names) : BodyObject(BodyValue::parse(body), names) {}
     /// Reads a value of a validated body, or starts with the error.
-    BodyObject(const Result<BodyValue>& value, Names names);
+    /// @param other receives each member that is not listed
+    BodyObject(const Result<BodyValue>& value, Names names,
+               const std::function<void(std::string_view name, BodyValue value)>& other = {});
 
     BodyValue operator[](std::string_view name) const;
     std::string string(std::string_view name);   ///< empty if absent

@@ -1,5 +1,5 @@
-// The identity routes that consoles call. The broker has no users or logins, so it reports only
-// what the token says.
+// What clients ask about the broker and about themselves. The broker has no users or logins, so it
+// reports only what the token says.
 #include "base/json/json.hpp"
 #include "http/routing/access.hpp"
 #include "http/routing/call.hpp"
@@ -75,7 +75,13 @@ Response auth_logout(Call& /*call*/) {
     co_return json_reply(R"({"ok":true})");
 }
 
+Response get_capabilities(Call& call) {
+    co_return json_reply(R"({"version":)" + json::quoted(call.services().version) +
+                         R"(,"features":["workflows"]})");
+}
+
 constexpr Route kIdentityRoutes[] = {
+    {"GET", "/api/v1/capabilities", Level::open, get_capabilities},
     {"GET", "/auth/me", Level::open, auth_me},
     {"GET", "/auth/login", Level::open, auth_login},
     {"POST", "/auth/logout", Level::open, auth_logout},

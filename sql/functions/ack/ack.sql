@@ -83,7 +83,7 @@ BEGIN
                     'Retries exhausted'),
            f.retries, m.created_at, v_now,
            CASE WHEN p_cursor.top_priority > 0 THEN queen._priority_at(m.partition_id, f.pos) END,
-           j.job_id, coalesce(own.task, j.task), own.error_type
+           queen._shown_job_id(j.job_id), coalesce(own.task, j.task), own.error_type
     FROM unnest(p_filed, p_retries) AS f (pos, retries)
     JOIN unnest(p_messages) m ON m."offset" = f.pos AND m.partition_id = p_cursor.partition_id
     LEFT JOIN (SELECT DISTINCT ON (r.pos) * FROM reason r ORDER BY r.pos, r.error IS NULL, r.n) own ON own.pos = f.pos

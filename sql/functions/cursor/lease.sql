@@ -91,6 +91,7 @@ BEGIN
                 v_part.attempts := v_claim.attempt;
                 p_cursor.tracks := CASE WHEN v_claim.jobs <> '{}' THEN true ELSE p_cursor.tracks END;
                 v_part.expiries := v_run.expiries + (v_run.state = 'leased')::integer;
+                v_part.error_type := CASE WHEN v_run.state = 'leased' THEN 'LeaseExpired' ELSE v_run.error_type END;
                 v_parts := array_append(v_parts, v_part);
                 p_cursor.unfinished := p_cursor.unfinished + v_claim.messages;
                 p_cursor.lease_expires_at := least(p_cursor.lease_expires_at, v_part.visible_at);

@@ -81,7 +81,7 @@ BEGIN
     SELECT p.id, p.last_offset, q.lease_time, q.min_pop_wait_time, k.* INTO v_at
     FROM (SELECT q.id, q.lease_time, q.min_pop_wait_time FROM queen.queues q
           WHERE q.tenant_id = v_pop.tenant AND q.name = v_place.queue AND q.ordering = 'none' AND q.max_in_flight = 0
-            AND NOT (queen._is_stopped(q) OR q.has_group_segments) AND q.delayed_processing = 0 AND q.window_buffer = 0
+            AND NOT queen._is_stopped(q) AND q.delayed_processing = 0 AND q.window_buffer = 0
           LIMIT 1) q,
          LATERAL (SELECT FROM queen.consumer_groups_metadata m
                   WHERE m.queue_id = q.id AND m.consumer_group = v_pop.consumer_group AND NOT m.conflation LIMIT 1) m,
@@ -104,7 +104,7 @@ BEGIN
             p_candidates[v_pop.first_candidate] <> v_place OR v_pop.consumer_group <> v_at.consumer_group
             OR v_pop.tenant <> (p_pops[1]).tenant);
         IF i = 1 OR v_next > v_last THEN
-            SELECT g.base_offset, g.end_offset, octet_length(g.blob) <= 66000 AS small,
+            SELECT g.base_offset, g.end_offset, octet_length(g.blob) <= 66000 AND g.only_group IS NULL AS plain,
                    CASE WHEN g.distinct_since IS NOT NULL THEN queen._uncompressed_size(g.blob) END AS bytes
             INTO v_segment FROM queen.log_segments g WHERE g.partition_id = v_at.id AND g.base_offset <= v_next
             ORDER BY g.base_offset DESC LIMIT 1;
@@ -118,7 +118,7 @@ BEGIN
             -- The claim before it has brought this segment.
             p_base_offset => v_segment.base_offset + (i > 1 AND v_next > v_segment.base_offset)::integer);
         v_claim.messages := v_claim.batch_end - v_next + 1;
-        EXIT WHEN (v_segment.small AND v_claim.messages > 0
+        EXIT WHEN (v_segment.plain AND v_claim.messages > 0
                    AND (v_claim.messages = 1 OR v_segment.bytes <= v_pop.bytes)
                    AND (v_claim.messages = v_pop.messages OR v_last = v_at.last_offset
                         AND (v_pop.partitions = 1 OR v_pop.first_candidate = v_pop.last_candidate))) IS NOT TRUE;

@@ -6,6 +6,7 @@ LANGUAGE plpgsql IMMUTABLE AS $$
 BEGIN
     p_run.state := 'released';
     p_run.lease := NULL;
+    p_run.error_type := nullif(p_run.error_type, 'LeaseExpired');
     p_run.visible_at := p_at;
     p_run.attempts := greatest(p_run.attempts - p_refund::integer, 0);
 END $$;
@@ -104,4 +105,20 @@ BEGIN
         PERFORM queen._store_runs(p_cursor, v_rows, v_now);
     END IF;
     RETURN v_count;
+END $$;
+
+-- Makes the current delivery of one message of a leased run its first. The caller has locked the cursor.
+CREATE OR REPLACE FUNCTION queen._restart_counts(p_cursor queen.log_consumers, p_run queen.log_runs, p_offset bigint)
+RETURNS void
+LANGUAGE plpgsql AS $$
+DECLARE
+    v_part queen.log_runs := p_run;
+BEGIN
+    v_part.offsets := queen._span(p_offset, p_offset);
+    v_part.attempts := 1;
+    v_part.failures := 0;
+    v_part.excused := 0;
+    v_part.expiries := 0;
+    PERFORM queen._store_runs(p_cursor, queen._split_run(p_run, p_run.offsets - v_part.offsets, ARRAY[v_part]),
+                              queen._clock());
 END $$;

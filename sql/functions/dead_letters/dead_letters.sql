@@ -40,7 +40,7 @@ BEGIN
     IF p_stored IS NOT NULL OR p_group <> '__QUEUE_MODE__' THEN
         RETURN p_stored;
     END IF;
-    RETURN (SELECT j.job_id FROM queen._job_at(p_pid, p_offset) j WHERE j.outcome = 'dead');
+    RETURN (SELECT queen._shown_job_id(j.job_id) FROM queen._job_at(p_pid, p_offset) j WHERE j.outcome = 'dead');
 END $$;
 
 -- The dead letters with these ids, in the order of p_ids, with their queue and partition names. Once

@@ -74,14 +74,11 @@ BEGIN
                 WHERE v_groups[s.ordinality] IS NOT NULL ORDER BY 1
     LOOP
         PERFORM queen._provision_queues(ARRAY[v_tenant], ARRAY[v_at.queue]);
-        UPDATE queen.queues q SET has_group_segments = true
-        WHERE q.tenant_id = v_tenant AND q.name = v_at.queue AND NOT q.has_group_segments;
+        PERFORM queen._allow_group_segments(v_tenant, v_at.queue);
     END LOOP;
     v_results := queen.log_append_v3(v_segments, true, NULL);
-    FOR v_at IN SELECT * FROM unnest(v_results) r WHERE r.status = 'queued' AND v_groups[r.n] IS NOT NULL LOOP
-        UPDATE queen.log_segments s SET only_group = v_groups[v_at.n]
-        WHERE s.partition_id = v_at.partition_id AND s.base_offset = v_at.base_offset;
-    END LOOP;
+    PERFORM queen._restrict_to_group(r, v_groups[r.n]) FROM unnest(v_results) r
+    WHERE r.status = 'queued' AND v_groups[r.n] IS NOT NULL;
     RETURN QUERY
     WITH outcomes AS (
         SELECT f.id, r.status, r.partition_id, r.encrypted,

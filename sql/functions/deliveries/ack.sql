@@ -35,6 +35,8 @@ BEGIN
         WHEN p_ack.lease <> '' AND (p_ack.lease IS DISTINCT FROM p_run.lease
                                     OR NOT p_cursor.shared AND NOT queen._run_is_leased(p_run, p_now)) THEN 'lost'
         WHEN queen._lacks_lease(p_ack.status, p_ack.lease) THEN 'lost'
+        -- Another message may have taken its place under the limit.
+        WHEN p_ack.status = 'extend' AND p_queue.max_in_flight > 0 AND NOT queen._run_is_leased(p_run, p_now) THEN 'lost'
         WHEN p_ack.status IN ('completed', 'extend') THEN 'applied'
         WHEN p_job.outcome = 'cancelled' THEN 'withdrawn'
         -- The message was not delivered since its last nack, so this one uses no retry.
@@ -187,6 +189,8 @@ BEGIN
     o_cursor := queen._store_runs(v_after, v_rows, v_now);
     IF p_cursor.tracks THEN
         PERFORM queen._record_job_acks(p_queue, p_acks, v_offsets, o_outcomes, v_runs);
+        -- A newer call may replace a job that has failed.
+        PERFORM queen._make_due(j.queue_id, k) FROM unnest(v_jobs) j, unnest(j.blocks) k WHERE j.blocks IS NOT NULL;
     END IF;
     PERFORM queen._give_up(p_cursor, p_queue, p_acks, v_offsets, p_messages, v_filed, v_retries, v_dropped,
                            v_filed[1]);

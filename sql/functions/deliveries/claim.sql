@@ -79,7 +79,9 @@ BEGIN
     END IF;
     v_runs := queen._next_runs(p_cursor, p_queue, p_base.last_offset, v_wanted, v_due, p_now);
     v_chosen := queen._pieces(v_runs, v_wanted, queen._older(p_now, p_queue.delayed_processing));
-    IF p_jobs_to > p_cursor.committed AND p_cursor.consumer_group = '__QUEUE_MODE__' THEN
+    -- The cursor may be newer than p_jobs_to, which was read before its lock.
+    IF (p_jobs_to > p_cursor.committed OR p_cursor.delivered_to > p_base.last_offset)
+       AND p_cursor.consumer_group = '__QUEUE_MODE__' THEN
         v_found := queen._chosen_jobs(p_cursor.partition_id, v_chosen.o_pieces);
         IF v_found.o_cancelled IS NOT NULL THEN
             o_cursor := queen._open_cursor(queen._drop_cancelled(p_cursor, p_queue, v_found.o_cancelled, p_now),

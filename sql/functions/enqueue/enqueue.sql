@@ -110,7 +110,12 @@ EXCEPTION WHEN data_exception THEN
     RETURN false;
 END $$;
 
--- Why the job fields or the delay of an item are invalid, or null.
+-- Whether a value is a number of milliseconds that a delay may have. Null for null.
+CREATE OR REPLACE FUNCTION queen._is_duration(p_value jsonb) RETURNS boolean
+LANGUAGE sql IMMUTABLE AS $$ SELECT p_value BETWEEN '0' AND '999999999999' $$;
+
+-- Why the job options of an item are invalid, or null. core/http/messaging/job_options.cpp has the same rules, but a
+-- function cannot warn its caller, so this one rejects what that one ignores.
 CREATE OR REPLACE FUNCTION queen._job_fields_error(p_item jsonb) RETURNS text
 LANGUAGE plpgsql STABLE AS $$
 DECLARE
@@ -119,33 +124,40 @@ BEGIN
     RETURN CASE
         WHEN NOT queen._is_name(v -> 'taskName')
             THEN 'taskName must be a string of 1 to 255 bytes without control characters'
-        WHEN NOT queen._is_name(v -> 'debounceKey') OR octet_length(v ->> 'debounceKey') > 200
-            THEN 'debounceKey must be a string of 1 to 200 bytes without control characters'
-        WHEN v ? 'debounceKey' AND NOT v ? 'delayMs' THEN 'debounceKey needs delayMs'
-        WHEN v ? 'maxWaitMs' AND NOT v ? 'debounceKey' THEN 'maxWaitMs needs debounceKey'
-        WHEN jsonb_typeof(v -> 'maxWaitMs') <> 'number' OR v ->> 'maxWaitMs' !~ '^[0-9]{1,12}$'
-            THEN 'maxWaitMs must be a whole number from 0 to 999999999999'
-        WHEN jsonb_typeof(v -> 'priority') <> 'number' OR v ->> 'priority' !~ '^-?[0-9]+$'
-            THEN 'priority must be a whole number'
         WHEN NOT queen._is_name(v -> 'jobId')
             THEN 'jobId must be a string of 1 to 255 bytes without control characters'
+        WHEN jsonb_typeof(v -> 'track') <> 'boolean' THEN 'track must be a boolean'
+        WHEN CASE WHEN jsonb_typeof(v -> 'priority') = 'number' THEN (v -> 'priority')::numeric % 1 <> 0 ELSE v ? 'priority' END
+            THEN 'priority must be a whole number'
         WHEN v -> 'deduplicate' <> 'true' THEN 'deduplicate must be true: enqueued messages are always deduplicated'
+        WHEN NOT queen._is_name(v -> 'debounceKey') OR octet_length(v ->> 'debounceKey') > 200
+            THEN 'debounceKey must be a string of 1 to 200 bytes without control characters'
+        WHEN v ? 'maxWaitMs' AND NOT v ? 'debounceKey' THEN 'maxWaitMs needs debounceKey'
+        WHEN NOT queen._is_duration(v -> 'maxWaitMs') THEN 'maxWaitMs must be a number from 0 to 999999999999'
         WHEN v ? 'delayMs' AND v ? 'deliverAt' THEN 'delayMs and deliverAt cannot be combined'
-        WHEN jsonb_typeof(v -> 'delayMs') <> 'number' OR v ->> 'delayMs' !~ '^[0-9]{1,12}$'
-            THEN 'delayMs must be a whole number from 0 to 999999999999'
+        WHEN NOT queen._is_duration(v -> 'delayMs') THEN 'delayMs must be a number from 0 to 999999999999'
         WHEN v ->> 'deliverAt' !~ '^(19[7-9]|2[0-1][0-9])[0-9]-[0-9]{2}-[0-9]{2}[T ][0-9:.]+(Z|[+-][0-9:]+)$'
              OR NOT queen._is_time(v ->> 'deliverAt')
             THEN 'deliverAt must be a time with a UTC offset, such as 2030-01-31T09:00:00Z' END;
 END $$;
+
+-- The headers of a message with the options that are carried in them; see core/model/headers.hpp.
+CREATE OR REPLACE FUNCTION queen._with_options(p_headers jsonb, p_options jsonb) RETURNS text
+LANGUAGE sql IMMUTABLE AS $$
+    SELECT CASE WHEN p_options = '{}' THEN p_headers::text
+                ELSE '{"queen.job":' || p_options::text || E'\n' || coalesce(',' || substr(nullif(p_headers, '{}')::text, 2), '}') END
+$$;
 
 -- Enqueues an array of push items for any tenant, in order. Null, which jsonb_agg returns for no
 -- rows, is an empty batch.
 CREATE OR REPLACE FUNCTION queen.enqueue_for_tenant(tenant uuid, items jsonb) RETURNS void
 LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off AS $$
 DECLARE
-    c_fields CONSTANT text[] := ARRAY['queue', 'payload', 'partition', 'transactionId', 'headers', 'priority', 'jobId',
-                                      'delayMs', 'deliverAt', 'deduplicate', 'taskName', 'debounceKey', 'maxWaitMs'];
-    v_error  text;
+    c_carried CONSTANT text[] := ARRAY['taskName'];
+    c_others  CONSTANT text[] := ARRAY['queue', 'payload', 'partition', 'transactionId', 'headers', 'priority', 'jobId',
+                                       'track', 'delayMs', 'deliverAt', 'deduplicate', 'debounceKey', 'maxWaitMs'];
+    c_fields  CONSTANT text[] := c_others || c_carried;
+    v_error   text;
 BEGIN
     IF tenant IS NULL THEN
         RAISE invalid_parameter_value USING MESSAGE = 'tenant is required';
@@ -176,11 +188,13 @@ BEGIN
       AND q.name = ANY (ARRAY(SELECT DISTINCT i.queue FROM queen._enqueue_items(items) i));
     INSERT INTO queen.log_staged (created_at, tenant_id, queue, partition, transaction_id, headers, payload,
                                   priority, job_id, task, debounce_key, max_wait_ms, deliver_at)
-    SELECT queen._clock(), tenant, i.queue, i.partition, i.transaction_id, i.headers::text, i.payload::text,
-           nullif(least(greatest((i.item ->> 'priority')::numeric, 0), 5), 0), i.item ->> 'jobId',
-           i.item ->> 'taskName', i.item ->> 'debounceKey', (i.item ->> 'maxWaitMs')::bigint,
+    SELECT queen._clock(), tenant, i.queue, i.partition, i.transaction_id,
+           queen._with_options(i.headers, jsonb_strip_nulls(i.item - c_others)), i.payload::text,
+           nullif(least(greatest((i.item ->> 'priority')::numeric, 0), 5), 0),
+           coalesce(i.item ->> 'jobId', CASE WHEN i.item -> 'track' = 'true' THEN gen_random_uuid()::text END),
+           i.item ->> 'taskName', i.item ->> 'debounceKey', ceil((i.item ->> 'maxWaitMs')::numeric),
            coalesce((i.item ->> 'deliverAt')::timestamptz,
-                    queen._clock() + nullif((i.item ->> 'delayMs')::bigint, 0) * interval '1 ms',
+                    queen._clock() + nullif(ceil((i.item ->> 'delayMs')::numeric), 0) * interval '1 ms',
                     CASE WHEN i.item ->> 'debounceKey' IS NOT NULL THEN queen._clock() END)
     FROM queen._enqueue_items(items) i ORDER BY i.n;
     PERFORM queen._raise_frozen('55006') FROM queen.frozen_tenants f WHERE f.tenant_id = tenant;

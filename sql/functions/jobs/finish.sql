@@ -49,10 +49,10 @@ BEGIN
         CONTINUE WHEN p_outcomes[v_n] NOT IN ('applied', 'filed', 'dropped', 'withdrawn');
         IF queen._kept_error(v_ack) IS NOT NULL OR v_ack.error_type IS NOT NULL AND v_ack.status <> 'completed' THEN
             UPDATE queen.jobs j SET
-                task = coalesce(j.task, v_ack.task), error_type = v_ack.error_type,
+                task = coalesce(j.task, v_ack.task), error_type = v_ack.error_type, failing_step = NULL,
                 errors = jsonb_path_query_array(coalesce(j.errors, '[]') || jsonb_strip_nulls(jsonb_build_object(
                     'at', queen._iso_ms(queen._clock()),
-                    'attempt', (p_runs[v_n]).attempts + coalesce(j.earlier_attempts, 0),
+                    'attempt', (p_runs[v_n]).attempts + coalesce(j.earlier_attempts, 0), 'step', j.failing_step,
                     'error', coalesce(queen._kept_error(v_ack), v_ack.error_type), 'errorType', v_ack.error_type)),
                     '$[last - 9 to last]')
             WHERE j.partition_id = v_ack.partition_id AND j."offset" = p_offsets[v_n];
@@ -76,14 +76,46 @@ BEGIN
     WHERE j.queue_id = f.queue_id AND j.job_id = f.job_id AND j.timer_key = p_key COLLATE "C" AND j.outcome IS NULL;
 END $$;
 
--- The tracked jobs among the pieces that a claim has chosen, and the first of them that is cancelled.
+-- The tracked jobs among the pieces that a claim has chosen, and the first message that must not be delivered: its job is
+-- cancelled, or has left it before a seek.
 CREATE OR REPLACE FUNCTION queen._chosen_jobs(
     p_pid uuid, p_pieces queen.piece[], OUT o_jobs queen.claimed_job_v2[], OUT o_cancelled bigint)
 LANGUAGE plpgsql STABLE AS $$
+DECLARE
+    v_untracked bigint;
 BEGIN
     SELECT array_agg(j.claimed) FILTER (WHERE (j.claimed).id IS NOT NULL),
-           min(j."offset") FILTER (WHERE j.outcome = 'cancelled')
-    INTO o_jobs, o_cancelled FROM unnest(p_pieces) p, queen._jobs_among(p_pid, p.offsets) j;
+           min(j."offset") FILTER (WHERE j.outcome = 'cancelled'), (SELECT sum(p.messages) FROM unnest(p_pieces) p) - count(*)
+    INTO o_jobs, o_cancelled, v_untracked FROM unnest(p_pieces) p, queen._jobs_among(p_pid, p.offsets) j;
+    IF v_untracked > 0 THEN
+        o_cancelled := least(o_cancelled, (SELECT min(w.pos) FROM unnest(p_pieces) p, queen._moved_among(p_pid, p.offsets) w));
+    END IF;
+END $$;
+
+-- The messages among p_offsets whose jobs have gone on elsewhere. The planner inlines this.
+CREATE OR REPLACE FUNCTION queen._moved_among(p_pid uuid, p_offsets int8multirange) RETURNS TABLE (pos bigint)
+LANGUAGE sql STABLE AS $$
+    SELECT w."offset" FROM unnest(p_offsets) r,
+         LATERAL (SELECT w."offset" FROM queen.log_withdrawn w
+                  WHERE w.partition_id = p_pid AND w."offset" >= lower(r) AND w."offset" < upper(r) AND w.moved OFFSET 0) w
+$$;
+
+-- Keeps stored messages from counting as completed. With p_moved, they do not count at all, and a seek skips them.
+CREATE OR REPLACE FUNCTION queen._record_withdrawn(p_pid uuid, p_offsets bigint[], p_moved boolean) RETURNS void
+LANGUAGE plpgsql AS $$
+BEGIN
+    INSERT INTO queen.log_withdrawn
+    SELECT p_pid, o, p_moved FROM unnest(p_offsets) o
+    WHERE o >= (SELECT p.log_start FROM queen.log_partitions p WHERE p.id = p_pid LIMIT 1)
+    ON CONFLICT (partition_id, "offset") DO UPDATE SET moved = excluded.moved;
+END $$;
+
+-- Takes out of a locked cursor a message whose job has gone on as a timer.
+CREATE OR REPLACE FUNCTION queen._leave_message(p_cursor queen.log_consumers, p_offset bigint) RETURNS void
+LANGUAGE plpgsql AS $$
+BEGIN
+    PERFORM queen._skip_runs(p_cursor, queen._span(p_offset, p_offset), false);
+    PERFORM queen._record_withdrawn(p_cursor.partition_id, ARRAY[p_offset], true);
 END $$;
 
 -- Adds its jobs to each claim, and completes those that were taken with auto-ack.
@@ -107,3 +139,13 @@ BEGIN
     END LOOP;
     RETURN p_claims;
 END $$;
+
+CREATE OR REPLACE FUNCTION queen._count_withdrawn(p_pid uuid, p_moved boolean) RETURNS bigint
+LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    RETURN (SELECT count(*) FROM queen.log_withdrawn w WHERE w.partition_id = p_pid AND w.moved = p_moved);
+END $$;
+
+-- The number of a partition's stored messages that have moved, or else were cancelled. The planner inlines this.
+CREATE OR REPLACE FUNCTION queen._withdrawn_count(p_pid uuid, p_has_jobs boolean, p_moved boolean) RETURNS bigint
+LANGUAGE sql STABLE AS $$ SELECT CASE WHEN p_has_jobs THEN queen._count_withdrawn(p_pid, p_moved) ELSE 0 END $$;

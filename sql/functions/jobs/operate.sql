@@ -16,26 +16,34 @@ BEGIN
         WHERE t.tenant_id = q.tenant_id AND t.queue = q.name COLLATE "C" AND t.timer_key = j.timer_key OFFSET 0) t);
 END $$;
 
--- Locks some jobs of a queue, after their timers and their cursors, and returns those that exist.
+-- Locks some jobs of a queue, after their timers and their cursors, and returns those that exist. If one has moved
+-- meanwhile, it gives up all these locks and starts again, which keeps the lock order.
 CREATE OR REPLACE FUNCTION queen._lock_jobs(q queen.queues, p_ids text[]) RETURNS queen.jobs[]
 LANGUAGE plpgsql AS $$
 DECLARE
     v_seen queen.jobs[];
-    v_jobs queen.jobs[] := ARRAY(SELECT r.job FROM queen._job_rows(q, p_ids) r);
+    v_jobs queen.jobs[];
 BEGIN
-    PERFORM set_config('lock_timeout', queen._push_lock_timeout(), true);
     LOOP
-        v_seen := v_jobs;
-        PERFORM FROM (SELECT s.timer_key FROM unnest(v_seen) s WHERE s.timer_key IS NOT NULL ORDER BY 1) s,
-             LATERAL (SELECT FROM queen.log_timers t
-                      WHERE t.tenant_id = q.tenant_id AND t.queue = q.name COLLATE "C" AND t.timer_key = s.timer_key
-                      FOR UPDATE) t;
-        PERFORM FROM (SELECT DISTINCT s.partition_id FROM unnest(v_seen) s ORDER BY 1) s,
-                     queen._locked_cursor(s.partition_id, '__QUEUE_MODE__');
-        v_jobs := ARRAY(SELECT l.j FROM (SELECT DISTINCT unnest(p_ids) COLLATE "C" ORDER BY 1) AS u (id), LATERAL (
-                            SELECT j FROM queen.jobs j WHERE j.queue_id = q.id AND j.job_id = u.id FOR UPDATE) l);
-        EXIT WHEN NOT EXISTS (SELECT partition_id, timer_key FROM unnest(v_jobs)
-                              EXCEPT SELECT partition_id, timer_key FROM unnest(v_seen));
+        v_seen := ARRAY(SELECT r.job FROM queen._job_rows(q, p_ids) r);
+        BEGIN
+            PERFORM FROM (SELECT s.timer_key FROM unnest(v_seen) s WHERE s.timer_key IS NOT NULL ORDER BY 1) s,
+                 LATERAL (SELECT FROM queen.log_timers t
+                          WHERE t.tenant_id = q.tenant_id AND t.queue = q.name COLLATE "C" AND t.timer_key = s.timer_key
+                          FOR UPDATE) t;
+            PERFORM FROM (SELECT DISTINCT s.partition_id FROM unnest(v_seen) s ORDER BY 1) s,
+                         queen._locked_cursor(s.partition_id, '__QUEUE_MODE__');
+            -- The row of a job that has moved may belong to a transaction that waits for this one.
+            v_jobs := ARRAY(SELECT l.j FROM (SELECT * FROM unnest(v_seen) s ORDER BY s.job_id) s, LATERAL (
+                                SELECT j FROM queen.jobs j
+                                WHERE j.queue_id = q.id AND j.job_id = s.job_id
+                                  AND (j.partition_id, j.timer_key) IS NOT DISTINCT FROM (s.partition_id, s.timer_key)
+                                FOR UPDATE) l);
+            EXIT WHEN cardinality(v_jobs) = cardinality(v_seen);
+            RAISE SQLSTATE 'QMOVE';
+        EXCEPTION WHEN SQLSTATE 'QMOVE' THEN
+            NULL;
+        END;
     END LOOP;
     RETURN v_jobs;
 END $$;
@@ -77,7 +85,7 @@ BEGIN
     RETURN queen._skip_runs(p_cursor, p_offsets * queen._span(0, p_cursor.delivered_to), true);
 END $$;
 
--- For a claim that has reached the cancelled job at p_first: withdraws it, and the cancelled ones that follow closely.
+-- For a claim that must not deliver the message at p_first: withdraws it, and those like it that follow closely.
 CREATE OR REPLACE FUNCTION queen._drop_cancelled(
     p_cursor queen.log_consumers, p_queue queen.queues, p_first bigint, p_now timestamptz)
 RETURNS queen.log_consumers
@@ -87,11 +95,13 @@ DECLARE
 BEGIN
     RETURN queen._withdraw(p_cursor, p_queue, queen._set_of(p_first || ARRAY(
         SELECT j."offset" FROM queen._jobs_among(p_cursor.partition_id, queen._span(p_first, p_first + c_reach)) j
-        WHERE j.outcome = 'cancelled')), p_now);
+        WHERE j.outcome = 'cancelled'
+        UNION ALL
+        SELECT w.pos FROM queen._moved_among(p_cursor.partition_id, queen._span(p_first, p_first + c_reach)) w)), p_now);
 END $$;
 
--- Cancels the unfinished ones among some locked jobs. A running job keeps its lease. Returns their number, and the
--- partitions in which other messages may now be free.
+-- Cancels the unfinished ones among some locked jobs, and the unfinished children of all. A running job keeps its lease.
+-- Returns the number of jobs, and the partitions in which other messages may now be free.
 CREATE OR REPLACE FUNCTION queen._cancel_jobs(
     q queen.queues, p_jobs queen.jobs[], OUT o_count bigint, OUT o_partitions uuid[])
 LANGUAGE plpgsql AS $$
@@ -99,16 +109,26 @@ DECLARE
     v_now    timestamptz := queen._clock();
     v_at     record;
     v_cursor queen.log_consumers;
+    v_ended  text[];
 BEGIN
-    p_jobs := ARRAY(SELECT s.job FROM queen._with_states(p_jobs) s WHERE queen._is_unfinished(s.state));
+    SELECT coalesce(array_agg(s.job) FILTER (WHERE queen._is_unfinished(s.state)), '{}'),
+           array_agg((s.job).job_id) FILTER (WHERE NOT queen._is_unfinished(s.state) AND (s.job).run_id IS NOT NULL)
+    INTO p_jobs, v_ended FROM queen._with_states(p_jobs) s;
+    IF v_ended IS NOT NULL THEN  -- setting the outcome fires the trigger that asks for a check
+        UPDATE queen.jobs j SET cancels_children = true, outcome = coalesce(j.outcome, 'removed'),
+                                finished_at = coalesce(j.finished_at, v_now)
+        WHERE j.ctid = ANY (ARRAY(SELECT r.tid FROM queen._job_rows(q, v_ended) r))
+          AND EXISTS (SELECT FROM queen.job_children c WHERE c.run_id = j.run_id AND c.outcome IS NULL OFFSET 0);
+    END IF;
     o_count := cardinality(p_jobs);
     o_partitions := '{}';
     DELETE FROM queen.log_timers t WHERE t.ctid = ANY (queen._timer_rows(q, p_jobs));
     UPDATE queen.jobs j SET outcome = 'cancelled', finished_at = v_now
-    WHERE j.ctid = ANY (ARRAY(SELECT r.tid FROM unnest(p_jobs) c, queen._job_rows(q, ARRAY[c.job_id]) r));
-    FOR v_at IN SELECT j.partition_id AS pid, queen._set_of(array_agg(j."offset")) AS offsets
+    WHERE j.ctid = ANY (ARRAY(SELECT r.tid FROM queen._job_rows(q, ARRAY(SELECT c.job_id FROM unnest(p_jobs) c)) r));
+    FOR v_at IN SELECT j.partition_id AS pid, array_agg(j."offset") AS offsets
                 FROM unnest(p_jobs) j WHERE j.partition_id IS NOT NULL GROUP BY 1 ORDER BY 1
     LOOP
+        PERFORM queen._record_withdrawn(v_at.pid, v_at.offsets, false);
         v_cursor := (SELECT c FROM queen._locked_cursor(v_at.pid, '__QUEUE_MODE__') c);
         -- Beside named groups, a cursor that nobody moves would hold back retention.
         IF v_cursor.partition_id IS NULL AND (SELECT coalesce(bool_or(m.consumer_group = '__QUEUE_MODE__'), true)
@@ -118,14 +138,14 @@ BEGIN
         END IF;
         CONTINUE WHEN v_cursor.partition_id IS NULL
                       OR v_cursor.unfinished IS NULL AND NOT queen._is_idle(v_cursor, v_now);
-        PERFORM queen._withdraw(queen._opened(v_cursor, q.ordering = 'none'), q, v_at.offsets, v_now);
+        PERFORM queen._withdraw(queen._opened(v_cursor, q.ordering = 'none'), q, queen._set_of(v_at.offsets), v_now);
         IF v_cursor.unfinished > 0 THEN
             o_partitions := array_append(o_partitions, v_at.pid);
         END IF;
     END LOOP;
 END $$;
 
--- Makes the scheduled and retrying ones among some locked jobs due now, unless they are suspended. Returns their
+-- Makes the scheduled and retrying ones among some locked jobs due now, unless they are suspended or parked. Returns their
 -- number, and their partitions.
 CREATE OR REPLACE FUNCTION queen._hasten_jobs(
     q queen.queues, p_jobs queen.jobs[], OUT o_count bigint, OUT o_partitions uuid[])
@@ -134,7 +154,7 @@ DECLARE
     v_at record;
 BEGIN
     UPDATE queen.log_timers t SET deliver_at = least(t.deliver_at, queen._clock()), claimed_until = NULL
-    WHERE t.claim_token IS NULL AND t.ctid = ANY (queen._timer_rows(q, ARRAY(
+    WHERE t.claim_token IS NULL AND t.parked IS NULL AND t.ctid = ANY (queen._timer_rows(q, ARRAY(
         SELECT s.job FROM queen._with_states(p_jobs) s WHERE s.state = 'scheduled' AND (s.job).waits_for IS NULL)));
     GET DIAGNOSTICS o_count = ROW_COUNT;
     o_partitions := '{}';
@@ -151,7 +171,7 @@ END $$;
 -- Cancels an unfinished job. Returns its partition if that may have held other messages back.
 CREATE OR REPLACE FUNCTION queen.cancel_job_v1(p_tenant uuid, p_queue text, p_id text)
 RETURNS TABLE (partition text, partition_id uuid)
-LANGUAGE plpgsql SET enable_seqscan = off AS $$
+LANGUAGE plpgsql SET enable_seqscan = off SET lock_timeout = '5s' AS $$
 DECLARE
     v_queue queen.queues := queen._queue(p_tenant, p_queue);
     v_done  record := queen._cancel_jobs(v_queue, queen._lock_jobs(v_queue, ARRAY[p_id]));
@@ -164,7 +184,7 @@ END $$;
 -- dead job it returns the dead letter, if that exists, and the broker replays it.
 CREATE OR REPLACE FUNCTION queen.retry_job_v1(p_tenant uuid, p_queue text, p_id text)
 RETURNS TABLE (state text, partition text, partition_id uuid, dead_letter uuid)
-LANGUAGE plpgsql SET enable_seqscan = off AS $$
+LANGUAGE plpgsql SET enable_seqscan = off SET lock_timeout = '5s' AS $$
 DECLARE
     v_queue queen.queues := queen._queue(p_tenant, p_queue);
     v_job   queen.jobs := (queen._lock_jobs(v_queue, ARRAY[p_id]))[1];
@@ -172,8 +192,7 @@ BEGIN
     IF v_job.job_id IS NULL THEN
         RETURN;
     END IF;
-    state := (queen._job_status(v_job)).state;
-    state := CASE WHEN state = 'scheduled' AND v_job.waits_for IS NOT NULL THEN 'suspended' ELSE state END;
+    state := queen._listed_state(v_job, (queen._job_status(v_job)).state);
     dead_letter := queen._dead_letter_of(v_job);
     IF (queen._hasten_jobs(v_queue, ARRAY[v_job])).o_count > 0 THEN
         SELECT k.name, k.id INTO partition, partition_id FROM queen.log_partition_keys k
@@ -186,12 +205,13 @@ END $$;
 -- their dead letters. There is no row for an unknown queue. The broker replays `dead_letters`, and offers the
 -- partitions again.
 CREATE OR REPLACE FUNCTION queen.change_jobs_v1(
-    p_tenant uuid, p_queue text, p_action text, p_selection queen.selection, p_after text, p_limit integer)
+    p_tenant uuid, p_queue text, p_action text, p_selection queen.selection, p_after text, p_limit integer,
+    p_more jsonb DEFAULT NULL)
 RETURNS TABLE (changed bigint, next text, partitions text[], partition_ids uuid[], dead_letters uuid[])
-LANGUAGE plpgsql SET enable_seqscan = off AS $$
+LANGUAGE plpgsql SET enable_seqscan = off SET lock_timeout = '5s' AS $$
 DECLARE
     v_queue queen.queues := queen._queue(p_tenant, p_queue);
-    v_page  record := queen._select_jobs(v_queue, p_selection, p_after, p_limit);
+    v_page  record := queen._page_of_jobs(v_queue, p_selection, p_more, p_after, p_limit);
     v_jobs  queen.jobs[];
 BEGIN
     IF v_queue.id IS NULL THEN
@@ -200,8 +220,10 @@ BEGIN
     v_jobs := queen._lock_jobs(v_queue, v_page.o_ids);
     -- A job that has changed since it was selected must still be one of those that the caller means.
     v_jobs := ARRAY(SELECT s.job FROM queen._with_states(v_jobs) s
-                    WHERE s.state = coalesce(p_selection.state, s.state)
-                      AND queen._selects_job(p_selection, v_queue, s.job));
+                    WHERE queen._selects_state(p_selection.state, queen._listed_state(s.job, s.state))
+                      AND queen._selects_failure(p_selection, (s.job).task, (s.job).error_type,
+                                                 (s.job).errors -> -1 ->> 'error')
+                      AND (p_more ->> 'waitsFor' IS NULL OR (s.job).waits_for IS NOT NULL));
     dead_letters := ARRAY(SELECT queen._dead_letter_of(j) FROM unnest(v_jobs) j
                           WHERE p_action <> 'cancel' AND queen._dead_letter_of(j) IS NOT NULL);
     IF p_action = 'cancel' THEN

@@ -4,18 +4,22 @@
 CREATE OR REPLACE FUNCTION queen._job_check_time(q queen.queues, p_now timestamptz) RETURNS timestamptz
 LANGUAGE sql STABLE AS $$ SELECT p_now + make_interval(secs => q.job_retention_seconds) + interval '1 minute' $$;
 
--- Whether the message with this transaction id comes from the dead letter of a job.
-CREATE OR REPLACE FUNCTION queen._replays(p_transaction_id text, j queen.jobs) RETURNS boolean
+-- The dead job that the message with this transaction id continues, because it comes from that job's dead letter.
+CREATE OR REPLACE FUNCTION queen._replayed_job(p_transaction_id text) RETURNS queen.jobs
 LANGUAGE plpgsql STABLE AS $$
 BEGIN
-    RETURN EXISTS (SELECT FROM queen.log_dlq l
-                   WHERE l.partition_id = j.partition_id AND l."offset" = j."offset"
-                     AND queen._replay_id(l.id) = p_transaction_id);
+    RETURN (SELECT j FROM queen.log_dlq l, queen._job_at(l.partition_id, l."offset") j
+            WHERE l.id = substring(p_transaction_id FROM '^dlq:([0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12})$')::uuid
+              AND j.outcome = 'dead');
 END $$;
 
--- Creates a job for each frame: for the messages from p_base on in a locked partition, or else for the timer
--- p_timer. A scheduled job continues when its timer fires or is set again, and a dead job when its dead letter
--- is replayed.
+-- The key of one of many timers that are set together. A purge deletes it.
+CREATE OR REPLACE FUNCTION queen._frame_timer(p_seed text, p_n bigint) RETURNS text
+LANGUAGE sql IMMUTABLE AS $$ SELECT 'delay:' || md5(p_seed || p_n::text) $$;
+
+-- Creates a job for each frame: for the messages from p_base on in a locked partition, or else for the timer p_timer,
+-- or with both p_base and p_timer for their _frame_timer. A scheduled job continues when its timer fires or is set
+-- again, and a dead job when its dead letter is replayed.
 --
 -- Returns the frames whose id belongs to an unfinished job or to an earlier frame. If there are any, nothing
 -- has changed.
@@ -26,55 +30,69 @@ LANGUAGE plpgsql AS $$
 DECLARE
     v_now        timestamptz := queen._clock();
     v_duplicates integer[] := ARRAY(SELECT unnest((array_agg(f.frame ORDER BY f.frame))[2:])
-                                    FROM unnest(p_frames) f GROUP BY f.job_id COLLATE "C");
+                                    FROM unnest(p_frames) f GROUP BY f.job_id COLLATE "C" HAVING count(*) > 1);
     v_old        record;
+    v_job        queen.jobs;
+    v_replayed   queen.jobs;
     v_continued  tid[] := '{}';
-    v_cancelled  tid[] := '{}';
+    v_displaced  tid[] := '{}';
     v_finished   tid[] := '{}';
-    v_waited     queen.jobs[];
+    v_resumed    queen.jobs[];
+    v_revived    queen.jobs[];
     v_count      integer;
 BEGIN
     FOR v_old IN
-        SELECT f.frame, f.transaction_id, l.tid, l.job
-        FROM (SELECT * FROM unnest(p_frames) f ORDER BY f.job_id COLLATE "C") f,
-             LATERAL (SELECT j.ctid AS tid, j AS job FROM queen.jobs j
-                      WHERE j.queue_id = p_queue.id AND j.job_id = f.job_id COLLATE "C" FOR UPDATE) l
+        SELECT f.frame, f.job_id, f.transaction_id, l.tid, l.job
+        FROM (SELECT * FROM unnest(p_frames) f ORDER BY f.job_id COLLATE "C") f
+        LEFT JOIN LATERAL (SELECT j.ctid AS tid, j AS job FROM queen.jobs j
+                           WHERE j.queue_id = p_queue.id AND j.job_id = f.job_id COLLATE "C" FOR UPDATE) l ON true
+        WHERE l.tid IS NOT NULL OR starts_with(f.transaction_id, 'dlq:')
     LOOP
-        IF queen._is_unfinished((queen._job_status(v_old.job)).state)
-           AND ((v_old.job).timer_key = p_timer) IS NOT TRUE THEN
-            v_duplicates := array_append(v_duplicates, v_old.frame);
-        ELSIF (v_old.job).outcome = 'cancelled' THEN  -- the row has to keep its message from being delivered
-            v_cancelled := array_append(v_cancelled, v_old.tid);
-        ELSIF (v_old.job).outcome IS NULL AND (v_old.job).timer_key IS NOT NULL
-              AND (v_old.job).transaction_id = v_old.transaction_id
-              OR (v_old.job).outcome = 'dead' AND queen._replays(v_old.transaction_id, v_old.job) THEN
+        v_job := v_old.job;
+        v_replayed := CASE WHEN starts_with(v_old.transaction_id, 'dlq:') THEN queen._replayed_job(v_old.transaction_id) END;
+        IF v_job.outcome IS NULL AND v_job.timer_key = p_timer THEN
             v_continued := array_append(v_continued, v_old.tid);
-            IF (v_old.job).waits_for IS NOT NULL THEN
-                v_waited := array_append(v_waited, v_old.job);
-            END IF;
-        ELSE
+        ELSIF queen._is_unfinished((queen._job_status(v_job)).state) THEN
+            v_duplicates := array_append(v_duplicates, v_old.frame);
+        ELSIF v_job.outcome IS NULL AND v_job.timer_key IS NOT NULL AND v_job.transaction_id = v_old.transaction_id THEN
+            v_continued := array_append(v_continued, v_old.tid);
+            v_resumed := CASE WHEN v_job.waits_for IS NULL THEN v_resumed ELSE array_append(v_resumed, v_job) END;
+        ELSIF v_replayed.job_id = v_job.job_id THEN
+            v_continued := array_append(v_continued, v_old.tid);
+        ELSIF queen._outlasts_its_id(v_job) THEN
+            v_displaced := array_append(v_displaced, v_old.tid);
+        ELSIF v_old.tid IS NOT NULL THEN
             v_finished := array_append(v_finished, v_old.tid);
+        END IF;
+        IF v_replayed.queue_id = p_queue.id
+           AND coalesce(queen._shown_job_id(v_replayed.job_id), v_old.job_id) = v_old.job_id THEN
+            v_replayed.job_id := v_old.job_id;
+            v_revived := array_append(v_revived, v_replayed);
         END IF;
     END LOOP;
     IF v_duplicates <> '{}' THEN
         RETURN ARRAY(SELECT DISTINCT unnest(v_duplicates) ORDER BY 1);
-    ELSIF v_cancelled || v_finished <> '{}' THEN
-        UPDATE queen.jobs j SET job_id = queen._replaced_job_id() WHERE j.ctid = ANY (v_cancelled);
+    ELSIF v_displaced || v_finished <> '{}' THEN
+        UPDATE queen.jobs j SET job_id = queen._replaced_job_id() WHERE j.ctid = ANY (v_displaced);
         DELETE FROM queen.jobs j WHERE j.ctid = ANY (v_finished);
     END IF;
-    IF v_waited IS NOT NULL THEN
-        PERFORM queen._write_step(j.run_id, j.waits_for, 'timeout', 'null', false) FROM unnest(v_waited) j;
+    IF v_resumed IS NOT NULL THEN
+        PERFORM queen._resume_job(v_resumed[i]) FROM generate_subscripts(v_resumed, 1) i;
+    END IF;
+    IF v_revived IS NOT NULL THEN
+        v_continued := v_continued || ARRAY(SELECT queen._revive_job(v_revived[i]) FROM generate_subscripts(v_revived, 1) i);
     END IF;
     INSERT INTO queen.jobs AS j (queue_id, job_id, partition_id, "offset", timer_key, transaction_id, priority,
                                  task, created_at, check_at)
-    SELECT p_queue.id, f.job_id, p_pid, p_base + f.frame, p_timer, f.transaction_id,
-           CASE WHEN p_queue.ordering = 'none' THEN coalesce(f.priority, 0) ELSE 0 END, f.task, v_now,
+    SELECT p_queue.id, f.job_id, p_pid, CASE WHEN p_pid IS NOT NULL THEN p_base + f.frame END,
+           CASE WHEN p_timer IS NOT NULL THEN coalesce(queen._frame_timer(p_timer, p_base + f.frame), p_timer) END,
+           f.transaction_id, CASE WHEN p_queue.ordering = 'none' THEN coalesce(f.priority, 0) ELSE 0 END, f.task, v_now,
            queen._job_check_time(p_queue, v_now)
     FROM unnest(p_frames) f
     ON CONFLICT (queue_id, job_id) DO UPDATE SET
         partition_id = excluded.partition_id, "offset" = excluded."offset", timer_key = excluded.timer_key,
         transaction_id = excluded.transaction_id, priority = excluded.priority, task = coalesce(excluded.task, j.task),
-        outcome = NULL, finished_at = NULL, attempts = 0, waits_for = NULL,
+        outcome = NULL, finished_at = NULL, attempts = 0, waits_for = NULL, awaits = NULL, cancels_children = NULL,
         started_at = CASE WHEN j.outcome IS NULL THEN j.started_at END,
         earlier_attempts = CASE WHEN j.outcome IS NULL THEN j.earlier_attempts END,
         earlier_failures = CASE WHEN j.outcome IS NULL THEN j.earlier_failures END
@@ -84,6 +102,27 @@ BEGIN
         RAISE EXCEPTION 'QJOB: another transaction has just created the same job' USING ERRCODE = '40001';
     END IF;
     RETURN '{}';
+END $$;
+
+-- Whether the row of a finished job stays when a new job takes its id. A cancelled job has to keep its message from
+-- being delivered, and a dead one has to keep its steps and its parent for a replay.
+CREATE OR REPLACE FUNCTION queen._outlasts_its_id(j queen.jobs) RETURNS boolean
+LANGUAGE sql STABLE AS $$
+    SELECT queen._cancels_children(j)
+           OR coalesce(j.run_id, j.parent_run) IS NOT NULL AND queen._dead_letter_of(j) IS NOT NULL
+$$;
+
+-- Prepares a dead job for its replay under the id j.job_id. Returns its row.
+CREATE OR REPLACE FUNCTION queen._revive_job(j queen.jobs) RETURNS tid
+LANGUAGE plpgsql AS $$
+DECLARE
+    v_row tid;
+BEGIN
+    UPDATE queen.jobs k SET job_id = j.job_id
+    WHERE k.partition_id = j.partition_id AND k."offset" = j."offset" RETURNING k.ctid INTO v_row;
+    PERFORM queen._record_withdrawn(j.partition_id, ARRAY[j."offset"], true);
+    PERFORM queen._reopen_waits(j) WHERE j.run_id IS NOT NULL;
+    RETURN v_row;
 END $$;
 
 -- Records the priorities and jobs of a segment that is about to be written, as far as its queue supports them.
@@ -146,12 +185,4 @@ BEGIN
     END IF;
     DELETE FROM queen.log_timer_keys k WHERE k.ctid = v_row;
     RETURN false;
-END $$;
-
--- Whether the job id of a due timer belongs to another, unfinished job.
-CREATE OR REPLACE FUNCTION queen._repeats_job(p_tenant uuid, p_queue text, p_key text, p_id text) RETURNS boolean
-LANGUAGE plpgsql STABLE STRICT AS $$
-BEGIN
-    RETURN EXISTS (SELECT FROM queen._find_job(p_tenant, p_queue COLLATE "default", p_id) j, queen._job_status(j) s
-                   WHERE queen._is_unfinished(s.state) AND j.timer_key IS DISTINCT FROM p_key COLLATE "C");
 END $$;

@@ -15,7 +15,7 @@ DECLARE
     v_cursor queen.log_consumers;
 BEGIN
     IF p_job.partition_id IS NULL THEN
-        SELECT t.deliver_at INTO run_at FROM queen.queues q, queen._job_timer(q, p_job) t
+        SELECT CASE WHEN t.parked IS NULL THEN t.deliver_at END INTO run_at FROM queen.queues q, queen._job_timer(q, p_job) t
         WHERE q.id = p_job.queue_id AND p_job.outcome IS NULL;
         state := CASE WHEN FOUND THEN 'scheduled' ELSE coalesce(p_job.outcome, 'removed') END;
         RETURN;
@@ -39,16 +39,20 @@ LANGUAGE sql STABLE AS $$
                            WHERE f.partition_id = j.partition_id AND f.offsets @> j."offset")
 $$;
 
--- Whether a job's row is needed: its message or timer may still be delivered, or it is cancelled and has to stop
--- its message or its children.
+-- Whether a job's row is needed: its message or timer may still be delivered, or it has to stop its message, or to
+-- start or stop its children.
 CREATE OR REPLACE FUNCTION queen._is_needed(j queen.jobs) RETURNS boolean
 LANGUAGE plpgsql STABLE AS $$
 DECLARE
     v_status record := queen._job_status(j);
 BEGIN
-    RETURN queen._is_unfinished(v_status.state) OR (v_status.run).state IS NOT NULL OR v_status.state = 'cancelled'
-           AND (queen._is_undelivered(j, (SELECT c.whole FROM queen._cursor(j.partition_id, '__QUEUE_MODE__') c))
-                OR EXISTS (SELECT FROM queen.job_children c WHERE c.run_id = j.run_id AND c.outcome IS NULL)) IS TRUE;
+    RETURN queen._is_unfinished(v_status.state) OR (v_status.run).state IS NOT NULL
+           OR (v_status.state = 'cancelled'
+               AND queen._is_undelivered(j, (SELECT c.whole FROM queen._cursor(j.partition_id, '__QUEUE_MODE__') c))) IS TRUE
+           OR EXISTS (SELECT FROM queen.job_children c WHERE c.run_id = j.run_id AND c.outcome IS NULL)
+              AND (queen._cancels_children(j) OR EXISTS (
+                       SELECT FROM queen.job_steps s
+                       WHERE s.run_id = j.run_id AND s.started < queen._children_created(s.run_id, s.name)));
 END $$;
 
 CREATE OR REPLACE FUNCTION queen._job_timer(q queen.queues, j queen.jobs) RETURNS SETOF queen.log_timers
@@ -61,11 +65,11 @@ $$;
 CREATE OR REPLACE FUNCTION queen._is_unfinished(p_state text) RETURNS boolean
 LANGUAGE sql IMMUTABLE AS $$ SELECT p_state IN ('scheduled', 'waiting', 'running', 'retrying') $$;
 
--- Takes the place of a cancelled job's id when a new job uses it. No request can name it.
+-- Takes the place of a finished job's id when a new job uses it. No request can name it.
 CREATE OR REPLACE FUNCTION queen._replaced_job_id() RETURNS text
 LANGUAGE sql VOLATILE AS $$ SELECT chr(1) || gen_random_uuid() $$;
 
--- A stored id as the API shows it; null if it was replaced.
+-- A stored id as the API shows it; null if it was replaced, or if the broker has made it for a debounced call.
 CREATE OR REPLACE FUNCTION queen._shown_job_id(p_id text) RETURNS text
 LANGUAGE sql IMMUTABLE AS $$ SELECT CASE WHEN ascii(p_id) > 1 THEN p_id END $$;
 
@@ -119,7 +123,8 @@ BEGIN
         'priority', j.priority, 'transactionId', j.transaction_id, 'partitionId', j.partition_id, 'offset', j."offset",
         'partition', queen._job_partition(q, j), 'hasSteps', j.run_id IS NOT NULL,
         'attempts', greatest(p_run.attempts, j.attempts) + coalesce(j.earlier_attempts, 0),
-        'waitsFor', CASE WHEN p_state = 'scheduled' THEN j.waits_for END,
+        'waitsFor', CASE WHEN p_state = 'scheduled' THEN j.waits_for END, 'failedStep', queen._failed_step(j),
+        'suspended', queen._listed_state(j, p_state) = 'suspended', 'encrypted', q.encryption_enabled,
         'parent', (SELECT jsonb_build_object('queue', (SELECT k.name FROM queen.queues k WHERE k.id = p.queue_id),
                                              'jobId', queen._shown_job_id(p.job_id))
                    FROM queen.jobs p WHERE p.run_id = j.parent_run),
@@ -136,13 +141,17 @@ BEGIN
                     (SELECT t.partition COLLATE "C" FROM queen._job_timer(q, j) t));
 END $$;
 
--- There is no row for an unknown or forgotten job. A cancelled job is not `finished` while a worker holds it.
-CREATE OR REPLACE FUNCTION queen.job_v2(p_tenant uuid, p_queue text, p_id text)
+-- There is no row for an unknown or forgotten job. A cancelled job is not `finished` while a worker holds it. A caller
+-- that only polls passes p_polls, which leaves out the counts of an unfinished job's children.
+CREATE OR REPLACE FUNCTION queen.job_v2(p_tenant uuid, p_queue text, p_id text, p_polls boolean DEFAULT false)
 RETURNS TABLE (finished boolean, job jsonb, result bytea, encrypted boolean, progress bytea, progress_encrypted boolean)
 LANGUAGE plpgsql STABLE SET enable_seqscan = off SET plan_cache_mode = force_generic_plan AS $$
 BEGIN
     RETURN QUERY
-    SELECT NOT queen._is_unfinished(s.state) AND o.json -> 'held' = 'false', o.json,
+    SELECT NOT queen._is_unfinished(s.state) AND o.json -> 'held' = 'false',
+           o.json || jsonb_build_object('children', (
+               SELECT queen._child_counts(j.run_id, array_agg(f.name)) FROM unnest(queen._fan_outs(j.run_id)) f
+               WHERE j.run_id IS NOT NULL AND NOT (p_polls AND queen._is_unfinished(s.state)) HAVING count(*) > 0)),
            CASE WHEN s.state = 'completed' THEN j.result END, j.result_encrypted IS TRUE, g.value, g.encrypted IS TRUE
     FROM queen._find_job(p_tenant, p_queue, p_id) j
     LEFT JOIN queen._step(j.run_id, '') g ON true, queen._job_status(j) s,
@@ -153,6 +162,7 @@ END $$;
 
 CREATE OR REPLACE FUNCTION queen._has_unfinished_jobs(p_qid uuid) RETURNS boolean
 LANGUAGE sql STABLE AS $$
-    SELECT EXISTS (SELECT FROM queen.jobs j WHERE j.queue_id = p_qid AND CASE WHEN j.outcome IS NULL
-                                                  THEN queen._is_unfinished((queen._job_status(j)).state) END)
+    SELECT EXISTS (SELECT FROM queen.jobs j WHERE j.queue_id = p_qid
+                     AND CASE WHEN j.outcome IS NULL AND queen._shown_job_id(j.job_id) IS NOT NULL
+                              THEN queen._is_unfinished((queen._job_status(j)).state) END)
 $$;

@@ -209,3 +209,19 @@ $$;
 -- that came in the same request. A guess. A function, so that a test can lower it.
 CREATE OR REPLACE FUNCTION queen._push_lock_timeout() RETURNS text
 LANGUAGE sql IMMUTABLE AS $$ SELECT '5s' $$;
+
+-- Lets a queue have segments that only one group receives. Call it before the append, which locks partitions.
+CREATE OR REPLACE FUNCTION queen._allow_group_segments(p_tenant uuid, p_queue text) RETURNS void
+LANGUAGE plpgsql AS $$
+BEGIN
+    UPDATE queen.queues q SET has_group_segments = true
+    WHERE q.tenant_id = p_tenant AND q.name = p_queue AND NOT q.has_group_segments;
+END $$;
+
+-- Keeps from other groups what this transaction has just appended.
+CREATE OR REPLACE FUNCTION queen._restrict_to_group(r queen.append_result, p_group text) RETURNS void
+LANGUAGE plpgsql AS $$
+BEGIN
+    UPDATE queen.log_segments s SET only_group = p_group
+    WHERE s.partition_id = r.partition_id AND s.base_offset >= r.base_offset;
+END $$;

@@ -7,21 +7,28 @@ BEGIN
     RETURN QUERY SELECT q.tenant_id, q.name::text FROM queen.queues q WHERE q.max_pending > 0;
 END $$;
 
--- Whether each queue has reached its limit, in input order. Pending messages are defined in
--- resources.sql, and the cost is that of the queues' partitions.
+-- How many more messages may be pending in a queue; null if it has no limit. Pending messages are defined in
+-- resources.sql, and the cost is that of the queue's partitions.
+CREATE OR REPLACE FUNCTION queen._room_for_pending(q queen.queues) RETURNS bigint
+LANGUAGE plpgsql STABLE AS $$
+DECLARE
+    v_now  timestamptz := queen._clock();
+    v_qids uuid[] := ARRAY[q.id];
+    v_pids uuid[];
+BEGIN
+    IF (q.max_pending > 0) IS NOT TRUE THEN
+        RETURN NULL;
+    END IF;
+    v_pids := queen._partitions_with_backlog(q.id, v_now);
+    RETURN (SELECT q.max_pending - coalesce(sum(f.backlog - f.processing), 0)
+            FROM queen._queue_figures(v_qids, v_now, v_pids) f);
+END $$;
+
+-- Whether each queue has reached its limit, in input order.
 CREATE OR REPLACE FUNCTION queen.queues_full_v1(p_tenants uuid[], p_queues text[]) RETURNS SETOF boolean
 LANGUAGE plpgsql STABLE SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
-DECLARE
-    v_now   timestamptz := queen._clock();
-    v_qids  uuid[];
-    v_limit integer;
-    v_pids  uuid[];
 BEGIN
     FOR i IN 1..cardinality(p_queues) LOOP
-        SELECT ARRAY[q.id], q.max_pending INTO v_qids, v_limit FROM queen.queues q
-        WHERE q.tenant_id = p_tenants[i] AND q.name = p_queues[i] AND q.max_pending > 0;
-        v_pids := queen._partitions_with_backlog(v_qids[1], v_now);
-        RETURN NEXT coalesce((SELECT sum(f.backlog - f.processing) >= v_limit
-                              FROM queen._queue_figures(v_qids, v_now, v_pids) f), false);
+        RETURN NEXT (queen._room_for_pending(queen._queue(p_tenants[i], p_queues[i])) <= 0) IS TRUE;
     END LOOP;
 END $$;

@@ -35,12 +35,12 @@ BEGIN
     END LOOP;
 END $$;
 
--- Deletes what has not reached a queue's partitions yet: delayed pushes and staged messages. Returns their number.
-CREATE OR REPLACE FUNCTION queen._purge_incoming(p_tenant uuid, p_queue text) RETURNS bigint
+-- Deletes up to p_limit of the delayed pushes and suspended jobs that a queue had at p_until. Returns their number.
+CREATE OR REPLACE FUNCTION queen._purge_timers(p_tenant uuid, p_queue text, p_until timestamptz, p_limit integer)
+RETURNS bigint
 LANGUAGE plpgsql AS $$
 DECLARE
-    v_delayed bigint;
-    v_staged  bigint;
+    v_count bigint;
 BEGIN
     WITH gone AS (
         DELETE FROM queen.log_timers t
@@ -48,13 +48,11 @@ BEGIN
             SELECT l.ctid FROM queen._delayed_pushes(p_tenant, p_queue) d,
                  LATERAL (SELECT l.ctid FROM queen.log_timers l
                           WHERE l.tenant_id = p_tenant AND l.queue = p_queue AND l.timer_key = d.timer_key
-                          FOR UPDATE) l))
+                            AND l.created_at <= p_until FOR UPDATE) l LIMIT p_limit))
         RETURNING t.timer_key, t.job_id)
-    SELECT count(*) INTO v_delayed  -- a push with the ids of a job that has not ended would continue it
+    SELECT count(*) INTO v_count  -- a push with the ids of a job that has not ended would continue it
     FROM gone g, queen._end_scheduled_job(p_tenant, p_queue, g.timer_key, g.job_id, 'removed');
-    DELETE FROM queen.log_staged s WHERE s.id >= 0 AND s.tenant_id = p_tenant AND s.queue = p_queue;
-    GET DIAGNOSTICS v_staged = ROW_COUNT;
-    RETURN v_delayed + v_staged;
+    RETURN v_count;
 END $$;
 
 -- Purges together those of some locked partitions that are small and have nothing newer than p_until. A
@@ -108,22 +106,33 @@ RETURNS TABLE (messages bigint, until timestamptz, next uuid)
 LANGUAGE plpgsql SET enable_seqscan = off SET enable_sort = off AS $$
 DECLARE
     c_partitions CONSTANT integer := 200;  -- locked until the step commits; a guess
+    c_timers     CONSTANT integer := 1000;
+    c_first      CONSTANT uuid := '00000000-0000-0000-0000-000000000000';
     v_qid   uuid;
     v_page  uuid[];
     v_part  record;
     v_step  record;
     v_bytes bigint := 0;
 BEGIN
-    messages := CASE WHEN p_until IS NULL THEN queen._purge_incoming(p_tenant, p_queue) ELSE 0 END;
+    until := coalesce(p_until, queen._after_stored(ARRAY[(queen._queue(p_tenant, p_queue)).id], queen._clock()));
+    messages := 0;
+    IF coalesce(p_from, c_first) = c_first THEN
+        messages := queen._purge_timers(p_tenant, p_queue, until, c_timers);
+        next := CASE WHEN messages = c_timers THEN c_first END;
+    END IF;
+    IF p_until IS NULL THEN
+        WITH gone AS (DELETE FROM queen.log_staged s WHERE s.id >= 0 AND s.tenant_id = p_tenant AND s.queue = p_queue
+                      RETURNING 1)
+        SELECT messages + count(*) INTO messages FROM gone;
+    END IF;
     SELECT q.id INTO v_qid FROM queen.queues q
-    WHERE q.tenant_id = p_tenant AND q.name = p_queue FOR KEY SHARE;
+    WHERE q.tenant_id = p_tenant AND q.name = p_queue AND next IS NULL FOR KEY SHARE;
     IF NOT FOUND THEN
-        RETURN QUERY SELECT messages, until, next WHERE messages > 0;
+        RETURN QUERY SELECT messages, until, next WHERE messages > 0 OR p_until IS NOT NULL;
         RETURN;
     END IF;
-    until := coalesce(p_until, queen._after_stored(ARRAY[v_qid], queen._clock()));
     v_page := ARRAY(SELECT p.id FROM queen.log_partitions p
-                    WHERE (p.queue_id, p.id) >= (v_qid, coalesce(p_from, '00000000-0000-0000-0000-000000000000'))
+                    WHERE (p.queue_id, p.id) >= (v_qid, coalesce(p_from, c_first))
                       AND p.queue_id <= v_qid AND p.segment_count > 0
                     ORDER BY p.queue_id, p.id LIMIT c_partitions + 1);
     next := v_page[c_partitions + 1];

@@ -4,7 +4,7 @@
 -- its cost depends on the partitions and not on the backlog. A report only reads, from one snapshot.
 --
 -- All reports use these definitions:
---   total       stored messages, consumed or not
+--   total       stored messages, consumed or not, except those whose job has gone on in another
 --   backlog     stored messages above a cursor, except those acknowledged individually. A whole
 --               queue uses the lowest cursor of its groups. Beside named groups, queue mode counts
 --               once it has consumed. Without any group, every stored message counts.
@@ -13,7 +13,7 @@
 --   ready       the part of pending that a pop would get now. It excludes partitions that are leased
 --               or held back by the window, and messages that are younger than the delay.
 --   dead        dead letters, one for each group that gave up on a message
---   dead_kept   dead-lettered messages that are still stored and below the backlog
+--   dead_kept   dead-lettered and cancelled messages that are still stored and below the backlog
 --   dropped     stored messages below the backlog that a group gave up on without a dead letter
 --   completed   total - backlog - dead_kept - dropped
 -- A group counts in each partition where it has a cursor. A registered group without one counts from
@@ -111,9 +111,11 @@ RETURNS TABLE (queue_id uuid, pid uuid, name text, created_at timestamptz,
                dead_kept bigint, dropped bigint, delayed bigint, shared boolean)
 LANGUAGE sql STABLE ROWS 1000 AS $$
     SELECT p.queue_id, p.id, p.name, p.created_at, p.last_write_at, p.newest_at, p.log_start,
-           p.last_offset, p.segment_count, p.stored_bytes, p.last_offset - p.log_start + 1, d.done,
+           p.last_offset, p.segment_count, p.stored_bytes,
+           p.last_offset - p.log_start + 1 - queen._withdrawn_count(p.id, p.jobs_to >= p.log_start, true), d.done,
            d.backlog, least(coalesce(k.leased, 0)::bigint + coalesce(h.leased, 0), d.backlog),
-           coalesce(k.held, false), coalesce(k.consumed, 0)::bigint, x.dead, x.kept,
+           coalesce(k.held, false), coalesce(k.consumed, 0)::bigint, x.dead,
+           x.kept + queen._withdrawn_count(p.id, p.jobs_to >= p.log_start, false),
            CASE WHEN y.has_dropped THEN (
                SELECT count(*) FROM queen.log_dropped o
                WHERE o.queue_id = u.qid AND o.partition_id = p.id

@@ -303,6 +303,11 @@ BEGIN
           AND t.base_offset < v_walk.start;
         DELETE FROM queen.log_dropped d
         WHERE d.queue_id = v_part.queue_id AND d.partition_id = p_pid AND d."offset" < v_walk.start;
+        IF v_part.jobs_to >= v_part.log_start THEN
+            DELETE FROM queen.log_withdrawn w WHERE w.partition_id = p_pid AND w."offset" < v_walk.start;
+            PERFORM queen._note_lost_messages(v_part.queue_id, p_pid, v_part.log_start, v_walk.start - 1)
+            WHERE v_walk.frames > v_walk.consumed_frames;
+        END IF;
         DELETE FROM queen.log_priorities r
         WHERE v_part.jobs_to >= v_part.log_start AND r.partition_id = p_pid AND r.priority = ANY ('{1,2,3,4,5}')
           AND r.end_offset >= v_part.log_start AND r.end_offset < v_walk.start;

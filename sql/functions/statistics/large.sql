@@ -133,7 +133,7 @@ DECLARE
 BEGIN
     WITH scanned AS MATERIALIZED (
         SELECT p.id, p.segment_count, p.stored_bytes, p.last_offset, p.log_start, p.newest_at,
-               p.oldest_live_at, c.*
+               p.oldest_live_at, p.jobs_to >= p.log_start AS has_jobs, c.*
         FROM queen._partitions_of(p_qid, p_pids) p,
              LATERAL (SELECT coalesce(array_agg(c.consumer_group), '{}') AS groups,
                              coalesce(sum(c.total_consumed), 0)::bigint AS consumed,
@@ -151,12 +151,14 @@ BEGIN
         GROUP BY g.name),
     classified AS MATERIALIZED (
         SELECT s.id, s.segment_count AS segments, s.stored_bytes AS bytes,
-               s.last_offset - s.log_start + 1 AS total, s.last_offset + 1 AS pushed, s.consumed,
+               s.last_offset - s.log_start + 1 - queen._withdrawn_count(s.id, s.has_jobs, true) AS total,
+               s.last_offset + 1 AS pushed, s.consumed,
                s.oldest_live_at + v_lifetime AS due_at,
                s.log_start <= s.last_offset AND (
                    s.behind IS TRUE OR NOT EXISTS (TABLE groups)
                    OR EXISTS (SELECT FROM groups g
                               WHERE g.name <> ALL (s.groups) AND (g.since > s.newest_at) IS NOT TRUE))
+               OR queen._withdrawn_count(s.id, s.has_jobs, false) > 0
                OR v_has_failures AND (
                    EXISTS (SELECT FROM queen.log_dlq d WHERE d.partition_id = s.id OFFSET 0)
                    OR EXISTS (SELECT FROM queen.log_dropped d

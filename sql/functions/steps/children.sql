@@ -1,183 +1,13 @@
--- The children of a job. Their step is written when each has finished in any way.
+-- Creates, starts, cancels and discards the children of a job.
 --
--- A child's ack only records its first outcome and asks for a check, so it locks nothing of its parent. Brokers do the
--- checks afterwards, which also settles which of two children was the last. A purge or an expiry records no outcome,
--- so the check of a waiting parent repeats, and looks at the state of one unfinished child.
+-- The children of a list wait as parked timers, which reserves their job ids. The list wins with its last request, and
+-- checks then make the timers due in batches. A list that fits one request, and one without an id, are appended at once.
 
-CREATE OR REPLACE FUNCTION queen._recheck_interval() RETURNS interval
-LANGUAGE sql IMMUTABLE AS $$ SELECT interval '20 s' $$;
+CREATE OR REPLACE FUNCTION queen._discarded_list() RETURNS uuid
+LANGUAGE sql IMMUTABLE AS $$ SELECT '00000000-0000-0000-0000-000000000000'::uuid $$;
 
--- The checks that one transaction asks for share a row.
-CREATE OR REPLACE FUNCTION queen._ask_for_check(p_run uuid) RETURNS void
-LANGUAGE plpgsql AS $$
-BEGIN
-    INSERT INTO queen.job_checks VALUES (least(now(), queen._clock()), p_run, false) ON CONFLICT DO NOTHING;
-END $$;
-
-CREATE OR REPLACE FUNCTION queen._job_ended() RETURNS trigger
-LANGUAGE plpgsql SET enable_seqscan = off AS $$
-BEGIN
-    IF OLD.parent_run IS NOT NULL THEN
-        UPDATE queen.job_children c SET
-            outcome = coalesce(NEW.outcome, 'removed'), result = NEW.result, encrypted = NEW.result_encrypted,
-            error = CASE WHEN NEW.outcome = 'dead' THEN NEW.errors -> -1 ->> 'error' END
-        WHERE (c.run_id, c.step, c.n) = (OLD.parent_run, OLD.parent_step COLLATE "C", OLD.parent_index)
-          AND c.outcome IS NULL;
-        IF FOUND THEN
-            PERFORM queen._ask_for_check(OLD.parent_run);
-        END IF;
-    END IF;
-    IF OLD.run_id IS NOT NULL AND (TG_OP = 'DELETE' OR NEW.outcome = 'cancelled') THEN
-        DELETE FROM queen.job_steps s WHERE s.run_id = OLD.run_id AND TG_OP = 'DELETE';
-        PERFORM queen._ask_for_check(c.run_id) FROM queen.job_children c WHERE c.run_id = OLD.run_id LIMIT 1;
-    END IF;
-    RETURN NULL;
-END $$;
-
-CREATE OR REPLACE FUNCTION queen._children_created(p_run uuid, p_step text) RETURNS integer
-LANGUAGE plpgsql STABLE AS $$
-BEGIN
-    RETURN coalesce((SELECT c.n + 1 FROM queen.job_children c WHERE c.run_id = p_run AND c.step = p_step COLLATE "C"
-                     ORDER BY c.n DESC LIMIT 1), 0);
-END $$;
-
--- [{name, created, finished}] for each step of a run that has children.
-CREATE OR REPLACE FUNCTION queen._fan_outs(p_run uuid) RETURNS jsonb[]
-LANGUAGE sql STABLE AS $$
-    WITH RECURSIVE steps (name) AS (
-        SELECT '' COLLATE "C"
-        UNION ALL
-        SELECT c.step FROM steps s, LATERAL (SELECT c.step FROM queen.job_children c
-                                             WHERE c.run_id = p_run AND c.step > s.name ORDER BY c.step LIMIT 1) c)
-    SELECT ARRAY(SELECT jsonb_build_object('name', s.name, 'created', k.created, 'finished', k.created - (
-                     SELECT count(*) FROM queen.job_children c
-                     WHERE c.run_id = p_run AND c.step = s.name AND c.outcome IS NULL))
-                 FROM steps s, queen._children_created(p_run, s.name) AS k (created) WHERE s.name > '')
-$$;
-
--- Whether a step still has an unfinished child. It records those that it finds removed, and gives up after p_limit
--- with null. Children mostly finish in order, so it starts with the last.
-CREATE OR REPLACE FUNCTION queen._has_unfinished_child(p_run uuid, p_step text, p_limit integer) RETURNS boolean
-LANGUAGE plpgsql AS $$
-DECLARE
-    v_child record;
-    v_below integer := 2147483647;
-BEGIN
-    FOR i IN 1..p_limit LOOP
-        SELECT c.ctid AS tid, c.n, (SELECT (queen._job_status(j)).state FROM queen.jobs j
-                                    WHERE j.queue_id = c.queue_id AND j.job_id = c.job_id
-                                      AND (j.parent_run, j.parent_index) = (p_run, c.n)) AS state
-        INTO v_child FROM queen.job_children c
-        WHERE c.run_id = p_run AND c.step = p_step COLLATE "C" AND c.outcome IS NULL AND c.n < v_below
-        ORDER BY c.n DESC LIMIT 1;
-        IF NOT FOUND OR queen._is_unfinished(v_child.state) THEN
-            RETURN FOUND;
-        END IF;
-        UPDATE queen.job_children c SET outcome = 'removed' WHERE c.ctid = v_child.tid AND c.outcome IS NULL;
-        v_below := v_child.n;
-    END LOOP;
-    RETURN NULL;
-END $$;
-
--- Writes the step of a locked job's children if there are some and all have finished.
-CREATE OR REPLACE FUNCTION queen._gather_children(p_run uuid, p_step text) RETURNS void
-LANGUAGE plpgsql STRICT AS $$
-BEGIN
-    IF NOT EXISTS (SELECT FROM queen.job_children c
-                   WHERE c.run_id = p_run AND c.step = p_step COLLATE "C" AND c.outcome IS NULL OFFSET 0) THEN
-        PERFORM queen._write_step(p_run, p_step, 'children', convert_to(jsonb_build_object(
-                    'total', count(*), 'completed', count(*) FILTER (WHERE c.outcome = 'completed'),
-                    'dead', count(*) FILTER (WHERE c.outcome = 'dead'),
-                    'cancelled', count(*) FILTER (WHERE c.outcome = 'cancelled'),
-                    'removed', count(*) FILTER (WHERE c.outcome = 'removed'))::text, 'UTF8'), false)
-        FROM queen.job_children c WHERE c.run_id = p_run AND c.step = p_step COLLATE "C" HAVING count(*) > 0;
-    ELSE  -- the last child may be finishing now, and its check would find the job still running
-        PERFORM queen._ask_for_check(p_run);
-    END IF;
-END $$;
-
--- Cancels up to p_limit unfinished children of a run. Returns whether there were any.
-CREATE OR REPLACE FUNCTION queen._cancel_children(p_run uuid, p_limit integer) RETURNS boolean
-LANGUAGE plpgsql AS $$
-DECLARE
-    v_at record;
-BEGIN
-    FOR v_at IN SELECT (SELECT q FROM queen.queues q WHERE q.id = c.queue_id) AS queue, array_agg(c.job_id) AS ids,
-                       array_agg(c.tid) AS tids
-                FROM (SELECT c.ctid AS tid, c.queue_id, c.job_id FROM queen.job_children c
-                      WHERE c.run_id = p_run AND c.outcome IS NULL LIMIT p_limit) c
-                GROUP BY c.queue_id ORDER BY c.queue_id
-    LOOP
-        PERFORM queen._cancel_jobs(v_at.queue, ARRAY(
-            SELECT j FROM unnest(queen._lock_jobs(v_at.queue, v_at.ids)) j WHERE j.parent_run = p_run));
-        UPDATE queen.job_children c SET outcome = 'removed' WHERE c.ctid = ANY (v_at.tids) AND c.outcome IS NULL;
-    END LOOP;
-    RETURN FOUND;
-END $$;
-
--- Does a bounded part of what the children of a run need. o_more asks for another check at once.
-CREATE OR REPLACE FUNCTION queen._check_children(
-    p_run uuid, OUT o_waits boolean, OUT o_woken boolean, OUT o_more boolean)
-LANGUAGE plpgsql AS $$
-DECLARE
-    c_limit CONSTANT integer := 1000;
-    v_job   queen.jobs := (SELECT j FROM queen.jobs j WHERE j.run_id = p_run);
-    v_queue queen.queues;
-BEGIN
-    IF v_job.run_id IS NULL THEN
-        DELETE FROM queen.job_children c WHERE c.ctid = ANY (ARRAY(
-            SELECT k.ctid FROM queen.job_children k WHERE k.run_id = p_run LIMIT c_limit));
-        o_more := FOUND;
-    ELSIF v_job.outcome = 'cancelled' THEN
-        o_more := queen._cancel_children(p_run, c_limit);
-    ELSIF v_job.outcome IS NULL AND queen._children_created(p_run, v_job.waits_for) > 0 THEN
-        o_waits := queen._has_unfinished_child(p_run, v_job.waits_for, c_limit);
-        o_more := o_waits IS NULL;
-        IF NOT o_waits THEN
-            v_queue := (SELECT q FROM queen.queues q WHERE q.id = v_job.queue_id);
-            v_job := (queen._lock_jobs(v_queue, ARRAY[v_job.job_id]))[1];
-            o_woken := v_job.run_id = p_run AND v_job.waits_for IS NOT NULL;
-            IF o_woken THEN
-                PERFORM queen._gather_children(p_run, v_job.waits_for);
-                PERFORM queen._wake(v_queue, v_job, s.name) FROM queen._step(p_run, v_job.waits_for) s;
-            END IF;
-        END IF;
-    END IF;
-END $$;
-
--- Does checks that are due, for a short time. `more` says that others are.
-CREATE OR REPLACE FUNCTION queen.check_children_v1(OUT woken boolean, OUT more boolean)
-LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off SET plan_cache_mode = force_generic_plan AS $$
-DECLARE
-    v_now   timestamptz := queen._clock();
-    v_check record;
-    v_done  record;
-BEGIN
-    woken := false;
-    more := false;
-    IF NOT pg_try_advisory_xact_lock(778120051) THEN
-        RETURN;
-    END IF;
-    FOR v_check IN SELECT k.run_id, bool_or(k.repeats) AS repeats, array_agg(k.tid) AS tids,
-                          sum(count(*)) OVER () AS due
-                   FROM (SELECT k.ctid AS tid, k.* FROM queen.job_checks k
-                         WHERE k.at <= v_now ORDER BY k.at LIMIT 500) k
-                   GROUP BY 1 ORDER BY min(k.at)
-    LOOP
-        DELETE FROM queen.job_checks k WHERE k.ctid = ANY (v_check.tids);
-        v_done := queen._check_children(v_check.run_id);
-        woken := woken OR v_done.o_woken IS TRUE;
-        more := v_check.due = 500 OR v_done.o_more IS TRUE;
-        INSERT INTO queen.job_checks
-        SELECT CASE WHEN v_done.o_more THEN v_now ELSE v_now + queen._recheck_interval() END, v_check.run_id,
-               v_check.repeats
-        WHERE v_done.o_more OR v_done.o_waits AND v_check.repeats ON CONFLICT DO NOTHING;
-        EXIT WHEN v_done.o_more;  -- it may hold the locks of cursors
-    END LOOP;
-END $$;
-
--- Creates the missing ones among the queues of some children with the options of the parent's queue, whose partition
--- is p_pid. Returns whether each is encrypted; null for one that cannot track jobs.
+-- Creates the missing ones among the queues of some children. They are encrypted if the parent's queue is, whose
+-- partition is p_pid. Returns whether each is encrypted; null for one that cannot track jobs.
 CREATE OR REPLACE FUNCTION queen.open_child_queues_v1(p_tenant uuid, p_pid uuid, p_queues text[]) RETURNS boolean[]
 LANGUAGE plpgsql SET enable_seqscan = off AS $$
 DECLARE
@@ -185,8 +15,8 @@ DECLARE
                               WHERE k.tenant_id = p_tenant);
 BEGIN
     PERFORM queen._reject_frozen(ARRAY[p_tenant]);
-    PERFORM queen.declare_queue_v1(p_tenant, n, queen._options_of(v_parent) - queen._unset_options(v_parent)
-                                                - '{namespace,task,maxPending,maxInFlight,redriveQueue}'::text[], NULL)
+    PERFORM queen.declare_queue_v1(
+        p_tenant, n, jsonb_build_object('ordering', 'none', 'encryptionEnabled', v_parent.encryption_enabled), NULL)
     FROM (SELECT DISTINCT unnest(p_queues) ORDER BY 1) AS u (n)
     WHERE v_parent.id IS NOT NULL AND (queen._queue(p_tenant, n)).id IS NULL;
     RETURN ARRAY(SELECT CASE WHEN q.ack_mode = 'individual' THEN q.encryption_enabled END
@@ -200,43 +30,118 @@ BEGIN
     RAISE EXCEPTION '%', p_status || coalesce(': ' || p_error, '') USING ERRCODE = 'QSTP0';
 END $$;
 
--- Appends p_segments as the children of the step w.name from the position p_first on. p_queues and p_ids name them in
--- that order. Unless the step has exactly p_first children, it does nothing and returns no results.
-CREATE OR REPLACE FUNCTION queen.create_children_v1(
-    p_tenant uuid, w queen.step_write, p_first integer, p_segments queen.segment_v2[], p_queues text[], p_ids text[],
-    OUT created integer, OUT results queen.append_result[])
-LANGUAGE plpgsql SET enable_seqscan = off SET enable_hashjoin = off SET enable_mergejoin = off AS $$
-DECLARE
-    v_job  queen.jobs := (SELECT j
-                          FROM queen._job_at(w.partition_id, w."offset") j, queen._partition_names(w.partition_id) k
-                          WHERE k.tenant_id = p_tenant);
-    v_at   record;
-    v_held record;
+-- Appends children. Returns the results, and an id that is in use.
+CREATE OR REPLACE FUNCTION queen._append_children(
+    p_segments queen.segment_v2[], OUT o_results queen.append_result[], OUT o_taken text)
+LANGUAGE plpgsql AS $$
 BEGIN
+    o_results := queen.log_append_v3(p_segments, true, NULL);
+    IF EXISTS (SELECT FROM unnest(o_results) r WHERE r.status = 'form') THEN
+        RAISE serialization_failure USING MESSAGE = 'the queue of a child has just changed';
+    END IF;
+    o_taken := (SELECT f.job_id FROM unnest(o_results) r, unnest((p_segments[r.n]).jobs) f
+                WHERE r.status <> 'queued' AND f.frame = r.frames[1] LIMIT 1);
+END $$;
+
+-- Stores children as parked timers. Returns an id that is in use.
+CREATE OR REPLACE FUNCTION queen._park_children(p_tenant uuid, p_timers queen.timer_operation_v2[]) RETURNS text
+LANGUAGE plpgsql AS $$
+DECLARE
+    v_now   timestamptz := queen._clock();
+    v_seed  text := gen_random_uuid();
+    v_at    record;
+    v_taken integer[];
+BEGIN
+    PERFORM pg_advisory_xact_lock_shared(778120032, s.stripe)
+    FROM (SELECT DISTINCT queen._deletion_stripe(p_tenant, o.queue) AS stripe FROM unnest(p_timers) o ORDER BY 1) s;
+    FOR v_at IN SELECT queen._queue(p_tenant, o.queue) AS queue, bool_and(o.encrypted) AS encrypted,
+                       array_agg(ROW(o.ordinality, o.priority, o.job_id, o.transaction_id, o.task)::queen.job_frame_v2) AS jobs
+                FROM unnest(p_timers) WITH ORDINALITY o GROUP BY o.queue ORDER BY o.queue
+    LOOP
+        IF (v_at.queue).ack_mode IS DISTINCT FROM 'individual' OR (v_at.queue).encryption_enabled <> v_at.encrypted THEN
+            RAISE serialization_failure USING MESSAGE = 'the queue of a child has just changed';
+        END IF;
+        v_taken := queen._register_jobs(v_at.queue, v_at.jobs, NULL, 0, v_seed);
+        IF v_taken <> '{}' THEN
+            RETURN (p_timers[v_taken[1]]).job_id;
+        END IF;
+    END LOOP;
+    INSERT INTO queen.log_timers (tenant_id, queue, timer_key, "partition", deliver_at, txn, message_id, payload,
+                                  encrypted, producer_sub, created_at, updated_at, priority, job_id, task, parked)
+    SELECT p_tenant, o.queue, queen._frame_timer(v_seed, o.ordinality), o.partition, v_now + interval '100 years',
+           o.transaction_id, o.message_id, o.payload, o.encrypted, nullif(o.producer, ''), v_now, v_now,
+           nullif(o.priority, 0), o.job_id, o.task, true
+    FROM unnest(p_timers) WITH ORDINALITY o;
+    RETURN NULL;
+END $$;
+
+-- Adds children to the step w.name from the position p_first on: p_segments at once, or p_timers parked. p_queues and
+-- p_ids name them in order. With p_last, the list p_list wins. The statuses:
+--
+--   saved   the step has `created` children. Unless it had exactly p_first, nothing was added.
+--   exists  another list has won
+--   again   it has discarded a part of an earlier list, and the caller must repeat the call
+CREATE OR REPLACE FUNCTION queen.create_children_v2(
+    p_tenant uuid, w queen.step_request, p_list uuid, p_first integer, p_last boolean, p_segments queen.segment_v2[],
+    p_timers queen.timer_operation_v2[], p_queues text[], p_ids text[],
+    OUT status text, OUT created integer, OUT results queen.append_result[])
+LANGUAGE plpgsql SET enable_seqscan = off SET enable_hashjoin = off SET enable_mergejoin = off
+SET lock_timeout = '5s' AS $$
+DECLARE
+    v_now    timestamptz := queen._clock();
+    v_job    queen.jobs := (SELECT j
+                            FROM queen._job_at(w.partition_id, w."offset") j, queen._partition_names(w.partition_id) k
+                            WHERE k.tenant_id = p_tenant);
+    v_step   queen.job_steps := (SELECT s FROM queen._step(v_job.run_id, w.name) s);
+    v_adds   boolean;
+    v_taken  text;
+    v_at     record;
+    v_held   record;
+    v_starts boolean := p_last AND cardinality(p_timers) = 0 AND p_first = 0;
+BEGIN
+    status := 'saved';
     created := queen._children_created(v_job.run_id, w.name);
     results := '{}';
-    IF created = p_first THEN
-        PERFORM set_config('lock_timeout', queen._push_lock_timeout(), true);
-        results := queen.log_append_v3(p_segments, true, NULL);  -- partitions are locked before cursors
+    IF v_step.list = queen._discarded_list() THEN
+        PERFORM queen._discard_children(v_job.run_id, w.name);
+        status := 'again';
+        RETURN;
+    END IF;
+    v_adds := created = p_first AND CASE WHEN p_list IS NULL THEN v_step.list IS NULL
+                                         WHEN v_step.name IS NULL THEN created = 0
+                                         ELSE v_step.kind = 'list' AND v_step.list = p_list END;
+    IF v_adds AND cardinality(p_timers) > 0 THEN  -- timers and partitions are locked before cursors
+        v_taken := queen._park_children(p_tenant, p_timers);
+    ELSIF v_adds AND cardinality(p_segments) > 0 THEN
+        SELECT * INTO results, v_taken FROM queen._append_children(p_segments);
     END IF;
     v_at := queen._lock_for_ack(p_tenant, w.partition_id, '__QUEUE_MODE__', false);
     v_held := queen._fenced_job(v_at.cursor, w."offset", w.lease);
     PERFORM queen._reject_children(v_held.o_status, v_held.o_error) WHERE v_held.o_status IS NOT NULL;
     v_job := queen._with_run(v_held.o_job);
-    IF results = '{}' THEN
+    IF queen._children_created(v_job.run_id, w.name) <> created
+       OR (SELECT (s.kind, s.list) FROM queen._step(v_job.run_id, w.name) s)::text
+          IS DISTINCT FROM (CASE WHEN v_step.name IS NOT NULL THEN (v_step.kind, v_step.list) END)::text THEN
+        RAISE serialization_failure USING MESSAGE = 'the children have just changed';
+    ELSIF v_step.kind = 'list' AND v_step.list IS DISTINCT FROM p_list THEN
+        PERFORM queen._reject_children('rejected', 'this list of children was discarded') WHERE p_first > 0 AND p_list IS NOT NULL;
+        UPDATE queen.job_steps s SET list = queen._discarded_list() WHERE s.run_id = v_job.run_id AND s.name = v_step.name;
+        status := 'again';
         RETURN;
-    ELSIF queen._children_created(v_job.run_id, w.name) <> p_first
-          OR EXISTS (SELECT FROM unnest(results) r WHERE r.status = 'form') THEN
-        RAISE serialization_failure USING MESSAGE = 'the children or their queues have just changed';
+    ELSIF NOT v_adds OR cardinality(p_ids) = 0 AND NOT p_last THEN
+        status := CASE WHEN p_list IS NULL OR v_step.list = p_list OR v_step.name IS NULL AND created = 0 THEN 'saved'
+                       ELSE 'exists' END;
+        RETURN;
     END IF;
     created := p_first + cardinality(p_ids);
     PERFORM queen._reject_children('rejected', e.error) FROM (SELECT CASE
         WHEN NOT (v_at.cursor).shared THEN 'waiting for children needs a queue with ordering none'
-        WHEN EXISTS (SELECT FROM unnest(results) r WHERE r.status <> 'queued') THEN 'the id of a child is in use'
-        WHEN EXISTS (SELECT FROM queen._step(v_job.run_id, w.name)) THEN 'a step with this name has finished'
-        WHEN v_job.depth >= 10 THEN 'children can be nested at most 10 deep'
+        WHEN v_taken IS NOT NULL THEN format('the job id %s is in use', v_taken)
+        WHEN queen._is_entry(v_step.kind) THEN 'a step with this name has finished'
+        WHEN v_job.depth >= 10 AND created > 0 THEN 'children can be nested at most 10 deep'
         WHEN created > 1000000 THEN 'a step can have at most 1000000 children'
-        ELSE queen._step_obstacle(v_at.settings, v_job.run_id, true) END AS error) e
+        WHEN v_step.name IS NULL THEN queen._exceeded_limit((queen._step_totals(v_job.run_id)).names + 1, 0)
+        END AS error) e
     WHERE e.error IS NOT NULL;
     WITH children AS (
         UPDATE queen.jobs j SET parent_run = v_job.run_id, parent_step = w.name, parent_index = p_first + c.n - 1,
@@ -249,28 +154,104 @@ BEGIN
     INSERT INTO queen.job_children (run_id, queue_id, n, step, job_id) TABLE children;
     IF queen._children_created(v_job.run_id, w.name) <> created THEN
         PERFORM queen._reject_children('rejected', 'the queue of a child cannot track jobs');
+    ELSIF p_list IS NOT NULL AND (p_last OR v_step.name IS NULL) THEN
+        INSERT INTO queen.job_steps (run_id, at, encrypted, name, kind, value, started_at, deadline, parent, list, started)
+        VALUES (v_job.run_id, v_now, false, w.name, CASE WHEN p_last THEN 'join' ELSE 'list' END, 'null', v_now,
+                v_now + queen._longest_wait(), w.parent, p_list, CASE WHEN v_starts THEN created WHEN p_last THEN 0 END)
+        ON CONFLICT (run_id, name) DO UPDATE SET kind = excluded.kind, started = excluded.started;
+        PERFORM queen._ask_for_check(v_job.queue_id, v_job.run_id, false) WHERE p_last AND NOT v_starts;
     END IF;
 END $$;
 
--- The children of a step after the position p_after, each with its result. There is no row for an unknown job, and
--- otherwise a first row without a child.
-CREATE OR REPLACE FUNCTION queen.job_children_v1(
-    p_tenant uuid, p_queue text, p_id text, p_step text, p_after integer, p_limit integer)
-RETURNS TABLE (item jsonb, value bytea, encrypted boolean)
-LANGUAGE plpgsql STABLE SET enable_seqscan = off AS $$
+-- Makes the next parked children of a list that has won due. A queue gets them as its maxPending allows, and only when
+-- the earlier ones have fired, so that other timers do not wait behind them. Returns how many may run by now.
+CREATE OR REPLACE FUNCTION queen._start_children(s queen.job_steps) RETURNS integer
+LANGUAGE plpgsql AS $$
 DECLARE
-    v_job queen.jobs := (SELECT j FROM queen._find_job(p_tenant, p_queue, p_id) j);
+    c_batch CONSTANT integer := 500;
+    v_now   timestamptz := queen._clock();
+    v_next  queen.job_children[] := ARRAY(SELECT c FROM queen.job_children c
+                                          WHERE c.run_id = s.run_id AND c.step = s.name AND c.n >= s.started
+                                          ORDER BY c.n LIMIT c_batch);
+    v_end   integer;
 BEGIN
-    IF v_job.job_id IS NOT NULL THEN
-        RETURN QUERY SELECT jsonb_build_object('next', CASE
-            WHEN p_after::bigint + p_limit + 1 < queen._children_created(v_job.run_id, p_step)
-            THEN p_after + p_limit END),
-            NULL::bytea, false;
-        RETURN QUERY
-        SELECT jsonb_build_object('index', c.n, 'queue', (SELECT q.name FROM queen.queues q WHERE q.id = c.queue_id),
-                                  'jobId', c.job_id, 'outcome', c.outcome, 'error', c.error),
-               c.result, c.encrypted IS TRUE
-        FROM queen.job_children c WHERE c.run_id = v_job.run_id AND c.step = p_step COLLATE "C" AND c.n > p_after
-        ORDER BY c.n LIMIT p_limit;
+    WITH rooms AS MATERIALIZED (
+        SELECT c.queue_id, coalesce((SELECT least(c_batch, queen._room_for_pending(q)) - queen._due_timers(q, v_now)
+                                     FROM queen.queues q WHERE q.id = c.queue_id), c_batch) AS room
+        FROM (SELECT DISTINCT c.queue_id FROM unnest(v_next) c) c)
+    SELECT coalesce(min(c.n) FILTER (WHERE c.place > r.room), max(c.n) + 1, s.started) INTO v_end
+    FROM (SELECT c.queue_id, c.n, row_number() OVER (PARTITION BY c.queue_id ORDER BY c.n) AS place
+          FROM unnest(v_next) c) c JOIN rooms r USING (queue_id);
+    UPDATE queen.log_timers t SET parked = NULL, deliver_at = v_now - (v_end - d.n) * interval '1 microsecond'
+    FROM (SELECT c.n, (SELECT t.ctid FROM queen._child_job(v_next[c.ordinality]) j, queen.queues q, queen.log_timers t
+                       WHERE q.id = j.queue_id AND t.tenant_id = q.tenant_id AND t.queue = q.name COLLATE "C"
+                         AND t.timer_key = j.timer_key AND t.parked FOR UPDATE OF t) AS tid
+          FROM unnest(v_next) WITH ORDINALITY c WHERE c.n < v_end OFFSET 0) d
+    WHERE t.ctid = d.tid;
+    UPDATE queen.job_steps k SET started = v_end WHERE k.run_id = s.run_id AND k.name = s.name AND k.list = s.list
+                                                   AND k.started < v_end;
+    RETURN v_end;
+END $$;
+
+-- Locks the next children of a job that share a queue: those of one step, or with null the unfinished ones of all.
+CREATE OR REPLACE FUNCTION queen._lock_children(
+    p_uid uuid, p_step text, OUT o_queue queen.queues, OUT o_rows tid[], OUT o_jobs queen.jobs[])
+LANGUAGE plpgsql AS $$
+DECLARE
+    c_batch CONSTANT integer := 200;
+    v_qid   uuid;
+    v_ids   text[];
+BEGIN
+    SELECT c.queue_id, array_agg(c.job_id), array_agg(c.tid) INTO v_qid, v_ids, o_rows
+    FROM ((SELECT c.ctid AS tid, c.queue_id, c.job_id FROM queen.job_children c
+           WHERE c.run_id = p_uid AND c.step = p_step COLLATE "C" ORDER BY c.n DESC LIMIT c_batch)
+          UNION ALL
+          (SELECT c.ctid, c.queue_id, c.job_id FROM queen.job_children c
+           WHERE c.run_id = p_uid AND p_step IS NULL AND c.outcome IS NULL LIMIT c_batch)) c
+    GROUP BY 1 ORDER BY count(*) DESC LIMIT 1;
+    o_queue := (SELECT q FROM queen.queues q WHERE q.id = v_qid);
+    o_jobs := ARRAY(SELECT j FROM unnest(CASE WHEN v_ids IS NOT NULL THEN queen._lock_jobs(o_queue, v_ids) END) j
+                    WHERE j.parent_run = p_uid AND j.parent_step = coalesce(p_step, j.parent_step));
+END $$;
+
+-- Cancels some unfinished children of a job. Returns whether there were any.
+CREATE OR REPLACE FUNCTION queen._cancel_children(p_uid uuid) RETURNS boolean
+LANGUAGE plpgsql AS $$
+DECLARE
+    v_at record := queen._lock_children(p_uid, NULL);
+BEGIN
+    PERFORM queen._cancel_jobs(v_at.o_queue, v_at.o_jobs) WHERE v_at.o_jobs <> '{}';
+    UPDATE queen.job_children c SET outcome = coalesce((SELECT j.outcome FROM queen._child_job(c) j), 'removed')
+    WHERE c.ctid = ANY (v_at.o_rows) AND c.outcome IS NULL;
+    RETURN v_at.o_rows IS NOT NULL;
+END $$;
+
+-- Forgets some children of a step whose list is discarded, or whose job is gone. One that has not started is deleted,
+-- and the others go on without a parent. Returns whether there were any.
+CREATE OR REPLACE FUNCTION queen._discard_children(p_uid uuid, p_step text) RETURNS boolean
+LANGUAGE plpgsql AS $$
+DECLARE
+    v_at     record;
+    v_parked text[];
+BEGIN
+    PERFORM pg_advisory_xact_lock(778120052, uuid_hash(p_uid));  -- a slower call would discard the next list
+    IF NOT EXISTS (SELECT FROM queen._step(p_uid, p_step) s WHERE s.list = queen._discarded_list())
+       AND EXISTS (SELECT FROM queen.jobs j WHERE j.run_id = p_uid) THEN
+        RETURN false;
     END IF;
+    v_at := queen._lock_children(p_uid, p_step);
+    IF v_at.o_rows IS NULL THEN
+        DELETE FROM queen.job_steps s WHERE s.run_id = p_uid AND s.name = p_step COLLATE "C" AND s.kind = 'list';
+        UPDATE queen.job_steps s SET list = NULL WHERE s.run_id = p_uid AND s.name = p_step COLLATE "C";
+        RETURN false;
+    END IF;
+    DELETE FROM queen.job_children c WHERE c.ctid = ANY (v_at.o_rows);
+    WITH gone AS (
+        DELETE FROM queen.log_timers t WHERE t.ctid = ANY (queen._timer_rows(v_at.o_queue, v_at.o_jobs)) AND t.parked
+        RETURNING t.job_id)
+    SELECT array_agg(g.job_id) INTO v_parked FROM gone g;
+    DELETE FROM queen.jobs j WHERE j.ctid = ANY (ARRAY(SELECT r.tid FROM queen._job_rows(v_at.o_queue, v_parked) r));
+    UPDATE queen.jobs j SET parent_run = NULL, parent_step = NULL, parent_index = NULL
+    WHERE j.ctid = ANY (ARRAY(SELECT r.tid FROM unnest(v_at.o_jobs) k, queen._job_rows(v_at.o_queue, ARRAY[k.job_id]) r));
+    RETURN true;
 END $$;

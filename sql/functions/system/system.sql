@@ -198,3 +198,7 @@ BEGIN
         'conditions', queen._condition_series(4 * p_most, v_now),
         'age', nullif(queen._stats_age(v_now), -1));
 END $$;
+
+-- What this schema supports beyond schema 7. Applications call it, so it needs no grant.
+CREATE OR REPLACE FUNCTION queen.features() RETURNS text[]
+LANGUAGE sql IMMUTABLE AS $$ SELECT '{workflows}'::text[] $$;

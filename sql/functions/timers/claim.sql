@@ -1,8 +1,10 @@
 -- Finds and claims due timers. Nothing here waits for a lock.
 --
 -- Timers reach a partition in due order, across shards, claims and brokers: a timer cannot be claimed
--- while an earlier one for its partition is claimed or waits out a transient failure. A timer that
--- has failed permanently gives up its place, so it neither blocks its partition nor slows the scan.
+-- while an earlier one for its partition is claimed or waits out a transient failure, unless the queue has no
+-- ordering. A timer that has failed permanently gives up its place, so it neither blocks its partition nor slows
+-- the scan. Suspended jobs resume in segments of their own, so a claim takes either them or the other timers of a
+-- partition.
 
 -- A timer's place in its tenant's line. An index depends on this definition.
 CREATE OR REPLACE FUNCTION queen._timer_place(
@@ -92,24 +94,40 @@ DECLARE
 BEGIN
     LOOP
         WITH line AS MATERIALIZED (
-            SELECT t.ctid AS tid, t.queue, t."partition", t.visible_at > p_now AS held,
+            SELECT t.ctid AS tid, t.queue, t."partition", t.visible_at > p_now AS held, t.resumes IS TRUE AS resumes,
                    queen._timer_place(t.attempts, t.deliver_at, t.visible_at) AS place,
                    octet_length(t.payload) AS bytes
             FROM queen.log_timers t
             WHERE t.tenant_id = p_tenant AND t.attempts >= 0 AND (p_shards >> t.shard) & 1 = 1
               AND queen._timer_place(t.attempts, t.deliver_at, t.visible_at) <= p_now
-            ORDER BY place LIMIT v_depth)
+            ORDER BY place LIMIT v_depth),
+        unordered AS (
+            SELECT h.queue FROM (SELECT DISTINCT queue FROM line WHERE held) h
+            WHERE (queen._queue(p_tenant, h.queue COLLATE "default")).ordering = 'none')
         SELECT array_agg(c.tid), array_agg(c.place), array_agg(c.bytes), (SELECT count(*) FROM line)
         INTO o_rows, o_places, o_bytes, v_read
         FROM (SELECT l.tid, l.place, l.bytes
-              FROM (SELECT *, min(place) FILTER (WHERE held)
-                                  OVER (PARTITION BY "partition" COLLATE "C", queue) AS first_held
-                    FROM line) l
+              FROM (SELECT *, min(place) FILTER (WHERE held AND queue NOT IN (TABLE unordered)) OVER w AS first_held,
+                           min(place) FILTER (WHERE resumes AND NOT held) OVER w AS first_resumed,
+                           min(place) FILTER (WHERE NOT resumes AND NOT held) OVER w AS first_other
+                    FROM line WINDOW w AS (PARTITION BY "partition" COLLATE "C", queue)) l
               WHERE NOT l.held AND l.place <= coalesce(l.first_held, 'infinity')
+                AND l.resumes = coalesce(l.first_resumed < l.first_other, l.first_other IS NULL)
               ORDER BY l.place, l.tid LIMIT p_want) c;
         EXIT WHEN cardinality(o_rows) = p_want OR v_read < v_depth OR v_depth >= c_depth;
         v_depth := least(v_depth * 4, c_depth);
     END LOOP;
+END $$;
+
+-- How many timers of a queue are due, among the first of its tenant.
+CREATE OR REPLACE FUNCTION queen._due_timers(q queen.queues, p_now timestamptz) RETURNS bigint
+LANGUAGE plpgsql STABLE SET enable_sort = off AS $$
+BEGIN
+    RETURN (SELECT count(*) FILTER (WHERE t.queue = q.name COLLATE "C")
+            FROM (SELECT t.queue FROM queen.log_timers t
+                  WHERE t.tenant_id = q.tenant_id AND t.attempts >= 0
+                    AND queen._timer_place(t.attempts, t.deliver_at, t.visible_at) <= p_now
+                  ORDER BY queen._timer_place(t.attempts, t.deliver_at, t.visible_at) LIMIT 10000) t);
 END $$;
 
 -- Claims due timers for p_lease_ms, each with its own token, and returns them in due order. Tenants
@@ -117,8 +135,7 @@ END $$;
 -- brings the payloads to p_bytes. Locked rows are skipped, and so is a tenant for which another claim
 -- is running. Order holds among the shards in p_shards.
 --
--- An occurrence whose job is still unfinished is skipped, and a debounced timer waits for it. The timers of a frozen
--- tenant wait too.
+-- The timers of a frozen tenant wait. functions/jobs/debounce.sql decides on those whose job is still unfinished.
 CREATE OR REPLACE FUNCTION queen.log_timers_claim_v1(
     p_shards bigint, p_lease_ms bigint, p_rows integer, p_per_tenant integer,
     p_bytes bigint DEFAULT 33554432)
@@ -134,7 +151,6 @@ DECLARE
     v_locked uuid[];
     v_share  integer;
     v_chosen tid[];
-    v_repeat tid[];
 BEGIN
     -- A statement of its own, so that the next one sees what the last holder claimed. The limit
     -- spares the lock table, and the random order keeps it from starving a tenant.
@@ -158,24 +174,13 @@ BEGIN
                        AS c (tid, place, bytes, turn)
               WINDOW turns AS (ORDER BY c.turn, c.place ROWS UNBOUNDED PRECEDING)) r
         WHERE r.n <= v_rows AND r.before < greatest(p_bytes, 1));
-    v_repeat := ARRAY(SELECT l.ctid FROM queen.log_timers l
-                      WHERE l.ctid = ANY (v_chosen) AND (l.visible_at <= v_now) IS TRUE
-                        AND queen._repeats_job(l.tenant_id, l.queue, l.timer_key, l.job_id)
-                      FOR UPDATE SKIP LOCKED);
-    IF v_repeat <> '{}' THEN
-        PERFORM queen._finish_timers(ARRAY(SELECT l.ctid FROM queen.log_timers l
-                                           WHERE l.ctid = ANY (v_repeat) AND l.latest_at IS NULL));
-        UPDATE queen.log_timers t SET deliver_at = v_now + interval '1 s' WHERE t.ctid = ANY (v_repeat);
-    END IF;
+    v_chosen := queen._admit_timers(v_chosen, v_now);
     RETURN QUERY
     WITH taken AS (
         UPDATE queen.log_timers t SET
             claimed_until = v_now + greatest(p_lease_ms, 1) * interval '1 millisecond',
             claim_token = gen_random_uuid()
-        -- IS TRUE keeps the planner from answering this from the index on visible_at.
-        WHERE t.ctid = ANY (ARRAY(SELECT l.ctid FROM queen.log_timers l
-                                  WHERE l.ctid = ANY (v_chosen) AND (l.visible_at <= v_now) IS TRUE
-                                  FOR UPDATE SKIP LOCKED))
+        WHERE t.ctid = ANY (v_chosen)
         RETURNING t.*)
     SELECT t.tenant_id, t.queue, t.timer_key, t."partition", t.claim_token, t.txn, t.message_id,
            t.payload, t.payload_zstd, t.encrypted, t.producer_sub, t.attempts,

@@ -30,11 +30,13 @@ END $$;
 CREATE OR REPLACE FUNCTION queen._fire_lock_timeout() RETURNS text
 LANGUAGE sql IMMUTABLE AS $$ SELECT '1s' $$;
 
--- The priorities and job ids of some locked timers, as the frames of their segments.
+-- The priorities and job ids of some locked timers, as the frames of their segments. The id '' gives each occurrence
+-- its own.
 CREATE OR REPLACE FUNCTION queen._timer_jobs(p_rows tid[], p_segments integer[])
 RETURNS TABLE (segment integer, jobs queen.job_frame_v2[])
 LANGUAGE sql STABLE AS $$
-    SELECT r.seg, array_agg(ROW(r.frame, t.priority, t.job_id, t.txn, t.task)::queen.job_frame_v2)
+    SELECT r.seg, array_agg(ROW(r.frame, t.priority, CASE WHEN t.job_id = '' THEN t.message_id::text ELSE t.job_id END,
+                                t.txn, t.task)::queen.job_frame_v2)
     FROM (SELECT r.*, row_number() OVER (PARTITION BY r.seg ORDER BY r.n) - 1 AS frame
           FROM unnest(p_rows, p_segments) WITH ORDINALITY AS r (tid, seg, n)) r,
          LATERAL (SELECT * FROM queen.log_timers t
@@ -92,6 +94,8 @@ DECLARE
     v_whole    boolean[];  -- by segment: all of its rows are held
     v_segments queen.segment_v2[];  -- the whole ones
     v_places   integer[];        -- and their positions
+    v_resumed  integer[];        -- the positions of those that resume jobs
+    v_results  queen.append_result[];
     -- While it waits for one tenant's partition, the fire holds the others' and delays their pushes.
     v_timeout  text := CASE WHEN p_tenants[1] = ALL (p_tenants) THEN queen._fire_lock_timeout()
                             ELSE '50ms' END;
@@ -149,14 +153,21 @@ BEGIN
     INTO v_places, v_segments
     FROM unnest(array_positions(v_whole, true)) n
     LEFT JOIN queen._timer_jobs(v_held, p_row_segments) j ON j.segment = n;
+    v_resumed := ARRAY(SELECT r.seg FROM unnest(p_row_segments, v_held) AS r (seg, tid) WHERE v_whole[r.seg] GROUP BY 1
+                       HAVING bool_and((SELECT t.resumes FROM queen.log_timers t WHERE t.ctid = r.tid) IS TRUE));
     PERFORM queen._finish_timers(ARRAY(
         SELECT r.tid FROM unnest(p_row_segments, v_held) AS r (seg, tid) WHERE v_whole[r.seg]));
+    PERFORM set_config('lock_timeout', v_timeout, true);
+    PERFORM queen._allow_group_segments(s.tenant, s.queue)
+    FROM (SELECT DISTINCT p_tenants[n] AS tenant, p_queues[n] AS queue FROM unnest(v_resumed) n ORDER BY 1, 2) s;
 
     -- The append comes last, because pushes to these partitions wait from here to the commit.
+    v_results := CASE WHEN v_places IS NOT NULL THEN queen._append_fired(v_segments, v_timeout) END;
+    PERFORM queen._restrict_to_group(v_results[array_position(v_places, n)], '__QUEUE_MODE__') FROM unnest(v_resumed) n;
     RETURN QUERY
     SELECT r.status, r.id, r.base_offset
     FROM (SELECT v_places[a.n] AS n, 'fired' AS status, a.partition_id AS id, a.base_offset
-          FROM unnest(CASE WHEN v_places IS NOT NULL THEN queen._append_fired(v_segments, v_timeout) END) a
+          FROM unnest(v_results) a
           UNION ALL
           SELECT unnest(array_positions(v_whole, false)), 'stale', NULL, NULL) r
     ORDER BY r.n;

@@ -116,12 +116,15 @@ BEGIN
             updated_at = v_now
         WHERE t.tenant_id = p_tenant AND t.queue = p_op.queue AND t.timer_key = p_op.key;
     ELSIF v_exists THEN
+        IF v_old.job_id IS DISTINCT FROM p_op.job_id OR p_op.recurrence IS NOT NULL THEN
+            PERFORM queen._end_scheduled_job(p_tenant, p_op.queue, p_op.key, v_old.job_id, 'removed');
+        END IF;
         UPDATE queen.log_timers t SET
             "partition" = p_op.partition, deliver_at = v_at, txn = v_txn, message_id = p_op.message_id,
             payload = p_op.payload, payload_zstd = p_op.payload_zstd, encrypted = p_op.encrypted,
             producer_sub = nullif(p_op.producer, ''), recurrence = p_op.recurrence, series_txn = v_series,
             priority = nullif(p_op.priority, 0), job_id = p_op.job_id, task = p_op.task, latest_at = v_latest,
-            next_at = NULL, next_txn = NULL,
+            next_at = NULL, next_txn = NULL, parked = NULL, resumes = NULL,
             attempts = 0, last_error = NULL, claimed_until = NULL, claim_token = NULL, updated_at = v_now
         WHERE t.tenant_id = p_tenant AND t.queue = p_op.queue AND t.timer_key = p_op.key;
     ELSE
@@ -237,16 +240,17 @@ LANGUAGE sql VOLATILE AS $$
     LIMIT least(greatest(p_limit, 1), 1000) + 1
 $$;
 
--- The timers that hold a queue's delayed pushes. core/broker/timers/delayed_message.cpp makes their keys.
+-- The timers that hold a queue's delayed pushes, in the order of their keys. core/broker/timers/delayed_message.cpp
+-- makes those.
 CREATE OR REPLACE FUNCTION queen._delayed_pushes(p_tenant uuid, p_queue text) RETURNS TABLE (timer_key text)
 LANGUAGE sql STABLE AS $$
-    SELECT t.timer_key FROM queen.log_timers t
-    WHERE t.tenant_id = p_tenant AND t.queue = p_queue AND t.timer_key >= 'delay:' AND t.timer_key < 'delay;'
-      AND length(t.timer_key) = 38 AND ltrim(substr(t.timer_key, 7), '0123456789abcdef') = ''
+    (SELECT t.timer_key FROM queen.log_timers t
+     WHERE t.tenant_id = p_tenant AND t.queue = p_queue AND t.timer_key >= 'debounce:' AND t.timer_key < 'debounce;'
+       AND t.latest_at IS NOT NULL ORDER BY t.timer_key)
     UNION ALL
-    SELECT t.timer_key FROM queen.log_timers t
-    WHERE t.tenant_id = p_tenant AND t.queue = p_queue AND t.timer_key >= 'debounce:' AND t.timer_key < 'debounce;'
-      AND t.latest_at IS NOT NULL
+    (SELECT t.timer_key FROM queen.log_timers t
+     WHERE t.tenant_id = p_tenant AND t.queue = p_queue AND t.timer_key >= 'delay:' AND t.timer_key < 'delay;'
+       AND length(t.timer_key) = 38 AND ltrim(substr(t.timer_key, 7), '0123456789abcdef') = '' ORDER BY t.timer_key)
 $$;
 
 -- How many keys begin with a prefix, literally. No key of the length that routes allow goes beyond

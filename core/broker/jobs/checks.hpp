@@ -1,0 +1,15 @@
+#pragma once
+#include "base/task.hpp"
+#include "broker/engine.hpp"
+
+#include <functional>
+#include <string>
+
+namespace queen::broker {
+
+/// Does the checks of sql/functions/jobs/checks.sql until a stop is requested. Any broker may ask
+/// for one, so it polls their table: often while there have been some lately.
+Task<> run_job_checks(Engine& engine, std::function<void(const std::string&)> warn,
+                      std::stop_token stop);
+
+} // namespace queen::broker

@@ -1,0 +1,21 @@
+// Runs a dead job again without some of its steps, or together with its dead children.
+#pragma once
+#include "broker/jobs/jobs.hpp"
+
+namespace queen::broker {
+
+struct DeadChildren {
+    std::string queue;
+    std::vector<Uuid> dead_letters;
+};
+
+/// The dead children of a job that can be replayed, by queue.
+Task<Result<std::vector<DeadChildren>>> find_dead_children(Engine& engine, JobName job);
+
+/// Forgets the steps, replays the children, and then retries the job like retry_job().
+/// @errors not_found; conflict: it is not dead; invalid_argument: it lacks one of the steps
+Task<Result<std::string>> repair_job(Engine& engine, JobName job,
+                                     std::span<const std::string> forget,
+                                     std::span<const DeadChildren> children);
+
+} // namespace queen::broker

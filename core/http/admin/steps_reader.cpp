@@ -1,0 +1,173 @@
+#include "http/admin/steps_reader.hpp"
+
+#include "base/text/text.hpp"
+#include "broker/produce/delayed_push.hpp"
+#include "http/messaging/ack_fields.hpp"
+#include "http/parsing/body_object.hpp"
+#include "model/names.hpp"
+
+#include <algorithm>
+#include <limits>
+
+namespace queen::http {
+namespace {
+
+using broker::StepRequest;
+using std::chrono::milliseconds;
+
+constexpr std::size_t kMaxStepItems = 1'000, kMaxWaitSignals = 100;
+constexpr std::size_t kMaxStepBytes = std::size_t{1} << 20, kMaxSignalBytes = std::size_t{64} << 10;
+
+std::string_view read_step_value(BodyObject& fields, std::size_t max_bytes) {
+    if (fields["value"].bytes().size() > max_bytes) {
+        fields.reject("a value must not exceed " + std::to_string(max_bytes) + " bytes");
+    }
+    return fields["value"].exists() ? fields["value"].bytes() : "null";
+}
+
+std::string read_step_name(BodyObject& fields, std::string_view field = "name") {
+    std::string name = fields.required(field);
+    fields.check(check_name(field, name));
+    return name;
+}
+
+std::optional<std::string> read_parent_step(BodyObject& fields) {
+    return fields["parent"].given() ? std::optional(read_step_name(fields, "parent"))
+                                    : std::nullopt;
+}
+
+std::optional<milliseconds> read_step_time(BodyObject& fields, std::string_view field) {
+    if (!fields[field].given()) {
+        return std::nullopt;
+    }
+    const milliseconds time(fields[field].integer().value_or(-1));
+    if (time.count() < 0 || time > broker::kLongestWait) {
+        fields.reject(std::string(field) +
+                      " must be a whole number from 0 to 7776000000, which is 90 days");
+    }
+    return time;
+}
+
+std::int32_t read_step_count(BodyObject& fields, std::string_view field) {
+    const std::int64_t count = fields[field].given() ? fields[field].integer().value_or(-1) : 0;
+    if (count < 0 || count > std::numeric_limits<std::int32_t>::max()) {
+        fields.reject(std::string(field) + " must be a whole number, 0 or more");
+    }
+    return static_cast<std::int32_t>(count);
+}
+
+StepRequest read_fence(BodyObject& fields) {
+    StepRequest request{.partition_id = fields.uuid("partitionId"),
+                        .lease = read_lease_id(fields.required("leaseId")),
+                        .parent = read_parent_step(fields)};
+    const auto offset = read_ack_offset(fields);
+    if (!offset) {
+        fields.reject("offset is required");
+    }
+    request.offset = offset.value_or(Offset{-1});
+    return request;
+}
+
+Result<broker::StepWait> read_step_wait(BodyValue value) {
+    BodyObject fields(value, {"name", "parent", "signals", "timeoutMs", "until", "sleep", "join"});
+    broker::StepWait wait{.name = read_step_name(fields),
+                          .kind = fields.boolean("join", false)    ? "join"
+                                  : fields.boolean("sleep", false) ? "sleep"
+                                                                   : "wait",
+                          .parent = read_parent_step(fields),
+                          .wait_ms = read_step_time(fields, "timeoutMs")};
+    fields.each("signals", kMaxWaitSignals, [&](BodyValue name) {
+        return check_name("a signal", wait.signals.emplace_back(name.text()));
+    });
+    if (fields["until"].given()) {
+        wait.until = parse_time(fields["until"].text());
+        if (!wait.until || wait.wait_ms) {
+            fields.reject("until must be an ISO 8601 time, and cannot be combined with timeoutMs");
+        }
+    }
+    return fields.finish(std::move(wait));
+}
+
+void read_save(BodyObject& fields, StepRequest& request) {
+    request.kind = fields["kind"].given() ? fields.string("kind") : "step";
+    if (request.kind == "attempt") {
+        request.attempts = read_step_count(fields, "attempts");
+    } else if (request.kind != "step" && request.kind != "failure" && request.kind != "abandoned") {
+        fields.reject("kind must be step, failure, abandoned or attempt");
+    }
+    request.value = read_step_value(fields, kMaxStepBytes);
+    request.duration = read_step_time(fields, "durationMs");
+    request.renews = fields.boolean("renew", false);
+}
+
+Result<StepRequest> read_step_request(BodyValue item) {
+    BodyObject fields(item, {"partitionId", "offset", "leaseId", "op", "name", "value", "timeoutMs",
+                             "kind", "parent", "durationMs", "renew", "attempts", "waits",
+                             "suspend", "forget"});
+    const std::string op = fields.string("op");
+    StepRequest request = read_fence(fields);
+    request.kind = op;
+    request.wait = read_step_time(fields, "timeoutMs");
+    if (op == "save") {
+        read_save(fields, request);
+    } else if (op == "progress") {
+        request.value = read_step_value(fields, kMaxSignalBytes);
+    } else if (op == "await") {
+        request.kind = fields.boolean("suspend", false) ? "suspend" : op;
+        fields.each("waits", kMaxStepItems, [&](BodyValue value) {
+            return read_step_wait(value).map(
+                [&](broker::StepWait wait) { request.waits.push_back(std::move(wait)); });
+        });
+    } else if (op == "fail") {
+        request.kind = fields.boolean("forget", false) ? "forget" : op;
+    } else if (op != "wait") {
+        fields.reject("op must be save, progress, await, wait or fail");
+    }
+    if (op != "progress" && op != "await") {
+        request.name = read_step_name(fields);
+    }
+    return fields.finish(std::move(request));
+}
+
+} // namespace
+
+Result<std::vector<StepRequest>> read_step_requests(std::string_view body) {
+    BodyObject root(body, {"items"});
+    std::vector<StepRequest> requests;
+    if (!root["items"].given()) {
+        root.reject("items is required");
+    }
+    root.each("items", kMaxStepItems, [&](BodyValue item) {
+        return read_step_request(item).map(
+            [&](StepRequest request) { requests.push_back(std::move(request)); });
+    });
+    return root.finish(std::move(requests));
+}
+
+Result<broker::ChildrenPart> read_children_part(std::string_view body,
+                                                const broker::PushRequest& children) {
+    BodyObject fields(
+        body, {"partitionId", "offset", "leaseId", "name", "parent", "first", "list", "last"});
+    broker::ChildrenPart part{read_fence(fields), {}, read_step_count(fields, "first")};
+    part.parent.name = read_step_name(fields);
+    if (fields["list"].given()) {
+        part.list = fields.uuid("list");
+        part.last = fields.boolean("last", false);
+        if (!part.list->known()) {
+            fields.reject("list must not be all zeros");
+        }
+    }
+    if ((children.items.empty() && !part.last) || children.items.size() > kMaxStepItems) {
+        fields.reject("items must have 1 to 1000 children");
+    } else if (std::ranges::any_of(children.items, broker::is_delayed)) {
+        fields.reject("a child cannot be delayed or debounced; let it sleep instead");
+    }
+    return fields.finish(std::move(part));
+}
+
+Result<std::string_view> read_signal_value(std::string_view body) {
+    BodyObject fields(body.empty() ? "{}" : body, {"value"});
+    return fields.finish(read_step_value(fields, kMaxSignalBytes));
+}
+
+} // namespace queen::http

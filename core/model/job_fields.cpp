@@ -1,0 +1,35 @@
+#include "model/job_fields.hpp"
+
+#include "base/json/json.hpp"
+
+namespace queen {
+
+std::string JobFields::members(bool all) const {
+    std::string text;
+    const auto add = [&text](std::string_view name, std::string_view value) {
+        text.append(text.empty() ? "\"" : ",\"").append(name).append("\":").append(value);
+    };
+    if (all && priority > 0) {
+        add("priority", std::to_string(priority));
+    }
+    if (all && !id.empty()) {
+        add("jobId", json::quoted(id));
+    }
+    if (!task.empty()) {
+        add("taskName", json::quoted(task));
+    }
+    return text;
+}
+
+JobFields JobFields::of_members(std::string_view members) {
+    if (members.empty()) {
+        return {};
+    }
+    const auto document = json::Document::parse('{' + std::string(members) + '}');
+    const json::Value root = document ? document->root() : json::Value();
+    return {.priority = clamp_priority(root["priority"].integer()),
+            .id = std::string(root["jobId"].string()),
+            .task = std::string(root["taskName"].string())};
+}
+
+} // namespace queen

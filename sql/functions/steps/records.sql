@@ -1,0 +1,81 @@
+-- The records of a tracked job. They are rows of job_steps under the job's uid, and last as long as its row of `jobs`.
+--
+--   entries   what has finished, numbered in that order: step, failure, abandoned, signal, timeout and children
+--   pending   what has begun: wait, join, list (of children, still incomplete) and attempt (a step between its retries)
+--   sent      a signal. Its key differs from every name, so it can end a wait but cannot stand in for a step.
+--   progress  under the name ''
+--
+-- Whoever writes one holds the lock of the job's cursor or, while the job is a timer, that of the timer. The exception
+-- is the bookkeeping of a list of children, which functions/jobs/checks.sql does.
+
+CREATE OR REPLACE FUNCTION queen._is_entry(p_kind text) RETURNS boolean
+LANGUAGE sql IMMUTABLE AS $$
+    SELECT (p_kind IN ('step', 'failure', 'abandoned', 'signal', 'timeout', 'children')) IS TRUE
+$$;
+
+CREATE OR REPLACE FUNCTION queen._signal_key(p_name text) RETURNS text
+LANGUAGE sql IMMUTABLE AS $$ SELECT chr(1) || p_name $$;
+
+CREATE OR REPLACE FUNCTION queen._with_run(INOUT p_job queen.jobs)
+LANGUAGE plpgsql AS $$
+BEGIN
+    IF p_job.run_id IS NULL THEN
+        UPDATE queen.jobs j SET run_id = gen_random_uuid()
+        WHERE j.queue_id = p_job.queue_id AND j.job_id = p_job.job_id RETURNING j.run_id INTO p_job.run_id;
+    END IF;
+END $$;
+
+CREATE OR REPLACE FUNCTION queen._step(p_run uuid, p_name text) RETURNS SETOF queen.job_steps
+LANGUAGE sql STABLE AS $$ SELECT * FROM queen.job_steps s WHERE s.run_id = p_run AND s.name = p_name COLLATE "C" $$;
+
+-- What counts against the limits of a job, and the number of its last entry.
+CREATE OR REPLACE FUNCTION queen._step_totals(
+    p_uid uuid, OUT names bigint, OUT signals bigint, OUT bytes bigint, OUT seq integer)
+LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    SELECT count(*) FILTER (WHERE s.kind <> 'sent'), count(*) FILTER (WHERE s.kind = 'sent'),
+           coalesce(sum(s.bytes), 0), coalesce(max(s.seq), 0)
+    INTO names, signals, bytes, seq FROM queen.job_steps s WHERE s.run_id = p_uid AND s.name > '';
+END $$;
+
+-- Why a job cannot have this many names and bytes; null if it can.
+CREATE OR REPLACE FUNCTION queen._exceeded_limit(p_names bigint, p_bytes bigint) RETURNS text
+LANGUAGE sql IMMUTABLE AS $$
+    SELECT CASE WHEN p_names > 1000 THEN 'a job can have at most 1000 steps'
+                WHEN p_bytes > 67108864 THEN 'the steps of a job can hold at most 64 MiB' END
+$$;
+
+CREATE OR REPLACE FUNCTION queen._plaintext_error(q queen.queues, p_encrypted boolean) RETURNS text
+LANGUAGE sql IMMUTABLE AS $$
+    SELECT CASE WHEN q.encryption_enabled AND NOT p_encrypted
+                THEN 'the queue is encrypted and this broker has no encryption key' END
+$$;
+
+-- A record as the broker reads it.
+CREATE OR REPLACE FUNCTION queen._step_record(s queen.job_steps, p_now timestamptz) RETURNS queen.step_record
+LANGUAGE sql IMMUTABLE AS $$
+    SELECT ROW(CASE WHEN s.kind = 'sent' THEN substr(s.name, 2) ELSE s.name END, s.kind, s.parent, s.seq, s.value,
+               s.encrypted, coalesce(s.bytes, 0), s.started_at, s.at, s.attempts, s.signal, s.signals, s.deadline,
+               greatest(ceil(extract(epoch FROM s.deadline - p_now) * 1000), 0))::queen.step_record
+$$;
+
+-- The records of a job in the order of completion, and its steps that have children. There is no row for an unknown
+-- job.
+CREATE OR REPLACE FUNCTION queen.job_steps_v2(p_tenant uuid, p_queue text, p_id text)
+RETURNS TABLE (waits_for text, failed_step text, records queen.step_record[], fan_outs queen.fan_out[])
+LANGUAGE plpgsql STABLE SET enable_seqscan = off SET plan_cache_mode = force_generic_plan AS $$
+DECLARE
+    v_now timestamptz := queen._clock();
+BEGIN
+    RETURN QUERY
+    SELECT j.waits_for, queen._failed_step(j),
+           ARRAY(SELECT queen._step_record(s, v_now) FROM queen.job_steps s
+                 WHERE s.run_id = j.run_id AND s.name > '' AND s.kind <> 'list'
+                 ORDER BY coalesce(s.seq, 0), s.at, s.name),
+           queen._fan_outs(j.run_id)
+    FROM queen._find_job(p_tenant, p_queue, p_id) j;
+END $$;
+
+-- The step at which the latest failed attempt has failed, if its worker named one.
+CREATE OR REPLACE FUNCTION queen._failed_step(j queen.jobs) RETURNS text
+LANGUAGE sql IMMUTABLE AS $$ SELECT j.errors -> -1 ->> 'step' $$;

@@ -1,0 +1,99 @@
+-- What changes in the records of a dead job when it runs again.
+
+-- Whether the job has gone on from an entry: it has saved a step or created children since.
+CREATE OR REPLACE FUNCTION queen._is_passed(s queen.job_steps) RETURNS boolean
+LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    RETURN EXISTS (SELECT FROM queen.job_steps l
+                   WHERE l.run_id = s.run_id AND l.name <> s.name
+                     AND (l.kind IN ('step', 'failure', 'abandoned') AND (coalesce(l.seq, 0), l.at) > (coalesce(s.seq, 0), s.at)
+                          OR l.started IS NOT NULL AND l.started_at > s.at));
+END $$;
+
+-- Whether an entry of the kind `timeout` is why a job has died. A worker that names no step has reported the error type
+-- of the libraries.
+CREATE OR REPLACE FUNCTION queen._has_killed(s queen.job_steps, j queen.jobs) RETURNS boolean
+LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    RETURN coalesce(s.name = queen._failed_step(j), j.error_type = 'StepTimeoutError' AND NOT EXISTS (
+               SELECT FROM queen.job_steps l WHERE l.run_id = s.run_id AND l.kind = 'timeout' AND l.at > s.at), false)
+           AND NOT queen._is_passed(s);
+END $$;
+
+-- Makes pending again the joins that a dead job has not passed, and the wait whose timeout has killed it.
+CREATE OR REPLACE FUNCTION queen._reopen_waits(j queen.jobs) RETURNS void
+LANGUAGE plpgsql AS $$
+DECLARE
+    v_now  timestamptz := queen._clock();
+    v_step queen.job_steps;
+BEGIN
+    FOREACH v_step IN ARRAY ARRAY(
+        SELECT s FROM queen.job_steps s
+        WHERE s.run_id = j.run_id AND CASE s.kind WHEN 'children' THEN NOT queen._is_passed(s)
+                                                  WHEN 'timeout' THEN queen._has_killed(s, j) END)
+    LOOP
+        DELETE FROM queen.job_steps s WHERE s.run_id = j.run_id AND s.name = v_step.name;
+        PERFORM queen._recount_children(j.run_id, v_step.name);
+        CONTINUE WHEN v_step.deadline IS NULL;  -- schema 7 has written it; the handler reaches it again
+        v_step.kind := CASE WHEN v_step.started IS NULL THEN 'wait' ELSE 'join' END;
+        v_step.deadline := v_now + (v_step.deadline - v_step.started_at);
+        v_step.started_at := v_now;
+        v_step.seq := NULL;
+        v_step.value := 'null';
+        INSERT INTO queen.job_steps SELECT (v_step).*;
+    END LOOP;
+END $$;
+
+-- Deletes the named records of a locked job, with the signals that they have taken. The children of a step stay as jobs
+-- of their own. If the job lacks one of the names, it returns that and deletes nothing.
+CREATE OR REPLACE FUNCTION queen._forget_steps(j queen.jobs, p_names text[]) RETURNS text
+LANGUAGE plpgsql AS $$
+DECLARE
+    v_unknown text := (SELECT min(n) FROM unnest(p_names) n
+                       WHERE queen._children_created(j.run_id, n) = 0
+                         AND NOT EXISTS (SELECT FROM queen.job_steps s
+                                         WHERE s.run_id = j.run_id AND s.name IN (n, queen._signal_key(n))));
+BEGIN
+    IF v_unknown IS NULL THEN
+        DELETE FROM queen.job_steps s WHERE s.run_id = j.run_id AND s.name = ANY (p_names || ARRAY(
+            SELECT queen._signal_key(CASE WHEN k.name IS NULL THEN n ELSE k.signal END)
+            FROM unnest(p_names) n LEFT JOIN LATERAL queen._step(j.run_id, n) k ON true));
+        INSERT INTO queen.job_steps (run_id, at, encrypted, name, kind, value, list)
+        SELECT j.run_id, queen._clock(), false, n, 'list', 'null', queen._discarded_list()
+        FROM (SELECT DISTINCT unnest(p_names)) AS u (n) WHERE queen._children_created(j.run_id, n) > 0;
+        PERFORM queen._ask_for_check(j.queue_id, j.run_id, true) WHERE FOUND;
+    END IF;
+    RETURN v_unknown;
+END $$;
+
+-- The dead letters of a job's dead children, each with its queue.
+CREATE OR REPLACE FUNCTION queen.dead_children_v1(p_tenant uuid, p_queue text, p_id text)
+RETURNS TABLE (queue text, dead_letters uuid[])
+LANGUAGE plpgsql STABLE SET enable_seqscan = off SET plan_cache_mode = force_generic_plan AS $$
+BEGIN
+    RETURN QUERY
+    SELECT (SELECT q.name::text FROM queen.queues q WHERE q.id = c.queue_id), array_agg(l.id ORDER BY c.step, c.n)
+    FROM queen._find_job(p_tenant, p_queue, p_id) j,
+         LATERAL (SELECT * FROM queen.job_children c WHERE c.run_id = j.run_id AND c.outcome = 'dead' OFFSET 0) c,
+         LATERAL (SELECT queen._dead_letter_of(k) AS id FROM queen._child_job(c) k OFFSET 0) l
+    WHERE l.id IS NOT NULL GROUP BY c.queue_id;
+END $$;
+
+-- Forgets steps of a job if it is dead and can be replayed. Returns its state, its dead letter, and a name that it
+-- lacks. There is no row for an unknown job.
+CREATE OR REPLACE FUNCTION queen.forget_steps_v1(p_tenant uuid, p_queue text, p_id text, p_names text[])
+RETURNS TABLE (state text, dead_letter uuid, unknown text)
+LANGUAGE plpgsql SET enable_seqscan = off SET lock_timeout = '5s' AS $$
+DECLARE
+    v_job queen.jobs := (queen._lock_jobs(queen._queue(p_tenant, p_queue), ARRAY[p_id]))[1];
+BEGIN
+    PERFORM queen._reject_frozen(ARRAY[p_tenant]);
+    IF v_job.job_id IS NOT NULL THEN
+        state := queen._listed_state(v_job, (queen._job_status(v_job)).state);
+        dead_letter := queen._dead_letter_of(v_job);
+        IF state = 'dead' AND dead_letter IS NOT NULL THEN
+            unknown := queen._forget_steps(v_job, p_names);
+        END IF;
+        RETURN NEXT;
+    END IF;
+END $$;

@@ -1,0 +1,206 @@
+-- Waits, signals and suspension.
+--
+-- A wait is finished only for the holder of its job, or when the job resumes. The numbers of the entries are therefore
+-- the order in which the handler sees them.
+--
+-- A suspended job is a timer that is due at its first deadline, so it holds back neither a cursor nor retention. A
+-- signal or the last child makes that timer due.
+
+CREATE OR REPLACE FUNCTION queen._longest_wait() RETURNS interval
+LANGUAGE sql IMMUTABLE AS $$ SELECT interval '2160 hours' $$;
+
+-- Records the waits that a job reaches for the first time, which fixes their deadlines. If one of them is invalid, it
+-- records none, and returns the error and that wait.
+CREATE OR REPLACE FUNCTION queen._reach_waits(p_uid uuid, p_waits queen.step_wait[], OUT o_error text, OUT o_name text)
+LANGUAGE plpgsql AS $$
+DECLARE
+    v_now   timestamptz := queen._clock();
+    v_new   queen.step_wait[] := ARRAY(
+        SELECT DISTINCT ON (w.name) w FROM unnest(p_waits) w
+        WHERE (SELECT true FROM queen._step(p_uid, w.name) s WHERE s.kind <> 'attempt') IS NULL);
+    v_names bigint;
+    v_taken text[];
+BEGIN
+    IF v_new = '{}' THEN
+        RETURN;
+    END IF;
+    SELECT count(*) FILTER (WHERE s.kind <> 'sent'), coalesce(array_agg(s.signal) FILTER (WHERE s.signal > ''), '{}')
+    INTO v_names, v_taken FROM queen.job_steps s WHERE s.run_id = p_uid AND s.name > '';
+    SELECT e.error, w.name INTO o_error, o_name
+    FROM unnest(v_new) WITH ORDINALITY w, LATERAL (SELECT CASE
+        WHEN w.kind = 'join' AND queen._children_created(p_uid, w.name) = 0 THEN 'the step has no children'
+        WHEN w.kind = 'wait' AND w.signals && v_taken
+        THEN format('an earlier wait has taken the signal %s',
+                    (SELECT min(s) FROM unnest(w.signals) s WHERE s = ANY (v_taken)))
+        WHEN w.until > v_now + queen._longest_wait() THEN 'a wait can last at most 90 days'
+        ELSE queen._exceeded_limit(v_names + w.ordinality, 0) END AS error) e
+    WHERE e.error IS NOT NULL LIMIT 1;
+    IF FOUND THEN
+        RETURN;
+    END IF;
+    DELETE FROM queen.job_steps s USING unnest(v_new) w WHERE s.run_id = p_uid AND s.name = w.name COLLATE "C";
+    INSERT INTO queen.job_steps (run_id, at, encrypted, name, kind, value, started_at, deadline, parent, signals, sleeps,
+                                 started)
+    SELECT p_uid, v_now, false, w.name, CASE WHEN w.kind = 'join' THEN 'join' ELSE 'wait' END, 'null', v_now,
+           greatest(coalesce(w.until, v_now + w.wait_ms * interval '1 ms', v_now + queen._longest_wait()), v_now),
+           w.parent, CASE WHEN w.kind <> 'join' AND NOT w.signals && v_taken THEN w.signals END, w.kind = 'sleep',
+           CASE WHEN w.kind = 'join' THEN queen._children_created(p_uid, w.name) END
+    FROM unnest(v_new) w;
+END $$;
+
+-- Turns into entries those of the named waits that have their signal or their children, or whose deadline is not after
+-- p_until. They are numbered in the order of those events.
+CREATE OR REPLACE FUNCTION queen._finish_waits(p_uid uuid, p_names text[], p_until timestamptz) RETURNS void
+LANGUAGE plpgsql AS $$
+DECLARE
+    v_now  timestamptz := queen._clock();
+    v_seq  integer;
+    v_wait record;
+BEGIN
+    FOR v_wait IN
+        SELECT s.name, g.signal, g.value, g.encrypted, c.counts
+        FROM (SELECT u.name, min(u.n) AS n FROM unnest(p_names) WITH ORDINALITY AS u (name, n) GROUP BY 1) u
+        CROSS JOIN LATERAL (SELECT * FROM queen._step(p_uid, u.name) s WHERE s.kind IN ('wait', 'join') OFFSET 0) s
+        LEFT JOIN LATERAL (SELECT n AS signal, g.at, g.value, g.encrypted
+                           FROM unnest(s.signals) n,
+                                LATERAL (SELECT * FROM queen._step(p_uid, queen._signal_key(n)) OFFSET 0) g
+                           WHERE g.at <= s.deadline ORDER BY g.at LIMIT 1) g ON true
+        CROSS JOIN LATERAL (SELECT CASE WHEN s.kind = 'join' THEN queen._join_value(p_uid, s.name) END AS counts
+                            OFFSET 0) c
+        WHERE g.signal IS NOT NULL OR c.counts IS NOT NULL OR s.deadline <= p_until
+        ORDER BY coalesce(g.at, least(s.deadline, v_now)), u.n
+    LOOP
+        v_seq := coalesce(v_seq, (queen._step_totals(p_uid)).seq) + 1;
+        UPDATE queen.job_steps s SET
+            kind = CASE WHEN v_wait.signal IS NOT NULL THEN 'signal'
+                        WHEN v_wait.counts IS NOT NULL THEN 'children' ELSE 'timeout' END,
+            seq = v_seq, at = v_now, signal = v_wait.signal, encrypted = v_wait.encrypted IS TRUE,
+            value = coalesce(v_wait.value, v_wait.counts, 'null')
+        WHERE s.run_id = p_uid AND s.name = v_wait.name;
+    END LOOP;
+END $$;
+
+-- Turns a held job into a timer, and takes its message out of the cursor.
+CREATE OR REPLACE FUNCTION queen._suspend_job(
+    p_cursor queen.log_consumers, q queen.queues, p_partition text, j queen.jobs, p_run queen.log_runs,
+    w queen.step_request, p_waits queen.step_record[])
+RETURNS void
+LANGUAGE plpgsql AS $$
+DECLARE
+    v_now timestamptz := queen._clock();
+    v_key text := 'delay:' || replace(gen_random_uuid()::text, '-', '');  -- so that a purge deletes it
+BEGIN
+    INSERT INTO queen.log_timers (tenant_id, queue, timer_key, "partition", deliver_at, txn, message_id, payload,
+                                  encrypted, producer_sub, created_at, updated_at, priority, job_id, task, resumes)
+    VALUES (q.tenant_id, q.name, v_key, p_partition,
+            least(v_now + w.wait_ms * interval '1 ms', (SELECT min(s.deadline) FROM unnest(p_waits) s),
+                  v_now + queen._longest_wait()),
+            j.transaction_id, w.message_id, w.value, w.encrypted, nullif(w.producer, ''), v_now, v_now,
+            nullif(j.priority, 0), j.job_id, j.task, true);
+    UPDATE queen.jobs k SET
+        partition_id = NULL, "offset" = NULL, timer_key = v_key, outcome = NULL, finished_at = NULL, attempts = 0,
+        waits_for = coalesce((p_waits[1]).name, (SELECT s.name FROM queen.job_steps s
+                                                 WHERE s.run_id = j.run_id AND s.kind = 'attempt'
+                                                 ORDER BY s.deadline LIMIT 1), ''),
+        awaits = ARRAY(SELECT s.name FROM unnest(p_waits) s
+                       UNION ALL
+                       SELECT queen._signal_key(n) FROM unnest(p_waits) s, unnest(s.signals) n),
+        started_at = least(k.started_at, p_run.first_at),
+        earlier_attempts = coalesce(k.earlier_attempts, 0) + p_run.attempts - 1,
+        earlier_failures = coalesce(k.earlier_failures, 0) + p_run.failures
+    WHERE k.queue_id = j.queue_id AND k.job_id = j.job_id;
+    PERFORM queen._leave_message(p_cursor, j."offset");
+    -- The last child may be finishing now, and its check would find the job still running.
+    PERFORM queen._ask_for_check(j.queue_id, j.run_id, false) FROM unnest(p_waits) s WHERE s.kind = 'join' LIMIT 1;
+END $$;
+
+-- _apply_step_request for the kinds await, suspend and wait.
+CREATE OR REPLACE FUNCTION queen._await(
+    p_cursor queen.log_consumers, q queen.queues, p_partition text, j queen.jobs, p_run queen.log_runs,
+    w queen.step_request, OUT o_status text, OUT o_error text, OUT o_name text, OUT o_records queen.step_record[])
+LANGUAGE plpgsql AS $$
+DECLARE
+    v_now   timestamptz := queen._clock();
+    v_names text[];
+BEGIN
+    j := queen._with_run(j);
+    IF w.kind = 'wait' THEN
+        w.waits := ARRAY[ROW(w.name, CASE WHEN queen._children_created(j.run_id, w.name) > 0 THEN 'join' ELSE 'sleep' END,
+                             NULL, ARRAY[w.name], w.wait_ms, NULL)::queen.step_wait];
+    END IF;
+    SELECT * INTO o_error, o_name FROM queen._reach_waits(j.run_id, w.waits);
+    IF o_error IS NULL THEN
+        v_names := ARRAY(SELECT n.name FROM unnest(w.waits) n);
+        PERFORM queen._finish_waits(j.run_id, v_names, CASE WHEN w.kind <> 'wait' THEN queen._clock() END);
+        o_records := ARRAY(SELECT queen._step_record(s.s, v_now)
+                           FROM (SELECT u.name, min(u.n) AS n FROM unnest(v_names) WITH ORDINALITY AS u (name, n)
+                                 GROUP BY 1) u,
+                                LATERAL (SELECT s FROM queen._step(j.run_id, u.name) s OFFSET 0) s
+                           ORDER BY coalesce((s.s).seq, 0), u.n);
+        IF w.kind = 'await' OR EXISTS (SELECT FROM unnest(o_records) s WHERE queen._is_entry(s.kind)) THEN
+            o_status := CASE WHEN w.kind = 'wait' THEN 'ready' ELSE 'saved' END;
+            RETURN;
+        ELSIF p_cursor.shared AND q.ordering = 'none' THEN
+            PERFORM queen._suspend_job(p_cursor, q, p_partition, j, p_run, w, o_records);
+            o_status := 'suspended';
+            RETURN;
+        END IF;
+        o_error := 'waiting needs a queue with ordering none';
+    END IF;
+    o_status := 'rejected';
+END $$;
+
+-- Finishes the waits of a suspended job whose timer fires.
+CREATE OR REPLACE FUNCTION queen._resume_job(j queen.jobs) RETURNS void
+LANGUAGE plpgsql AS $$
+BEGIN
+    IF j.awaits IS NULL THEN  -- schema 7 has suspended it, and kept the deadline only in the timer
+        PERFORM queen._reach_waits(j.run_id, ARRAY[ROW(
+            j.waits_for, CASE WHEN c.joins THEN 'join' ELSE 'sleep' END, NULL, ARRAY[j.waits_for],
+            CASE WHEN NOT c.joins THEN 0 END, NULL)::queen.step_wait])
+        FROM (SELECT queen._children_created(j.run_id, j.waits_for) > 0) AS c (joins);
+    END IF;
+    PERFORM queen._finish_waits(j.run_id, coalesce(j.awaits, ARRAY[j.waits_for]), queen._clock());
+END $$;
+
+-- Whether a suspended job waits for a name or for the key of a signal.
+CREATE OR REPLACE FUNCTION queen._is_awaited(j queen.jobs, p_key text) RETURNS boolean
+LANGUAGE sql IMMUTABLE AS $$
+    SELECT (p_key = ANY (coalesce(j.awaits, ARRAY[j.waits_for, queen._signal_key(j.waits_for)]))) IS TRUE
+$$;
+
+-- Stores a signal, unless it exists or has come too late. There is no row for an unknown job. With `error`, nothing
+-- was written.
+CREATE OR REPLACE FUNCTION queen.signal_job_v1(
+    p_tenant uuid, p_queue text, p_id text, p_name text, p_value bytea, p_encrypted boolean)
+RETURNS TABLE (stored boolean, error text)
+LANGUAGE plpgsql SET enable_seqscan = off SET lock_timeout = '5s' AS $$
+DECLARE
+    v_queue queen.queues := queen._queue(p_tenant, p_queue);
+    v_job   queen.jobs := (queen._lock_jobs(v_queue, ARRAY[p_id]))[1];
+    v_state text := (queen._job_status(v_job)).state;
+    v_key   text := queen._signal_key(p_name);
+BEGIN
+    PERFORM queen._reject_frozen(ARRAY[p_tenant]);
+    IF v_job.job_id IS NULL THEN
+        RETURN;
+    END IF;
+    stored := NOT EXISTS (SELECT FROM queen._step(v_job.run_id, v_key)) AND (
+        NOT EXISTS (SELECT FROM queen._step(v_job.run_id, p_name) s
+                    WHERE s.kind = 'timeout' AND NOT (v_state = 'dead' AND queen._has_killed(s, v_job)))
+        OR EXISTS (SELECT FROM queen.job_steps s
+                   WHERE s.run_id = v_job.run_id AND s.kind = 'wait' AND p_name = ANY (s.signals)));
+    error := CASE WHEN NOT stored THEN NULL
+                  WHEN NOT queen._is_unfinished(v_state) AND v_state <> 'dead'
+                  THEN format('a job that is %s cannot get a signal', v_state)
+                  WHEN queen._children_created(v_job.run_id, p_name) > 0 THEN 'this step waits for children'
+                  WHEN (queen._step_totals(v_job.run_id)).signals >= 1000 THEN 'a job can have at most 1000 signals'
+                  ELSE queen._plaintext_error(v_queue, p_encrypted) END;
+    stored := stored AND error IS NULL;
+    IF stored THEN
+        v_job := queen._with_run(v_job);
+        INSERT INTO queen.job_steps VALUES (v_job.run_id, queen._clock(), p_encrypted, v_key, 'sent', p_value);
+        PERFORM queen._make_due(v_job.queue_id, v_job.timer_key) WHERE queen._is_awaited(v_job, v_key);
+    END IF;
+    RETURN NEXT;
+END $$;
