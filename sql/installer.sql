@@ -79,9 +79,10 @@ BEGIN
     PERFORM queen._grant_new_objects(v_known);
 END $$;
 
--- Replaces the functions with those that p_sql defines. Drops other signatures of the same names,
--- which would make calls ambiguous, and the functions that only the previous revision had. Functions
--- that an operator added under other names stay.
+-- Replaces the functions with those that p_sql defines. Other signatures of the same names, and the
+-- functions that only the previous revision had, are retired: a statement that is running may still
+-- call them. One that would make calls ambiguous is dropped at once. Functions that an operator added
+-- under other names stay.
 --
 -- Bodies are not checked here, so their order does not matter. The tests check them.
 CREATE OR REPLACE FUNCTION queen._install_functions(p_revision bigint, p_checksum text, p_sql text)
@@ -105,8 +106,16 @@ BEGIN
             EXECUTE v_definition;
         END;
     END LOOP;
-    PERFORM queen._drop_old_functions(
-        v_names || (SELECT r.names FROM queen.function_revision r), v_old);
+    PERFORM queen._drop_old_functions(ARRAY(
+        SELECT p.proname::text FROM pg_proc p WHERE p.pronamespace = 'queen'::regnamespace AND p.proname = ANY (v_names)
+        GROUP BY 1 HAVING max(p.pronargdefaults) > 0 OR count(*) > count(DISTINCT p.pronargs)), v_old);
+    FOR v_definition IN
+        SELECT format('COMMENT ON FUNCTION %s IS %L', p.oid::regprocedure, 'retired ' || p.xmin) FROM pg_proc p
+        WHERE p.pronamespace = 'queen'::regnamespace AND p.oid || '/' || p.xmin = ANY (v_old)
+          AND p.proname = ANY (v_names || (SELECT r.names FROM queen.function_revision r))
+    LOOP
+        EXECUTE v_definition;
+    END LOOP;
     PERFORM queen._grant_new_objects(v_known);
     DELETE FROM queen.function_revision;
     INSERT INTO queen.function_revision
@@ -124,6 +133,24 @@ BEGIN
                         AND p.oid || '/' || p.xmin = ANY (p_old) LOOP
         EXECUTE format('DROP FUNCTION %s', v_function);
     END LOOP;
+END $$;
+
+-- Drops the retired functions, once the statements that were running have ended or five seconds have passed.
+CREATE OR REPLACE FUNCTION queen._drop_retired_functions() RETURNS void
+LANGUAGE plpgsql SET quote_all_identifiers = off AS $$
+DECLARE
+    v_retired record;
+BEGIN
+    SELECT array_agg(p.proname::text) AS names, array_agg(p.oid || '/' || p.xmin) AS versions INTO v_retired
+    FROM pg_proc p
+    WHERE p.pronamespace = 'queen'::regnamespace AND obj_description(p.oid, 'pg_proc') = 'retired ' || p.xmin;
+    WHILE v_retired.names IS NOT NULL AND clock_timestamp() < now() + interval '5 s' AND EXISTS (
+              SELECT FROM pg_stat_activity a
+              WHERE a.datname = current_database() AND a.pid <> pg_backend_pid() AND a.backend_type = 'client backend'
+                AND a.state = 'active' AND a.query_start < now()) LOOP
+        PERFORM pg_sleep(0.02), pg_stat_clear_snapshot();
+    END LOOP;
+    PERFORM queen._drop_old_functions(v_retired.names, v_retired.versions);
 END $$;
 
 -- Drops what an interrupted CREATE INDEX CONCURRENTLY left behind, so that it is built again.

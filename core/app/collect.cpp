@@ -186,11 +186,14 @@ void collect_cluster(Page& page, const broker::ClusterMetrics& figures) {
         page.add(m::kClusterAcks, {kCluster, result}, count(std::string(kAckName).append(result)));
     }
     page.add(m::kClusterDbErrors, {kCluster}, count(kDbErrorsName));
-    for (const auto& [queue, reason, task, error_type] : figures.conditions) {
-        page.add(m::kQueueCondition, {queue, reason}, 1);
+    for (const auto& [queue, reason, task, error_type, tenant] : figures.conditions) {
+        page.add(m::kQueueCondition, {queue, reason, tenant, reason == "failing" ? "" : std::string_view(task)}, 1);
         if (reason == "failing") {
             page.add(m::kTaskFailing, {queue, task, error_type}, 1);
         }
+    }
+    for (const auto& [state, workers] : figures.workers) {
+        page.add(m::kWorkers, {state}, number(workers));
     }
     if (!figures.age) {
         return; // nobody has made statistics yet: zeros would say that there is nothing

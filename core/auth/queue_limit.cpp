@@ -1,6 +1,7 @@
 #include "auth/queue_limit.hpp"
 
 #include "base/json/json.hpp"
+#include "model/names.hpp"
 #include "settings/routes.hpp"
 
 #include <algorithm>
@@ -8,8 +9,10 @@
 namespace queen::auth {
 
 bool QueueLimit::allows(std::string_view queue) const noexcept {
-    return !patterns || std::ranges::any_of(*patterns, [queue](const std::string& pattern) {
-        return settings::matches_pattern(pattern, queue);
+    const std::string_view owner =
+        queue.substr(0, queue.size() - (queue.ends_with(kNoticeSuffix) ? kNoticeSuffix.size() : 0));
+    return !patterns || std::ranges::any_of(*patterns, [owner](const std::string& pattern) {
+        return settings::matches_pattern(pattern, owner);
     });
 }
 

@@ -11,6 +11,7 @@ namespace queen::auth {
 /// The queues that a token or an SQS key may use.
 struct QueueLimit {
     bool limited() const noexcept { return patterns.has_value(); }
+    /// A queue for failure notices has the rights of its queue.
     bool allows(std::string_view queue) const noexcept;
     /// @errors forbidden
     Result<void> check(std::string_view queue) const;

@@ -92,6 +92,7 @@ queen_library(broker
     jobs/checks.cpp
     jobs/children.cpp
     jobs/many_jobs.cpp
+    jobs/notices.cpp
     jobs/repair.cpp
     jobs/steps.cpp
     maintenance/lease_purge.cpp
@@ -106,6 +107,7 @@ queen_library(broker
     messages/page_cursor.cpp
     messages/stored_message.cpp
     queues/consumer_search.cpp
+    queues/limits.cpp
     queues/moves.cpp
     queues/operations.cpp
     queues/queue_records.cpp
@@ -119,6 +121,7 @@ queen_library(broker
     tenants/tenants.cpp
     timers/owners.cpp
     traces/traces.cpp
+    workers/reports.cpp
   DEPENDS queen::store queen::spool queen::model queen::metrics queen::plugin_api
   PRIVATE_DEPENDS queen::settings)
 queen_unit(queen_broker consume ack candidates claims cluster/parking.cpp pop segment_cache.cpp segments.cpp)

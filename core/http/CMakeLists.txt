@@ -59,6 +59,7 @@ queen_library(http
     admin/dlq_handler.cpp
     admin/groups_handler.cpp
     admin/groups_reader.cpp
+    admin/limits_handler.cpp
     admin/many_jobs_handler.cpp
     admin/messages_handler.cpp
     admin/resources_handler.cpp
@@ -68,6 +69,7 @@ queen_library(http
     admin/steps_handler.cpp
     admin/steps_reader.cpp
     admin/steps_writer.cpp
+    admin/workers_handler.cpp
     analytics/analytics_handler.cpp
     system/console_handler.cpp
     system/health_handler.cpp

@@ -63,6 +63,7 @@ constexpr std::array kAll{
     &kGroupAge,
     &kTaskFailing,
     &kQueueCondition,
+    &kWorkers,
     &kStatisticsAge,
     &kPopMaintenance,
     &kPushMaintenance,

@@ -13,7 +13,7 @@ enum class Kind : std::uint8_t { counter, gauge, histogram };
 struct Family {
     std::string_view name;
     Kind kind = Kind::gauge;
-    std::string_view labels; ///< their names, blanks between
+    std::string_view labels; ///< their names; one that ends with `?` is left out if empty
     std::string_view help;   ///< one line, ASCII without backslash
 };
 
@@ -133,11 +133,13 @@ inline constexpr Family kDeadLettersByQueue{"queen_dlq_depth_by_queue", Kind::ga
 inline constexpr Family kGroupLag{"queen_group_lag_messages", Kind::gauge, "queue group",
     "Messages that the consumer group has not acknowledged, including leased messages."};
 inline constexpr Family kGroupAge{"queen_group_lag_seconds", Kind::gauge, "queue group",
-    "Age of the consumer group's oldest unacknowledged message, or 0 if there is none."};
+    "How long a message has waited for the consumer group, unless it is leased or limited."};
 inline constexpr Family kTaskFailing{"queen_task_failing", Kind::gauge, "queue task error_type",
     "1 for the task that gives its queue the condition failing, with its most common error type."};
-inline constexpr Family kQueueCondition{"queen_queue_condition", Kind::gauge, "queue reason",
+inline constexpr Family kQueueCondition{"queen_queue_condition", Kind::gauge, "queue reason tenant? task?",
     "1 while messages of the queue wait, are rejected or are lost for this reason."};
+inline constexpr Family kWorkers{"queen_workers", Kind::gauge, "state",
+    "The libraries' workers that are live, lost or stopped."};
 inline constexpr Family kStatisticsAge{"queen_statistics_age_seconds", Kind::gauge, "",
     "Age of the statistics behind the dead letter and consumer group lag metrics."};
 inline constexpr Family kPopMaintenance{"queen_pop_maintenance_mode_enabled", Kind::gauge, "",

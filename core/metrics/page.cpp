@@ -75,7 +75,9 @@ struct Page::Model {
         for (std::size_t i = 0; i < names.size(); ++i) {
             // No label value of ours holds this byte; one that did could only hide a series.
             key.append(1, '\0').append(values[i]);
-            metric.label.push_back({std::string(names[i]), std::string(values[i])});
+            if (!names[i].ends_with('?') || !values[i].empty()) {
+                metric.label.push_back({std::string(names[i].substr(0, names[i].find('?'))), std::string(values[i])});
+            }
         }
         if (!series.insert(std::move(key)).second) {
             return nullptr;

@@ -11,11 +11,11 @@ namespace queen::metrics {
 
 /// Something that happened to a queue, and that only the broker can know.
 struct QueueEvent {
-    enum class Kind { polled, throttled, rejected, undecryptable, corrupt, dropped };
+    enum class Kind { polled, throttled, rejected, undecryptable, corrupt, dropped, unknown_task };
 
     std::string tenant, queue;
     Kind kind;
-    std::string group{}; ///< empty: it concerns the whole queue
+    std::string group{}; ///< or the unknown task; empty: it concerns the whole queue
 
     friend auto operator<=>(const QueueEvent&, const QueueEvent&) = default;
 };

@@ -11,6 +11,8 @@ namespace queen {
 inline constexpr std::string_view kQueueModeGroup = "__QUEUE_MODE__"; ///< group of the group-less
 inline constexpr std::string_view kDefaultPartition = "Default";
 inline constexpr std::string_view kDefaultTenant = "00000000-0000-0000-0000-000000000001";
+/// Follows the name of a queue in that of the queue for its failure notices.
+inline constexpr std::string_view kNoticeSuffix = "$failures";
 inline constexpr char kKeySeparator = '\x1f'; ///< between tenant and queue in every key in memory
 inline constexpr std::size_t kMaxNameBytes = 255;
 inline constexpr std::size_t kMaxNamesBytes = 447; ///< tenant + queue + max(group, partition)

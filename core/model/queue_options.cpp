@@ -83,6 +83,12 @@ constexpr auto kOptions = std::to_array<QueueOption>({
     {.name = "jobRetentionSeconds", .unit = "s", .fallback = 86'400, .min = 1,
      .kept_by_replace = true},
     {.name = "deadLetterRetentionSeconds", .unit = "s", .kept_by_replace = true},
+    {.name = "maxRunning", .max = 10'000, .kept_by_replace = true},
+    {.name = "rate", .type = text, .max = 255, .kept_by_replace = true},
+    {.name = "rateBurst", .max = 10'000, .kept_by_replace = true},
+    {.name = "partitionRate", .type = text, .max = 255, .kept_by_replace = true},
+    {.name = "partitionRateBurst", .max = 10'000, .kept_by_replace = true},
+    {.name = "keyed", .type = boolean, .kept_by_replace = true},
 });
 // clang-format on
 

@@ -345,6 +345,24 @@ void CandidateAdapter::prioritized(const plugin::Queue& queue, std::string_view 
     instance_->guard().run(Call::prioritized, call, 0, kSortingCost * partitions.size());
 }
 
+void CandidateAdapter::report_running(const plugin::Scope& scope,
+                                      std::span<const plugin::Running> partitions) {
+    if (instance_->table().running == nullptr || !wants_backlog() || instance_->guard().paused()) {
+        return;
+    }
+    const queen_scope c_scope = to_c(scope);
+    const auto call = [&] {
+        std::vector<queen_running> converted;
+        converted.reserve(partitions.size());
+        for (const plugin::Running& one : partitions) {
+            converted.push_back({to_c(one.partition_id), one.jobs, one.finished});
+        }
+        return instance_->table().running(instance_->self(), &c_scope, converted.data(),
+                                          converted.size());
+    };
+    instance_->guard().run(Call::running, call, 0, kSortingCost * partitions.size());
+}
+
 void CandidateAdapter::released(const plugin::Queue& queue, std::string_view group,
                                 const Uuid& partition_id, bool covered) {
     if (instance_->table().released == nullptr || instance_->guard().paused()) {

@@ -76,6 +76,8 @@ std::string_view to_string(Call call) noexcept {
         return "withheld_until";
     case Call::prioritized:
         return "prioritized";
+    case Call::running:
+        return "running";
     case Call::tick:
         return "tick";
     case Call::stats:

@@ -82,8 +82,9 @@ enum class Call {
     answered,
     missed,
     prioritized,
+    running,
 };
-inline constexpr std::size_t kCalls = 20;
+inline constexpr std::size_t kCalls = 21;
 std::string_view to_string(Call call) noexcept;
 
 struct GuardLimits {

@@ -233,6 +233,9 @@ ApiResult<void> Queue::set_attributes(const StringMap& changes) {
 }
 
 ApiResult<void> Queue::set_attribute(const std::string& attribute_name, std::string value) {
+    if (attribute_name == "FifoQueue" && !is_fifo() && (value == "false" || value == "False")) {
+        return {};
+    }
     const Attribute* spec = find_attribute(attribute_name);
     if (spec == nullptr || (spec->fifo_only && !is_fifo())) {
         const bool explained =

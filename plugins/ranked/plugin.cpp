@@ -7,7 +7,7 @@ using namespace std::chrono_literals;
 
 constexpr queen_option kOptions[] = {
     plugin::text("order", {.fallback = "oldest"},
-                 "Which partition goes first: oldest, backlog or fair."),
+                 "Which partition goes first: oldest, backlog, fair or running."),
     plugin::text("separator", {.fallback = "-"},
                  "Ends the prefix of a partition name. If empty, the whole name is the prefix."),
     plugin::boolean("strict_shares", {.fallback = "false"},

@@ -19,6 +19,9 @@ Ranked::Ranked(const Options& options, plugin::CandidateHost& host, const Clock&
 
 double Ranked::rank(const plugin::PendingPartition& partition) const {
     // Equal ranks are served oldest first.
+    if (order_ == Order::running) {
+        return static_cast<double>(partition.running);
+    }
     return order_ == Order::backlog ? -static_cast<double>(partition.backlog.messages) : 0;
 }
 
@@ -45,8 +48,11 @@ Ranked::Order Ranked::parse_order(const std::string& name) {
     if (name == "fair") {
         return Order::fair;
     }
+    if (name == "running") {
+        return Order::running;
+    }
     throw ConfigError("order",
-                      '"' + name + "\" is not a valid order; allowed: oldest, backlog or fair");
+                      '"' + name + "\" is not a valid order; allowed: oldest, backlog, fair or running");
 }
 
 void Ranked::add_weight(const std::string& item) {

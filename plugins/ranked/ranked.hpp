@@ -24,9 +24,10 @@ public:
     double rank(const plugin::PendingPartition& partition) const override;
     plugin::Share share(const plugin::Scope&, std::string_view partition) const override;
     bool priorities_span_shares() const noexcept override { return !strict_shares_; }
+    bool evens_running_jobs() const noexcept override { return order_ == Order::running; }
 
 private:
-    enum class Order { oldest, backlog, fair };
+    enum class Order { oldest, backlog, fair, running };
     static Order parse_order(const std::string& name);
     void add_weight(const std::string& item);
     std::string_view prefix_of(std::string_view partition) const;

@@ -31,7 +31,7 @@ END $$;
 CREATE OR REPLACE FUNCTION queen.job_steps_v1(p_tenant uuid, p_queue text, p_id text)
 RETURNS TABLE (item jsonb, value bytea, encrypted boolean)
 LANGUAGE sql STABLE AS $$
-    SELECT o.item, o.value, o.encrypted FROM queen.job_steps_v2(p_tenant, p_queue, p_id) j, LATERAL (
+    SELECT o.item, o.value, o.encrypted FROM queen.job_steps_v2(p_tenant, p_queue, p_id, NULL) j, LATERAL (
         SELECT '-infinity', jsonb_build_object('waitsFor', j.waits_for, 'children', coalesce(j.fan_outs, '{}'))
                || CASE WHEN EXISTS (SELECT FROM unnest(j.records) s WHERE s.kind IN ('failure', 'abandoned'))
                        THEN '{"status": "lost"}' ELSE '{}' END::jsonb, NULL, false

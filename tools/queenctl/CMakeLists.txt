@@ -15,6 +15,8 @@ add_library(queen_ctl STATIC
   freeze_commands.cpp
   job_commands.cpp
   many_jobs_commands.cpp
+  operator_commands.cpp
+  safeguards.cpp
   selection.cpp
   why_command.cpp
   json_text.cpp

@@ -90,6 +90,15 @@ Result<Exit> timers_get(Session& session);
 Result<Exit> timers_list(Session& session);
 Result<Exit> timers_count(Session& session);
 Result<Exit> timers_switch(Session& session);
+Result<Exit> workers(Session& session);
+Result<Exit> schedules(Session& session);
+Result<Exit> schedule_run(Session& session);
+Result<Exit> schedule_pause(Session& session);
+Result<Exit> schedule_resume(Session& session);
+Result<Exit> limits(Session& session);
+Result<Exit> limits_set(Session& session);
+Result<Exit> limits_unset(Session& session);
+Result<Exit> limits_unthrottle(Session& session);
 Result<Exit> configure(Session& session);
 Result<Exit> delete_queue(Session& session);
 Result<Exit> health(Session& session);
@@ -108,7 +117,7 @@ Result<Exit> plugin_test(Session& session);
 Result<Exit> plugin_inspect(Session& session);
 Result<Exit> plugin_list(Session& session);
 
-extern const std::span<const Flag> kBackupFlags, kRestoreFlags, kDoctorFlags, kCompactFlags;
+extern const std::span<const Flag> kBackupFlags, kRestoreFlags, kDoctorFlags, kCompactFlags, kLimitsFlags, kLimitsSetFlags;
 extern const std::span<const Flag> kLeaseFlags, kDlqAddFlags, kJobFlags, kJobRetryFlags, kJobsFlags,
     kRetryingFlags, kTaskStatsFlags, kFreezeFlags, kDlqReplayAllFlags;
 extern const std::span<const Flag> kPushFlags, kPopFlags, kAckFlags, kConfigureFlags, kPageFlags,
@@ -116,6 +125,8 @@ extern const std::span<const Flag> kPushFlags, kPopFlags, kAckFlags, kConfigureF
     kMessagesFlags, kTailFlags, kDlqListFlags, kDlqReplayFlags, kDlqDeleteFlags, kDlqPurgeFlags,
     kScheduleFlags, kCancelFlags, kTimersFlags, kPluginNewFlags, kPluginTestFlags;
 
+/// How a timer recurs; "" if it fires once.
+std::string recurrence_of(json::Value timer);
 /// The page of a queue's partitions that --limit and --after ask for.
 /// @errors invalid_argument
 Result<Query> page_of(const Arguments& arguments);

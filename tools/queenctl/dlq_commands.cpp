@@ -1,3 +1,4 @@
+#include "queenctl/safeguards.hpp"
 #include "queenctl/command.hpp"
 #include "queenctl/json_text.hpp"
 #include "queenctl/message_cells.hpp"
@@ -29,7 +30,7 @@ constexpr std::array kReplay{
     kToGroup,
 };
 constexpr std::array kReplayAll{kGroupFilter, kPartitionFilter, kTaskFilter, kErrorTypeFilter,
-                                kErrorFilter, kFailedFrom,      kFailedTo,   kToGroup};
+                                kErrorFilter, kFailedFrom,      kFailedTo,   kToGroup, kYes};
 constexpr std::array kDlqDeleteOptions{
     Flag{"offset", "N", "Offset of the message, if several have the transaction id."},
 };
@@ -93,11 +94,17 @@ Result<Exit> dlq_list(Session& session) {
     if (!arguments.words().empty()) {
         query.emplace_back("queue", arguments.words()[0]);
     }
-    const auto reply = ask(session, "GET", "/api/v1/dlq", query);
+    auto reply = ask_quietly(session, "GET", "/api/v1/dlq", query);
+    while (reply && reply->document.root()["messages"].size() == 0 && !reply->document.root()["pagination"]["next"].string().empty()) {
+        std::erase_if(query, [](const auto& field) { return field.first == "after"; });
+        query.emplace_back("after", reply->document.root()["pagination"]["next"].string());
+        reply = ask_quietly(session, "GET", "/api/v1/dlq", query);
+    }
     if (!reply) {
         return fail(reply.error());
     }
     if (session.json()) {
+        session.terminal.out << reply->body << "\n";
         return Exit::ok;
     }
     const json::Value root = reply->document.root();
@@ -189,7 +196,7 @@ Result<Exit> dlq_purge(Session& session) {
 }
 
 Result<Exit> dlq_replay_all(Session& session) {
-    return session.arguments.expect(1, 1, "QUEUE").and_then([&] {
+    return session.arguments.expect(1, 1, "QUEUE").and_then([&] { return confirm_despite_hooks(session, session.arguments.words()[0]); }).and_then([&] {
         return run_bulk(session, {"/api/v1/dlq/replay",
                                   "replayed",
                                   "dead letters replayed",

@@ -1,3 +1,5 @@
+#include "model/names.hpp"
+#include "queenctl/safeguards.hpp"
 #include "queenctl/command.hpp"
 #include "queenctl/json_text.hpp"
 #include "queenctl/text_table.hpp"
@@ -24,6 +26,7 @@ constexpr std::array kSeek{
 constexpr std::array kGroupDeleteFlags{
     Flag{"keep-subscription", "",
          "Delete only the cursors. The group restarts at its original starting point."},
+    kYes,
 };
 
 constexpr std::int64_t kMostLagging = 10'000;
@@ -241,6 +244,11 @@ Result<Exit> delete_group(Session& session) {
     const Arguments& arguments = session.arguments;
     if (auto words = arguments.expect(1, 2, "GROUP [QUEUE]"); !words) {
         return fail(words.error());
+    }
+    if (arguments.words()[0] == kQueueModeGroup) {
+        if (const auto confirmed = warn_and_confirm(session, "this group is how workers consume, so every stored job will run again"); !confirmed) {
+            return fail(confirmed.error());
+        }
     }
     std::string path = group_path(arguments.words()[0]);
     if (arguments.words().size() > 1) {

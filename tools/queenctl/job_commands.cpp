@@ -1,4 +1,5 @@
 // Commands for single tracked jobs.
+#include "queenctl/safeguards.hpp"
 #include "queenctl/command.hpp"
 #include "queenctl/json_text.hpp"
 #include "queenctl/selection.hpp"
@@ -16,7 +17,7 @@ constexpr std::array kJobOptions{
 
 constexpr std::array kJobRetryOptions{
     Flag{"forget", "STEPS", "Forget these steps of a dead job first, separated by commas."},
-    Flag{"children", "", "Retry the dead children of a dead job too."}};
+    Flag{"children", "", "Retry the dead children of a dead job too."}, kYes};
 
 Result<std::string> job_path(const Session& session) {
     return session.arguments.expect(2, 2, "QUEUE or ID").map([&] {
@@ -68,6 +69,9 @@ void print_job(Session& session, const Reply& reply) {
         if (!job[name].is(json::Kind::null) && !job[name].is(json::Kind::missing)) {
             table.add({name, to_plain(job[name])});
         }
+    }
+    if (const json::Value worker = job["worker"]; worker.is(json::Kind::object)) {
+        table.add({"worker", to_plain(worker["app"]) + " on " + to_plain(worker["host"]) + ", pid " + to_plain(worker["pid"]) + ", " + to_plain(worker["state"])});
     }
     if (job["state"].string() == "cancelled" && job["held"].boolean() == true) {
         table.add({"held", "a worker has it, and may still complete it"});
@@ -133,6 +137,12 @@ Result<Exit> cancel_job(Session& session) {
 }
 
 Result<Exit> retry_job(Session& session) {
+    const auto job = job_path(session).and_then([&](const std::string& path) { return ask_quietly(session, "GET", path); });
+    if (job && job->document.root()["hookRan"].boolean() == true) {
+        if (const auto confirmed = warn_and_confirm(session, "the job's failure hook has already run"); !confirmed) {
+            return fail(confirmed.error());
+        }
+    }
     std::string body;
     if (session.arguments.has("forget") || session.arguments.has("children")) {
         json::Writer out(body);

@@ -80,4 +80,12 @@ bool is_json(std::string_view text) {
     return json::check(text).has_value();
 }
 
+std::vector<std::string> cells_of(json::Value row, std::initializer_list<std::string_view> names) {
+    std::vector<std::string> cells;
+    for (const std::string_view name : names) {
+        cells.push_back(to_plain(row[name]));
+    }
+    return cells;
+}
+
 } // namespace queen::ctl

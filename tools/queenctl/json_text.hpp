@@ -2,6 +2,7 @@
 #include "base/json/json.hpp"
 
 #include <string>
+#include <vector>
 #include <string_view>
 
 namespace queen::ctl {
@@ -20,5 +21,7 @@ json::Value at_path(json::Value value, std::string_view path);
 
 /// Whether the text is one JSON document.
 bool is_json(std::string_view text);
+/// to_plain() of some members.
+std::vector<std::string> cells_of(json::Value row, std::initializer_list<std::string_view> names);
 
 } // namespace queen::ctl

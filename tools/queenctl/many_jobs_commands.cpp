@@ -1,4 +1,5 @@
 // Commands that list or change many jobs or retrying messages, and that report on tasks.
+#include "queenctl/safeguards.hpp"
 #include "queenctl/json_text.hpp"
 #include "queenctl/selection.hpp"
 #include "queenctl/text_table.hpp"
@@ -26,6 +27,7 @@ constexpr std::array kJobsOptions{
     Flag{"cancel", "", "Cancel those that are unfinished."},
     Flag{"retry", "", "Run the scheduled, retrying and dead ones now."},
     Flag{"delete", "", "Forget the finished ones, and delete their dead letters."},
+    kYes,
 };
 constexpr std::array kRetryingOptions{
     kTaskFilter,
@@ -53,14 +55,6 @@ void print_rows(Session& session, json::Value rows, std::vector<TextTable::Colum
     } else {
         table.print(session.terminal.out);
     }
-}
-
-std::vector<std::string> cells_of(json::Value row, std::initializer_list<std::string_view> names) {
-    std::vector<std::string> cells;
-    for (const std::string_view name : names) {
-        cells.push_back(to_plain(row[name]));
-    }
-    return cells;
 }
 
 void print_jobs(Session& session, json::Value page) {
@@ -145,6 +139,20 @@ Result<Exit> show_report(Session& session, const std::string& path, const Query&
     });
 }
 
+Result<void> confirm_retry(Session& session, const std::string& path) {
+    const std::string state = session.arguments.text("state");
+    Query query = selection_of(session.arguments);
+    query.insert(query.end(), {{"state", "scheduled"}, {"limit", "1"}});
+    if (state.empty() && ask_quietly(session, "GET", path, query)
+                             .map([](const Reply& page) { return page.document.root()["jobs"].size() > 0; })
+                             .value_or(false)) {
+        if (auto confirmed = warn_and_confirm(session, "without --state, this also runs scheduled jobs before their time"); !confirmed) {
+            return confirmed;
+        }
+    }
+    return state.empty() || state == "dead" ? confirm_despite_hooks(session, session.arguments.words()[0]) : Result<void>();
+}
+
 std::string queue_path(const Session& session, std::string_view rest) {
     return "/api/v1/resources/queues" + segment(session.arguments.words()[0]) + std::string(rest);
 }
@@ -163,6 +171,9 @@ Result<Exit> jobs(Session& session) {
         return fail(*error);
     }
     const std::string path = "/api/v1/jobs" + segment(arguments.words()[0]);
+    if (const auto confirmed = arguments.has("retry") ? confirm_retry(session, path) : Result<void>(); !confirmed) {
+        return fail(confirmed.error());
+    }
     for (const auto& [action, label] : {std::pair{"cancel", "jobs cancelled"},
                                         {"retry", "jobs that are due now"},
                                         {"delete", "jobs deleted"}}) {

@@ -152,8 +152,9 @@ Exit run(std::span<const std::string> words, Terminal& terminal) {
         terminal.out << "queenctl " << app::version() << "\n";
         return Exit::ok;
     }
-    if (!rest.empty() && rest.front() == "help") {
-        rest.erase(rest.begin());
+    std::vector<std::string> probe = rest;
+    if (std::string first; take_command(probe, first) == nullptr && first == "help") {
+        rest.erase(rest.begin(), std::ranges::find(rest, "help") + 1);
         return help(std::move(rest), terminal);
     }
     const auto end = std::find(rest.begin(), rest.end(), "--");

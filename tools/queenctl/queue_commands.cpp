@@ -1,13 +1,12 @@
 #include "base/text/text_input.hpp"
 #include "model/queue_options.hpp"
+#include "queenctl/safeguards.hpp"
 #include "queenctl/command.hpp"
 #include "queenctl/json_text.hpp"
 #include "queenctl/option_report.hpp"
 #include "queenctl/text_table.hpp"
 #include "settings/values.hpp"
 
-#include <Poco/String.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <array>
@@ -100,15 +99,7 @@ Result<void> confirm_resets(Session& session, const std::set<std::string>& given
     } else {
         return {}; // a new queue, or an error that configure reports too
     }
-    if (session.arguments.has("yes") || !terminal.err_is_terminal || ::isatty(terminal.in) == 0) {
-        return {};
-    }
-    terminal.err << "Continue? [y/N] " << std::flush;
-    const auto reply = Poco::toLower(Poco::trim(read_chunk(terminal.in).value_or("")));
-    if (reply != "y" && reply != "yes") {
-        return fail(Errc::conflict, "cancelled; nothing was changed");
-    }
-    return {};
+    return confirm(session);
 }
 
 } // namespace

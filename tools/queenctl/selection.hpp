@@ -31,7 +31,7 @@ struct BulkCommand {
 /// @return Exit::failed if something was skipped
 Result<Exit> run_bulk(Session& session, const BulkCommand& command);
 
-/// The last line of a traceback usually names the cause.
+/// The line that names the cause: the first of a JavaScript stack, and otherwise the last.
 std::string error_cell(const Session& session, json::Value error);
 
 } // namespace queen::ctl

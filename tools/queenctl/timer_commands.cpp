@@ -104,7 +104,8 @@ std::string shown_payload(json::Value timer) {
     return bytes ? printable(*bytes) : "(unreadable)";
 }
 
-/// How a timer recurs; "" if it fires once.
+} // namespace
+
 std::string recurrence_of(json::Value timer) {
     if (const auto every = timer["everyMs"].integer()) {
         return "every " + settings::format_duration(std::chrono::milliseconds(*every));
@@ -112,8 +113,6 @@ std::string recurrence_of(json::Value timer) {
     const std::string cron(timer["cron"].string());
     return cron.empty() ? cron : printable(cron + " " + std::string(timer["timezone"].string()));
 }
-
-} // namespace
 
 constinit const std::span<const Flag> kScheduleFlags = kSchedule;
 constinit const std::span<const Flag> kCancelFlags = kCancel;

@@ -27,14 +27,14 @@ Result<Exit> why(Session& session) {
                                      : "No message is waiting.\n");
         return Exit::ok;
     }
-    TextTable table({{"REASON"}, {"GROUP"}, {"MESSAGES"}, {"EXPLANATION"}});
+    TextTable table({{"REASON"}, {"GROUP"}, {"MESSAGES"}, {"EXPLANATION"}, TextTable::if_used("NEXT STEP")});
     for (std::size_t i = 0; i < conditions.size(); ++i) {
         const json::Value condition = conditions.at(i);
         const std::string_view group = condition["group"].string();
         table.add({to_plain(condition["reason"]),
                    std::string(group == kQueueModeGroup ? "(queue mode)" : group),
                    condition["messages"].integer() ? to_plain(condition["messages"]) : "",
-                   to_plain(condition["message"])});
+                   to_plain(condition["message"]), to_plain(condition["nextStep"])});
     }
     table.print(session.terminal.out);
     return Exit::ok;

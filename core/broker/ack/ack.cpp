@@ -43,6 +43,9 @@ const AckQuery kAckDeadLetters{
 const Query<std::vector<ForItem<Renewal>>(std::span<const Extension>, bool wait)> kRenew{
     "renew_lease", "select * from queen.log_renew_leases_v2($1, $2)", {.lane = Lane::ack}};
 
+const Query<void(Tenant, Uuid partition, Text group, Text lease, std::int64_t ms, bool whole_queue)> kThrottle{
+    "throttle", "select queen.log_throttle_v1($1, $2, $3, $4, $5, $6)", {.lane = Lane::ack, .repeat = Repeat::once}};
+
 /// @param wait for locks; the sets must then belong to one tenant
 Bound<AckRows> bind_acks(std::span<const CursorAcks* const> sets, bool wait,
                          const FailedMessages& failed = {}) {
@@ -125,6 +128,13 @@ public:
         for (const auto& [shared_queue, located] : located_) {
             QUEEN_RUN(complete(located, shared_queue, std::exchange(start, Start::now)));
         }
+        for (std::size_t i = others_.size(); i-- > 0;) {
+            QUEEN_AWAIT(const auto held, hold(*others_[i]));
+            if (!held) {
+                finish(*others_[i], fail(held.error()));
+                others_.erase(others_.begin() + static_cast<std::ptrdiff_t>(i));
+            }
+        }
         if (!others_.empty()) {
             QUEEN_RUN(apply_shared());
         }
@@ -191,6 +201,20 @@ private:
                 }
             }
         }
+    }
+
+    /// Comes before the acks, while the lease still shows that the caller may do this.
+    Task<Result<void>> hold(const CursorAcks& set) const {
+        for (const AckItem::Hold level : {AckItem::Hold::queue, AckItem::Hold::partition}) {
+            std::int32_t longest = 0;
+            for (const AckItem* item : set.items) {
+                longest = std::max(longest, item->hold == level ? item->delay_ms().value_or(0) : 0);
+            }
+            if (const LeasedCursor& at = set.cursor; longest > 0) {
+                QUEEN_CHECK(parts_.database.run(kThrottle(at.tenant, at.partition_id, at.group, at.lease, longest, level == AckItem::Hold::queue)));
+            }
+        }
+        co_return {};
     }
 
     Task<> apply_shared() {

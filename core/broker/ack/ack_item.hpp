@@ -44,6 +44,8 @@ struct AckItem {
     std::string task{}, error_type{};          ///< empty for none
     /// How long the handler ran, and how long the message waited for its first attempt.
     std::optional<std::chrono::milliseconds> duration{}, wait{};
+    /// What a `postponed` holds for its delay, apart from its own message.
+    enum class Hold { nothing, partition, queue } hold = Hold::nothing;
 
     /// The queue is not known yet, so a broker with a key encrypts every result.
     /// @param cipher null: the broker has no key

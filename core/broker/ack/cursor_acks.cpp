@@ -65,7 +65,15 @@ void announce_effect(Announcer& announcer, AckRegistry* registry, const LeasedCu
     if (effect.released && registry != nullptr) {
         registry->forget(cursor.key(), cursor.lease);
     }
-    if (effect.released || effect.freed) {
+    const auto ended = std::ranges::count_if(effect.outcomes, [](const std::string& outcome) {
+        return outcome == "applied" || outcome == "filed" || outcome == "dropped";
+    });
+    announcer.finished(cursor.tenant.text, effect.queue, cursor.partition_id, cursor.group,
+                       static_cast<std::uint64_t>(std::max<std::int64_t>({effect.completed, ended, effect.released ? 1 : 0})));
+    if (effect.freed) {
+        announcer.freed(cursor.tenant.text, effect.queue, effect.partition, cursor.partition_id,
+                        cursor.group, effect.covered);
+    } else if (effect.released) {
         announcer.released(cursor.tenant.text, effect.queue, effect.partition, cursor.partition_id,
                            cursor.group, effect.covered);
     }
@@ -87,6 +95,9 @@ void AckTally::add(const AckEffect& effect) {
 }
 
 void AckTally::add_attempt(const AckItem& item, bool dead_letter) {
+    if (item.status == AckStatus::postponed && item.error_type == "UnknownTask" && !item.task.empty()) {
+        unknown_tasks.insert(item.task);
+    }
     const bool failed =
         item.status == AckStatus::failed || item.status == AckStatus::dlq || item.redriven;
     if (item.task.empty() || (!failed && item.status != AckStatus::completed)) {
@@ -116,6 +127,9 @@ void AckTally::record(metrics::Activity& activity, std::string_view tenant,
     if (!queue.empty()) {
         activity.count(tenant, queue, messages, requests);
         activity.tasks.add(tenant, queue, tasks);
+    }
+    for (const std::string_view task : unknown_tasks) {
+        activity.events.add({std::string(tenant), std::string(queue), metrics::QueueEvent::Kind::unknown_task, std::string(task)});
     }
     if (dropped > 0) {
         activity.events.add(

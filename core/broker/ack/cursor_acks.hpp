@@ -85,6 +85,7 @@ struct AckTally {
     metrics::QueueFigures messages;
     metrics::RequestCounts requests;
     std::uint64_t dropped = 0;
+    std::set<std::string_view> unknown_tasks;
     metrics::TaskBatch tasks;
 
     /// Completed messages are counted by add(AckEffect), because one ack can complete many and a

@@ -60,6 +60,9 @@ public:
         std::string tenant, queue, group;
         Samples samples;
         Prefixes prefixes{};
+        /// The pairs in which the messages of both arms had waited for longer than a period. Such lag
+        /// is not the work of either arm, and leaves out the messages that still wait.
+        std::size_t backlogged = 0;
     };
     struct Results {
         std::vector<GroupSamples> groups; ///< sorted by name
@@ -92,6 +95,7 @@ private:
         std::array<Work, 2> arms{};
         Samples samples{};
         Prefixes prefixes{};
+        std::size_t backlogged = 0;
     };
     using Key = std::tuple<std::string, std::string, std::string>; ///< tenant, queue, group
     using KeyView = std::tuple<std::string_view, std::string_view, std::string_view>;

@@ -12,7 +12,7 @@ using Labels = std::array<std::string, 2>;
 constexpr double kRisk = 0.05;
 /// "No difference" needs intervals that exclude a larger ratio than this. A guess.
 constexpr double kLargestMissedRatio = 1.5;
-constexpr std::size_t kFirstCostMetric = 2; ///< in Experiment::kMetrics
+constexpr std::size_t kLagMetric = 1, kFirstCostMetric = 2; ///< in Experiment::kMetrics
 
 ExperimentVerdict verdict_of(std::span<const Difference> differences, std::size_t pairs,
                              const Labels& labels, std::string_view deciding) {
@@ -107,17 +107,21 @@ ExperimentAnalysis analyze(const Experiment::Results& results, Labels sources) {
     const std::size_t intervals = results.groups.size() * Experiment::kMetrics.size();
     for (const Experiment::GroupSamples& group : results.groups) {
         const double risk = kRisk / static_cast<double>(intervals); // the Bonferroni correction
+        const bool backlogged = 2 * group.backlogged > group.samples.front().size();
         std::vector<Difference> differences;
         for (std::size_t i = 0; i < Experiment::kMetrics.size(); ++i) {
             const Experiment::Metric& metric = Experiment::kMetrics[i];
             const PairedSamples& samples = group.samples[i];
             differences.push_back({std::string(metric.name), metric.higher_is_better,
-                                   samples.size() >= kMinExperimentPairs
+                                   samples.size() >= kMinExperimentPairs && !(backlogged && i == kLagMetric)
                                        ? samples.sequential_ratio(risk)
                                        : std::nullopt});
         }
         ExperimentVerdict verdict =
             verdict_of(differences, group.samples.front().size(), sources, results.deciding);
+        if (backlogged) {
+            verdict.text += "; lag is not compared, because a backlog has outlasted the periods";
+        }
         analysis.groups.push_back({std::move(differences), std::move(verdict)});
     }
     analysis.verdict = overall_verdict(analysis.groups, sources);

@@ -10,11 +10,26 @@
 namespace queen::broker {
 namespace {
 
+bool is_limited(const ReseedPage& page, std::size_t index) {
+    return index < page.limited_ms.size() && page.limited_ms[index] > 0;
+}
+
+void report_running(plugin::CandidateSource& source, const plugin::Scope& scope, const ReseedPage& page) {
+    std::vector<plugin::Running> running;
+    running.reserve(page.running.size());
+    for (std::size_t i = 0; i < page.running.size(); ++i) {
+        running.push_back({page.ids.at(i), page.running[i]});
+    }
+    if (!running.empty()) {
+        source.report_running(scope, running);
+    }
+}
+
 void report_priorities(plugin::CandidateSource& source, const plugin::Scope& scope,
                        const ReseedPage& page) {
     std::vector<plugin::WaitingPriority> waiting;
     for (std::size_t i = 0; i < page.priorities.size(); ++i) {
-        if (page.priorities[i] > 0) {
+        if (page.priorities[i] > 0 && !is_limited(page, i)) {
             waiting.push_back({page.names.at(i), page.ids.at(i), page.priorities[i]});
         }
     }
@@ -139,10 +154,15 @@ Task<bool> Reseeder::read_pages(Scan& scan) {
         std::vector<plugin::ReseedRow> rows;
         rows.reserve(page->names.size());
         for (std::size_t i = 0; i < page->names.size(); ++i) {
-            rows.push_back({page->names[i], page->ids.at(i), page->backlogs.at(i, now)});
+            if (options_.limited && is_limited(*page, i)) {
+                options_.limited(scan.scope(), page->ids.at(i), page->names[i], std::chrono::milliseconds(page->limited_ms[i]));
+            } else {
+                rows.push_back({page->names[i], page->ids.at(i), page->backlogs.at(i, now)});
+            }
         }
         report_priorities(*scan.source, scan.scope(), *page);
         wants_more = scan.source->reseed_page(scan.scope(), scan.ticket, rows);
+        report_running(*scan.source, scan.scope(), *page);
         if (!page->next.partition_id.known()) {
             co_return true;
         }

@@ -29,7 +29,9 @@ struct PageRow {
 constexpr const char* kSql =
     "select n, queue_id, coalesce(delay_s, 0), coalesce(window_s, 0), coalesce(priority, 0), "
     "coalesce(deleted, 0), names, ids, next_id, next_write, messages, oldest, "
-    "queen.log_waiting_priorities_v1(queue_id, ids, ($3::text[])[n]) "
+    "queen.log_waiting_priorities_v1(queue_id, ids, ($3::text[])[n]), "
+    "queen.log_limited_ms_v1(queue_id, ids, ($3::text[])[n]), "
+    "case when messages is not null then queen.log_running_v1(ids, ($3::text[])[n]) end "
     "from queen.log_reseed_v1($1, $2, $3, $4, $5, $6, $7, $8)";
 
 // The metrics count a batch under the kind of its first scan.

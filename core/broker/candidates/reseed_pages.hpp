@@ -42,6 +42,8 @@ struct ReseedPage {
     Backlogs backlogs;
     std::vector<std::int32_t>
         priorities{}; ///< the highest waiting one of each; empty with ordering
+    std::vector<std::int64_t> limited_ms{}; ///< how long limits hold each; empty without limits
+    std::vector<std::uint64_t> running{};   ///< the leased messages of each; read with the backlogs
 };
 
 /// Reads a page in bounded time, whatever the size of the queue. @thread any

@@ -94,6 +94,15 @@ void HeldSelection::settle(const ClaimResult& result, bool auto_ack, SteadyTime 
         verdicts.push_back(verdict);
     }
     settle_with(verdicts);
+    std::vector<plugin::Running> running;
+    for (const auto& state : result.states) {
+        if (state.running) {
+            running.push_back({state.partition_id, *state.running});
+        }
+    }
+    if (!running.empty()) {
+        source_->report_running({{key_, tenant_, queue_}, group_}, running);
+    }
 }
 
 void HeldSelection::settle_with(std::span<const plugin::Verdict> verdicts) {

@@ -27,4 +27,10 @@ struct Backlogs {
     std::vector<WallTime> oldest;
 };
 
+/// What a claim has read about one partition, for a source that wants backlogs.
+struct Load {
+    std::optional<plugin::Backlog> backlog{};
+    std::optional<std::uint64_t> running{};
+};
+
 } // namespace queen::broker

@@ -50,10 +50,21 @@ ClaimResult settings_of(const ClaimRow& row) {
             .has_queue = row.delay_s.has_value()};
 }
 
+void add_note(ClaimResult& result, const ClaimRow& row) {
+    if (row.verdict == "keyed") {
+        result.keyed = true;
+    } else if (row.verdict == "limited") {
+        result.limited = true;
+        result.full_for = row.lease_ms;
+    } else if (row.verdict == "held") {
+        result.held[row.partition_id] = row.lease_ms.value();
+    }
+}
+
 } // namespace
 
 void add_row(std::optional<ClaimResult>& result, const ConsumedRow& consumed,
-             ClaimedSegments& segments, bool auto_ack, std::optional<plugin::Backlog> backlog) {
+             ClaimedSegments& segments, bool auto_ack, const Load& load) {
     const ClaimRow& row = consumed.claim.value();
     if (!result) {
         result = settings_of(row);
@@ -61,7 +72,11 @@ void add_row(std::optional<ClaimResult>& result, const ConsumedRow& consumed,
     const bool shared = is_shared(row);
     result->unordered = result->unordered || shared;
     if (row.candidate == 0) {
+        add_note(*result, row);
         return;
+    }
+    if (result->full_for && row.verdict == "leased" && !row.partition_id.known()) {
+        return; // the candidate was not visited, and keeps its place
     }
     if (row.verdict == "exhausted") {
         add_run(result->exhausted, row, segments, false);
@@ -71,9 +86,18 @@ void add_row(std::optional<ClaimResult>& result, const ConsumedRow& consumed,
                          .partition_id = row.partition_id,
                          .shared = shared,
                          .left = row.lease_ms.value(),
-                         .backlog = backlog,
+                         .backlog = load.backlog,
                          .locked = row.verdict == "locked",
-                         .waiting_priority = row.waiting_priority.value_or(0)};
+                         .waiting_priority = row.waiting_priority.value_or(0),
+ .running = load.running};
+    // Sources forget a partition that cannot deliver, and SharedPartitions offers it again.
+    const auto held = result->held.find(row.partition_id);
+    if (held != result->held.end()) {
+        state.left = held->second;
+    }
+    if (state.backlog && (held != result->held.end() || row.verdict == "hidden")) {
+        state.backlog->messages = 0;
+    }
     if (row.verdict == "leased") {
         state.kind = CandidateState::Kind::leased;
     } else if (row.attempt) {
@@ -82,6 +106,7 @@ void add_row(std::optional<ClaimResult>& result, const ConsumedRow& consumed,
             result->states.pop_back();
         }
         add_run(result->partitions, row, segments, auto_ack);
+        result->partitions.back().drained |= held != result->held.end();
         if (consumed.follows_expiry) {
             auto& expired = result->partitions.back().expired;
             expired.insert(expired.end(), row.offsets.ranges.begin(), row.offsets.ranges.end());

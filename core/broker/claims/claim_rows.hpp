@@ -1,5 +1,6 @@
 // How the rows of a claim statement become a ClaimResult.
 #pragma once
+#include "broker/claims/backlog.hpp"
 #include "broker/claims/claimed_segments.hpp"
 #include "broker/claims/completion.hpp"
 
@@ -66,6 +67,6 @@ std::vector<const Row*> read_claims(std::vector<Row>& rows, ClaimedSegments& seg
 /// Adds a row to the result of its pop. sql/functions/pop/claim.sql and deliveries/claim.sql
 /// explain the verdicts.
 void add_row(std::optional<ClaimResult>& result, const ConsumedRow& consumed,
-             ClaimedSegments& segments, bool auto_ack, std::optional<plugin::Backlog> backlog = {});
+             ClaimedSegments& segments, bool auto_ack, const Load& load = {});
 
 } // namespace queen::broker

@@ -33,6 +33,7 @@ struct Candidate {
 struct BacklogRow {
     ConsumedRow row;
     Backlogs backlogs;
+    std::vector<std::uint64_t> running; ///< one element, or none
 };
 
 template <class R, class... More>
@@ -48,12 +49,12 @@ const Consume<ConsumedRow> kComplete{"ack_multi", kConsumeText, {.lane = Lane::a
 const Consume<ConsumedRow> kBoth{"ack_and_pop", kConsumeText, {.lane = Lane::ack}};
 const Consume<BacklogRow, std::vector<bool>> kListWithBacklogs{
     "pop_list_backlog",
-    "select " QUEEN_CONSUMED_ROW(
-        "$2[(r.claim).pop]") ", b.* from queen.log_consume_v3($1, $2, $3, $4, $5, $6, $7) r, "
-                             "queen.log_backlogs_v1("
-                             "case when $8[(r.claim).pop] then array[(r.claim).partition_id] end, "
-                             "($2[(r.claim).pop]).consumer_group, coalesce((r.claim).batch_end, "
-                             "-1)) b",
+    "select " QUEEN_CONSUMED_ROW("$2[(r.claim).pop]") R"sql(, b.*, case
+    when (r.claim).verdict in ('shared', 'last_shared', 'hidden') then queen.log_running_v1(w.ids, w.grp) end
+from queen.log_consume_v3($1, $2, $3, $4, $5, $6, $7) r,
+     lateral (select case when $8[(r.claim).pop] and (r.claim).candidate > 0 then array[(r.claim).partition_id] end,
+                     ($2[(r.claim).pop]).consumer_group) w (ids, grp),
+     queen.log_backlogs_v1(w.ids, w.grp, coalesce((r.claim).batch_end, -1)) b)sql",
     {.lane = Lane::pop}};
 
 /// One statement.
@@ -77,7 +78,7 @@ public:
                                        .until(deadline)
                                        .accepting_unreplicated(auto_ack_)));
             for (const BacklogRow* row : read_claims(rows, segments_, &BacklogRow::row)) {
-                read(row->row, row->backlogs.at(0, ClockPair()));
+                read(row->row, {row->backlogs.at(0, ClockPair()), row->running.empty() ? std::nullopt : std::optional(row->running.front())});
             }
             co_return outcomes();
         }
@@ -90,7 +91,7 @@ public:
                                               .until(deadline)
                                               .accepting_unreplicated(auto_ack_)));
         for (const ConsumedRow* row : read_claims(rows, segments_)) {
-            read(*row, std::nullopt);
+            read(*row, {});
         }
         for (ConsumedRow& row : rows) {
             if (row.ack) {
@@ -124,9 +125,9 @@ private:
         shared_ = shared_ && claim.shared;
     }
 
-    void read(const ConsumedRow& row, std::optional<plugin::Backlog> backlog) {
+    void read(const ConsumedRow& row, const Load& load) {
         const std::size_t index = row.claim.value().pop - 1;
-        add_row(results_.at(index), row, segments_, pops_.at(index).auto_ack, backlog);
+        add_row(results_.at(index), row, segments_, pops_.at(index).auto_ack, load);
     }
 
     Outcomes outcomes() {

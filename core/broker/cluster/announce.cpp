@@ -34,6 +34,9 @@ void Announcer::arrived(std::string_view tenant, std::string_view queue, plugin:
             entry.source->prioritized(named, {}, priorities);
         }
     }
+    if (origin == plugin::Origin::peer) { // it may stand for freed()
+        full_queues_.note_room(key);
+    }
     // Marks come first: whoever the wake resumes must find them.
     const auto urgency = origin == plugin::Origin::push || origin == plugin::Origin::timer
                              ? Parking::Urgency::coalesced
@@ -68,12 +71,62 @@ void Announcer::released(std::string_view tenant, std::string_view queue,
     parking_.wake(discovery_gate(tenant), group, {}, 1, Parking::Urgency::at_once);
 }
 
+void Announcer::offer(std::string_view tenant, std::string_view queue, std::string_view partition,
+                      const Uuid& partition_id, std::string_view group) {
+    const auto key = queue_key(tenant, queue);
+    const plugin::Queue named{key, tenant, queue};
+    const plugin::Mark mark{partition, partition_id, 1};
+    for (const auto& entry : sources_.all()) {
+        entry.source->learn(named, partition, partition_id);
+        if (entry.source->wants_backlog()) { // it keeps no partition without one
+            entry.source->mark(named, group, plugin::Origin::transaction, {&mark, 1});
+        }
+    }
+    released(tenant, queue, partition, partition_id, group, false);
+}
+
+void Announcer::freed(std::string_view tenant, std::string_view queue, std::string_view partition,
+                      const Uuid& partition_id, std::string_view group, bool covered) {
+    constexpr std::size_t kMaxUnannounced = 10'000; // the sources' own scans find the others
+    full_queues_.note_room(queue_key(tenant, queue));
+    if (covered) {
+        released(tenant, queue, partition, partition_id, group, true);
+    } else {
+        offer(tenant, queue, partition, partition_id, group);
+    }
+    if (meshes_ != nullptr && meshes_->listened()) { // brokers of every release know this kind
+        tell_peers({.kind = plugin::HintKind::stored, .tenant = tenant, .queue = queue, .partition = partition});
+        return;
+    }
+    const std::lock_guard lock(mutex_);
+    if (unannounced_.size() < kMaxUnannounced) {
+        unannounced_.insert({std::string(tenant), std::string(queue), std::string(partition)});
+    }
+}
+
+Announcer::Unannounced Announcer::take_unannounced() {
+    const std::lock_guard lock(mutex_);
+    return std::exchange(unannounced_, {});
+}
+
+void Announcer::finished(std::string_view tenant, std::string_view queue, const Uuid& partition_id,
+                         std::string_view group, std::uint64_t messages) {
+    const plugin::Running change{.partition_id = partition_id, .finished = messages};
+    for (const auto& entry : sources_.all()) {
+        if (messages > 0 && entry.source->wants_backlog()) {
+            const auto key = queue_key(tenant, queue);
+            entry.source->report_running({{key, tenant, queue}, group}, {&change, 1});
+        }
+    }
+}
+
 void Announcer::configured(std::string_view tenant, std::string_view queue,
                            const plugin::QueueConfig& config) {
     const auto key = queue_key(tenant, queue);
     for (const auto& entry : sources_.all()) {
         entry.source->configured({key, tenant, queue}, config);
     }
+    full_queues_.note_room(key);
     // What was withheld may not be any more, and new labels may be what a discovery waits for.
     parking_.wake(key, {}, {}, 1, Parking::Urgency::at_once);
     parking_.wake(discovery_gate(tenant), {}, {}, 1, Parking::Urgency::at_once);
@@ -91,6 +144,7 @@ void Announcer::forget(std::string_view tenant, std::string_view queue, std::str
 void Announcer::wake(std::string_view tenant, std::string_view queue, std::string_view group,
                      std::string_view partition) {
     const std::span partitions(&partition, partition.empty() ? 0 : 1);
+    full_queues_.note_room(queue_key(tenant, queue));
     parking_.wake(queue_key(tenant, queue), group, partitions, 1, Parking::Urgency::at_once);
     parking_.wake(discovery_gate(tenant), group, {}, 1, Parking::Urgency::at_once);
 }

@@ -1,10 +1,13 @@
 #pragma once
 #include "broker/candidates/sources.hpp"
+#include "broker/cluster/full_queues.hpp"
 #include "broker/cluster/meshes.hpp"
 #include "broker/cluster/parking.hpp"
 
 #include <queen/plugin/candidates.hpp>
 
+#include <array>
+#include <set>
 #include <span>
 #include <string>
 #include <string_view>
@@ -37,6 +40,20 @@ public:
     /// A lease ended before its time was up.
     void released(std::string_view tenant, std::string_view queue, std::string_view partition,
                   const Uuid& partition_id, std::string_view group, bool covered);
+    /// A partition of a queue without ordering, which the sources may have forgotten, can deliver.
+    void offer(std::string_view tenant, std::string_view queue, std::string_view partition,
+               const Uuid& partition_id, std::string_view group);
+    /// An ack or a command has ended a wait early, or has made room under the queue's limit. Other
+    /// brokers hear of it. @param covered the partition itself has nothing new to deliver
+    void freed(std::string_view tenant, std::string_view queue, std::string_view partition,
+               const Uuid& partition_id, std::string_view group, bool covered);
+    /// Some leased messages of a partition are no longer running.
+    void finished(std::string_view tenant, std::string_view queue, const Uuid& partition_id,
+                  std::string_view group, std::uint64_t messages);
+    /// The tenant, queue and name of the partitions that freed() had no mesh for.
+    using Unannounced = std::set<std::array<std::string, 3>>;
+    Unannounced take_unannounced();
+    FullQueues& full_queues() noexcept { return full_queues_; }
     /// Passes a queue's new settings to every source. Then it wakes one waiter of each scope of the
     /// queue, and of each discovery scope, to poll again.
     void configured(std::string_view tenant, std::string_view queue,
@@ -58,6 +75,9 @@ private:
     const Sources& sources_;
     Parking& parking_;
     Meshes* meshes_;
+    FullQueues full_queues_;
+    std::mutex mutex_; ///< a leaf, for unannounced_
+    Unannounced unannounced_;
 };
 
 } // namespace queen::broker

@@ -1,6 +1,7 @@
 #include "broker/jobs/checks.hpp"
 
 #include "base/repeat.hpp"
+#include "broker/jobs/notices.hpp"
 #include "broker/timers/timers.hpp"
 #include "store/database.hpp"
 
@@ -10,14 +11,15 @@ namespace {
 constexpr std::chrono::milliseconds kBusyChecks{50}, kIdleChecks{400}, kStaysBusy{10'000};
 
 struct DoneChecks {
-    bool any, woken, more;
+    bool any, woken, more, notices;
 };
 
 // Every broker runs this all the time, and the function would double its cost.
 const store::Query<DoneChecks()> kDoChecks{
     "check_children",
     R"sql(
-select c.more is not null, c.woken is true, c.more is true
+select c.more is not null, c.woken is true, c.more is true,
+       (select due_at from queen.notices order by due_at limit 1) <= queen._clock() is true
 from (select (select at from queen.job_checks order by at limit 1) offset 0) k
 left join lateral (select (r).* from (select queen.check_children_v1() r
                                       where k.at <= queen._clock() offset 0) s) c on true)sql",
@@ -35,13 +37,20 @@ struct JobChecks {
             warn("cannot check jobs that have ended: " + done.error().message);
             co_return now + kStaysBusy;
         }
-        if (done && done->any) {
+        if (done && done->notices) {
+            QUEEN_AWAIT(const auto relayed, relay_notices(engine));
+            if (!relayed) {
+                warn("cannot enqueue failure notices: " + relayed.error().message);
+                co_return now + kIdleChecks;
+            }
+        }
+        if (done && (done->any || done->notices)) {
             busy_until = now + kStaysBusy;
         }
         if (done && done->woken) {
             engine.timers.notify_driver_in({});
         }
-        co_return done && done->more ? now : now + (now < busy_until ? kBusyChecks : kIdleChecks);
+        co_return done && (done->more || done->notices) ? now : now + (now < busy_until ? kBusyChecks : kIdleChecks);
     }
 };
 

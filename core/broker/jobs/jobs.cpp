@@ -56,7 +56,7 @@ const Query<bool()> kForgetStep{"forget_step", "select queen.forget_step_v1()"};
 
 void announce_freed(Engine& engine, JobName job, const FreedPartition& partition) {
     if (partition.name) {
-        engine.announcer.released(job.tenant, job.queue, *partition.name, partition.id,
+        engine.announcer.freed(job.tenant, job.queue, *partition.name, partition.id,
                                   kQueueModeGroup, false);
     }
 }

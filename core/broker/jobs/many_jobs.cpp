@@ -69,7 +69,7 @@ Task<Result<BulkResult>> change_some_jobs(Engine& engine, const JobPage& page,
         co_return fail(Errc::not_found, "Queue not found");
     }
     for (std::size_t i = 0; i < changed->partitions.size(); ++i) {
-        engine.announcer.released(page.tenant, page.queue, changed->partitions[i],
+        engine.announcer.freed(page.tenant, page.queue, changed->partitions[i],
                                   changed->partition_ids.at(i), kQueueModeGroup, false);
     }
     if (action == "retry" && changed->count > 0) {

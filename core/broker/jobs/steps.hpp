@@ -83,7 +83,8 @@ Task<Result<std::vector<StepResult>>> write_steps(Engine& engine, std::string_vi
 /// @errors not_found; conflict: the job cannot have this signal
 Task<Result<bool>> signal_job(Engine& engine, JobName job, std::string_view name,
                               std::string_view value);
+/// @param uid names the job in place of its id, which a new job may have taken
 /// @errors not_found
-Task<Result<JobSteps>> read_steps(Engine& engine, JobName job);
+Task<Result<JobSteps>> read_steps(Engine& engine, JobName job, std::optional<Uuid> uid = {});
 
 } // namespace queen::broker

@@ -64,6 +64,11 @@ struct CleanupStep {
     bool done;
     CleanupPosition last;
 };
+struct KeyCleanupStep {
+    std::int64_t deleted;
+    bool done;
+    std::optional<Uuid> queue, partition;
+};
 struct WatermarkStep {
     std::int64_t scanned, repaired;
     std::optional<Uuid> last;
@@ -87,6 +92,8 @@ const Query<RowsStep(Uuid partition, Cutoff, Limit)> kDeleteHashes{
 const Query<CleanupStep(std::int64_t idle_seconds, Limit, CleanupPosition after)> kDeletePartitions{
     "retention_cleanup_step", "select * from queen.log_partition_cleanup_step_v1("
                               "queen._clock() - $1 * interval '1 s', $2, $3, $4)"};
+const Query<KeyCleanupStep(Limit, std::optional<Uuid> queue, std::optional<Uuid> after)> kDeleteKeys{
+    "retention_keys_step", "select * from queen.log_key_cleanup_step_v1($1, $2, $3)"};
 const Query<RowsStep(std::int64_t age_seconds, Limit)> kDeleteHistory{
     "retention_history_step",
     "select * from queen.log_history_purge_step_v2(queen._clock() - $1 * interval '1 s', $2)"};
@@ -258,6 +265,11 @@ Task<Result<void>> Retention::delete_unused_partitions(const TaskLease& lease) {
     for (CleanupStep row{0, !options_.cleanup, {}}; !row.done;) {
         QUEEN_CHECK(lease.check());
         auto next = kDeletePartitions(options_.idle.count(), options_.batch, row.last);
+        QUEEN_TRY(row, counted(database_.run(std::move(next)), &Stats::partitions));
+    }
+    for (KeyCleanupStep row{0, !options_.cleanup, {}, {}}; !row.done;) {
+        QUEEN_CHECK(lease.check());
+        auto next = kDeleteKeys(options_.batch, row.queue, row.partition);
         QUEEN_TRY(row, counted(database_.run(std::move(next)), &Stats::partitions));
     }
     co_return {};

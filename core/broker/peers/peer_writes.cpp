@@ -37,6 +37,19 @@ const Query<std::vector<PeerWrites::Written>(Uuid process, std::vector<WatchArgu
                                              std::int32_t)>
     kRecentWrites{"recent_writes", "select * from queen.recent_writes_v1($1, $2, $3)", kRead};
 
+struct FreedPartition {
+    Tenant tenant;
+    Text queue, partition;
+    QUEEN_SQL_ROW(freed_partition, tenant, queue, partition)
+};
+struct FreedRow {
+    WallTime since, at;
+    std::string tenant, queue;
+    std::vector<std::string> partitions;
+};
+const Query<std::vector<FreedRow>(Uuid process, std::vector<FreedPartition>, std::optional<WallTime> since)>
+    kExchangeFreed{"exchange_freed", "select * from queen.exchange_freed_v1($1, $2, $3)", {.repeat = Repeat::once}};
+
 std::pair<std::string_view, std::string_view> tenant_and_queue(std::string_view key) {
     const std::size_t separator = key.find(kKeySeparator);
     return {key.substr(0, separator), key.substr(separator + 1)};
@@ -69,8 +82,12 @@ Task<SteadyTime> PeerWrites::run_round() {
             watches_[parked.first].until = now + kWatchTime;
         }
     }
+    others_running_ = others_running_ && !watches_.empty();
     if (!watches_.empty()) {
         QUEEN_RUN(poll());
+    }
+    if (auto own = with_.announcer.take_unannounced(); others_running_ || !own.empty()) {
+        QUEEN_RUN(exchange_freed(std::move(own)));
     }
     co_return now + interval_;
 }
@@ -85,9 +102,35 @@ Task<> PeerWrites::poll() {
     }
     QUEEN_AWAIT(const auto rows,
                 with_.database.run(kRecentWrites(process_, arguments, kMaxWrittenPartitions)));
+    others_running_ = rows && !rows->empty();
     for (std::size_t i = 0; rows && i < rows->size(); ++i) {
         auto& [key, watch] = *entries.at((*rows)[i].position - 1);
         announce(key, watch, (*rows)[i]);
+    }
+}
+
+Task<> PeerWrites::exchange_freed(Announcer::Unannounced own) {
+    std::vector<FreedPartition> arguments;
+    arguments.reserve(own.size());
+    for (const auto& [tenant, queue, partition] : own) {
+        arguments.push_back({tenant, queue, partition});
+    }
+    QUEEN_AWAIT(const auto rows, with_.database.run(kExchangeFreed(process_, arguments, freed_since_)));
+    if (!rows) {
+        co_return;
+    }
+    const auto before = std::exchange(freed_seen_, {});
+    for (const FreedRow& row : *rows) {
+        freed_since_ = row.since;
+        if (before.contains(*freed_seen_.emplace(row.at, queue_key(row.tenant, row.queue)).first)) {
+            continue;
+        }
+        std::vector<Arrival> arrivals;
+        arrivals.reserve(row.partitions.size());
+        for (const std::string& partition : row.partitions) {
+            arrivals.push_back({.partition = partition, .partition_id = {}});
+        }
+        with_.announcer.arrived(row.tenant, row.queue, plugin::Origin::peer, arrivals);
     }
 }
 

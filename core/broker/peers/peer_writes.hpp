@@ -11,7 +11,8 @@
 namespace queen::broker {
 
 /// Finds the messages that other brokers have stored, when no mesh reports them. One statement for
-/// each interval lists the recently written partitions of all queues at which pops wait.
+/// each interval lists the recently written partitions of all queues at which pops wait. Another
+/// exchanges the partitions that acks have freed.
 /// @thread run() on a worker
 class PeerWrites {
 public:
@@ -42,6 +43,7 @@ private:
 
     Task<SteadyTime> run_round();
     Task<> poll();
+    Task<> exchange_freed(Announcer::Unannounced own);
     void announce(const std::string& key, Watch& watch, const Written& written) const;
 
     const Dependencies with_;
@@ -49,6 +51,9 @@ private:
     const Uuid process_ = Uuid7().next();
     SteadyTime next_heartbeat_ = SteadyTime::min();
     std::map<std::string, Watch> watches_; ///< by queue_key()
+    bool others_running_ = false; ///< as far as the last poll has shown
+    std::optional<WallTime> freed_since_;
+    std::set<std::pair<WallTime, std::string>> freed_seen_; ///< the rows of the previous result
 };
 
 } // namespace queen::broker

@@ -40,7 +40,7 @@ Task<> release_batches(PopContext& context, std::string tenant, std::string grou
     for (std::size_t i = 0; released && i < released->size(); ++i) {
         const ClaimedPartition& batch = batches.at((*released)[i] - 1);
         context.activity->pop.given_back.add();
-        context.announcer.released(tenant, batch.queue, batch.partition, batch.partition_id, group,
+        context.announcer.freed(tenant, batch.queue, batch.partition, batch.partition_id, group,
                                    false);
     }
 }

@@ -44,6 +44,7 @@ public:
         bool conflates = false;        ///< the group takes only the newest message of a partition
         bool conflict = false;         ///< and the pop asked for the opposite
         std::optional<PopSize> chosen; ///< the sizes that autopilot used
+        bool limited = false;          ///< the queue or its keys have limits
         bool paused = false;           ///< nothing was taken because pops are paused
     };
     struct Partition {

@@ -24,6 +24,7 @@ Polled poll_part(Poll& poll, std::string queue) {
                 poll.context.paused() ? poll_while_paused(part) : poll_queue(part, true));
     poll.pop.loading_until = part.loading_until;
     poll.pop.removed_exhausted = poll.pop.removed_exhausted || part.removed_exhausted;
+    poll.pop.info.limited = poll.pop.info.limited || part.info.limited;
     for (auto& partition : part.partitions) {
         poll.add_to_batch(std::move(partition));
     }

@@ -8,6 +8,9 @@ Polled poll_partition(PopState& pop, bool again) {
     PopContext& context = pop.context;
     const PopRequest& request = pop.request;
     poll.choose_size({}, false);
+    if (const auto parked = poll.wait_for_room()) {
+        co_return *parked;
+    }
 
     const bool fills = pop.fill.waits() || (request.wait && context.configs.min_pop_wait(pop.key) >
                                                                 Nanoseconds::zero());
@@ -33,7 +36,7 @@ Polled poll_partition(PopState& pop, bool again) {
         // Every message that this partition will ever have is new to the group.
         QUEEN_CHECK(subscribe(context.database, request, "all", poll.deadline()));
     }
-    co_return PollOutcome();
+    co_return poll.wait_for_room().value_or(PollOutcome());
 }
 
 } // namespace queen::broker

@@ -2,6 +2,7 @@
 
 #include "base/json/json.hpp"
 #include "broker/candidates/sources.hpp"
+#include "broker/cluster/announce.hpp"
 #include "broker/segments.hpp"
 
 #include <algorithm>
@@ -52,6 +53,12 @@ std::optional<PollOutcome> Poll::hold_for_fuller_batch(std::optional<std::uint64
     return PollOutcome{.hold_until = until, .need = static_cast<std::uint64_t>(size.batch)};
 }
 
+std::optional<PollOutcome> Poll::wait_for_room() const {
+    const auto until = full_until_ || !request.wait ? full_until_
+        : context.announcer.full_queues().full_until(pop.key, request.group, context.clock.now());
+    return until ? std::optional(PollOutcome{.next_due = *until}) : std::nullopt;
+}
+
 bool Poll::wants_only_new_messages() const {
     return request.subscription.mode == Subscription::Mode::fresh &&
            request.group != kQueueModeGroup;
@@ -80,6 +87,8 @@ ClaimTerms Poll::terms() const {
 
 Task<Result<ClaimResult>> Poll::claim(Task<Result<ClaimResult>> statement) {
     claimed_at = context.clock.now();
+    FullQueues& full = context.announcer.full_queues();
+    const std::uint64_t version = full.version();
     auto result = co_await statement;
     if (!result) {
         co_return result;
@@ -97,12 +106,17 @@ Task<Result<ClaimResult>> Poll::claim(Task<Result<ClaimResult>> statement) {
             }
         }
         context.shared.claimed(scope(), *result);
+        full_until_.reset();
+        if (const auto left = result->full_for; left && result->exhausted.empty()) {
+            full_until_ = full.note_full(pop.key, request.group, version, context.clock.now(), *left);
+        }
     }
     for (const ClaimedPartition& batch : result->exhausted) {
         QUEEN_RUN(remove_exhausted(batch));
     }
     pop.info.conflates = result->conflates;
     pop.info.conflict = result->conflation_conflict;
+    pop.info.limited = pop.info.limited || result->limited;
     pop.conflation_known = true;
     co_return result;
 }

@@ -33,6 +33,9 @@ public:
     /// The outcome of the poll, if the pop should wait for a fuller batch.
     /// @param ready the number of pending messages, if it is known
     std::optional<PollOutcome> hold_for_fuller_batch(std::optional<std::uint64_t> ready);
+    /// The outcome of the poll, if the queue is at its limit. Only a waiting pop goes by what other
+    /// pops have found.
+    std::optional<PollOutcome> wait_for_room() const;
     /// Whether the start of a new group depends on the time of its first pop.
     bool wants_only_new_messages() const;
 
@@ -70,6 +73,8 @@ private:
     /// Runs a claim, and passes the queue's settings to the sources. Removes exhausted messages.
     Task<Result<ClaimResult>> claim(Task<Result<ClaimResult>> statement);
     Task<> remove_exhausted(const ClaimedPartition& batch);
+
+    std::optional<SteadyTime> full_until_; ///< by the latest claim
 };
 
 } // namespace queen::broker

@@ -207,6 +207,10 @@ void Pop::configured(std::string_view tenant, std::string_view queue,
     context_->configs.learn(queue_key(tenant, queue), settings);
 }
 
+void Pop::hide(const plugin::Scope& scope, const Uuid& id, std::string_view name, std::chrono::milliseconds left) {
+    context_->shared.hide(scope, id, name, left);
+}
+
 QueueConfigs& Pop::configs() noexcept {
     return context_->configs;
 }

@@ -10,12 +10,10 @@ namespace {
 
 using std::chrono::milliseconds;
 
-// These four are guesses.
+// These three are guesses.
 constexpr std::size_t kMaxOpen = 16;
 constexpr std::chrono::minutes kIdleTime{5};
-constexpr milliseconds kRecheckInterval{1000};
-/// Stretches that interval, so that a group checks at most 4,000 partitions a second.
-constexpr std::chrono::microseconds kRecheckCost{250};
+constexpr std::size_t kMaxChecked = 1000; ///< in one statement
 
 /// For each partition, when it can deliver; nullopt if it has nothing left.
 struct Visibility {
@@ -25,11 +23,6 @@ const store::Query<Visibility(std::vector<Uuid> partitions, store::Text group)> 
     "visible_in",
     "select queen.log_visible_in_v1($1, $2)",
     {.lane = store::Lane::pop, .repeat = store::Repeat::once}};
-
-SteadyTime::duration check_interval(std::size_t partitions) {
-    return std::max<SteadyTime::duration>(kRecheckInterval,
-                                          kRecheckCost * static_cast<std::int64_t>(partitions));
-}
 
 std::string key_of(const plugin::Scope& scope) {
     return std::string(scope.queue.key).append(1, '\0').append(scope.group);
@@ -51,12 +44,34 @@ SharedPartitions::Group* SharedPartitions::find(const plugin::Scope& scope) {
     return found != groups_.end() ? &found->second : nullptr;
 }
 
+SharedPartitions::Group& SharedPartitions::find_or_add(const plugin::Scope& scope) {
+    if (Group* group = find(scope)) {
+        return *group;
+    }
+    const auto now = clock_.now();
+    pruner_.prune(groups_, [now](const Group& old) {
+        return old.check_at == SteadyTime::max() && old.used_at + kIdleTime < now;
+    });
+    in_use_ = true;
+    return groups_[key_of(scope)] = {.tenant = std::string(scope.queue.tenant), .queue = std::string(scope.queue.name),
+                                     .name = std::string(scope.group), .used_at = now};
+}
+
 bool SharedPartitions::knows(const plugin::Scope& scope) {
     if (!in_use_) {
         return false;
     }
     const std::lock_guard lock(mutex_);
     return find(scope) != nullptr;
+}
+
+bool SharedPartitions::spreads(const plugin::Scope& scope) {
+    if (!in_use_) {
+        return false;
+    }
+    const std::lock_guard lock(mutex_);
+    const Group* group = find(scope);
+    return group != nullptr && group->keyed;
 }
 
 void SharedPartitions::offered(const plugin::Scope& scope,
@@ -87,16 +102,7 @@ void SharedPartitions::claimed(const plugin::Scope& scope, const ClaimResult& re
     }
     const auto now = clock_.now();
     const std::lock_guard lock(mutex_);
-    Group* group = find(scope);
-    if (group == nullptr && result.unordered) {
-        pruner_.prune(groups_, [now](const Group& old) {
-            return old.hidden.empty() && !old.checking && old.used_at + kIdleTime < now;
-        });
-        group = &groups_[key_of(scope)];
-        *group = {std::string(scope.queue.tenant), std::string(scope.queue.name),
-                  std::string(scope.group)};
-        in_use_ = true;
-    }
+    Group* group = result.unordered ? &find_or_add(scope) : find(scope);
     if (group == nullptr) {
         return;
     }
@@ -110,10 +116,11 @@ void SharedPartitions::claimed(const plugin::Scope& scope, const ClaimResult& re
         return;
     }
     group->used_at = now;
+    group->keyed = result.unordered ? result.keyed : group->keyed;
     for (const CandidateState& state : result.states) {
         std::erase(group->open, state.partition);
         if (state.shared) {
-            hide(key_of(scope), *group, state.partition_id, state.partition, state.left);
+            add_hidden(*group, state.partition_id, state.partition, state.left);
         }
     }
     for (const ClaimedPartition& batch : result.partitions) {
@@ -121,82 +128,74 @@ void SharedPartitions::claimed(const plugin::Scope& scope, const ClaimResult& re
             add_open(group->open, batch.partition);
         }
     }
+    schedule_check(key_of(scope), *group);
 }
 
-void SharedPartitions::hide(const std::string& key, Group& group, Uuid partition,
-                            std::string_view name, milliseconds left) {
-    Hidden& hidden = group.hidden.try_emplace(partition, Hidden{std::string(name)}).first->second;
-    const SteadyTime at = clock_.now() + left;
-    if (left > check_interval(group.hidden.size())) {
-        schedule_check(key, group);
-    } else if (!hidden.offer_at || at < *hidden.offer_at) {
-        hidden.offer_at = at;
-        ticker_.at(at, [this, key, partition, at] {
-            workers_.post([this, key, partition, at] { offer_again(key, partition, at); });
-        });
+void SharedPartitions::hide(const plugin::Scope& scope, const Uuid& id, std::string_view name, milliseconds left) {
+    const std::lock_guard lock(mutex_);
+    Group& group = find_or_add(scope);
+    add_hidden(group, id, name, left);
+    schedule_check(key_of(scope), group);
+}
+
+/// Keeps the earlier of two deadlines, because verdicts can arrive out of order.
+void SharedPartitions::add_hidden(Group& group, Uuid partition, std::string_view name, milliseconds left) {
+    const SteadyTime until = clock_.now() + left;
+    const auto [found, added] = group.hidden.try_emplace(partition, Hidden{std::string(name), until});
+    if (added || until < found->second.until) {
+        group.deadlines.erase({std::exchange(found->second.until, until), partition});
+        group.deadlines.emplace(until, partition);
     }
 }
 
 void SharedPartitions::schedule_check(const std::string& key, Group& group) {
-    if (!std::exchange(group.checking, true)) {
-        ticker_.at(clock_.now() + check_interval(group.hidden.size()),
-                   [this, key] { workers_.post([this, key] { spawn(check(key)); }); });
+    if (!group.deadlines.empty() && group.deadlines.begin()->first < group.check_at) {
+        const SteadyTime at = group.check_at = group.deadlines.begin()->first;
+        ticker_.at(at, [this, key, at] { workers_.post([this, key, at] { spawn(check(key, at)); }); });
     }
 }
 
-void SharedPartitions::offer_again(const std::string& key, Uuid partition, SteadyTime at) {
-    std::unique_lock lock(mutex_);
-    const auto found = groups_.find(key);
-    if (found == groups_.end()) {
-        return;
-    }
-    Group& group = found->second;
-    const auto hidden = group.hidden.find(partition);
-    if (hidden == group.hidden.end() || hidden->second.offer_at != at) {
-        return; // an earlier offer has replaced it
-    }
-    const auto [tenant, queue, name, of] =
-        std::tuple(group.tenant, group.queue, hidden->second.name, group.name);
-    group.hidden.erase(hidden);
-    lock.unlock();
-    announcer_.released(tenant, queue, name, partition, of, false);
-}
-
-/// A failed check offers every partition, and so does that of a group which has stopped popping.
-Task<> SharedPartitions::check(std::string key) {
+/// Asks the database about the partitions whose deadlines have passed, because most leases have
+/// ended or been renewed by then. A failed check offers them all, and so does that of a group which
+/// has stopped popping.
+Task<> SharedPartitions::check(std::string key, SteadyTime at) {
     std::vector<Uuid> ids;
-    std::string name;
+    std::vector<std::string> names;
+    Group of;
     {
         const std::lock_guard lock(mutex_);
         const auto found = groups_.find(key);
-        if (found == groups_.end()) {
-            co_return;
+        if (found == groups_.end() || found->second.check_at != at) {
+            co_return; // an earlier check has replaced this one
         }
-        name = found->second.name;
-        std::ranges::transform(found->second.hidden, std::back_inserter(ids),
-                               [](const auto& entry) { return entry.first; });
+        Group& group = found->second;
+        group.check_at = SteadyTime::min();
+        of = {.tenant = group.tenant, .queue = group.queue, .name = group.name, .used_at = group.used_at};
+        const SteadyTime now = std::max(at, clock_.now());
+        while (!group.deadlines.empty() && group.deadlines.begin()->first <= now && ids.size() < kMaxChecked) {
+            ids.push_back(group.deadlines.extract(group.deadlines.begin()).value().second);
+            names.push_back(std::move(group.hidden.extract(ids.back()).mapped().name));
+        }
     }
-    QUEEN_AWAIT(const auto visible, database_.run(kVisibleIn(ids, name)));
+    QUEEN_AWAIT(const auto visible, database_.run(kVisibleIn(ids, of.name)));
+    const bool give_up = !visible || of.used_at + kIdleTime < clock_.now();
+    for (std::size_t i = 0; i < ids.size(); ++i) {
+        if (give_up || visible->left.at(i) == milliseconds{0}) {
+            announcer_.offer(of.tenant, of.queue, names[i], ids[i], of.name);
+        }
+    }
     const std::lock_guard lock(mutex_);
     const auto found = groups_.find(key);
     if (found == groups_.end()) {
         co_return;
     }
-    Group& group = found->second;
-    group.checking = false;
-    const bool give_up = !visible || group.used_at + kIdleTime < clock_.now();
-    for (std::size_t i = 0; i < ids.size(); ++i) {
-        if (const auto hidden = group.hidden.find(ids[i]); hidden != group.hidden.end()) {
-            // One with nothing left is offered too, because a claim may have hidden it again
-            // meanwhile.
-            hide(key, group, ids[i], hidden->second.name,
-                 give_up ? milliseconds{0} : visible->left.at(i).value_or(milliseconds{0}));
+    for (std::size_t i = 0; !give_up && i < ids.size(); ++i) {
+        if (const auto left = visible->left[i].value_or(milliseconds{0}); left > milliseconds{0}) {
+            add_hidden(found->second, ids[i], names[i], left);
         }
     }
-    if (std::ranges::any_of(group.hidden,
-                            [](const auto& entry) { return !entry.second.offer_at; })) {
-        schedule_check(key, group);
-    }
+    found->second.check_at = SteadyTime::max();
+    schedule_check(key, found->second);
 }
 
 } // namespace queen::broker

@@ -7,6 +7,7 @@
 #include <atomic>
 #include <map>
 #include <mutex>
+#include <set>
 #include <span>
 
 namespace queen::store {
@@ -23,8 +24,8 @@ class Announcer;
 /// A source offers a partition to one pop at a time. This class remembers what was offered, so that
 /// other pops can join the claim. A source also holds a leased partition back, even after a push. A
 /// partition whose messages are hidden is therefore reported as empty, and this class offers it to
-/// the source again when a message may be visible. Another broker may end a lease early and sends
-/// no hint, so it also asks the database about such partitions, about once a second.
+/// the source again when a message may be visible. Until then it costs nothing: whoever ends the
+/// wait early announces that.
 ///
 /// Losing this state only delays a delivery until the next reseed.
 /// Locks: `mutex_` is taken before that of the ticker.
@@ -38,34 +39,39 @@ public:
 
     /// Whether a recent claim has shown that the queue has no ordering.
     bool knows(const plugin::Scope& scope);
+    /// Whether it has also shown that the queue spreads a pop over its partitions.
+    bool spreads(const plugin::Scope& scope);
     /// Notes the candidates that a pop has taken from its source.
     void offered(const plugin::Scope& scope, std::span<const std::string> partitions);
     /// The partitions that other pops are claiming, or that had more messages at their last claim.
     /// Empty unless the queue is known to have no ordering.
     std::vector<std::string> open(const plugin::Scope& scope);
     void claimed(const plugin::Scope& scope, const ClaimResult& result);
+    /// For a partition that a scan has found hidden.
+    void hide(const plugin::Scope& scope, const Uuid& id, std::string_view name, std::chrono::milliseconds left);
 
 private:
     struct Hidden {
         std::string name;
-        std::optional<SteadyTime> offer_at{}; ///< set if that comes before the next check
+        SteadyTime until;
     };
     struct Group {
         std::string tenant, queue, name;
+        bool keyed = false;
         std::vector<std::string> open{}; ///< the latest last
-        std::map<Uuid, Hidden> hidden{};
-        bool checking = false; ///< a check is scheduled or running
+        std::unordered_map<Uuid, Hidden> hidden{};
+        std::set<std::pair<SteadyTime, Uuid>> deadlines{}; ///< of `hidden`
+        SteadyTime check_at = SteadyTime::max();           ///< min() while a check is running
         SteadyTime used_at{};
     };
 
-    // These three require mutex_.
+    // These four require mutex_.
     Group* find(const plugin::Scope& scope);
-    void hide(const std::string& key, Group& group, Uuid partition, std::string_view name,
-              std::chrono::milliseconds left);
+    Group& find_or_add(const plugin::Scope& scope);
+    void add_hidden(Group& group, Uuid partition, std::string_view name, std::chrono::milliseconds left);
     void schedule_check(const std::string& key, Group& group);
 
-    void offer_again(const std::string& key, Uuid partition, SteadyTime at);
-    Task<> check(std::string key);
+    Task<> check(std::string key, SteadyTime at);
 
     store::Database& database_;
     Announcer& announcer_;

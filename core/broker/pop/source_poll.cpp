@@ -28,6 +28,9 @@ public:
     SourcePoll(PopState& state, bool known_pending) : Poll(state), known_pending_(known_pending) {}
 
     Polled run() {
+        if (const auto parked = wait_for_room()) {
+            co_return *parked;
+        }
         const auto registered = context.seeded.conflates(pop.key, request.group);
         conflates_ = registered.value_or(request.conflation.value_or(false));
         if (!registered && !known_pending_) {
@@ -110,6 +113,9 @@ private:
                       claim_among(selection_->names(), selected_terms(), source_waited_for_window(),
                                   source_->wants_backlog()));
             record(result, Pick::names);
+            if (result.full_for) {
+                co_return result.partitions.empty() ? nothing_taken() : deliver(result, true);
+            }
             if (result.partitions.empty()) {
                 continue;
             }
@@ -184,6 +190,9 @@ private:
                 co_return deliver(result, reached_a_limit(result));
             }
         }
+        if (const auto parked = wait_for_room()) {
+            co_return *parked;
+        }
         const bool suspect = known_pending_ || source_distrusted();
         if (!suspect &&
             (request.wait || !context.probe.due(request, context.options.probe_interval))) {
@@ -224,7 +233,7 @@ private:
     plugin::Readiness peek() {
         const auto ready = source_->peek(scope());
         source_is_new_ |= ready.state == ReadyState::cold;
-        choose_size(ready, conflates_);
+        choose_size(ready, conflates_ || context.shared.spreads(scope()));
         return ready;
     }
 
@@ -235,21 +244,25 @@ private:
     }
 
     plugin::Take take() const {
-        const auto partitions = static_cast<std::uint32_t>(size.partitions);
+        const bool spreads = context.shared.spreads(scope());
+        const auto partitions = static_cast<std::uint32_t>(spreads ? std::min(size.partitions, size.batch) : size.partitions);
+        const std::uint64_t usual = spreads ? partitions : std::max(std::uint64_t{8} * partitions, kMinCandidates);
         return {.scope = scope(),
                 .round = round_,
                 .partitions = partitions,
-                // A conflating group takes one message per partition, so only the partitions count.
-                .messages = conflates_ ? std::numeric_limits<std::uint64_t>::max()
+                // A conflating group or a spread pop may take one message per partition, so only
+                // the partitions count.
+                .messages = conflates_ || spreads ? std::numeric_limits<std::uint64_t>::max()
                                        : static_cast<std::uint64_t>(size.batch),
                 // Later rounds ask for more, so that many stale candidates do not hide a good one.
-                .limit = round_ > 0 ? kMaxCandidates
-                                    : std::clamp(std::uint64_t{8} * partitions, kMinCandidates,
-                                                 kMaxCandidates),
+                .limit = round_ > 0 ? kMaxCandidates : std::min(usual, kMaxCandidates),
                 .consumer = request.consumer_id};
     }
 
     PollOutcome nothing_taken() const {
+        if (const auto parked = wait_for_room()) {
+            return *parked;
+        }
         const auto ready = source_->peek(scope());
         return {.next_due = ready.state == ReadyState::ready ? context.clock.now() + kRetryPause
                                                              : ready.next_due};
@@ -259,7 +272,7 @@ private:
     void record(const ClaimResult& result, Pick pick) {
         serving_->count_claim(scope(), pick, result, context.clock.now() - claimed_at);
         if (selection_) {
-            note_selection(!result.partitions.empty() || round_ + 1 < kMaxRounds);
+            note_selection(!result.partitions.empty() || result.full_for || round_ + 1 < kMaxRounds);
             selection_->settle(result, request.auto_ack, claimed_at);
             selection_.reset();
         }

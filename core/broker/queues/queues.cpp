@@ -2,8 +2,10 @@
 
 #include "base/json/json.hpp"
 #include "broker/cluster/announce.hpp"
+#include "broker/groups/cursor_changes.hpp"
 #include "broker/pop/pop.hpp"
 #include "broker/spool/spool.hpp"
+#include "model/names.hpp"
 #include "store/database.hpp"
 
 namespace queen::broker {
@@ -12,11 +14,15 @@ namespace {
 using namespace store;
 using Json = std::optional<std::string>;
 
-const Query<std::string(Text queue, Jsonb options, Tenant)> kConfigure{
-    "configure_queue", "select queen.configure_queue_v1($1, $2, $3)" QUEEN_REPLICATED};
-const Query<std::string(Tenant, Text queue, Jsonb defaults, std::optional<Jsonb> options)>
-    kDeclareQueue{"declare_queue",
-                  "select queen.declare_queue_v1($1, $2, $3, $4)" QUEEN_REPLICATED};
+struct Configured {
+    std::string configuration;
+    std::vector<std::string> resumed_groups;
+};
+
+const Query<Configured(Text queue, Jsonb options, Tenant)> kConfigure{
+    "configure", "select queen.configure_queue_v1($1, $2, $3), queen.resumed_groups_v1($3, $1)" QUEEN_REPLICATED};
+const Query<Configured(Tenant, Text queue, Jsonb defaults, std::optional<Jsonb> options)> kDeclareQueue{
+    "declare_queue", "select queen.declare_queue_v1($1, $2, $3, $4), queen.resumed_groups_v1($1, $2)" QUEEN_REPLICATED};
 const Query<Json(Tenant, Text queue)> kQueueOptions{"queue_options",
                                                     "select queen.queue_options_v1($1, $2)", kRead};
 const Query<bool(Tenant, Text queue)> kDeleteQueue{
@@ -48,6 +54,14 @@ std::optional<QueueSettings> pop_settings(std::string_view configuration) {
         std::chrono::milliseconds(options["minPopWaitTime"].integer().value_or(0))};
 }
 
+std::string announce(Engine& engine, std::string_view tenant, std::string_view queue, Configured configured) {
+    announce_configuration(engine, tenant, queue, configured.configuration);
+    for (const std::string& group : configured.resumed_groups) {
+        announce_cursor_change(engine.pop, engine.announcer, {std::string(tenant), std::string(queue), group});
+    }
+    return std::move(configured.configuration);
+}
+
 } // namespace
 
 void announce_configuration(Engine& engine, std::string_view tenant, std::string_view queue,
@@ -65,19 +79,17 @@ void announce_configuration(Engine& engine, std::string_view tenant, std::string
 
 Task<Result<std::string>> configure_queue(Engine& engine, std::string_view tenant,
                                           std::string_view queue, std::string_view options) {
-    QUEEN_TRY(auto configuration, engine.database.run(kConfigure(queue, options, tenant)));
-    announce_configuration(engine, tenant, queue, configuration);
-    co_return configuration;
+    QUEEN_TRY(auto configured, engine.database.run(kConfigure(queue, options, tenant)));
+    co_return announce(engine, tenant, queue, std::move(configured));
 }
 
 Task<Result<std::string>> declare_queue(Engine& engine, std::string_view tenant,
                                         std::string_view queue, std::string_view defaults,
                                         const std::optional<std::string>& options) {
     const auto declared = options ? std::optional<Jsonb>(*options) : std::nullopt;
-    QUEEN_TRY(auto configuration,
+    QUEEN_TRY(auto configured,
               engine.database.run(kDeclareQueue(tenant, queue, defaults, declared)));
-    announce_configuration(engine, tenant, queue, configuration);
-    co_return configuration;
+    co_return announce(engine, tenant, queue, std::move(configured));
 }
 
 Task<Result<bool>> delete_queue(Engine& engine, std::string_view tenant, std::string_view queue) {
@@ -87,6 +99,10 @@ Task<Result<bool>> delete_queue(Engine& engine, std::string_view tenant, std::st
         engine.announcer.forget(tenant, queue, {});
         engine.announcer.tell_peers(
             {.kind = plugin::HintKind::deleted, .tenant = tenant, .queue = queue});
+    }
+    if (existed && queue.size() + kNoticeSuffix.size() <= kMaxNameBytes) {
+        const std::string notices = std::string(queue).append(kNoticeSuffix);
+        QUEEN_CHECK(delete_queue(engine, tenant, notices));
     }
     co_return existed;
 }

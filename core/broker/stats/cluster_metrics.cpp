@@ -49,7 +49,11 @@ ClusterMetricsCache::Snapshot parse(std::string_view text) {
         metrics->conditions.push_back({std::string(conditions.at(i)["queue"].string()),
                                        std::string(conditions.at(i)["reason"].string()),
                                        std::string(conditions.at(i)["task"].string()),
-                                       std::string(conditions.at(i)["errorType"].string())});
+                                       std::string(conditions.at(i)["errorType"].string()),
+ std::string(conditions.at(i)["tenant"].string())});
+    }
+    for (const char* state : {"live", "lost", "stopped"}) {
+        metrics->workers[state] = root["workers"][state].integer().value_or(0);
     }
     if (const auto age = root["age"]; age.is(json::Kind::number)) {
         metrics->age = seconds_of(age);

@@ -21,7 +21,8 @@ struct ClusterMetrics {
     };
     struct Condition {
         std::string queue, reason;
-        std::string task{}, error_type{}; ///< of a queue that is failing
+        std::string task{}, error_type{}; ///< if the condition is about one task
+        std::string tenant{};             ///< empty for the default one
     };
 
     std::map<std::string, std::int64_t, std::less<>> counts; ///< the totals of all brokers
@@ -30,6 +31,7 @@ struct ClusterMetrics {
     std::vector<Group> groups;  ///< those that are furthest behind
     std::optional<Seconds> age; ///< of everything but `counts`; empty before the first refresh
     std::vector<Condition> conditions;
+    std::map<std::string, std::int64_t> workers{}; ///< by state
 };
 
 /// Reads the cluster's metrics for scrapes. Concurrent scrapes share one statement, its result is

@@ -18,13 +18,14 @@ struct EventText {
     std::string_view kind, warning{};
 };
 /// By QueueEvent::Kind.
-constexpr std::array<EventText, 6> kEventTexts{{
+constexpr std::array<EventText, 7> kEventTexts{{
     {"polled"},
     {"throttled"},
     {"rejected", "pushes were rejected because the queue has reached maxPending"},
     {"undecryptable", "messages were delivered as ciphertext because no key decrypts them"},
     {"corrupt", "a pop found a damaged segment"},
     {"dropped", "messages were given up without a dead letter"},
+    {"unknown_task"},
 }};
 
 struct EventArgument {
@@ -47,6 +48,9 @@ const Query<void(std::vector<EventArgument>)> kNoteEvents{
     "note_events", "select queen.note_events_v1($1)", {.repeat = Repeat::once}};
 const Query<std::optional<std::string>(Tenant, Text queue)> kQueueConditions{
     "queue_conditions", "select queen.queue_conditions_v1($1, $2)", {.repeat = Repeat::once}};
+
+const Query<std::optional<std::string>(Tenant)> kTenantConditions{
+    "tenant_conditions", "select queen.tenant_conditions_v1($1, 200)", {.repeat = Repeat::once}};
 
 } // namespace
 
@@ -119,6 +123,11 @@ Task<Result<std::optional<std::string>>> queue_conditions(Engine& engine, std::s
                                                           std::string_view queue) {
     QUEEN_CHECK(engine.events.report());
     QUEEN_RETURN(engine.database.run(kQueueConditions(tenant, queue)));
+}
+
+Task<Result<std::optional<std::string>>> tenant_conditions(Engine& engine, std::string_view tenant) {
+    QUEEN_CHECK(engine.events.report());
+    QUEEN_RETURN(engine.database.run(kTenantConditions(tenant)));
 }
 
 } // namespace queen::broker

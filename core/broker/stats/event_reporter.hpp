@@ -55,5 +55,7 @@ private:
 /// queue. It includes the latest events of this broker.
 Task<Result<std::optional<std::string>>> queue_conditions(Engine& engine, std::string_view tenant,
                                                           std::string_view queue);
+/// Those of all of a tenant's queues that need action.
+Task<Result<std::optional<std::string>>> tenant_conditions(Engine& engine, std::string_view tenant);
 
 } // namespace queen::broker

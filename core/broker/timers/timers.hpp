@@ -28,6 +28,8 @@ struct WaitingTimer {
     WallTime created_at{}, updated_at{};
     std::optional<std::chrono::milliseconds> every;
     std::optional<std::string> cron, timezone;
+    std::optional<std::string> job_id{}, task{}; ///< these and `suspended` are from timer_job_v1
+    bool suspended = false;
 };
 
 struct TimerPage {

@@ -227,6 +227,10 @@ Response get_conditions(Call& call) {
         broker::queue_conditions(call.engine(), call.tenant(), call.parameter("queue"))));
 }
 
+Response get_all_conditions(Call& call) {
+    return call.report(broker::tenant_conditions(call.engine(), call.tenant()));
+}
+
 /// Without a group, the depth is that of the whole queue. An empty group means queue mode.
 Response get_depth(Call& call) {
     const auto queue = call.parameter("queue");
@@ -255,6 +259,7 @@ constexpr Route kResourceRoutes[] = {
     {"GET", "/api/v1/resources/queues/:queue/depth", Level::read_only, get_depth, "depth failed"},
     {"GET", "/api/v1/resources/queues/:queue/conditions", Level::read_only, get_conditions},
     {"GET", "/api/v1/resources/queues/:queue/sizes", Level::read_only, get_sizes, "sizes failed"},
+    {"GET", "/api/v1/resources/conditions", Level::read_only, get_all_conditions},
     {"GET", "/api/v1/resources/overview", Level::read_only, get_overview, "overview failed"},
     {"GET", "/api/v1/resources/namespaces", Level::read_only, get_namespaces, "list failed"},
     {"GET", "/api/v1/resources/tasks", Level::read_only, get_tasks, "list failed"},

@@ -1,6 +1,8 @@
-// The recurring timers that an application declares.
+// Schedules: the recurring timers that applications declare and operators control.
 #include "broker/timers/owners.hpp"
+#include "http/messaging/timer_reader.hpp"
 #include "http/parsing/body_object.hpp"
+#include "http/parsing/page_reader.hpp"
 #include "http/routing/call.hpp"
 #include "http/routing/error_map.hpp"
 #include "http/routing/queue_checks.hpp"
@@ -55,7 +57,7 @@ Response post_declare_timers(Call& call) {
     QUEEN_CHECK(check_queues(call, declaration.timers, &TimerName::queue));
     QUEEN_CHECK(check_queues(call, declaration.queues));
     const auto may_change = [&call](std::string_view queue) {
-        return call.queues().check(queue).has_value();
+        return call.may(Level::consume) && call.queues().allows(queue);
     };
     QUEEN_TRY(const auto declared,
               broker::declare_timers(call.engine(), call.tenant(), declaration, may_change));
@@ -68,7 +70,27 @@ Response post_declare_timers(Call& call) {
     co_return reply;
 }
 
+Response get_schedules(Call& call) {
+    QUEEN_TRY(const PageQuery page, read_page(call.query(), 100));
+    QUEEN_TRY(const auto queue, read_filter(call.query(), "queue"));
+    QUEEN_AWAIT(auto list, broker::list_schedules(call.engine(), call.tenant(), queue, page.limit, page.offset));
+    co_return report_reply(std::move(list));
+}
+
+Response post_schedule_action(Call& call) {
+    const std::string_view action = call.parameter("action");
+    if (action != "run" && action != "pause" && action != "resume") {
+        co_return fail(not_allowed("action", "run, pause or resume", action));
+    }
+    const TimerName timer{std::string(call.parameter("queue")), std::string(call.parameter("timerKey"))};
+    QUEEN_CHECK(check_timer_key(timer.key));
+    QUEEN_TRY(auto schedule, broker::change_schedule(call.engine(), call.tenant(), timer, action));
+    co_return json_reply(std::move(schedule));
+}
+
 constexpr Route kSchedulesRoutes[] = {
+    {"GET", "/api/v1/schedules", Level::read_only, get_schedules},
+    {"POST", "/api/v1/schedules/:queue/:action/*timerKey", Level::read_write, post_schedule_action},
     {"POST", "/api/v1/timers/declare", Level::write_only, post_declare_timers},
 };
 

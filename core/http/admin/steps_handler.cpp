@@ -43,7 +43,12 @@ Response post_signal(Call& call) {
 Response get_steps(Call& call) {
     QUEEN_TRY(const auto job, job_in_path(call));
     QUEEN_TRY(const auto version, read_number(call.query(), "version", 1, 1, 2));
-    QUEEN_TRY(const auto steps, broker::read_steps(call.engine(), job));
+    QUEEN_TRY(const auto named, call.query().text("uid"));
+    std::optional<Uuid> uid;
+    if (named) {
+        QUEEN_TRY(uid, read_id("uid", *named));
+    }
+    QUEEN_TRY(const auto steps, broker::read_steps(call.engine(), job, uid));
     co_return json_reply(render_steps(steps, version));
 }
 

@@ -28,13 +28,24 @@ broker::AckRequest start_request(std::string_view tenant, BodyObject& root,
     return request;
 }
 
+void read_hold(BodyObject& ack, broker::AckItem& item) {
+    if (!ack["hold"].given()) {
+        return;
+    }
+    const std::string level = ack["hold"].text();
+    if ((level != "partition" && level != "queue") || item.status != broker::AckStatus::postponed) {
+        ack.reject(R"(hold must be "partition" or "queue", with the status postponed)");
+    }
+    item.hold = level == "queue" ? broker::AckItem::Hold::queue : broker::AckItem::Hold::partition;
+}
+
 Result<void> add_item(BodyValue value, broker::AckRequest& request) {
     if (!value.is(json::Kind::object)) {
         return fail(Errc::invalid_argument, "an acknowledgment is not an object");
     }
     BodyObject ack(value, {"transactionId", "partitionId", "leaseId", "status", "offset", "error",
                            "delayMs", "result", "retryLimit", "taskName", "errorType", "durationMs",
-                           "waitMs"});
+                           "waitMs", "hold"});
     broker::AckItem& item = request.items.emplace_back();
     item.transaction_id = read_text(ack, "transactionId");
     item.partition_id = read_text(ack, "partitionId");
@@ -45,6 +56,7 @@ Result<void> add_item(BodyValue value, broker::AckRequest& request) {
     item.error = read_reason(ack["error"]);
     read_ack_result(ack, item);
     read_ack_attempt(ack, item);
+    read_hold(ack, item);
     return ack.finish();
 }
 

@@ -98,6 +98,9 @@ void write_tail(json::Writer& writer, const Delivery::Info& info, const Rendered
     if (info.conflict) {
         writer.key("conflationConflict").boolean(true);
     }
+    if (info.limited) {
+        writer.key("limited").boolean(true);
+    }
     if (info.chosen) {
         writer.key("autopilot").begin_object();
         writer.key("partitions").integer(info.chosen->partitions);

@@ -60,6 +60,12 @@ void write_waiting_timer(json::Writer& writer, std::string_view queue,
     writer.key("claimed").boolean(timer.claimed);
     writer.key("createdAt").string(format_micros(timer.created_at));
     writer.key("updatedAt").string(format_micros(timer.updated_at));
+    if (timer.job_id) {
+        writer.key("jobId").string(*timer.job_id).key("suspended").boolean(timer.suspended);
+    }
+    if (timer.task) {
+        writer.key("taskName").string(*timer.task);
+    }
 }
 
 } // namespace queen::http

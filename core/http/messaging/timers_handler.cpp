@@ -1,4 +1,5 @@
 #include "base/text/text.hpp"
+#include "broker/timers/owners.hpp"
 #include "http/messaging/job_reader.hpp"
 #include "http/messaging/timer_reader.hpp"
 #include "http/messaging/timer_writer.hpp"
@@ -55,6 +56,24 @@ std::optional<Reply> reject_key(std::string_view key) {
     return std::nullopt;
 }
 
+/// A caller that may not DELETE a timer cannot end an application's schedule in another way either.
+Check check_removals(const Call& call, std::span<const TimerOp> ops) {
+    std::vector<broker::TimerName> removed;
+    for (const TimerOp& op : ops) {
+        if (!op.recurs() && !call.may(Level::consume)) {
+            removed.push_back({op.queue, op.key});
+        }
+    }
+    if (removed.empty()) {
+        co_return {};
+    }
+    QUEEN_TRY(const bool owned, broker::has_owned_timer(call.engine(), call.tenant(), removed));
+    if (owned) {
+        co_return fail(Errc::forbidden, "Insufficient permissions: this role cannot remove a schedule that an application declares");
+    }
+    co_return {};
+}
+
 Response change_timers(Call& call) {
     auto ops = read_timers(call.tenant(), call.request().body, call.services().settings.timers,
                            &call.check());
@@ -65,6 +84,7 @@ Response change_timers(Call& call) {
         co_return json_reply(R"({"results":[]})");
     }
     QUEEN_CHECK(check_queues(call, *ops, &TimerOp::queue));
+    QUEEN_CHECK(check_removals(call, *ops));
     broker::Timers& timers = call.engine().timers;
     if (!timers.accepts(*ops)) {
         co_return reject_as_disabled(call, *ops);

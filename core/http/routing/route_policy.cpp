@@ -46,6 +46,11 @@ constexpr RoutePolicy kPolicies[] = {
     {"POST", "/api/v1/resources/queues/:queue/retrying/run", path_queue, Audit::yes},
     {"GET", "/api/v1/resources/queues/:queue/failures", path_queue},
     {"GET", "/api/v1/tasks", query_queue},
+    {"POST", "/api/v1/workers", checked},
+    {"GET", "/api/v1/workers", query_queue},
+    {"POST", "/api/v1/resources/queues/:queue/notices", path_queue},
+    {"GET", "/api/v1/schedules", query_queue},
+    {"POST", "/api/v1/schedules/:queue/:action/*timerKey", path_queue, Audit::yes},
 
     // Streams
     {"POST", "/streams/v1/queries", checked, Audit::yes},
@@ -75,6 +80,11 @@ constexpr RoutePolicy kPolicies[] = {
     {"GET", "/api/v1/resources/queues/:queue/depth", path_queue},
     {"GET", "/api/v1/resources/queues/:queue/conditions", path_queue},
     {"GET", "/api/v1/resources/queues/:queue/sizes", path_queue},
+    {"GET", "/api/v1/resources/queues/:queue/limits", path_queue},
+    {"PUT", "/api/v1/resources/queues/:queue/limits/*key", path_queue, Audit::yes},
+    {"DELETE", "/api/v1/resources/queues/:queue/limits/*key", path_queue, Audit::yes},
+    {"POST", "/api/v1/resources/queues/:queue/unthrottle", path_queue, Audit::yes},
+    {"GET", "/api/v1/resources/conditions", tenant},
     {"GET", "/api/v1/resources/overview", tenant},
     {"GET", "/api/v1/resources/namespaces", tenant},
     {"GET", "/api/v1/resources/tasks", tenant},

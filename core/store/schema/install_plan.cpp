@@ -114,12 +114,15 @@ std::vector<InstallStep> plan_installation(std::span<const SqlFile> files, std::
             plan.back().sql += ";\n" + step.sql;
         }
     }
+    std::vector<InstallStep> after_functions;
     for (const SqlFile& file : files) {
         if (file.name.starts_with(kAfterFunctions)) {
-            add_migration(file, installed, plan);
+            add_migration(file, installed, after_functions);
         }
     }
-    if (!plan.empty()) {
+    if (!plan.empty() || !after_functions.empty()) {
+        plan.push_back({"select queen._drop_retired_functions()", "retired functions"});
+        plan.insert(plan.end(), after_functions.begin(), after_functions.end());
         plan.insert(plan.begin(),
                     {std::string(text_of(files, "installer.sql")), "sql/installer.sql"});
     }

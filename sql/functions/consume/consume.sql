@@ -95,6 +95,10 @@ CREATE OR REPLACE FUNCTION queen._await_consumers(
 RETURNS void
 LANGUAGE plpgsql AS $$
 BEGIN
+    PERFORM queen._await_limits(array_agg(q.id), array_agg(o.consumer_group))
+    FROM unnest(p_pops) o, LATERAL (SELECT q.id FROM queen.queues q
+                                    WHERE q.tenant_id = o.tenant AND q.name = (p_candidates[o.first_candidate]).queue
+                                      AND queen._limits_groups(q, queen._clock()) LIMIT 1) q;
     PERFORM queen._await_cursors(array_agg(w.pid), array_agg(w.grp))
     FROM (SELECT c.partition_id, c.consumer_group
           FROM (SELECT DISTINCT c.tenant, c.partition_id, c.consumer_group FROM unnest(p_completions) c) c,
@@ -193,7 +197,8 @@ LANGUAGE sql STABLE AS $$
     SELECT q.individual, b.claim, b.cursor
     FROM (SELECT q.id, q.lease_time, q.min_pop_wait_time, q.ack_mode = 'individual' AS individual,
                  q.ordering <> 'none' AND NOT (queen._is_stopped(q) OR q.has_group_segments)
-                     AND q.delayed_processing = 0 AND q.window_buffer = 0 AS plain,
+                     AND q.delayed_processing = 0 AND q.window_buffer = 0
+                     AND (q.ack_mode <> 'individual' OR queen._is_unlimited(q, p_now)) AS plain,
                  q.max_deliveries > 0 OR queen._lifetime(q) > 0 AS checks_redeliveries
           FROM queen.queues q WHERE q.tenant_id = p_pop.tenant AND q.name = p_candidate.queue LIMIT 1) q
     CROSS JOIN LATERAL (SELECT FROM queen.consumer_groups_metadata m
@@ -215,7 +220,7 @@ LANGUAGE sql STABLE AS $$
                       WHERE k.partition_id = p.id
                         AND k.consumer_group BETWEEN p_pop.consumer_group AND p_pop.consumer_group
                         AND k.committed < p.last_offset AND queen._is_idle(k, p_now)
-                        AND (q.individual AND (p.jobs_to > k.committed OR queen._is_live(k.full_until, p_now)))
+                        AND (q.individual AND (p.jobs_to > k.committed OR queen._is_limited(k, p_now)))
                             IS NOT TRUE
                         AND (q.checks_redeliveries
                              AND greatest(k.attempt_offset, k.narrowed_to) > k.committed) IS NOT TRUE

@@ -52,3 +52,17 @@ BEGIN
                      FOR UPDATE SKIP LOCKED;
     END IF;
 END $$;
+
+-- Locks the cursor of a pop, which may be missing. Returns no row if that would mean waiting.
+CREATE OR REPLACE FUNCTION queen._lock_or_create_cursor(p_qid uuid, p_pid uuid, p_pop queen.pop)
+RETURNS SETOF queen.log_consumers
+LANGUAGE plpgsql ROWS 1 AS $$
+BEGIN
+    RETURN QUERY SELECT * FROM queen.log_consumers c
+                 WHERE c.partition_id = p_pid AND c.consumer_group BETWEEN p_pop.consumer_group AND p_pop.consumer_group
+                 ORDER BY c.consumer_group DESC LIMIT 1 FOR UPDATE SKIP LOCKED;
+    IF NOT FOUND THEN
+        RETURN QUERY SELECT * FROM queen._lock_new_cursor(p_qid, p_pid, p_pop)
+                     WHERE NOT EXISTS (SELECT FROM queen._cursor(p_pid, p_pop.consumer_group));
+    END IF;
+END $$;

@@ -51,10 +51,3 @@ BEGIN
     PERFORM queen._store_runs(p_cursor, v_rows, p_now);
     RETURN true;
 END $$;
-
--- An open cursor that has reached maxInFlight until p_until, or with null has room.
-CREATE OR REPLACE FUNCTION queen._full_until(INOUT p_cursor queen.log_consumers, p_until timestamptz)
-LANGUAGE plpgsql IMMUTABLE AS $$
-BEGIN
-    p_cursor.full_until := p_until;
-END $$;

@@ -1,5 +1,5 @@
 -- Shortcuts for the plain case of one cursor without ordering: first deliveries, and completions of whole leases,
--- without priorities, tracked jobs or maxInFlight. They have the effect of the general functions with half of their
+-- without priorities, tracked jobs or limits. They have the effect of the general functions with half of their
 -- statements, which is most of the cost of a job that arrives alone. Each returns null if it has done nothing.
 
 -- Applies all completions or none. The caller knows that each names every message of its lease.
@@ -18,8 +18,10 @@ BEGIN
             RETURN NULL;
         END IF;
     END LOOP;
-    SELECT n.queue, n.partition, k.* INTO v_at
-    FROM queen._partition_names(v_first.partition_id) n,
+    SELECT n.name::text AS queue, p.name AS partition, n.max_running > 0 AS frees, k.* INTO v_at
+    FROM (SELECT p.queue_id, p.name FROM queen.log_partitions p
+          WHERE p.id BETWEEN v_first.partition_id AND v_first.partition_id ORDER BY p.id DESC LIMIT 1) p,
+         LATERAL (SELECT q.tenant_id, q.name, q.max_running FROM queen.queues q WHERE q.id = p.queue_id LIMIT 1) n,
          LATERAL (SELECT k.ctid AS tid, k.unfinished FROM queen.log_consumers k
                   WHERE n.tenant_id = v_first.tenant AND k.partition_id = v_first.partition_id
                     AND k.consumer_group BETWEEN v_first.consumer_group AND v_first.consumer_group
@@ -57,7 +59,7 @@ BEGIN
     END IF;
     FOR i IN 1..cardinality(p_completions) LOOP
         v_results[i] := queen._new_ack_result(i, v_at.queue, v_at.partition, queen._size((p_completions[i]).offsets),
-                                              p_released => true, p_covered => true);
+                                              p_released => true, p_covered => true, p_freed => v_at.frees);
     END LOOP;
     RETURN v_results;
 END $$;
@@ -80,8 +82,9 @@ DECLARE
 BEGIN
     SELECT p.id, p.last_offset, q.lease_time, q.min_pop_wait_time, k.* INTO v_at
     FROM (SELECT q.id, q.lease_time, q.min_pop_wait_time FROM queen.queues q
-          WHERE q.tenant_id = v_pop.tenant AND q.name = v_place.queue AND q.ordering = 'none' AND q.max_in_flight = 0
-            AND NOT queen._is_stopped(q) AND q.delayed_processing = 0 AND q.window_buffer = 0
+          WHERE q.tenant_id = v_pop.tenant AND q.name = v_place.queue AND q.ordering = 'none'
+            AND queen._is_unlimited(q, v_now) AND NOT queen._is_stopped(q) AND q.delayed_processing = 0
+            AND q.window_buffer = 0
           LIMIT 1) q,
          LATERAL (SELECT FROM queen.consumer_groups_metadata m
                   WHERE m.queue_id = q.id AND m.consumer_group = v_pop.consumer_group AND NOT m.conflation LIMIT 1) m,
@@ -90,7 +93,7 @@ BEGIN
                   FROM queen.log_consumers k
                   WHERE k.partition_id = p.id AND k.consumer_group BETWEEN v_pop.consumer_group AND v_pop.consumer_group
                     AND coalesce(k.delivered_to, k.committed) BETWEEN coalesce(p.jobs_to, -1) AND p.last_offset - 1
-                    AND k.full_until IS NULL
+                    AND k.full_until IS NULL AND NOT queen._is_limited(k, v_now)
                     AND CASE WHEN k.unfinished IS NULL THEN k.lease_expires_at IS NULL AND k.attempt_offset IS NULL
                              ELSE k.shared AND queen._is_live(k.lease_expires_at, v_now) END
                   ORDER BY k.consumer_group DESC LIMIT 1 FOR UPDATE SKIP LOCKED) k;

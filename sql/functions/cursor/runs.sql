@@ -136,7 +136,7 @@ BEGIN
 END $$;
 
 -- Stores runs, deletes those without offsets, and updates their cursors to match. The caller has set each
--- cursor's delivered_to, unfinished, shared, top_priority, tracks, full_until, total_consumed and claims,
+-- cursor's delivered_to, unfinished, shared, top_priority, tracks, limits, total_consumed and claims,
 -- and has lowered its lease_expires_at to the visible_at of its new rows.
 CREATE OR REPLACE FUNCTION queen._write_runs(
     p_cursors queen.log_consumers[], p_runs queen.log_runs[], p_now timestamptz)
@@ -167,11 +167,12 @@ BEGIN
         top_priority = CASE WHEN c.first IS NOT NULL THEN c.top_priority END,
         tracks = CASE WHEN c.first IS NOT NULL THEN c.tracks END,
         claims = c.claims, full_until = c.full_until, total_consumed = c.total_consumed, lease_expires_at = c.due,
+        rate_at = c.rate_at, limited_until = c.limited_until,
         -- What a cumulative lease may have left behind.
         batch_end = NULL, worker_id = NULL, lease_acquired_at = NULL, attempt_offset = NULL, attempt_count = 0,
         batch_retry_count = 0, retry_offset = NULL, expired_to = NULL, last_error = NULL
     FROM (SELECT c.delivered_to, c.unfinished, c.shared, c.top_priority, c.claims, c.full_until,
-                 c.tracks, c.total_consumed, s.tid, o.first,
+                 c.rate_at, c.limited_until, c.tracks, c.total_consumed, s.tid, o.first,
                  CASE WHEN o.first IS NULL OR NOT c.shared THEN o.visible_at
                       WHEN queen._is_live(c.lease_expires_at, p_now) THEN c.lease_expires_at
                       -- A busy cursor looks ahead by a second, which bounds the deleted rows that it scans.

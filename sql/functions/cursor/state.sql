@@ -26,18 +26,23 @@ LANGUAGE sql IMMUTABLE AS $$ SELECT c.unfinished IS NULL AND NOT queen._is_live(
 CREATE OR REPLACE FUNCTION queen._may_redeliver(c queen.log_consumers, p_now timestamptz) RETURNS boolean
 LANGUAGE sql IMMUTABLE AS $$ SELECT c.lease_expires_at IS NOT NULL AND NOT queen._is_live(c.lease_expires_at, p_now) $$;
 
--- Whether leases, retry delays or maxInFlight keep a cursor from delivering.
+-- Whether a limit of its key keeps a cursor from delivering.
+CREATE OR REPLACE FUNCTION queen._is_limited(c queen.log_consumers, p_now timestamptz) RETURNS boolean
+LANGUAGE sql IMMUTABLE AS $$ SELECT queen._is_live(greatest(c.full_until, c.limited_until), p_now) $$;
+
+-- Whether leases, retry delays or limits do.
 CREATE OR REPLACE FUNCTION queen._is_held(c queen.log_consumers, p_last_offset bigint, p_now timestamptz)
 RETURNS boolean
 LANGUAGE sql IMMUTABLE AS $$
     SELECT queen._is_live(c.lease_expires_at, p_now) AND (c.shared AND c.delivered_to < p_last_offset) IS NOT TRUE
-           OR queen._is_live(c.full_until, p_now)
+           OR queen._is_limited(c, p_now)
 $$;
 
 -- How long a cursor stays held, if nobody changes it.
 CREATE OR REPLACE FUNCTION queen._held_ms(c queen.log_consumers, p_now timestamptz) RETURNS bigint
 LANGUAGE sql IMMUTABLE AS $$
-    SELECT greatest(ceil(extract(epoch FROM CASE WHEN queen._is_live(c.full_until, p_now) THEN c.full_until
+    SELECT greatest(ceil(extract(epoch FROM CASE WHEN queen._is_limited(c, p_now)
+                                                 THEN greatest(c.full_until, c.limited_until)
                                                  ELSE c.lease_expires_at END - p_now) * 1000), 0)::bigint
 $$;
 

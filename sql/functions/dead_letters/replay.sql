@@ -79,6 +79,8 @@ BEGIN
     v_results := queen.log_append_v3(v_segments, true, NULL);
     PERFORM queen._restrict_to_group(r, v_groups[r.n]) FROM unnest(v_results) r
     WHERE r.status = 'queued' AND v_groups[r.n] IS NOT NULL;
+    PERFORM queen._drop_notices(ARRAY(SELECT f.id FROM unnest(p_frames) f
+                                      WHERE (v_results[array_position(v_places, f.segment)]).status = 'queued'));
     RETURN QUERY
     WITH outcomes AS (
         SELECT f.id, r.status, r.partition_id, r.encrypted,

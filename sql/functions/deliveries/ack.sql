@@ -36,7 +36,8 @@ BEGIN
                                     OR NOT p_cursor.shared AND NOT queen._run_is_leased(p_run, p_now)) THEN 'lost'
         WHEN queen._lacks_lease(p_ack.status, p_ack.lease) THEN 'lost'
         -- Another message may have taken its place under the limit.
-        WHEN p_ack.status = 'extend' AND p_queue.max_in_flight > 0 AND NOT queen._run_is_leased(p_run, p_now) THEN 'lost'
+        WHEN p_ack.status = 'extend' AND (queen._limits_keys(p_queue) OR p_queue.max_running > 0)
+             AND NOT queen._run_is_leased(p_run, p_now) THEN 'lost'
         WHEN p_ack.status IN ('completed', 'extend') THEN 'applied'
         WHEN p_job.outcome = 'cancelled' THEN 'withdrawn'
         -- The message was not delivered since its last nack, so this one uses no retry.
@@ -142,7 +143,7 @@ DECLARE
     v_filed     bigint[] := '{}';
     v_retries   integer[] := '{}';
     v_dropped   bigint[] := '{}';
-    v_runs      queen.log_runs[];  -- of each ack, for tracked jobs
+    v_runs      queen.log_runs[];  -- of each ack, for tracked jobs and notices
     v_at        record;
     v_done      record;
 BEGIN
@@ -166,7 +167,7 @@ BEGIN
         v_after := queen._finished(v_after, v_done.o_finished);
         FOR i IN 1..cardinality(v_at.items) LOOP
             o_outcomes[v_at.items[i]] := v_done.o_outcomes[i];
-            IF p_cursor.tracks THEN
+            IF p_cursor.tracks OR p_queue.notices_until IS NOT NULL THEN
                 v_runs[v_at.items[i]] := v_at.run;
             END IF;
             IF v_done.o_outcomes[i] = 'filed' THEN
@@ -194,12 +195,16 @@ BEGIN
     END IF;
     PERFORM queen._give_up(p_cursor, p_queue, p_acks, v_offsets, p_messages, v_filed, v_retries, v_dropped,
                            v_filed[1]);
+    IF queen._has_notices(p_queue, v_now) AND p_cursor.consumer_group = '__QUEUE_MODE__' THEN
+        PERFORM queen._notify_given_up(p_queue, p_acks, v_offsets, o_outcomes, v_runs, p_messages);
+    END IF;
     o_outcomes := array_replace(o_outcomes, 'withdrawn', 'applied');
 END $$;
 
 -- _ack for a cursor that acknowledges individually.
 --
 -- The broker offers the partition to its pops again after `released` or `freed`, unless it is `covered`.
+-- It tells other brokers of `freed`, which also stands for room under the queue's limit.
 -- A shared partition stays on offer anyway, so it is covered unless a message can be delivered earlier.
 CREATE OR REPLACE FUNCTION queen._ack_individually(
     p_cursor queen.log_consumers, p_queue queen.queues, p_acks queen.ack_v2[], p_messages queen.failed_message[],
@@ -240,7 +245,7 @@ BEGIN
         v_result.error := CASE WHEN v_result.repeated AND NOT v_set.resent THEN 'invalid or expired lease' END;
         v_result.completed := CASE WHEN v_set.applied THEN v_set.completed ELSE 0 END;
         v_result.released := v_set.applied AND v_set.ended;
-        v_result.freed := v_set.applied AND v_earlier;
+        v_result.freed := v_set.applied AND (v_earlier AND (v_shared OR NOT v_set.ended) OR p_queue.max_running > 0);
         v_result.covered := v_set.applied AND CASE WHEN v_shared THEN NOT v_earlier
                                                    ELSE v_after.unfinished IS NULL AND NOT p_cursor.shared END;
         RETURN NEXT v_result;

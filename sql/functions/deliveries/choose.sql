@@ -109,19 +109,6 @@ BEGIN
                 ELSE queen._ordered_runs(p_cursor, v_new, p_wanted + 1, p_now) END;
 END $$;
 
--- How many more messages maxInFlight lets a shared cursor lease. If none, o_until is when to check again: at the
--- end of the first lease, or earlier in case the limit has been raised.
-CREATE OR REPLACE FUNCTION queen._room_in_flight(
-    p_cursor queen.log_consumers, p_limit integer, p_now timestamptz, OUT o_room bigint, OUT o_until timestamptz)
-LANGUAGE plpgsql STABLE AS $$
-BEGIN
-    SELECT p_limit - coalesce(sum(queen._size(r.offsets)), 0), least(min(r.visible_at), p_now + interval '5 s')
-    INTO o_room, o_until
-    FROM generate_series(0, coalesce(p_cursor.top_priority, 0)) p,
-         LATERAL (SELECT * FROM queen._runs_visible(p_cursor, p, 'leased', p_now + interval '1 microsecond', 'infinity')
-                  OFFSET 0) r;
-END $$;
-
 -- The first p_wanted messages of p_runs that were stored by p_due, as pieces in that order.
 --
 --   o_void       the runs that have no message for the group, because retention has removed their

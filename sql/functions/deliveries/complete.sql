@@ -13,13 +13,15 @@ BEGIN
     o_places := array_fill(NULL::integer, ARRAY[cardinality(p_completions)]);
     FOR v_at IN
         SELECT a.items, k.cursor,
-               queen._new_ack_result(NULL, q.name, p.name, p_freed => (k.cursor).full_until IS NOT NULL) AS result
+               queen._new_ack_result(NULL, q.name, p.name,
+                                     p_freed => (k.cursor).full_until IS NOT NULL OR q.max_running > 0) AS result
         FROM (SELECT c.tenant, c.partition_id, c.consumer_group AS grp,
                      array_agg(c.ordinality::integer) AS items
               FROM unnest(p_completions) WITH ORDINALITY c WHERE c.individual GROUP BY 2, 3, 1) a,
              LATERAL (SELECT p.queue_id, p.name FROM queen.log_partitions p
                       WHERE p.id BETWEEN a.partition_id AND a.partition_id ORDER BY p.id DESC LIMIT 1) p,
-             LATERAL (SELECT q.tenant_id, q.name, q.ordering FROM queen.queues q WHERE q.id = p.queue_id LIMIT 1) q,
+             LATERAL (SELECT q.tenant_id, q.name, q.ordering, q.max_running FROM queen.queues q
+                      WHERE q.id = p.queue_id LIMIT 1) q,
              LATERAL (SELECT k AS cursor FROM queen.log_consumers k
                       WHERE q.tenant_id = a.tenant AND k.partition_id = a.partition_id
                         AND k.consumer_group BETWEEN a.grp AND a.grp
@@ -86,7 +88,7 @@ BEGIN
             v_open := v_open - v_done;
             v_result.completed := queen._size(v_done);
             v_result.released := isempty(v_open);
-            v_result.covered := v_result.released AND NOT v_result.freed;
+            v_result.covered := v_cursor.full_until IS NULL AND (v_result.released OR v_cursor.shared);
             o_results := array_append(o_results, v_result);
             v_count := v_count + v_result.completed;
         END LOOP;

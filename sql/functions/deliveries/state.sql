@@ -36,13 +36,14 @@ $$;
 -- visible, so it counts whichever of the two kinds has fewer runs.
 CREATE OR REPLACE FUNCTION queen._hidden_counts(
     p_cursor queen.log_consumers, p_now timestamptz, OUT leased bigint, OUT delayed bigint)
-LANGUAGE plpgsql STABLE AS $$
+LANGUAGE plpgsql STABLE SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
     v_later timestamptz := p_now + interval '1 microsecond';
     v_first timestamptz := CASE WHEN p_cursor.shared THEN p_cursor.lease_expires_at ELSE '-infinity' END;
     v_limit bigint := 16;
 BEGIN
     SELECT n.messages INTO leased FROM queen._count_runs(p_cursor, '{leased}', v_later, 'infinity', NULL) n;
+    delayed := CASE WHEN leased = p_cursor.unfinished THEN 0 END;
     WHILE delayed IS NULL LOOP
         SELECT coalesce(
             (SELECT coalesce(p_cursor.unfinished, 0) - leased - n.messages
@@ -53,30 +54,39 @@ BEGIN
     END LOOP;
 END $$;
 
--- Since when a cursor with runs has had a message that consumers could work on; null if it has none. A message
--- under a lease counts from its arrival. One that waits for its retry does not count, and with ordering
--- neither do those behind it.
-CREATE OR REPLACE FUNCTION queen._runnable_since(p_cursor queen.log_consumers, p_now timestamptz)
+-- Since when a cursor has had a message that waits for a consumer; null if it has none. p_done is its last finished
+-- offset. A message does not wait while it is leased, backs off or is held by a limit of its key. With ordering, those
+-- behind a retry delay do not wait either.
+CREATE OR REPLACE FUNCTION queen._runnable_since(
+    p_pid uuid, p_cursor queen.log_consumers, p_done bigint, p_now timestamptz)
 RETURNS timestamptz
-LANGUAGE plpgsql STABLE AS $$
+LANGUAGE plpgsql STABLE SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
-    v_pid uuid := p_cursor.partition_id;
+    v_head  queen.log_runs;
+    v_since timestamptz;
 BEGIN
-    IF NOT p_cursor.shared THEN
-        RETURN (SELECT CASE WHEN NOT queen._run_is_delayed(r, p_now) THEN s.created_at END
-                FROM queen._run_at(p_cursor, p_cursor.committed + 1) r,
-                     queen._next_segment(v_pid, p_cursor.committed + 1) s);
+    IF queen._is_limited(p_cursor, p_now) OR queen._is_delayed(p_cursor, p_now) THEN
+        RETURN NULL;
+    ELSIF p_cursor.shared THEN
+        p_done := p_cursor.delivered_to;
+        v_since := (SELECT min(CASE WHEN r.state <> 'waiting' THEN r.visible_at
+                                    ELSE (SELECT s.created_at FROM queen._next_segment(p_pid, lower(r.offsets)) s) END)
+                    FROM generate_series(0, coalesce(p_cursor.top_priority, 0)) p,
+                         unnest('{leased,released,waiting}'::text[]) s,
+                         LATERAL (SELECT * FROM queen._runs_visible(p_cursor, p, s, p_cursor.lease_expires_at, p_now)
+                                  LIMIT 1) r
+                    WHERE queen._may_redeliver(p_cursor, p_now));
+    ELSIF p_cursor.unfinished > 0 THEN
+        v_head := (SELECT r FROM queen._run_at(p_cursor, p_cursor.committed + 1) r);
+        IF queen._run_is_delayed(v_head, p_now) THEN
+            RETURN NULL;
+        END IF;
+        p_done := CASE WHEN queen._run_is_leased(v_head, p_now) THEN p_cursor.delivered_to ELSE p_done END;
+    ELSIF queen._is_leased(p_cursor, p_now) THEN
+        p_done := greatest(p_done, p_cursor.batch_end);
     END IF;
-    RETURN least(
-        (SELECT s.created_at FROM queen._next_segment(v_pid, p_cursor.delivered_to + 1) s),
-        (SELECT min(CASE WHEN r.state = 'released' THEN r.visible_at
-                         WHEN r.attempts > 1 THEN least(r.visible_at, p_now)
-                         ELSE (SELECT s.created_at FROM queen._next_segment(v_pid, lower(r.offsets)) s) END)
-         FROM generate_series(0, coalesce(p_cursor.top_priority, 0)) p,
-              unnest('{leased,released,waiting}'::text[]) s,
-              LATERAL (SELECT * FROM queen._runs_visible(p_cursor, p, s, p_cursor.lease_expires_at,
-                                                         CASE WHEN s = 'leased' THEN 'infinity' ELSE p_now END)
-                       LIMIT 1) r));
+    v_since := least(v_since, (SELECT s.created_at FROM queen._next_segment(p_pid, p_done + 1) s));
+    RETURN CASE WHEN v_since IS NOT NULL THEN greatest(v_since, p_cursor.limited_until) END;
 END $$;
 
 -- For each cursor, in how many milliseconds it can deliver: 0 if it can now, and null if it has nothing left.

@@ -33,7 +33,7 @@ RETURNS TABLE (queue_id uuid, consumer_group text, pid uuid, name text, is_row b
 LANGUAGE sql STABLE ROWS 1000 AS $$
     SELECT p.queue_id, g.consumer_group, p.id, p.name, g.is_row,
            greatest(p.last_offset - d.done - g.finished, 0),
-           CASE WHEN (g.runs).unfinished > 0 THEN queen._runnable_since(g.runs, p_now)
+           CASE WHEN (g.runs).unfinished > 0 THEN queen._runnable_since(p.id, g.runs, d.done, p_now)
                 WHEN g.backs_off IS NOT TRUE THEN o.created_at END,
            g.consumed, g.worker_id, g.held
     FROM unnest(p_qids) AS u (qid)

@@ -1,6 +1,6 @@
 -- What happens to a due timer whose job id belongs to an unfinished job. Nothing here waits for a lock.
 --
--- A recurring timer skips the occurrence. A debounced call replaces a job that only waits for a retry. Otherwise it is
+-- A recurring timer skips the occurrence, as it does while it is paused. A debounced call replaces a job that only waits for a retry. Otherwise it is
 -- parked until that job fails or ends, so the newest arguments are the last to run.
 --
 -- A debounced call without a job id gets one that no request can name. Named groups do not finish jobs, so that is
@@ -97,10 +97,11 @@ BEGIN
            array_agg(l.tid) FILTER (WHERE l.repeats), array_agg(l.tid) FILTER (WHERE NOT (l.debounced OR l.repeats))
     INTO v_calls, v_skipped, v_free
     FROM (SELECT l.ctid AS tid, l.deliver_at, l.latest_at IS NOT NULL AS debounced,
-                 l.latest_at IS NULL AND queen._repeats_job(l.tenant_id, l.queue, l.timer_key, l.job_id) IS TRUE AS repeats
+                 l.latest_at IS NULL
+                     AND (l.paused OR queen._repeats_job(l.tenant_id, l.queue, l.timer_key, l.job_id)) IS TRUE AS repeats
           FROM queen.log_timers l
           -- IS TRUE keeps the planner from answering this from the index on visible_at.
           WHERE l.ctid = ANY (p_rows) AND (l.visible_at <= p_now) IS TRUE FOR UPDATE SKIP LOCKED) l;
-    PERFORM queen._finish_timers(v_skipped) WHERE v_skipped IS NOT NULL;
+    PERFORM queen._finish_timers(v_skipped, false) WHERE v_skipped IS NOT NULL;
     RETURN v_free || ARRAY(SELECT queen._admit_call(c) FROM unnest(v_calls) c);
 END $$;

@@ -122,6 +122,7 @@ BEGIN
     END IF;
     o_count := cardinality(p_jobs);
     o_partitions := '{}';
+    PERFORM queen._notify_timers(queen._timer_rows(q, p_jobs), 'cancelled') WHERE queen._has_notices(q, v_now);
     DELETE FROM queen.log_timers t WHERE t.ctid = ANY (queen._timer_rows(q, p_jobs));
     UPDATE queen.jobs j SET outcome = 'cancelled', finished_at = v_now
     WHERE j.ctid = ANY (ARRAY(SELECT r.tid FROM queen._job_rows(q, ARRAY(SELECT c.job_id FROM unnest(p_jobs) c)) r));
@@ -129,6 +130,8 @@ BEGIN
                 FROM unnest(p_jobs) j WHERE j.partition_id IS NOT NULL GROUP BY 1 ORDER BY 1
     LOOP
         PERFORM queen._record_withdrawn(v_at.pid, v_at.offsets, false);
+        PERFORM queen._notify_messages(q, v_at.pid, queen._set_of(v_at.offsets), 'cancelled', NULL, NULL, NULL, NULL)
+        WHERE queen._has_notices(q, v_now);
         v_cursor := (SELECT c FROM queen._locked_cursor(v_at.pid, '__QUEUE_MODE__') c);
         -- Beside named groups, a cursor that nobody moves would hold back retention.
         IF v_cursor.partition_id IS NULL AND (SELECT coalesce(bool_or(m.consumer_group = '__QUEUE_MODE__'), true)

@@ -130,3 +130,20 @@ BEGIN
          queen._each(r.offsets * queen._span(p_first, v_last)) o
     WHERE v_last >= p_first;
 END $$;
+
+-- How many messages of one priority a cursor could deliver, from a bounded number of rows.
+CREATE OR REPLACE FUNCTION queen._waiting_count(
+    p_pid uuid, p_cursor queen.log_consumers, p_priority integer, p_now timestamptz)
+RETURNS bigint
+LANGUAGE plpgsql STABLE AS $$
+DECLARE
+    v_after bigint := coalesce(p_cursor.delivered_to, p_cursor.committed, -1);
+BEGIN
+    RETURN (SELECT sum(queen._size(r.offsets))
+            FROM ((SELECT queen._from(r.offsets, v_after + 1) FROM queen._priorities_after(p_pid, p_priority, v_after) r
+                   LIMIT 100)
+                  UNION ALL
+                  SELECT r.offsets FROM unnest('{waiting,released,leased}'::text[]) s,
+                       LATERAL (SELECT * FROM queen._runs_visible(p_cursor, p_priority, s, p_cursor.lease_expires_at, p_now)
+                                LIMIT 100) r) r (offsets));
+END $$;

@@ -121,7 +121,8 @@ BEGIN
     RETURN jsonb_build_object(
         'queue', q.name, 'jobId', j.job_id, 'taskName', j.task, 'state', p_state, 'held', v_held,
         'priority', j.priority, 'transactionId', j.transaction_id, 'partitionId', j.partition_id, 'offset', j."offset",
-        'partition', queen._job_partition(q, j), 'hasSteps', j.run_id IS NOT NULL,
+        'partition', queen._job_partition(q, j), 'hasSteps', j.run_id IS NOT NULL, 'timerKey', j.timer_key,
+        'hookRan', CASE WHEN v_open OR q.notices_until IS NULL THEN false ELSE queen._hook_ran(q, j) END,
         'attempts', greatest(p_run.attempts, j.attempts) + coalesce(j.earlier_attempts, 0),
         'waitsFor', CASE WHEN p_state = 'scheduled' THEN j.waits_for END, 'failedStep', queen._failed_step(j),
         'suspended', queen._listed_state(j, p_state) = 'suspended', 'encrypted', q.encryption_enabled,
@@ -149,7 +150,8 @@ LANGUAGE plpgsql STABLE SET enable_seqscan = off SET plan_cache_mode = force_gen
 BEGIN
     RETURN QUERY
     SELECT NOT queen._is_unfinished(s.state) AND o.json -> 'held' = 'false',
-           o.json || jsonb_build_object('children', (
+           o.json || jsonb_build_object('worker', CASE WHEN NOT p_polls AND o.json -> 'held' = 'true'
+                                                      THEN queen._lease_holder(p_tenant, p_queue, (s.run).lease) END, 'children', (
                SELECT queen._child_counts(j.run_id, array_agg(f.name)) FROM unnest(queen._fan_outs(j.run_id)) f
                WHERE j.run_id IS NOT NULL AND NOT (p_polls AND queen._is_unfinished(s.state)) HAVING count(*) > 0)),
            CASE WHEN s.state = 'completed' THEN j.result END, j.result_encrypted IS TRUE, g.value, g.encrypted IS TRUE

@@ -159,7 +159,7 @@ BEGIN
     RETURN v_candidates;
 END $$;
 
--- Scans queues that the group is registered with, and returns the claims that took something.
+-- Scans queues that the group is registered with, and returns the claims that took something, and the notes.
 --
 --   p_scan  full    claims among the candidates
 --           recent  the same, for recently written partitions only
@@ -173,7 +173,8 @@ DECLARE
     v_candidates queen.candidate[] := queen._scan_candidates(p_qids, p_pop, p_scan, v_now);
     v_claims     queen.claimed_v2[] := '{}';
     v_claim      queen.claimed_v2;
-    v_locked     uuid;
+    v_notes      queen.claimed_v2[] := '{}';
+    v_locked     queen.claimed_v2;
 BEGIN
     IF v_candidates IS NOT NULL AND p_scan = 'queues' THEN
         v_claim.pop := 1;
@@ -194,20 +195,25 @@ BEGIN
     FOR attempt IN 0..c_waits LOOP
         EXIT WHEN v_candidates IS NULL;
         v_locked := NULL;
+        v_notes := '{}';
         FOREACH v_claim IN ARRAY queen._claim_among(ARRAY[p_pop], v_candidates, '{1}') LOOP
-            IF v_claim.verdict = 'locked' THEN
-                v_locked := v_claim.partition_id;
+            IF v_claim.candidate = 0 THEN
+                v_notes := array_append(v_notes, v_claim);
+            ELSIF v_claim.verdict = 'locked' THEN
+                v_locked := v_claim;
             ELSIF v_claim.verdict NOT IN ('empty', 'leased', 'hidden') THEN
                 v_claims := array_append(v_claims, v_claim);
             END IF;
         END LOOP;
-        EXIT WHEN cardinality(v_claims) > 0 OR v_locked IS NULL OR attempt = c_waits;
-        PERFORM queen._await_cursors(ARRAY[v_locked], ARRAY[p_pop.consumer_group]);
+        EXIT WHEN cardinality(v_claims) > 0 OR v_locked.verdict IS NULL OR attempt = c_waits;
+        PERFORM queen._await_limits(ARRAY[q.id], ARRAY[p_pop.consumer_group])
+        FROM queen._queue(p_pop.tenant, v_locked.queue) q WHERE queen._limits_groups(q, v_now);
+        PERFORM queen._await_cursors(ARRAY[v_locked.partition_id], ARRAY[p_pop.consumer_group]);
     END LOOP;
     IF cardinality(v_claims) = 0 AND p_scan <> 'recent' THEN
         PERFORM queen._note_empty_scan(p_qids, p_pop.consumer_group, v_now);
     END IF;
-    RETURN v_claims;
+    RETURN v_claims || v_notes;
 END $$;
 
 -- Claims and their segments, as the rows of log_consume_v3.
@@ -246,7 +252,8 @@ BEGIN
     IF v_group.conflates IS NULL THEN
         RETURN ARRAY[v_header];
     END IF;
-    RETURN v_header || queen._claim_scanned(ARRAY[(v_group.queue).id], p_pop, p_scan);
+    RETURN v_header || CASE WHEN (v_group.queue).keyed THEN ARRAY[queen._note(v_header, 1, 'keyed', NULL)] END
+           || queen._claim_scanned(ARRAY[(v_group.queue).id], p_pop, p_scan);
 END $$;
 
 -- The queues with these labels. One of them may be empty, and then matches any.

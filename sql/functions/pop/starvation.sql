@@ -5,11 +5,12 @@
 -- recently written ones. `page_end` is the id to continue from, or null on the last page.
 --
 -- A fingerprint changes with every delivery from the partition. One that two calls return therefore
--- identifies a partition that the group did not receive in between.
+-- identifies a partition that the group did not receive in between. A queue that has just been at its own limit
+-- lists none, because its partitions have to take turns.
 CREATE OR REPLACE FUNCTION queen.log_audit_v1(
     p_tenants uuid[], p_queues text[], p_groups text[], p_after uuid[], p_page integer DEFAULT 10000)
 RETURNS TABLE (n integer, page_end uuid, names text[], fingerprints bigint[])
-LANGUAGE plpgsql STABLE SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off
+LANGUAGE plpgsql SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off
 SET enable_hashjoin = off SET enable_mergejoin = off SET enable_sort = off SET enable_incremental_sort = off AS $$
 DECLARE
     v_now timestamptz := queen._clock();
@@ -17,7 +18,8 @@ BEGIN
     RETURN QUERY
     SELECT i, CASE WHEN cardinality(page.ids) = p_page THEN page.ids[p_page] END, found.*
     FROM generate_subscripts(p_queues, 1) i,
-         LATERAL (SELECT q.id, q.delayed_processing AS delay, q.window_buffer AS wait
+         LATERAL (SELECT q.id, q.delayed_processing AS delay, q.window_buffer AS wait,
+                         queen._is_live(queen._last_limited(q.id, p_groups[i], v_now) + interval '10 s', v_now) AS limited
                   FROM queen.queues q
                   WHERE q.tenant_id = p_tenants[i] AND q.name = p_queues[i] LIMIT 1) q,
          LATERAL (SELECT ARRAY(SELECT p.id FROM queen.log_partitions p
@@ -33,5 +35,6 @@ BEGIN
                                 OR p_after[i] <> '00000000-0000-0000-0000-000000000000')
                          ORDER BY p.last_write_at DESC LIMIT p_page)) AS examined (id),
                        LATERAL (SELECT * FROM queen._claimable(q.id, q.delay, q.wait, p_groups[i], v_now) c
-                                WHERE c.id = examined.id LIMIT 1) c) found;
+                                WHERE c.id = examined.id LIMIT 1) c
+                  WHERE NOT q.limited) found;
 END $$;

@@ -27,39 +27,56 @@ BEGIN
     PERFORM queen._note_event(q.id, e.kind, e.consumer_group)
     FROM unnest(p_events) e,
          LATERAL (SELECT q.id FROM queen.queues q WHERE q.tenant_id = e.tenant AND q.name = e.queue LIMIT 1) q;
+    -- These have a task in place of the group, and clients choose those names.
+    DELETE FROM queen.queue_events o WHERE o.ctid = ANY (ARRAY(
+        SELECT l.ctid FROM unnest(p_events) e, queen.queue_events l
+        WHERE e.kind = 'unknown_task' AND l.queue_id = (queen._queue(e.tenant, e.queue)).id AND l.kind = e.kind
+          AND l.at < queen._clock() - interval '1 hour' FOR UPDATE OF l SKIP LOCKED));
 END $$;
 
--- The conditions in the order in which they are listed. Some are events that count for `lasts`.
+-- The conditions, worst first. Some are events that count for `lasts`.
 CREATE OR REPLACE FUNCTION queen._condition_kinds()
-RETURNS TABLE (ord integer, reason text, needs_action boolean, lasts interval, message text)
+RETURNS TABLE (ord integer, reason text, needs_action boolean, lasts interval, message text, next_step text)
 LANGUAGE sql IMMUTABLE AS $$
     VALUES
-    (1, 'paused', true, NULL::interval, 'The queue is paused. Resume it to deliver its messages.'),
-    (2, 'maintenance', true, NULL, 'Pop maintenance is on, so no queue delivers messages.'),
-    (3, 'frozen', true, NULL, 'The tenant is frozen for a move. Lift that once the move is done.'),
-    (4, 'no_consumer', true, NULL, 'Messages are waiting, and no consumer has asked for them in two minutes.'),
-    (5, 'jobs_unread', true, NULL, 'Tracked jobs are waiting, and only named groups consume. A job finishes only '
-                                   'through a pop without consumerGroup.'),
-    (6, 'failing', true, NULL, 'Jobs keep failing.'),
-    (7, 'locked', true, NULL, 'A database transaction keeps a partition locked. End it.'),
-    (8, 'staged', true, NULL, 'Messages from queen.enqueue have not been relayed. Check push maintenance, '
-                              'enqueue.poll_interval and the log.'),
-    (9, 'rejected', true, '5 minutes', 'Pushes were rejected because the queue had reached maxPending.'),
-    (10, 'undecryptable', true, '5 minutes', 'Messages were delivered as ciphertext. Add the key that encrypted '
-                                            'them to encryption.decryption_keys.'),
-    (11, 'corrupt', true, '5 minutes', 'A stored segment is damaged. The errors in the pop response name it.'),
-    (12, 'dropped', true, '5 minutes', 'Messages were given up without a dead letter. Enable deadLetterQueue to '
-                                      'keep such messages.'),
-    (13, 'expired', true, '5 minutes', 'Messages expired before they were processed.'),
-    (14, 'dead_letters', true, NULL, 'Messages are dead-lettered. They stay there until they are replayed.'),
-    (15, 'leased', false, NULL, 'Consumers are working on messages. With ordering, the rest of their partitions '
-                                'waits for them.'),
-    (16, 'backing_off', false, NULL, 'Messages are waiting for a retry.'),
-    (17, 'in_flight_limit', false, NULL, 'Partitions have reached maxInFlight.'),
-    (18, 'throttled', false, '1 minute', 'The candidate source is holding messages back, for example to keep a '
-                                         'rate limit.'),
-    (19, 'delayed', false, NULL, 'delayedProcessing or windowBuffer is holding recent messages back.'),
-    (20, 'scheduled', false, NULL, 'Timers or delayed messages have not fired yet.')
+    (1, 'paused', true, NULL::interval, 'The queue is paused. Resume it to deliver its messages.', 'Resume the queue.'),
+    (2, 'maintenance', true, NULL, 'Pop maintenance is on, so no queue delivers messages.', 'Switch pop maintenance off.'),
+    (3, 'frozen', true, NULL, 'The tenant is frozen for a move. Lift that once the move is done.', 'Unfreeze the tenant.'),
+    (4, 'no_worker', true, NULL, 'Jobs are waiting, and all workers of the queue are lost or have stopped.',
+     'Start a worker, and read the log of the last one.'),
+    (5, 'no_consumer', true, NULL, 'Messages are waiting, and no consumer has asked for them in two minutes.',
+     'Start a consumer.'),
+    (6, 'jobs_unread', true, NULL, 'Tracked jobs are waiting, and only named groups consume. A job finishes only '
+                                   'through a pop without consumerGroup.', 'Start a worker without a consumer group.'),
+    (7, 'crashing', true, NULL, 'Leases keep expiring, so a task may be killing or blocking its workers.',
+     'Look for crashes and memory kills in the workers'' logs, and fix or cancel those jobs.'),
+    (8, 'unknown_task', true, '6 minutes', 'Jobs are postponed because no worker knows their task.',
+     'Deploy a worker that has the task, or give the renamed task an alias.'),
+    (9, 'failing', true, NULL, 'Jobs keep failing.', 'Read their errors, fix the cause, and retry them.'),
+    (10, 'locked', true, NULL, 'A database transaction keeps a partition locked. End it.', 'End that transaction.'),
+    (11, 'staged', true, NULL, 'Messages from queen.enqueue have not been relayed. Check push maintenance, '
+                               'enqueue.poll_interval and the log.', 'Read the broker''s log.'),
+    (12, 'rejected', true, '5 minutes', 'Pushes were rejected because the queue had reached maxPending.',
+     'Add consumers, or raise maxPending.'),
+    (13, 'undecryptable', true, '5 minutes', 'Messages were delivered as ciphertext. Add the key that encrypted '
+                                             'them to encryption.decryption_keys.', 'Add the missing key.'),
+    (14, 'corrupt', true, '5 minutes', 'A stored segment is damaged. The errors in the pop response name it.',
+     'Restore the segment from a backup, or skip it.'),
+    (15, 'dropped', true, '5 minutes', 'Messages were given up without a dead letter. Enable deadLetterQueue to '
+                                       'keep such messages.', 'Enable deadLetterQueue.'),
+    (16, 'expired', true, '5 minutes', 'Messages expired before they were processed.',
+     'Add consumers, or keep messages for longer.'),
+    (17, 'dead_letters', true, NULL, 'Messages are dead-lettered. They stay there until they are replayed.',
+     'Read their errors, and replay or delete them.'),
+    (18, 'leased', false, NULL, 'Consumers are working on messages. With ordering, the rest of their partitions '
+                                'waits for them.', NULL),
+    (19, 'backing_off', false, NULL, 'Messages are waiting for a retry.', NULL),
+    (20, 'in_flight_limit', false, NULL, 'Partitions have reached maxInFlight.', NULL),
+    (21, 'limited', false, NULL, 'Messages are waiting for a limit of the queue or of their keys.', NULL),
+    (22, 'throttled', false, '1 minute', 'The candidate source is holding messages back, for example to keep a '
+                                         'rate limit.', NULL),
+    (23, 'delayed', false, NULL, 'delayedProcessing or windowBuffer is holding recent messages back.', NULL),
+    (24, 'scheduled', false, NULL, 'Timers or delayed messages have not fired yet.', NULL)
 $$;
 
 -- The queues in which a slow or idle transaction has locked a partition or a cursor. Without such a
@@ -130,17 +147,27 @@ LANGUAGE sql STABLE AS $$
     FROM queen.queues q
     LEFT JOIN queen.queue_stats s ON s.queue_id = q.id
     LEFT JOIN queen.queue_waits w ON w.queue_id = q.id
+    LEFT JOIN queen._queue_workers(p_qids, p_now) r ON r.queue_id = q.id
     CROSS JOIN LATERAL (
         SELECT v.reason, NULL::text, v.messages, NULL::timestamptz
         FROM (VALUES
             ('paused', NULL::bigint, q.paused),
             ('maintenance', NULL, s.backlog > 0 AND (SELECT m.pop_maintenance FROM queen.read_switches_v1() m)),
             ('frozen', NULL, q.frozen),
+            -- A worker's last pop is recorded up to 14 s after its last report. A later one is another consumer's.
+            ('no_worker', s.backlog, s.backlog > 0 AND NOT r.live AND r.seen_at < p_now - interval '25 s' AND NOT EXISTS (
+                SELECT FROM queen.queue_events e
+                WHERE e.queue_id = q.id AND e.kind = 'polled' AND e.consumer_group = '__QUEUE_MODE__'
+                  AND e.at > r.seen_at + interval '14 s')),
             ('jobs_unread', NULL, q.ack_mode = 'individual' AND queen._has_unread_jobs(q.id, p_now)),
             ('dead_letters', s.dead, s.dead > 0),
             ('leased', s.processing, s.processing > 0),
             ('backing_off', w.backing_off, w.backing_off > 0),
             ('in_flight_limit', NULL, w.at_limit AND q.max_in_flight > 0),
+            ('limited', NULL, w.limited AND NOT w.at_limit
+                              OR s.backlog > s.processing AND queen._limits_groups(q, p_now) AND EXISTS (
+                SELECT FROM queen.group_limits l
+                WHERE l.queue_id = q.id AND queen._last_limited(q.id, l.consumer_group, p_now) > p_now - interval '5 s')),
             ('delayed', NULL, s.backlog > 0 AND q.delayed_processing + q.window_buffer::bigint > 0 AND EXISTS (
                 SELECT FROM queen.log_partitions p
                 WHERE p.queue_id = q.id AND p.last_write_at > p_now - make_interval(
@@ -150,10 +177,11 @@ LANGUAGE sql STABLE AS $$
         ) v (reason, messages, holds) WHERE v.holds
         UNION ALL
         SELECT 'no_consumer', g.consumer_group, g.messages, NULL FROM queen._unread_groups(s, p_now) g
+        WHERE (r.live AND coalesce(g.consumer_group = '__QUEUE_MODE__', true)) IS NOT TRUE
         UNION ALL
         SELECT e.kind, nullif(e.consumer_group, ''), NULL, e.at
         FROM queen.queue_events e JOIN queen._condition_kinds() k ON k.reason = e.kind
-        WHERE e.queue_id = q.id AND e.at > p_now - k.lasts
+        WHERE e.queue_id = q.id AND e.at > p_now - k.lasts AND e.kind <> 'unknown_task'
           AND (e.kind <> 'throttled' OR s.backlog > s.processing + coalesce(w.backing_off, 0))) c
     WHERE q.id = ANY (p_qids)
     UNION ALL
@@ -165,10 +193,45 @@ LANGUAGE sql STABLE AS $$
            f.task, f.error_type
     FROM unnest(p_qids) AS q (id), queen._failing_task(q.id, p_now) f
     UNION ALL
+    SELECT q.id, e.kind, NULL, NULL, e.at, ' The task is ' || e.consumer_group || '.', e.consumer_group, NULL
+    FROM queen.queues q JOIN queen.queue_stats s ON s.queue_id = q.id
+    JOIN queen.queue_events e ON e.queue_id = q.id AND e.kind = 'unknown_task' JOIN queen._condition_kinds() k ON k.reason = e.kind
+    WHERE q.id = ANY (p_qids) AND s.backlog > 0 AND e.at > p_now - k.lasts
+      AND NOT queen._has_worker_for(q, e.consumer_group, p_now)
+    UNION ALL
+    SELECT q.id, 'crashing', NULL, m.failed, NULL, ' The task is ' || m.task || '.', m.task, 'LeaseExpired'
+    FROM unnest(p_qids) AS q (id),
+         LATERAL (SELECT m.task, sum(m.failed)::bigint AS failed FROM queen.task_minutes m
+                  WHERE m.queue_id = q.id AND m.minute > p_now - interval '15 minutes' GROUP BY m.task
+                  -- One dead worker loses many leases, of tasks that otherwise complete.
+                  HAVING sum(m.failed) FILTER (WHERE m.error_type = 'LeaseExpired') >= greatest(3, sum(m.completed) / 9)) m
+    UNION ALL
     SELECT q.id, 'staged', NULL, count(*), NULL, NULL, NULL, NULL
     FROM (SELECT s.tenant_id, s.queue, s.created_at FROM queen.log_staged s ORDER BY s.id LIMIT 10000) s
     JOIN queen.queues q ON q.tenant_id = s.tenant_id AND q.name = s.queue COLLATE "default"
     WHERE q.id = ANY (p_qids) AND s.created_at < p_now - interval '10 s' GROUP BY q.id
+$$;
+
+-- The conditions of some queues as the API shows them, each with its place.
+CREATE OR REPLACE FUNCTION queen._shown_conditions(p_qids uuid[])
+RETURNS TABLE (queue_id uuid, ord integer, needs_action boolean, shown jsonb)
+LANGUAGE sql STABLE AS $$
+    SELECT c.queue_id, k.ord, k.needs_action, jsonb_build_object(
+               'reason', c.reason, 'needsAction', k.needs_action, 'group', c.consumer_group, 'messages', c.messages,
+               'at', queen._iso_ms(c.at), 'message', concat(k.message, c.detail), 'nextStep', k.next_step)
+           || jsonb_strip_nulls(jsonb_build_object('taskName', c.task, 'errorType', c.error_type))
+    FROM queen._conditions(p_qids, queen._clock()) c JOIN queen._condition_kinds() k USING (reason)
+$$;
+
+-- {conditions, truncated}: the first p_limit conditions of a tenant's queues that need action, from the cached statistics.
+CREATE OR REPLACE FUNCTION queen.tenant_conditions_v1(p_tenant uuid, p_limit integer) RETURNS jsonb
+LANGUAGE sql STABLE SET enable_seqscan = off AS $$
+    SELECT jsonb_build_object('truncated', count(*) > p_limit,
+                              'conditions', coalesce(jsonb_agg(l.shown ORDER BY l.n) FILTER (WHERE l.n <= p_limit), '[]'))
+    FROM (SELECT c.shown || jsonb_build_object('queue', q.name) AS shown,
+                 row_number() OVER (ORDER BY c.ord, q.name, c.shown ->> 'group', c.shown ->> 'taskName') AS n
+          FROM queen._shown_conditions(queen._queue_ids(p_tenant, NULL)) c JOIN queen.queues q ON q.id = c.queue_id
+          WHERE c.needs_action) l
 $$;
 
 -- {queue, pending, conditions}, after a refresh of the queue's statistics. A large queue has those of the last
@@ -187,20 +250,17 @@ BEGIN
     RETURN (SELECT jsonb_build_object(
         'queue', p_queue,
         'pending', coalesce((SELECT s.backlog - s.processing FROM queen.queue_stats s WHERE s.queue_id = v_qids[1]), 0),
-        'conditions', coalesce(jsonb_agg(jsonb_build_object(
-            'reason', c.reason, 'needsAction', k.needs_action, 'group', c.consumer_group, 'messages', c.messages,
-            'at', queen._iso_ms(c.at), 'message', concat(k.message, c.detail))
-            || jsonb_strip_nulls(jsonb_build_object('taskName', c.task, 'errorType', c.error_type))
-            ORDER BY k.ord, c.consumer_group), '[]'))
-        FROM queen._conditions(v_qids, queen._clock()) c JOIN queen._condition_kinds() k USING (reason));
+        'conditions', coalesce(jsonb_agg(c.shown ORDER BY c.ord, c.shown ->> 'group', c.shown ->> 'taskName'), '[]'))
+        FROM queen._shown_conditions(v_qids) c);
 END $$;
 
--- [{queue, reason, task, errorType}] over all tenants, for the metrics. Those that need action come first.
+-- [{queue, reason, task, errorType, tenant}] over all tenants, for the metrics. Those that need action come first.
 CREATE OR REPLACE FUNCTION queen._condition_series(p_limit integer, p_now timestamptz) RETURNS jsonb
 LANGUAGE sql STABLE SET enable_seqscan = off AS $$
     SELECT coalesce(jsonb_agg(jsonb_strip_nulls(jsonb_build_object(
-               'queue', l.name, 'reason', l.reason, 'task', l.task, 'errorType', l.error_type))), '[]')
-    FROM (SELECT DISTINCT k.ord, q.name, c.reason, c.task, c.error_type
+               'queue', l.name, 'reason', l.reason, 'task', l.task, 'errorType', l.error_type,
+               'tenant', nullif(l.tenant_id, '00000000-0000-0000-0000-000000000001')))), '[]')
+    FROM (SELECT DISTINCT k.ord, q.name, q.tenant_id, c.reason, c.task, c.error_type
           FROM queen._conditions(ARRAY(SELECT q.id FROM queen.queues q), p_now) c
           JOIN queen._condition_kinds() k USING (reason) JOIN queen.queues q ON q.id = c.queue_id
           ORDER BY k.ord, q.name LIMIT p_limit) l

@@ -9,7 +9,7 @@
 CREATE OR REPLACE FUNCTION queen._queue_options()
 RETURNS TABLE (option text, kind text, fallback jsonb, low bigint, high bigint, clamped boolean,
                ord integer)
-LANGUAGE sql IMMUTABLE ROWS 31 AS $$
+LANGUAGE sql IMMUTABLE ROWS 37 AS $$
     VALUES
     ('namespace', 'text', '""'::jsonb, 0::bigint, 255::bigint, false, 1),
     ('task', 'text', '""', 0, 255, false, 2),
@@ -41,7 +41,13 @@ LANGUAGE sql IMMUTABLE ROWS 31 AS $$
     ('maxPending', 'integer', '0', 0, 2147483647, false, 28),
     ('maxInFlight', 'integer', '0', 0, 2147483647, false, 29),
     ('jobRetentionSeconds', 'integer', '86400', 1, 2147483647, false, 30),
-    ('deadLetterRetentionSeconds', 'integer', '0', 0, 2147483647, false, 31)
+    ('deadLetterRetentionSeconds', 'integer', '0', 0, 2147483647, false, 31),
+    ('maxRunning', 'integer', '0', 0, 10000, false, 32),
+    ('rate', 'text', '""', 0, 255, false, 33),
+    ('rateBurst', 'integer', '0', 0, 10000, false, 34),
+    ('partitionRate', 'text', '""', 0, 255, false, 35),
+    ('partitionRateBurst', 'integer', '0', 0, 10000, false, 36),
+    ('keyed', 'boolean', 'false', NULL, NULL, false, 37)
 $$;
 
 -- Released clients know the options up to this position. A call that does not name a later one keeps
@@ -74,7 +80,10 @@ LANGUAGE sql STABLE AS $$
         'retryBackoff', p_queue.retry_backoff, 'retryDelayMax', p_queue.retry_delay_max,
         'maxPending', p_queue.max_pending, 'maxInFlight', p_queue.max_in_flight,
         'jobRetentionSeconds', p_queue.job_retention_seconds,
-        'deadLetterRetentionSeconds', p_queue.dead_letter_retention_seconds)
+        'deadLetterRetentionSeconds', p_queue.dead_letter_retention_seconds,
+        'maxRunning', p_queue.max_running, 'rate', p_queue.rate, 'rateBurst', p_queue.rate_burst,
+        'partitionRate', p_queue.partition_rate, 'partitionRateBurst', p_queue.partition_rate_burst,
+        'keyed', p_queue.keyed)
 $$;
 
 -- The options whose reported default does not apply, because nobody has set them.
@@ -122,6 +131,9 @@ BEGIN
         RETURN format('%s must have at most %s bytes', p_option, v_opt.high);
     ELSIF p_option = 'retentionSinkHold' AND v_text !~ '^[A-Za-z0-9._-]*$' THEN
         RETURN format('%s may hold letters, digits, dot, underscore and hyphen only', p_option);
+    ELSIF p_option IN ('rate', 'partitionRate') AND v_text <> '' AND queen._rate_gap(v_text) IS NULL THEN
+        RETURN format('%s must be like "100/m" or "5/10s": up to 1000000 in up to 30 days, with the unit s, m, h or d',
+                      p_option);
     ELSIF p_option = 'ackMode' AND v_text NOT IN ('cumulative', 'individual') THEN
         RETURN 'ackMode must be "cumulative" or "individual"';
     ELSIF p_option = 'ordering' AND v_text NOT IN ('partition', 'none') THEN
@@ -203,6 +215,13 @@ BEGIN
     END IF;
 
     PERFORM pg_advisory_xact_lock(queen._queue_lock(p_tenant, p_name));
+    v_opt := coalesce((SELECT queen._options_of(q) FROM queen.queues q WHERE q.tenant_id = p_tenant AND q.name = p_name),
+                      '{}') || v_given;
+    IF (v_opt -> 'maxRunning' > '0' OR concat(v_opt ->> 'rate', v_opt ->> 'partitionRate') <> '')
+       AND (v_opt ->> 'ackMode' = 'individual' OR v_opt ->> 'ordering' = 'none') IS NOT TRUE THEN
+        RETURN jsonb_build_object('error', 'maxRunning, rate and partitionRate need ackMode "individual"',
+                                  'invalid', '["ackMode"]'::jsonb);
+    END IF;
     INSERT INTO queen.queues (tenant_id, name, frozen)
     SELECT p_tenant, p_name, EXISTS (SELECT FROM queen.frozen_tenants f WHERE f.tenant_id = p_tenant)
     WHERE NOT EXISTS (SELECT 1 FROM queen.queues q
@@ -278,10 +297,22 @@ BEGIN
         max_pending = (v_opt ->> 'maxPending')::numeric,
         max_in_flight = (v_opt ->> 'maxInFlight')::numeric,
         job_retention_seconds = (v_opt ->> 'jobRetentionSeconds')::numeric,
-        dead_letter_retention_seconds = (v_opt ->> 'deadLetterRetentionSeconds')::numeric
+        dead_letter_retention_seconds = (v_opt ->> 'deadLetterRetentionSeconds')::numeric,
+        max_running = (v_opt ->> 'maxRunning')::numeric,
+        rate = v_opt ->> 'rate',
+        rate_gap = queen._rate_gap(v_opt ->> 'rate'),
+        rate_burst = (v_opt ->> 'rateBurst')::numeric,
+        partition_rate = v_opt ->> 'partitionRate',
+        partition_rate_gap = queen._rate_gap(v_opt ->> 'partitionRate'),
+        partition_rate_burst = (v_opt ->> 'partitionRateBurst')::numeric,
+        keyed = (v_opt ->> 'keyed')::boolean
     WHERE q.id = v_queue.id
     RETURNING * INTO v_queue;
     v_opt := queen._options_of(v_queue);
+    IF EXISTS (SELECT FROM unnest('{maxRunning,maxInFlight,partitionRate,partitionRateBurst}'::text[]) o
+               WHERE v_is -> o <> v_opt -> o) THEN
+        PERFORM queen._review_limits(v_queue, NULL, false, false);
+    END IF;
     IF v_is ->> 'ordering' = 'partition' AND v_queue.ordering = 'none' THEN
         PERFORM queen._unorder_cursors(v_queue);
     END IF;

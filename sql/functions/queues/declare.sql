@@ -48,11 +48,20 @@ BEGIN
     RETURN v_result || jsonb_build_object('applied', ARRAY(SELECT jsonb_object_keys(v_changes) ORDER BY 1));
 END $$;
 
--- {queue, options, unsetOptions, paused}, without any statistics. Null for an unknown queue.
+-- {queue, options, unsetOptions, paused, failureHooks}, without any statistics. Null for an unknown queue.
 CREATE OR REPLACE FUNCTION queen.queue_options_v1(p_tenant uuid, p_name text) RETURNS jsonb
 LANGUAGE plpgsql STABLE SET enable_seqscan = off AS $$
 BEGIN
     RETURN (SELECT jsonb_build_object('queue', q.name, 'options', queen._options_of(q) - 'namespace' - 'task',
-                                      'unsetOptions', queen._unset_options(q), 'paused', q.paused)
+                                      'unsetOptions', queen._unset_options(q), 'paused', q.paused,
+                                      'failureHooks', queen._has_notices(q, queen._clock()))
             FROM queen.queues q WHERE q.tenant_id = p_tenant AND q.name = p_name);
+END $$;
+
+-- The groups of a queue whose cursors this transaction has let deliver again.
+CREATE OR REPLACE FUNCTION queen.resumed_groups_v1(p_tenant uuid, p_name text) RETURNS text[]
+LANGUAGE plpgsql SET enable_seqscan = off AS $$
+BEGIN
+    RETURN ARRAY(SELECT r.consumer_group FROM queen.hotlist_repairs r
+                 WHERE r.tenant_id = p_tenant AND r.queue_name = p_name AND r.xmin = xid(pg_current_xact_id_if_assigned()));
 END $$;

@@ -108,7 +108,7 @@ RETURNS TABLE (queue_id uuid, pid uuid, name text, created_at timestamptz,
                last_write_at timestamptz, newest_at timestamptz, log_start bigint,
                last_offset bigint, segments bigint, bytes bigint, total bigint, done bigint,
                backlog bigint, processing bigint, held boolean, consumed bigint, dead bigint,
-               dead_kept bigint, dropped bigint, delayed bigint, shared boolean)
+               dead_kept bigint, dropped bigint, delayed bigint, shared boolean, limited boolean)
 LANGUAGE sql STABLE ROWS 1000 AS $$
     SELECT p.queue_id, p.id, p.name, p.created_at, p.last_write_at, p.newest_at, p.log_start,
            p.last_offset, p.segment_count, p.stored_bytes,
@@ -122,7 +122,7 @@ LANGUAGE sql STABLE ROWS 1000 AS $$
                  AND o."offset" BETWEEN p.log_start AND greatest(d.done, k.delivered_to)
                  AND o."offset" NOT IN (SELECT l."offset" FROM queen.log_dlq l
                                         WHERE l.partition_id = p.id)) ELSE 0 END,
-           coalesce(h.delayed, 0), k.shared IS TRUE
+           coalesce(h.delayed, 0), k.shared IS TRUE, k.limited IS TRUE
     FROM (SELECT qid, queen._uncounted_group(qid) AS uncounted FROM unnest(p_qids) qid OFFSET 0) u
     CROSS JOIN LATERAL (
         SELECT bit_xor(hashtextextended(m.consumer_group, 0)) AS names
@@ -148,6 +148,7 @@ LANGUAGE sql STABLE ROWS 1000 AS $$
                sum(greatest(c.batch_end - greatest(c.committed, p.log_start - 1), 0))
                    FILTER (WHERE queen._is_leased(c, p_now)) AS leased,
                bool_or(queen._is_live(c.lease_expires_at, p_now)) AS held,
+               bool_or(queen._is_limited(c, p_now)) AS limited,
                sum(c.total_consumed) AS consumed
         FROM queen.log_consumers c
         WHERE c.partition_id = p.id) k
@@ -379,16 +380,18 @@ CREATE OR REPLACE FUNCTION queen.log_queue_depth_v1(
     p_tenant uuid DEFAULT '00000000-0000-0000-0000-000000000001', p_after text DEFAULT NULL,
     p_limit integer DEFAULT 10000)
 RETURNS jsonb
-LANGUAGE plpgsql STABLE SET enable_seqscan = off AS $$
+LANGUAGE plpgsql SET enable_seqscan = off AS $$
 DECLARE
     v_now   timestamptz := queen._clock();
     v_queue record;
     v_qids  uuid[];
     v_is    record;
+    v_group text;     -- whose limits apply
+    v_room  bigint;
     v_alone boolean;  -- the group takes the newest message of each partition alone
 BEGIN
     SELECT q.id, v_now - make_interval(secs => q.delayed_processing) AS visible,
-           q.delayed_processing > 0 AS delays, q.paused, q.ordering = 'none' AS unordered,
+           q.delayed_processing > 0 AS delays, queen._is_stopped(q) AS paused, q.ordering = 'none' AS unordered, q AS whole,
            CASE WHEN q.window_buffer > 0
                 THEN v_now - make_interval(secs => q.window_buffer) END AS quiet
     INTO v_queue
@@ -397,11 +400,16 @@ BEGIN
         RETURN NULL;
     END IF;
     v_qids := ARRAY[v_queue.id];
+    v_group := coalesce(p_group, (SELECT min(m.consumer_group) FROM queen.consumer_groups_metadata m
+                                  WHERE m.queue_id = v_queue.id HAVING count(*) = 1), '__QUEUE_MODE__');
+    IF queen._limits_groups(v_queue.whole, v_now) THEN
+        v_room := (queen._queue_room(v_queue.whole, queen._group_limit(v_queue.whole, v_group), false, v_now)).o_room;
+    END IF;
     v_alone := coalesce((SELECT m.conflation FROM queen.consumer_groups_metadata m
                          WHERE m.queue_id = v_queue.id AND m.consumer_group = p_group LIMIT 1),
                         false);
-    WITH figures AS MATERIALIZED (
-        SELECT f.name, f.backlog - f.processing AS pending, f.processing,
+    WITH unlimited AS MATERIALIZED (
+        SELECT f.pid, f.name, f.backlog - f.processing AS pending, f.processing,
                least(f.delayed + y.young, f.backlog - f.processing) AS delayed, CASE
             -- After a change of mode, new messages wait for those that were delivered without ordering.
             WHEN f.held AND NOT (f.shared AND v_queue.unordered) OR v_queue.paused OR f.newest_at > v_queue.quiet THEN 0
@@ -419,6 +427,13 @@ BEGIN
                                   THEN f.last_offset - queen._offset_until(f.pid, v_queue.visible, f.done,
                                                                            f.last_offset)
                                   ELSE 0 END AS young OFFSET 0) y),
+    figures AS MATERIALIZED (
+        SELECT f.name, f.pending, f.processing, f.delayed, f.ready AS visible,
+               least(f.ready, v_room, CASE WHEN f.ready > 0 AND (v_queue.whole).ack_mode = 'individual' THEN (
+                   SELECT queen._key_room(c.whole, l, CASE WHEN v_queue.unordered THEN f.processing END, v_now)
+                   FROM queen._key_limits(v_queue.whole, f.name) l LEFT JOIN queen._cursor(f.pid, v_group) c ON true)
+               END) AS ready
+        FROM unlimited f),
     page AS (
         SELECT f.*, row_number() OVER (ORDER BY f.name) AS place
         FROM (SELECT * FROM figures WHERE p_after IS NULL OR figures.name > p_after
@@ -426,10 +441,10 @@ BEGIN
     SELECT t.*, l.*
     INTO v_is
     FROM (SELECT count(*) AS partitions, coalesce(sum(f.pending), 0) AS pending,
-                 coalesce(sum(f.processing), 0) AS processing, coalesce(sum(f.ready), 0) AS ready,
-                 coalesce(sum(f.delayed), 0) AS delayed,
+                 coalesce(sum(f.processing), 0) AS processing, least(coalesce(sum(f.ready), 0), v_room) AS ready,
+                 coalesce(sum(f.delayed), 0) AS delayed, coalesce(sum(f.visible), 0) AS visible,
                  count(*) FILTER (WHERE f.pending > 0) AS partitions_pending,
-                 count(*) FILTER (WHERE f.ready > 0) AS partitions_ready
+                 least(count(*) FILTER (WHERE f.ready > 0), v_room) AS partitions_ready
           FROM figures f) t
     CROSS JOIN (SELECT coalesce(jsonb_agg(jsonb_build_object(
                            'partition', d.name, 'pending', d.pending,
@@ -440,6 +455,7 @@ BEGIN
     RETURN jsonb_build_object(
         'queue', p_queue, 'group', p_group, 'pending', v_is.pending,
         'processing', v_is.processing, 'ready', v_is.ready, 'delayed', v_is.delayed,
+        'limited', v_is.visible - v_is.ready,
         'partitionsPending', v_is.partitions_pending, 'partitionsReady', v_is.partitions_ready,
         'conflation', v_alone,
         'effectivePending', CASE WHEN v_alone THEN v_is.partitions_pending ELSE v_is.pending END,

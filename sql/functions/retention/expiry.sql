@@ -57,9 +57,10 @@ BEGIN
 END $$;
 
 -- Finishes the messages older than p_cutoff, except the leased ones, for the cursors that deliver
--- individually or wait for a retry delay. The segments of all other unfinished messages stay.
+-- individually or wait for a retry delay. The segments of all other unfinished messages stay. p_notified is
+-- the queue, if its application should be told.
 CREATE OR REPLACE FUNCTION queen._expire_deliveries(
-    p_pid uuid, p_log_start bigint, p_last_offset bigint, p_cutoff timestamptz)
+    p_pid uuid, p_log_start bigint, p_last_offset bigint, p_cutoff timestamptz, p_notified queen.queues)
 RETURNS void
 LANGUAGE plpgsql AS $$
 DECLARE
@@ -80,7 +81,7 @@ BEGIN
         v_cursor := queen._locked_cursor(p_pid, v_group);
         CONTINUE WHEN v_cursor.committed >= v_last
                       OR v_cursor.unfinished IS NULL AND NOT queen._is_delayed(v_cursor, v_now);
-        v_after := queen._skip(v_cursor, 0, v_last, true);
+        v_after := queen._skip_expired(v_cursor, v_last, p_notified);
         -- Candidate sources hold a partition back until the delay ends, unless they learn of the change.
         IF queen._is_held(v_cursor, p_last_offset, v_now) AND NOT queen._is_held(v_after, p_last_offset, v_now) THEN
             PERFORM queen._note_repair(n.tenant_id, n.queue, v_group, n.partition, 'resumed')

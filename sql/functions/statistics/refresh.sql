@@ -91,6 +91,7 @@ BEGIN
                sum(CASE WHEN f.held AND f.processing = 0 AND NOT f.shared THEN f.backlog ELSE f.delayed END)
                    AS backing_off,
                max(f.processing) FILTER (WHERE f.shared AND f.backlog > f.processing + f.delayed) AS busiest,
+               bool_or(f.limited AND f.backlog > f.processing) AS limited,
                count(*) FILTER (WHERE f.backlog > 0) AS behind,
                min(f.backlog) FILTER (WHERE f.backlog > 0) AS lag_min,
                max(f.backlog) AS lag_max,
@@ -110,11 +111,13 @@ BEGIN
     waits AS (
         INSERT INTO queen.queue_waits
         SELECT n.* FROM (SELECT q.id, coalesce(f.backing_off, 0) AS backing_off,
-                                coalesce(f.busiest >= nullif(q.max_in_flight, 0), false) AS at_limit
+                                coalesce(f.busiest >= nullif(q.max_in_flight, 0), false) AS at_limit,
+                                f.limited IS TRUE AS limited
                          FROM queen.queues q LEFT JOIN figures f ON f.queue_id = q.id WHERE q.id = ANY (v_qids)) n
         LEFT JOIN LATERAL (SELECT * FROM queen.queue_waits o WHERE o.queue_id = n.id OFFSET 0) o ON true
-        WHERE (n.backing_off, n.at_limit) <> (coalesce(o.backing_off, 0), o.at_limit IS TRUE)
-        ON CONFLICT (queue_id) DO UPDATE SET backing_off = excluded.backing_off, at_limit = excluded.at_limit),
+        WHERE (n.backing_off, n.at_limit, n.limited) <> (coalesce(o.backing_off, 0), o.at_limit IS TRUE, o.limited IS TRUE)
+        ON CONFLICT (queue_id) DO UPDATE SET
+            backing_off = excluded.backing_off, at_limit = excluded.at_limit, limited = excluded.limited),
     now_is AS (
         SELECT q.id AS queue_id, q.created_at,
                CASE WHEN v_active IS NULL THEN coalesce(f.partitions, 0)
@@ -200,15 +203,11 @@ BEGIN
         CROSS JOIN LATERAL (SELECT * FROM queen._partitions_of(u.qid, v_active) OFFSET 0) p
         CROSS JOIN LATERAL (
             SELECT l.consumer_group, greatest(l.committed, p.log_start - 1) AS done,
-                   coalesce(l.delivered_to - l.committed - l.unfinished, 0) AS finished, l.unfinished, l AS whole
+                   coalesce(l.delivered_to - l.committed - l.unfinished, 0) AS finished, l AS whole
             FROM queen.log_consumers l WHERE l.partition_id = p.id OFFSET 0) c
         CROSS JOIN LATERAL (
             SELECT greatest(p.last_offset - c.done - c.finished, 0) AS backlog,
-                   CASE WHEN c.unfinished > 0 THEN queen._runnable_since(c.whole, v_now)
-                        WHEN p.last_offset > c.done AND NOT queen._is_delayed(c.whole, v_now) THEN (
-                       SELECT s.created_at FROM queen.log_segments s
-                       WHERE s.partition_id = p.id AND s.base_offset <= c.done + 1
-                       ORDER BY s.base_offset DESC LIMIT 1) END AS waits) d
+                   CASE WHEN p.last_offset > c.done THEN queen._runnable_since(p.id, c.whole, c.done, v_now) END AS waits) d
         GROUP BY p.queue_id, c.consumer_group),
     whole AS (
         SELECT w.queue_id, w.consumer_group, w.backlog, w.waits_oldest
@@ -229,11 +228,7 @@ BEGIN
         SELECT * FROM whole
         UNION ALL
         SELECT g.queue_id, g.consumer_group, coalesce(sum(f.backlog), 0)::bigint,
-               min(CASE WHEN (f.cursor).unfinished > 0 THEN queen._runnable_since(f.cursor, v_now)
-                        WHEN f.backlog > 0 AND NOT queen._is_delayed(f.cursor, v_now) THEN (
-                   SELECT s.created_at FROM queen.log_segments s
-                   WHERE s.partition_id = f.pid AND s.base_offset <= f.done + 1
-                   ORDER BY s.base_offset DESC LIMIT 1) END)
+               min(CASE WHEN f.backlog > 0 THEN queen._runnable_since(f.pid, f.cursor, f.done, v_now) END)
         FROM rest g
         LEFT JOIN LATERAL queen._group_figures(g.queue_id, g.consumer_group, v_now, v_active) f ON true
         GROUP BY g.queue_id, g.consumer_group),
@@ -245,7 +240,10 @@ BEGIN
         RETURNING 1),
     stored AS (
         INSERT INTO queen.group_stats AS s
-        SELECT n.* FROM now_is n
+        SELECT n.*
+        FROM (SELECT n.queue_id, n.consumer_group, n.backlog, CASE WHEN n.waits_oldest IS NOT NULL THEN nullif(greatest(
+                         n.waits_oldest, queen._last_limited(n.queue_id, n.consumer_group, v_now)), v_now) END AS waits_oldest
+              FROM now_is n OFFSET 0) n
         LEFT JOIN LATERAL (
             SELECT * FROM queen.group_stats o
             WHERE o.queue_id = n.queue_id AND o.consumer_group = n.consumer_group OFFSET 0) o ON true

@@ -61,7 +61,7 @@ $$;
 
 -- The records of a job in the order of completion, and its steps that have children. There is no row for an unknown
 -- job.
-CREATE OR REPLACE FUNCTION queen.job_steps_v2(p_tenant uuid, p_queue text, p_id text)
+CREATE OR REPLACE FUNCTION queen.job_steps_v2(p_tenant uuid, p_queue text, p_id text, p_uid uuid)
 RETURNS TABLE (waits_for text, failed_step text, records queen.step_record[], fan_outs queen.fan_out[])
 LANGUAGE plpgsql STABLE SET enable_seqscan = off SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
@@ -73,7 +73,10 @@ BEGIN
                  WHERE s.run_id = j.run_id AND s.name > '' AND s.kind <> 'list'
                  ORDER BY coalesce(s.seq, 0), s.at, s.name),
            queen._fan_outs(j.run_id)
-    FROM queen._find_job(p_tenant, p_queue, p_id) j;
+    FROM (SELECT j FROM queen._find_job(p_tenant, p_queue, p_id) j WHERE p_uid IS NULL
+          UNION ALL
+          SELECT j FROM queen.jobs j WHERE j.run_id = p_uid AND j.queue_id = (queen._queue(p_tenant, p_queue)).id) f,
+         LATERAL unnest(ARRAY[f.j]) j;
 END $$;
 
 -- The step at which the latest failed attempt has failed, if its worker named one.

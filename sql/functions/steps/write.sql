@@ -155,7 +155,8 @@ BEGIN
                                                        'postponed', n, p_offset => v_request."offset")], '{}', true, false);
             ELSIF status = 'suspended' THEN
                 ack := queen._new_ack_result(
-                    n, v_at.queue, v_at.partition, p_freed => (v_at.cursor).full_until IS NOT NULL,
+                    n, v_at.queue, v_at.partition,
+                    p_freed => (v_at.cursor).full_until IS NOT NULL OR (v_at.settings).max_running > 0,
                     p_covered => (v_at.cursor).full_until IS NULL,
                     p_released => NOT EXISTS (SELECT FROM queen._runs_of(v_request.lease, v_partition.id, '__QUEUE_MODE__')));
             END IF;

@@ -55,3 +55,22 @@ BEGIN
                  WHERE o.name = d.name AND o.process <> p_process AND o.at > v_since)
     FROM unnest(p_demands) d;
 END $$;
+
+-- Stores the partitions that a broker's acks have freed, if another broker is running. Returns those that the others
+-- have stored since p_since, with the time of each report. Every row has the time to pass next, which overlaps.
+CREATE OR REPLACE FUNCTION queen.exchange_freed_v1(p_process uuid, p_freed queen.freed_partition[], p_since timestamptz)
+RETURNS TABLE (since timestamptz, at timestamptz, tenant text, queue text, partitions text[])
+LANGUAGE plpgsql SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
+DECLARE
+    v_now timestamptz := queen._clock();
+BEGIN
+    IF cardinality(p_freed) > 0 AND EXISTS (SELECT FROM queen.brokers b WHERE b.process <> p_process) THEN
+        INSERT INTO queen.freed_partitions
+        SELECT v_now, p_process, f.tenant, f.queue, array_agg(f.partition) FROM unnest(p_freed) f GROUP BY f.tenant, f.queue;
+        DELETE FROM queen.freed_partitions f WHERE f.ctid = ANY (ARRAY(
+            SELECT o.ctid FROM queen.freed_partitions o WHERE o.at < v_now - interval '30 s' FOR UPDATE SKIP LOCKED));
+    END IF;
+    RETURN QUERY
+    SELECT v_now - interval '1 s', f.at, f.tenant_id::text, f.queue, f.partitions FROM queen.freed_partitions f
+    WHERE f.at >= coalesce(p_since, v_now - interval '30 s') AND f.process <> p_process;
+END $$;

@@ -195,10 +195,13 @@ BEGIN
             LEFT JOIN queen.queue_stats s ON s.queue_id = g.queue_id AND s.as_of IS NOT NULL
             GROUP BY q.name, g.consumer_group
             ORDER BY sum(g.backlog) DESC, q.name, g.consumer_group LIMIT p_most) l),
+        'workers', (SELECT coalesce(jsonb_object_agg(w.state, w.count), '{}')
+                    FROM (SELECT queen._worker_state(w, v_now) AS state, count(*) FROM queen.workers w GROUP BY 1) w
+                    WHERE w.state IS NOT NULL),
         'conditions', queen._condition_series(4 * p_most, v_now),
         'age', nullif(queen._stats_age(v_now), -1));
 END $$;
 
 -- What this schema supports beyond schema 7. Applications call it, so it needs no grant.
 CREATE OR REPLACE FUNCTION queen.features() RETURNS text[]
-LANGUAGE sql IMMUTABLE AS $$ SELECT '{workflows}'::text[] $$;
+LANGUAGE sql IMMUTABLE AS $$ SELECT '{workflows,limits,notices,workers}'::text[] $$;

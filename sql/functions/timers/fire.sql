@@ -277,6 +277,7 @@ BEGIN
     IF v_n <> cardinality(v_ok) THEN
         RAISE EXCEPTION 'QVANISHED: a queue was deleted' USING ERRCODE = '40001';
     END IF;
+    PERFORM queen._notify_timers(v_ok, 'failed');
     PERFORM queen._end_scheduled_job(t.tenant_id, t.queue, t.timer_key, t.job_id, 'dead')
     FROM queen.log_timers t WHERE t.ctid = ANY (v_ok);
     PERFORM queen._finish_timers(v_ok);

@@ -139,9 +139,11 @@ LANGUAGE sql VOLATILE AS $$
 $$;
 
 -- Deletes locked timers that have been fired or dead-lettered, and moves recurring ones to their
--- next occurrence. Occurrences that are already more than a minute overdue are skipped. That is
+-- next occurrence. Without p_fired, they have been left out.
+--
+-- Occurrences that are already more than a minute overdue are skipped. That is
 -- longer than the lease after which a broker takes over from one that died.
-CREATE OR REPLACE FUNCTION queen._finish_timers(p_rows tid[]) RETURNS void
+CREATE OR REPLACE FUNCTION queen._finish_timers(p_rows tid[], p_fired boolean DEFAULT true) RETURNS void
 LANGUAGE plpgsql AS $$
 DECLARE
     v_now     timestamptz;
@@ -159,7 +161,9 @@ BEGIN
             FROM (SELECT coalesce(t.next_at, queen._occurrence_after(
                       t.recurrence, t.deliver_at, greatest(t.deliver_at, v_now - interval '1 minute'))) AS at
                   OFFSET 0) n),
-        next_at = NULL, next_txn = NULL,
+        next_at = NULL, next_txn = NULL, last_at = CASE WHEN p_fired THEN v_now ELSE t.last_at END,
+        skipped = CASE WHEN p_fired OR t.paused THEN t.skipped ELSE coalesce(t.skipped, 0) + 1 END,
+        skipped_at = CASE WHEN p_fired OR t.paused THEN t.skipped_at ELSE v_now END,
         message_id = queen._message_id(v_now),
         attempts = 0, last_error = NULL, claim_token = NULL, claimed_until = NULL
     WHERE t.ctid = ANY (p_rows);

@@ -73,7 +73,8 @@ DECLARE
     v_txn    text := p_op.transaction_id;
     v_series text := CASE WHEN p_op.recurrence IS NOT NULL THEN p_op.transaction_id END;
 BEGIN
-    SELECT t.txn, t.claim_token, t.claimed_until, t.deliver_at, t.recurrence, t.job_id, t.latest_at, t.next_at
+    SELECT t.txn, t.claim_token, t.claimed_until, t.deliver_at, t.recurrence, t.job_id, t.latest_at, t.next_at, t.task,
+           t.ctid AS tid
     INTO v_old
     FROM queen.log_timers t
     WHERE t.tenant_id = p_tenant AND t.queue = p_op.queue AND t.timer_key = p_op.key
@@ -86,6 +87,9 @@ BEGIN
     ELSIF p_op.kind = 'cancel' AND NOT v_exists THEN
         RETURN ROW('absent', v_txn, NULL, NULL, NULL)::queen.timer_result;
     ELSIF p_op.kind = 'cancel' THEN
+        IF coalesce(v_old.job_id, v_old.task) IS NOT NULL THEN
+            PERFORM queen._notify_timers(ARRAY[v_old.tid], 'cancelled');
+        END IF;
         DELETE FROM queen.log_timers t
         WHERE t.tenant_id = p_tenant AND t.queue = p_op.queue AND t.timer_key = p_op.key;
         PERFORM queen._end_scheduled_job(p_tenant, p_op.queue, p_op.key, v_old.job_id, 'cancelled');
@@ -125,6 +129,7 @@ BEGIN
             producer_sub = nullif(p_op.producer, ''), recurrence = p_op.recurrence, series_txn = v_series,
             priority = nullif(p_op.priority, 0), job_id = p_op.job_id, task = p_op.task, latest_at = v_latest,
             next_at = NULL, next_txn = NULL, parked = NULL, resumes = NULL,
+            paused = CASE WHEN p_op.recurrence IS NOT NULL THEN t.paused END,
             attempts = 0, last_error = NULL, claimed_until = NULL, claim_token = NULL, updated_at = v_now
         WHERE t.tenant_id = p_tenant AND t.queue = p_op.queue AND t.timer_key = p_op.key;
     ELSE

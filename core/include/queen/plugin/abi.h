@@ -32,7 +32,7 @@
 
 #define QUEEN_ABI_MAGIC 0x4E455551u /* the bytes "QUEN" on a little-endian machine */
 #define QUEEN_ABI_MAJOR 1u
-#define QUEEN_ABI_MINOR 4u
+#define QUEEN_ABI_MINOR 5u
 
 /* The lowest ABI minor version that supports each plugin kind. A plugin declares this version
  * unless it uses newer features. */
@@ -259,6 +259,13 @@ typedef struct queen_waiting_priority {
     uint32_t reserved;
 } queen_waiting_priority;
 
+/* ABI 1.5. The leased messages of a partition in a queue without ordering. */
+typedef struct queen_running {
+    queen_uuid partition_id;
+    uint64_t jobs;
+    uint64_t finished; /* unless 0, the number has fallen by this much, and `jobs` is not set */
+} queen_running;
+
 #define QUEEN_RESEED_ENOUGH 2 /* returned by reseed_page() to stop the scan */
 #define QUEEN_MISSED_FORGET 2 /* returned by missed() to request a state reset */
 
@@ -377,6 +384,12 @@ typedef struct queen_candidates {
      * reports it again before settle(), unless only priority 0 is left. */
     int32_t (*prioritized)(void* self, const queen_queue* queue, const queen_str* group,
                            const queen_waiting_priority* partitions, size_t count);
+
+    /* ABI 1.5. [worker] Tells a source that wants backlogs how many jobs of some partitions are
+     * running on all brokers. It follows each settle() and reseed_page() with the partitions that
+     * they have named, and each ack that this broker has applied. */
+    int32_t (*running)(void* self, const queen_scope* scope, const queen_running* partitions,
+                       size_t count);
 } queen_candidates;
 
 /* ---- Mesh: carries hints between brokers that share a database ---- */

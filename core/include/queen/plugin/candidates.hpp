@@ -132,6 +132,13 @@ struct WaitingPriority {
     std::int32_t priority = 0; ///< 1 to 5; higher first
 };
 
+/// The leased messages of a partition in a queue without ordering.
+struct Running {
+    Uuid partition_id;
+    std::uint64_t jobs = 0;
+    std::uint64_t finished = 0; ///< unless 0, the number has fallen by this much; `jobs` is not set
+};
+
 using Ticket = std::uint64_t;
 
 /// Broker services for candidate sources. Every call returns immediately.
@@ -228,6 +235,10 @@ public:
                              std::span<const WaitingPriority>) {
         std::atomic_ref<bool>{ignored_priorities_}.store(true);
     }
+    /// Tells a source that wants backlogs how many jobs of some partitions are running on all
+    /// brokers. It follows each settle() and reseed_page() with the partitions that they have named,
+    /// and each ack that this broker has applied. Needs ABI 1.5. @thread worker
+    virtual void report_running(const Scope&, std::span<const Running>) {}
     /// Whether the default prioritized() was called, which adds the metric kIgnoresPriorities.
     bool has_ignored_priorities() { return std::atomic_ref<bool>{ignored_priorities_}; }
 

@@ -239,6 +239,18 @@ inline std::int32_t prioritized(void* self, const queen_queue* queue, const quee
     });
 }
 
+inline std::int32_t running(void* self, const queen_scope* scope, const queen_running* partitions,
+                            std::size_t count) noexcept {
+    return SourceInstance::guarded(self, [&] {
+        std::vector<Running> converted;
+        converted.reserve(count);
+        for (const queen_running& one : std::span(partitions, count)) {
+            converted.push_back({from_c(one.partition_id), one.jobs, one.finished});
+        }
+        SourceInstance::of(self).report_running(from_c(*scope), converted);
+    });
+}
+
 } // namespace source
 } // namespace detail
 
@@ -271,6 +283,7 @@ inline constexpr queen_candidates candidates{
     detail::source::withholds,
     detail::source::withheld_until,
     detail::source::prioritized,
+    detail::source::running,
 };
 
 } // namespace queen::plugin

@@ -117,6 +117,14 @@ public:
         });
     }
 
+    void report_running(const Scope& scope, std::span<const Running> partitions) final {
+        visit(scope, [&](Tracked& tracked, SteadyTime now) {
+            for (const Running& running : partitions) {
+                tracked.partitions.count_running(running, now);
+            }
+        });
+    }
+
     void released(const Queue& queue, std::string_view group, const Uuid& id, bool covered) final {
         visit({queue, group}, [&](Tracked& tracked, SteadyTime now) {
             tracked.partitions.released(id, covered, now);

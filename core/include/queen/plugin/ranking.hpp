@@ -15,7 +15,14 @@ struct PendingPartition {
     std::string_view name;
     Backlog backlog; ///< an estimate, which each claim and reseed corrects
     std::int32_t queue_priority = 0;
+    std::uint64_t running = 0; ///< its leased messages, in a queue without ordering; needs ABI 1.5
 };
+
+/// A structured binding has the members of ABI 1.2.
+template <>
+inline constexpr std::tuple detail::kBoundMembers<PendingPartition>{
+    &PendingPartition::scope, &PendingPartition::name, &PendingPartition::backlog,
+    &PendingPartition::queue_priority};
 
 /// A set of partitions. Shares with a backlog receive messages in proportion to their weights.
 struct Share {
@@ -35,6 +42,9 @@ public:
     /// Whether a share with a higher waiting priority goes before the others. If not, priorities
     /// only order the partitions within a share. The result must not change.
     virtual bool priorities_span_shares() const noexcept { return true; }
+    /// Whether a pop leaves out a partition that has so many more jobs running than its first one
+    /// that the whole pop would not close the gap. The result must not change.
+    virtual bool evens_running_jobs() const noexcept { return false; }
 };
 
 } // namespace queen::plugin

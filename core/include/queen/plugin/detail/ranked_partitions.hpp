@@ -87,6 +87,10 @@ public:
             if (entry == nullptr || (!first && entry->metered() != metered)) {
                 break;
             }
+            if (!first && !full && ranking_.evens_running_jobs() &&
+                entry->running >= offers.list.front().entry->running + take.partitions) {
+                break;
+            }
             if (first && (metered = entry->metered()) != nullptr) {
                 offers.max_messages = messages =
                     std::min(messages, metered->throttle.allowance(now));
@@ -181,6 +185,20 @@ public:
         }
     }
 
+    void count_running(const Running& running, SteadyTime now) {
+        const auto found = by_id_.find(running.partition_id);
+        if (found == by_id_.end()) {
+            return;
+        }
+        Entry& entry = *found->second;
+        const std::uint64_t jobs = running.finished > 0
+                                       ? entry.running - std::min(entry.running, running.finished)
+                                       : running.jobs;
+        if (std::exchange(entry.running, jobs) != jobs) {
+            set_backlog(entry, entry.backlog, now); // which ranks it again
+        }
+    }
+
     void released(const Uuid& id, bool covered, SteadyTime now) {
         const auto found = by_id_.find(id);
         if (found == by_id_.end()) {
@@ -263,6 +281,7 @@ private:
         State state = State::added;
         Backlog backlog; ///< without `batch`; while claiming, only the marks since take()
         Backlog batch;   ///< leased through this source
+        std::uint64_t running = 0;
         double rank = 0;
         std::int32_t waiting_priority = 0; ///< while claiming, only what was reported since take()
         int level = 0;                     ///< in `order_`; kept while it is claimed
@@ -520,7 +539,7 @@ private:
     }
 
     PendingPartition pending(const Entry& entry) const {
-        return {scope_, entry.name, sum(entry.backlog, entry.batch), priority_};
+        return {scope_, entry.name, sum(entry.backlog, entry.batch), priority_, entry.running};
     }
 
     /// Calls the source's Withholding. Returns `fallback` if the call throws, because an exception

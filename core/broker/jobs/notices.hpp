@@ -1,0 +1,18 @@
+// Tells applications that their jobs are dead or cancelled. See sql/functions/jobs/notices.sql.
+#pragma once
+#include "base/task.hpp"
+#include "broker/engine.hpp"
+
+#include <string>
+
+namespace queen::broker {
+
+/// Makes a queue record notices. @return the name of the queue that receives them
+/// @errors not_found; invalid_argument
+Task<Result<std::string>> subscribe_to_notices(Engine& engine, std::string_view tenant, std::string_view queue);
+
+/// Enqueues some of the notices that are due. One that fails is due again later.
+/// @errors conflict: a notice needs an encryption key that this broker lacks
+Task<Result<void>> relay_notices(Engine& engine);
+
+} // namespace queen::broker

@@ -1,0 +1,86 @@
+// A queue's limits, and an operator's overrides.
+#include "broker/queues/limits.hpp"
+#include "http/parsing/body_object.hpp"
+#include "http/parsing/page_reader.hpp"
+#include "http/parsing/request_names.hpp"
+#include "http/routing/call.hpp"
+#include "http/routing/error_map.hpp"
+
+namespace queen::http {
+namespace {
+
+Result<std::string> read_override(std::string_view body) {
+    std::string unknown;
+    BodyObject root(BodyValue::parse(body), {"running", "rate", "burst"},
+                    [&](std::string_view name, BodyValue) { unknown = name; });
+    if (!unknown.empty()) {
+        root.reject("unknown member " + json::quoted(unknown) + "; allowed: running, rate, burst");
+    }
+    std::string values;
+    json::Writer out(values);
+    out.begin_object();
+    for (const char* name : {"running", "burst"}) {
+        if (const auto number = root.number(name)) {
+            out.key(name).number(*number);
+        }
+    }
+    if (root["rate"].given()) {
+        const std::string rate = root.string("rate");
+        root.check(rate.empty() ? Result<void>() : check_name("rate", rate));
+        out.key("rate").string(rate);
+    }
+    out.end_object();
+    return root.finish(std::move(values));
+}
+
+Result<std::optional<std::string>> read_throttled_key(std::string_view body) {
+    BodyObject root(body.empty() ? "{}" : body, {"key"});
+    return root.finish(root["key"].given() ? std::optional(root.required("key")) : std::nullopt);
+}
+
+Response get_limits(Call& call) {
+    QUEEN_TRY(const auto named, call.query().text("group"));
+    QUEEN_TRY(const auto group, read_group(named.value_or("")));
+    QUEEN_TRY(const auto keys, read_number(call.query(), "limit", 100, 1, 1'000));
+    QUEEN_AWAIT(auto limits, broker::read_limits(call.engine(), call.tenant(), call.parameter("queue"), group, keys));
+    co_return report_reply(std::move(limits));
+}
+
+Response change_and_report(Call& call, broker::LimitChange change) {
+    if (change.key) {
+        QUEEN_TRY(change.key, check_name("key", *change.key).map([&] { return change.key; }));
+    }
+    QUEEN_CHECK(broker::change_limits(call.engine(), call.tenant(), call.parameter("queue"), change));
+    QUEEN_RETURN(get_limits(call));
+}
+
+Response put_override(Call& call) {
+    QUEEN_TRY(auto values, bad_body(read_override(call.request().body)));
+    broker::LimitChange change{"set", std::string(call.parameter("key")), std::move(values)};
+    QUEEN_RETURN(change_and_report(call, std::move(change)));
+}
+
+Response delete_override(Call& call) {
+    return change_and_report(call, {"delete", std::string(call.parameter("key"))});
+}
+
+Response post_unthrottle(Call& call) {
+    QUEEN_TRY(auto key, bad_body(read_throttled_key(call.request().body)));
+    broker::LimitChange change{"unthrottle", std::move(key)};
+    QUEEN_RETURN(change_and_report(call, std::move(change)));
+}
+
+constexpr Route kLimitRoutes[] = {
+    {"GET", "/api/v1/resources/queues/:queue/limits", Level::read_only, get_limits},
+    {"PUT", "/api/v1/resources/queues/:queue/limits/*key", Level::read_write, put_override},
+    {"DELETE", "/api/v1/resources/queues/:queue/limits/*key", Level::read_write, delete_override},
+    {"POST", "/api/v1/resources/queues/:queue/unthrottle", Level::read_write, post_unthrottle},
+};
+
+} // namespace
+
+std::span<const Route> limit_routes() {
+    return kLimitRoutes;
+}
+
+} // namespace queen::http

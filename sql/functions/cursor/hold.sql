@@ -1,0 +1,42 @@
+-- Holds cursors for their limits. An ack clears full_until. Only time or an operator ends limited_until.
+
+-- An open cursor after it has delivered p_count messages under the limits l. p_full_until is when a lease ends, if it
+-- has no room for another running message and has one that waits.
+CREATE OR REPLACE FUNCTION queen._charged(
+    INOUT p_cursor queen.log_consumers, l queen.key_limits, p_count bigint, p_full_until timestamptz, p_now timestamptz)
+LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    p_cursor.full_until := p_full_until;
+    p_cursor.rate_at := queen._spent(p_cursor.rate_at, l.gap, l.burst, p_count, p_now);
+    IF queen._tokens(p_cursor.rate_at, l.gap, l.burst, p_now) <= 0 THEN
+        p_cursor.limited_until := queen._next_token(p_cursor.rate_at, l.gap, l.burst);
+    END IF;
+END $$;
+
+CREATE OR REPLACE FUNCTION queen._throttle(p_cursor queen.log_consumers, p_until timestamptz) RETURNS void
+LANGUAGE plpgsql AS $$
+BEGIN
+    UPDATE queen.log_consumers c SET
+        throttled_until = greatest(c.throttled_until, p_until), limited_until = greatest(c.limited_until, p_until)
+    WHERE c.ctid = (SELECT k.tid FROM queen._cursor(p_cursor.partition_id, p_cursor.consumer_group) k);
+END $$;
+
+-- Locks the limited cursors of some partitions, and ends the holds that a claim would work out again. Returns their
+-- groups.
+CREATE OR REPLACE FUNCTION queen._lift_holds(p_pids uuid[], p_unthrottles boolean) RETURNS text[]
+LANGUAGE plpgsql AS $$
+DECLARE
+    v_now    timestamptz := queen._clock();
+    v_rows   tid[];
+    v_groups text[];
+BEGIN
+    SELECT array_agg(l.tid), coalesce(array_agg(DISTINCT l.grp), '{}') INTO v_rows, v_groups
+    FROM (SELECT unnest(p_pids) AS pid ORDER BY 1) u,
+         LATERAL (SELECT c.ctid AS tid, c.consumer_group AS grp FROM queen.log_consumers c
+                  WHERE c.partition_id = u.pid AND queen._is_limited(c, v_now) ORDER BY 2 FOR UPDATE) l;
+    UPDATE queen.log_consumers c SET
+        full_until = NULL, throttled_until = CASE WHEN NOT p_unthrottles THEN c.throttled_until END,
+        limited_until = greatest(v_now, CASE WHEN NOT p_unthrottles THEN c.throttled_until END)
+    WHERE c.ctid = ANY (v_rows);
+    RETURN v_groups;
+END $$;

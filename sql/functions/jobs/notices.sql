@@ -1,0 +1,287 @@
+-- Tells an application that a job of queue mode is dead or cancelled.
+--
+-- The commit that ends the job records a row of `notices`. SQL cannot read a segment, so a broker turns that row into a
+-- tracked job of the queue's notice queue. The row keeps the payload or a copy of its segment, because retention does
+-- not wait for it. Its `ending` is the id of that job.
+
+CREATE OR REPLACE FUNCTION queen._has_notices(q queen.queues, p_now timestamptz) RETURNS boolean
+LANGUAGE sql IMMUTABLE AS $$ SELECT queen._is_live(q.notices_until, p_now) $$;
+
+-- core/model/names.hpp has the same suffix.
+CREATE OR REPLACE FUNCTION queen._notice_queue(p_queue text) RETURNS text
+LANGUAGE sql IMMUTABLE AS $$ SELECT p_queue || '$failures' $$;
+
+-- Names the end of a message or, without an offset, of a timer.
+CREATE OR REPLACE FUNCTION queen._ending(p_pid uuid, p_offset bigint, p_timer text, p_transaction_id text) RETURNS text
+LANGUAGE sql IMMUTABLE AS $$
+    SELECT CASE WHEN p_offset >= 0 THEN p_pid::text || ':' || p_offset::text
+                ELSE 'timer:' || md5(p_timer COLLATE "C" || E'\n' || p_transaction_id) END
+$$;
+
+-- What a notice says about a job, whose row j is null if it is not tracked.
+CREATE OR REPLACE FUNCTION queen._notice_facts(
+    p_cause text, p_partition text, j queen.jobs, p_task text, p_attempts integer, p_error text, p_error_type text)
+RETURNS jsonb
+LANGUAGE sql STABLE AS $$
+    SELECT jsonb_build_object(
+        'partition', p_partition, 'state', CASE WHEN p_cause = 'cancelled' THEN 'cancelled' ELSE 'dead' END,
+        'cause', p_cause, 'jobId', queen._shown_job_id(j.job_id), 'uid', j.run_id, 'taskName', coalesce(j.task, p_task),
+        'attempts', greatest(p_attempts, j.attempts, 0) + coalesce(j.earlier_attempts, 0), 'error', p_error,
+        'errorType', p_error_type, 'failedStep', CASE WHEN p_cause = 'failed' THEN queen._failed_step(j) END,
+        'endedAt', queen._iso_ms(queen._clock()))
+$$;
+
+-- Records notices for the stored messages among p_offsets, before they leave their runs. An expired one whose job has
+-- ended or moved already gets none. p_message is the only one, if the caller has it.
+CREATE OR REPLACE FUNCTION queen._notify_messages(
+    q queen.queues, p_pid uuid, p_offsets int8multirange, p_cause text, p_run queen.log_runs, p_error text,
+    p_error_type text, p_message queen.failed_message)
+RETURNS void
+LANGUAGE plpgsql AS $$
+DECLARE
+    v_cursor queen.log_consumers := (SELECT c.whole FROM queen._cursor(p_pid, '__QUEUE_MODE__') c);
+    v_name   text := (SELECT k.name FROM queen.log_partition_keys k WHERE k.id = p_pid);
+BEGIN
+    WITH added AS (
+        INSERT INTO queen.notices (due_at, queue_id, partition_id, "offset", base_offset, ending, facts, payload, encrypted)
+        SELECT queen._clock(), q.id, p_pid, o.pos, CASE WHEN p_message.payload IS NULL THEN g.base_offset END,
+               queen._ending(p_pid, o.pos, NULL, NULL),
+               queen._notice_facts(p_cause, v_name, j, coalesce(p_run.task, r.task), coalesce(p_run.attempts, r.attempts),
+                                   p_error, p_error_type)
+               || jsonb_build_object('transactionId', p_message.transaction_id),
+               p_message.payload, p_message.encrypted IS TRUE
+        FROM unnest(p_offsets) a,
+             LATERAL (SELECT g.base_offset, g.end_offset FROM queen.log_segments g
+                      WHERE g.partition_id = p_pid AND g.base_offset < upper(a)
+                        AND g.base_offset >= (SELECT s.base_offset FROM queen._next_segment(p_pid, lower(a)) s)
+                        AND coalesce(g.only_group = '__QUEUE_MODE__', true) OFFSET 0) g,
+             generate_series(greatest(lower(a), g.base_offset), least(upper(a) - 1, g.end_offset)) AS o (pos)
+        LEFT JOIN LATERAL queen._job_at(p_pid, o.pos) j ON true
+        LEFT JOIN LATERAL queen._run_at(v_cursor, o.pos) r ON true
+        WHERE CASE p_cause WHEN 'failed' THEN j.outcome IS DISTINCT FROM 'cancelled' WHEN 'cancelled' THEN true
+              ELSE j.outcome IS NULL AND NOT EXISTS (SELECT FROM queen.log_withdrawn w
+                                                     WHERE w.partition_id = p_pid AND w."offset" = o.pos) END
+        RETURNING base_offset)
+    INSERT INTO queen.notice_segments (partition_id, base_offset, blob)
+    SELECT p_pid, b.base_offset, (SELECT g.blob FROM queen.log_segments g
+                                  WHERE g.partition_id = p_pid AND g.base_offset = b.base_offset)
+    FROM (SELECT DISTINCT a.base_offset FROM added a WHERE a.base_offset IS NOT NULL) b
+    ON CONFLICT DO NOTHING;
+END $$;
+
+-- The same for the messages that acks have given up. The arrays up to p_runs are parallel.
+CREATE OR REPLACE FUNCTION queen._notify_given_up(
+    q queen.queues, p_acks queen.ack_v2[], p_offsets bigint[], p_outcomes text[], p_runs queen.log_runs[],
+    p_messages queen.failed_message[])
+RETURNS void
+LANGUAGE plpgsql AS $$
+DECLARE
+    v_ack     queen.ack_v2;
+    v_run     queen.log_runs;
+    v_crashed boolean;
+BEGIN
+    FOR i IN 1..cardinality(p_acks) LOOP
+        v_ack := p_acks[i];
+        CONTINUE WHEN (p_outcomes[i] IN ('filed', 'dropped') OR p_outcomes[i] = 'applied' AND v_ack.redriven) IS NOT TRUE;
+        v_run := p_runs[i];
+        v_run.task := coalesce(v_ack.task, v_run.task);
+        v_crashed := v_ack.error_type IS NULL AND v_run.error_type = 'LeaseExpired';
+        PERFORM queen._notify_messages(
+            q, v_ack.partition_id, queen._span(p_offsets[i], p_offsets[i]), 'failed', v_run,
+            coalesce(queen._kept_error(v_ack), nullif(v_ack.error, ''), v_run.error),
+            CASE WHEN v_crashed THEN v_run.error_type ELSE v_ack.error_type END,
+            (SELECT m FROM unnest(p_messages) m WHERE m."offset" = p_offsets[i] AND m.partition_id = v_ack.partition_id));
+    END LOOP;
+END $$;
+
+-- The same for locked timers that will not fire. A timer that names neither a job nor a task is not a job.
+CREATE OR REPLACE FUNCTION queen._notify_timers(p_rows tid[], p_cause text) RETURNS void
+LANGUAGE plpgsql AS $$
+BEGIN
+    INSERT INTO queen.notices (due_at, queue_id, ending, facts, payload, payload_zstd, encrypted)
+    SELECT queen._clock(), q.id, queen._ending(NULL, NULL, t.timer_key, t.txn),
+           queen._notice_facts(p_cause, t.partition, j, t.task, 0, CASE WHEN p_cause = 'failed' THEN t.last_error END, NULL)
+           || jsonb_build_object('transactionId', t.txn), t.payload, t.payload_zstd, t.encrypted
+    FROM queen.log_timers t
+    JOIN queen.queues q ON q.tenant_id = t.tenant_id AND q.name = t.queue COLLATE "default"
+    LEFT JOIN LATERAL (SELECT * FROM queen.jobs j
+                       WHERE j.queue_id = q.id AND j.job_id = t.job_id AND j.timer_key = t.timer_key OFFSET 0) j ON true
+    WHERE t.ctid = ANY (p_rows) AND queen._has_notices(q, queen._clock()) AND coalesce(t.job_id, t.task) IS NOT NULL
+      AND (t.recurrence IS NULL OR p_cause = 'failed');
+END $$;
+
+-- Finishes a locked cursor's messages up to p_last, except the leased ones, because they are too old. Returns the cursor.
+CREATE OR REPLACE FUNCTION queen._skip_expired(p_cursor queen.log_consumers, p_last bigint, p_notified queen.queues)
+RETURNS queen.log_consumers
+LANGUAGE plpgsql AS $$
+DECLARE
+    v_now timestamptz := queen._clock();
+BEGIN
+    IF queen._has_notices(p_notified, v_now) AND p_cursor.consumer_group = '__QUEUE_MODE__' AND p_last > p_cursor.committed THEN
+        PERFORM queen._notify_messages(
+            p_notified, p_cursor.partition_id,
+            queen._from(queen._span(0, p_last), coalesce(p_cursor.delivered_to, p_cursor.committed) + 1)
+            + coalesce(range_agg(r.offsets), '{}') * queen._span(0, p_last), 'expired', NULL, NULL, NULL, NULL)
+        FROM queen._runs_between(p_cursor, 0, p_last) r WHERE NOT queen._run_is_leased(r, v_now);
+    END IF;
+    RETURN queen._skip(p_cursor, 0, p_last, true);
+END $$;
+
+-- Drops the notices of dead letters that are being replayed, unless their hooks have started. It waits for no timer or
+-- cursor, which come earlier in the lock order.
+CREATE OR REPLACE FUNCTION queen._drop_notices(p_letters uuid[]) RETURNS void
+LANGUAGE plpgsql AS $$
+DECLARE
+    v_at  record;
+    v_job queen.jobs;
+BEGIN
+    FOR v_at IN SELECT q.tenant_id, queen._notice_queue(q.name) AS queue,
+                       queen._ending(l.partition_id, l."offset", l.timer_key, l.transaction_id) COLLATE "default" AS ending
+                FROM queen.log_dlq l JOIN queen.queues q ON q.id = l.queue_id
+                WHERE l.id = ANY (p_letters) AND q.notices_until IS NOT NULL
+                  AND l.consumer_group IN ('__QUEUE_MODE__', '__timer__') ORDER BY 3
+    LOOP
+        DELETE FROM queen.notices n WHERE n.ending = v_at.ending COLLATE "C";
+        v_job := (SELECT j FROM queen._find_job(v_at.tenant_id, v_at.queue, v_at.ending) j);
+        CONTINUE WHEN v_job.job_id IS NULL OR (queen._job_status(v_job)).state NOT IN ('scheduled', 'waiting')
+                      OR v_job.started_at IS NOT NULL;
+        DELETE FROM queen.log_timers t WHERE t.ctid = (
+            SELECT l.ctid FROM queen.log_timers l
+            WHERE l.tenant_id = v_at.tenant_id AND l.queue = v_at.queue COLLATE "C" AND l.timer_key = v_job.timer_key
+            FOR UPDATE SKIP LOCKED);
+        UPDATE queen.jobs j SET outcome = 'cancelled', finished_at = queen._clock()
+        WHERE j.queue_id = v_job.queue_id AND j.job_id = v_job.job_id AND j.outcome IS NULL;
+    END LOOP;
+END $$;
+
+-- Whether the hook for a job's current ending has started.
+CREATE OR REPLACE FUNCTION queen._hook_ran(q queen.queues, j queen.jobs) RETURNS boolean
+LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    RETURN EXISTS (SELECT FROM queen._find_job(
+                       q.tenant_id, queen._notice_queue(q.name),
+                       queen._ending(j.partition_id, j."offset", j.timer_key, j.transaction_id) COLLATE "default") n
+                   WHERE coalesce(n.started_at, ((queen._job_status(n)).run).first_at) IS NOT NULL);
+END $$;
+
+-- Creates a queue's notice queue if it is missing, and encrypts it if the queue is encrypted.
+CREATE OR REPLACE FUNCTION queen._prepare_notice_queue(q queen.queues) RETURNS void
+LANGUAGE plpgsql AS $$
+DECLARE
+    v_name   text := queen._notice_queue(q.name);
+    v_stored queen.queues := queen._queue(q.tenant_id, v_name);
+BEGIN
+    IF v_stored.ordering IS DISTINCT FROM 'none' THEN
+        PERFORM queen.configure_queue_v1(v_name, '{"ordering": "none", "leaseTime": 30, "retryLimit": 9,
+            "maxDeliveries": 10, "retryDelay": 5000, "retryBackoff": 2, "retryDelayMax": 3600000, "ttl": 2592000,
+            "retentionEnabled": true, "completedRetentionSeconds": 86400, "jobRetentionSeconds": 2592000}', q.tenant_id);
+    END IF;
+    IF q.encryption_enabled AND v_stored.encryption_enabled IS NOT TRUE THEN
+        PERFORM queen.configure_queue_v1(v_name, '{"encryptionEnabled": true, "mode": "merge"}', q.tenant_id);
+    END IF;
+END $$;
+
+-- Makes a queue record notices for 30 days. Returns {queue} or {error}, and null for an unknown queue.
+CREATE OR REPLACE FUNCTION queen.subscribe_notices_v1(p_tenant uuid, p_queue text) RETURNS jsonb
+LANGUAGE plpgsql SET enable_seqscan = off AS $$
+DECLARE
+    v_queue queen.queues := queen._queue(p_tenant, p_queue);
+    v_until timestamptz := queen._clock() + interval '30 days';
+    v_error text := CASE WHEN v_queue.ack_mode <> 'individual' THEN 'failure notices need ackMode "individual"'
+                         WHEN p_queue LIKE queen._notice_queue('%') THEN 'a notice queue has no notices itself'
+                         WHEN octet_length(queen._notice_queue(p_queue)) > 255
+                         THEN 'the name of a queue with failure notices can have at most 246 bytes' END;
+BEGIN
+    IF v_queue.id IS NULL THEN
+        RETURN NULL;
+    ELSIF v_error IS NOT NULL THEN
+        RETURN jsonb_build_object('error', v_error);
+    END IF;
+    UPDATE queen.queues q SET notices_until = v_until
+    WHERE q.id = v_queue.id AND (q.notices_until > v_until - interval '1 hour') IS NOT TRUE;
+    PERFORM queen._prepare_notice_queue(v_queue);
+    RETURN jsonb_build_object('queue', queen._notice_queue(p_queue));
+END $$;
+
+-- Deletes notices, and the segments that only they have needed.
+CREATE OR REPLACE FUNCTION queen._delete_notices(p_ids bigint[]) RETURNS void
+LANGUAGE plpgsql AS $$
+BEGIN
+    DELETE FROM queen.notices n WHERE n.id = ANY (p_ids);
+    DELETE FROM queen.notice_segments s WHERE s.ctid = ANY (ARRAY(
+        SELECT o.ctid FROM (SELECT o.ctid, o.partition_id, o.base_offset, o.writer FROM queen.notice_segments o
+                            ORDER BY o.partition_id, o.base_offset, o.writer LIMIT 1000 FOR UPDATE SKIP LOCKED) o
+        WHERE NOT EXISTS (SELECT FROM queen.notices n WHERE (n.partition_id, n.base_offset, n.writer)
+                                                            = (o.partition_id, o.base_offset, o.writer) OFFSET 0)));
+END $$;
+
+-- Reserves up to p_rows due notices for ten seconds, within a bound on their size. A row with a base_offset but neither
+-- payload nor blob shares the blob of the row before it.
+--
+-- It leaves out those of frozen tenants and of cancelled jobs that a worker still holds. It drops those whose job has
+-- completed after all, or whose queue is gone.
+CREATE OR REPLACE FUNCTION queen.take_notices_v1(p_rows integer)
+RETURNS TABLE (id bigint, tenant text, queue text, ending text, facts jsonb, payload bytea, payload_zstd boolean,
+               encrypted boolean, encrypts boolean, "offset" bigint, base_offset bigint, blob bytea)
+LANGUAGE plpgsql SET enable_seqscan = off SET plan_cache_mode = force_generic_plan AS $$
+#variable_conflict use_column
+DECLARE
+    v_now     timestamptz := queen._clock();
+    v_bytes   bigint := 0;
+    v_dropped bigint[] := '{}';
+    v_at      record;
+    v_queue   queen.queues;
+    v_job     queen.jobs;
+    v_held    boolean;
+    v_segment text;
+BEGIN
+    FOR v_at IN SELECT * FROM queen.notices n WHERE n.due_at <= v_now ORDER BY n.due_at, n.id LIMIT p_rows
+                FOR UPDATE SKIP LOCKED
+    LOOP
+        IF v_queue.id IS DISTINCT FROM v_at.queue_id THEN
+            v_queue := (SELECT q FROM queen.queues q WHERE q.id = v_at.queue_id);
+        END IF;
+        v_job := (SELECT j FROM queen._job_at(v_at.partition_id, v_at."offset") j WHERE v_at.facts ->> 'state' = 'cancelled');
+        IF v_queue.id IS NULL OR v_job.outcome = 'completed' THEN
+            v_dropped := array_append(v_dropped, v_at.id);
+            CONTINUE;
+        END IF;
+        v_held := CASE WHEN v_job.job_id IS NULL THEN false
+                       ELSE queen._run_is_leased((queen._job_status(v_job)).run, v_now) END;
+        UPDATE queen.notices n SET due_at = v_now + CASE WHEN v_held THEN interval '500 ms' ELSE interval '10 s' END
+        WHERE n.id = v_at.id;
+        CONTINUE WHEN v_held OR v_queue.frozen;
+        blob := CASE WHEN v_at.partition_id || '/' || v_at.base_offset || '/' || v_at.writer IS DISTINCT FROM v_segment THEN (
+            SELECT s.blob FROM queen.notice_segments s
+            WHERE (s.partition_id, s.base_offset, s.writer) = (v_at.partition_id, v_at.base_offset, v_at.writer)) END;
+        v_segment := v_at.partition_id || '/' || v_at.base_offset || '/' || v_at.writer;
+        RETURN QUERY SELECT v_at.id, v_queue.tenant_id::text, queen._notice_queue(v_queue.name), v_at.ending COLLATE "default",
+                            v_at.facts || jsonb_build_object('queue', v_queue.name), v_at.payload, v_at.payload_zstd,
+                            v_at.encrypted, v_queue.encryption_enabled, v_at."offset", v_at.base_offset, take_notices_v1.blob;
+        v_bytes := v_bytes + coalesce(octet_length(v_at.payload), queen._uncompressed_size(take_notices_v1.blob), 0);
+        EXIT WHEN v_bytes > queen._result_bytes();
+    END LOOP;
+    PERFORM queen._delete_notices(v_dropped);
+END $$;
+
+-- Replaces notices of one tenant with timers; the arrays are parallel. A notice stays if the hook for an earlier
+-- ending of the same name has not finished.
+CREATE OR REPLACE FUNCTION queen.send_notices_v1(p_tenant uuid, p_ids bigint[], p_operations queen.timer_operation_v2[])
+RETURNS void
+LANGUAGE plpgsql SET enable_seqscan = off SET lock_timeout = '1s' AS $$
+DECLARE
+    v_sent bigint[] := '{}';
+    v_qid  uuid;
+    v_seen uuid;
+BEGIN
+    FOR i IN 1..cardinality(p_ids) LOOP
+        SELECT n.queue_id INTO v_qid FROM queen.notices n WHERE n.id = p_ids[i] FOR UPDATE SKIP LOCKED;
+        CONTINUE WHEN NOT FOUND;
+        PERFORM queen._prepare_notice_queue(q) FROM queen.queues q WHERE q.id = v_qid AND v_qid IS DISTINCT FROM v_seen;
+        v_seen := v_qid;
+        IF (queen._apply_timer(p_tenant, p_operations[i])).status = 'scheduled' THEN
+            v_sent := array_append(v_sent, p_ids[i]);
+        END IF;
+    END LOOP;
+    PERFORM queen._delete_notices(v_sent);
+END $$;

@@ -1,0 +1,117 @@
+-- What limits a queue and its keys. docs/internals/deliveries.md explains the design. The planner inlines the SQL
+-- functions.
+--
+-- A rate is a token bucket, stored as the time at which it is full again. Null is a full bucket.
+
+-- The time between two tokens of a rate such as 100/m or 5/10s; null if the text is none.
+CREATE OR REPLACE FUNCTION queen._rate_gap(p_rate text) RETURNS interval
+LANGUAGE sql IMMUTABLE AS $$
+    SELECT CASE WHEN r.count BETWEEN 1 AND 1000000 AND r.seconds BETWEEN 1 AND 30 * 86400
+                THEN ceil(r.seconds * 1000000 / r.count) * interval '1 microsecond' END
+    FROM regexp_match(p_rate, '^([0-9]{1,7})/([0-9]{0,7})([smhd])$') m,
+         LATERAL (SELECT m[1]::numeric, coalesce(nullif(m[2], ''), '1')::numeric
+                         * ('{1,60,3600,86400}'::integer[])[position(m[3] IN 'smhd')]) r (count, seconds)
+$$;
+
+-- The size of a bucket. The default makes up for the time that a pop needs to wake.
+CREATE OR REPLACE FUNCTION queen._burst(p_gap interval, p_given integer) RETURNS integer
+LANGUAGE sql IMMUTABLE AS $$
+    SELECT CASE WHEN p_given > 0 THEN p_given ELSE ceil(0.2 / date_part('epoch', p_gap))::integer END
+$$;
+
+-- A bucket after p_count tokens were taken. One that an earlier, lower rate has overdrawn is merely empty.
+CREATE OR REPLACE FUNCTION queen._spent(
+    p_full_at timestamptz, p_gap interval, p_burst integer, p_count bigint, p_now timestamptz)
+RETURNS timestamptz
+LANGUAGE sql STABLE AS $$ SELECT least(greatest(p_full_at, p_now), p_now + p_burst * p_gap) + p_count * p_gap $$;
+
+-- The whole tokens in a bucket; null without a rate.
+CREATE OR REPLACE FUNCTION queen._tokens(p_full_at timestamptz, p_gap interval, p_burst integer, p_now timestamptz)
+RETURNS bigint
+LANGUAGE sql STABLE AS $$
+    SELECT floor(p_burst + 1e-9 - date_part('epoch', queen._spent(p_full_at, p_gap, p_burst, 0, p_now) - p_now)
+                                  / date_part('epoch', p_gap))::bigint
+$$;
+
+CREATE OR REPLACE FUNCTION queen._next_token(p_full_at timestamptz, p_gap interval, p_burst integer)
+RETURNS timestamptz
+LANGUAGE sql STABLE AS $$ SELECT p_full_at - (p_burst - 1) * p_gap $$;
+
+CREATE OR REPLACE FUNCTION queen._limits_keys(q queen.queues) RETURNS boolean
+LANGUAGE sql IMMUTABLE AS $$ SELECT q.max_in_flight > 0 OR q.partition_rate_gap IS NOT NULL OR q.has_overrides $$;
+
+CREATE OR REPLACE FUNCTION queen._limits_groups(q queen.queues, p_now timestamptz) RETURNS boolean
+LANGUAGE sql IMMUTABLE AS $$
+    SELECT q.max_running > 0 OR q.rate_gap IS NOT NULL OR queen._is_live(q.throttled_until, p_now)
+$$;
+
+-- Whether a queue's claims may take a shortcut.
+CREATE OR REPLACE FUNCTION queen._is_unlimited(q queen.queues, p_now timestamptz) RETURNS boolean
+LANGUAGE sql IMMUTABLE AS $$ SELECT NOT (queen._limits_keys(q) OR queen._limits_groups(q, p_now) OR q.keyed) $$;
+
+CREATE OR REPLACE FUNCTION queen._overridden_limits(q queen.queues, p_key text) RETURNS queen.key_limits
+LANGUAGE plpgsql STABLE AS $$
+DECLARE
+    v_row queen.limit_overrides := (
+        SELECT m.o FROM (SELECT o FROM queen.limit_overrides o
+                         WHERE o.queue_id = q.id AND NOT o.prefix AND o.key = p_key COLLATE "C"
+                         UNION ALL
+                         (SELECT o FROM queen.limit_overrides o
+                          WHERE o.queue_id = q.id AND o.prefix AND o.key <= p_key COLLATE "C"
+                            AND starts_with(p_key, o.key)
+                          ORDER BY o.key DESC LIMIT 1)) m LIMIT 1);
+    v_gap interval := CASE WHEN v_row.rate IS NULL THEN q.partition_rate_gap ELSE v_row.rate_gap END;
+BEGIN
+    RETURN ROW(nullif(coalesce(v_row.running, q.max_in_flight), 0), v_gap,
+               queen._burst(v_gap, coalesce(v_row.burst, q.partition_rate_burst)));
+END $$;
+
+-- The limits of one key. A field is null if it has no such limit.
+CREATE OR REPLACE FUNCTION queen._key_limits(q queen.queues, p_key text) RETURNS queen.key_limits
+LANGUAGE sql STABLE AS $$
+    SELECT CASE WHEN q.has_overrides THEN queen._overridden_limits(q, p_key)
+                ELSE ROW(nullif(q.max_in_flight, 0), q.partition_rate_gap,
+                         queen._burst(q.partition_rate_gap, q.partition_rate_burst))::queen.key_limits END
+$$;
+
+-- How many more messages a key's limits let it deliver while p_running are leased; null if there is no bound.
+CREATE OR REPLACE FUNCTION queen._key_room(
+    c queen.log_consumers, l queen.key_limits, p_running bigint, p_now timestamptz)
+RETURNS bigint
+LANGUAGE sql STABLE AS $$
+    SELECT CASE WHEN queen._is_live(c.limited_until, p_now) OR p_running >= l.running THEN 0
+                ELSE least(l.running - p_running, queen._tokens(c.rate_at, l.gap, l.burst, p_now)) END
+$$;
+
+-- How many messages of a shared cursor are leased, and when the first of these leases ends.
+CREATE OR REPLACE FUNCTION queen._leased_in(
+    p_cursor queen.log_consumers, p_now timestamptz, OUT o_messages bigint, OUT o_until timestamptz)
+LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    SELECT coalesce(sum(queen._size(r.offsets)), 0), min(r.visible_at) INTO o_messages, o_until
+    FROM generate_series(0, coalesce(p_cursor.top_priority, 0)) p,
+         LATERAL (SELECT * FROM queen._runs_visible(p_cursor, p, 'leased', p_now + interval '1 microsecond', 'infinity')
+                  OFFSET 0) r;
+END $$;
+
+-- For each partition of an unordered queue, how many messages are leased.
+CREATE OR REPLACE FUNCTION queen.log_running_v1(p_pids uuid[], p_group text) RETURNS bigint[]
+LANGUAGE plpgsql STABLE STRICT SET enable_seqscan = off SET plan_cache_mode = force_generic_plan AS $$
+BEGIN
+    RETURN ARRAY(SELECT coalesce((SELECT (queen._leased_in(c.whole, queen._clock())).o_messages
+                                  FROM queen._cursor(u.pid, p_group) c WHERE (c.whole).shared), 0)
+                 FROM unnest(p_pids) AS u (pid));
+END $$;
+
+-- For each partition of an unordered queue, for how many milliseconds its limits hold it; 0 if they do not. Null for a
+-- queue whose keys are not worth that lookup.
+CREATE OR REPLACE FUNCTION queen.log_limited_ms_v1(p_qid uuid, p_pids uuid[], p_group text) RETURNS bigint[]
+LANGUAGE plpgsql STABLE STRICT SET enable_seqscan = off SET plan_cache_mode = force_generic_plan AS $$
+DECLARE
+    v_now timestamptz := queen._clock();
+BEGIN
+    RETURN (SELECT ARRAY(SELECT coalesce((SELECT queen._held_ms(c.whole, v_now) FROM queen._cursor(u.pid, p_group) c
+                                          WHERE queen._is_limited(c.whole, v_now)), 0)
+                         FROM unnest(p_pids) AS u (pid))
+            FROM queen.queues q WHERE q.id = p_qid AND q.ordering = 'none' AND (q.keyed OR queen._limits_keys(q)));
+END $$;

@@ -1,0 +1,87 @@
+-- What the libraries' workers report about themselves. The table has no other index, so that a report is a HOT update.
+
+-- live, lost or stopped; null once it is no longer listed.
+CREATE OR REPLACE FUNCTION queen._worker_state(w queen.workers, p_now timestamptz) RETURNS text
+LANGUAGE sql STABLE AS $$
+    SELECT CASE WHEN w.stopped THEN CASE WHEN w.seen_at > p_now - interval '5 minutes' THEN 'stopped' END
+                WHEN w.seen_at > p_now - interval '25 s' THEN 'live'
+                WHEN w.seen_at > p_now - interval '1 hour' THEN 'lost' END
+$$;
+
+-- Stores a report. A tenant keeps at most p_most workers, and a new one displaces those that have been silent longest.
+-- p_allowed says whether the caller may replace a report that names other queues.
+CREATE OR REPLACE FUNCTION queen.report_worker_v1(
+    p_tenant uuid, p_id text, p_tag text, p_stopped boolean, p_queues text[], p_report jsonb, p_allowed boolean,
+    p_most integer)
+RETURNS void
+LANGUAGE plpgsql SET enable_seqscan = off SET plan_cache_mode = force_generic_plan AS $$
+DECLARE
+    v_now timestamptz := queen._clock();
+BEGIN
+    UPDATE queen.workers w SET seen_at = v_now, stopped = p_stopped, queues = p_queues, report = p_report
+    WHERE w.tenant_id = p_tenant AND w.id = p_id COLLATE "C" AND (p_allowed OR w.queues <@ p_queues);
+    IF NOT FOUND THEN
+        DELETE FROM queen.workers w WHERE w.ctid = ANY (ARRAY(
+            SELECT l.ctid FROM queen.workers l WHERE l.ctid = ANY (ARRAY(
+                SELECT o.tid FROM (SELECT o.ctid AS tid, queen._worker_state(o, v_now) AS state,
+                                          row_number() OVER (ORDER BY o.seen_at DESC) AS place
+                                   FROM queen.workers o WHERE o.tenant_id = p_tenant) o
+                WHERE o.state IS NULL OR o.place >= p_most)) FOR UPDATE SKIP LOCKED));
+        INSERT INTO queen.workers VALUES (p_tenant, p_id, p_tag, v_now, p_stopped, p_queues, p_report) ON CONFLICT DO NOTHING;
+    END IF;
+END $$;
+
+-- {total, counts, workers}: a page of the workers of a tenant, or of one of its queues. Lost ones come first.
+CREATE OR REPLACE FUNCTION queen.list_workers_v1(p_tenant uuid, p_queue text, p_limit integer, p_offset integer)
+RETURNS jsonb
+LANGUAGE sql STABLE AS $$
+    WITH listed AS (
+        SELECT w.id, w.seen_at, w.report, s.state
+        FROM queen._clock() AS now (at), queen.workers w, queen._worker_state(w, now.at) AS s (state)
+        WHERE w.tenant_id = p_tenant AND s.state IS NOT NULL AND (p_queue IS NULL OR p_queue = ANY (w.queues)))
+    SELECT jsonb_build_object(
+        'total', count(*),
+        'counts', jsonb_build_object('live', count(*) FILTER (WHERE l.state = 'live'),
+                                     'lost', count(*) FILTER (WHERE l.state = 'lost'),
+                                     'stopped', count(*) FILTER (WHERE l.state = 'stopped')),
+        'workers', ARRAY(
+            SELECT p.report || jsonb_build_object('state', p.state, 'seenAt', queen._iso_ms(p.seen_at)) || CASE
+                WHEN p_queue IS NULL THEN '{}' ELSE jsonb_build_object(  -- the caller may not know the other queues
+                    'queues', jsonb_path_query_array(p.report, '$.queues[*] ? (@.name == $q)', jsonb_build_object('q', p_queue)),
+                    'jobs', jsonb_path_query_array(p.report, '$.jobs[*] ? (@.queue == $q)', jsonb_build_object('q', p_queue))) END
+            FROM (SELECT * FROM listed ORDER BY array_position('{lost,live,stopped}', state), id
+                  LIMIT p_limit OFFSET p_offset) p))
+    FROM listed l
+$$;
+
+-- The worker that has a lease in a queue; null if its consumer does not report.
+CREATE OR REPLACE FUNCTION queen._lease_holder(p_tenant uuid, p_queue text, p_lease text) RETURNS jsonb
+LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    RETURN (SELECT jsonb_build_object('id', w.id, 'app', w.report -> 'app', 'host', w.report -> 'host',
+                                      'pid', w.report -> 'pid',
+                                      'state', coalesce(queen._worker_state(w, queen._clock()), 'lost'))
+            FROM queen.workers w
+            WHERE w.tenant_id = p_tenant AND right(p_lease, length(w.tag)) = w.tag AND p_queue = ANY (w.queues)
+            ORDER BY w.seen_at DESC LIMIT 1);
+END $$;
+
+-- For each of these queues that has had workers: whether one is live, and when one last reported.
+CREATE OR REPLACE FUNCTION queen._queue_workers(p_qids uuid[], p_now timestamptz)
+RETURNS TABLE (queue_id uuid, live boolean, seen_at timestamptz)
+LANGUAGE sql STABLE AS $$
+    SELECT q.id, w.live, w.seen_at
+    FROM (SELECT w.tenant_id, n.name, bool_or(queen._worker_state(w, p_now) = 'live') AS live, max(w.seen_at) AS seen_at
+          FROM queen.workers w, unnest(w.queues) AS n (name)
+          WHERE w.tenant_id IN (SELECT q.tenant_id FROM queen.queues q WHERE q.id = ANY (p_qids))
+            AND queen._worker_state(w, p_now) IS NOT NULL GROUP BY 1, 2) w
+    JOIN queen.queues q ON q.tenant_id = w.tenant_id AND q.name = w.name WHERE q.id = ANY (p_qids)
+$$;
+
+CREATE OR REPLACE FUNCTION queen._has_worker_for(q queen.queues, p_task text, p_now timestamptz) RETURNS boolean
+LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    RETURN EXISTS (SELECT FROM queen.workers w
+                   WHERE w.tenant_id = q.tenant_id AND queen._worker_state(w, p_now) = 'live' AND w.report -> 'queues'
+                         @> jsonb_build_array(jsonb_build_object('name', q.name, 'tasks', ARRAY[p_task])));
+END $$;

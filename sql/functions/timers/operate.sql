@@ -1,0 +1,72 @@
+-- What operators see of timers, and do with schedules, which are the recurring ones.
+
+CREATE OR REPLACE FUNCTION queen._schedule_json(t queen.log_timers) RETURNS jsonb
+LANGUAGE sql STABLE AS $$
+    SELECT jsonb_build_object(
+        'queue', t.queue, 'timerKey', t.timer_key, 'owner', t.owner, 'taskName', t.task, 'cron', t.recurrence -> 'cron',
+        'timezone', t.recurrence -> 'timezone', 'everyMs', t.recurrence -> 'everyMs', 'nextAt', queen._iso_ms(t.deliver_at),
+        'lastAt', queen._iso_ms(t.last_at), 'skipped', coalesce(t.skipped, 0), 'lastSkippedAt', queen._iso_ms(t.skipped_at),
+        'paused', t.paused IS TRUE)
+$$;
+
+-- {total, schedules}: a page of the schedules of a tenant, or of one of its queues.
+CREATE OR REPLACE FUNCTION queen.list_schedules_v1(p_tenant uuid, p_queue text, p_limit integer, p_offset integer)
+RETURNS jsonb
+LANGUAGE sql STABLE SET enable_seqscan = off AS $$
+    WITH listed AS MATERIALIZED (
+        SELECT t.ctid AS tid, t.queue, t.timer_key FROM queen.log_timers t
+        WHERE t.tenant_id = p_tenant AND t.recurrence IS NOT NULL AND coalesce(t.queue = p_queue, true))
+    SELECT jsonb_build_object('total', (SELECT count(*) FROM listed), 'schedules', ARRAY(
+        SELECT (SELECT queen._schedule_json(t) FROM queen.log_timers t WHERE t.ctid = l.tid)
+        FROM (SELECT * FROM listed ORDER BY queue, timer_key LIMIT p_limit OFFSET p_offset) l))
+$$;
+
+-- Applies pause, resume or run, which adds an occurrence now. Returns the schedule, and whether its job is still
+-- unfinished, so that it could not run. There is no row for an unknown schedule.
+CREATE OR REPLACE FUNCTION queen.change_schedule_v1(p_tenant uuid, p_queue text, p_key text, p_action text)
+RETURNS TABLE (schedule jsonb, busy boolean)
+LANGUAGE plpgsql SET enable_seqscan = off SET lock_timeout = '5s' AS $$
+DECLARE
+    v_now   timestamptz := queen._clock();
+    v_id    uuid := queen._message_id(v_now);
+    v_timer queen.log_timers;
+BEGIN
+    SELECT * INTO v_timer FROM queen.log_timers t
+    WHERE t.tenant_id = p_tenant AND t.queue = p_queue AND t.timer_key = p_key AND t.recurrence IS NOT NULL FOR UPDATE;
+    IF NOT FOUND THEN
+        RETURN;
+    END IF;
+    busy := CASE WHEN p_action <> 'run' THEN false ELSE 'duplicate' = ((queen.log_timers_apply_v3(p_tenant, ARRAY[ROW(
+        'schedule', p_queue, queen._frame_timer(v_id::text, 0), queen._occurrence_txn(v_timer.series_txn, v_now),
+        v_timer.partition, 0, NULL, NULL, v_id, v_timer.payload, v_timer.payload_zstd, v_timer.encrypted,
+        v_timer.producer_sub, coalesce(v_timer.priority, 0),
+        CASE WHEN v_timer.job_id = '' THEN v_id::text ELSE v_timer.job_id END, false, v_timer.task,
+        NULL)::queen.timer_operation_v2]))[1]).status END;
+    UPDATE queen.log_timers t SET
+        paused = CASE p_action WHEN 'pause' THEN true WHEN 'run' THEN t.paused END,
+        last_at = CASE WHEN p_action = 'run' AND NOT busy THEN v_now ELSE t.last_at END
+    WHERE t.tenant_id = p_tenant AND t.queue = p_queue AND t.timer_key = p_key
+    RETURNING queen._schedule_json(t) INTO schedule;
+    RETURN NEXT;
+END $$;
+
+-- Whether any of these timers is a schedule that an application declares.
+CREATE OR REPLACE FUNCTION queen.has_owned_timer_v1(p_tenant uuid, p_timers queen.timer_name[]) RETURNS boolean
+LANGUAGE sql STABLE SET enable_seqscan = off AS $$
+    SELECT EXISTS (SELECT FROM unnest(p_timers) n, LATERAL (
+        SELECT FROM queen.log_timers t
+        WHERE t.tenant_id = p_tenant AND t.queue = n.queue AND t.timer_key = n.key AND t.owner IS NOT NULL OFFSET 0) t)
+$$;
+
+-- The job that a timer stands for. Always returns one row.
+CREATE OR REPLACE FUNCTION queen.timer_job_v1(p_tenant uuid, p_queue text, p_key text)
+RETURNS TABLE (job_id text, task text, suspended boolean)
+LANGUAGE sql STABLE AS $$
+    SELECT queen._shown_job_id(t.job_id), t.task, j.waits_for IS NOT NULL
+    FROM (SELECT) one
+    LEFT JOIN LATERAL (SELECT * FROM queen.log_timers t
+                       WHERE t.tenant_id = p_tenant AND t.queue = p_queue COLLATE "C" AND t.timer_key = p_key COLLATE "C"
+                       LIMIT 1) t ON true
+    LEFT JOIN LATERAL (SELECT * FROM queen._find_job(p_tenant, p_queue, t.job_id COLLATE "default") j
+                       WHERE j.timer_key = t.timer_key LIMIT 1) j ON true
+$$;

@@ -1,0 +1,193 @@
+// Commands for workers, schedules and limits.
+#include "queenctl/command.hpp"
+#include "queenctl/json_text.hpp"
+#include "queenctl/text_table.hpp"
+
+#include <array>
+
+namespace queen::ctl {
+namespace {
+
+constexpr std::array kLimitOptions{
+    Flag{"running", "N", "How many jobs of the key may run at once; 0 lifts the limit."},
+    Flag{"rate", "RATE", "How many may start, such as 100/m; none lifts the limit."},
+    Flag{"burst", "N", "How many of those may start together."}};
+constexpr std::array kLimitsOptions{Flag{"group", "NAME", "Consumer group (default: queue mode)."}};
+
+/// Prints all pages of a list, for the queue that the command line may name.
+template <class Row>
+Result<Exit> print_list(Session& session, const std::string& name, std::vector<TextTable::Column> columns, Row row) {
+    constexpr std::int64_t kPage = 1'000;
+    if (const auto words = session.arguments.expect(0, 1, ""); !words) {
+        return fail(words.error());
+    }
+    TextTable table(std::move(columns));
+    for (std::int64_t offset = 0, total = 1; offset < total; offset += kPage) {
+        Query query{{"limit", std::to_string(kPage)}, {"offset", std::to_string(offset)}};
+        for (const std::string& queue : session.arguments.words()) {
+            query.emplace_back("queue", queue);
+        }
+        const auto reply = ask(session, "GET", "/api/v1/" + name, query);
+        if (!reply) {
+            return fail(reply.error());
+        }
+        const json::Value rows = reply->document.root()[name];
+        total = reply->document.root()["total"].integer().value_or(0);
+        for (std::size_t i = 0; i < rows.size(); ++i) {
+            table.add(row(rows.at(i)));
+        }
+    }
+    if (!session.json() && table.empty()) {
+        session.terminal.out << "there are no " << name << "\n";
+    } else if (!session.json()) {
+        table.print(session.terminal.out);
+    }
+    return Exit::ok;
+}
+
+std::vector<std::string> limit_cells(std::string level, json::Value limit) {
+    std::vector<std::string> cells{std::move(level)};
+    for (const char* name : {"running", "rate", "burst"}) {
+        const std::string text = to_plain(limit[name]);
+        const bool none = text.empty() || text == "0";
+        cells.push_back(limit[name].is(json::Kind::null) ? "(as each key)" : none ? "-" : text);
+    }
+    return cells;
+}
+
+void print_limits(std::ostream& out, json::Value root) {
+    TextTable limits({{"LIMIT FOR"}, {"RUNNING"}, {"RATE"}, {"BURST"}});
+    limits.add(limit_cells("the queue", root["limit"]));
+    limits.add(limit_cells("each key", root["limitPerKey"]));
+    for (std::size_t i = 0; i < root["overrides"].size(); ++i) {
+        limits.add(limit_cells("key " + to_plain(root["overrides"].at(i)["key"]), root["overrides"].at(i)));
+    }
+    limits.print(out);
+    const std::string held_by = printable(to_plain(root["heldBy"]));
+    out << "\nrunning: " << printable(to_plain(root["running"])) << "; held keys: " << printable(to_plain(root["heldKeyCount"]))
+        << (held_by.empty() ? "" : "; the whole queue is held: " + held_by) << "\n";
+    TextTable held({{"KEY"}, {"HELD BY"}, {"RUNNING", true}, {"WAITING", true}, {"AT MOST UNTIL"}});
+    for (std::size_t i = 0; i < root["heldKeys"].size(); ++i) {
+        held.add(cells_of(root["heldKeys"].at(i), {"key", "reason", "running", "waiting", "until"}));
+    }
+    if (!held.empty()) {
+        held.print(out);
+    }
+}
+
+/// Every route for limits returns them all.
+Result<Exit> call_limits(Session& session, const std::string& method, const std::string& rest, const std::string& body = {}) {
+    Query query;
+    if (session.arguments.has("group")) {
+        query.emplace_back("group", session.arguments.text("group"));
+    }
+    return ask(session, method, "/api/v1/resources/queues" + segment(session.arguments.words()[0]) + rest, query, body)
+        .map([&](const Reply& reply) {
+            if (!session.json()) {
+                print_limits(session.terminal.out, reply.document.root());
+            }
+            return Exit::ok;
+        });
+}
+
+Result<Exit> change_schedule(Session& session, const std::string& action, std::string_view done) {
+    const auto& words = session.arguments.words();
+    return session.arguments.expect(2, 2, "QUEUE and KEY")
+        .and_then([&] { return ask(session, "POST", "/api/v1/schedules" + segment(words[0]) + "/" + action + segment(words[1])); })
+        .map([&](const Reply&) {
+            if (!session.json()) {
+                session.terminal.out << done << "\n";
+            }
+            return Exit::ok;
+        });
+}
+
+} // namespace
+
+constinit const std::span<const Flag> kLimitsFlags = kLimitsOptions;
+constinit const std::span<const Flag> kLimitsSetFlags = kLimitOptions;
+
+Result<Exit> workers(Session& session) {
+    return print_list(
+        session, "workers",
+        {{"STATE"}, {"APP"}, {"HOST"}, {"PID", true}, {"LIBRARY"}, {"RUNNING", true}, {"SLOTS", true}, {"LAST SEEN"}, {"QUEUES"}, TextTable::if_used("LONGEST JOB")},
+        [](json::Value worker) {
+            auto cells = cells_of(worker, {"state", "app", "host", "pid", "library", "running", "slots", "seenAt"});
+            std::string& queues = cells.emplace_back();
+            for (std::size_t i = 0; i < worker["queues"].size(); ++i) {
+                queues += (i == 0 ? "" : ", ") + to_plain(worker["queues"].at(i)["name"]);
+            }
+            const json::Value job = worker["jobs"].at(0);
+            cells.push_back(worker["jobs"].size() == 0 ? "" : to_plain(job["taskName"]) + " since " + to_plain(job["startedAt"]));
+            return cells;
+        });
+}
+
+Result<Exit> schedules(Session& session) {
+    return print_list(
+        session, "schedules",
+        {{"QUEUE"}, {"KEY"}, TextTable::if_used("OWNER"), TextTable::if_used("TASK"), {"LAST RUN"}, {"SKIPPED", true}, TextTable::if_used("LAST SKIPPED"), {"NEXT RUN"}, {"REPEATS"}},
+        [](json::Value schedule) {
+            auto cells = cells_of(schedule, {"queue", "timerKey", "owner", "taskName", "lastAt", "skipped", "lastSkippedAt"});
+            cells.push_back(schedule["paused"].boolean() == true ? "paused" : to_plain(schedule["nextAt"]));
+            cells.push_back(recurrence_of(schedule));
+            return cells;
+        });
+}
+
+Result<Exit> schedule_run(Session& session) {
+    return change_schedule(session, "run", "enqueued");
+}
+
+Result<Exit> schedule_pause(Session& session) {
+    return change_schedule(session, "pause", "paused");
+}
+
+Result<Exit> schedule_resume(Session& session) {
+    return change_schedule(session, "resume", "resumed");
+}
+
+Result<Exit> limits(Session& session) {
+    return session.arguments.expect(1, 1, "QUEUE").and_then([&] { return call_limits(session, "GET", "/limits"); });
+}
+
+Result<Exit> limits_set(Session& session) {
+    const Arguments& arguments = session.arguments;
+    const auto words = arguments.expect(2, 2, "QUEUE and KEY");
+    const auto running = arguments.whole("running", 0, 0, INT32_MAX);
+    const auto burst = arguments.whole("burst", 0, 0, INT32_MAX);
+    if (const Error* error = first_error(words, running, burst)) {
+        return fail(*error);
+    }
+    std::string body;
+    json::Writer out(body);
+    out.begin_object();
+    for (const auto& [name, value] : {std::pair{"running", *running}, {"burst", *burst}}) {
+        if (arguments.has(name)) {
+            out.key(name).integer(value);
+        }
+    }
+    if (const std::string rate = arguments.text("rate"); arguments.has("rate")) {
+        out.key("rate").string(rate == "none" ? "" : rate);
+    }
+    out.end_object();
+    if (body == "{}") {
+        return fail(Errc::invalid_argument, "specify --running, --rate or --burst");
+    }
+    return call_limits(session, "PUT", "/limits" + segment(arguments.words()[1]), body);
+}
+
+Result<Exit> limits_unset(Session& session) {
+    return session.arguments.expect(2, 2, "QUEUE and KEY").and_then([&] {
+        return call_limits(session, "DELETE", "/limits" + segment(session.arguments.words()[1]));
+    });
+}
+
+Result<Exit> limits_unthrottle(Session& session) {
+    const auto& words = session.arguments.words();
+    return session.arguments.expect(1, 2, "QUEUE").and_then([&] {
+        return call_limits(session, "POST", "/unthrottle", words.size() > 1 ? R"({"key":)" + json::quoted(words[1]) + "}" : "{}");
+    });
+}
+
+} // namespace queen::ctl
