@@ -6,6 +6,8 @@
 #   test      test code and broken copies               -O0: it runs once, so compiling costs more
 #   property  property tests that need no database      -O1: it runs thousands of times
 #
+# In a release build, the last two have no debug information, which only slows their compilation.
+#
 # The headers hold no code of ours, so an edit never rebuilds them. clang-tidy runs without them
 # and therefore reports a missing #include.
 set(queen_product_headers
@@ -19,8 +21,8 @@ set(queen_property_headers ${queen_test_headers} <rapidcheck.h>)
 set(queen_test_version ${GTest_VERSION})
 set(queen_property_version ${GTest_VERSION})
 set(queen_cold_options $<$<CONFIG:RelWithDebInfo,Release>:-O1>)
-set(queen_test_options -O0)
-set(queen_property_options -O1)
+set(queen_test_options -O0 $<$<CONFIG:RelWithDebInfo>:-g0>)
+set(queen_property_options -O1 $<$<CONFIG:RelWithDebInfo>:-g0>)
 
 # Poco's targets define feature macros that the C library reads, so every target needs the same ones.
 set(queen_poco_macros $<TARGET_PROPERTY:Poco::Foundation,INTERFACE_COMPILE_DEFINITIONS>)

@@ -24,13 +24,14 @@ function(queen_test_program name)
   set_target_properties(${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${CMAKE_BINARY_DIR}/tests")
 endfunction()
 
-# queen_suite(<name> PROGRAM <program> LABELS ... [SOURCES ...] [EACH_SOURCE] [TIMEOUT s]
-#             [ARGUMENTS ...] [ENVIRONMENT ...])
+# queen_suite(<name> PROGRAM <program> LABELS ... [SOURCES ...] [EACH_SOURCE [SLOW_SOURCE name]]
+#             [TIMEOUT s] [ARGUMENTS ...] [ENVIRONMENT ...])
 # One ctest entry. It adds SOURCES to the program and runs their tests in one process, so that they
 # share a server. Without SOURCES it runs the whole program. EACH_SOURCE makes one entry for each
-# of hotlist and sqlscan, named in QUEEN_TEST_SOURCE.
+# of hotlist and sqlscan, named in QUEEN_TEST_SOURCE. The entry for SLOW_SOURCE, which is sqlscan by
+# default, has the label slow.
 function(queen_suite name)
-  cmake_parse_arguments(ARG "EACH_SOURCE" "PROGRAM;TIMEOUT" "LABELS;SOURCES;ARGUMENTS;ENVIRONMENT" ${ARGN})
+  cmake_parse_arguments(ARG "EACH_SOURCE" "PROGRAM;SLOW_SOURCE;TIMEOUT" "LABELS;SOURCES;ARGUMENTS;ENVIRONMENT" ${ARGN})
   if(ARG_SOURCES)
     set(files "")
     foreach(source IN LISTS ARG_SOURCES)
@@ -45,7 +46,9 @@ function(queen_suite name)
     list(JOIN files "," files)
     list(APPEND ARG_ARGUMENTS --sources=${files})
   endif()
-  queen_label_program(${ARG_PROGRAM} ${ARG_LABELS})
+  if(NOT ARG_SLOW_SOURCE)
+    set(ARG_SLOW_SOURCE sqlscan)
+  endif()
   if(NOT ARG_TIMEOUT)
     set(ARG_TIMEOUT 300)
   endif()
@@ -55,13 +58,18 @@ function(queen_suite name)
   endif()
   foreach(entry IN LISTS entries)
     set(environment ${ARG_ENVIRONMENT})
+    set(labels ${ARG_LABELS})
     if(entry MATCHES "\\.(hotlist|sqlscan)$" AND ARG_EACH_SOURCE)
       list(APPEND environment QUEEN_TEST_SOURCE=${CMAKE_MATCH_1})
+      if(CMAKE_MATCH_1 STREQUAL ARG_SLOW_SOURCE)
+        set(labels slow)
+      endif()
     endif()
+    queen_label_program(${ARG_PROGRAM} ${labels})
     add_test(NAME ${entry} COMMAND ${ARG_PROGRAM} ${ARG_ARGUMENTS})
     # COST starts the suites before the short tests, so that no core is idle at the end.
     set_tests_properties(${entry} PROPERTIES
-      LABELS "${ARG_LABELS}" TIMEOUT ${ARG_TIMEOUT} COST ${ARG_TIMEOUT} ENVIRONMENT "${environment}")
+      LABELS "${labels}" TIMEOUT ${ARG_TIMEOUT} COST ${ARG_TIMEOUT} ENVIRONMENT "${environment}")
   endforeach()
 endfunction()
 

@@ -17,17 +17,23 @@ function(queen_unit target unit)
   endforeach()
 endfunction()
 
-# Puts the remaining C++ sources of the target into its main unit.
+# Puts the remaining C++ sources of the target into its main unit. units.txt lists the target and the
+# unit of every source for `tools/tidy --units`.
+file(WRITE "${CMAKE_BINARY_DIR}/units.txt" "")
 function(queen_main_unit target)
   set_target_properties(${target} PROPERTIES UNITY_BUILD_MODE GROUP)
   queen_cpp_sources(${target} sources)
   list(TRANSFORM sources PREPEND "${PROJECT_SOURCE_DIR}/")
+  set(lines "")
   foreach(source IN LISTS sources)
     get_source_file_property(unit "${source}" TARGET_DIRECTORY ${target} UNITY_GROUP)
     if(NOT unit)
+      set(unit main)
       set_source_files_properties("${source}" TARGET_DIRECTORY ${target} PROPERTIES UNITY_GROUP main)
     endif()
+    string(APPEND lines "${target}.${unit} ${source}\n")
   endforeach()
+  file(APPEND "${CMAKE_BINARY_DIR}/units.txt" "${lines}")
 endfunction()
 
 # The C++ sources of the target, relative to the root of the project.

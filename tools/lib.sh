@@ -17,7 +17,7 @@ QUEEN_TEST_PACKAGES=(
     curl jq libfaketime openssl pgbouncer
     mypy flake8 python3-psycopg python3-aiohttp python3-django python3-psycopg2 python3-pydantic gunicorn
     haproxy nginx libnss-wrapper
-    awscli python3-boto3 python3-celery python3-pycurl
+    python3-boto3 python3-celery python3-pycurl
 )
 QUEEN_SLOW_TEST_PACKAGES=(
     patroni etcd-server python3-etcd buildah mmdebstrap dpkg-dev file git iproute2
@@ -32,6 +32,9 @@ declare -A QUEEN_SERVICES=(
 # The targets needed to start and operate a broker, and all targets except the tests.
 QUEEN_RUN_TARGETS=(queend queenctl shipped_plugins)
 QUEEN_PRODUCT_TARGETS=({core,plugins,tools,examples,bench}/all)
+
+# Huge pages save a sixth of the time that Clang takes to parse a file.
+QUEEN_HUGE_PAGES=glibc.malloc.hugetlb=1
 
 # Node and npm build the console and run its tests and tests/sdk. They need not come from Debian.
 ensure_node() {
@@ -199,7 +202,7 @@ build() {
     local preset=$1 status=0
     shift
     # grep ends with 1 when it has nothing to pass on; only ninja's own status counts.
-    ninja -C "$QUEEN_ROOT/build/$preset" -j "$(nproc)" "$@" 2>&1 |
+    GLIBC_TUNABLES=$QUEEN_HUGE_PAGES ninja -C "$QUEEN_ROOT/build/$preset" -j "$(nproc)" "$@" 2>&1 |
         { grep --line-buffered -v -e '^ninja: Entering directory' -e '^ninja: no work to do' \
             -e 'Re-checking globbed directories' >&2 || true; } || status=$?
     [[ $status -eq 0 ]] || die "the build failed"

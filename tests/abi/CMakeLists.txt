@@ -121,7 +121,8 @@ target_include_directories(plugin_vendor_test PRIVATE "${PROJECT_SOURCE_DIR}/tes
 target_compile_definitions(plugin_vendor_test PRIVATE QUEEN_TEST_FIXTURE_DIR="${CMAKE_BINARY_DIR}/fixtures")
 set_target_properties(plugin_vendor_test PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${CMAKE_BINARY_DIR}/tests")
 
-function(add_vendor_test name compiler flags)
+function(add_vendor_test name label compiler flags)
+  queen_label_program(plugin_vendor_test ${label})
   set(work "${CMAKE_CURRENT_BINARY_DIR}/vendor_${name}")
   add_test(NAME plugin_vendor_build_${name}
     COMMAND ${CMAKE_COMMAND} "-DBUILD=${CMAKE_BINARY_DIR}" "-DWORK=${work}"
@@ -129,18 +130,18 @@ function(add_vendor_test name compiler flags)
       "-DCCACHE=$<$<BOOL:${QUEEN_CCACHE}>:${QUEEN_CCACHE}>"
       -P "${CMAKE_CURRENT_SOURCE_DIR}/vendor/run.cmake")
   set_tests_properties(plugin_vendor_build_${name} PROPERTIES
-    LABELS plugin TIMEOUT 600 FIXTURES_SETUP vendor_${name})
+    LABELS ${label} TIMEOUT 600 FIXTURES_SETUP vendor_${name})
   add_test(NAME plugin_vendor_${name} COMMAND plugin_vendor_test)
-  set_tests_properties(plugin_vendor_${name} PROPERTIES LABELS plugin TIMEOUT 60
+  set_tests_properties(plugin_vendor_${name} PROPERTIES LABELS ${label} TIMEOUT 60
     FIXTURES_REQUIRED vendor_${name} ENVIRONMENT "QUEEN_VENDOR_DIR=${work}/build")
 endfunction()
 
 if(QUEEN_SANITIZE)
-  add_vendor_test(same_compiler "${CMAKE_CXX_COMPILER}" "-fsanitize=${QUEEN_SANITIZE}")
+  add_vendor_test(same_compiler plugin "${CMAKE_CXX_COMPILER}" "-fsanitize=${QUEEN_SANITIZE}")
 else()
-  add_vendor_test(same_compiler "${CMAKE_CXX_COMPILER}" "")
+  add_vendor_test(same_compiler plugin "${CMAKE_CXX_COMPILER}" "")
   find_program(QUEEN_OTHER_COMPILER clang++)
   if(QUEEN_OTHER_COMPILER AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
-    add_vendor_test(clang "${QUEEN_OTHER_COMPILER}" "")
+    add_vendor_test(clang slow "${QUEEN_OTHER_COMPILER}" "")
   endif()
 endif()

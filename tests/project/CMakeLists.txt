@@ -1,4 +1,8 @@
 queen_test_objects(queen_source_tree SOURCES pattern.cpp tree.cpp DEPENDS Poco::Foundation)
+if(QUEEN_SANITIZE) # the rest checks files and scripts, and does not run the product
+  return()
+endif()
+
 queen_test(project_test PATHS LABELS unit
   SOURCES checks.cpp checks_test.cpp project_test.cpp
   DEPENDS queen_source_tree)
@@ -13,14 +17,22 @@ add_test(NAME project.tidy_sees_a_fault
           "${CMAKE_CURRENT_SOURCE_DIR}/fixtures/use_after_move.cxx" -- -std=c++20)
 set_tests_properties(project.tidy_sees_a_fault PROPERTIES
   PASS_REGULAR_EXPRESSION "error: 'buffer' used after it was moved.*bugprone-use-after-move")
+add_test(NAME project.tidy_sees_a_fault_in_a_unit
+  COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/tidy_units_test.sh" "${PROJECT_SOURCE_DIR}")
 add_test(NAME project.scripts_install_what_is_missing
   COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/scripts_test.sh" "${PROJECT_SOURCE_DIR}")
 # What ./run builds has to be there without the tests.
 add_test(NAME project.run_knows_its_targets
   COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/run_targets_test.sh" "${PROJECT_SOURCE_DIR}" "${CMAKE_CURRENT_BINARY_DIR}/without_tests")
 set_tests_properties(project.tree_is_formatted project.format_sees_a_fault project.tidy_sees_a_fault
-  project.scripts_install_what_is_missing project.run_knows_its_targets PROPERTIES LABELS unit)
+  project.tidy_sees_a_fault_in_a_unit project.scripts_install_what_is_missing project.run_knows_its_targets PROPERTIES LABELS unit)
 
+add_test(NAME project.python_lint
+  COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/lint-python" "${CMAKE_CURRENT_BINARY_DIR}/mypy")
+set_tests_properties(project.python_lint PROPERTIES LABELS unit TIMEOUT 300)
+
+# CI runs a part of each: clang-tidy on whole units, and the sanitizers on the unit tests.
 add_test(NAME project.tidy_finds_nothing COMMAND "${PROJECT_SOURCE_DIR}/tools/tidy")
-set_tests_properties(project.tidy_finds_nothing PROPERTIES LABELS slow TIMEOUT 1800)
-queen_label_program(project_test slow) # so that `./test slow` knows the label
+add_test(NAME project.properties_under_sanitizers COMMAND "${PROJECT_SOURCE_DIR}/test" --preset asan property)
+set_tests_properties(project.tidy_finds_nothing project.properties_under_sanitizers PROPERTIES
+  LABELS slow RUN_SERIAL ON TIMEOUT 3600)
