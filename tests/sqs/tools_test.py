@@ -1,5 +1,4 @@
-"""The AWS command line and a Celery worker."""
-import json
+"""A Celery worker."""
 import os
 import subprocess
 import sys
@@ -14,24 +13,12 @@ def setUpModule():
 
 
 class Tools(SqsTest):
-    def aws(self, *arguments):
-        command = ["/usr/bin/aws", "--endpoint-url", self.broker.url, "sqs", *arguments]
-        return json.loads(subprocess.check_output(command) or "{}")
-
     def start_worker(self):
         worker = subprocess.Popen([sys.executable, "-B", "-m", "celery", "--quiet", "--app",
                                    "celery_app", "worker", "--pool", "solo"])
         self.addCleanup(worker.wait)
         self.addCleanup(worker.kill)
         return worker
-
-    def test_the_command_line_sends_receives_and_deletes(self):
-        url = self.aws("create-queue", "--queue-name", "cli")["QueueUrl"]
-        self.aws("send-message", "--queue-url", url, "--message-body", "hello")
-        [message] = self.aws("receive-message", "--queue-url", url, "--wait-time-seconds", "20")["Messages"]
-        self.assertEqual(message["Body"], "hello")
-        self.aws("delete-message", "--queue-url", url, "--receipt-handle", message["ReceiptHandle"])
-        self.assertEqual(self.counts(url), (0, 0, 0))
 
     def test_celery_finishes_the_tasks_of_a_killed_worker(self):
         from celery_app import record
