@@ -29,7 +29,9 @@ set_tests_properties(project.tree_is_formatted project.format_sees_a_fault proje
 
 add_test(NAME project.python_lint
   COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/lint-python" "${CMAKE_CURRENT_BINARY_DIR}/mypy")
-set_tests_properties(project.python_lint PROPERTIES LABELS unit TIMEOUT 300)
+add_test(NAME project.version COMMAND /usr/bin/python3 -B -m unittest -v version_test
+  WORKING_DIRECTORY "${CMAKE_CURRENT_SOURCE_DIR}")
+set_tests_properties(project.python_lint project.version PROPERTIES LABELS unit TIMEOUT 300)
 
 # CI runs a part of each: clang-tidy on whole units, and the sanitizers on the unit tests.
 add_test(NAME project.tidy_finds_nothing COMMAND "${PROJECT_SOURCE_DIR}/tools/tidy")

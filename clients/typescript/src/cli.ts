@@ -6,9 +6,11 @@ import { parseArgs } from 'node:util';
 import type { App } from './app.js';
 import { describe, report } from './errors.js';
 import { internalsOf } from './internals.js';
+import { VERSION } from './version.js';
 import type { WorkOptions } from './worker/worker.js';
 
 const USAGE = `Usage: queen-broker worker MODULE[:EXPORT] [OPTION...]
+       queen-broker --version
 
 Runs the App that the file MODULE exports, until SIGTERM or SIGINT.
 
@@ -26,7 +28,8 @@ The exit status is 0 after a signal or a drain, 1 after a failure, and 2 for inv
 
 class UsageError extends Error {}
 
-function parse(): { target: string; options: WorkOptions } | undefined {
+/** Returns the worker to run, or the text to print instead. */
+function parse(): { target: string; options: WorkOptions } | string {
   const text = { type: 'string' } as const;
   const { values, positionals } = parseArgs({
     allowPositionals: true,
@@ -41,9 +44,11 @@ function parse(): { target: string; options: WorkOptions } | undefined {
       'health-port': text,
       'health-host': text,
       help: { type: 'boolean', short: 'h' },
+      version: { type: 'boolean' },
     },
   });
-  if (values.help) return undefined;
+  if (values.help) return USAGE;
+  if (values.version) return `queen-broker ${VERSION}`;
   const [command, target, ...rest] = positionals;
   if (command !== 'worker' || !target || rest.length > 0) throw new UsageError('expected: worker MODULE');
   const number = (name: keyof typeof values, form = /^[1-9]\d*$/, factor = 1) => {
@@ -81,8 +86,8 @@ async function load(target: string): Promise<App> {
 async function main(): Promise<number> {
   try {
     const command = parse();
-    if (!command) {
-      console.log(USAGE);
+    if (typeof command === 'string') {
+      console.log(command);
       return 0;
     }
     const app = await load(command.target);

@@ -19,6 +19,7 @@ from .job import Interruption, Job, current_job
 from .message import Call, Debounce, NewJob, Receipt
 from .steps import ChildOutcome, Children
 from .task import Task
+from .version import __version__ as __version__
 from .worker import Worker
 
 __all__ = [

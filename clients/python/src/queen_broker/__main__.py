@@ -2,10 +2,12 @@
 import argparse
 
 from .command import AppNotFound, add_worker_arguments, run_worker
+from .version import __version__
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(prog="python -m queen_broker")
+    parser.add_argument("--version", action="version", version=f"queen-broker {__version__}")
     commands = parser.add_subparsers(required=True, dest="command")
     worker = commands.add_parser("worker", help="run the tasks and consumers of an App")
     worker.add_argument("app", metavar="MODULE:APP", help="the App; APP defaults to 'app'")

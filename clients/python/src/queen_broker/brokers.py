@@ -8,7 +8,9 @@ from collections.abc import Callable, Mapping, Sequence
 from urllib.parse import unquote, urlsplit
 from urllib.request import getproxies, proxy_bypass
 
-USER_AGENT = "queen-broker-python/0.1.0"
+from .version import __version__
+
+USER_AGENT = f"queen-broker-python/{__version__}"
 
 Token = str | Callable[[], str]
 Tls = ssl.SSLContext | str | os.PathLike[str]

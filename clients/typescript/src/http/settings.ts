@@ -2,8 +2,9 @@
 import { readFileSync } from 'node:fs';
 import { validateHeaderName, validateHeaderValue } from 'node:http';
 import type { ConnectionOptions } from 'node:tls';
+import { VERSION } from '../version.js';
 
-const USER_AGENT = 'queen-broker-node/0.1.0';
+const USER_AGENT = `queen-broker-node/${VERSION}`;
 
 export interface TransportOptions {
   /**
