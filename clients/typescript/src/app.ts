@@ -1,18 +1,18 @@
-import type { Json, Schema } from './arguments.js';
+import type { Json, Saved, Schema } from './arguments.js';
 import { checkRange, QueenError, report } from './errors.js';
 import { JobHandle } from './handle.js';
 import { toSettings, type TransportOptions } from './http/settings.js';
 import { Tokens } from './http/tokens.js';
 import { Transport } from './http/transport.js';
 import { INTERNALS, type Internals } from './internals.js';
-import { toPolicy, type HandlerOptions, type Job } from './job.js';
+import { toPolicy, type HandlerOptions, type Job, type Workflow } from './job.js';
 import { defaultLogger, type Logger } from './logger.js';
 import type { PushOptions, Receipt } from './message.js';
 import type { EnqueueMiddleware, RunMiddleware } from './middleware.js';
 import { Producer, type ProducerOptions } from './producer.js';
 import type { QueueOptions } from './queues.js';
 import { Registry, type Hook } from './registry.js';
-import { Task, type TaskOptions, type TaskOptionsWithSchema } from './task.js';
+import { Task, type TaskOptions, type TaskOptionsWithSchema, type WorkflowOptions } from './task.js';
 import { isChild, serveSupervisor } from './worker/child.js';
 import { Worker, type WorkOptions } from './worker/worker.js';
 
@@ -37,6 +37,8 @@ export interface EmbeddedWorker {
 
 type Handle<Args, Result = unknown> = (args: Args, job: Job) => Result | PromiseLike<Result>;
 type Checked<Args> = Json<Args> & object;
+/** The broker stores no result for `null`. */
+type Tracked<Result> = JobHandle<Saved<Result, undefined>>;
 
 /** An application's tasks and consumers, and its connection to the brokers. */
 export class App {
@@ -63,7 +65,7 @@ export class App {
     name: string,
     options: TaskOptions & { schema: Schema<Input, Output>; track: true },
     handler?: Handle<Output, Result>,
-  ): Task<Input, JobHandle<Result>>;
+  ): Task<Input, Tracked<Result>>;
   task<Input extends object, Output>(
     name: string,
     options: TaskOptions & { schema: Schema<Input, Output> },
@@ -73,7 +75,7 @@ export class App {
     name: string,
     options: TaskOptions & { track: true },
     handler?: Handle<Args, Result>,
-  ): Task<Checked<Args>, JobHandle<Result>>;
+  ): Task<Checked<Args>, Tracked<Result>>;
   task<Args extends object>(
     name: string,
     options: TaskOptions & { track?: false },
@@ -85,11 +87,26 @@ export class App {
     handler?: Handle<Args>,
   ): Task<Checked<Args>, Receipt | JobHandle>;
   task(name: string, options: TaskOptionsWithSchema, handler?: Handle<never>): Task<object, unknown> {
-    const { registry, producer } = this.#parts;
-    const { queue = 'default' } = options;
-    const tasks = registry.taskQueue(queue);
-    if (handler) tasks.addHandler(name, handler, options);
-    return new Task(name, queue, { ...options }, registry, producer);
+    return this.#declare(name, { ...options }, handler);
+  }
+
+  /**
+   * Declares a tracked task that has the effects of running straight through, however often it waits or is retried.
+   * Its side effects and I/O must be in steps.
+   */
+  workflow<Input extends object, Output, Result = unknown>(
+    name: string,
+    options: WorkflowOptions & { schema: Schema<Input, Output> },
+    handler?: Handle<Output, Result>,
+  ): Task<Input, Tracked<Result>>;
+  workflow<Args extends object, Result = unknown>(
+    name: string,
+    options: WorkflowOptions,
+    handler?: Handle<Args, Result>,
+  ): Task<Checked<Args>, Tracked<Result>>;
+  workflow(name: string, { errors = [], ...options }: WorkflowOptions, handler?: Handle<never>): Task<object, unknown> {
+    if (!errors.every((each) => typeof each === 'function')) throw new TypeError('errors must be a list of classes');
+    return this.#declare(name, { ...options, track: true }, handler, { errors: [...errors] });
   }
 
   /** Declares a handler for every message of a queue. Each `group` receives all messages. */
@@ -165,6 +182,14 @@ export class App {
   /** Waits for the pushes in progress and closes the connections. A process can exit without this. */
   close(): Promise<void> {
     return this.#parts.producer.close();
+  }
+
+  #declare(name: string, options: TaskOptionsWithSchema, handler?: Handle<never>, workflow?: Workflow) {
+    const { registry, producer } = this.#parts;
+    const { queue = 'default' } = options;
+    const tasks = registry.taskQueue(queue);
+    if (handler) tasks.addHandler(name, handler, options, workflow);
+    return new Task<object, unknown>(name, queue, options, registry, producer);
   }
 
   #worker(options: WorkOptions): Worker {

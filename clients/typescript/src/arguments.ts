@@ -38,6 +38,23 @@ export type Json<T> = unknown extends T
           : { [Key in keyof T]: Json<T[Key]> }
         : { [Key in keyof T]: Json<T[Key]> };
 
+/** What `T` is after a trip through JSON, in which a `Date` becomes a string. A missing value becomes `Nothing`. */
+export type Saved<T, Nothing = null> = unknown extends T
+  ? T
+  : T extends null | undefined
+    ? Nothing
+    : T extends string | number | boolean | void
+      ? T
+      : T extends { toJSON(): infer Converted }
+        ? Saved<Converted>
+        : T extends Lossy | ReadonlyMap<unknown, unknown> | ReadonlySet<unknown>
+          ? NotJson
+          : T extends readonly (infer Item)[]
+            ? Item[] extends T
+              ? Saved<Item>[]
+              : { [Key in keyof T]: Saved<T[Key]> }
+            : { [Key in keyof T]: Saved<T[Key], Extract<T[Key], null | undefined>> };
+
 /** Returns the schema's output, without a promise if the schema needs none. */
 export function convert(task: string, schema: Schema, args: unknown): unknown {
   const unwrap = (validation: Validation<unknown>) => {

@@ -59,6 +59,7 @@ export class WaitTimeoutError extends QueenError {
 // A program can load both the ES and the CommonJS form of this library, so `instanceof` would miss these errors.
 const PERMANENT = Symbol.for('queen-broker.permanent');
 const POSTPONE = Symbol.for('queen-broker.postpone');
+const SUSPENDED = Symbol.for('queen-broker.suspended');
 
 /** Throw this in a handler to make the job a dead letter without further retries. */
 export class PermanentError extends Error {
@@ -99,6 +100,21 @@ export class Postpone extends Error {
   static {
     Object.assign(this.prototype, { [POSTPONE]: true });
   }
+}
+
+/** Ends the handler of a task whose job has begun to wait. A workflow never sees it. */
+export class Suspended extends Error {
+  override name = 'Suspended';
+
+  static {
+    Object.assign(this.prototype, { [SUSPENDED]: true });
+  }
+}
+
+/** Whether `error` only means that a task's job suspends. A `catch` block should then rethrow it and do nothing else. */
+export function isSuspension(error: unknown): boolean {
+  const errors: unknown[] = error instanceof AggregateError ? error.errors : [error];
+  return errors.some((each) => SUSPENDED in Object(each));
 }
 
 export function isPermanent(error: unknown): boolean {
@@ -145,14 +161,20 @@ export function typeOf(error: unknown): string {
 const MAX_CAUSES = 5;
 const MAX_REPORT_LENGTH = 4000; // the broker keeps 4,096 characters
 
-/** The message and stack of an error and its causes. Other properties can hold secrets, such as a request's headers. */
-export function report(error: unknown): string {
+/** An error and its causes, nearest first. */
+export function chainOf(error: unknown, maxCauses = 1000): Set<unknown> {
   const chain = new Set([error]);
   for (const each of chain) {
     const { cause, errors } = Object(each) as { cause?: unknown; errors?: unknown };
     const causes = [cause, ...(Array.isArray(errors) ? (errors as unknown[]).filter(hasStack) : [])];
-    for (const next of causes) if (next !== undefined && chain.size <= MAX_CAUSES) chain.add(next);
+    for (const next of causes) if (next !== undefined && chain.size <= maxCauses) chain.add(next);
   }
+  return chain;
+}
+
+/** The message and stack of an error and its causes. Other properties can hold secrets, such as a request's headers. */
+export function report(error: unknown): string {
+  const chain = chainOf(error, MAX_CAUSES);
   const texts = [...chain].map((each) => {
     const message = describe(each);
     if (!hasStack(each)) return message;

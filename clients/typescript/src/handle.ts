@@ -3,6 +3,7 @@ import { checkRange, JobFailedError, JobNotFoundError, WaitTimeoutError } from '
 import type { RequestOptions } from './http/transport.js';
 import { checkJobId, checkName, toStored, type Receipt } from './message.js';
 import type { Producer } from './producer.js';
+import type { ChildCounts } from './steps/api.js';
 import { MAX_TIMER_MS, now, pause } from './time.js';
 
 // These are guesses.
@@ -25,6 +26,12 @@ export interface JobStatus<Result = unknown> {
   readonly progress?: unknown;
   /** The step for which the job is suspended. Its state is then `scheduled`. */
   readonly waitsFor?: string;
+  /** Whether the job waits for a signal, a time or its children. */
+  readonly suspended: boolean;
+  /** The step or wait at which an attempt has last failed. */
+  readonly failedStep?: string;
+  /** The counts of all its children, if it has any. */
+  readonly children?: ChildCounts & { readonly unfinished: number };
   readonly parent?: { readonly queue: string; readonly jobId: string };
   readonly lastError?: string;
   /** The last ten, oldest first. */
@@ -43,6 +50,16 @@ export interface ResultOptions {
   signal?: AbortSignal;
 }
 
+/** These options need a dead job. */
+export interface RetryOptions {
+  /** The saved steps that run again. */
+  forget?: readonly string[];
+  /** Whether the job's dead children are retried too. */
+  children?: boolean;
+}
+
+export type JobRequest = RequestOptions & { repair?: RetryOptions };
+
 type Time = 'createdAt' | 'runAt' | 'startedAt' | 'finishedAt';
 
 /** A job as the broker reports it. */
@@ -51,7 +68,7 @@ export type JobReport<Result = unknown> = Pick<JobStatus, 'state'> &
 
 export type JobAction = 'read' | 'cancel' | 'retry';
 
-const STAGED = { state: 'staged', held: false, attempts: 0, errors: [] } as const;
+const STAGED = { state: 'staged', held: false, suspended: false, attempts: 0, errors: [] } as const;
 
 /** A tracked job. Its methods throw a `JobNotFoundError` if the broker does not know the job. */
 export class JobHandle<Result = unknown> {
@@ -107,13 +124,16 @@ export class JobHandle<Result = unknown> {
   }
 
   /** Runs a scheduled, retrying or dead job now. Throws a `BrokerError` with status 409 if it cannot. */
-  retry(): Promise<JobStatus<Result>> {
-    return this.#change('retry');
+  async retry({ forget = [], children = false }: RetryOptions = {}): Promise<JobStatus<Result>> {
+    if (typeof forget === 'string') throw new TypeError('forget must be a list of names');
+    for (const name of forget) checkName('the name of a step', name);
+    return this.#change('retry', forget.length > 0 || children ? { forget, children } : undefined);
   }
 
   /**
-   * Stores the value for the job's `waitFor(name)`, which may begin later. Returns false if that step has a value
-   * already, possibly from a resend. Throws a `BrokerError` with status 409 if the job is completed, cancelled or removed.
+   * Stores the value for the job's `waitFor(name)`, which may begin later. Returns false if the job has that
+   * signal, possibly from a resend, or its wait has timed out.
+   * Throws a `BrokerError` with status 409 if the job is completed, cancelled or removed.
    */
   async signal(name: string, value?: unknown): Promise<boolean> {
     checkName('the name of a signal', name);
@@ -131,10 +151,10 @@ export class JobHandle<Result = unknown> {
     throw new JobNotFoundError(`${this.toString()} is not tracked, or has been forgotten`);
   }
 
-  async #change(action: JobAction): Promise<JobStatus<Result>> {
+  async #change(action: JobAction, repair?: RetryOptions): Promise<JobStatus<Result>> {
     const options = this.#producer.requestOptions();
     await this.#untilQueued(options.deadline, options);
-    return this.#request(action, options);
+    return this.#request(action, { ...options, repair });
   }
 
   async #waitForResult(until: number, signal: AbortSignal): Promise<Result> {
@@ -163,7 +183,7 @@ export class JobHandle<Result = unknown> {
     }
   }
 
-  async #request(action: JobAction, options: RequestOptions): Promise<JobStatus<Result>> {
+  async #request(action: JobAction, options: JobRequest): Promise<JobStatus<Result>> {
     const staged = this.#staged;
     const job = (await this.#producer.job(this.queue, this.jobId, action, options)) as JobReport<Result> | undefined;
     if (!job) return staged ? STAGED : this.#notFound();
@@ -182,6 +202,9 @@ export class JobHandle<Result = unknown> {
       result,
       progress: job.progress,
       waitsFor: job.waitsFor ?? undefined,
+      suspended: job.suspended ?? job.waitsFor != null,
+      failedStep: job.failedStep ?? undefined,
+      children: job.children ?? undefined,
       parent: job.parent ?? undefined,
       lastError,
       errors: errors ?? [],

@@ -1,9 +1,10 @@
 export { App, type AppOptions, type EmbeddedWorker } from './app.js';
-export type { Json, NotJson, Schema } from './arguments.js';
+export type { Json, NotJson, Saved, Schema } from './arguments.js';
 export {
   ArgumentError,
   BrokerError,
   BufferFullError,
+  isSuspension,
   JobFailedError,
   JobNotFoundError,
   PermanentError,
@@ -14,7 +15,7 @@ export {
   UnavailableError,
   WaitTimeoutError,
 } from './errors.js';
-export type { JobHandle, JobState, JobStatus, ResultOptions } from './handle.js';
+export type { JobHandle, JobState, JobStatus, ResultOptions, RetryOptions } from './handle.js';
 export { Interrupted, type HandlerOptions, type Interruption, type Job } from './job.js';
 export type { Logger } from './logger.js';
 export type { Debounce, OutgoingJob, PushOptions, Receipt } from './message.js';
@@ -22,6 +23,6 @@ export type { EnqueueMiddleware, RunMiddleware } from './middleware.js';
 export type { QueueOptions } from './queues.js';
 export type { ScheduleOptions } from './schedules.js';
 export type { SqlConnection, SqlFunction } from './sql.js';
-export type { Call, ChildOutcome, Children, JobSteps } from './steps.js';
-export type { CallOptions, Task, TaskOptions } from './task.js';
+export type { Call, ChildOutcome, Children, JobSteps, Signal, StepOptions, WaitOptions } from './steps/api.js';
+export type { CallOptions, Task, TaskOptions, WorkflowOptions } from './task.js';
 export type { WorkOptions } from './worker/worker.js';

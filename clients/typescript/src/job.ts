@@ -1,5 +1,6 @@
 import { checkInteger, checkRange, MAX_DELAY_MS } from './errors.js';
-import type { JobSteps } from './steps.js';
+import type { JobSteps } from './steps/api.js';
+import type { ErrorClass } from './steps/saved-error.js';
 import { MAX_TIMER_MS } from './time.js';
 
 /** Why a running handler should stop. */
@@ -28,7 +29,7 @@ export interface Job<Payload = unknown> extends JobSteps {
   readonly headers: Readonly<Record<string, unknown>>;
   /** The number of this delivery, from 1. */
   readonly attempt: number;
-  /** The number of earlier attempts that failed. */
+  /** The number of earlier attempts that failed. In a workflow, saving a step resets it. */
   readonly failures: number;
   /** Whether the job becomes a dead letter if this attempt fails. */
   readonly lastAttempt: boolean;
@@ -52,10 +53,15 @@ export interface Policy extends Readonly<HandlerOptions> {
   readonly timeoutMs: number;
 }
 
+export interface Workflow {
+  readonly errors: readonly ErrorClass[];
+}
+
 export interface Handler {
   readonly run: (job: Job) => unknown;
   readonly policy: Policy;
   readonly storesResult?: boolean;
+  readonly workflow?: Workflow;
 }
 
 export function toPolicy({ timeoutMs = 3_600_000, retries, backoffMs, expiresMs }: HandlerOptions): Policy {
@@ -73,6 +79,7 @@ export function toPolicy({ timeoutMs = 3_600_000, retries, backoffMs, expiresMs 
 export interface Subscription {
   readonly queue: string;
   readonly group?: string;
+  readonly hasWorkflows?: boolean;
   /** Returns the name of a payload's task. Throws if it should have one and does not. */
   taskOf?(payload: unknown): string;
   /** Returns `undefined` for an unknown task. */

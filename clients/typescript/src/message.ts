@@ -81,11 +81,11 @@ export function jobPath(queue: string, jobId: string): string {
 }
 
 /** Serializes a result, or the value of a step or a signal. */
-export function toStored(value: unknown): string {
+export function toStored(value: unknown, maxBytes = MAX_STORED_BYTES): string {
   const json = JSON.stringify(value ?? null) as string | undefined;
   if (json === undefined) throw new TypeError(`a ${typeof value} is not a JSON value`);
   const size = Buffer.byteLength(json);
-  if (size > MAX_STORED_BYTES) throw new RangeError(`it has ${size} bytes, and the limit is ${MAX_STORED_BYTES}`);
+  if (size > maxBytes) throw new RangeError(`it has ${size} bytes, and the limit is ${maxBytes}`);
   return json;
 }
 

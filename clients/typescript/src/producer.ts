@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
 import { BufferFullError, describe, hasStatus, isUnknownRoute, QueenError } from './errors.js';
-import type { JobAction, JobReport } from './handle.js';
+import type { JobAction, JobReport, JobRequest } from './handle.js';
 import { objectWith } from './http/response.js';
 import { MAX_CONNECTIONS, type RequestOptions, type Transport } from './http/transport.js';
 import type { Logger } from './logger.js';
@@ -26,7 +26,7 @@ export interface ProducerOptions {
 /** Takes the place of the brokers in the test mode. */
 export interface Interceptor {
   store(message: Message, job: OutgoingJob): Receipt;
-  job(queue: string, jobId: string, action: JobAction, options: RequestOptions): Promise<JobReport | undefined>;
+  job(queue: string, jobId: string, action: JobAction, options: JobRequest): Promise<JobReport | undefined>;
   signal(queue: string, jobId: string, name: string, json: string): boolean | undefined;
 }
 
@@ -82,7 +82,13 @@ export class Producer {
   }
 
   /** The middleware ends when the child is encoded, because it is sent with its parent's step. */
-  async encodeChild(queue: string, payload: unknown, options: PushOptions, task: string): Promise<Message> {
+  async encodeChild(
+    queue: string,
+    payload: unknown,
+    options: PushOptions,
+    task: string,
+    isEncrypted?: () => Promise<boolean>,
+  ): Promise<Message> {
     const job = toOutgoing(queue, payload, options, task);
     let message: Message | undefined;
     await this.#registry.aroundEnqueue.call(job, () => {
@@ -90,12 +96,24 @@ export class Producer {
       return { id, jobId, duplicate: false };
     });
     if (!message) throw new QueenError('middleware has not passed a child on');
-    // The broker would give a missing queue the options of the parent's.
-    if (!this.interceptor) await this.createQueue(queue, this.requestOptions());
+    // The broker would create a missing queue without the options of the child's task.
+    if (!this.interceptor && !this.#checked.has(queue))
+      await this.createQueue(queue, this.requestOptions(), await isEncrypted?.());
     return message;
   }
 
-  /** Returns whether the signal is the first value of its step, or `undefined` if the broker does not know the job. */
+  /** Asks the broker whether it has a feature. One that cannot be asked has none. */
+  async supports(feature: string, options: RequestOptions): Promise<boolean> {
+    try {
+      const request = { ...options, expect: objectWith('features') };
+      return (await this.transport.request<{ features: string[] }>('capabilities', request)).features.includes(feature);
+    } catch (error) {
+      if (isUnknownRoute(error) || hasStatus(error, 403)) return false;
+      throw error;
+    }
+  }
+
+  /** Returns whether the broker has stored the signal, or `undefined` if the broker does not know the job. */
   async signal(
     queue: string,
     jobId: string,
@@ -110,15 +128,19 @@ export class Producer {
   }
 
   /** Reads or changes a tracked job. Returns `undefined` if the broker does not know it. */
-  async job(queue: string, jobId: string, action: JobAction, options: RequestOptions): Promise<JobReport | undefined> {
+  async job(queue: string, jobId: string, action: JobAction, options: JobRequest): Promise<JobReport | undefined> {
     if (this.interceptor) return this.interceptor.job(queue, jobId, action, options);
+    const body = options.repair && JSON.stringify(options.repair);
+    // An older broker would ignore the body, and retry the job as it is.
+    if (body && !(await this.supports('workflows', options)))
+      throw new QueenError('the broker is too old for the options of retry');
     let { waitMs = 0 } = options;
     if (++this.#waits > MAX_CONNECTIONS / 2) waitMs = Math.min(waitMs, CROWDED_WAIT_MS);
     const method = ({ read: 'GET', cancel: 'DELETE', retry: 'POST' } as const)[action];
     const suffix = action === 'retry' ? '/retry' : waitMs > 0 ? `?wait=true&timeout=${waitMs}` : '';
     const path = jobPath(queue, jobId) + suffix;
     try {
-      return await this.transport.request(path, { ...options, waitMs, method, expect: objectWith('state') });
+      return await this.transport.request(path, { ...options, waitMs, method, body, expect: objectWith('state') });
     } catch (error) {
       return ignoreUnknownJob(error);
     } finally {
@@ -127,12 +149,17 @@ export class Producer {
   }
 
   /** Creates a declared queue before its first message, which would otherwise create an ordered queue. */
-  async createQueue(queue: string, request: RequestOptions): Promise<void> {
+  async createQueue(queue: string, request: RequestOptions, encrypted = false): Promise<void> {
     const declaration = this.#checked.has(queue) ? undefined : this.#registry.declarationOf(queue);
     if (!declaration) return;
     try {
       // Only a worker changes an existing queue, so that a producer with older code does not undo a deploy.
-      await this.queues.declare({ queue, defaults: { ...declaration.defaults, ...declaration.options } }, request);
+      const defaults = {
+        ...declaration.defaults,
+        ...(encrypted && { encryptionEnabled: true }),
+        ...declaration.options,
+      };
+      await this.queues.declare({ queue, defaults }, request);
     } catch (error) {
       // A write-only token may push, but may not read or create a queue.
       if (!hasStatus(error, 403)) throw error;

@@ -13,7 +13,10 @@ export type ScheduleOptions = {
   /** Distinguishes the schedules of one task. The default is the task's name. */
   name?: string;
   priority?: number;
-  /** An occurrence is tracked under this id, and is skipped while the previous one is unfinished. */
+  /**
+   * An occurrence is tracked under this id, and is skipped while the previous one is unfinished.
+   * Without it, each occurrence of a tracked task has its own id.
+   */
   jobId?: string;
 } & ({ cron: string; timezone?: string; everyMs?: never } | { everyMs: number; cron?: never; timezone?: never });
 
@@ -22,6 +25,7 @@ export type Schedule = ScheduleOptions & {
   name: string;
   payload: { task: string };
   checked?: Promise<unknown>;
+  track?: boolean;
 };
 
 export interface Ownership {
@@ -112,6 +116,7 @@ export class Scheduler {
     const { queue, name, payload, cron, timezone, everyMs, priority, jobId } = schedule;
     await schedule.checked;
     await this.#producer.createQueue(queue, { signal });
+    const track = schedule.track && jobId === undefined && (await this.#producer.supports('workflows', { signal }));
     const timer = {
       op: 'schedule',
       queue,
@@ -123,6 +128,7 @@ export class Scheduler {
       everyMs,
       priority: priority || undefined,
       jobId,
+      track: track || undefined,
       taskName: payload.task,
     };
     const body = JSON.stringify([timer]);

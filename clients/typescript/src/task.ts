@@ -2,18 +2,24 @@
 import { convert, type Schema } from './arguments.js';
 import { PermanentError } from './errors.js';
 import { JobHandle } from './handle.js';
-import { toPolicy, type Handler, type HandlerOptions, type Job, type Subscription } from './job.js';
+import { toPolicy, type Handler, type HandlerOptions, type Job, type Subscription, type Workflow } from './job.js';
 import { checkJobId, checkPriority, type PushOptions, type Receipt } from './message.js';
 import type { Producer } from './producer.js';
 import type { Registry } from './registry.js';
 import type { ScheduleOptions } from './schedules.js';
-import type { Call } from './steps.js';
+import type { Call } from './steps/api.js';
+import type { ErrorClass } from './steps/saved-error.js';
 
 export interface TaskOptions extends HandlerOptions {
   /** The default is `default`. */
   queue?: string;
   /** Enqueueing returns a `JobHandle`, and the broker stores the handler's return value. */
   track?: boolean;
+}
+
+export interface WorkflowOptions extends Omit<TaskOptions, 'track'> {
+  /** The classes for which `instanceof` works on a step's error, apart from the built-in ones and the library's. */
+  errors?: readonly ErrorClass[];
 }
 
 /** The schema checks the JSON form of the arguments in the producer, and converts it for the handler. */
@@ -59,10 +65,10 @@ export class Task<Args extends object, Enqueued = Receipt> {
     const { delayMs, debounce, connection } = options as PushOptions;
     if (delayMs || debounce || connection) throw new TypeError('a child cannot have a delay, debounce or a connection');
     return {
-      encode: async () => {
+      encode: async (isEncrypted) => {
         const { payload, checked } = this.#wrap(args);
         if (checked) await checked;
-        return this.#producer.encodeChild(this.queue, payload, options, this.name);
+        return this.#producer.encodeChild(this.queue, payload, options, this.name, isEncrypted);
       },
     };
   }
@@ -73,7 +79,8 @@ export class Task<Args extends object, Enqueued = Receipt> {
     if (options.jobId !== undefined) checkJobId(options.jobId);
     const { payload, checked } = this.#wrap(args);
     checked?.catch(() => undefined); // the worker reports it when it starts
-    this.#registry.addSchedule({ ...options, queue: this.queue, name: options.name ?? this.name, payload, checked });
+    const { name = this.name } = options;
+    this.#registry.addSchedule({ ...options, queue: this.queue, name, payload, checked, track: this.#options.track });
   }
 
   /** `checked` is the outcome of an asynchronous schema. Any other has thrown already. */
@@ -98,14 +105,23 @@ export class TaskQueue implements Subscription {
     return this.#handlers.size > 0;
   }
 
-  addHandler(name: string, handle: (args: never, job: Job) => unknown, options: TaskOptionsWithSchema): void {
+  get hasWorkflows(): boolean {
+    return [...this.#handlers.values()].some(({ workflow }) => workflow);
+  }
+
+  addHandler(
+    name: string,
+    handle: (args: never, job: Job) => unknown,
+    options: TaskOptionsWithSchema,
+    workflow?: Workflow,
+  ): void {
     if (this.#handlers.has(name)) throw new Error(`queue ${this.queue} already has a task named ${name}`);
     const { schema, track } = options;
     const argsOf = (job: Job) => (job.payload as Envelope).args;
     const run = schema
       ? async (job: Job) => handle((await convert(name, schema, argsOf(job))) as never, job)
       : (job: Job) => handle(argsOf(job) as never, job);
-    this.#handlers.set(name, { run, policy: toPolicy(options), storesResult: track });
+    this.#handlers.set(name, { run, policy: toPolicy(options), storesResult: track, workflow });
   }
 
   taskOf(payload: unknown): string {

@@ -1,18 +1,17 @@
 // The test mode: `import { capture } from 'queen-broker/testing'`. It needs no broker and no database.
 import type { App } from './app.js';
 import { BrokerError, checkRange, JobFailedError, QueenError } from './errors.js';
-import type { JobAction, JobReport } from './handle.js';
-import type { RequestOptions } from './http/transport.js';
+import type { JobAction, JobReport, JobRequest, RetryOptions } from './handle.js';
 import { internalsOf, type Internals } from './internals.js';
 import type { Subscription } from './job.js';
 import type { Message, OutgoingJob, Receipt } from './message.js';
 import { IMPLICIT_QUEUE } from './queues.js';
-import type { StepLink } from './steps.js';
-import { CapturedSteps, isFinished, type Item } from './testing-steps.js';
+import { MAX_WAIT_MS, members, type StepLink } from './steps/protocol.js';
+import { CapturedSteps, countChildren, isFinished, type Item } from './testing-steps.js';
 import { within } from './time.js';
 import type { Attempt } from './worker/attempt.js';
 import { admit, execute, UNKNOWN_TASK } from './worker/execution.js';
-import { timedOut, type Outcome } from './worker/outcome.js';
+import { afterSuspension, RELEASED, timedOut, type Outcome } from './worker/outcome.js';
 
 /** A job that the application has enqueued, as a broker would have received it. */
 export interface CapturedJob {
@@ -31,7 +30,7 @@ export interface CapturedJob {
   /** The job was enqueued with a `connection`. It is captured even if that transaction rolls back. */
   readonly inTransaction: boolean;
   readonly debounceKey?: string;
-  /** A `scheduled` job is suspended until the step `waitsFor` exists. */
+  /** A `scheduled` job is suspended, and `waitsFor` is the first of its waits. */
   state: 'waiting' | 'running' | 'scheduled' | 'completed' | 'dead' | 'cancelled';
   waitsFor?: string;
   progress?: unknown;
@@ -88,7 +87,7 @@ class Capture {
     const tried = new Set<CapturedJob>();
     const isDue = (job: CapturedJob) => job.state === 'waiting' && (job.delayMs === 0 || earlier.has(job));
     for (;;) {
-      for (const job of this.enqueued) if (this.#steps.get(job)!.wake(this.#time)) tried.delete(job);
+      for (const job of this.enqueued) if (this.#steps.get(job)!.wake()) tried.delete(job);
       const waiting = this.enqueued.filter((job) => isDue(job) && !tried.has(job));
       if (waiting.length === 0) break;
       const newest = this.enqueued.at(-1);
@@ -123,6 +122,7 @@ class Capture {
 
   #store({ id, jobId, json }: Message, { task, options }: OutgoingJob): Receipt {
     const item = JSON.parse(json) as Item;
+    if (item.delayMs! > MAX_WAIT_MS) throw new BrokerError('a delay is at most 90 days (status 400)', 400);
     const inTransaction = options.connection !== undefined;
     const duplicate = item.debounceKey === undefined && this.#isDuplicate(item);
     if (!duplicate) this.#add(item, task, inTransaction);
@@ -172,25 +172,41 @@ class Capture {
       errors: [],
     };
     this.enqueued.push(job);
-    this.#steps.set(job, new CapturedSteps(job, (items) => this.#addChildren(items)));
+    const isOrdered = () => this.#settingsOf(queue).ordering !== 'none';
+    const create = (items: Item[]) => this.#addChildren(items);
+    this.#steps.set(job, new CapturedSteps(job, { time: () => this.#time, isOrdered, create }));
     return job;
   }
 
-  #addChildren(items: Item[]): CapturedJob[] | undefined {
-    if (new Set(items.map(({ queue, jobId }) => `${queue}\n${jobId}`)).size < items.length) return undefined;
-    if (items.some((item) => this.#isDuplicate(item))) return undefined;
+  #addChildren(items: Item[]): CapturedJob[] | string {
+    const keyOf = ({ queue, jobId }: Item | CapturedJob) => `${queue}\n${jobId}`;
+    const used = new Set(this.enqueued.filter((job) => job.jobId !== undefined && !isFinished(job)).map(keyOf));
+    for (const item of items) {
+      if (used.has(keyOf(item))) return `the job id ${item.jobId} is in use`;
+      used.add(keyOf(item));
+    }
     return items.map((item) => this.#add(item, item.taskName));
   }
 
+  #settingsOf(queue: string) {
+    const declaration = this.#app.registry.declarationOf(queue);
+    return { ...IMPLICIT_QUEUE, ...declaration?.defaults, ...declaration?.options };
+  }
+
+  #retry(job: CapturedJob, repair?: RetryOptions): void {
+    const { state } = job;
+    if (state !== 'dead' && (state !== 'waiting' || repair)) throw new BrokerError(`the job is ${state}`, 409);
+    if (state === 'dead') this.#steps.get(job)!.repair(repair?.forget);
+    Object.assign(job, { state: 'waiting', attempts: 0 });
+    for (const child of repair?.children ? this.#childrenOf(job) : []) if (child.state === 'dead') this.#retry(child);
+  }
+
   /** Waiting for a job's result runs the job, because nothing else would. */
-  async #report(queue: string, jobId: string, action: JobAction, { waitMs }: RequestOptions) {
+  async #report(queue: string, jobId: string, action: JobAction, { waitMs, repair }: JobRequest) {
     const job = this.#find(queue, jobId);
     if (!job) return undefined;
     if (action === 'cancel') this.#cancel(job);
-    if (action === 'retry') {
-      if (job.state !== 'dead' && job.state !== 'waiting') throw new BrokerError(`the job is ${job.state}`, 409);
-      Object.assign(job, { state: 'waiting', attempts: 0 });
-    }
+    if (action === 'retry') this.#retry(job, repair);
     if (waitMs) {
       await this.#advance(job);
       if (job.state === 'scheduled') throw new QueenError(`job ${jobId} waits for ${job.waitsFor}`);
@@ -198,7 +214,13 @@ class Capture {
     }
     const { state, attempts, result, progress, waitsFor } = job;
     const errors = job.errors.map((error, index) => ({ at: new Date().toISOString(), attempt: index + 1, error }));
-    return { state, attempts, result, progress, waitsFor, errors, lastError: job.errors.at(-1) } satisfies JobReport;
+    const counts = countChildren(this.#childrenOf(job));
+    const steps = {
+      waitsFor,
+      failedStep: this.#steps.get(job)!.failedStep,
+      children: counts.total ? counts : undefined,
+    };
+    return { state, attempts, result, progress, ...steps, errors, lastError: job.errors.at(-1) } satisfies JobReport;
   }
 
   #find(queue: string, jobId: string): CapturedJob | undefined {
@@ -210,16 +232,15 @@ class Capture {
   }
 
   #cancel(job: CapturedJob): void {
-    if (isFinished(job)) return;
     if (job.state === 'running') this.#attempts.get(job)?.interrupt('cancelled');
-    else Object.assign(job, { state: 'cancelled', waitsFor: undefined });
+    else if (!isFinished(job)) Object.assign(job, { state: 'cancelled', waitsFor: undefined });
     for (const child of this.#childrenOf(job)) this.#cancel(child);
   }
 
   #signal(queue: string, jobId: string, name: string, json: string): boolean | undefined {
     const job = this.#find(queue, jobId);
     if (job?.state === 'completed' || job?.state === 'cancelled') throw new BrokerError(`the job is ${job.state}`, 409);
-    return job && this.#steps.get(job)!.store(name, 'signal', JSON.parse(json));
+    return job && this.#steps.get(job)!.signal(name, JSON.parse(json));
   }
 
   /** Runs a job and its descendants as far as they get. */
@@ -227,7 +248,7 @@ class Capture {
     do {
       await (job.state === 'waiting' ? this.#runOnce(job) : this.#runs.get(job));
       if (job.state === 'scheduled') for (const child of this.#childrenOf(job)) await this.#advance(child);
-    } while (this.#steps.get(job)!.wake(this.#time));
+    } while (this.#steps.get(job)!.wake());
   }
 
   #runOnce(job: CapturedJob): Promise<void> {
@@ -244,29 +265,25 @@ class Capture {
   }
 
   async #deliver(captured: CapturedJob, subscription: Subscription): Promise<CapturedJob['state']> {
-    const { registry } = this.#app;
-    const declaration = registry.declarationOf(captured.queue);
-    const settings = { ...IMPLICIT_QUEUE, ...declaration?.defaults, ...declaration?.options };
+    const settings = this.#settingsOf(captured.queue);
     const { id, jobId, partition = 'Default', payload, headers } = captured;
     const steps = this.#steps.get(captured)!;
-    const link: StepLink = (...request) => Promise.resolve(structuredClone(steps.respond(...request)));
-    // The failures before a wait count too.
-    for (let failures = steps.stored.size > 0 ? captured.attempts : 0; ; failures++) {
+    if (steps.isEmpty) steps.failures = 0; // each group has its own retries
+    for (;;) {
+      const { failures } = steps;
+      let held = true; // a handler may outlive its timeout
+      const link: StepLink = (...request) =>
+        Promise.resolve(held ? structuredClone(steps.respond(...request)) : { status: 'lost' });
       const data = JSON.parse(JSON.stringify(payload)) as unknown; // each attempt gets its own copy
       const position = { partition, partitionId: partition, offset: 0, createdAt: new Date().toISOString() };
       const message = { ...position, transactionId: id, jobId, data, headers, failures, deliveryAttempt: failures + 1 };
-      const admission = admit(
-        subscription,
-        { ...message, hasSteps: steps.stored.size > 0 || undefined },
-        settings,
-        link,
-      );
+      const admission = admit(subscription, { ...message, hasSteps: !steps.isEmpty || undefined }, settings, link);
       const { job, handler } = admission;
       this.#attempts.set(captured, job);
       let outcome = admission.outcome ?? timedOut(admission.handler.policy, failures);
       if (outcome === UNKNOWN_TASK) return 'waiting';
       if (handler) {
-        const ended = new Promise<[Outcome, unknown?]>((end) => execute(registry, job, handler, (...all) => end(all)));
+        const ended = new Promise<[Outcome, unknown?]>((end) => execute(this.#app, job, handler, (...all) => end(all)));
         if (await within(handler.policy.timeoutMs, ended)) {
           outcome = (await ended)[0];
           this.#causes.set(captured, (await ended)[1]);
@@ -274,9 +291,19 @@ class Capture {
           job.interrupt('timeout');
         }
       }
+      held = false;
       if (job.interruption === 'cancelled' && outcome.status !== 'completed') return 'cancelled';
-      if (outcome.wait) steps.suspend(outcome.wait, this.#time);
-      if (outcome.status === 'postponed') return outcome.wait ? 'scheduled' : 'waiting';
+      // With a delay, a step has postponed the job, which then waits for the next call like any other.
+      if (outcome.wait?.op === 'await' && outcome.delayMs === undefined) {
+        const instead = afterSuspension(outcome, steps.respond('write', members(outcome.wait)));
+        if (!instead) {
+          captured.waitsFor = outcome.wait.waits[0]!.name;
+          return 'scheduled';
+        }
+        outcome = instead;
+      }
+      if (outcome === RELEASED) continue;
+      if (outcome.status === 'postponed') return 'waiting';
       captured.attempts++;
       if (outcome.status === 'completed') {
         captured.result = outcome.result && JSON.parse(outcome.result);
@@ -284,6 +311,7 @@ class Capture {
       }
       captured.errors.push(outcome.error!);
       if (outcome.status === 'dlq' || job.lastAttempt) return 'dead';
+      steps.failures++;
     }
   }
 }

@@ -1,6 +1,10 @@
-import type { Json } from '../arguments.js';
-import { Interrupted, type Interruption, type Job } from '../job.js';
-import { Steps, type Call, type Children, type JobSteps, type StepLink, type Wait } from '../steps.js';
+import type { Saved } from '../arguments.js';
+import { describe } from '../errors.js';
+import { Interrupted, type Interruption, type Job, type Workflow } from '../job.js';
+import type { Logger } from '../logger.js';
+import type { Calls, Children, JobSteps, Signal, StepOptions, WaitOptions } from '../steps/api.js';
+import { RENEW, type StepLink, type StepRequest, type StepResponse } from '../steps/protocol.js';
+import { Steps } from '../steps/steps.js';
 
 /** How long an interrupted handler may take to return before the worker stops waiting for it. A guess. */
 export const INTERRUPT_MS = 3000;
@@ -27,7 +31,7 @@ export function isFirstStart({ deliveryAttempt, hasSteps }: PoppedMessage): bool
 }
 
 /** A job as plain data, which another process can receive. */
-export type JobData = Omit<Job, 'signal' | keyof JobSteps> & { readonly hasSteps?: true };
+export type JobData = Omit<Job, 'signal' | keyof JobSteps> & Pick<Attempt, 'hasSteps' | 'hasRetries' | 'oldBroker'>;
 
 /** One attempt to run a job. Handlers see it as a `Job`. */
 export class Attempt implements Job {
@@ -39,11 +43,16 @@ export class Attempt implements Job {
   readonly payload: unknown;
   readonly headers: Readonly<Record<string, unknown>>;
   readonly attempt: number;
-  readonly failures: number;
-  readonly lastAttempt: boolean;
+  failures: number;
+  lastAttempt: boolean;
   readonly hasSteps?: true;
+  /** Whether a first failure would be retried. */
+  readonly hasRetries: boolean;
+  /** Whether the broker lacks the feature `workflows`. */
+  oldBroker: boolean;
   interruption?: Interruption;
   readonly #link: StepLink;
+  #log!: Logger;
   #steps?: Steps;
   /** Created on first use, because it costs more than the rest of an empty job. */
   #controller?: AbortController;
@@ -60,61 +69,88 @@ export class Attempt implements Job {
     this.failures = data.failures;
     this.lastAttempt = data.lastAttempt;
     this.hasSteps = data.hasSteps;
+    this.hasRetries = data.hasRetries;
+    this.oldBroker = data.oldBroker;
     this.#link = link;
   }
 
-  get link(): StepLink {
-    return this.#link;
-  }
-
-  get wait(): Wait | undefined {
-    return this.#steps?.wait;
-  }
-
-  get reported(): Promise<unknown> | undefined {
-    return this.#steps?.reported;
+  /** Undefined until a task's handler uses steps. */
+  get steps(): Steps | undefined {
+    return this.#steps;
   }
 
   get signal(): AbortSignal {
     return (this.#controller ??= new AbortController()).signal;
   }
 
-  step<Value>(name: string, run: () => Value | PromiseLike<Value>): Promise<Json<Value>> {
-    return this.#withSteps((steps) => steps.step(name, run) as Promise<Json<Value>>);
+  /** Must be called in the handler's process before the handler is. */
+  prepare(log: Logger, workflow?: Workflow): void {
+    this.#log = log;
+    if (workflow) this.#steps = new Steps(this, log, workflow);
   }
 
-  children(name: string, calls: Iterable<Call>): Promise<Children> {
+  /** Makes a request for this job's steps, and applies what the response says about the job. */
+  async link(...request: StepRequest): Promise<StepResponse> {
+    const response = await this.#link(...request);
+    const { status } = response;
+    if (status === 'lost' || status === 'cancelled') this.interrupt(status === 'lost' ? 'lease_lost' : status);
+    if (status === 'saved' && request[1].endsWith(RENEW)) {
+      this.failures = 0;
+      this.lastAttempt = !this.hasRetries;
+    }
+    return response;
+  }
+
+  step<Value>(name: string, run: () => Value | PromiseLike<Value>, options?: StepOptions): Promise<Saved<Value>> {
+    return this.#withSteps((steps) => steps.step(name, run, options) as Promise<Saved<Value>>);
+  }
+
+  children(name: string, calls: Calls): Promise<Children> {
     return this.#withSteps((steps) => steps.children(name, calls));
   }
 
   progress(value: unknown): Promise<void> {
-    return this.#withSteps((steps) => steps.progress(value));
+    const written = this.#withSteps((steps) => steps.progress(value));
+    // A handler need not await it.
+    written.catch((error: unknown) => {
+      if (this.interruption || this.#steps!.scheduler.halted) return;
+      this.#log.warn(`cannot write the progress of ${this.toString()}: ${describe(error)}`);
+    });
+    return written;
   }
 
-  waitFor<Value>(name: string, options?: { timeoutMs?: number }): Promise<Value> {
-    return this.#withSteps((steps) => steps.waitFor(name, options?.timeoutMs) as Promise<Value>);
+  waitFor<Value>(name: string, options?: WaitOptions): Promise<Value> {
+    return this.#withSteps(async (steps) => (await steps.waitForAny(name, [name], options?.timeoutMs)).value as Value);
+  }
+
+  waitForAny<Value, Name extends string>(name: string, signals: readonly Name[], options?: WaitOptions) {
+    return this.#withSteps(
+      (steps) => steps.waitForAny(name, signals, options?.timeoutMs) as Promise<Signal<Name, Value>>,
+    );
   }
 
   sleep(name: string, durationMs: number): Promise<void> {
     return this.#withSteps((steps) => steps.sleep(name, durationMs));
   }
 
+  sleepUntil(name: string, time: Date): Promise<void> {
+    return this.#withSteps((steps) => steps.sleepUntil(name, time));
+  }
+
   interrupt(interruption: Interruption): void {
     this.interruption ??= interruption;
     (this.#controller ??= new AbortController()).abort(new Interrupted(interruption));
+    this.#steps?.scheduler.schedule();
   }
 
   toString(): string {
     return `job ${this.id} of ${this.task === undefined ? '' : `task ${this.task} in `}queue ${this.queue}`;
   }
 
-  /** A handler that must stop may leave other operations behind. Their rejections must not end the process. */
+  /** A handler may await an operation long after it has failed, or never. That must not end the process. */
   #withSteps<Result>(operation: (steps: Steps) => Promise<Result>): Promise<Result> {
-    const run = async () => operation((this.#steps ??= new Steps(this, this.#link)));
-    const result: Promise<Result> = run().catch((error: unknown) => {
-      if (this.wait || this.interruption) result.catch(() => undefined);
-      throw error;
-    });
+    const result = operation((this.#steps ??= new Steps(this, this.#log)));
+    result.catch(() => undefined);
     return result;
   }
 }

@@ -3,7 +3,7 @@ import { Worker as Thread } from 'node:worker_threads';
 import { QueenError, report } from '../errors.js';
 import type { Internals } from '../internals.js';
 import type { Interruption } from '../job.js';
-import type { StepRequest, StepResponse } from '../steps.js';
+import type { StepRequest, StepResponse } from '../steps/protocol.js';
 import { Attempt, type JobData } from './attempt.js';
 import { Channel } from './channel.js';
 import { execute } from './execution.js';
@@ -54,7 +54,8 @@ export function isChild(): boolean {
 }
 
 /** Never returns: the process exits when its supervisor says so. */
-export async function serveSupervisor({ registry, producer, log }: Internals, maxMemoryMb = 0): Promise<never> {
+export async function serveSupervisor(app: Internals, maxMemoryMb = 0): Promise<never> {
+  const { registry, producer, log } = app;
   const maxBytes = maxMemoryMb * 2 ** 20;
   const env = { ...process.env, NODE_OPTIONS: '' };
   new Thread(WATCHDOG, { eval: true, workerData: { supervisor: supervisorPid, maxBytes }, execArgv: [], env });
@@ -76,7 +77,7 @@ export async function serveSupervisor({ registry, producer, log }: Internals, ma
       );
       const handler = subscription?.handlerOf(job.task);
       if (!handler) throw new QueenError('a child process has no handler for the job; its code may have changed');
-      const outcome = await new Promise<Outcome>((resolve) => execute(registry, job, handler, resolve));
+      const outcome = await new Promise<Outcome>((resolve) => execute(app, job, handler, resolve));
       current = undefined;
       return { outcome, full: maxBytes > 0 && process.memoryUsage.rss() > maxBytes };
     },

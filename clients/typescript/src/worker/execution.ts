@@ -1,9 +1,9 @@
 // The path of a message to its handler, which a worker, its child processes and the test mode share.
 import { describe } from '../errors.js';
+import type { Internals } from '../internals.js';
 import type { Handler, Interruption, Subscription } from '../job.js';
 import type { QueueSettings } from '../queues.js';
-import type { Registry } from '../registry.js';
-import type { StepLink } from '../steps.js';
+import type { StepLink } from '../steps/protocol.js';
 import { within } from '../time.js';
 import { Attempt, INTERRUPT_MS, isFirstStart, type PoppedMessage } from './attempt.js';
 import { COMPLETED, completedWith, outcomeOf, RELEASED, type Outcome } from './outcome.js';
@@ -23,6 +23,7 @@ export function admit(
   message: PoppedMessage,
   settings: QueueSettings,
   link: StepLink,
+  hasWorkflows = true,
 ): Admission {
   let task: string | undefined;
   let outcome: Outcome | undefined;
@@ -49,6 +50,8 @@ export function admit(
     failures,
     lastAttempt: failures >= (retries ?? settings.retryLimit) || outOfDeliveries,
     hasSteps: message.hasSteps,
+    hasRetries: retries === undefined ? settings.retryLimit > 0 && settings.maxDeliveries !== 1 : retries > 0,
+    oldBroker: !hasWorkflows,
   };
   const job = new Attempt(data, link);
   if (!handler) return { job, outcome: outcome ?? UNKNOWN_TASK };
@@ -63,12 +66,12 @@ export function admit(
 export type Done = (outcome: Outcome, error?: unknown) => void;
 
 /** Calls a handler through the middleware. A callback reports the end one microtask sooner than a promise would. */
-export function execute({ aroundRun }: Registry, job: Attempt, handler: Handler, done: Done): void {
+export function execute({ registry: { aroundRun }, log }: Internals, job: Attempt, handler: Handler, done: Done): void {
+  const { workflow } = handler;
+  job.prepare(log, workflow);
   const end: Done = (ending, error) => {
-    const outcome: Outcome = job.wait ? { status: 'postponed', wait: job.wait } : ending;
-    // The broker would drop progress that arrives after the ack.
-    if (job.reported) void job.reported.then(() => done(outcome, error));
-    else done(outcome, error);
+    if (job.steps) void job.steps.finish(ending, error).then((outcome) => done(outcome, error));
+    else done(ending, error);
   };
   const succeed = (result: unknown) =>
     end(handler.storesResult && job.jobId !== undefined ? completedWith(result) : COMPLETED);
@@ -78,14 +81,14 @@ export function execute({ aroundRun }: Registry, job: Attempt, handler: Handler,
   // Middleware must not take a suspension for a failure.
   const run = async () => {
     try {
-      return await handler.run(job);
+      return await (workflow ? job.steps!.run(() => handler.run(job)) : handler.run(job));
     } catch (error) {
-      if (!job.wait) throw error;
+      if (job.steps?.scheduler.halted?.outcome?.status !== 'postponed') throw error;
       return undefined;
     }
   };
   try {
-    Promise.resolve(aroundRun.isEmpty ? handler.run(job) : aroundRun.call(job, run)).then(succeed, fail);
+    Promise.resolve(aroundRun.isEmpty && !workflow ? handler.run(job) : aroundRun.call(job, run)).then(succeed, fail);
   } catch (error) {
     fail(error);
   }
@@ -104,14 +107,14 @@ export interface Runner {
 }
 
 /** Runs handlers in the worker's own event loop. */
-export function localRunner(registry: Registry): Runner {
+export function localRunner(app: Internals): Runner {
   let starting: Promise<void> | undefined;
   let runStopHooks: (() => Promise<void>) | undefined;
   return {
     free: true,
     kills: false,
-    start: () => (starting = registry.start().then((stop) => void (runStopHooks = stop))),
-    run: (_, job, handler, done) => execute(registry, job, handler, done),
+    start: () => (starting = app.registry.start().then((stop) => void (runStopHooks = stop))),
+    run: (_, job, handler, done) => execute(app, job, handler, done),
     interrupt: (job, interruption) => job.interrupt(interruption),
     async stop() {
       // A start hook may still be opening what a stop hook closes.

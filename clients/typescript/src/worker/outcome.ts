@@ -1,7 +1,7 @@
 import { describe, isPermanent, isPostpone, report, typeOf } from '../errors.js';
 import type { Policy } from '../job.js';
 import { toStored } from '../message.js';
-import type { Wait } from '../steps.js';
+import type { StepResponse, Suspension } from '../steps/protocol.js';
 
 /** The fields of an ack that say what happened to the job. */
 export interface Outcome {
@@ -12,8 +12,8 @@ export interface Outcome {
   readonly retryLimit?: number;
   /** JSON. */
   readonly result?: string;
-  /** A postponed job is suspended until this step exists. */
-  readonly wait?: Wait;
+  /** The write that takes the place of a postponed job's ack. */
+  readonly wait?: Suspension;
 }
 
 export const COMPLETED: Outcome = { status: 'completed' };
@@ -34,16 +34,33 @@ export function invalidResult(error: unknown): Outcome {
   return { status: 'dlq', error: `the result cannot be stored: ${describe(error)}`, errorType: 'InvalidResult' };
 }
 
+/** Returns the ack that a job needs if its suspension has not taken effect. */
+export function afterSuspension(
+  { wait, delayMs }: Outcome,
+  { status, name, error }: StepResponse,
+): Outcome | undefined {
+  // A wait has finished meanwhile, or has become an error. The next attempt finds that.
+  if (status === 'saved' || status === 'cancelled' || (status === 'rejected' && name)) return RELEASED;
+  if (status !== 'rejected' && status !== 'failed') return undefined;
+  const [first] = wait!.op === 'wait' ? [wait!] : wait!.waits;
+  if (!first) return { status: 'postponed', delayMs }; // a step's back-off in a queue that cannot suspend jobs
+  const failure = { error: `the job cannot wait for ${first.name}: ${error}`, errorType: 'StepError' };
+  return { status: status === 'rejected' ? 'dlq' : 'failed', ...failure };
+}
+
+/** As the broker does, this shortens a delay by up to a fifth, so that jobs that failed together do not return together. */
+export function backoff([first, longest]: readonly [number, number], failures: number): number {
+  return Math.ceil(Math.min(first * 2 ** Math.min(failures, 64), longest) * (1 - Math.random() / 5));
+}
+
 /** A failure under the handler's retry policy. `failures` counts the earlier ones. */
 export function failure(error: string, errorType: string, { retries, backoffMs }: Policy, failures: number): Outcome {
-  // As the broker does, shorten the delay by up to a fifth, so that jobs that failed together do not return together.
-  const delayMs = backoffMs && Math.min(backoffMs[0] * 2 ** Math.min(failures, 64), backoffMs[1]);
   return {
     status: 'failed',
     error,
     errorType,
     retryLimit: retries,
-    delayMs: delayMs && Math.ceil(delayMs * (1 - Math.random() / 5)),
+    delayMs: backoffMs && backoff(backoffMs, failures),
   };
 }
 

@@ -41,6 +41,8 @@ interface Execution {
 
 export class Pool {
   settings = IMPLICIT_QUEUE;
+  /** Whether the broker has the feature `workflows`. */
+  hasWorkflows = false;
   /** Whether the pool takes no jobs, because one of them is to run alone. */
   isolating = false;
   readonly #shared: Shared;
@@ -181,6 +183,7 @@ export class Pool {
       delivery.message,
       this.settings,
       keeper.linkOf(delivery),
+      this.hasWorkflows,
     );
     if (state.stopped || !keeper.take(delivery, handler?.policy)) {
       keeper.release(sequence);

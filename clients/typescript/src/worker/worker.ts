@@ -1,5 +1,5 @@
 // Starts and stops a worker: the keeper's thread, a runner, and one fetcher and one pool for each subscription.
-import { checkInteger, checkRange } from '../errors.js';
+import { checkInteger, checkRange, QueenError } from '../errors.js';
 import type { Internals } from '../internals.js';
 import type { Subscription } from '../job.js';
 import { IMPLICIT_QUEUE } from '../queues.js';
@@ -60,7 +60,7 @@ export class Worker {
     const state = new WorkerState(log);
     const runner = processes
       ? new Supervisor(state, processes, maxMemoryMb, () => this.#offerChild())
-      : localRunner(registry);
+      : localRunner(app);
     const holdMs = runner.kills ? Infinity : graceMs;
     const transport = producer.transport.settings;
     const keeper = new KeeperClient({ transport, holdMs, healthFile, healthPort, healthHost }, this.#host(), state);
@@ -99,6 +99,13 @@ export class Worker {
     signal.throwIfAborted();
     await runner.start();
     signal.throwIfAborted();
+
+    const hasWorkflows = await producer.supports('workflows', { signal });
+    for (const pool of this.#pools) {
+      pool.hasWorkflows = hasWorkflows;
+      if (hasWorkflows || !pool.subscription.hasWorkflows) continue;
+      throw new QueenError(`queue ${pool.subscription.queue} has a workflow, and the broker is too old for workflows`);
+    }
 
     // A crash in a child process takes no other job along.
     const isolation = runner.kills ? undefined : new Isolation(this.#shared);

@@ -3,7 +3,7 @@ import type { NodePgDatabase } from 'drizzle-orm/node-postgres';
 import type { Knex } from 'knex';
 import type { Transaction } from 'kysely';
 import type { TransactionSql } from 'postgres' with { 'resolution-mode': 'import' };
-import { App, type JobHandle, type SqlConnection, type Task } from 'queen-broker';
+import { App, type Job, type JobHandle, type SqlConnection, type Task } from 'queen-broker';
 import { capture } from 'queen-broker/testing';
 import { z } from 'zod';
 
@@ -36,6 +36,36 @@ const invoice = app.task('invoice', { schema, track: true }, ({ due }) => due.ge
 export const handle: Promise<JobHandle<number>> = invoice.enqueue({ due: new Date() });
 // @ts-expect-error: the schema has no such field
 void invoice.enqueue({ other: 1 });
+
+class CardDeclined extends Error {
+  constructor(readonly reason: string) {
+    super(reason);
+  }
+}
+const order = app.workflow('order', { errors: [CardDeclined] }, async ({ id }: { id: number }, job) => {
+  const { name } = await job.waitForAny('decision', ['approved', 'rejected'], { timeoutMs: 1000 });
+  const decision: 'approved' | 'rejected' = name;
+  await job.children('parts', async () => [invoice.call({ due: new Date() })]);
+  return id > 0 ? { decision, at: new Date() } : null;
+});
+export const result: Promise<{ decision: string; at: string } | undefined> = order
+  .enqueue({ id: 1 })
+  .then((job) => job.result());
+export const typed: Promise<JobHandle<number>> = app
+  .workflow('due', { schema }, ({ due }) => due.getFullYear())
+  .enqueue({ due: new Date() });
+// @ts-expect-error: a workflow is always tracked
+app.workflow('untracked', { track: false }, () => 1);
+
+declare const job: Job;
+export const same: Promise<Tree> = job.step('tree', () => tree, { retries: 3, backoffMs: [10, 100] });
+export const nothing: Promise<void> = job.step('void', async () => {});
+export const text: Promise<string> = job.step('date', () => new Date());
+export const found: Promise<number | null> = job.step('find', () => [1].at(1));
+// @ts-expect-error: the handler would get null
+export const missing: Promise<number | undefined> = job.step('find', () => [1].at(1));
+// @ts-expect-error: the handler would get {}
+export const map: Promise<Map<string, number>> = job.step('map', () => new Map<string, number>());
 
 declare const transactions: [NodePgDatabase, Knex.Transaction, Transaction<object>, TransactionSql];
 export const connections: SqlConnection[] = [...transactions, (sql, params) => Promise.resolve(sql + params.length)];

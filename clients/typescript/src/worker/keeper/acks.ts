@@ -5,8 +5,9 @@ import { setImmediate } from 'node:timers/promises';
 import { sendHalves, takeBatch } from '../../batch.js';
 import { describe, hasStatus } from '../../errors.js';
 import { listOf } from '../../http/response.js';
+import { members } from '../../steps/protocol.js';
 import { now, pause } from '../../time.js';
-import { invalidResult, RELEASED, type Outcome } from '../outcome.js';
+import { afterSuspension, invalidResult, type Outcome } from '../outcome.js';
 import type { Context, Lease } from './lease.js';
 
 const RETRY_MS = 1000; // a guess
@@ -58,14 +59,9 @@ export class Acks {
     const { lease, index, outcome } = ack;
     if (!outcome.wait) return [ack];
     const { steps, state } = this.#context;
-    const members = `"op":"wait",${JSON.stringify(outcome.wait).slice(1, -1)}`;
-    const { status, error: cause } = await steps.send(lease, index, 'write', members);
-    if (status === 'cancelled') return [{ ...ack, outcome: RELEASED }];
-    if (status !== 'rejected' && status !== 'failed') return [];
-    const error = `cannot wait for ${outcome.wait.name}: ${cause}`;
-    state.log.error(`${this.#describe(ack)} ${error}`);
-    const failure = { error: `the job ${error}`, errorType: 'StepError' };
-    return [{ ...ack, outcome: { status: status === 'rejected' ? 'dlq' : 'failed', ...failure } }];
+    const instead = afterSuspension(outcome, await steps.send(lease, index, 'write', members(outcome.wait)));
+    if (instead?.error) state.log.error(`${this.#describe(ack)} has failed: ${instead.error}`);
+    return instead ? [{ ...ack, outcome: instead }] : [];
   }
 
   /** The transport repeats a request through an outage. A rejected one is repeated for the length of a lease. */
@@ -117,7 +113,7 @@ function allSucceeded(text: string): boolean {
 
 /** Returns the members of an ack's object. The default status is `completed`. */
 function encode({ lease, index, outcome }: Ack): string {
-  const members = lease.ackMembers(index);
-  if (outcome.status !== 'completed') return `${members},${JSON.stringify(outcome).slice(1, -1)}`;
-  return outcome.result ? `${members},"result":${outcome.result}` : members;
+  const job = lease.ackMembers(index);
+  if (outcome.status !== 'completed') return `${job},${members(outcome)}`;
+  return outcome.result ? `${job},"result":${outcome.result}` : job;
 }

@@ -1,7 +1,7 @@
 import { Worker as Thread } from 'node:worker_threads';
 import { QueenError } from '../../errors.js';
 import type { Policy } from '../../job.js';
-import type { StepLink } from '../../steps.js';
+import type { StepLink } from '../../steps/protocol.js';
 import type { PoppedMessage } from '../attempt.js';
 import { Channel } from '../channel.js';
 import { RELEASED, type Outcome } from '../outcome.js';

@@ -3,7 +3,7 @@
 import type { TransportSettings } from '../../http/settings.js';
 import type { Interruption, Policy } from '../../job.js';
 import type { Logger } from '../../logger.js';
-import type { StepRequest, StepResponse } from '../../steps.js';
+import type { StepRequest, StepResponse } from '../../steps/protocol.js';
 import type { PoppedMessage } from '../attempt.js';
 import type { Outcome } from '../outcome.js';
 import type { Summary } from './summary.js';

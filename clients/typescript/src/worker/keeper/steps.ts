@@ -5,7 +5,7 @@ import { sendHalves, takeBatch } from '../../batch.js';
 import { describe, hasStatus, isUnknownRoute, UnavailableError } from '../../errors.js';
 import { objectWith } from '../../http/response.js';
 import { jobPath } from '../../message.js';
-import type { StepRequest, StepResponse } from '../../steps.js';
+import type { StepRequest, StepResponse } from '../../steps/protocol.js';
 import { now, within } from '../../time.js';
 import type { Context, Lease } from './lease.js';
 
@@ -30,7 +30,7 @@ export class StepRequests {
   /** Never rejects. */
   send(lease: Lease, index: number, ...[kind, text]: StepRequest): Promise<StepResponse> {
     const { partitionId, offset, jobId } = lease.messages[index]!;
-    if (kind === 'read') return this.#request(lease, `${jobPath(lease.queue, jobId!)}/${text}`, 'children');
+    if (kind === 'read') return this.#request(lease, jobPath(lease.queue, jobId!) + text, text ? 'children' : 'state');
     const item = `{"partitionId":"${partitionId}","offset":${offset},"leaseId":"${lease.id}",${text}}`;
     if (kind === 'create') return this.#request(lease, 'steps/children', 'status', item);
     return new Promise((resolve) => {

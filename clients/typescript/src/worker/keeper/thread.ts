@@ -8,7 +8,7 @@ import { Tokens } from '../../http/tokens.js';
 import { Transport } from '../../http/transport.js';
 import type { Policy } from '../../job.js';
 import type { Logger } from '../../logger.js';
-import type { StepRequest, StepResponse } from '../../steps.js';
+import type { StepRequest, StepResponse } from '../../steps/protocol.js';
 import { now, within } from '../../time.js';
 import { INTERRUPT_MS } from '../attempt.js';
 import { Channel } from '../channel.js';

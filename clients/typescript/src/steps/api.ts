@@ -1,0 +1,71 @@
+// What a handler sees of steps.
+import type { Saved } from '../arguments.js';
+import type { Message } from '../message.js';
+
+/** A task with its arguments, for `job.children`. */
+export interface Call {
+  /** Applies the schema and the middleware. `isEncrypted` is called if the child's queue may have to be created. */
+  encode(isEncrypted?: () => Promise<boolean>): Promise<Message>;
+}
+
+export type Calls = Iterable<Call> | (() => Iterable<Call> | PromiseLike<Iterable<Call>>);
+
+/** How a child had finished when the last of its siblings did. */
+export interface ChildOutcome {
+  readonly index: number;
+  /** Null if the queue has been deleted. */
+  readonly queue: string | null;
+  readonly jobId: string;
+  readonly state: 'completed' | 'dead' | 'cancelled' | 'removed';
+  readonly result?: unknown;
+  readonly error?: string;
+}
+
+export type ChildCounts = Readonly<Record<'total' | ChildOutcome['state'], number>>;
+
+/** The number of children that have finished in each way. */
+export interface Children extends ChildCounts {
+  /** Those that have not completed. */
+  readonly failed: number;
+  /** Yields the outcomes in the order of the calls, and reads them page by page. */
+  outcomes(): AsyncIterable<ChildOutcome>;
+}
+
+export interface StepOptions {
+  /** How often the step alone is retried before the handler sees its failure. The default is 0. */
+  retries?: number;
+  /** The delay before the first retry, which then doubles, and the longest delay. The default is 1 s and a minute. */
+  backoffMs?: readonly [first: number, longest: number];
+}
+
+export interface WaitOptions {
+  /** The wait then rejects with a `StepTimeoutError`. The default is 90 days. */
+  timeoutMs?: number;
+}
+
+export interface Signal<Name extends string = string, Value = unknown> {
+  readonly name: Name;
+  readonly value: Value;
+}
+
+/** The methods of a tracked job. A name may be used once in an attempt. */
+export interface JobSteps {
+  /** Calls `run` unless an earlier attempt has saved its result. Returns the result as it is after a trip through JSON. */
+  step<Value>(name: string, run: () => Value | PromiseLike<Value>, options?: StepOptions): Promise<Saved<Value>>;
+  /** Creates the children once, and waits until all have finished in any way. A function is not called again then. */
+  children(name: string, calls: Calls): Promise<Children>;
+  /** Overwrites the `progress` in the job's status. */
+  progress(value: unknown): Promise<void>;
+  /** Waits for the value of `handle.signal(name, value)`. */
+  waitFor<Value = unknown>(name: string, options?: WaitOptions): Promise<Value>;
+  /** Waits for the first of several signals. */
+  waitForAny<Value = unknown, Name extends string = string>(
+    name: string,
+    signals: readonly Name[],
+    options?: WaitOptions,
+  ): Promise<Signal<Name, Value>>;
+  /** Waits for up to 90 days. */
+  sleep(name: string, durationMs: number): Promise<void>;
+  /** Waits until a time that is at most 90 days ahead. A time in the past means now. */
+  sleepUntil(name: string, time: Date): Promise<void>;
+}
