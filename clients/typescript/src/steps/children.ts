@@ -24,7 +24,7 @@ export async function sendChildren(send: Send, head: object, calls: Call[], asLi
     const items: string[] = [];
     let size = 0;
     for (const call of calls.slice(first, first + MAX_ITEMS)) {
-      const { json } = await call.encode(isEncrypted);
+      const { json } = await call.encode(asList ? isEncrypted : undefined);
       if ((size += json.length) > MAX_CHARACTERS && items.length > 0) break;
       items.push(json);
     }

@@ -62,16 +62,18 @@ export class Failures {
 
   /** Drops the failures within a function that has ended: that of a step, or else the handler. */
   leave(step?: Operation): void {
-    if (this.#all.length === 0) return;
     this.#unsaved = this.#unsaved.filter(({ operation }) => operation.parent !== step);
     if (step) this.#unfollowed = this.#unfollowed.filter(({ operation }) => operation.parent !== step);
   }
 
-  /** Returns the failures that are `error` or its causes. */
+  /** Returns the failures that are `error` or its causes. If several steps have thrown one value, the last counts. */
   originsOf(error: unknown): Failure[] {
-    if (this.#all.length === 0) return [];
-    const chain = chainOf(error);
-    const direct = this.#all.filter((failure) => chain.has(failure.error));
-    return [...new Set(direct.flatMap((failure) => [...failure.origins, failure]))];
+    const byError = new Map(this.#all.map((failure) => [failure.error, failure]));
+    try {
+      const direct = [...chainOf(error)].flatMap((each) => byError.get(each) ?? []);
+      return [...new Set(direct.flatMap((failure) => [...failure.origins, failure]))];
+    } catch {
+      return []; // a getter of the error has thrown
+    }
   }
 }

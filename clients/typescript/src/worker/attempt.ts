@@ -74,7 +74,7 @@ export class Attempt implements Job {
     this.#link = link;
   }
 
-  /** Undefined until a task's handler uses steps. */
+  /** Undefined until a task's handler uses steps, unless the job has some. */
   get steps(): Steps | undefined {
     return this.#steps;
   }
@@ -86,7 +86,7 @@ export class Attempt implements Job {
   /** Must be called in the handler's process before the handler is. */
   prepare(log: Logger, workflow?: Workflow): void {
     this.#log = log;
-    if (workflow) this.#steps = new Steps(this, log, workflow);
+    if (workflow || this.hasSteps) this.#steps = new Steps(this, log, workflow);
   }
 
   /** Makes a request for this job's steps, and applies what the response says about the job. */
@@ -94,7 +94,7 @@ export class Attempt implements Job {
     const response = await this.#link(...request);
     const { status } = response;
     if (status === 'lost' || status === 'cancelled') this.interrupt(status === 'lost' ? 'lease_lost' : status);
-    if (status === 'saved' && request[1].endsWith(RENEW)) {
+    if ((status === 'saved' || status === 'exists') && request[1].endsWith(RENEW)) {
       this.failures = 0;
       this.lastAttempt = !this.hasRetries;
     }
