@@ -8,7 +8,7 @@ from typing import Any, Literal, ParamSpec, TypeVar, overload
 from .arguments import Signature
 from .background import complete
 from .brokers import Brokers, Tls, Token
-from .durations import MAX_DELAY, Duration, limit, seconds
+from .durations import Backoff, Duration, check_retries, limit
 from .handle import JobHandle
 from .job import DEFAULT_TIMEOUT, Handler, Job
 from .message import Debounce, Id, NewJob, Receipt
@@ -25,7 +25,6 @@ R = TypeVar("R")
 OnJob = TypeVar("OnJob", bound=Callable[[Job], object])
 OnNewJob = TypeVar("OnNewJob", bound=Callable[[NewJob], object])
 OnEvent = TypeVar("OnEvent", bound=Callable[[], object])
-Backoff = tuple[Duration, Duration]
 
 
 class App:
@@ -88,7 +87,39 @@ class App:
         remote: Another program runs the task, and the function only declares its arguments.
         track: Enqueueing returns a JobHandle, and the broker stores the function's return value.
         """
-        first, longest = (seconds("backoff", each, MAX_DELAY) for each in backoff or (0, 0))
+        declare = self._declarer(queue, name, timeout, retries, backoff, expires, remote, track)
+        return declare if function is None else declare(function)
+
+    @overload
+    def workflow(self, function: Callable[P, R]) -> Task[P, R, JobHandle[R]]: ...
+
+    @overload
+    def workflow(
+        self, *, queue: str = ..., name: str | None = ..., timeout: Duration = ...,
+        retries: int | None = ..., backoff: Backoff | None = ..., expires: Duration | None = ...,
+        remote: bool = ...,
+    ) -> Callable[[Callable[P, R]], Task[P, R, JobHandle[R]]]: ...
+
+    def workflow(
+        self, function: Callable[P, R] | None = None, *, queue: str = "default",
+        name: str | None = None, timeout: Duration = DEFAULT_TIMEOUT, retries: int | None = None,
+        backoff: Backoff | None = None, expires: Duration | None = None, remote: bool = False,
+    ) -> Any:
+        """Declares a tracked task with steps. `task` describes the options.
+
+        However often it waits, crashes or is retried, it has the effects that its code would have
+        if it ran straight through, provided that its side effects and I/O are in steps.
+        """
+        declare = self._declarer(queue, name, timeout, retries, backoff, expires, remote,
+                                 track=True, is_workflow=True)
+        return declare if function is None else declare(function)
+
+    def _declarer(
+        self, queue: str, name: str | None, timeout: Duration, retries: int | None,
+        backoff: Backoff | None, expires: Duration | None, remote: bool, track: bool,
+        is_workflow: bool = False,
+    ) -> Callable[[Callable[P, R]], Task[P, R, Any]]:
+        check_retries(None, backoff)
 
         def declare(function: Callable[P, R]) -> Task[P, R, Any]:
             signature = Signature(function)
@@ -103,12 +134,12 @@ class App:
             handler = Handler(
                 lambda job: function(**signature.arguments(job.payload["args"])),
                 inspect.iscoroutinefunction(function), limit("timeout", timeout), task.name, track,
-                retries, (first, longest) if backoff else None,
-                None if expires is None else limit("expires", expires))
+                retries, backoff, None if expires is None else limit("expires", expires),
+                is_workflow=is_workflow)
             self._registry.add_task(queue, task.name, None if remote else handler)
             return task
 
-        return declare if function is None else declare(function)
+        return declare
 
     def queue(self, name: str, *, concurrency: int | None = None, **options: object) -> None:
         """Declares a queue's options. A starting worker applies those that have changed.

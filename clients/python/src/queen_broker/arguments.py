@@ -45,11 +45,11 @@ def to_json(value: object) -> str:
     return _encode(_plain(value))
 
 
-def to_stored(value: object) -> str:
+def to_stored(value: object, limit: int = _MAX_STORED_BYTES) -> str:
     """Encodes a result, the value of a step or that of a signal."""
     text = to_json(value)
-    if (size := len(text.encode())) > _MAX_STORED_BYTES:
-        raise ValueError(f"it has {size} bytes, and the limit is {_MAX_STORED_BYTES}")
+    if (size := len(text.encode())) > limit:
+        raise ValueError(f"it has {size} bytes, and the limit is {limit}")
     return text
 
 
@@ -110,6 +110,20 @@ class Signature:
             else:
                 named[name] = decode
         return named, others
+
+
+def as_annotated(function: Callable[[], Any], hint: object, value: object) -> Any:
+    """Converts the value of a step by `hint`, or else by the function's return annotation."""
+    if hint is not None:
+        decode = _decoder(hint)
+        return decode(value, "the result") if decode else value
+    if getattr(function, "__name__", None) == "<lambda>":  # the usual case needs no inspection
+        return value
+    try:
+        signature = Signature(function)
+    except ValueError:  # a built-in function
+        return value
+    return signature.result(value)
 
 
 def _inspect(function: Callable[..., object]) -> inspect.Signature:

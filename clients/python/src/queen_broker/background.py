@@ -11,7 +11,11 @@ from functools import partial
 from queue import SimpleQueue
 from typing import Any, TypeVar
 
+from .errors import StepError
+
 T = TypeVar("T")
+
+running_loop: Callable[[], asyncio.AbstractEventLoop | None] = asyncio._get_running_loop
 
 
 async def result_of(future: Future[T], is_async: bool) -> T:
@@ -27,6 +31,14 @@ def complete(coroutine: Coroutine[Any, Any, T]) -> T:
         result: T = end.value
         return result
     raise AssertionError("a coroutine has suspended for a plain caller")
+
+
+def blocking(operation: Coroutine[Any, Any, T]) -> T:
+    """Like `complete`, for the methods of a job."""
+    if running_loop():
+        operation.close()
+        raise StepError("in an event loop, use the method whose name ends in _async")
+    return complete(operation)
 
 
 class Threads:

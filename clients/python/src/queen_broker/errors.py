@@ -1,5 +1,5 @@
 """The errors that the library raises, and those that a handler can raise."""
-from collections.abc import Iterator
+from collections.abc import Sequence
 
 from .durations import MAX_DELAY, Duration, seconds
 
@@ -99,24 +99,35 @@ def decisive(error: BaseException) -> BaseException:
 
     One PermanentError decides, but a Postpone must not hide a failure.
     """
-    leaves = list(_leaves(error))
+    leaves = _leaves(error)
     if all(isinstance(each, Postpone) for each in leaves):
         return leaves[0]
     return next((each for each in leaves if isinstance(each, PermanentError)), error)
 
 
-def _leaves(error: BaseException) -> Iterator[BaseException]:
-    # Python 3.10 has exception groups only through a package.
-    if any(each.__name__ == "BaseExceptionGroup" for each in type(error).__mro__):
-        for each in getattr(error, "exceptions"):
-            yield from _leaves(each)
-    else:
-        yield error
+def members(error: BaseException) -> Sequence[BaseException]:
+    """Of an exception group, which Python 3.10 has only through a package."""
+    is_group = any(each.__name__ == "BaseExceptionGroup" for each in type(error).__mro__)
+    return getattr(error, "exceptions", ()) if is_group else ()
 
 
-def describe(error: BaseException) -> str:
+def causes(error: BaseException, implicit: bool) -> list[BaseException]:
+    """The error, its members and their causes. `implicit` adds those that were being handled."""
+    found = [error]
+    for each in found:
+        found += [other for other in (*members(each), each.__cause__, implicit and each.__context__)
+                  if isinstance(other, BaseException) and all(other is not one for one in found)]
+    return found
+
+
+def _leaves(error: BaseException) -> list[BaseException]:
+    return [leaf for each in members(error) for leaf in _leaves(each)] or [error]
+
+
+def describe(error: BaseException, default: str | None = None) -> str:
     """Returns a one-line description. A timeout has no message of its own."""
+    default = type(error).__name__ if default is None else default
     try:
-        return str(error) or type(error).__name__
+        return str(error) or default
     except Exception:  # the application's own `__str__`
-        return type(error).__name__
+        return default

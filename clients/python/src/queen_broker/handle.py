@@ -1,21 +1,21 @@
 """Follows and controls a tracked job."""
 import asyncio
 import math
-from collections.abc import Awaitable, Callable, Coroutine, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Collection, Coroutine, Mapping, Sequence
 from concurrent.futures import Future
 from contextvars import ContextVar
 from dataclasses import dataclass
 from datetime import datetime
-from functools import partial
 from time import monotonic
-from typing import Any, Generic, Literal, TypeVar, overload
+from typing import Any, Generic, Literal, NamedTuple, TypeVar, overload
 from urllib.parse import quote
 
-from .arguments import to_stored
+from .arguments import to_json, to_stored
 from .durations import Duration, limit, parse_time
-from .errors import BrokerError, JobFailedError, JobNotFoundError, WaitTimeoutError
+from .errors import BrokerError, JobFailedError, JobNotFoundError, QueenError, WaitTimeoutError
 from .message import Receipt, check_name, job_path
 from .producer import Producer
+from .queues import has_workflows
 from .transport import Transport
 
 R = TypeVar("R", covariant=True)
@@ -41,6 +41,17 @@ BEFORE_BLOCKING: ContextVar[Callable[[Future[Any]], None]] = ContextVar(
 """Receives the future for which `result` is about to block. The command line sets it."""
 
 
+class ChildCounts(NamedTuple):
+    """The children of all steps of a job."""
+
+    total: int
+    completed: int
+    dead: int
+    cancelled: int
+    removed: int
+    unfinished: int
+
+
 @dataclass(frozen=True)
 class JobStatus:
     state: JobState
@@ -61,6 +72,10 @@ class JobStatus:
     """The step for which a scheduled job is suspended."""
     parent: tuple[str, str] | None = None
     """The queue and the id of the job whose child this one is."""
+    suspended: bool = False
+    failed_step: str | None = None
+    """The step or wait at which the last attempt has failed."""
+    children: ChildCounts | None = None
 
 
 class JobHandle(Generic[R]):
@@ -117,18 +132,24 @@ class JobHandle(Generic[R]):
     async def cancel_async(self) -> JobStatus:
         return await asyncio.wrap_future(self._change("DELETE"))
 
-    def retry(self) -> JobStatus:
-        """Runs a scheduled, retrying or dead job now. Raises BrokerError (409) if it cannot."""
-        return self._change("POST", "/retry").result()
+    def retry(self, *, forget: Collection[str] = (), children: bool = False) -> JobStatus:
+        """Runs a scheduled, retrying or dead job now. Raises BrokerError (409) if it cannot.
 
-    async def retry_async(self) -> JobStatus:
-        return await asyncio.wrap_future(self._change("POST", "/retry"))
+        forget: The steps that a dead job runs again.
+        children: Also retries the dead children of a dead job.
+        """
+        return self._retry(forget, children).result()
+
+    async def retry_async(
+        self, *, forget: Collection[str] = (), children: bool = False
+    ) -> JobStatus:
+        return await asyncio.wrap_future(self._retry(forget, children))
 
     def signal(self, name: str, value: object = None) -> bool:
         """Stores the value for the job's `wait_for(name)`, which may begin later.
 
-        Returns False if that step has a value already, possibly from a resend. Raises BrokerError
-        (409) if the job is completed, cancelled or removed.
+        Returns False if its wait has timed out or the signal exists, possibly from a resend.
+        Raises BrokerError (409) if the job is completed, cancelled or removed.
         """
         return self._signal(name, value).result()
 
@@ -146,8 +167,20 @@ class JobHandle(Generic[R]):
 
         return self._when_queued(send)
 
-    def _change(self, method: str, suffix: str = "") -> Future[JobStatus]:
-        return self._when_queued(partial(self._request, suffix=suffix, method=method))
+    def _retry(self, forget: Collection[str], children: bool) -> Future[JobStatus]:
+        if isinstance(forget, str):
+            raise TypeError("forget must be a list of names, not a string")
+        repair = {"forget": list(forget), "children": children} if forget or children else None
+        return self._change("POST", "/retry", repair)
+
+    def _change(self, method: str, suffix: str = "", repair: Any = None) -> Future[JobStatus]:
+        async def send(transport: Transport, deadline: float) -> JobStatus:
+            if repair and not await has_workflows(transport, deadline):  # it would ignore the body
+                raise QueenError("the broker is too old to forget steps or to retry children")
+            return await self._request(transport, suffix, method=method, deadline=deadline,
+                                       body=repair and to_json(repair))
+
+        return self._when_queued(send)
 
     def _when_queued(self, request: Callable[..., Awaitable[T]]) -> Future[T]:
         async def call(transport: Transport) -> T:
@@ -232,14 +265,16 @@ class JobHandle(Generic[R]):
             if staged:
                 return JobStatus("staged")
             raise
-        parent = job.get("parent")
+        parent, counts = job.get("parent"), job.get("children")
         created, due, started, finished = (
             job[key] and parse_time(job[key])
             for key in ("createdAt", "runAt", "startedAt", "finishedAt"))
         status = JobStatus(job["state"], job["attempts"] or 0, job.get("result"), job["lastError"],
                            job["errors"] or (), created, due, started, finished,
                            job.get("held", False), job.get("progress"), job.get("waitsFor"),
-                           parent and (parent["queue"], parent["jobId"]))
+                           parent and (parent["queue"], parent["jobId"]),
+                           job.get("suspended", bool(job.get("waitsFor"))), job.get("failedStep"),
+                           counts and ChildCounts(*map(counts.get, ChildCounts._fields)))
         # Until a staged job arrives, the broker reports the finished job that had its id before.
         if staged and staged.staged_at and job["transactionId"] != staged.id:
             if status.finished_at and status.finished_at.timestamp() < staged.staged_at:

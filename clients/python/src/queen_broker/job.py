@@ -1,20 +1,33 @@
 """What a handler sees of its job, and what a worker knows of the handler."""
 import threading
-from collections.abc import Awaitable, Callable, Iterable, Mapping
+from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping
 from contextvars import ContextVar
 from dataclasses import dataclass, field
-from typing import Any, Literal, TypeVar, overload
+from datetime import datetime
+from typing import Any, Literal, NamedTuple, TypeVar, overload
 
-from .durations import MAX_WAIT, Duration
+from .background import blocking
+from .children import Children
+from .durations import MAX_WAIT, Backoff, Duration, check_retries
 from .errors import StepError
 from .message import Call
-from .steps import Children, Steps, blocking
+from .queues import QueueSettings
+from .steps import Steps
 
 T = TypeVar("T")
+Scalar = TypeVar("Scalar", str, bool, int, float)
+Calls = Iterable[Call]
 Interruption = Literal["timeout", "lease_lost", "shutdown", "cancelled"]
 
 DEFAULT_TIMEOUT = 3600
-_MAX_RETRIES = 1_000_000  # the broker's limit
+_STEP_BACKOFF = (1, 60)
+
+
+class Signal(NamedTuple):
+    """The result of `Job.wait_for_any`."""
+
+    name: str
+    value: Any
 
 
 @dataclass(eq=False)
@@ -43,6 +56,7 @@ class Job:
     """Whether the job becomes a dead letter if this attempt fails."""
     has_steps: bool = False
     """Whether the job had stored steps when this attempt began."""
+    _settings: QueueSettings = field(default=QueueSettings(), repr=False)
     interruption: Interruption | None = field(default=None, init=False)
     """Why the handler should stop."""
     _steps: Steps | None = field(default=None, init=False, repr=False)
@@ -57,29 +71,60 @@ class Job:
     @property
     def waits_for(self) -> str | None:
         """The name of the step for which the job is about to be suspended."""
-        return self._steps.wait[0] if self._steps and self._steps.wait else None
+        suspension = self._steps.replay.suspension if self._steps else None
+        return suspension[0] if suspension else None
 
-    def step(self, name: str, function: Callable[[], T]) -> T:
+    @overload
+    def step(self, name: str, function: Callable[[], T], *, returns: type[T],
+             retries: int = ..., backoff: Backoff = ...) -> T: ...
+
+    @overload
+    def step(self, name: str, function: Callable[[], Scalar], *,
+             retries: int = ..., backoff: Backoff = ...) -> Scalar: ...
+
+    @overload
+    def step(self, name: str, function: Callable[[], object], *, returns: object = ...,
+             retries: int = ..., backoff: Backoff = ...) -> Any: ...
+
+    def step(self, name: str, function: Callable[[], Any], *, returns: object = None,
+             retries: int = 0, backoff: Backoff = _STEP_BACKOFF) -> Any:
         """Calls `function` unless its result is saved, and saves it.
 
-        The result returns as JSON, or as the function's return annotation says.
+        returns: The type to which the saved JSON is converted. The default is the function's return
+            annotation. A lambda has none, so its result stays JSON.
+        retries, backoff: As for a task, but for this step alone, before the handler sees a failure.
         """
-        result: T = blocking(self._tracked().step(name, function))
-        return result
+        return blocking(self.step_async(
+            name, function, returns=returns, retries=retries, backoff=backoff))
 
     @overload
-    async def step_async(self, name: str, function: Callable[[], Awaitable[T]]) -> T: ...
+    async def step_async(self, name: str, function: Callable[[], Awaitable[T] | T], *,
+                         returns: type[T], retries: int = ..., backoff: Backoff = ...) -> T: ...
+
     @overload
-    async def step_async(self, name: str, function: Callable[[], T]) -> T: ...
+    async def step_async(self, name: str, function: Callable[[], Awaitable[Scalar]], *,
+                         retries: int = ..., backoff: Backoff = ...) -> Scalar: ...
 
-    async def step_async(self, name: str, function: Callable[[], Any]) -> Any:
-        return await self._tracked().step(name, function)
+    @overload
+    async def step_async(self, name: str, function: Callable[[], object], *, returns: object = ...,
+                         retries: int = ..., backoff: Backoff = ...) -> Any: ...
 
-    def children(self, name: str, calls: Iterable[Call]) -> Children:
-        """Creates a job for each `task.call(...)` once, and suspends until all have finished."""
-        return blocking(self._tracked().children(name, calls))
+    async def step_async(self, name: str, function: Callable[[], Any], *, returns: object = None,
+                         retries: int = 0, backoff: Backoff = _STEP_BACKOFF) -> Any:
+        if retries:
+            check_retries(retries, backoff)
+        return await self._tracked().step(name, function, retries, backoff, returns)
 
-    async def children_async(self, name: str, calls: Iterable[Call]) -> Children:
+    def children(self, name: str, calls: Calls | Callable[[], Calls]) -> Children:
+        """Creates a job for each `task.call(...)` once, and suspends until all have finished.
+
+        A function that returns the calls is not called again once its list is stored.
+        """
+        return blocking(self.children_async(name, calls))
+
+    async def children_async(
+        self, name: str, calls: Calls | Callable[[], Calls | Awaitable[Calls]]
+    ) -> Children:
         return await self._tracked().children(name, calls)
 
     def progress(self, value: object) -> None:
@@ -91,23 +136,51 @@ class Job:
 
     def wait_for(self, name: str, timeout: Duration = MAX_WAIT) -> Any:
         """Suspends until `JobHandle.signal`, and returns its value. Raises StepTimeoutError."""
-        return blocking(self._tracked().wait_for(name, timeout))
+        return blocking(self.wait_for_async(name, timeout))
 
     async def wait_for_async(self, name: str, timeout: Duration = MAX_WAIT) -> Any:
-        return await self._tracked().wait_for(name, timeout)
+        return (await self.wait_for_any_async(name, [name], timeout)).value
+
+    def wait_for_any(
+        self, name: str, signals: Collection[str], timeout: Duration = MAX_WAIT
+    ) -> Signal:
+        """Like `wait_for`, for the first of several signals."""
+        return blocking(self.wait_for_any_async(name, signals, timeout))
+
+    async def wait_for_any_async(
+        self, name: str, signals: Collection[str], timeout: Duration = MAX_WAIT
+    ) -> Signal:
+        if isinstance(signals, str):
+            raise StepError(f"the signals of {name} must be a list of names, not a string")
+        entry = await self._tracked().wait(name, list(signals), timeout, False)
+        return Signal(entry.get("signal") or name, entry["value"])
 
     def sleep(self, name: str, duration: Duration) -> None:
         """Suspends the job for up to 90 days. A signal of this name ends the sleep early."""
-        blocking(self._tracked().sleep(name, duration))
+        blocking(self.sleep_async(name, duration))
 
     async def sleep_async(self, name: str, duration: Duration) -> None:
-        await self._tracked().sleep(name, duration)
+        await self._tracked().wait(name, [name], duration, True)
+
+    def sleep_until(self, name: str, time: datetime) -> None:
+        """Like `sleep`, until a time with a zone. A time in the past means now."""
+        blocking(self.sleep_until_async(name, time))
+
+    async def sleep_until_async(self, name: str, time: datetime) -> None:
+        await self._tracked().wait(name, [name], time, True)
 
     def _tracked(self) -> Steps:
         if self._steps is None:
-            raise StepError("only a tracked job can have steps; declare its task with track=True, "
-                            "and give its schedule a job_id")
+            raise StepError("only a tracked job can have steps; declare its task with app.workflow")
         return self._steps
+
+    def _count(self, handler: "Handler", failures: int, deliveries: int) -> None:
+        """Applies the retry limits to what the job has used of them."""
+        settings, self.failures = self._settings, failures
+        self.last_attempt = handler.retries is not None and failures >= handler.retries
+        if handler.retries is None or not settings.counts_failures:
+            self.last_attempt |= (failures >= settings.retry_limit
+                                  or 0 < settings.max_deliveries <= deliveries)
 
     def _interrupt(self, interruption: Interruption) -> None:
         if self.interruption is None:
@@ -135,15 +208,12 @@ class Handler:
     task: str | None = None
     stores_result: bool = False
     retries: int | None = None
-    backoff: tuple[float, float] | None = None
+    backoff: Backoff | None = None
     expires: float | None = None
     group: str | None = None
+    is_workflow: bool = False
 
     def __post_init__(self) -> None:
         if not self.timeout > 0:
             raise ValueError(f"timeout must be positive, not {self.timeout}")
-        if self.retries is not None and not (
-                isinstance(self.retries, int) and 0 <= self.retries <= _MAX_RETRIES):
-            raise ValueError(f"retries must be from 0 to {_MAX_RETRIES}, not {self.retries!r}")
-        if self.backoff and self.backoff[0] > self.backoff[1]:
-            raise ValueError("the first delay of backoff must not exceed the longest")
+        check_retries(self.retries, self.backoff)

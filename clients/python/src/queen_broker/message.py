@@ -93,8 +93,8 @@ class Message:
 class Call:
     """A task with its arguments, for `Job.children`."""
 
-    encode: Callable[[bool], Awaitable[Message]]
-    """Applies the hooks. Its argument says whether they may be async."""
+    encode: Callable[[bool, bool], Awaitable[Message]]
+    """Applies the hooks. Takes whether they may be async, and whether the parent is encrypted."""
 
 
 def check_priority(priority: int) -> None:

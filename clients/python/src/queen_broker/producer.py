@@ -5,7 +5,7 @@ from collections.abc import Awaitable, Callable, Iterable, Sequence
 from concurrent.futures import Future
 from threading import Lock
 from time import time
-from typing import TYPE_CHECKING, TypeVar
+from typing import Any, Protocol, TypeVar
 
 from . import sql, tracing
 from .background import result_of
@@ -17,12 +17,17 @@ from .registry import Registry
 from .sender import Sender
 from .transport import Transport
 
-if TYPE_CHECKING:
-    from .testing import Recorder
-
 T = TypeVar("T")
 
 _SUPPRESSED = "an around_enqueue hook has suppressed the error of a job that was not enqueued"
+
+
+class Recorder(Protocol):
+    """Replaces the brokers in the test mode."""
+
+    def record(self, job: NewJob, message: Message) -> Receipt: ...
+
+    def handle(self, *arguments: Any) -> Any: ...
 
 
 class Producer:
@@ -34,7 +39,6 @@ class Producer:
     ) -> None:
         self.timeout = timeout
         self.recorder: Recorder | None = None
-        """Replaces the brokers in the test mode."""
         self._brokers = brokers
         self._registry = registry
         self._max_bytes = max_bytes
@@ -65,11 +69,12 @@ class Producer:
                     confirmed += 1
         return [await result_of(each, is_async) for each in receipts]
 
-    async def encode_child(self, job: NewJob, is_async: bool) -> Message:
+    async def encode_child(self, job: NewJob, is_async: bool, encrypted: bool) -> Message:
         """The hooks end when the child is encoded, because it is sent with its parent's step."""
+        job.track = True
         async with around(self._hooks(), job, is_async):
-            if not self.recorder:  # the broker would give a missing queue the parent's options
-                await self._sender().prepare_queue(job.queue, self.timeout, is_async)
+            if not self.recorder:  # the broker would create a missing queue without its options
+                await self._sender().prepare_queue(job.queue, self.timeout, is_async, encrypted)
             return encode(job)
         raise QueenError(_SUPPRESSED)
 

@@ -3,7 +3,7 @@ import logging
 import math
 import re
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from datetime import timedelta
 from typing import Any
 from urllib.parse import quote
@@ -57,6 +57,9 @@ class QueueSettings:
     """Whether pops report a message's failures, and acks may have a retry limit."""
     is_current: bool = True
     """Whether the broker knows task names, and can report the settings without statistics."""
+    encrypted: bool = False
+    has_workflows: bool = False
+    """Whether the broker has this feature. Only a worker asks."""
 
 
 def to_broker_options(options: Mapping[str, Any]) -> dict[str, Any]:
@@ -71,12 +74,13 @@ def to_broker_options(options: Mapping[str, Any]) -> dict[str, Any]:
 
 async def load_settings(
     transport: Transport, declared: Declaration, *, declare: bool = False, apply: bool = False,
-    deadline: float = math.inf,
+    encrypt: bool = False, deadline: float = math.inf,
 ) -> QueueSettings:
     """Creates a missing queue as it is declared.
 
     declare: The broker remembers the declaration, in case the queue is deleted.
     apply: An existing queue takes the declared options that have changed.
+    encrypt: A missing queue is encrypted, unless its options say otherwise.
     """
     queue, wanted = declared.queue, declared.options
 
@@ -91,6 +95,8 @@ async def load_settings(
     if not declared.defaults and wanted is None:
         missing = QueueSettings(is_current=is_current)
         return _to_settings(options, is_current) if options else missing
+    if encrypt and not options:
+        declared = replace(declared, defaults={**declared.defaults, "encryptionEnabled": True})
     obstacle = None if is_current else "the broker is too old"
     if is_current and (declare or not options):
         extra = {"options": wanted} if wanted is not None and (apply or not options) else {}
@@ -106,6 +112,16 @@ async def load_settings(
     if apply and obstacle and differing:
         log.warning("cannot set %s of queue %s: %s", ", ".join(differing), queue, obstacle)
     return _to_settings(options, is_current)
+
+
+async def has_workflows(transport: Transport, deadline: float = math.inf) -> bool:
+    try:
+        response = await transport.request("capabilities", expect="features", deadline=deadline)
+    except BrokerError as error:
+        if not error.unknown_route and error.status != 403:
+            raise
+        return False
+    return "workflows" in response["features"]
 
 
 async def _read(transport: Transport, queue: str, deadline: float) -> tuple[Any, bool]:
@@ -134,4 +150,5 @@ def _to_settings(options: Mapping[str, Any], is_current: bool) -> QueueSettings:
     ordered = options["ordering"] != "none"
     individual = not ordered or options["ackMode"] == "individual"
     return QueueSettings(ordered, options["leaseTime"], options["retryLimit"],
-                         options["maxDeliveries"], is_current and individual, is_current)
+                         options["maxDeliveries"], is_current and individual, is_current,
+                         options.get("encryptionEnabled", False))

@@ -21,6 +21,7 @@ class Schedule:
     every: float | None
     priority: int
     job_id: str | None
+    track: bool
 
     def __post_init__(self) -> None:
         if (self.cron is None) == (self.every is None):

@@ -62,11 +62,13 @@ class Sender:
             self._bytes += size
         return receipt
 
-    async def prepare_queue(self, queue: str, timeout: float, is_async: bool) -> None:
-        """Creates a missing queue as it is declared."""
+    async def prepare_queue(
+        self, queue: str, timeout: float, is_async: bool, encrypted: bool
+    ) -> None:
+        """Creates a missing queue as it is declared, and encrypted for an encrypted parent."""
         if queue not in self._checked:
             deadline = monotonic() + timeout
-            await result_of(self.call(lambda _: self._create(queue, deadline)), is_async)
+            await result_of(self.call(lambda _: self._create(queue, deadline, encrypted)), is_async)
 
     def prepare_staging(self, queue: str) -> Future[str | None]:
         """Creates a missing queue, and returns the tenant of the App's requests unless that is the
@@ -110,13 +112,13 @@ class Sender:
         await self._outboxes[queue].run()
         del self._outboxes[queue]
 
-    async def _create(self, queue: str, deadline: float) -> None:
+    async def _create(self, queue: str, deadline: float, encrypted: bool = False) -> None:
         """Precedes the first message of a task, which would otherwise create an ordered queue."""
         if queue in self._checked or queue not in self._queues:
             return
         try:
             await load_settings(self._transport, self._queues[queue], declare=True,
-                                deadline=deadline)
+                                encrypt=encrypted, deadline=deadline)
         except BrokerError as error:
             # A write-only token may push, but may not read or create a queue.
             if error.status != 403:

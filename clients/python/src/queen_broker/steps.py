@@ -1,262 +1,455 @@
-"""The steps of one attempt. `Job` has the public methods.
+"""The steps of one attempt. `Job` has the public methods, and `Replay` orders them.
 
 Each operation is one coroutine for plain and async handlers. Outside an event loop it blocks
 instead of suspending, so `blocking` can run it to its end.
 """
 import asyncio
 import inspect
-import json
-from collections.abc import AsyncIterator, Callable, Coroutine, Iterable, Iterator
-from concurrent.futures import Future
-from contextlib import contextmanager
+import logging
+import math
+from collections.abc import Awaitable, Callable, Iterator
+from contextlib import contextmanager, suppress
 from contextvars import ContextVar
-from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, Literal, NoReturn, TypeVar
+from copy import deepcopy
+from datetime import datetime
+from time import monotonic, time
+from typing import Any
 from urllib.parse import urlencode
 
-from .arguments import Signature, to_json, to_stored
-from .background import complete, result_of
-from .durations import MAX_WAIT, Duration, milliseconds
-from .errors import QueenError, StepError, StepTimeoutError, Unwind, describe
-from .message import Call, check_name
+from . import children
+from .arguments import as_annotated, to_json, to_stored
+from .background import running_loop
+from .durations import MAX_WAIT, Backoff, Duration, milliseconds, retry_delay
+from .errors import (
+    PermanentError,
+    Postpone,
+    QueenError,
+    StepError,
+    StepTimeoutError,
+    Unwind,
+    causes,
+    decisive,
+    describe,
+)
+from .failures import rebuild, to_failure
+from .journal import MAX_NAMES, Journal, Link
+from .message import check_name
+from .replay import REPLAY, Operation, Replay
 
-if TYPE_CHECKING:
-    from .job import Job
+log = logging.getLogger(__name__)
 
-T = TypeVar("T")
-
-Link = Callable[["Job", str, str], Future[Any]]
-"""Makes a request for a job from any thread: "write" or "create" with a JSON object, or "read" with
-the end of a path. A failure is a response too, with a `status` and an `error`."""
-
-_MAX_CHILDREN = 1000  # in a request; the broker's limit
-_MAX_BYTES = 2**20  # of a request; a guess
-_COUNTS = ("total", "completed", "dead", "cancelled", "removed")
-_ENCLOSING: ContextVar["Steps | None"] = ContextVar("queen_broker.step", default=None)
-
-
-@dataclass(frozen=True)
-class ChildOutcome:
-    """How a child has first finished."""
-
-    index: int
-    queue: str | None
-    """None if the queue has been deleted."""
-    job_id: str
-    state: Literal["completed", "dead", "cancelled", "removed"]
-    result: Any
-    """As JSON."""
-    error: str | None
-
-
-@dataclass(frozen=True)
-class Children:
-    """The number of children that have finished in each way."""
-
-    total: int
-    completed: int
-    dead: int
-    cancelled: int
-    removed: int
-    _name: str = field(repr=False)
-    _steps: "Steps" = field(repr=False, compare=False)
-
-    @property
-    def failed(self) -> int:
-        """Those that have not completed."""
-        return self.total - self.completed
-
-    def outcomes(self) -> Iterator[ChildOutcome]:
-        """Yields the outcomes in the order of the calls, and reads them page by page."""
-        after: int | None = -1
-        while after is not None:
-            page, after = blocking(self._steps.outcomes(self._name, after))
-            yield from page
-
-    async def outcomes_async(self) -> AsyncIterator[ChildOutcome]:
-        after: int | None = -1
-        while after is not None:
-            page, after = await self._steps.outcomes(self._name, after)
-            for each in page:
-                yield each
+_MAX_VALUE = 2**20  # bytes; the broker's limit
+_MAX_SIGNALS = 100  # of a wait; the broker's limit
+_MARGIN = 2  # seconds by which a replay may be late in cancelling an abandoned step; a guess
+_KINDS = {"step": ("step",), "wait": ("signal", "timeout"), "fan-out": ("children", "timeout")}
+_ENCLOSING: ContextVar[Operation | None] = ContextVar("queen_broker.step", default=None)
 
 
 class Steps:
-    def __init__(self, job: "Job", link: Link) -> None:
-        self.wait: tuple[str, int] | None = None
-        """The name and the milliseconds of the wait that has begun."""
+    def __init__(self, job: Any, link: Link, renew: Callable[[], None] | None) -> None:
+        """Only a workflow has `renew`."""
+        self.journal = Journal(job, link, renew)
+        self.replay = Replay(self.journal, bool(renew))
+        self.is_final = False
+        """Whether a retry would fail in the same way, because its cause is saved."""
         self._job = job
-        self._link = link
-        self._names: set[str] = set()
-        self._running: set[Future[None]] = set()
-        self._reading: Future[Any] | None = None
-        self._stored: dict[str, Any] | None = None if job.has_steps else {}
+        self._is_workflow = bool(renew)
+        self._began_at = monotonic()
+        self._reached: dict[str, Operation] = {}
+        self._failed: list[Operation] = []
+        """Those whose error the handler has received."""
+        self._ended_at: str | None = None
+        """The wait that has timed out, unless a step has followed; or the interrupted step."""
+        self._too_late: set[object] = set()
+        """The tasks whose cancellation came after their step had run."""
 
-    async def step(self, name: str, function: Callable[[], Any]) -> Any:
-        if not (stored := await self._enter(name)):
-            with self._running_step():
-                value = function()
-                if _in_loop() and inspect.isawaitable(value):
-                    value = await value
-                stored = await self._save(name, value)
-        # Every attempt gets the value as it is stored, so the first does not differ from the rest.
-        return _as_annotated(function, stored["value"])
+    async def begin(self) -> None:
+        """Reads the steps first, because a timer of the handler could expire during the request."""
+        REPLAY.set(self.replay)
+        _ENCLOSING.set(None)
+        if self._job.has_steps:
+            await self.journal.load()
+        if self._is_workflow and not self.journal.is_current:
+            raise QueenError("the broker is too old for workflows")
+
+    async def watch(self, handler: Awaitable[Any]) -> Any:
+        self.replay.handler_task = asyncio.current_task()
+        try:
+            return await handler
+        finally:
+            self.replay.handler_ended = True
+
+    async def end(self, error: BaseException | None) -> BaseException | None:
+        """Follows the handler. Returns the error with which the attempt ends."""
+        replay, journal = self.replay, self.journal
+        replay.handler_ended, journal.unsaved = True, []
+        halt = replay.halt if error or self._is_workflow or replay.has_unwound else None
+        replay.changed()
+        try:
+            if not self._job.interruption and (error or self._is_workflow or replay.suspension):
+                await replay.drain()
+        finally:
+            if self._job.interruption:
+                await replay.abort()
+            replay.hooks_task = asyncio.current_task() if running_loop() else None
+        if self._is_workflow and isinstance(replay.halt, StepError):  # of a step that was running
+            halt = replay.halt
+        if replay.suspension and not halt:
+            return None
+        if self._job.interruption:
+            if self._job.interruption == "timeout" and self._ended_at and journal.is_current:
+                await self._send_failure(self._ended_at, False)
+            return error or (Unwind() if replay.has_unwound else None)
+        if not (error := halt or error or self._left_branch(len(self._failed))):
+            self._warn_of_unreached()
+        elif journal.is_current:
+            await self._record_failure(error)
+        return error
+
+    async def step(
+        self, name: str, function: Callable[[], Any], retries: int, backoff: Backoff, returns: Any
+    ) -> Any:
+        with self._operation(name, "step") as operation:
+            if not operation.entry:
+                await self._run(operation, function, retries, backoff)
+            return as_annotated(function, returns, (await self._result(operation))["value"])
+
+    async def wait(self, name: str, signals: list[str], until: Any, is_sleep: bool) -> Any:
+        """Returns the entry. `until` is a datetime or a duration."""
+        with self._operation(name, "wait") as operation:
+            if not operation.entry:
+                wait = self._to_wait(name, signals, until)
+                await self._start(operation)
+                await self._await(operation, {**wait, "sleep": True} if is_sleep else wait)
+            return await self._result(operation, None if is_sleep else (
+                f"the signal {' or '.join(signals)} has not arrived in time"))
+
+    async def children(self, name: str, calls: Any) -> children.Children:
+        journal = self.journal
+
+        async def create(operation: Operation) -> None:
+            given = calls() if callable(calls) else calls
+            if running_loop() and inspect.isawaitable(given):
+                given = await given
+            count = await children.create(journal, name, given, self._job._settings.encrypted)
+            if not count and not journal.is_current:
+                await self._save(operation, dict.fromkeys(children.COUNTS, 0), 0)
+            operation.may_finish = not count
+
+        with self._operation(name, "fan-out") as operation:
+            if not operation.entry:
+                await self._start(operation)
+                if name not in journal.pending:
+                    started_at = monotonic()
+                    await self._call(operation, lambda: create(operation), True)
+                    error = operation.error
+                    if type(error) is QueenError:  # the list may have won
+                        await self._halt(operation, error)
+                    self._fail(operation, started_at)
+            if not operation.entry:
+                await self._await(operation, {"name": name, "join": True})
+            entry = await self._result(
+                operation, f"the children of step {name} have not finished in time")
+        total, completed, dead, cancelled, removed = map(entry["value"].get, children.COUNTS)
+        path = f"children?{urlencode({'name': name, 'limit': 100})}&after="
+        return children.Children(total, completed, dead, cancelled, removed,
+                                 lambda after: self._request("read", f"{path}{after}"))
 
     async def progress(self, value: object) -> None:
-        self._check()
+        if self.replay.suspension or self._job.interruption:
+            raise Unwind(f"{self._job} must stop")
         await self._request("write", f'{{"op":"progress","value":{_encode("progress", value)}}}')
 
-    async def wait_for(self, name: str, timeout: Duration) -> Any:
-        stored = await self.sleep(name, timeout)
-        if stored["kind"] == "timeout":
-            raise StepTimeoutError(f"the signal {name} has not arrived in time")
-        return stored["value"]
+    async def _request(self, kind: str, text: str) -> Any:
+        response = await self.journal.request(kind, text)
+        self.replay.reacting = bool(self.replay.operations and self.replay.line())
+        return response
 
-    async def sleep(self, name: str, duration: Duration) -> Any:
-        length = milliseconds("a wait", duration, MAX_WAIT)
-        return await self._enter(name) or await self._suspend(name, length)
+    @contextmanager
+    def _operation(self, name: str, sort: str) -> Iterator[Operation]:
+        operation, replay = self._reach(name, sort), self.replay
+        replay.operations.add(operation)
+        if parent := operation.parent:
+            parent.inner += 1
+        try:
+            if (task := operation.task) in self._too_late:
+                self._too_late.remove(task)
+                if getattr(task, "cancelling", bool)():
+                    raise asyncio.CancelledError
+            yield operation
+        except (asyncio.CancelledError, Unwind):
+            if self._job.interruption:
+                replay.has_unwound, self._ended_at = True, name
+            if replay.stopped(operation):
+                if parent:  # its function may catch this, and return a wrong value
+                    parent.is_spoiled = True
+            elif not operation.is_stored and not (
+                    replay.reacting and (sort == "wait" or operation.wait)):  # it has lost a race
+                elapsed = math.ceil((monotonic() - self._began_at) * 1000)
+                operation.entry = {
+                    **operation.names, "kind": "abandoned", "value": {"elapsedMs": elapsed}}
+                self.journal.note_seen(operation.entry)
+            raise
+        finally:
+            if parent:
+                parent.inner -= 1
+            replay.operations.remove(operation)
+            replay.changed()
 
-    async def children(self, name: str, calls: Iterable[Call]) -> Children:
-        if not (stored := await self._enter(name)):
-            if calls := list(calls):
-                await self._create(name, calls)
-                await self._suspend(name, MAX_WAIT * 1000)
-            stored = await self._save(name, dict.fromkeys(_COUNTS, 0))
-        if stored["kind"] == "timeout":
-            raise StepTimeoutError(f"the children of step {name} have not finished in time")
-        if stored["kind"] == "signal":
-            raise StepError(f"step {name} has received a signal instead of its children")
-        total, completed, dead, cancelled, removed = (stored["value"][each] for each in _COUNTS)
-        return Children(total, completed, dead, cancelled, removed, name, self)
-
-    async def outcomes(self, name: str, after: int) -> tuple[list[ChildOutcome], int | None]:
-        query = urlencode({"name": name, "after": after, "limit": 100})
-        page = await self._request("read", f"children?{query}")
-        return [ChildOutcome(each["index"], each["queue"], each["jobId"], each["outcome"],
-                             each.get("result"), each["error"])
-                for each in page["children"]], page["next"]
-
-    async def _enter(self, name: str) -> Any:
-        """Returns the stored step, or None."""
-        self._check()
+    def _reach(self, name: str, sort: str) -> Operation:
+        journal = self.journal
+        if self._job.interruption:
+            self.replay.has_unwound = True
+            raise Unwind(f"{self._job} must stop: {self._job.interruption}")
         try:
             check_name("the name of a step", name)
         except ValueError as error:
             raise StepError(str(error)) from None
-        if name in self._names:
+        if name in self._reached:
             raise StepError(f"the step name {name} is used twice in one attempt")
-        self._names.add(name)
-        if self._stored is None:  # concurrent steps share the request
-            self._reading = self._reading or self._link(self._job, "read", "steps")
-            try:
-                response = await self._response(self._reading)
-            finally:
-                self._reading = None
-            self._stored = {each["name"]: each for each in response["steps"]}
-        return self._stored.get(name)
+        if name not in journal.names and len(journal.names) >= MAX_NAMES:
+            raise StepError(f"a job can have at most {MAX_NAMES} steps, so {name} cannot run")
+        journal.names.add(name)
+        parent, entry = _ENCLOSING.get(), journal.unreached.pop(name, None)
+        operation = self._reached[name] = Operation(
+            name, parent if parent in self.replay.operations else None,
+            asyncio.current_task() if running_loop() else None, entry, bool(entry))
+        if entry and entry["kind"] == "abandoned":
+            operation.due = monotonic() + entry["value"]["elapsedMs"] / 1000 + _MARGIN
+        elif entry and entry["kind"] not in ("failure", *_KINDS[sort]) and (
+                journal.is_current or sort == "fan-out"):
+            # An older library saves an empty fan-out as a step.
+            if sort != "fan-out" or entry["value"] != dict.fromkeys(children.COUNTS, 0):
+                raise StepError(f"{name} is a {sort} now, but is saved as a {entry['kind']}")
+        if sort != "wait":
+            self._ended_at = None
+        return operation
 
-    async def _save(self, name: str, value: object) -> Any:
-        if self.wait:  # the value may come from a function that has caught the suspension
-            self._check()
-        text = _encode(f"step {name}", value)
-        response = await self._request(
-            "write", f'{{"op":"save","name":{to_json(name)},"value":{text}}}')
-        if response["status"] == "exists":
-            return response
-        return {"kind": "step", "value": json.loads(text)}
+    async def _start(self, operation: Operation) -> None:
+        failures = len(self._failed)
+        await self.replay.start(operation)
+        if failures and (error := self._left_branch(failures)):
+            await self._halt(operation, error)
 
-    async def _create(self, name: str, calls: list[Call]) -> None:
-        """The broker ignores a chunk that it has, and says where an earlier attempt has ended."""
-        created = 0
-        while created < len(calls):
-            items, size = [], 0
-            for call in calls[created:created + _MAX_CHILDREN]:
-                if not isinstance(call, Call):
-                    raise StepError("a child must be the result of a task's method call")
-                message = await call.encode(_in_loop())
-                items.append(message.json)
-                if (size := size + message.size) > _MAX_BYTES:
-                    break
-            created = await self._create_chunk(name, created, items)
+    async def _run(
+        self, operation: Operation, function: Callable[[], Any], retries: int, backoff: Backoff
+    ) -> None:
+        """Gives the operation its entry."""
+        record = self.journal.pending.get(operation.name, {})
+        attempts = record.get("attempts") or 0
+        pause = record.get("remainingMs") if attempts else None
+        await self._start(operation)
+        while True:
+            if pause is not None:
+                operation.due = monotonic() + pause / 1000
+                await self.replay.park(operation, "pausing")
+            started_at = monotonic()
+            value = await self._call(operation, function, bool(operation.task))
+            if not (error := operation.error):
+                return await self._save(operation, value, started_at)
+            attempts += 1
+            if (attempts > retries or isinstance(decisive(error), PermanentError)
+                    or self._saved_causes(error)):
+                return self._fail(operation, started_at)
+            log.warning("step %s of %s failed in attempt %d: %s", operation.name, self._job,
+                        attempts, describe(error), exc_info=error)
+            self._reset_inner(operation)
+            pause = retry_delay(backoff, attempts - 1)
+            if self.journal.is_current:
+                fields = _fields(operation, "attempt", started_at)
+                request = self.journal.send_save(dict(fields, attempts=attempts, timeoutMs=pause),
+                                                 to_json(to_failure(error)))
+                try:
+                    pause = (await self.journal.response(request)).get("remainingMs", pause)
+                except QueenError as failure:
+                    await self._halt(operation, failure)
 
-    async def _create_chunk(self, name: str, first: int, items: list[str]) -> int:
-        self._check()
-        body = f'{{"name":{to_json(name)},"first":{first},"items":[{",".join(items)}]}}'
-        request = self._link(self._job, "create", body)
-        if (await result_of(request, _in_loop())).get("tooLarge") and (half := len(items) // 2):
-            await self._create_chunk(name, first, items[:half])
-            return await self._create_chunk(name, first + half, items[half:])
-        return int((await self._response(request))["created"])
-
-    @contextmanager
-    def _running_step(self) -> Iterator[None]:
-        self._running.add(end := new_response())
-        token = _ENCLOSING.set(self)
+    async def _call(self, operation: Operation, function: Callable[[], Any], awaits: bool) -> Any:
+        """Returns the function's value, or leaves its failure in the operation."""
+        value = operation.error = None
+        token = _ENCLOSING.set(operation)
         try:
-            yield
+            value = function()
+            if awaits and inspect.isawaitable(value):
+                value = await value
+        except Exception as error:
+            operation.error = error
         finally:
-            self._running.remove(end)
-            end.set_result(None)
             _ENCLOSING.reset(token)
-
-    async def _suspend(self, name: str, length: int) -> NoReturn:
-        """Lets concurrent steps finish first, because they would otherwise run again.
-
-        A wait inside a step would wait for itself, and one in a thread may be inside a step.
-        """
-        while _in_loop() and _ENCLOSING.get() is not self and (running := self._running.copy()):
-            await result_of(running.pop(), True)
-        self.wait = self.wait or (name, length)
-        raise Unwind(f"{self._job} waits for {name}")
-
-    def _check(self) -> None:
-        if self.wait or self._job.interruption:
-            raise Unwind(f"{self._job} must stop: {self._job.interruption or 'it waits'}")
-
-    async def _request(self, kind: str, text: str) -> Any:
-        return await self._response(self._link(self._job, kind, text))
-
-    async def _response(self, future: Future[Any]) -> Any:
-        response = await result_of(future, _in_loop())
-        status = response.get("status")
-        if status in ("lost", "unavailable", "cancelled"):
-            self._job._interrupt("cancelled" if status == "cancelled" else "lease_lost")
-            self._check()
-        if status in ("rejected", "failed"):
-            raise (StepError if status == "rejected" else QueenError)(response["error"])
-        return response
-
-
-def blocking(operation: Coroutine[Any, Any, T]) -> T:
-    if _in_loop():
-        operation.close()
-        raise StepError("in an event loop, use the method whose name ends in _async")
-    return complete(operation)
-
-
-def new_response() -> Future[Any]:
-    """A request cannot be taken back, so a cancelled handler does not cancel its response."""
-    future: Future[Any] = Future()
-    future.set_running_or_notify_cancel()
-    return future
-
-
-def _in_loop() -> bool:
-    return asyncio._get_running_loop() is not None
-
-
-def _as_annotated(function: Callable[[], Any], value: object) -> Any:
-    if getattr(function, "__name__", None) == "<lambda>":  # the usual case needs no inspection
+        if self.journal.unsaved:  # the step's own outcome stands for those in its function
+            self.journal.unsaved = [
+                each for each in self.journal.unsaved if each.get("parent") != operation.name]
+        if operation.is_spoiled:
+            raise Unwind(f"the attempt ends in step {operation.name}")
+        if operation.error:
+            if self._job.interruption:
+                raise Unwind() if self._is_workflow else operation.error
+            if isinstance(decisive(operation.error), Postpone):
+                if not self._is_workflow:
+                    raise operation.error
+                await self.replay.park(operation, "postponing")
         return value
-    try:
-        signature = Signature(function)
-    except ValueError:  # a built-in function
-        return value
-    return signature.result(value)
+
+    def _reset_inner(self, outer: Operation) -> None:
+        """Lets the next try of a step reach the operations in its function again."""
+        for operation in [each for each in self._reached.values() if each.parent is outer]:
+            self._reset_inner(operation)
+            del self._reached[operation.name]
+            if operation.entry and "seq" in operation.entry:
+                self.journal.unreached[operation.name] = operation.entry
+        self._failed = [each for each in self._failed if each.parent is not outer]
+
+    async def _save(self, operation: Operation, value: object, started_at: float) -> None:
+        journal = self.journal
+        try:
+            limit = {"limit": _MAX_VALUE} if journal.is_current else {}
+            text = _encode(f"step {operation.name}", value, **limit)
+            request = journal.send_save(_fields(operation, "step", started_at), text)
+            operation.is_stored = True
+            operation.entry = await self._despite_timers(
+                operation, lambda: journal.saved(request, "step", text))
+        except QueenError as error:
+            await self._halt(operation, error)
+
+    def _fail(self, operation: Operation, started_at: float) -> None:
+        if error := operation.error:
+            value = to_failure(error)
+            operation.entry = {**_fields(operation, "failure", started_at), "value": value}
+            if self._is_workflow and all(error is not each.error for each in self._failed):
+                operation.error = rebuild(value).with_traceback(error.__traceback__)
+                operation.error.__cause__ = error.__cause__
+
+    async def _halt(self, operation: Operation, error: BaseException) -> None:
+        """Raises. An `app.task` may catch the error, but can start no further step."""
+        self.replay.halt = self.replay.halt or error
+        operation.error = error
+        self._failed.append(operation)
+        if self._is_workflow or isinstance(error, Postpone):
+            await self.replay.park(operation, "starting")
+        raise error
+
+    def _to_wait(self, name: str, signals: list[str], until: Duration | datetime) -> Any:
+        if not 0 < len(signals) <= _MAX_SIGNALS:
+            raise StepError(f"the wait {name} needs 1 to {_MAX_SIGNALS} signals")
+        if not self.journal.is_current and signals != [name]:
+            raise StepError("the broker is too old for wait_for_any")
+        wait: dict[str, Any] = {"name": name, "signals": signals}
+        try:
+            for each in signals:
+                check_name("the name of a signal", each)
+            if isinstance(until, datetime):
+                if until.utcoffset() is None:
+                    raise ValueError("the time of a sleep needs a time zone")
+                if self.journal.is_current:
+                    return {**wait, "until": until.isoformat(timespec="milliseconds")}
+                until = max(until.timestamp() - time(), 0)
+            if name not in self.journal.pending:  # or else its deadline is fixed
+                wait["timeoutMs"] = milliseconds("a wait", until, MAX_WAIT)
+        except ValueError as error:
+            raise StepError(str(error)) from None
+        return wait
+
+    async def _await(self, operation: Operation, wait: dict[str, Any]) -> None:
+        operation.wait = {**wait, **operation.names}
+        operation.may_finish |= bool(
+            operation.name in self.journal.pending or wait.get("timeoutMs") == 0 or "until" in wait
+            or self.journal.signals.intersection(wait.get("signals", ())))
+        await self.replay.park(operation, "waiting")
+        if operation.entry["kind"] == "rejected":
+            operation.error, operation.is_seen = StepError(operation.entry["value"]), False
+            self._fail(operation, monotonic())
+
+    async def _result(self, operation: Operation, timeout: str | None = None) -> Any:
+        """Returns the entry in its turn, or raises its error. `timeout` is the text of one."""
+        entry = operation.entry
+        if entry["kind"] in ("failure", "abandoned") and not (
+                entry["kind"] == "failure" and operation.is_stored):
+            await self.replay.finish(operation)
+        elif not operation.is_seen:
+            await self._despite_timers(operation, lambda: self.replay.finish(operation))
+        if entry["kind"] == "failure":
+            operation.error = operation.error or rebuild(entry["value"])
+            self._failed.append(operation)
+            raise operation.error
+        if entry["kind"] == "timeout" and timeout:
+            self._ended_at = operation.name
+            raise StepTimeoutError(timeout)
+        if operation.parent:  # another try of that step needs it unchanged
+            return deepcopy(entry)
+        operation.entry = None
+        return entry
+
+    async def _despite_timers(self, operation: Operation, run: Callable[[], Awaitable[Any]]) -> Any:
+        """A step that has run must not seem to have timed out, because a replay would differ."""
+        while True:
+            try:
+                return await run()
+            except asyncio.CancelledError:
+                if self.replay.reacting or self.replay.stopped(operation):
+                    raise
+                self._too_late.add(operation.task)
+
+    def _saved_causes(self, error: BaseException, implicit: bool = False) -> list[Operation]:
+        chain = set(map(id, causes(error, implicit)))
+        return [each for each in self._failed if id(each.error) in chain and _is_saved(each)]
+
+    def _left_branch(self, failures: int) -> BaseException | None:
+        """Checks that the first so many failures have led to the same step as before."""
+        for operation in filter(_is_saved, self._failed[:failures]):
+            following = operation.entry["value"].get("next")
+            if following and following not in self._reached and not operation.parent:
+                text = (f"the failure of step {operation.name} led to {following} in an earlier "
+                        "attempt, but not in this one")
+                if self._is_workflow:
+                    return StepError(text)
+                log.warning("%s runs the step again: %s", self._job, text)
+                error = Postpone(0)
+                error.__cause__ = operation.error
+                return error
+        return None
+
+    async def _record_failure(self, error: BaseException) -> None:
+        """Names the step at which the attempt has failed, and forgets what a task must repeat."""
+        direct = set(map(id, causes(error, False)))
+        failed = [each for each in self._failed if id(each.error) in direct]
+        saved = self._saved_causes(error, implicit=not failed and not self._is_workflow)
+        self.is_final = self._is_workflow and bool(saved)
+        names = {} if self._is_workflow else {each.name: True for each in saved}
+        if not self._is_workflow and (saved or not failed and any(
+                isinstance(each, asyncio.TimeoutError) for each in causes(error, True))):
+            names |= {name: True for name, each in self._reached.items()
+                      if each.entry and each.entry["kind"] == "abandoned"}
+        # The broker shows the last name.
+        last: list[str | None] = [each.name for each in failed] or [self._ended_at]
+        for name in () if isinstance(decisive(error), Postpone) else filter(None, last):
+            names[name] = names.pop(name, False)
+        for name, forget in names.items():
+            await self._send_failure(name, forget)
+        if self.is_final or self._job.last_attempt or isinstance(error, PermanentError):
+            self._warn_of_unreached()
+
+    async def _send_failure(self, name: str, forget: bool) -> None:
+        with suppress(QueenError, Unwind):  # the job's own error says more
+            await self.journal.request("write", to_json(dict(op="fail", name=name, forget=forget)))
+
+    def _warn_of_unreached(self) -> None:
+        records = {**self.journal.pending, **self.journal.unreached}
+        if names := [name for name, each in records.items()
+                     if name not in self._reached and not each.get("parent")]:
+            log.warning("%s has ended without reaching its saved steps %s; has the code changed?",
+                        self._job, ", ".join(names))
 
 
-def _encode(subject: str, value: object) -> str:
+def _is_saved(operation: Operation) -> bool:
+    return bool(operation.entry) and "seq" in operation.entry
+
+
+def _fields(operation: Operation, kind: str, started_at: float) -> dict[str, Any]:
+    return {**operation.names, "kind": kind, "durationMs": round((monotonic() - started_at) * 1000)}
+
+
+def _encode(subject: str, value: object, **options: int) -> str:
     try:
-        return to_stored(value)
+        return to_stored(value, **options)
     except Exception as error:
         raise StepError(f"the value of {subject} cannot be stored: {describe(error)}") from None

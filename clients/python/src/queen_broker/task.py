@@ -1,7 +1,7 @@
 """Tasks, as their callers see them."""
 import sys
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from functools import partial, update_wrapper
+from functools import update_wrapper
 from typing import Any, Generic, ParamSpec, TypeVar
 
 from .arguments import Signature, to_json
@@ -80,9 +80,9 @@ class Task(Generic[P, R, E]):
         """Describes a child for `Job.children`, and enqueues nothing."""
         if any(self._options.get(name) for name in ("delay", "debounce", "connection")):
             raise ValueError("a child cannot have a delay, debounce or a connection")
-        job = self._job(args, kwargs)
-        job.track = True
-        return Call(partial(self._producer.encode_child, job))
+        unused = [self._job(args, kwargs)]  # each further use is another child, with its own id
+        return Call(lambda *options: self._producer.encode_child(
+            unused.pop() if unused else self._job(args, kwargs), *options))
 
     def options(
         self, *,
@@ -119,10 +119,12 @@ class Task(Generic[P, R, E]):
 
         Give either `cron` or `every`. `name` distinguishes the schedules of one task.
         With `job_id`, an occurrence is tracked, and is skipped while the previous is unfinished.
+        Without it, each occurrence of a tracked task has an id of its own.
         """
         self._registry.add_schedule(Schedule(
             self.queue, self.name, name or self.name, to_json(self._payload((), args or {})), cron,
-            timezone, None if every is None else seconds("every", every), priority, job_id))
+            timezone, None if every is None else seconds("every", every), priority, job_id,
+            self._track))
 
     def _with(self, options: Mapping[str, Any]) -> "Task[P, R, E]":
         check_priority(options.get("priority", 0))

@@ -3,28 +3,41 @@ import asyncio
 import json
 import sys
 from collections import Counter
-from collections.abc import Awaitable, Callable, Iterator
+from collections.abc import Awaitable, Callable, Iterator, Sequence
 from concurrent.futures import Future
 from contextlib import contextmanager
 from contextvars import copy_context
 from dataclasses import dataclass, field
 from functools import partial
+from threading import RLock
 from typing import Any
 from urllib.parse import parse_qs
 
 from .app import App
-from .durations import Duration, milliseconds
-from .errors import BrokerError, JobFailedError, JobNotFoundError, UnknownTask, WaitTimeoutError
-from .handle import _FINISHED, JobHandle, JobState, JobStatus
+from .arguments import to_json
+from .children import COUNTS
+from .durations import MAX_WAIT, Duration, milliseconds
+from .errors import (
+    BrokerError,
+    JobFailedError,
+    JobNotFoundError,
+    StepError,
+    UnknownTask,
+    WaitTimeoutError,
+)
+from .handle import ChildCounts, JobHandle, JobState, JobStatus
 from .job import Job
+from .memory import StoredSteps
 from .message import Message, NewJob, Receipt
 from .middleware import run_hooks
 from .producer import resolved
+from .queues import QueueSettings
 from .worker.execution import Execution
-from .worker.outcome import Outcome
+from .worker.outcome import RELEASED, Outcome, failed
 
 _DUE = ("waiting", "retrying")
 _UNFINISHED = (*_DUE, "scheduled", "running")
+_MAX_DEPTH = 10  # of children; the broker's limit
 
 
 @dataclass(eq=False)
@@ -52,10 +65,16 @@ class RecordedJob:
     waits_for: str | None = None
     children: dict[str, list["RecordedJob"]] = field(default_factory=dict, repr=False)
     """By the name of their step."""
-    _steps: dict[str, dict[str, Any]] = field(default_factory=dict, repr=False)
-    _wakes_at: int = field(default=0, repr=False)
+    _outcomes: dict[str, list[Any]] = field(default_factory=dict, repr=False)
+    """Of the children, when they were joined."""
+    _list: list[Any] = field(default_factory=list, repr=False)
+    """The children that wait for the end of their list."""
+    _depth: int = field(default=0, repr=False)
     _debounce_key: str | None = field(default=None, repr=False)
     _exists: Callable[[], bool] = field(default=lambda: True, repr=False)
+
+    def __post_init__(self) -> None:
+        self._steps = StoredSteps(self._join)
 
     @property
     def args(self) -> Any:
@@ -65,17 +84,35 @@ class RecordedJob:
     @property
     def steps(self) -> dict[str, Any]:
         """The stored values by their names, as JSON."""
-        return {name: step["value"] for name, step in self._steps.items()}
+        stored = self._steps.signals | self._steps.entries
+        return {name: each["value"] for name, each in stored.items()}
 
-    def _store(self, name: str, kind: str, value: object) -> bool:
-        step = {"name": name, "kind": kind, "value": value}
-        return self._steps.setdefault(name, step) is step
+    def _all_children(self) -> list["RecordedJob"]:
+        return [child for each in self.children.values() for child in each]
+
+    def _join(self, name: str) -> dict[str, int] | None:
+        if (counts := _count(self.children[name])).unfinished:
+            return None
+        self._outcomes[name] = [
+            {"index": index, "queue": each.queue, "jobId": each.job_id, "outcome": each.state,
+             "result": each.result, "error": each.last_error if each.state == "dead" else None}
+            for index, each in enumerate(self.children[name])]
+        return dict(zip(COUNTS, counts))
 
     def _cancel(self) -> None:
         if self.state in _UNFINISHED:
             self.state, self.waits_for = "cancelled", None
-            for child in (child for each in self.children.values() for child in each):
-                child._cancel()
+        for child in self._all_children() if self.state != "completed" else ():
+            child._cancel()
+
+    def _revive(self, now: int, forget: Sequence[str] = (), children: bool = False) -> None:
+        self._steps.repair(list(forget), now)
+        self.state, self.failures = "waiting", 0
+        for name in forget:
+            self.children.pop(name, None)
+        for child in self._all_children() if children else ():
+            if child.state == "dead":
+                child._revive(now)
 
 
 @contextmanager
@@ -95,6 +132,7 @@ class Recorder:
         self._producer = app._producer
         self._jobs: list[RecordedJob] = []
         self._ids: set[str] = set()
+        self._lock = RLock()  # a handler may run steps in several threads
         self._now = 0  # the milliseconds that have been skipped
 
     @property
@@ -144,6 +182,8 @@ class Recorder:
     def record(self, job: NewJob, message: Message) -> Receipt:
         """The producer calls this instead of sending the job."""
         item = json.loads(message.json)
+        if max(item.get("delayMs", 0), item.get("maxWaitMs", 0)) > MAX_WAIT * 1000:
+            raise BrokerError("a delay must not exceed 90 days (status 400)", 400, "bad_request")
         if self._is_duplicate(item):
             return Receipt(message.id, True, message.job_id)
         recorded = self._add(item, job.task, job.connection)
@@ -166,60 +206,80 @@ class Recorder:
                 or (job_id and other.job_id == job_id and other.state in _UNFINISHED))
             for other in self.enqueued)
 
-    def _add(self, item: dict[str, Any], task: str | None, connection: object) -> RecordedJob:
+    def _add(self, item: Any, task: str | None, connection: object, depth: int = 0) -> RecordedJob:
         delay = item.get("delayMs", 0) / 1000
         job = RecordedJob(
             item["queue"], task, item["payload"], item["transactionId"], item.get("jobId"),
             item.get("partition"), item.get("priority", 0), delay, item.get("headers", {}),
-            connection, "scheduled" if delay else "waiting", _debounce_key=item.get("debounceKey"))
+            connection, "scheduled" if delay else "waiting", _depth=depth,
+            _debounce_key=item.get("debounceKey"))
         self._jobs.append(job)
         self._ids |= {job.id, job.job_id or job.id}
         return job
 
-    def _link(self, job: RecordedJob, _: Job, kind: str, text: str) -> Future[Any]:
-        return resolved(self._respond(job, kind, text))
+    def _settings(self, job: RecordedJob) -> QueueSettings:
+        options = self._registry.queue(job.queue).merged
+        return QueueSettings(options.get("ordering", "none") != "none", counts_failures=True,
+                             retry_limit=options.get("retryLimit", 3), has_workflows=True)
 
-    def _respond(self, job: RecordedJob, kind: str, text: str) -> dict[str, Any]:
+    def _link(self, job: RecordedJob, _: Job, kind: str, text: str) -> Future[Any]:
+        try:
+            with self._lock:
+                return resolved(json.loads(json.dumps(self._respond(job, kind, text))))
+        except StepError as error:
+            return resolved({"status": "rejected", "error": str(error)})
+
+    def _respond(self, job: RecordedJob, kind: str, text: str) -> Any:
         """Stands in for the broker's routes of steps."""
-        if text == "steps":
-            return {"steps": json.loads(json.dumps(list(job._steps.values())))}
         if kind == "read":
-            children = job.children.get(parse_qs(text.partition("?")[2])["name"][0], [])
-            return {"next": None, "children": [
-                {"index": index, "queue": each.queue, "jobId": each.job_id, "outcome": each.state,
-                 "result": each.result, "error": each.last_error if each.state == "dead" else None}
-                for index, each in enumerate(children)]}
+            name = parse_qs(text.partition("?")[2]).get("name")
+            return ({"next": None, "children": job._outcomes.get(name[0], [])} if name
+                    else job._steps.listing(self._now))
         if job.state != "running":
             return {"status": "cancelled" if job.state == "cancelled" else "lost"}
         write = json.loads(text)
+        if write.get("op", "await") == "await" and self._settings(job).ordered:
+            raise StepError("waiting needs a queue with ordering none")
         if kind == "create":
-            children = job.children.setdefault(write["name"], [])
-            if write["first"] == len(children):
-                if any(map(self._is_duplicate, write["items"])):
-                    return {"status": "rejected", "error": "the id of a child is in use"}
-                children += [self._add(item, item["taskName"], None) for item in write["items"]]
-            return {"created": len(children)}
+            return self._create(job, write)
         if write["op"] == "progress":
             job.progress = write["value"]
-        elif not job._store(write["name"], "step", write["value"]):
-            return {"status": "exists", **job._steps[write["name"]]}
-        return {"status": "saved"}
+            return {"status": "saved"}
+        response = job._steps.write(write, self._now)
+        job.failures = 0 if write.get("renew") else job.failures
+        return response
+
+    def _create(self, job: RecordedJob, chunk: Any) -> Any:
+        job._list[chunk["first"]:] = chunk["items"]
+        if job._depth >= _MAX_DEPTH:
+            raise StepError(f"children can be nested at most {_MAX_DEPTH} deep")
+        if chunk["last"]:
+            ids = Counter((item["queue"], item["jobId"]) for item in job._list)
+            for item in job._list:
+                if ids[item["queue"], item["jobId"]] > 1 or self._is_duplicate(
+                        {**item, "transactionId": None}):
+                    raise StepError(f"the job id {item['jobId']} is in use")
+            job.children[chunk["name"]] = [
+                self._add(item, item["taskName"], None, job._depth + 1) for item in job._list]
+            job._steps.add_wait({"name": chunk["name"], "join": True}, self._now)
+        return {"status": "saved", "created": len(job._list)}
 
     def _wake(self) -> None:
         for job in self._jobs:
-            if name := job.waits_for:
-                states = Counter[str](child.state for child in job.children.get(name, ()))
-                if states and not any(states[each] for each in _UNFINISHED):
-                    job._store(name, "children", {"total": states.total(), **{
-                        each: states[each] for each in _FINISHED}})
-                if job._wakes_at <= self._now:
-                    job._store(name, "timeout", None)
-                if name in job._steps:
-                    job.state, job.waits_for = "waiting", None
+            if job.waits_for and job._steps.finish_waits(job._steps.suspension, self._now):
+                job.state, job.waits_for = "waiting", None
 
     def _finish(
         self, job: RecordedJob, execution: Execution, outcome: Outcome, raise_errors: bool
     ) -> None:
+        name, write = outcome.get("wait", (None, None))
+        if write and job.state == "running":
+            response = self._link(job, execution.job, "write", to_json(write)).result()
+            if "error" in response:
+                outcome = failed(execution.job, f"the job cannot wait for {name}: "
+                                 f"{response['error']}", "StepError", permanent=True)
+            elif response["status"] != "suspended":
+                outcome = RELEASED
         status = outcome["status"]
         if status == "completed":
             job.state, job.result = "completed", json.loads(outcome.get("result", "null"))
@@ -227,8 +287,9 @@ class Recorder:
             pass
         elif status in ("postponed", "suspended"):
             job.state, job.attempts = "scheduled", job.attempts - 1
-            job.waits_for, length = outcome.get("wait", (None, 0))
-            job._wakes_at = self._now + length
+            job.waits_for = name if status == "suspended" else None
+            if name and status == "postponed":  # its wait has finished meanwhile
+                job.state = "waiting"
         else:
             job.failures += 1
             job.last_error = outcome["error"]
@@ -267,17 +328,24 @@ class Recorder:
             if not handlers:  # another program runs it
                 skipped.add(job)
                 continue
-            limit = self._registry.queue(job.queue).merged.get("retryLimit", 3)
             job.attempts += 1
             for handler in handlers:  # each consumer group receives the message
-                is_last = job.failures >= (limit if handler.retries is None else handler.retries)
-                yield job, Execution(Job(
+                steps = job._steps
+                delivery = Job(
                     job.id, job.queue, job.partition or "Default",
                     json.loads(json.dumps(job.payload)), job.headers, job.attempts, job.job_id,
-                    handler.task, job.failures, is_last, bool(job._steps)), handler,
-                    partial(self._link, job))
+                    handler.task, has_steps=bool(steps.entries or steps.pending or steps.signals),
+                    _settings=self._settings(job))
+                delivery._count(handler, job.failures, job.attempts)
+                yield job, Execution(delivery, handler, partial(self._link, job))
                 if job.state != "completed":
                     break
+
+
+def _count(jobs: list[RecordedJob]) -> ChildCounts:
+    states = Counter[str](job.state for job in jobs)
+    finished = [states[each] for each in COUNTS[1:]]
+    return ChildCounts._make([len(jobs), *finished, len(jobs) - sum(finished)])
 
 
 def _wait(_: Execution, awaitable: Awaitable[Any]) -> Any:
@@ -302,22 +370,26 @@ class _RecordedHandle(JobHandle[Any]):
 
     def _status(self) -> Future[JobStatus]:
         job = self._job()
-        return resolved(JobStatus(job.state, job.attempts, job.result, job.last_error,
-                                  progress=job.progress, waits_for=job.waits_for))
+        return resolved(JobStatus(
+            job.state, job.attempts, job.result, job.last_error, progress=job.progress,
+            waits_for=job.waits_for, suspended=bool(job.waits_for),
+            failed_step=job._steps.failed_step,
+            children=_count(job._all_children()) if job.children else None))
 
     def _send_signal(self, name: str, value: str) -> Future[bool]:
         if (job := self._job()).state in ("completed", "cancelled"):
             raise BrokerError(f"{self} is {job.state} (status 409)", 409, "conflict")
-        stored = job._store(name, "signal", json.loads(value))
+        stored = job._steps.signal(name, json.loads(value), self.recorder._now, job.state == "dead")
         self.recorder._wake()
         return resolved(stored)
 
-    def _change(self, method: str, suffix: str = "") -> Future[JobStatus]:
+    def _change(self, method: str, suffix: str = "", repair: Any = None) -> Future[JobStatus]:
         job = self._job()
         if method == "DELETE":
             job._cancel()
-        elif job.state in ("scheduled", "retrying", "waiting", "dead") and not job.waits_for:
-            job.failures = 0 if job.state == "dead" else job.failures
+        elif job.state == "dead":
+            job._revive(self.recorder._now, **(repair or {}))
+        elif job.state in ("scheduled", *_DUE) and not job.waits_for and not repair:
             job.state = "waiting"
         else:
             raise BrokerError(f"{self} is {job.state} (status 409)", 409, "conflict")

@@ -60,10 +60,9 @@ class Acks:
             self._state.notify()
         self._sending = False
 
-    async def _suspend(self, job: Delivery, name: str, length: int) -> None:
-        """A wait is the job's ack, unless the broker has written nothing."""
-        write = to_json({"op": "wait", "name": name, "timeoutMs": length})
-        response = await asyncio.wrap_future(self._state.steps.link(job, "write", write))
+    async def _suspend(self, job: Delivery, name: str, write: dict[str, Any]) -> None:
+        """A wait is the job's ack, unless it has finished meanwhile or is rejected."""
+        response = await asyncio.wrap_future(self._state.steps.link(job, "write", to_json(write)))
         if (status := response["status"]) in ("suspended", "ready", "lost"):
             job.lease.finish_one()
         elif "error" in response:
@@ -117,7 +116,7 @@ def _size(ack: Ack) -> int:
 def _encode(job: Delivery, outcome: Outcome) -> str:
     """The default status is `completed`."""
     ack = "{" + job.fence
-    if not job.settings.is_current:
+    if not job._settings.is_current:
         outcome = outcome.copy()
         outcome.pop("errorType", None)
     elif job.task:

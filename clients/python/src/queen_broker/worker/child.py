@@ -11,8 +11,8 @@ from typing import Any
 
 from ..command import configure_logging, load_app
 from ..job import Job
+from ..journal import new_response
 from ..registry import Registry
-from ..steps import new_response
 from .channel import Channel
 from .execution import Execution
 from .host import run_as_main

@@ -20,13 +20,12 @@ class Delivery(Job):
             message["transactionId"], queue, message["partition"], message["data"],
             message.get("headers", {}), attempt, message.get("jobId"), None,
             message.get("failures", 0) if settings.counts_failures else attempt - 1,
-            has_steps=message.get("hasSteps", False),
+            has_steps=message.get("hasSteps", False), _settings=settings,
         )
         self.partition_id: str = message["partitionId"]
         self.offset: int = message["offset"]
         self.last_delivery: bool = message.get("lastDelivery", False)
         self.lease = lease
-        self.settings = settings
         self._created_at: str = message["createdAt"]
         self.measurements = ""
         """The fields of the ack for the task's metrics, each after a comma."""
@@ -47,11 +46,8 @@ class Delivery(Job):
 
     def assign(self, handler: Handler) -> None:
         """Fills in the fields that depend on the task."""
-        self.task, settings = handler.task, self.settings
-        self.last_attempt = handler.retries is not None and self.failures >= handler.retries
-        if handler.retries is None or not settings.counts_failures:
-            self.last_attempt |= (self.failures >= settings.retry_limit
-                                  or 0 < settings.max_deliveries <= self.attempt)
+        self.task = handler.task
+        self._count(handler, self.failures, self.attempt)
 
     @property
     def age(self) -> float:

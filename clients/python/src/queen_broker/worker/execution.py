@@ -7,8 +7,9 @@ from typing import Any, Protocol
 
 from ..background import complete
 from ..job import CURRENT_JOB, Handler, Interruption, Job
+from ..journal import Link
 from ..middleware import RunHooks, around
-from ..steps import Link, Steps
+from ..steps import Steps
 from .outcome import COMPLETED, RELEASED, Outcome, completed_with, raised
 
 CLEANUP_TIME = 3
@@ -22,7 +23,7 @@ class Execution:
 
     def __init__(self, job: Job, handler: Handler, link: Link) -> None:
         if job.job_id:
-            job._steps = Steps(job, link)
+            job._steps = Steps(job, link, self.renew if handler.is_workflow else None)
         self.job = job
         self.handler = handler
         self.started_at: float | None = None
@@ -39,31 +40,49 @@ class Execution:
         return complete(self.run_async(hooks, wait))
 
     async def run_async(self, hooks: RunHooks, wait: Wait | None = None) -> Outcome:
-        job, result = self.job, None
+        job, steps, result = self.job, self.job._steps, None
         CURRENT_JOB.set(job)
         self.started_at = monotonic()
         if job.interruption:
             return RELEASED
         with hooks.scope(job):
             try:
+                if steps:
+                    await steps.begin()
                 async with around(hooks.hooks, job, is_async=not wait):
-                    try:
-                        returned = self.handler.run(job)
-                        if returned is not None and inspect.isawaitable(returned):
-                            returned = wait(self, returned) if wait else await returned
-                        result = returned
-                    except BaseException:
-                        if not job.waits_for:  # a suspension is not a failure, even for the hooks
-                            raise
+                    result = await (self._call(wait) if steps is None
+                                    else self._call_with_steps(steps, wait))
             except BaseException as error:
                 self.error = error
                 # A handler that stops because it is interrupted has not failed.
-                return RELEASED if job.interruption else raised(job, error)
+                is_final = steps is not None and steps.is_final
+                return RELEASED if job.interruption else raised(job, error, is_final)
             return self._completed(result)
 
+    def renew(self) -> None:
+        """Follows the broker, when a workflow has saved a step."""
+        self.job._count(self.handler, 0, 1)
+
+    async def _call(self, wait: Wait | None, watch: Callable[[Any], Any] = lambda it: it) -> Any:
+        returned = self.handler.run(self.job)
+        if returned is not None and inspect.isawaitable(returned):
+            return wait(self, watch(returned)) if wait else await watch(returned)
+        return returned
+
+    async def _call_with_steps(self, steps: Steps, wait: Wait | None) -> Any:
+        """A suspension is not a failure, even for the hooks."""
+        result = error = None
+        try:
+            result = await self._call(wait, steps.watch)
+        except BaseException as raised:
+            error = raised
+        if error := await steps.end(error):
+            raise error
+        return result
+
     def _completed(self, result: object) -> Outcome:
-        if self.job._steps and self.job._steps.wait:
-            return {"status": "suspended", "wait": self.job._steps.wait}
+        if self.job._steps and (suspension := self.job._steps.replay.suspension):
+            return {"status": "suspended", "wait": suspension}
         if result is None or not self.handler.stores_result or self.job.job_id is None:
             return COMPLETED
         return completed_with(self.job, result)

@@ -4,12 +4,13 @@ import logging
 import os
 import socket
 from collections.abc import Callable
+from dataclasses import replace
 from time import monotonic
 from typing import Any
 from urllib.parse import quote, urlencode
 
 from ..errors import QueenError
-from ..queues import Declaration, QueueSettings, load_settings
+from ..queues import Declaration, QueueSettings, has_workflows, load_settings
 from .delivery import Delivery
 from .lease import Lease
 from .pool import Pool, Sequence
@@ -46,8 +47,10 @@ class Fetcher:
     async def run(self) -> None:
         """Returns when the worker stops."""
         state, pool, drain = self._state, self._pool, self._state.options.drain
-        self._settings = await load_settings(state.transport, self._declared, declare=True,
-                                             apply=True)
+        self._settings = await self._load_settings(is_first=True)
+        for name, handler in pool.subscription.handlers.items():
+            if handler.is_workflow and not self._settings.has_workflows:
+                raise QueenError(f"the broker is too old for workflow {name}; upgrade it")
         if self._settings.ordered and self._declared.merged.get("ordering") == "none":
             log.warning("queue %s is ordered, so each of its partitions runs one job at a time",
                         self._queue)
@@ -116,6 +119,11 @@ class Fetcher:
         else:
             pool.add(_by_partition(jobs) if settings.ordered else [[job] for job in jobs], lease)
 
+    async def _load_settings(self, is_first: bool) -> QueueSettings:
+        transport = self._state.transport
+        settings = await load_settings(transport, self._declared, declare=is_first, apply=is_first)
+        return replace(settings, has_workflows=await has_workflows(transport))
+
     async def _watch_settings(self) -> None:
         """Notices above all when the queue becomes ordered, which a pop does not report.
 
@@ -125,7 +133,7 @@ class Fetcher:
             await asyncio.sleep(_SETTINGS_INTERVAL)
             was_ordered = self._settings.ordered
             try:
-                self._settings = await load_settings(self._state.transport, self._declared)
+                self._settings = await self._load_settings(is_first=False)
             except QueenError as error:
                 log.warning("cannot read the settings of queue %s: %s", self._queue, error)
             if self._settings.ordered and not was_ordered:

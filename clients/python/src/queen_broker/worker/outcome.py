@@ -1,11 +1,11 @@
 """The fields of an ack that say what happened to the job."""
 import logging
 import math
-import random
 import traceback
-from typing import Literal, TypedDict
+from typing import Any, Literal, TypedDict
 
 from ..arguments import to_stored
+from ..durations import retry_delay
 from ..errors import PermanentError, Postpone, decisive, describe
 from ..job import Handler, Job
 
@@ -22,8 +22,8 @@ class Outcome(TypedDict, total=False):
     retryLimit: int
     result: str
     """JSON."""
-    wait: tuple[str, int]
-    """The step and the milliseconds for which a suspended job waits."""
+    wait: tuple[str, dict[str, Any]]
+    """The name for which a suspended job waits, and the write that is its ack."""
 
 
 COMPLETED: Outcome = {"status": "completed"}
@@ -44,11 +44,12 @@ def invalid_result(job: Job, error: Exception) -> Outcome:
                   permanent=True)
 
 
-def raised(job: Job, error: BaseException) -> Outcome:
+def raised(job: Job, error: BaseException, is_final: bool) -> Outcome:
     cause = decisive(error)
     if isinstance(cause, Postpone):
         return {"status": "postponed", "delayMs": math.ceil(cause.delay * 1000)}
-    return failed(job, error, type(cause).__name__, permanent=isinstance(cause, PermanentError))
+    return failed(job, error, type(cause).__name__,
+                  permanent=is_final or isinstance(cause, PermanentError))
 
 
 def failed(job: Job, cause: BaseException | str, kind: str, *, permanent: bool = False) -> Outcome:
@@ -63,14 +64,12 @@ def failed(job: Job, cause: BaseException | str, kind: str, *, permanent: bool =
     return {"status": "dlq" if permanent else "failed", "error": text, "errorType": kind}
 
 
-def with_retry_policy(outcome: Outcome, job: Job, handler: Handler, counted: bool) -> Outcome:
-    """Completes a `failed` outcome. `counted` says whether the broker applies a task's limit."""
+def with_retry_policy(outcome: Outcome, job: Job, handler: Handler) -> Outcome:
+    """Completes a `failed` outcome."""
     outcome = outcome.copy()
     if handler.backoff:
-        first, longest = handler.backoff
-        delay = min(first * 2 ** min(job.failures, 64), longest)
-        outcome["delayMs"] = math.ceil(delay * random.uniform(800, 1000))  # as the broker does
-    if handler.retries is not None and counted:
+        outcome["delayMs"] = retry_delay(handler.backoff, job.failures)
+    if handler.retries is not None and job._settings.counts_failures:
         outcome["retryLimit"] = handler.retries
     elif handler.retries is not None and job.last_attempt:
         outcome["status"] = "dlq"

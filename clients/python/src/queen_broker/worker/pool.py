@@ -301,7 +301,7 @@ class Pool:
         if job.task and slot.started_at is not None:
             job.measure(slot.started_at, slot.ended_at or monotonic())
         if outcome["status"] == "failed":
-            outcome = with_retry_policy(outcome, job, slot.handler, job.settings.counts_failures)
+            outcome = with_retry_policy(outcome, job, slot.handler)
         self.acks.add(job, outcome)
         if slot.rest and outcome["status"] == "completed" and self.accepts_jobs:
             self._start(slot.rest)

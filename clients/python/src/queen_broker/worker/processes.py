@@ -14,7 +14,7 @@ from typing import Any
 
 from ..errors import QueenError
 from ..job import Interruption, Job
-from ..steps import Link
+from ..journal import Link
 from .channel import Channel
 from .execution import CLEANUP_TIME, Execution, OnReturn
 from .options import Processes
@@ -75,7 +75,7 @@ class _Child:
                           "InvalidPayload", permanent=True)
         watcher = asyncio.create_task(self._watch_memory()) if self._max_memory_mb else None
         while isinstance(message := await self.channel.receive(), tuple):  # a request of a step
-            link(job, *message[1:]).add_done_callback(partial(self._respond, message[0]))
+            link(job, *message[1:]).add_done_callback(partial(self._respond, execution, message[0]))
         outcome: Outcome | None = message
         if watcher:
             watcher.cancel()
@@ -84,7 +84,9 @@ class _Child:
         fate = await self.stop()
         return RELEASED if job.interruption else failed(job, f"the job's process {fate}", "Crash")
 
-    def _respond(self, number: int, response: Future[Any]) -> None:
+    def _respond(self, execution: Execution, number: int, response: Future[Any]) -> None:
+        if execution.handler.is_workflow and response.result().get("seq"):
+            execution.renew()
         if not self._killed:
             self.channel.send(("response", number, response.result()))
 

@@ -10,9 +10,9 @@ from typing import Any
 
 from ..errors import BrokerError, UnavailableError, is_invalid
 from ..job import Job
+from ..journal import new_response
 from ..message import job_path
 from ..outbox import take
-from ..steps import new_response
 from .delivery import Delivery
 from .state import LEASE_PAUSE, WorkerState
 

@@ -9,7 +9,7 @@ from typing import Any
 
 from ..arguments import to_json
 from ..errors import BrokerError, QueenError
-from ..queues import load_settings
+from ..queues import has_workflows, load_settings
 from ..registry import Registry, Schedule
 from ..transport import Transport
 
@@ -104,6 +104,8 @@ class Timers:
             "jobId": schedule.job_id,
             "taskName": schedule.task if settings.is_current else None,
         }
+        if schedule.track and not schedule.job_id and await has_workflows(self._transport):
+            timer["track"] = True
         given = {key: value for key, value in timer.items() if value is not None}
         await self._transport.request("timers", to_json([given]), expect="results")
 

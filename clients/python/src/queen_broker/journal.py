@@ -1,0 +1,159 @@
+"""What the broker has stored of a job's steps, and the requests that add to it."""
+import json
+import math
+from collections.abc import Callable
+from concurrent.futures import Future
+from typing import Any
+
+from .arguments import to_json
+from .background import result_of, running_loop
+from .durations import MAX_WAIT
+from .errors import QueenError, StepError, Unwind
+
+Link = Callable[[Any, str, str], Future[Any]]
+"""Makes a request for a job from any thread: "write" or "create" with a JSON object, or "read" with
+the end of a path. A failure is a response too, with a `status` and an `error`."""
+
+MAX_NAMES = 1000  # of a job; the broker's limit
+FAILURES = ("failure", "abandoned")
+
+
+class Journal:
+    """An entry is a finished step as the broker lists it."""
+
+    def __init__(self, job: Any, link: Link, renew: Callable[[], None] | None) -> None:
+        """`renew` is called when a workflow's save has renewed its retries."""
+        self.is_current: bool = job._settings.has_workflows
+        """Whether the broker has the feature `workflows`."""
+        self.unreached: dict[str, Any] = {}
+        """The entries that the handler has not reached, by name."""
+        self.pending: dict[str, Any] = {}
+        self.signals: set[str] = set()
+        self.names: set[str] = set()
+        self.older_lists: set[str] = set()
+        """The fan-outs that began with the older request, whose children start at once."""
+        self.unsaved: list[Any] = []
+        """The failures and abandoned steps that the handler has seen, as entries."""
+        self.requests: set[Future[Any]] = set()
+        self.on_response: Callable[[], None] = lambda: None
+        self._job = job
+        self._link = link
+        self._renew = renew
+        self._seen = self._highest = 0
+
+    @property
+    def may_suspend(self) -> bool:
+        """For a back-off."""
+        return self.is_current and not self._job._settings.ordered
+
+    def interruption(self) -> object:
+        return self._job.interruption
+
+    async def load(self) -> None:
+        listing = await self.request("read", "steps?version=2" if self.is_current else "steps")
+        self.is_current = "pending" in listing
+        self.unreached = {each["name"]: each for each in listing["steps"]}
+        self.pending = {each["name"]: each for each in listing.get("pending", ())}
+        self.signals = {*(each["name"] for each in listing.get("signals", ())),
+                        *(each.get("signal") for each in listing["steps"])}
+        self.names = {*self.unreached, *self.pending}
+        self.older_lists = {each["name"] for each in listing["children"]} - self.names
+        self._highest = max((each.get("seq") or 0 for each in listing["steps"]), default=0)
+
+    def position(self, entry: Any) -> tuple[float, float]:
+        """A failure is saved later than it is seen, so its value has its place in the order."""
+        if entry["kind"] not in FAILURES:
+            return entry.get("seq") or 0, 0
+        return entry["value"].get("after", self._highest), entry.get("seq") or math.inf
+
+    def note_seen(self, entry: Any) -> None:
+        if entry["kind"] not in FAILURES:
+            self._seen = max(self._seen, entry.get("seq") or 0)
+        elif "seq" not in entry and self.is_current:
+            entry["value"]["after"] = self._seen
+            self.unsaved.append(entry)
+
+    def send_save(self, fields: dict[str, Any], value: str) -> Future[Any]:
+        if not self.is_current:
+            fields = {"name": fields["name"]}
+        elif self._renew and fields["kind"] != "attempt":  # those would renew without end
+            fields["renew"] = True
+        return self.send("write", f'{{"op":"save","value":{value},{to_json(fields)[1:]}')
+
+    async def saved(self, request: Future[Any], kind: str, value: str) -> Any:
+        """Returns the entry, with the value as every attempt gets it."""
+        response = await self.response(request)
+        self._highest = max(self._highest, response.get("seq") or 0)
+        if self._renew:  # `exists` follows a resend
+            self._renew()
+        return response if response["status"] == "exists" else {
+            "kind": kind, "seq": response.get("seq"), "value": json.loads(value)}
+
+    async def save_failures(self, following: dict[str, str]) -> None:
+        """`following` names what is about to start or to wait."""
+        entries, self.unsaved = self.unsaved, []
+        requests = []
+        for entry in entries:
+            value, entry["seq"] = entry["value"], None
+            if entry.get("parent") == following.get("parent"):
+                value["next"] = following["name"]
+            fields = {key: each for key, each in entry.items() if key not in ("value", "seq")}
+            requests.append(self.send_save(fields, to_json(value)))
+        try:
+            for request in requests:
+                await self.saved(request, "failure", "null")
+        finally:
+            for request in requests:
+                request.add_done_callback(self._answered)
+
+    async def poll(self, waits: list[Any]) -> tuple[dict[str, Any], dict[str, float]]:
+        """Returns the entries of the finished waits, and the milliseconds that the others have."""
+        request = self.send("write", to_json({"op": "await", "waits": waits, "suspend": False}))
+        try:
+            response = await self.response(request)
+        except StepError as error:
+            if name := request.result().get("name"):  # only this wait fails
+                return {name: {"kind": "rejected", "value": str(error)}}, {}
+            raise StepError(f"the job cannot wait for {waits[0]['name']}: {error}") from None
+        self._highest = max([self._highest, *(each["seq"] or 0 for each in response["steps"])])
+        return ({each["name"]: each for each in response["steps"]},
+                {each["name"]: each["remainingMs"] for each in response["pending"]})
+
+    def to_suspension(self, waits: list[Any], pause: float | None) -> dict[str, Any]:
+        if not self.is_current:
+            return {"op": "wait", "name": waits[0]["name"],
+                    "timeoutMs": waits[0].get("timeoutMs", MAX_WAIT * 1000)}
+        timeout = {} if pause is None else {"timeoutMs": math.ceil(pause * 1000)}
+        return {"op": "await", "waits": waits, "suspend": True, **timeout}
+
+    async def request(self, kind: str, text: str) -> Any:
+        return await self.response(self.send(kind, text))
+
+    def send(self, kind: str, text: str) -> Future[Any]:
+        """Follow it with `response`."""
+        self.requests.add(request := self._link(self._job, kind, text))
+        return request
+
+    async def response(self, request: Future[Any]) -> Any:
+        try:
+            response = await result_of(request, bool(running_loop()))
+        finally:
+            request.add_done_callback(self._answered)  # at once, unless the caller is cancelled
+        status = response.get("status")
+        if status in ("lost", "unavailable", "cancelled"):
+            self._job._interrupt("cancelled" if status == "cancelled" else "lease_lost")
+            raise Unwind(f"{self._job} must stop: {self._job.interruption}")
+        if status in ("rejected", "failed"):
+            raise (StepError if status == "rejected" else QueenError)(response["error"])
+        return response
+
+    def _answered(self, request: Future[Any]) -> None:
+        self.requests.discard(request)
+        self.on_response()
+
+
+def new_response() -> Future[Any]:
+    """A request cannot be taken back, so a cancelled handler does not cancel its response."""
+    future: Future[Any] = Future()
+    future.set_running_or_notify_cancel()
+    return future

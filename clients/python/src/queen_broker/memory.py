@@ -1,0 +1,134 @@
+"""The broker's rules for the steps of one job, in memory. Only the test mode uses it."""
+import itertools
+from collections.abc import Callable
+from time import time
+from typing import Any
+
+from .arguments import to_json
+from .durations import MAX_WAIT, parse_time
+from .errors import BrokerError, StepError
+from .journal import FAILURES
+
+_MAX_BYTES = 64 * 2**20  # of all values; the broker's limit
+_MAX_SIGNALS = 1000  # the broker's limit
+_events = itertools.count()  # orders those of one millisecond
+
+
+class StoredSteps:
+    """`now` is the test mode's clock in milliseconds. A StepError is a rejection."""
+
+    def __init__(self, join: Callable[[str], Any]) -> None:
+        """`join` returns the counts of a step's children, once all have finished."""
+        self.entries: dict[str, Any] = {}
+        self.pending: dict[str, Any] = {}
+        self.signals: dict[str, Any] = {}
+        self.failed_step: str | None = None
+        self.suspension: list[str] = []
+        self._join = join
+        self._seq = itertools.count(1)
+
+    def listing(self, now: int) -> Any:
+        return {"steps": list(self.entries.values()), "signals": list(self.signals.values()),
+                "pending": self._remaining(list(self.pending), now), "children": []}
+
+    def write(self, item: Any, now: int) -> Any:
+        if item["op"] == "await":
+            return self._await(item["waits"], item["suspend"], now)
+        name = item["name"]
+        if item["op"] == "fail":
+            self.failed_step = name
+            if self.pending.get(name, {}).get("kind") == "attempt":
+                del self.pending[name]
+            if item["forget"] and self.entries.get(name, {}).get("kind") in FAILURES:
+                del self.entries[name]
+            return {"status": "saved"}
+        if name in self.entries:
+            return {**self.entries[name], "status": "exists"}
+        if item["kind"] == "attempt":  # the test mode skips every back-off
+            self.pending[name] = {**item, "deadline": now}
+            return {"status": "saved", "remainingMs": 0}
+        size = len(to_json(item["value"]).encode())
+        if size + sum(each.get("bytes", 0) for each in self.entries.values()) > _MAX_BYTES:
+            raise StepError(f"the steps of a job can hold at most {_MAX_BYTES} bytes")
+        return {"status": "saved", "seq": self._finish(item, bytes=size)["seq"]}
+
+    def add_wait(self, wait: Any, now: int) -> None:
+        length = wait.get("timeoutMs", MAX_WAIT * 1000)
+        if "until" in wait:
+            length = max(int((parse_time(wait["until"]).timestamp() - time()) * 1000) - now, 0)
+        if length > MAX_WAIT * 1000:
+            raise StepError("a wait can last at most 90 days")
+        self.pending[wait["name"]] = {**wait, "kind": "join" if wait.get("join") else "wait",
+                                      "deadline": now + length, "event": next(_events)}
+
+    def finish_waits(self, names: list[str], now: int) -> bool:
+        """Finishes them in the order of their events. Returns whether any is finished."""
+        while events := [event for name in names if name in self.pending
+                         for event in self._events(self.pending[name], now)]:
+            _, wait, fields = min(events, key=lambda event: event[0])
+            self._finish(wait, **fields)
+        return any(name in self.entries for name in names)
+
+    def signal(self, name: str, value: object, now: int, is_dead: bool) -> bool:
+        is_late = self.entries.get(name, {}).get("kind") == "timeout" and not is_dead and all(
+            name not in each.get("signals", ()) for each in self.pending.values())
+        if name in self.signals or is_late:
+            return False
+        if len(self.signals) >= _MAX_SIGNALS:
+            raise BrokerError(f"a job can have at most {_MAX_SIGNALS} signals (status 409)", 409)
+        self.signals[name] = {"name": name, "value": value, "at": (now, next(_events))}
+        return True
+
+    def repair(self, forget: list[str], now: int) -> None:
+        """Prepares the retry of a dead job."""
+        if unknown := [name for name in forget if name not in self.entries | self.pending]:
+            raise BrokerError(f"the job has no step {unknown[0]} (status 400)", 400)
+        for name in forget:
+            self.entries.pop(name, None)
+            self.pending.pop(name, None)
+        for name, entry in reversed(list(self.entries.items())):
+            if entry["kind"] in ("step", *FAILURES):
+                break
+            has_killed = entry["kind"] == "timeout" and name == self.failed_step
+            if has_killed or entry["kind"] == "children":
+                del self.entries[name]
+                if entry.get("join"):
+                    self.add_wait({"name": name, "join": True}, now)
+
+    def _await(self, waits: list[Any], suspend: bool, now: int) -> Any:
+        names, taken = [each["name"] for each in waits], self._taken()
+        for wait in (each for each in waits if each["name"] not in self.entries):
+            if used := taken.intersection(wait.get("signals", ())):
+                return {"status": "rejected", "name": wait["name"],
+                        "error": f"another wait has taken the signal {min(used)}"}
+            if wait["name"] not in self.pending:
+                self.add_wait(wait, now)
+        if not self.finish_waits(names, now) and suspend:
+            self.suspension = names
+            return {"status": "suspended"}
+        return {"status": "saved", "pending": self._remaining(names, now),
+                "steps": [each for name, each in self.entries.items() if name in names]}
+
+    def _events(self, wait: Any, now: int) -> list[tuple[tuple[int, int], Any, Any]]:
+        """Each has its time, its wait, and the fields of the entry that it would write."""
+        deadline = wait["deadline"], wait["event"]
+        events = [(each["at"], wait, dict(kind="signal", signal=name, value=each["value"]))
+                  for name in wait.get("signals", ())
+                  if (each := self.signals.get(name)) and name not in self._taken()]
+        if counts := wait.get("join") and self._join(wait["name"]):
+            events.append(((now, wait["event"]), wait, dict(kind="children", value=counts)))
+        if wait["deadline"] <= now:
+            events.append((deadline, wait, dict(kind="timeout", value=None)))
+        return events
+
+    def _finish(self, item: Any, **fields: Any) -> Any:
+        self.pending.pop(item["name"], None)
+        entry = self.entries[item["name"]] = {**item, **fields, "seq": next(self._seq)}
+        return entry
+
+    def _taken(self) -> set[str]:
+        return {each["signal"] for each in self.entries.values() if "signal" in each}
+
+    def _remaining(self, names: list[str], now: int) -> list[Any]:
+        return [{**each, "remainingMs": max(each["deadline"] - now, 0)}
+                for name in names if (each := self.pending.get(name))]
