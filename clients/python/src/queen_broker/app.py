@@ -3,7 +3,7 @@ import asyncio
 import inspect
 from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager
-from typing import Any, Literal, ParamSpec, TypeVar, overload
+from typing import Any, Literal, ParamSpec, TypeVar, cast, overload
 
 from .arguments import Signature
 from .background import complete
@@ -255,5 +255,6 @@ class App:
         return Worker(self._brokers, self._registry, options)
 
     def _handle(self, *arguments: Any) -> JobHandle[Any]:
-        recorder = self._producer.recorder
-        return recorder.handle(*arguments) if recorder else JobHandle(self._producer, *arguments)
+        if recorder := self._producer.recorder:
+            return cast(JobHandle[Any], recorder.handle(*arguments))
+        return JobHandle(self._producer, *arguments)
