@@ -90,7 +90,7 @@ export class Scheduler {
     operation.closed = true;
     if (this.#open.delete(operation) && operation.parent) operation.parent.nested--;
     this.#polled = false;
-    this.schedule();
+    if (this.#open.size > 0 || this.ended || this.halted) this.schedule();
   }
 
   /** Drops the waits that a step's function has left behind. A replay would not reach them. */
@@ -159,7 +159,6 @@ export class Scheduler {
     // A write in flight may get a lower number than a completion that has arrived. Its response schedules a turn.
     if (this.#writes > 0) return;
     if (this.#ready.length > 0 && !(this.halted && this.#isWorkflow)) return this.#resume(this.#ready.shift()!);
-    if (this.#open.size === 0 && !ended && !this.halted) return;
 
     const open = [...this.#open];
     // A step whose function has reached another operation is as busy as that one.

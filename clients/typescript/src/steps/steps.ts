@@ -222,7 +222,7 @@ export class Steps {
     const operation = this.#reach(name, sort);
     if (!operation) return new Promise(() => undefined);
     try {
-      if (this.#job.hasSteps) await this.#load();
+      if (this.#job.hasSteps) await (this.#loading ??= this.#load());
       if (scheduler.halted || this.#job.interruption) await scheduler.abort(operation);
       const stored = this.#entries.get(name);
       const pending = this.#pending.get(name);
@@ -244,7 +244,12 @@ export class Steps {
       const seq = entry.seq ?? 0;
       const failure = entry.kind === 'failure' ? (entry.value as SavedError) : undefined;
       // The failures that followed the same entry keep their order.
-      await scheduler.complete(operation, failure?.after === undefined ? seq : failure.after + seq / 1e6, !stored);
+      const turn = scheduler.complete(
+        operation,
+        failure?.after === undefined ? seq : failure.after + seq / 1e6,
+        !stored,
+      );
+      if (turn) await turn;
       this.#seen = Math.max(this.#seen, failure?.after ?? seq);
       if (!failure) return entry;
       const error = rebuild(failure, this.#workflow?.errors ?? []);
@@ -290,19 +295,18 @@ export class Steps {
     return scope?.steps === this ? scope.step : undefined;
   }
 
-  #load(): Promise<void> {
-    return (this.#loading ??= this.scheduler.send('read', '/steps?version=2').then((listing) => {
-      if (!listing) return;
-      // The brokers may have changed since the worker started.
-      this.#job.oldBroker = listing.pending === undefined;
-      if (listing.status === 'rejected') return this.scheduler.halt(new StepError(listing.error));
-      if (this.#job.oldBroker && this.#workflow)
-        this.scheduler.halt(new QueenError('the broker is too old for workflows'));
-      for (const entry of listing.steps!) this.#entries.set(entry.name, entry);
-      for (const pending of listing.pending ?? []) this.#pending.set(pending.name, pending);
-      for (const name of [...this.#entries.keys(), ...this.#pending.keys()]) this.#names.add(name);
-      this.#lists = (listing.children as { name: string }[]).map(({ name }) => name);
-    }));
+  async #load(): Promise<void> {
+    const job = this.#job;
+    const { scheduler } = this;
+    const listing = await scheduler.send('read', job.oldBroker ? '/steps' : '/steps?version=2');
+    if (!listing) return;
+    if (listing.status === 'rejected') return scheduler.halt(new StepError(listing.error));
+    job.oldBroker = listing.pending === undefined; // the brokers may have changed since the worker asked
+    if (job.oldBroker && this.#workflow) return scheduler.halt(new QueenError('the broker is too old for workflows'));
+    for (const entry of listing.steps!) this.#entries.set(entry.name, entry);
+    for (const pending of listing.pending ?? []) this.#pending.set(pending.name, pending);
+    for (const name of [...this.#entries.keys(), ...this.#pending.keys()]) this.#names.add(name);
+    this.#lists = (listing.children as { name: string }[]).map(({ name }) => name);
   }
 
   /** Returns when something new may start. */
@@ -427,7 +431,7 @@ export class Steps {
 
   async #warnOfUnreached(): Promise<void> {
     if (!this.#job.hasSteps) return;
-    await this.#load();
+    await (this.#loading ??= this.#load());
     const isSkipped = ({ name, parent }: Pending | Entry) => !this.#reached.has(name) && !this.#names.has(parent!);
     const names = [...this.#entries.values(), ...this.#pending.values()].filter(isSkipped).map(({ name }) => name);
     if (names.length === 0 || this.#job.oldBroker) return;

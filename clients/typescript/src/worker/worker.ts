@@ -4,7 +4,7 @@ import type { Internals } from '../internals.js';
 import type { Subscription } from '../job.js';
 import { IMPLICIT_QUEUE } from '../queues.js';
 import { Scheduler } from '../schedules.js';
-import { MAX_TIMER_MS, within } from '../time.js';
+import { MAX_TIMER_MS, pause, within } from '../time.js';
 import { INTERRUPT_MS } from './attempt.js';
 import { Drain } from './drain.js';
 import { localRunner } from './execution.js';
@@ -18,6 +18,8 @@ import { Supervisor } from './supervisor.js';
 
 /** The jobs in the response to an aborted pop stay leased, so a pop that is not waiting gets time to end. A guess. */
 const POP_LINGER_MS = 500;
+/** How often a worker asks whether an old broker has been upgraded. A guess. */
+const UPGRADE_CHECK_MS = 30_000;
 
 export interface WorkOptions extends HealthOptions {
   /** How many jobs of each queue run at a time. The default is 10, or the number of `processes`. */
@@ -100,12 +102,7 @@ export class Worker {
     await runner.start();
     signal.throwIfAborted();
 
-    const hasWorkflows = await producer.supports('workflows', { signal });
-    for (const pool of this.#pools) {
-      pool.hasWorkflows = hasWorkflows;
-      if (hasWorkflows || !pool.subscription.hasWorkflows) continue;
-      throw new QueenError(`queue ${pool.subscription.queue} has a workflow, and the broker is too old for workflows`);
-    }
+    await this.#checkBroker();
 
     // A crash in a child process takes no other job along.
     const isolation = runner.kills ? undefined : new Isolation(this.#shared);
@@ -121,6 +118,25 @@ export class Worker {
     const queues = new Set(this.#pools.map(({ subscription }) => subscription.queue));
     if (await scheduler.start([...queues], signal)) void state.supervise(scheduler.maintain(signal));
     await Promise.all(this.#fetching);
+  }
+
+  async #checkBroker(): Promise<void> {
+    const { state } = this.#shared;
+    const { signal } = state.stopping;
+    const ask = async () => {
+      const hasWorkflows = await this.#app.producer.supports('workflows', { signal });
+      for (const pool of this.#pools) pool.hasWorkflows = hasWorkflows;
+      return hasWorkflows;
+    };
+    if (await ask()) return;
+    const queue = this.#pools.find(({ subscription }) => subscription.hasWorkflows)?.subscription.queue;
+    if (queue !== undefined)
+      throw new QueenError(`queue ${queue} has a workflow, and the broker is too old for workflows`);
+    const awaitUpgrade = async () => {
+      do await pause(UPGRADE_CHECK_MS, signal);
+      while (!signal.aborted && !(await ask().catch(() => false)));
+    };
+    void awaitUpgrade();
   }
 
   async #prepare(pool: Pool): Promise<void> {
