@@ -22,8 +22,8 @@ type State = 'running' | 'held' | 'waiting' | 'resting' | 'postponed' | 'ready';
 /** A step, a wait or a request that the handler has reached. */
 export class Operation {
   state: State = 'running';
-  /** The number of open operations that this one's function has reached. */
-  nested = 0;
+  /** The open operations that this one's function has reached. */
+  nested?: Set<Operation>;
   closed = false;
   /** The attempt has halted inside this operation, so its outcome is not its own and must not be saved. */
   aborted = false;
@@ -82,20 +82,25 @@ export class Scheduler {
   open(name: string, parent?: Operation): Operation {
     const operation = new Operation(name, parent);
     this.#open.add(operation);
-    if (parent) parent.nested++;
+    if (parent) (parent.nested ??= new Set()).add(operation);
     return operation;
   }
 
   close(operation: Operation): void {
     operation.closed = true;
-    if (this.#open.delete(operation) && operation.parent) operation.parent.nested--;
+    this.#open.delete(operation);
+    operation.parent?.nested?.delete(operation);
     this.#polled = false;
     if (this.#open.size > 0 || this.ended || this.halted) this.schedule();
   }
 
-  /** Drops the waits that a step's function has left behind. A replay would not reach them. */
-  dropWaitsIn(step: Operation): void {
-    for (const each of this.#open) if (each.wait && each.state !== 'ready' && each.isWithin(step)) this.close(each);
+  /** Drops the waits that a step's function has left behind, which a replay would not reach. They never settle. */
+  leave(step: Operation): void {
+    if (!step.nested?.size) return;
+    step.nested.clear();
+    for (const each of this.#open) {
+      if ((each.state === 'waiting' || each.state === 'resting') && each.isWithin(step)) this.#open.delete(each);
+    }
   }
 
   /** Returns in the turn in which the operation may go on. A wait returns its entry. */
@@ -162,7 +167,7 @@ export class Scheduler {
 
     const open = [...this.#open];
     // A step whose function has reached another operation is as busy as that one.
-    const busy = open.some(({ state, nested }) => state === 'running' && nested === 0);
+    const busy = open.some(({ state, nested }) => state === 'running' && !nested?.size);
     const paused = open.filter(({ state }) => state !== 'running' && state !== 'ready');
     if (interruption && paused.length > 0) this.halted ??= { error: this.#job.signal.reason };
     if (this.halted && !this.#isWorkflow && paused.length > 0) return paused.forEach((each) => this.#reject(each));
@@ -202,7 +207,7 @@ export class Scheduler {
     const response = await this.send('write', members({ op: 'await', waits, suspend: false }));
     this.schedule();
     if (!response) return;
-    const byName = new Map(operations.filter(({ closed }) => !closed).map((each) => [each.name, each]));
+    const byName = new Map(operations.filter((each) => this.#open.has(each)).map((each) => [each.name, each]));
     if (response.status === 'rejected') {
       this.#polled = false;
       const error = new StepError(`cannot wait for ${response.name ?? operations[0]!.name}: ${response.error}`);

@@ -328,7 +328,7 @@ export class Steps {
     } finally {
       step.durationMs = Math.round(now() - startedAt);
       this.#failures.leave(step);
-      if (step.nested > 0) this.scheduler.dropWaitsIn(step);
+      this.scheduler.leave(step);
     }
   }
 
