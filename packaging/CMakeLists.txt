@@ -2,14 +2,14 @@
 install(TARGETS queen-bench RUNTIME OPTIONAL) # ./run does not build it
 install(FILES queen.service DESTINATION lib/systemd/system)
 install(FILES queen.yaml DESTINATION share/queen)
-install(DIRECTORY container monitoring patroni proxy DESTINATION share/queen)
+install(DIRECTORY monitoring patroni proxy DESTINATION share/queen)
 foreach(program queenctl queend queen-bench)
   install(FILES completion/queen.bash DESTINATION share/bash-completion/completions RENAME ${program})
 endforeach()
 install(FILES completion/queenctl.zsh DESTINATION share/zsh/vendor-completions RENAME _queenctl)
 install(FILES completion/queenctl.fish DESTINATION share/fish/vendor_completions.d)
 install(DIRECTORY ../docs ../config DESTINATION share/doc/queen-broker)
-install(FILES ../README.md DESTINATION share/doc/queen-broker)
+install(FILES ../README.md ../CHANGELOG.md ../SECURITY.md DESTINATION share/doc/queen-broker)
 install(FILES ../bench/workloads.yaml DESTINATION share/doc/queen-broker/bench) # where the manual links to
 install(DIRECTORY ../examples/plugins/ ../plugins/ranked ../plugins/limits ../plugins/sticky
   DESTINATION share/queen-plugin/examples COMPONENT plugin-sdk

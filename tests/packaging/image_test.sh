@@ -1,11 +1,17 @@
 #!/usr/bin/env bash
-# Builds the Containerfile and runs the image under an unknown uid. The base image comes from
-# Debian's package archive, so the test needs no image registry.
+# image_test.sh ROOT WORK [OPTION...]: builds the Containerfile from source, and runs its images alone
+# and as compose.yaml configures them. The options go to `buildah build`. The base image comes from
+# Debian's package archive, so the test needs neither an image registry nor a Docker engine.
 set -euo pipefail
-source_directory=$1 build_directory=$2
-if ! unshare --net --mount true 2>/dev/null; then
+root=$1 work=$2
+shift 2
+if ! unshare --net --mount --pid --fork true 2>/dev/null; then
     echo "skipped: needs root and permission to create namespaces"
     exit 77
+fi
+if [[ ! -x $work/bin/docker-compose ]]; then
+    command -v micromamba >/dev/null || { echo "skipped: micromamba is missing" && exit 77; }
+    micromamba create -y -q -p "$work" --override-channels -c conda-forge docker-compose
 fi
 scratch=$(mktemp -d)
 trap 'rm -rf --one-file-system "$scratch"' EXIT
@@ -14,10 +20,8 @@ umask 022
 buildah=(buildah --root "$scratch/storage" --runroot "$scratch/run" --storage-driver vfs)
 export BUILDAH_ISOLATION=chroot
 
-cpack --config "$build_directory/CPackConfig.cmake" -B "$scratch/cpack" \
-    -D "CPACK_COMPONENTS_ALL=runtime;conffiles"
-mkdir "$scratch/packages"
-mv "$scratch"/cpack/queen-broker_*.deb "$scratch/packages"
+"$work/bin/docker-compose" --file "$root/compose.yaml" config --format json >"$scratch/compose.json"
+jq -e '[.services[].ports[]?.host_ip] == ["127.0.0.1"]' "$scratch/compose.json"
 
 mmdebstrap --variant=apt --mode=unshare \
     --customize-hook='printf "#!/bin/sh\nexit 101\n" | install /dev/stdin "$1/usr/sbin/policy-rc.d"' \
@@ -26,21 +30,18 @@ base=$("${buildah[@]}" from scratch)
 "${buildah[@]}" add --quiet "$base" "$scratch/base.tar" /
 "${buildah[@]}" commit --quiet --rm "$base" localhost/base
 
-"${buildah[@]}" build --pull-never --build-arg BASE=localhost/base --tag localhost/queen \
-    --file "$source_directory/packaging/container/Containerfile" "$scratch/packages"
-container=$("${buildah[@]}" from --pull-never localhost/queen)
-command=$("${buildah[@]}" inspect "$container" | jq -r '.OCIv1.config | .Entrypoint + .Cmd | @sh')
+# The build on this machine has filled both caches.
+caches=(--volume "$(npm config get cache):/root/.npm" --volume "$(ccache --get-config cache_dir):/root/.cache/ccache")
+for service in broker worker; do
+    IFS=$'\t' read -r context file target < <(
+        jq -r ".services.$service.build | [.context, .dockerfile, .target] | @tsv" "$scratch/compose.json")
+    "${buildah[@]}" build --pull-never --build-arg BASE=localhost/base "${caches[@]}" "$@" \
+        --tag "localhost/$service" --file "$context/$file" --target "$target" "$context"
+    "${buildah[@]}" from --pull-never --add-host postgres:127.0.0.1 --add-host broker:127.0.0.1 \
+        --name "$service" "localhost/$service"
+done
 
-# The image listens on every address, so it gets a network with only a loopback interface.
-unshare --net sh -c 'ip link set lo up && exec "$@"' _ \
-    "${buildah[@]}" run --user 54321:54322 "$container" -- bash -euc "
-        coproc $command
-        trap 'kill \$broker' EXIT
-        broker=\$COPROC_PID
-        grep -m1 'queend ready' <&\${COPROC[0]}
-        echo '{\"hello\":1}' | queenctl push orders
-        queenctl pop orders | grep hello
-        queenctl backup /var/lib/queen/backup
-        trap - EXIT
-        kill \$broker
-        wait \$broker"
+# The broker listens on every address, so it gets a network with only a loopback interface. Every
+# process ends with the namespace.
+unshare --net --pid --kill-child --mount-proc \
+    "$root/tests/packaging/run_images.sh" "$scratch" "${buildah[@]}"
