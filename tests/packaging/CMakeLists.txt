@@ -16,17 +16,22 @@ foreach(name IN ITEMS proxy_settings shards)
     "QUEEND=$<TARGET_FILE:queend>;QUEENCTL=$<TARGET_FILE:queenctl>;PYTHONPATH=${PROJECT_SOURCE_DIR}/tests/sqs")
 endforeach()
 
-# It limits the time of an enqueue, so it runs alone.
+# It limits the time of an enqueue, so it runs alone. Its first run also builds the previous release.
 add_test(NAME packaging.procedures COMMAND /usr/bin/python3 -B -W ignore::ResourceWarning -m unittest -v procedures_test
   WORKING_DIRECTORY "${CMAKE_CURRENT_SOURCE_DIR}")
-set_tests_properties(packaging.procedures PROPERTIES LABELS slow RUN_SERIAL ON TIMEOUT 1500 ENVIRONMENT
+set_tests_properties(packaging.procedures PROPERTIES LABELS slow RUN_SERIAL ON TIMEOUT 2400 ENVIRONMENT
   "QUEEND=$<TARGET_FILE:queend>;QUEENCTL=$<TARGET_FILE:queenctl>;PYTHONPATH=${PROJECT_SOURCE_DIR}/tests/sqs:${PROJECT_SOURCE_DIR}/clients/python/src")
 
 add_test(NAME packaging.lint COMMAND /usr/bin/python3 -m flake8 --max-line-length 100 "${CMAKE_CURRENT_SOURCE_DIR}")
 set_tests_properties(packaging.lint PROPERTIES LABELS unit TIMEOUT 60)
 
 if(NOT QUEEN_SANITIZE)
+  add_test(NAME packaging.release COMMAND /usr/bin/python3 -B -W ignore::ResourceWarning -m unittest -v release_test
+    WORKING_DIRECTORY "${CMAKE_CURRENT_SOURCE_DIR}")
+  set_tests_properties(packaging.release PROPERTIES LABELS slow TIMEOUT 900 ENVIRONMENT
+    "QUEEND=$<TARGET_FILE:queend>;PYTHONPATH=${PROJECT_SOURCE_DIR}/tests/sqs")
+
   add_test(NAME container_image
-    COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/image_test.sh" "${PROJECT_SOURCE_DIR}" "${CMAKE_BINARY_DIR}")
-  set_tests_properties(container_image PROPERTIES LABELS slow TIMEOUT 1800 SKIP_RETURN_CODE 77)
+    COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/image_test.sh" "${PROJECT_SOURCE_DIR}" "${CMAKE_CURRENT_BINARY_DIR}/compose")
+  set_tests_properties(container_image PROPERTIES LABELS slow RUN_SERIAL ON TIMEOUT 3600 SKIP_RETURN_CODE 77)
 endif()

@@ -1,12 +1,14 @@
 """The applications of one tenant, which keep running while a test operates their broker."""
 import contextlib
 import itertools
+import json
 import logging
 import subprocess
 import sys
 import threading
 import time
 from collections import Counter
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import psycopg
@@ -15,7 +17,7 @@ from psycopg.types.json import Jsonb
 
 from deployment import scratch
 from queen_broker import App, QueenError
-from shards import by_host
+from shards import by_header, by_host
 from support import ClientError, eventually
 
 MAX_WAIT = 3  # seconds that an enqueue may take outside an outage
@@ -202,6 +204,59 @@ class Applications:
 
     def _assert_no_problems(self):
         self.test.assertEqual([each for one in self.producers for each in one.problems], [])
+
+
+class Load:
+    """Pushes, pops and acks without a pause or a retry, so that no failed request stays hidden."""
+
+    def __init__(self, test, broker, tenant):
+        self._test, self._broker, self._tenant = test, broker, tenant
+        self._failures = []
+        self._stopped = threading.Event()
+        queues = {"cumulative": {}, "individual": {"ackMode": "individual"},
+                  "unordered": {"ordering": "none"}}
+        self._rounds = dict.fromkeys(queues, 0)
+        for queue, options in queues.items():
+            self._call("POST", "/configure", {"queue": queue, "options": options})
+        pool = test.enterContext(ThreadPoolExecutor(len(queues)))
+        test.addCleanup(self._stopped.set)
+        self._threads = [pool.submit(self._run, queue) for queue in queues]
+        self._advance()
+
+    def _call(self, method, path, body=None):
+        status, text = self._broker.http(
+            method, "/api/v1" + path, body and json.dumps(body), by_header(self._tenant))
+        if status >= 300 and status != 503:
+            self._failures.append(f"{method} {path}: {status} {text}")
+        return json.loads(text) if text and status < 300 else {}
+
+    def _run(self, queue):
+        for number in itertools.takewhile(lambda _: not self._stopped.is_set(), itertools.count()):
+            # After a failed ack, a partition stays leased. The next round uses another one.
+            item = {"queue": queue, "partition": str(number % 100), "payload": number}
+            self._call("POST", "/push", {"items": [item]})
+            for message in self._call("GET", f"/pop/queue/{queue}").get("messages", []):
+                ack = {key: message[key] for key in ("transactionId", "partitionId", "leaseId")}
+                if self._call("POST", "/ack", {**ack, "status": "completed"}):
+                    self._rounds[queue] += 1
+
+    def _advance(self):
+        goals = {queue: rounds + 20 for queue, rounds in self._rounds.items()}
+
+        def reached():
+            self._test.assertEqual(self._failures, [])
+            self._test.assertEqual([each.result() for each in self._threads if each.done()], [])
+            return all(self._rounds[queue] >= goal for queue, goal in goals.items())
+
+        eventually(reached)
+
+    def verify(self):
+        """Checks that every queue still works, and that no request has failed except with 503."""
+        self._advance()
+        self._stopped.set()
+        for thread in self._threads:
+            thread.result()
+        self._test.assertEqual(self._failures, [])
 
 
 class OpenTransaction:

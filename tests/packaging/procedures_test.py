@@ -1,20 +1,20 @@
 """Follows the procedures in docs/operations beside running applications.
 
 Nothing that was confirmed may be lost, and no enqueue may fail or wait 3 s outside an outage that
-the manual announces. QUEEND_PREVIOUS may name a broker of the previous release.
+the manual announces. A broker of the previous release is built, unless QUEEND_PREVIOUS names one.
 """
 import json
 import os
 import re
 import subprocess
 import tarfile
-import unittest
 from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
 
 import psycopg
 
-from applications import MAX_WAIT, PACE, Applications
+import previous
+from applications import MAX_WAIT, PACE, Applications, Load
 from deployment import ROOT, Proxy, scratch
 from shards import ACME, DEFAULT, GLOBEX, OPERATOR, ShardTest, by_header, configuration
 from support import eventually
@@ -160,11 +160,13 @@ class Upgrade(ProcedureTest):
         self.acme.start_clients()
         self.acme.verify()
 
-    @unittest.skipUnless(os.environ.get("QUEEND_PREVIOUS"), "QUEEND_PREVIOUS is not set")
     def test_beside_a_broker_of_the_previous_release(self):
-        with mock.patch.dict(os.environ, QUEEND=os.environ["QUEEND_PREVIOUS"]):
+        with mock.patch.dict(os.environ, QUEEND=previous.broker()):
             self.start(self.a)
-        self.replace_broker(self.upgrade())
+        load = Load(self, self.broker, ACME)
+        new = self.upgrade()
+        load.verify()
+        self.replace_broker(new)
         self.acme.verify()
 
 

@@ -1,0 +1,30 @@
+"""The previous release, from the repository's history."""
+import os
+import subprocess
+import unittest
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+COMMIT = "e983ab5a0a5f7ba38e9cab6f105807bc30711f70"  # 0.1.0
+
+
+def export(folder, *paths):
+    """Writes the release's source to `folder`. Skips the test in a checkout without that commit."""
+    archive = subprocess.run(["git", "-C", ROOT, "archive", COMMIT, *paths], capture_output=True)
+    if archive.returncode != 0:
+        raise unittest.SkipTest(f"the previous release is missing: {archive.stderr.decode()}")
+    folder.mkdir(parents=True, exist_ok=True)
+    subprocess.run(["tar", "-x", "-C", folder], input=archive.stdout, check=True)
+
+
+def broker():
+    """Returns QUEEND_PREVIOUS, or else builds the release's broker beside that of QUEEND."""
+    if path := os.environ.get("QUEEND_PREVIOUS"):
+        return path
+    source = Path(os.environ["QUEEND"]).parents[1] / "previous" / COMMIT
+    export(source)  # the files keep the commit's time, so a second build has nothing to do
+    for command in (["--preset", "release", "-DQUEEN_BUILD_TESTS=OFF"],
+                    ["--build", "--preset", "release", "--parallel", str(os.cpu_count()),
+                     "--target", "queend", "shipped_plugins"]):
+        subprocess.run(["cmake", *command], cwd=source, check=True)
+    return str(source / "build/release/bin/queend")
