@@ -62,6 +62,8 @@ export class Scheduler {
   readonly #ready: Operation[] = [];
   #writes = 0;
   #scheduled = false;
+  /** Whether an operation is held. A later one must not start before it. */
+  #holds = false;
   /** Whether the handler has not moved since the last check of the waits. */
   #polled = false;
   #timer?: NodeJS.Timeout;
@@ -76,7 +78,8 @@ export class Scheduler {
 
   /** Whether an operation can start without waiting for a turn. */
   get isClear(): boolean {
-    return !(this.halted || this.ended || this.#job.interruption || this.#ready.length || this.#failures.hasUnsaved);
+    const isQueued = this.#ready.length > 0 || this.#holds || this.#failures.hasUnsaved;
+    return !(isQueued || this.halted || this.ended || this.#job.interruption);
   }
 
   open(name: string, parent?: Operation): Operation {
@@ -105,6 +108,7 @@ export class Scheduler {
 
   /** Returns in the turn in which the operation may go on. A wait returns its entry. */
   pause(operation: Operation, state: State, delayMs = 0): Promise<Entry | undefined> {
+    if (state === 'held') this.#holds = true;
     this.schedule();
     return new Promise((resolve, reject) => {
       Object.assign(operation, { state, resolve, reject, dueAt: now() + delayMs });
@@ -193,6 +197,7 @@ export class Scheduler {
     if ((idle || starting.length > 0) && this.#failures.hasUnsaved) {
       return void this.#failures.save().then(() => this.schedule());
     }
+    this.#holds = false;
     if (starting.length > 0) return starting.forEach((each) => this.#resume(each));
     const polled = oldBroker ? [] : waits;
     if (polled.some(({ dueAt }) => dueAt <= time || (idle && !this.#polled))) return void this.#poll(waits);

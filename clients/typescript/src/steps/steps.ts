@@ -103,7 +103,7 @@ export class Steps {
     const entry = await this.#perform(name, 'step', async (operation, pending) => {
       const { retries = 0, backoffMs = DEFAULT_BACKOFF_MS } = options ? checked(() => toPolicy(options)) : {};
       for (let attempts = pending?.attempts ?? 0, restMs = pending?.remainingMs; ;) {
-        if (restMs) await this.scheduler.pause(operation, 'resting', restMs);
+        if (restMs !== undefined) await this.scheduler.pause(operation, 'resting', restMs);
         await this.#admit(operation);
         let value: unknown;
         try {
