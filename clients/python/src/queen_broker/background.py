@@ -5,8 +5,11 @@ The threads are daemons, so that they never keep a process from exiting.
 import asyncio
 import sys
 import threading
+from collections import deque
 from collections.abc import Callable, Coroutine
 from concurrent.futures import Future, ThreadPoolExecutor
+from contextlib import suppress
+from contextvars import copy_context
 from functools import partial
 from queue import SimpleQueue
 from typing import Any, TypeVar
@@ -14,6 +17,8 @@ from typing import Any, TypeVar
 from .errors import StepError
 
 T = TypeVar("T")
+
+_POLL_INTERVAL = 0.004  # seconds; a guess
 
 running_loop: Callable[[], asyncio.AbstractEventLoop | None] = asyncio._get_running_loop
 
@@ -39,6 +44,43 @@ def blocking(operation: Coroutine[Any, Any, T]) -> T:
         operation.close()
         raise StepError("in an event loop, use the method whose name ends in _async")
     return complete(operation)
+
+
+class Mailbox:
+    """Passes calls to a loop. Waking it costs a thread switch, so the calls share a wake-up, and
+    while calls that are not urgent keep coming, the loop polls for them instead."""
+
+    def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
+        self._loop = loop
+        self._context = copy_context()
+        self._calls: deque[tuple[Any, ...]] = deque()
+        self._waking = self._polling = self._should_poll = False
+
+    def post(self, *function_and_arguments: Any, urgent: bool = True) -> None:
+        self._calls.append(function_and_arguments)
+        if not urgent:
+            self._should_poll = True
+        if not self._waking and (urgent or not self._polling):
+            self._waking = True
+            with suppress(RuntimeError):  # the worker has ended, and the loop is closed
+                self._loop.call_soon_threadsafe(self._wake, context=self._context)
+
+    # Each of these clears its flag first, so that a call added from then on is not missed.
+    def _wake(self) -> None:
+        self._waking = False
+        self._run()
+
+    def _poll(self) -> None:
+        self._polling = False
+        self._run()
+
+    def _run(self) -> None:
+        if self._should_poll and not self._polling:
+            self._polling, self._should_poll = True, False
+            self._loop.call_later(_POLL_INTERVAL, self._poll)
+        for _ in range(len(self._calls)):
+            function, *arguments = self._calls.popleft()
+            function(*arguments)
 
 
 class Threads:

@@ -12,6 +12,7 @@ from .durations import MAX_WAIT, Backoff, Duration, check_retries
 from .errors import StepError
 from .message import Call
 from .queues import QueueSettings
+from .replay import Attempt
 from .steps import Steps
 
 T = TypeVar("T")
@@ -59,7 +60,7 @@ class Job:
     _settings: QueueSettings = field(default=QueueSettings(), repr=False)
     interruption: Interruption | None = field(default=None, init=False)
     """Why the handler should stop."""
-    _steps: Steps | None = field(default=None, init=False, repr=False)
+    _attempt: Attempt | None = field(default=None, init=False, repr=False)
 
     @property
     def interrupted(self) -> threading.Event:
@@ -67,6 +68,11 @@ class Job:
         # Few jobs need an event, and it is expensive. With `setdefault`, all threads get the same.
         event: threading.Event | None = vars(self).get("_interrupted")
         return event or vars(self).setdefault("_interrupted", threading.Event())
+
+    @property
+    def _steps(self) -> Steps | None:
+        """None until the job uses steps."""
+        return vars(self).get("_used_steps")
 
     @property
     def waits_for(self) -> str | None:
@@ -170,9 +176,9 @@ class Job:
         await self._tracked().wait(name, [name], time, True)
 
     def _tracked(self) -> Steps:
-        if self._steps is None:
+        if self._attempt is None:
             raise StepError("only a tracked job can have steps; declare its task with app.workflow")
-        return self._steps
+        return self._steps or vars(self).setdefault("_used_steps", Steps(self, self._attempt))
 
     def _count(self, handler: "Handler", failures: int, deliveries: int) -> None:
         """Applies the retry limits to what the job has used of them."""

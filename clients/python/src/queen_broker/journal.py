@@ -1,4 +1,5 @@
 """What the broker has stored of a job's steps, and the requests that add to it."""
+import asyncio
 import json
 import math
 from collections.abc import Callable
@@ -6,7 +7,7 @@ from concurrent.futures import Future
 from typing import Any
 
 from .arguments import to_json
-from .background import result_of, running_loop
+from .background import Mailbox, running_loop
 from .durations import MAX_WAIT
 from .errors import QueenError, StepError, Unwind
 
@@ -21,8 +22,7 @@ FAILURES = ("failure", "abandoned")
 class Journal:
     """An entry is a finished step as the broker lists it."""
 
-    def __init__(self, job: Any, link: Link, renew: Callable[[], None] | None) -> None:
-        """`renew` is called when a workflow's save has renewed its retries."""
+    def __init__(self, job: Any, link: Link, handler: Any) -> None:
         self.is_current: bool = job._settings.has_workflows
         """Whether the broker has the feature `workflows`."""
         self.unreached: dict[str, Any] = {}
@@ -38,7 +38,8 @@ class Journal:
         self.on_response: Callable[[], None] = lambda: None
         self._job = job
         self._link = link
-        self._renew = renew
+        self._handler = handler
+        self._mailboxes: dict[object, Mailbox] = {}
         self._seen = self._highest = 0
 
     @property
@@ -76,7 +77,7 @@ class Journal:
     def send_save(self, fields: dict[str, Any], value: str) -> Future[Any]:
         if not self.is_current:
             fields = {"name": fields["name"]}
-        elif self._renew and fields["kind"] != "attempt":  # those would renew without end
+        elif self._handler.is_workflow and fields["kind"] != "attempt":  # or retries never end
             fields["renew"] = True
         return self.send("write", f'{{"op":"save","value":{value},{to_json(fields)[1:]}')
 
@@ -84,8 +85,8 @@ class Journal:
         """Returns the entry, with the value as every attempt gets it."""
         response = await self.response(request)
         self._highest = max(self._highest, response.get("seq") or 0)
-        if self._renew:  # `exists` follows a resend
-            self._renew()
+        if self._handler.is_workflow:  # the save has renewed its retries
+            self._job._count(self._handler, 0, 1)
         return response if response["status"] == "exists" else {
             "kind": kind, "seq": response.get("seq"), "value": json.loads(value)}
 
@@ -136,9 +137,17 @@ class Journal:
 
     async def response(self, request: Future[Any]) -> Any:
         try:
-            response = await result_of(request, bool(running_loop()))
-        finally:
-            request.add_done_callback(self._answered)  # at once, unless the caller is cancelled
+            if not request.done() and (loop := running_loop()):  # cheaper than asyncio.wrap_future
+                if loop not in self._mailboxes:
+                    self._mailboxes[loop] = Mailbox(loop)
+                post, waiter = self._mailboxes[loop].post, loop.create_future()
+                request.add_done_callback(lambda _: post(_wake, waiter))
+                await waiter
+            response = request.result()
+        except BaseException:  # the caller is cancelled, but the request goes on
+            request.add_done_callback(self._answered)
+            raise
+        self._answered(request)
         status = response.get("status")
         if status in ("lost", "unavailable", "cancelled"):
             self._job._interrupt("cancelled" if status == "cancelled" else "lease_lost")
@@ -150,6 +159,11 @@ class Journal:
     def _answered(self, request: Future[Any]) -> None:
         self.requests.discard(request)
         self.on_response()
+
+
+def _wake(waiter: asyncio.Future[None]) -> None:
+    if not waiter.done():
+        waiter.set_result(None)
 
 
 def new_response() -> Future[Any]:

@@ -10,7 +10,7 @@ import asyncio
 import itertools
 import math
 import time
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from concurrent.futures import Future, InvalidStateError
 from contextlib import suppress
 from contextvars import ContextVar
@@ -21,7 +21,7 @@ from typing import Any, Literal
 
 from .background import result_of, running_loop
 from .errors import StepError, Unwind
-from .journal import Journal, new_response
+from .journal import Journal, Link, new_response
 
 State = Literal["running", "starting", "finished", "waiting", "pausing", "postponing", "stopped"]
 
@@ -30,7 +30,29 @@ _MAX_PAUSE = 1  # seconds of back-off for which a job keeps its worker
 _POLL_INTERVAL = 0.5  # seconds, for the waits beside a running step
 _MAX_TURNS = 50  # of the event loop, for the handler to react to a completion
 
-REPLAY: ContextVar["Replay | None"] = ContextVar("queen_broker.replay", default=None)
+
+@dataclass(eq=False, slots=True)
+class Attempt:
+    """What the steps need of a handler's call. It is small, because most jobs have no steps."""
+
+    link: Link
+    handler: Any
+    began_at: float = 0
+    task: asyncio.Task[Any] | None = None
+    """Of an async handler."""
+    has_ended: bool = False
+    hooks_task: object = False
+    """The task, or None, in which middleware may use steps after the handler has ended."""
+
+    async def watch(self, handler: Awaitable[Any]) -> Any:
+        self.task = asyncio.current_task()
+        try:
+            return await handler
+        finally:
+            self.has_ended = True
+
+
+ATTEMPT: ContextVar[Attempt | None] = ContextVar("queen_broker.attempt", default=None)
 
 
 @dataclass(eq=False, slots=True)
@@ -78,12 +100,8 @@ class _Line:
 
 
 class Replay:
-    def __init__(self, journal: Journal, is_workflow: bool) -> None:
+    def __init__(self, journal: Journal, attempt: Attempt) -> None:
         self.operations: set[Operation] = set()
-        self.handler_task: asyncio.Task[Any] | None = None
-        self.handler_ended = False
-        self.hooks_task: object = False
-        """The task, or None, in which middleware may use steps after the handler has ended."""
         self.suspension: tuple[str, dict[str, Any]] | None = None
         """The first name for which the job waits, and the write that becomes its ack."""
         self.halt: BaseException | None = None
@@ -92,7 +110,7 @@ class Replay:
         self.reacting = False
         """Whether the handler is reacting to a completion, and not to a timer."""
         self._journal = journal
-        self._is_workflow = is_workflow
+        self._attempt = attempt
         self._lines: dict[asyncio.AbstractEventLoop, _Line] = {}
         self._counter = itertools.count()
         self._change: Future[None] | None = None
@@ -101,8 +119,8 @@ class Replay:
     def stopped(self, operation: Operation) -> bool:
         """A running step needs the steps in its function, even after the handler has ended."""
         return bool(self.halt or self.suspension or self._journal.interruption()
-                    or (self.handler_ended and not operation.parent
-                        and operation.task is not self.hooks_task))
+                    or (self._attempt.has_ended and not operation.parent
+                        and operation.task is not self._attempt.hooks_task))
 
     async def start(self, operation: Operation) -> None:
         """Returns when the operation may do something new."""
@@ -114,7 +132,7 @@ class Replay:
         """Returns when the handler may see the operation's entry."""
         task = operation.task
         if self._is_alone(operation) and operation.entry["kind"] != "abandoned" and (
-                not task or (task is self.handler_task and not self._journal.unreached)
+                not task or (task is self._attempt.task and not self._journal.unreached)
                 or not self._is_active(task.get_loop())):
             self._hand_over(operation)
         else:
@@ -184,10 +202,10 @@ class Replay:
                 self.reacting = False
                 if not line.parked and not line.finished:
                     return
-                change = asyncio.Event()
-                line.wake = lambda: (change.set() if running_loop() is loop
-                                     else loop.call_soon_threadsafe(change.set))
                 if pause := await self._decide(line):
+                    change = asyncio.Event()
+                    line.wake = lambda: (change.set() if running_loop() is loop
+                                         else loop.call_soon_threadsafe(change.set))
                     timer = loop.call_later(min(pause, _POLL_INTERVAL), change.set)
                     await change.wait()
                     timer.cancel()
@@ -202,7 +220,10 @@ class Replay:
     def _is_active(self, loop: asyncio.AbstractEventLoop) -> bool:
         """Whether a callback of this job is ready. Only the standard event loop can tell."""
         ready = getattr(loop, "_ready", None)
-        return ready is None or any(each._context.get(REPLAY) is self for each in ready.copy())
+        for each in reversed(ready.copy()) if ready else ():
+            if each._context.get(ATTEMPT) is self._attempt:
+                return True
+        return ready is None
 
     async def _decide(self, line: _Line) -> float:
         """Makes one decision. Returns the seconds for which there is no other to make."""
@@ -249,10 +270,10 @@ class Replay:
             await self._poll(line, waits)
         elif stays and not journal.interruption():
             return min([pause or math.inf, *(each.due - now for each in polled)])
-        elif live and journal.unsaved and not self.handler_ended:
+        elif live and journal.unsaved and not self._attempt.has_ended:
             await journal.save_failures(live[0].names)
         else:
-            self._unwind(line, [] if self.handler_ended else live, pause)
+            self._unwind(line, [] if self._attempt.has_ended else live, pause)
         return 0
 
     async def _poll(self, line: _Line, waits: list[Operation]) -> None:
@@ -273,12 +294,13 @@ class Replay:
             self.suspension = live[0].name, self._journal.to_suspension(waits, pause)
         # An exception would end only the branches that wait for a step, and `asyncio.wait` would
         # report these as done.
-        cancels = self._is_workflow and line.task and self.handler_task
+        cancels = self._attempt.handler.is_workflow and line.task and self._attempt.task
         for operation in line.parked:
             if cancels and operation.resume:
                 operation.resume.cancel()
             _resume(operation, "stopped")
-        if cancels and not (self.handler_ended or self.has_unwound or self._journal.interruption()):
+        is_over = self._attempt.has_ended or self.has_unwound or self._journal.interruption()
+        if cancels and not is_over:
             cancels.cancel()
         line.parked, self.has_unwound = [], True
 

@@ -32,9 +32,9 @@ from .errors import (
     describe,
 )
 from .failures import rebuild, to_failure
-from .journal import MAX_NAMES, Journal, Link
+from .journal import MAX_NAMES, Journal
 from .message import check_name
-from .replay import REPLAY, Operation, Replay
+from .replay import Attempt, Operation, Replay
 
 log = logging.getLogger(__name__)
 
@@ -46,15 +46,14 @@ _ENCLOSING: ContextVar[Operation | None] = ContextVar("queen_broker.step", defau
 
 
 class Steps:
-    def __init__(self, job: Any, link: Link, renew: Callable[[], None] | None) -> None:
-        """Only a workflow has `renew`."""
-        self.journal = Journal(job, link, renew)
-        self.replay = Replay(self.journal, bool(renew))
+    def __init__(self, job: Any, attempt: Attempt) -> None:
+        self.journal = Journal(job, attempt.link, attempt.handler)
+        self.replay = Replay(self.journal, attempt)
         self.is_final = False
         """Whether a retry would fail in the same way, because its cause is saved."""
         self._job = job
-        self._is_workflow = bool(renew)
-        self._began_at = monotonic()
+        self._is_workflow = attempt.handler.is_workflow
+        self._began_at = attempt.began_at
         self._reached: dict[str, Operation] = {}
         self._failed: list[Operation] = []
         """Those whose error the handler has received."""
@@ -63,26 +62,10 @@ class Steps:
         self._too_late: set[object] = set()
         """The tasks whose cancellation came after their step had run."""
 
-    async def begin(self) -> None:
-        """Reads the steps first, because a timer of the handler could expire during the request."""
-        REPLAY.set(self.replay)
-        _ENCLOSING.set(None)
-        if self._job.has_steps:
-            await self.journal.load()
-        if self._is_workflow and not self.journal.is_current:
-            raise QueenError("the broker is too old for workflows")
-
-    async def watch(self, handler: Awaitable[Any]) -> Any:
-        self.replay.handler_task = asyncio.current_task()
-        try:
-            return await handler
-        finally:
-            self.replay.handler_ended = True
-
     async def end(self, error: BaseException | None) -> BaseException | None:
         """Follows the handler. Returns the error with which the attempt ends."""
         replay, journal = self.replay, self.journal
-        replay.handler_ended, journal.unsaved = True, []
+        journal.unsaved = []
         halt = replay.halt if error or self._is_workflow or replay.has_unwound else None
         replay.changed()
         try:
@@ -91,7 +74,6 @@ class Steps:
         finally:
             if self._job.interruption:
                 await replay.abort()
-            replay.hooks_task = asyncio.current_task() if running_loop() else None
         if self._is_workflow and isinstance(replay.halt, StepError):  # of a step that was running
             halt = replay.halt
         if replay.suspension and not halt:
@@ -198,6 +180,8 @@ class Steps:
 
     def _reach(self, name: str, sort: str) -> Operation:
         journal = self.journal
+        if self._is_workflow and not journal.is_current:
+            raise QueenError("the broker is too old for workflows")
         if self._job.interruption:
             self.replay.has_unwound = True
             raise Unwind(f"{self._job} must stop: {self._job.interruption}")

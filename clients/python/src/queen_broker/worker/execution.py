@@ -5,11 +5,11 @@ from collections.abc import Awaitable, Callable
 from time import monotonic
 from typing import Any, Protocol
 
-from ..background import complete
+from ..background import complete, running_loop
 from ..job import CURRENT_JOB, Handler, Interruption, Job
 from ..journal import Link
 from ..middleware import RunHooks, around
-from ..steps import Steps
+from ..replay import ATTEMPT, Attempt
 from .outcome import COMPLETED, RELEASED, Outcome, completed_with, raised
 
 CLEANUP_TIME = 3
@@ -23,7 +23,7 @@ class Execution:
 
     def __init__(self, job: Job, handler: Handler, link: Link) -> None:
         if job.job_id:
-            job._steps = Steps(job, link, self.renew if handler.is_workflow else None)
+            job._attempt = Attempt(link, handler)
         self.job = job
         self.handler = handler
         self.started_at: float | None = None
@@ -40,28 +40,27 @@ class Execution:
         return complete(self.run_async(hooks, wait))
 
     async def run_async(self, hooks: RunHooks, wait: Wait | None = None) -> Outcome:
-        job, steps, result = self.job, self.job._steps, None
+        job, attempt, result = self.job, self.job._attempt, None
         CURRENT_JOB.set(job)
         self.started_at = monotonic()
         if job.interruption:
             return RELEASED
         with hooks.scope(job):
             try:
-                if steps:
-                    await steps.begin()
+                if attempt:
+                    ATTEMPT.set(attempt)
+                    attempt.began_at = self.started_at
+                    if job.has_steps:  # later, a timer of the handler could expire meanwhile
+                        await job._tracked().journal.load()
                 async with around(hooks.hooks, job, is_async=not wait):
-                    result = await (self._call(wait) if steps is None
-                                    else self._call_with_steps(steps, wait))
+                    result = await (self._call_tracked(attempt, wait) if attempt
+                                    else self._call(wait))
             except BaseException as error:
                 self.error = error
                 # A handler that stops because it is interrupted has not failed.
-                is_final = steps is not None and steps.is_final
+                is_final = job._steps is not None and job._steps.is_final
                 return RELEASED if job.interruption else raised(job, error, is_final)
             return self._completed(result)
-
-    def renew(self) -> None:
-        """Follows the broker, when a workflow has saved a step."""
-        self.job._count(self.handler, 0, 1)
 
     async def _call(self, wait: Wait | None, watch: Callable[[Any], Any] = lambda it: it) -> Any:
         returned = self.handler.run(self.job)
@@ -69,14 +68,19 @@ class Execution:
             return wait(self, watch(returned)) if wait else await watch(returned)
         return returned
 
-    async def _call_with_steps(self, steps: Steps, wait: Wait | None) -> Any:
+    async def _call_tracked(self, attempt: Attempt, wait: Wait | None) -> Any:
         """A suspension is not a failure, even for the hooks."""
         result = error = None
         try:
-            result = await self._call(wait, steps.watch)
+            result = await self._call(wait, attempt.watch)
         except BaseException as raised:
             error = raised
-        if error := await steps.end(error):
+        attempt.has_ended = True
+        try:
+            error = await self.job._steps.end(error) if self.job._steps else error
+        finally:
+            attempt.hooks_task = asyncio.current_task() if running_loop() else None
+        if error:
             raise error
         return result
 

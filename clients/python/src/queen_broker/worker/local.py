@@ -2,59 +2,19 @@
 import asyncio
 import inspect
 import sys
-from collections import deque
 from collections.abc import AsyncIterator, Awaitable, Callable
 from concurrent.futures import Future
-from contextlib import AsyncExitStack, asynccontextmanager, closing, suppress
+from contextlib import AsyncExitStack, asynccontextmanager, closing
 from contextvars import copy_context
 from functools import partial
 from typing import Any
 
-from ..background import Threads
+from ..background import Mailbox, Threads
 from ..job import Interruption
 from ..middleware import run_hooks
 from ..registry import Registry
 from .execution import Execution, OnReturn
 from .outcome import Outcome
-
-_POLL_INTERVAL = 0.004  # seconds; a guess
-
-
-class _Mailbox:
-    """Passes calls to a loop. Waking it costs a thread switch, so the calls share a wake-up, and
-    while calls that are not urgent keep coming, the loop polls for them instead."""
-
-    def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
-        self._loop = loop
-        self._context = copy_context()
-        self._calls: deque[tuple[Any, ...]] = deque()
-        self._waking = self._polling = self._should_poll = False
-
-    def post(self, *function_and_arguments: Any, urgent: bool = True) -> None:
-        self._calls.append(function_and_arguments)
-        if not urgent:
-            self._should_poll = True
-        if not self._waking and (urgent or not self._polling):
-            self._waking = True
-            with suppress(RuntimeError):  # the worker has ended, and the loop is closed
-                self._loop.call_soon_threadsafe(self._wake, context=self._context)
-
-    # Each of these clears its flag first, so that a call added from then on is not missed.
-    def _wake(self) -> None:
-        self._waking = False
-        self._run()
-
-    def _poll(self) -> None:
-        self._polling = False
-        self._run()
-
-    def _run(self) -> None:
-        if self._should_poll and not self._polling:
-            self._polling, self._should_poll = True, False
-            self._loop.call_later(_POLL_INTERVAL, self._poll)
-        for _ in range(len(self._calls)):
-            function, *arguments = self._calls.popleft()
-            function(*arguments)
 
 
 class LocalRunner:
@@ -66,8 +26,8 @@ class LocalRunner:
         self._hooks = run_hooks(registry.around_run)
         self._context, self._task_context = copy_context(), copy_context()
         self._loop = asyncio.get_running_loop()
-        self._to_handlers = _Mailbox(self._loop)
-        self._to_control = _Mailbox(control_loop)
+        self._to_handlers = Mailbox(self._loop)
+        self._to_control = Mailbox(control_loop)
         self._threads = Threads("queen-handler")
 
     def start(self, execution: Execution, on_return: OnReturn) -> None:

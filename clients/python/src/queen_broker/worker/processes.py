@@ -86,7 +86,7 @@ class _Child:
 
     def _respond(self, execution: Execution, number: int, response: Future[Any]) -> None:
         if execution.handler.is_workflow and response.result().get("seq"):
-            execution.renew()
+            execution.job._count(execution.handler, 0, 1)  # the save has renewed its retries
         if not self._killed:
             self.channel.send(("response", number, response.result()))
 

@@ -8,6 +8,7 @@ from contextlib import suppress
 from time import monotonic
 from typing import Any
 
+from ..background import Mailbox
 from ..errors import BrokerError, UnavailableError, is_invalid
 from ..job import Job
 from ..journal import new_response
@@ -24,6 +25,7 @@ _Write = tuple[Delivery, str, Future[Any]]
 class StepRequests:
     def __init__(self, state: WorkerState) -> None:
         self._state = state
+        self._mailbox = Mailbox(state.loop)
         self._unsent: deque[_Write] = deque()
         self._sending = False
         self._open: set[Future[Any]] = set()
@@ -38,7 +40,7 @@ class StepRequests:
         if self._closed:
             self.close()
         else:
-            self._state.loop.call_soon_threadsafe(self._start, job, kind, text, response)
+            self._mailbox.post(self._start, job, kind, text, response)
         return response
 
     def close(self) -> None:

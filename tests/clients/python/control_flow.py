@@ -1,0 +1,436 @@
+"""Workflows with Python's own control flow, in the test mode and with a broker."""
+import asyncio
+import threading
+import unittest
+import urllib.error
+from collections import Counter
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
+from datetime import datetime, timedelta, timezone
+
+from queen_broker import (
+    App, BrokerError, JobFailedError, PermanentError, Postpone, StepError, StepTimeoutError,
+    current_job)
+from queen_broker.testing import capture
+from support.scenario import Scenario
+
+PAUSE = 0.02
+NEVER = 3600
+
+
+class Declined(Exception):
+    def __init__(self, card, code):
+        super().__init__(f"card {card} is declined")
+        self.code, self.details = code, {"card": card}
+
+
+class Cases:
+    """A subclass has `client`, `queue` and `finish`, which runs the jobs and returns a result."""
+
+    def setUp(self):
+        super().setUp()
+        self.effects = []
+
+    def declare(self, function, is_workflow=True, **options):
+        options = {"queue": self.queue, "backoff": (0, 0), "retries": 2, **options}
+        return (self.client.workflow(**options) if is_workflow
+                else self.client.task(track=True, **options))(function)
+
+    def result(self, function, **options):
+        return self.finish(self.declare(function, **options).enqueue())
+
+    def effect(self, name, fails=0):
+        """Returns a step's function, which fails in its first calls."""
+        def run():
+            self.effects.append(name)
+            if self.effects.count(name) <= fails:
+                raise Declined(name, 51)
+            return name
+        return run
+
+    def step(self, name, fails=0, **options):
+        return current_job().step(name, self.effect(name, fails), **options)
+
+    async def step_async(self, name, fails=0, takes=0, **options):
+        async def run():
+            if takes:
+                await asyncio.sleep(takes)
+            return self.effect(name, fails)()
+        return await current_job().step_async(name, run, **options)
+
+    def test_a_caught_failure_takes_the_same_branch_in_each_attempt(self):
+        seen = []
+
+        def pay():
+            try:
+                self.step("card", fails=1)
+            except Declined as error:
+                seen.append((type(error), str(error), error.code, hasattr(error, "details")))
+                self.step("wallet")
+            current_job().sleep("pause", PAUSE)
+
+        self.result(pay)
+        self.assertEqual(self.effects, ["card", "wallet"])
+        self.assertEqual(set(seen), {(Declined, "card card is declined", 51, False)})
+
+    def test_errors_of_every_shape_are_rebuilt(self):
+        errors = [FileNotFoundError(2, "No such file", "a"), KeyError("k"), TimeoutError(),
+                  urllib.error.HTTPError("u", 404, "Not Found", {}, None), ValueError({"a": 1}),
+                  ExceptionGroup("two", [Declined(1, 2), OSError()]),
+                  UnicodeDecodeError("utf-8", b"\xff", 0, 1, "bad")]
+
+        def fail(error):
+            raise error
+
+        def flow():
+            class Local(Exception):
+                pass
+
+            caught = []
+            for n, error in enumerate([*errors, Local("here")]):
+                try:
+                    current_job().step(f"{n}", lambda: fail(error))
+                except type(error) as rebuilt:
+                    caught.append(str(rebuilt))
+            current_job().sleep("pause", PAUSE)
+            return caught
+
+        self.assertEqual(self.result(flow), [*map(str, errors), "here"])
+
+    def trip(self):
+        self.step("hotel")
+        try:
+            self.step("flight", fails=1)
+        except Declined:
+            self.step("undo hotel")
+            raise
+
+    def test_a_saved_failure_ends_a_workflow_until_it_is_forgotten(self):
+        handle = self.declare(lambda: self.trip()).enqueue()
+        self.assertRaisesRegex(JobFailedError, "declined", self.finish, handle)
+        self.assertEqual((handle.status().attempts, handle.status().failed_step), (1, "flight"))
+        self.assertRaises(BrokerError, handle.retry, forget=["unknown"])
+        handle.retry(forget=["hotel", "flight", "undo hotel"])
+        self.finish(handle)
+        self.assertEqual(self.effects, ["hotel", "flight", "undo hotel", "hotel", "flight"])
+
+    def test_a_task_forgets_a_saved_failure(self):
+        self.result(lambda: self.trip(), is_workflow=False)
+        self.assertEqual(self.effects, ["hotel", "flight", "undo hotel", "flight"])
+
+    def test_a_task_runs_an_abandoned_step_again_when_the_timeout_ends_its_attempt(self):
+        async def flow():
+            try:
+                takes = NEVER if current_job().attempt == 1 else 0
+                await asyncio.wait_for(self.step_async("card", takes=takes), PAUSE)
+            except asyncio.TimeoutError:
+                await self.step_async("log")
+                raise
+
+        self.result(flow, is_workflow=False)
+        self.assertEqual(self.effects, ["log", "card"])
+
+    def test_an_abandoned_step_does_not_run_again(self):
+        async def card():
+            self.effects.append("card")
+            await asyncio.sleep(NEVER)
+
+        async def pay():
+            try:
+                await asyncio.wait_for(current_job().step_async("card", card), PAUSE)
+            except asyncio.TimeoutError:
+                await self.step_async("wallet")
+            await current_job().sleep_async("pause", PAUSE)
+
+        self.result(pay)
+        self.assertEqual(self.effects, ["card", "wallet"])
+
+    def test_a_timer_cannot_cancel_a_step_that_has_run(self):
+        async def pay():
+            def card():
+                asyncio.get_running_loop().call_soon(step.cancel)
+                return self.effect("card")()
+
+            step = asyncio.create_task(current_job().step_async("card", card))
+            return await step
+
+        self.assertEqual(self.result(pay), "card")
+
+    def test_no_step_follows_one_that_cannot_be_saved(self):
+        def pay():
+            try:
+                current_job().step("card", lambda: self.effects.append("card") or object())
+            except Exception:
+                self.step("wallet")
+
+        handles = [self.declare(pay, each, name=str(each)).enqueue() for each in (True, False)]
+        for handle in handles:
+            self.assertRaisesRegex(JobFailedError, "cannot be stored", self.finish, handle)
+        self.assertEqual(self.effects, ["card"] * 2)
+
+    def test_a_running_step_is_saved_after_its_sibling_has_failed(self):
+        async def branch():
+            await self.step_async("charge", takes=PAUSE)
+            await self.step_async("ship")
+
+        async def flow():
+            await asyncio.gather(branch(), self.step_async("check", fails=1, takes=PAUSE / 10),
+                                 current_job().sleep_async("pause", PAUSE))
+
+        self.result(flow)
+        self.assertEqual(Counter(self.effects), {"check": 2, "charge": 1, "ship": 1})
+
+    def test_a_task_group_that_fails_keeps_its_branch(self):
+        async def flow():
+            try:
+                async with asyncio.TaskGroup() as group:
+                    group.create_task(self.step_async("slow", takes=NEVER))
+                    group.create_task(self.step_async("card", fails=1))
+            except Exception as errors:
+                await self.step_async(f"after {errors.exceptions[0].code}")
+            async with asyncio.TaskGroup() as group:
+                group.create_task(current_job().sleep_async("pause", PAUSE))
+                group.create_task(self.step_async("beside", takes=PAUSE / 2))
+
+        self.result(flow)
+        self.assertEqual(self.effects, ["card", "after 51", "beside"])
+
+    def test_a_race_keeps_its_winner(self):
+        winners = set()
+
+        async def two():
+            await asyncio.gather(asyncio.wait_for(self.step_async("a1"), NEVER))
+            return await self.step_async("a2")
+
+        async def flow():
+            job, won = current_job(), asyncio.Event()
+
+            async def slow():
+                await won.wait()
+                return "b"
+
+            racers = [asyncio.create_task(each) for each in (job.step_async("b", slow), two())]
+            done, _ = await asyncio.wait(racers, return_when=asyncio.FIRST_COMPLETED)
+            winners.add(tuple(each.result() for each in done))
+            won.set()
+            await job.sleep_async("pause", PAUSE)
+
+        self.result(flow)
+        self.assertEqual(winners, {("a2",)})
+
+    def test_the_first_of_several_waits_wakes_the_job(self):
+        async def flow():
+            job = current_job()
+            waits = [asyncio.create_task(each) for each in (
+                job.wait_for_async("ok"), job.wait_for_async("error"), job.sleep_async("z", PAUSE))]
+            done, others = await asyncio.wait(waits, return_when=asyncio.FIRST_COMPLETED)
+            await self.step_async(f"won {waits.index(done.pop())}")
+            for each in others:
+                each.cancel()
+            await job.sleep_until_async("past", datetime(2001, 1, 1, tzinfo=timezone.utc))
+
+        self.result(flow)
+        self.assertEqual(self.effects, ["won 2"])
+
+    def test_a_signal_ends_a_wait_beside_a_running_step(self):
+        async def flow():
+            job = current_job()
+
+            async def work():
+                await self.client.job(job.queue, job.job_id).signal_async("stop", 7)
+                await asyncio.sleep(NEVER)
+
+            racers = [asyncio.create_task(each)
+                      for each in (job.wait_for_async("stop"), job.step_async("work", work))]
+            done, others = await asyncio.wait(racers, return_when=asyncio.FIRST_COMPLETED)
+            others.pop().cancel()
+            await job.sleep_async("pause", PAUSE)
+            return done.pop().result()
+
+        self.assertEqual(self.result(flow), 7)
+
+    def test_signals_have_their_own_names_and_are_taken_once(self):
+        def flow():
+            job = current_job()
+            self.step("charge")
+            signal = job.wait_for_any("decision", ["approved", "rejected"])
+            try:
+                job.wait_for("rejected")
+            except StepError:
+                job.sleep("pause", PAUSE)
+                return signal
+
+        handle = self.declare(flow).enqueue()
+        self.assertEqual([handle.signal("charge", 1), handle.signal("rejected", 2)], [True] * 2)
+        self.assertEqual((self.finish(handle), self.effects), (["rejected", 2], ["charge"]))
+
+    def test_a_duration_counts_only_when_its_sleep_is_first_reached(self):
+        durations = iter([0.5, -1, -1])
+        self.result(lambda: current_job().sleep("until", next(durations)))
+
+    def test_a_retry_restarts_the_timeout_that_has_ended_the_job(self):
+        handle = self.declare(lambda: current_job().wait_for("approved", PAUSE)).enqueue()
+        self.assertRaisesRegex(JobFailedError, StepTimeoutError.__name__, self.finish, handle)
+        self.assertTrue(handle.signal("approved", "late"))
+        handle.retry()
+        self.assertEqual(self.finish(handle), "late")
+
+    def test_a_step_has_its_own_retries_and_renews_those_of_its_workflow(self):
+        def flow():
+            self.step("short", fails=3, retries=3, backoff=(0, 0))
+            self.step("long", fails=1, retries=1, backoff=(1.5, 1.5))
+            for n in range(4):
+                self.step(f"{n}", fails=1)
+            self.step("broken", fails=99, retries=1, backoff=(0, 0))
+
+        self.assertRaisesRegex(JobFailedError, "broken", self.result, flow, retries=1)
+        self.assertEqual(Counter(self.effects),
+                         {"short": 4, "long": 2, **dict.fromkeys("0123", 2), "broken": 4})
+
+    def test_a_retried_step_keeps_the_steps_in_its_function(self):
+        def flow():
+            current_job().step("outer", lambda: [self.step("a"), self.step("b", fails=1)],
+                               retries=1, backoff=(0, 0))
+            current_job().sleep("pause", PAUSE)
+
+        with self.assertLogs("queen_broker", "WARNING") as logs:
+            self.result(flow, retries=0)
+        self.assertEqual((self.effects, len(logs.output)), (["a", "b", "b"], 1))
+
+    def test_no_handler_catches_a_postponed_step(self):
+        def busy():
+            self.effects.append("busy")
+            if self.effects.count("busy") < 3:
+                raise Postpone(0)
+
+        async def flow():
+            try:
+                await asyncio.gather(current_job().step_async("busy", busy),
+                                     self.step_async("beside", takes=PAUSE))
+            except Exception:
+                self.effects.append("caught")
+
+        self.result(flow, retries=0)
+        self.assertEqual(Counter(self.effects), {"busy": 3, "beside": 1})
+
+    def test_steps_in_threads_finish_before_the_job_suspends(self):
+        def flow():
+            job, started = current_job(), threading.Event()
+            pool = ThreadPoolExecutor()
+            future = pool.submit(job.step, "a", lambda: started.set() or self.effect("a")())
+            future.add_done_callback(lambda _: started.set())
+            started.wait()
+            job.sleep("pause", PAUSE)
+            return future.result()
+
+        self.assertEqual((self.result(flow), self.effects), ("a", ["a"]))
+
+    def test_children_are_listed_once_and_can_be_repaired(self):
+        def row():
+            if self.effect("row")() and len(self.effects) == 2:
+                raise PermanentError("a bad row")
+
+        def calls():
+            self.effects.append("list")
+            return [child.call()] * 3
+
+        def flow():
+            self.assertEqual(current_job().children("none", []).total, 0)
+            if current_job().children("rows", calls).failed:
+                raise PermanentError("a child has failed")
+
+        self.client.queue(self.queue, concurrency=1)
+        child, handle = self.declare(row), self.declare(flow).enqueue()
+        self.assertRaisesRegex(JobFailedError, "a child", self.finish, handle)
+        self.assertEqual(handle.status().children, (3, 2, 1, 0, 0, 0))
+        handle.retry(children=True)
+        self.finish(handle)
+        self.assertEqual(Counter(self.effects), {"list": 1, "row": 4})
+
+    def test_a_deploy_that_renames_a_step_is_logged(self):
+        def flow():
+            self.step("bill" if self.effects else "charge")
+            if len(self.effects) == 1:
+                raise Postpone(0)
+
+        with self.assertLogs("queen_broker", "WARNING") as logs:
+            self.result(flow)
+        self.assertIn("saved steps charge", logs.output[0])
+
+    def test_a_replay_that_leaves_the_branch_of_a_failure_runs_nothing(self):
+        def flow():
+            is_old = not self.effects
+            try:
+                self.step("card", fails=1)
+            except Declined:
+                self.step("wallet" if is_old else "invoice")
+            raise Postpone(0)
+
+        self.assertRaisesRegex(JobFailedError, "led to wallet", self.result, flow)
+        self.assertEqual(self.effects, ["card", "wallet"])
+
+    def test_a_value_has_its_declared_type_and_may_be_large(self):
+        @dataclass
+        class Page:
+            text: str
+
+        def flow():
+            pages = current_job().step("a", lambda: [Page("x" * 500_000)], returns=list[Page])
+            return len(pages[0].text)
+
+        self.assertEqual(self.result(flow), 500_000)
+
+    def test_middleware_can_use_steps(self):
+        @self.client.around_run
+        def audit(job):
+            self.step("before")
+            yield
+            if not job.waits_for:
+                self.step("after")
+
+        self.result(lambda: current_job().sleep("pause", PAUSE), is_workflow=False)
+        self.assertEqual(self.effects, ["before", "after"])
+
+
+class TestMode(Cases, unittest.TestCase):
+    queue = "default"
+
+    def setUp(self):
+        super().setUp()
+        self.client = App()
+        self.jobs = self.enterContext(capture(self.client))
+
+    def finish(self, handle):
+        for _ in range(4):
+            self.jobs.run(raise_errors=False)
+            self.jobs.skip(1)
+        return handle.result()
+
+    def test_the_limits_are_those_of_the_broker(self):
+        self.client.queue("ordered", ordering="partition")
+        flows = {
+            "from 0 to": lambda: current_job().sleep("a", -1),
+            "at most 1000 steps": lambda: [self.step(f"{n}") for n in range(1001)],
+            "90 days": lambda: current_job().sleep_until(
+                "a", datetime.now(timezone.utc) + timedelta(days=91)),
+        }
+        for error, flow in flows.items():
+            self.assertRaisesRegex(JobFailedError, error, self.result, flow, name=error)
+        self.assertEqual(len(self.effects), 1000)
+        self.assertRaisesRegex(JobFailedError, "ordering none", self.result,
+                               lambda: current_job().sleep("a", 1), queue="ordered")
+        self.assertRaises(BrokerError, self.client.push, "q", 1, delay=timedelta(days=365))
+
+
+class WithBroker(Cases, Scenario):
+    def setUp(self):
+        super().setUp()
+        self.client = App(self.broker.url)
+        self.addCleanup(self.client.close)
+
+    def finish(self, handle):
+        async def run():
+            async with self.client.running():
+                return await handle.result_async(20)
+
+        return asyncio.run(run())
