@@ -4,8 +4,9 @@ import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { App, PermanentError, Postpone } from 'queen-broker';
 import { emit } from './emit.mjs';
+import * as programs from './programs.mjs';
 
-const settings = JSON.parse(process.argv[2]);
+const { SETTINGS: settings, TASKS } = programs;
 const opened = new Set();
 const handles = new Map();
 
@@ -28,25 +29,38 @@ async function run(step, { id, jobId, attempt, queue, partition, headers, signal
   return step.badResult ? { big: 1n } : step.result;
 }
 
-const log = (text) => emit('log', { text: text.slice(0, 1000) });
+const log = (warning) => (text) => emit('log', { text: text.slice(0, 1000), warning });
 const app = new App(settings.urls, {
+  name: settings.name,
   token: settings.tokens && (() => settings.tokens.shift()),
   tenant: settings.tenant,
   tls: settings.ca && { ca: readFileSync(settings.ca) },
   pushTimeoutMs: settings.pushTimeoutMs ?? 60_000,
   maxBufferBytes: settings.maxBufferBytes,
-  logger: { info: log, warn: log, error: log },
+  logger: { info: log(false), warn: log(true), error: log(true) },
 });
 const tasks = settings.tasks.map((queue) =>
   app.task('step', { queue, track: settings.track, timeoutMs: settings.timeoutMs }, run),
 );
 for (const { queue, group } of settings.consumers ?? []) app.consumer(queue, { group }, (job) => run(job.payload, job));
-for (const { args, ...schedule } of settings.schedules ?? []) tasks[0].schedule(args, schedule);
+const HANDLERS = { program: programs.run, row: programs.row, step: run };
+TASKS.app = app;
+for (const [name, { kind = 'task', handler, ...options }] of Object.entries(settings.declare ?? {})) {
+  if (kind === 'workflow') options.errors = [programs.Declined];
+  TASKS[name] = app[kind](name, options, HANDLERS[handler]);
+}
+if (settings.middleware) {
+  app.aroundRun(programs.aroundRun);
+  app.aroundEnqueue(programs.aroundEnqueue);
+}
+for (const [queue, options] of Object.entries(settings.queues ?? {})) app.queue(queue, options);
+for (const { task, args, ...rest } of settings.schedules ?? []) (TASKS[task] ?? tasks[0]).schedule(args, rest);
+const recorder = settings.capture && (await import('queen-broker/testing')).capture(app);
 
-function send({ queue, payload, args, ...options }, connection) {
+function send({ queue, payload, task, args, ...options }, connection) {
   return queue
     ? app.push(queue, payload, { ...options, connection })
-    : tasks[0].enqueue(args, { ...options, connection });
+    : (TASKS[task] ?? tasks[0]).enqueue(args, { ...options, connection });
 }
 
 async function sendAll({ send: calls, database, commit }) {
@@ -62,20 +76,28 @@ async function sendAll({ send: calls, database, commit }) {
   return results;
 }
 
-async function reportCall({ job, method, timeoutMs, close }) {
-  const handle = handles.get(job) ?? app.job(settings.tasks[0], job);
-  const call = handle[method]({ timeoutMs }).then(
+async function callHandle({ job, method, queue = settings.tasks[0], args = [], close, ...options }) {
+  const handle = handles.get(job) ?? app.job(queue, job);
+  const closing = close && handle.status().then(() => app.close());
+  return (await Promise.all([handle[method](...args, options), closing]))[0];
+}
+
+async function callCapture({ capture, ms, throwOnFailure = false }) {
+  if (capture === 'enqueued') return recorder.enqueued.map(({ task, args, state }) => ({ task, args, state }));
+  return recorder[capture](ms ?? { throwOnFailure });
+}
+
+function reportCall(command) {
+  return (command.job ? callHandle : callCapture)(command).then(
     (value = null) => emit('called', { value }),
-    (error) => emit('called', { error: error.name, text: error.message, state: error.state }),
+    ({ name, message, state, status, cause }) => emit('called', { error: name, text: message, state, status, cause: cause?.name }),
   );
-  if (close) await handle.status().then(() => app.close());
-  await call;
 }
 
 createInterface({ input: process.stdin }).on('line', async (line) => {
   const command = JSON.parse(line);
   if (command.open) return void opened.add(command.open);
-  if (command.job) return reportCall(command);
+  if (!command.send) return reportCall(command);
   for (const [index, result] of (await sendAll(command)).entries()) {
     if (result.result) handles.set(result.jobId, result);
     emit('sent', result instanceof Error ? { index, error: result.name, text: result.message } : { index, ...result });

@@ -1,29 +1,29 @@
 """The scenarios' application in Python. README.md describes its settings, commands and events."""
 import asyncio
+import dataclasses
 import json
 import logging
 import os
 import ssl
 import sys
 import threading
+from datetime import datetime
 from typing import Any
 
+import programs
+from programs import SETTINGS as settings, TASKS, emit, to_python
+
 from queen_broker import (
-    App, Job, JobHandle, JobStatus, PermanentError, Postpone, QueenError, Receipt, current_job,
+    App, Debounce, Job, JobHandle, PermanentError, Postpone, Receipt, current_job,
 )
 
-settings = json.loads(sys.argv[1])
 opened: set[str] = set()
 handles: dict[str, JobHandle[Any]] = {}
 
 
-def emit(event: str, **fields: object) -> None:
-    os.write(1, json.dumps({"event": event, "pid": os.getpid(), **fields}).encode() + b"\n")
-
-
 class LogEvents(logging.Handler):
     def emit(self, record: logging.LogRecord) -> None:
-        emit("log", text=record.getMessage()[:1000])
+        emit("log", text=record.getMessage()[:1000], warning=record.levelno > logging.INFO)
 
 
 def begin(job: Job, step: dict[str, Any]) -> None:
@@ -82,6 +82,7 @@ logging.basicConfig(level=logging.INFO, handlers=[LogEvents()])
 tokens = iter(settings.get("tokens", []))
 app = App(
     settings["urls"],
+    name=settings.get("name"),
     token=tokens.__next__ if "tokens" in settings else None,
     tenant=settings.get("tenant"),
     tls=ssl.create_default_context(cafile=settings["ca"]) if "ca" in settings else None,
@@ -95,20 +96,32 @@ tasks = [app.task(queue=queue, name="step", timeout=timeout, track=track)(run)
          for queue in settings["tasks"]]
 for consumer in settings.get("consumers", []):
     app.consumer(consumer["queue"], group=consumer.get("group"))(lambda job: run(**job.payload))
-for schedule in settings.get("schedules", []):
-    every = schedule["everyMs"] / 1000 if "everyMs" in schedule else None
-    tasks[0].schedule(schedule["args"], name=schedule["name"], every=every,
-                      cron=schedule.get("cron"), timezone=schedule.get("timezone"),
-                      priority=schedule.get("priority", 0), job_id=schedule.get("jobId"))
+HANDLERS = {"program": programs.run_async if settings.get("async") else programs.run_plain,
+            "row": programs.row, "step": run}
+TASKS["app"] = app
+for name, declared in settings.get("declare", {}).items():
+    options = to_python(declared)
+    declare, handler = getattr(app, options.pop("kind", "task")), options.pop("handler", None)
+    TASKS[name] = declare(name=name, remote=not handler, **options)(HANDLERS[handler or "step"])
+if settings.get("middleware"):
+    app.around_run(programs.around_run)
+    app.around_enqueue(programs.around_enqueue)
+for queue, declared in settings.get("queues", {}).items():
+    app.queue(queue, **to_python(declared))
+for schedule in map(to_python, settings.get("schedules", [])):
+    (TASKS[schedule.pop("task")] if "task" in schedule else tasks[0]).schedule(**schedule)
 
 
 async def send(call: dict[str, Any], connection: Any = None) -> Receipt | JobHandle[Any]:
     options = {key: call[key] for key in ("id", "partition", "priority", "headers") if key in call}
     options.update(delay=call.get("delayMs", 0) / 1000, connection=connection,
                    job_id=call.get("jobId"))
+    if "debounce" in call:
+        options["debounce"] = Debounce(**to_python(call["debounce"]))
     if "queue" in call:
         return await app.push_async(call["queue"], call["payload"], **options)
-    return await tasks[0].options(**options).enqueue_async(**call["args"])
+    task = TASKS[call["task"]] if "task" in call else tasks[0]
+    return await task.options(**options).enqueue_async(**call["args"])
 
 
 async def send_all(command: dict[str, Any]) -> list[Any]:
@@ -121,14 +134,33 @@ async def send_all(command: dict[str, Any]) -> list[Any]:
     return results
 
 
-def call_handle(job: str, method: str, **options: Any) -> Any:
-    handle = handles.get(job) or app.job(settings["tasks"][0], job)
-    arguments = [options["timeoutMs"] / 1000] if "timeoutMs" in options else []
-    if options.get("close"):
+def call_handle(job: str, method: str, queue: str = "", args: Any = (), close: bool = False,
+                **options: Any) -> Any:
+    handle = handles.get(job) or app.job(queue or settings["tasks"][0], job)
+    if close:
         return asyncio.run(close_during(handle))
     if settings.get("async"):
-        return asyncio.run(getattr(handle, f"{method}_async")(*arguments))
-    return getattr(handle, method)(*arguments)
+        return asyncio.run(getattr(handle, f"{method}_async")(*args, **to_python(options)))
+    return getattr(handle, method)(*args, **to_python(options))
+
+
+def call_capture(capture: str, ms: float = 0, throwOnFailure: bool = False) -> Any:
+    if capture == "run":
+        return recorder.run(raise_errors=throwOnFailure)
+    if capture == "skip":
+        return recorder.skip(ms / 1000)
+    if capture == "clear":
+        return recorder.clear()
+    return [{"task": job.task, "args": job.args, "state": job.state} for job in recorder.enqueued]
+
+
+def to_json(value: Any) -> Any:
+    """Gives a status the form that it has in TypeScript."""
+    if dataclasses.is_dataclass(value) or hasattr(value, "_asdict"):
+        fields = value._asdict() if hasattr(value, "_asdict") else vars(value)
+        return {key[0] + key.title().replace("_", "")[1:]: to_json(each)
+                for key, each in fields.items()}
+    return value.isoformat(timespec="milliseconds") if isinstance(value, datetime) else value
 
 
 async def close_during(handle: JobHandle[Any]) -> Any:
@@ -140,16 +172,11 @@ async def close_during(handle: JobHandle[Any]) -> Any:
 
 def report_call(command: dict[str, Any]) -> None:
     try:
-        value = call_handle(**command)
-    except QueenError as error:
+        value = (call_handle if "job" in command else call_capture)(**command)
+    except Exception as error:
         return emit("called", error=type(error).__name__, text=str(error),
-                    state=getattr(error, "state", None))
-    if isinstance(value, JobStatus):
-        value = {"state": value.state, "attempts": value.attempts, "result": value.result,
-                 "lastError": value.last_error, "errors": value.errors,
-                 "createdAt": value.created_at and value.created_at.timestamp(),
-                 "finishedAt": value.finished_at and value.finished_at.timestamp()}
-    emit("called", value=value)
+                    state=getattr(error, "state", None), status=getattr(error, "status", None))
+    emit("called", value=to_json(value))
 
 
 def obey() -> None:
@@ -158,7 +185,7 @@ def obey() -> None:
             if "open" in command:
                 opened.add(command["open"])
                 continue
-            if "job" in command:
+            if "send" not in command:
                 report_call(command)
                 continue
             for index, result in enumerate(asyncio.run(send_all(command))):
@@ -171,10 +198,18 @@ def obey() -> None:
                     emit("sent", index=index, error=type(result).__name__, text=str(result))
 
 
-if "work" in settings:
+if __name__ != "__main__":
+    pass  # the worker command, or one of its child processes, has imported the App
+elif settings.get("capture"):
+    from queen_broker.testing import capture
+    with capture(app) as recorder:
+        obey()
+elif "processes" in settings.get("work", {}):
+    os.chdir(os.path.dirname(__file__))
+    os.execv(sys.executable, [sys.executable, "-m", "queen_broker", "worker", "driver",
+                              "--processes", str(settings["work"]["processes"])])
+elif "work" in settings:
     threading.Thread(target=obey, daemon=True).start()
-    work = settings["work"]
-    app.work(concurrency=work.get("concurrency", 10), grace=work.get("graceMs", 60_000) / 1000,
-             drain=work.get("drain", False), queues=work.get("queues"))
+    app.work(**to_python({"graceMs": 60_000, **settings["work"]}))
 else:
     obey()

@@ -12,13 +12,16 @@ import time
 from pathlib import Path
 from urllib.parse import quote
 
+RUN = Path(__file__).parent.parent / "run"
+TIMEOUT = float(os.environ.get("QUEEN_CLIENTS_TIMEOUT", 90))  # seconds, for anything to happen
 # Without it, a broker learns late of the messages that another one has stored.
 MESH = "extra_plugins: [{name: mesh, path: meshpg.so}]\n"
+KEY = f"encryption: {{key: '{'ab' * 32}'}}\n"
 
 
 def eventually(probe):
     """Repeats `probe` until it returns something. The deadline can only fail a test."""
-    deadline = time.monotonic() + 90
+    deadline = time.monotonic() + TIMEOUT
     while not (result := probe()):
         if time.monotonic() > deadline:
             raise AssertionError("the condition never held")
@@ -36,7 +39,7 @@ def reserve_port():
 
 @functools.cache
 def shared_broker():
-    broker = Broker()
+    broker = Broker(KEY)
     atexit.register(broker.close)
     return broker
 
@@ -52,6 +55,8 @@ class Broker:
         if beside:
             self.database = beside.database
             config += f'\ndatabase: {{url: "{self.conninfo}"}}'
+        elif work := os.environ.get("QUEEN_CLIENTS_WORK"):
+            subprocess.run([RUN, work, "data", self.folder / "data"], check=True)
         (self.folder / "queen.yaml").write_text(MESH + config)
         self._reservation = reserve_port()
         self.port = self._reservation.getsockname()[1]
@@ -132,6 +137,9 @@ class Broker:
 
     def job(self, queue, job_id):
         return self.call(f"jobs/{quote(queue, safe='')}/{quote(job_id, safe='')}")
+
+    def steps(self, queue, job_id):
+        return self.call(f"jobs/{quote(queue, safe='')}/{quote(job_id, safe='')}/steps?version=2")
 
     def timers(self, queue):
         return self.call(f"timers/{quote(queue, safe='')}")["rows"]

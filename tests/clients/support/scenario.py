@@ -1,4 +1,5 @@
 """The base class of the scenarios, which run for each library."""
+import functools
 import json
 import os
 import subprocess
@@ -6,13 +7,15 @@ import sys
 import threading
 import unittest
 import uuid
+from collections import defaultdict
 from pathlib import Path
 from urllib.parse import quote
 
-from .broker import Broker, eventually, shared_broker
+from .broker import RUN, TIMEOUT, Broker, eventually, shared_broker
 from .proxy import Proxy
 
 WORK = Path(os.environ["QUEEN_CLIENTS_WORK"])
+RELEASED = WORK / "released"
 LANGUAGE = os.environ.get("QUEEN_CLIENTS_LANGUAGE")
 DRIVERS = {
     "python": [sys.executable, Path(__file__).parent.parent / "drivers/driver.py"],
@@ -24,6 +27,19 @@ def slow(test):
     """Moves a test, or a class of tests, to the label `slow`."""
     test.slow = True
     return test
+
+
+@functools.cache
+def released_libraries():
+    """Prepares the released libraries for `Driver`. Skips the test if git does not have them."""
+    status = subprocess.call([RUN, WORK, "released"])
+    if status == 77:
+        raise unittest.SkipTest("git does not have the released commit")
+    assert status == 0
+
+
+def only(language):
+    return unittest.skipUnless(LANGUAGE == language, f"only {language} has this")
 
 
 def steps(numbers, **fields):
@@ -40,13 +56,20 @@ class Events:
     def __init__(self):
         reader, self.writer = os.pipe()
         self.all = []
+        self._by_name = defaultdict(list)
+        self._by_job = defaultdict(list)
         self._changed = threading.Condition()
-        self._thread = threading.Thread(target=self._read, args=[reader])
+        self._thread = threading.Thread(target=self._read, args=[reader], daemon=True)
         self._thread.start()
 
     def find(self, event, **fields):
         wanted = {"event": event, **fields}.items()
-        return [each for each in self.all if wanted <= each.items()]
+        events = self._by_job[fields["job"]] if "job" in fields else self._by_name[event]
+        return [each for each in events if wanted <= each.items()]
+
+    def of(self, job):
+        """All events of a job that runs a program."""
+        return self._by_job[job]
 
     def numbers(self, event, **fields):
         return [each["n"] for each in self.find(event, **fields)]
@@ -61,7 +84,8 @@ class Events:
 
     def until(self, condition):
         with self._changed:
-            assert self._changed.wait_for(condition, 60), f"the last events: {self.all[-20:]}"
+            assert self._changed.wait_for(condition, TIMEOUT), "\n".join(
+                ["the last events:", *(" ".join(map(str, e.values())) for e in self.all[-30:])])
 
     def close(self):
         os.close(self.writer)
@@ -72,7 +96,10 @@ class Events:
         while chunk := os.read(reader, 2**16):
             *lines, rest = (rest + chunk).split(b"\n")
             with self._changed:
-                self.all += map(json.loads, lines)
+                for each in map(json.loads, lines):
+                    self.all.append(each)
+                    self._by_name[each["event"]].append(each)
+                    self._by_job[each.get("job")].append(each)
                 self._changed.notify_all()
         os.close(reader)
 
@@ -80,12 +107,18 @@ class Events:
 class Driver:
     """A process that uses a library."""
 
-    def __init__(self, language, settings, events, stderr):
+    def __init__(self, language, settings, events, stderr=None, env=None, released=False):
         self._events = events
         self._sent = 0
         self._called = 0
+        command, env = DRIVERS[language], {**os.environ, **(env or {})}
+        env.pop("NODE_EXTRA_CA_CERTS", None)  # parsing them would double the cost of a start
+        if released and language == "python":
+            env["PYTHONPATH"] = str(RELEASED / "python/src")
+        elif released:
+            command = ["node", RELEASED / "typescript/tests/driver.mjs"]
         self.process = subprocess.Popen(
-            [*DRIVERS[language], json.dumps(settings)],
+            command, env={**env, "SETTINGS": json.dumps(settings)},
             stdin=subprocess.PIPE, stdout=events.writer, stderr=stderr, text=True)
         self.pid = self.process.pid
 
@@ -111,6 +144,12 @@ class Driver:
     def job(self, method, job_id, **options):
         """Calls a method of a job's handle. Returns its `value`, or its `error` and `text`."""
         self.start_job(method, job_id, **options)
+        return self.job_outcome()
+
+    def capture(self, method, **options):
+        """Calls `run`, `skip` or `clear` of the test mode, or reads its jobs with `enqueued`."""
+        self._called += 1
+        self._command(capture=method, **options)
         return self.job_outcome()
 
     def state(self, job_id):
@@ -144,9 +183,10 @@ class Scenario(unittest.TestCase):
     def tearDown(self):
         self.assertEqual(self.broker.ignored_fields(), [])
 
-    def driver(self, *, language=LANGUAGE, via=None, stderr=None, **settings):
+    def driver(self, *, language=LANGUAGE, via=None, stderr=None, env=None, released=False,
+               **settings):
         defaults = {"urls": [(via or self.broker).url], "tasks": [self.queue], **self.settings}
-        driver = Driver(language, defaults | settings, self.events, stderr)
+        driver = Driver(language, defaults | settings, self.events, stderr, env, released)
         self.addCleanup(driver.kill)
         return driver
 

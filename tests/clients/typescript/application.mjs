@@ -25,13 +25,6 @@ const handlers = {
   },
   shell: () => execFileSync('sh', ['-c', 'echo shell $$; exec sleep 600'], { stdio: 'inherit' }),
   open: ({ path }) => open(path),
-  async steps({ gate }, job) {
-    const first = await job.step('first', () => (emit('step', { name: 'first' }), process.pid));
-    await handlers.wait({ gate }, job);
-    const { completed } = await job.children('children', [app.task('quick', { queue: job.queue }).call({})]);
-    await job.step('second', () => emit('step', { name: 'second' }));
-    emit('result', { first, completed, signal: await job.waitFor('go') });
-  },
   crash: () => process.exit(70),
   allocate() {
     for (let n = 0; n < 30; n++) kept.push(Buffer.alloc(10 * 2 ** 20, 1));

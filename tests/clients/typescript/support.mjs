@@ -1,5 +1,5 @@
 // A broker, a proxy and programs that use the library. Everything listens on loopback, and is stopped by process id.
-import { spawn } from 'node:child_process';
+import { execFile, spawn } from 'node:child_process';
 import { createHmac, randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -9,6 +9,7 @@ import { createInterface } from 'node:readline';
 import { buffer } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
 import { App } from 'queen-broker';
 
 export const LIBRARY = fileURLToPath(new URL('../..', import.meta.url));
@@ -103,6 +104,7 @@ export class Broker {
     chmodSync(broker.folder, 0o755); // the database of root's broker runs as another user
     broker.database = beside?.database ?? `postgresql://queen@/queen?host=${broker.folder}/data/run`;
     writeFileSync(`${broker.folder}/queen.yaml`, `${config}\n${beside ? `database: {url: "${broker.database}"}` : ''}`);
+    if (!beside) await promisify(execFile)(`${ROOT}/tests/clients/run`, [WORK, 'data', `${broker.folder}/data`]);
     await broker.launch();
     return broker;
   }

@@ -131,6 +131,24 @@ export default function () {
     assert.deepEqual(started, [0, 2]);
   });
 
+  it('gives a step the JSON form of a Date and of undefined', async (t) => {
+    const app = createApp(t);
+    const task = app.task('forms', { queue: await broker.queue(), track: true }, async (_, job) => {
+      const values = [await job.step('a', () => new Date(0)), await job.step('b', () => undefined)];
+      assert.deepEqual(values, ['1970-01-01T00:00:00.000Z', null]);
+    });
+    app.serve();
+    await (await task.enqueue({})).result();
+  });
+
+  it('rejects a schedule that is declared while a worker runs', async (t) => {
+    const app = createApp(t);
+    const task = app.task('step', { queue: await broker.queue() }, fail);
+    app.serve();
+    await app.logs(/consuming/);
+    assert.throws(() => task.schedule({}, { everyMs: 1000 }), /before the worker starts/);
+  });
+
   it('rejects invalid options', (t) => {
     const app = createApp(t);
     for (const options of [

@@ -1,7 +1,7 @@
 """Tasks that behave badly.
 
 Its settings are `app` and `task` (their options), `declare` (for `app.queue`), `other` (a second
-queue), `schedules` (their queues by name), `knows_new` and `bad_start`.
+queue) and `bad_start`.
 """
 import asyncio
 import multiprocessing
@@ -147,7 +147,3 @@ def parent(gate):
 
 elsewhere = app.task(queue=SETTINGS["queue"] + "-other", name="plain",
                      remote=not SETTINGS.get("other"))(plain.__wrapped__)
-if SETTINGS.get("knows_new"):
-    app.task(queue=SETTINGS["queue"], name="new")(plain.__wrapped__)
-for name, where in SETTINGS.get("schedules", {}).items():
-    (elsewhere if where == "other" else plain).schedule(name=name, cron="0 0 1 1 *")

@@ -1,0 +1,259 @@
+// Runs a handler that is written as data, and reports what it does. programs.py is its twin.
+// support/programs.py describes the operations.
+import { createHash } from 'node:crypto';
+import { appendFileSync, existsSync, statSync } from 'node:fs';
+import { setTimeout as sleep } from 'node:timers/promises';
+import * as library from 'queen-broker'; // the released one lacks some names
+import { emit } from './emit.mjs';
+
+const { PermanentError, Postpone, StepTimeoutError } = library;
+const isSuspension = library.isSuspension ?? ((error) => error.name === 'Suspended');
+
+export const SETTINGS = JSON.parse(process.env.SETTINGS);
+/** The driver declares them. */
+export const TASKS = {};
+const attempts = new WeakMap();
+let numbers = 0;
+
+export class Declined extends Error {
+  constructor(message, code) {
+    super(message);
+    this.code = code;
+  }
+}
+
+/** An error outside the steps, which no `attempt` catches. */
+function bug(name, fatal) {
+  const error = new (fatal ? PermanentError : Error)(name);
+  return Object.assign(error, { name: fatal ? 'FatalBug' : 'Bug', isBug: true });
+}
+
+function label(error) {
+  if (isSuspension(error)) return 'suspension';
+  if (error instanceof Declined) return `Declined ${error.message} ${error.code}`;
+  if (error instanceof StepTimeoutError) return 'StepTimeoutError';
+  return `${error.name} ${error.message}`.slice(0, 300);
+}
+
+/** A file whose size is a count, so that it outlasts a process. */
+function counter(jobId, name) {
+  return `${SETTINGS.folder}/${createHash('md5').update(`${jobId} ${name}`).digest('hex')}`;
+}
+
+function count(jobId, name) {
+  appendFileSync(counter(jobId, name), '.');
+  return statSync(counter(jobId, name)).size;
+}
+
+function report(job, event, fields) {
+  if (!attempts.has(job)) attempts.set(job, `${process.pid}.${numbers++}`);
+  emit(event, { job: job.jobId ?? job.payload.args.key, at: attempts.get(job), ...fields });
+}
+
+export async function aroundRun(job, next) {
+  if (!job.payload.args.program) return next();
+  const end = (fields) => report(job, 'ended', { interruption: job.signal.reason?.interruption ?? null, ...fields });
+  report(job, 'began', { attempt: job.attempt, failures: job.failures });
+  try {
+    const value = await next();
+    end();
+    return value;
+  } catch (error) {
+    end({ error: label(error) });
+    throw error;
+  }
+}
+
+export function aroundEnqueue({ options }, next) {
+  options.headers.noted = options.id;
+  return next();
+}
+
+/** A child. If it `fails`, it dies until its parent's gate `fixed` opens. */
+export function row({ parent, name, n, fails }, job) {
+  emit('row', { job: parent, name, n, jobId: job.jobId, noted: job.headers.noted === job.id });
+  count(parent, `${name}/${n}`);
+  if (fails && !existsSync(counter(parent, 'fixed'))) throw new PermanentError('a bad row');
+  return 2 * n;
+}
+
+export function run({ program, key }, job) {
+  return new Interpreter(job, job.jobId ?? key).run(program);
+}
+
+class Interpreter {
+  constructor(job, id) {
+    this.job = job;
+    this.id = id;
+  }
+
+  report(event, fields) {
+    report(this.job, event, fields);
+  }
+
+  async run(program) {
+    try {
+      const value = await this.block(program, '');
+      this.report('returned');
+      return value;
+    } catch (error) {
+      if (!isSuspension(error)) {
+        this.report('failed', { error: label(error) });
+        count(this.id, 'failed');
+      }
+      throw error;
+    }
+  }
+
+  async block(nodes, suffix) {
+    const values = [];
+    for (const node of nodes) values.push((await this.node(node, suffix)) ?? null);
+    return values;
+  }
+
+  node(node, suffix) {
+    return this[node.op](node, (node.name ?? '') + suffix, suffix);
+  }
+
+  async until(gate) {
+    while (!existsSync(counter(this.id, gate))) {
+      this.job.signal.throwIfAborted();
+      await sleep(10);
+    }
+  }
+
+  async entry(method, name, ...rest) {
+    this.report('reached', { name });
+    try {
+      const value = await this.job[method](name, ...rest);
+      this.report('saw', { name });
+      return value;
+    } catch (error) {
+      if (!this.job.signal.aborted && !isSuspension(error)) this.report('saw', { name, error: label(error) });
+      throw error;
+    }
+  }
+
+  async step(node, name, suffix) {
+    const work = () => (node.body ? this.block(node.body, suffix) : this.work(node, name));
+    const value = await this.entry('step', name, work, node.options);
+    if (value?.toJSON) return 'not the JSON form';
+    return node.size ? value.length : value;
+  }
+
+  async work(node, name) {
+    const n = count(this.id, name);
+    const outcome = node.first?.[n - 1] ?? node.then ?? 'value';
+    this.report('ran', { name, n, outcome });
+    if (node.gate) await this.until(node.gate);
+    if (node.delayMs !== undefined) await sleep(node.delayMs);
+    if (outcome === 'halt') await this.until('never');
+    this.report('left', { name, n, outcome });
+    if (outcome === 'declined') throw new Declined(`${name}#${n}`, 402);
+    if (outcome === 'permanent') throw new PermanentError(`${name}#${n}`);
+    if (outcome === 'postpone') throw new Postpone(1);
+    if (outcome === 'cancel') await TASKS.app.job(this.job.queue, this.id).cancel();
+    if (node.size) return 'x'.repeat(node.size);
+    return { unstorable: { big: 1n }, native: { toJSON: () => [1, 2] } }[outcome] ?? `${name}#${n}`;
+  }
+
+  sleep({ until, ms, at }, name) {
+    if (until !== undefined) return this.entry('sleepUntil', name, new Date(until));
+    return this.entry('sleep', name, ms ?? at - Date.now());
+  }
+
+  async wait({ signals, options }, name, suffix) {
+    if (!signals) return this.entry('waitFor', name, options);
+    const names = signals.map((each) => each + suffix);
+    const signal = await this.entry('waitForAny', name, names, options);
+    return [signals[names.indexOf(signal.name)], signal.value];
+  }
+
+  async children(node, name) {
+    const calls = () => {
+      this.report('listed', { name });
+      if (node.invalid) return [{}];
+      return [...Array(node.count).keys()]
+        .filter((n) => !(node.shrinks && existsSync(counter(this.id, `${name}/${n}`))))
+        .map((n) => this.child(node, name, n));
+    };
+    const done = await this.entry('children', name, node.lazy ? calls : calls().values());
+    if (!node.outcomes) {
+      if (node.strict && done.failed) throw new PermanentError(`${done.failed} failed`);
+      return [done.total, done.completed, done.failed];
+    }
+    const outcomes = [];
+    for await (const { state, result, error } of done.outcomes()) {
+      outcomes.push(state === 'completed' ? result : `${state}: ${error}`);
+    }
+    return outcomes;
+  }
+
+  child({ task = 'row', program, childOptions, equal, dead = [] }, name, n) {
+    const args = program ? { program } : { parent: this.id, name, n: equal ? 0 : n, fails: dead.includes(n) };
+    return TASKS[task].call(args, childOptions?.[n]);
+  }
+
+  async progress({ count, awaited = true }) {
+    for (let value = 1; value <= count; value++) {
+      const written = this.job.progress(value);
+      if (awaited) await written;
+    }
+  }
+
+  async attempt({ body, catches, handler, rethrow, always }, _, suffix) {
+    let isBug = false;
+    try {
+      return ['ok', await this.block(body, suffix)];
+    } catch (error) {
+      isBug = error.isBug;
+      if (isBug || (catches === 'declined' && !(error instanceof Declined))) throw error;
+      if (catches === 'errors' && isSuspension(error)) throw error;
+      this.report('caught', { error: label(error) });
+      const handled = await this.block(handler, suffix).catch((second) => {
+        isBug = second.isBug;
+        throw second;
+      });
+      if (rethrow) throw error;
+      return ['caught', label(error), handled];
+    } finally {
+      if (always && !isBug) await this.block(always, suffix);
+    }
+  }
+
+  bug({ times, fatal }, name) {
+    if (count(this.id, name) <= times) throw bug(name, fatal);
+  }
+
+  mark(_, name) {
+    this.report('marked', { name, n: count(this.id, name) });
+  }
+
+  hold(_, name) {
+    this.report('held', { name });
+    return this.until(name);
+  }
+
+  async loop({ times, body }, _, suffix) {
+    const values = [];
+    for (let n = 0; n < times; n++) values.push(await this.block(body, `${suffix}.${n}`));
+    return values;
+  }
+
+  async choose({ on, cases }, _, suffix) {
+    const value = await this.node(on, suffix);
+    return [value, await this.block(cases[value[0]] ?? [], suffix)];
+  }
+
+  version(node, _, suffix) {
+    return this.block(existsSync(counter(this.id, 'deployed')) ? node.new : node.old, suffix);
+  }
+
+  together({ branches }, _, suffix) {
+    return Promise.all(branches.map((each) => this.block(each, suffix)));
+  }
+
+  race({ branches }, _, suffix) {
+    return Promise.race(branches.map(async (each, index) => [index, await this.block(each, suffix)]));
+  }
+}

@@ -1,0 +1,322 @@
+"""Runs a handler that is written as data, and reports what it does. programs.mjs is its twin.
+
+support/programs.py describes the operations. One interpreter serves both kinds of handler: for a
+plain one its coroutines block instead of suspending.
+"""
+import asyncio
+import hashlib
+import itertools
+import json
+import os
+import time
+import weakref
+from datetime import datetime, timezone
+from pathlib import Path
+
+from queen_broker import PermanentError, Postpone, StepTimeoutError, current_job
+
+SETTINGS = json.loads(os.environ["SETTINGS"])
+TASKS = {}  # the driver declares them
+_numbers = itertools.count()
+_attempts = weakref.WeakKeyDictionary()
+
+
+class Declined(Exception):
+    def __init__(self, message, code):
+        super().__init__(message)
+        self.code = code
+
+
+class Bug(Exception):
+    """An error outside the steps, which no `attempt` catches."""
+
+
+class FatalBug(Bug, PermanentError):
+    pass
+
+
+def emit(event, **fields):
+    os.write(1, json.dumps({"event": event, "pid": os.getpid(), **fields}).encode() + b"\n")
+
+
+def to_python(options):
+    """Converts options from TypeScript's spelling: `backoffMs` becomes `backoff`, in seconds."""
+    def seconds(value):
+        return tuple(map(seconds, value)) if isinstance(value, list) else value / 1000
+
+    return {"".join(f"_{c.lower()}" if c.isupper() else c for c in key.removesuffix("Ms")):
+            seconds(value) if key.endswith("Ms") else value for key, value in options.items()}
+
+
+def label(error):
+    if isinstance(error, Declined):
+        return f"Declined {error} {error.code}"
+    if isinstance(error, StepTimeoutError):
+        return "StepTimeoutError"
+    return f"{type(error).__name__} {error}"[:300]
+
+
+def counter(job_id, name):
+    """A file whose size is a count, so that it outlasts a process."""
+    return Path(SETTINGS["folder"], hashlib.md5(f"{job_id} {name}".encode()).hexdigest())
+
+
+def count(job_id, name):
+    with counter(job_id, name).open("ab", buffering=0) as file:
+        file.write(b".")
+        return file.tell()
+
+
+def complete(coroutine):
+    try:
+        coroutine.send(None)
+    except StopIteration as end:
+        return end.value
+    raise AssertionError("a plain handler cannot have branches")
+
+
+def report(job, event, **fields):
+    attempt = _attempts.setdefault(job, f"{os.getpid()}.{next(_numbers)}")
+    emit(event, job=job.job_id or job.payload["args"].get("key"), at=attempt, **fields)
+
+
+def around_run(job):
+    if "program" not in job.payload["args"]:
+        yield
+        return
+    report(job, "began", attempt=job.attempt, failures=job.failures)
+    try:
+        yield
+    except BaseException as error:
+        report(job, "ended", error=label(error), interruption=job.interruption)
+        raise
+    report(job, "ended", interruption=job.interruption, waitsFor=job.waits_for)
+
+
+def around_enqueue(job):
+    job.headers["noted"] = str(job.id)
+    yield
+
+
+def row(parent, name, n=0, fails=False):
+    """A child. If it `fails`, it dies until its parent's gate `fixed` opens."""
+    job = current_job()
+    emit("row", job=parent, name=name, n=n, jobId=job.job_id,
+         noted=job.headers.get("noted") == job.id)
+    count(parent, f"{name}/{n}")
+    if fails and not counter(parent, "fixed").exists():
+        raise PermanentError("a bad row")
+    return 2 * n
+
+
+def run_plain(program, key=None):
+    return complete(Interpreter(False).run(program))
+
+
+async def run_async(program, key=None):
+    return await Interpreter(True).run(program)
+
+
+class Interpreter:
+    def __init__(self, is_async):
+        self.job = current_job()
+        self.id = self.job.job_id or self.job.payload["args"].get("key")
+        self.is_async = is_async
+        self.branches = []  # the event loop does not keep its tasks
+
+    def report(self, event, **fields):
+        report(self.job, event, **fields)
+
+    async def run(self, program):
+        try:
+            value = await self.block(program, "")
+        except Exception as error:
+            self.report("failed", error=label(error))
+            count(self.id, "failed")
+            raise
+        self.report("returned")
+        return value
+
+    async def block(self, nodes, suffix):
+        return [await self.node(each, suffix) for each in nodes]
+
+    def node(self, node, suffix):
+        return getattr(self, "op_" + node["op"])(node, node.get("name", "") + suffix, suffix)
+
+    async def pause(self, seconds):
+        await asyncio.sleep(seconds) if self.is_async else time.sleep(seconds)
+
+    async def hold(self, gate):
+        while not counter(self.id, gate).exists():
+            if self.job.interruption and not self.is_async:
+                raise RuntimeError("interrupted")
+            await self.pause(0.01)
+
+    async def call(self, method, *arguments, **options):
+        if self.is_async:
+            return await getattr(self.job, f"{method}_async")(*arguments, **options)
+        return getattr(self.job, method)(*arguments, **options)
+
+    async def entry(self, method, name, *arguments, **options):
+        self.report("reached", name=name)
+        try:
+            value = await self.call(method, name, *arguments, **options)
+        except Exception as error:
+            if not self.job.interruption:
+                self.report("saw", name=name, error=label(error))
+            raise
+        self.report("saw", name=name)
+        return value
+
+    async def op_step(self, node, name, suffix):
+        def function():
+            work = self.block(node["body"], suffix) if "body" in node else self.work(node, name)
+            return work if self.is_async else complete(work)
+
+        value = await self.entry("step", name, function, **to_python(node.get("options", {})))
+        if isinstance(value, tuple):
+            return "not the JSON form"
+        return len(value) if "size" in node else value
+
+    async def work(self, node, name):
+        n = count(self.id, name)
+        outcome = [*node.get("first", []), *[node.get("then", "value")] * n][n - 1]
+        self.report("ran", name=name, n=n, outcome=outcome)
+        try:
+            if "gate" in node:
+                await self.hold(node["gate"])
+            if "delayMs" in node:
+                await self.pause(node["delayMs"] / 1000)
+            if outcome == "halt":
+                await self.hold("never")
+        except asyncio.CancelledError:
+            self.report("left", name=name, n=n, outcome="cancelled")
+            raise
+        self.report("left", name=name, n=n, outcome=outcome)
+        if outcome == "declined":
+            raise Declined(f"{name}#{n}", 402)
+        if outcome == "permanent":
+            raise PermanentError(f"{name}#{n}")
+        if outcome == "postpone":
+            raise Postpone(0.001)
+        if outcome == "cancel":
+            handle = TASKS["app"].job(self.job.queue, self.id)
+            await handle.cancel_async() if self.is_async else handle.cancel()
+        if "size" in node:
+            return "x" * node["size"]
+        return {"unstorable": object(), "native": (1, 2)}.get(outcome, f"{name}#{n}")
+
+    async def op_sleep(self, node, name, _):
+        if "until" in node:
+            moment = datetime.fromtimestamp(node["until"] / 1000, timezone.utc)
+            return await self.entry("sleep_until", name, moment)
+        duration = node["ms"] if "ms" in node else node["at"] - time.time() * 1000
+        return await self.entry("sleep", name, duration / 1000)
+
+    async def op_wait(self, node, name, suffix):
+        options = to_python(node.get("options", {}))
+        if "signals" not in node:
+            return await self.entry("wait_for", name, **options)
+        signals = [each + suffix for each in node["signals"]]
+        signal = await self.entry("wait_for_any", name, signals, **options)
+        return [signal.name.removesuffix(suffix), signal.value]
+
+    async def op_children(self, node, name, _):
+        def calls():
+            self.report("listed", name=name)
+            if node.get("invalid"):
+                return [{}]
+            return [self.child(node, name, n) for n in range(node["count"])
+                    if not (node.get("shrinks") and counter(self.id, f"{name}/{n}").exists())]
+
+        done = await self.entry("children", name, calls if node.get("lazy") else iter(calls()))
+        if not node.get("outcomes"):
+            if node.get("strict") and done.failed:
+                raise PermanentError(f"{done.failed} failed")
+            return [done.total, done.completed, done.failed]
+        if self.is_async:
+            outcomes = [each async for each in done.outcomes_async()]
+        else:
+            outcomes = list(done.outcomes())
+        return [each.result if each.state == "completed" else f"{each.state}: {each.error}"
+                for each in outcomes]
+
+    def child(self, node, name, n):
+        options = to_python(node.get("childOptions", {}).get(str(n), {}))
+        task = TASKS[node.get("task", "row")].options(**options)
+        if "program" in node:
+            return task.call(program=node["program"])
+        return task.call(parent=self.id, name=name, n=0 if node.get("equal") else n,
+                         fails=n in node.get("dead", []))
+
+    async def op_progress(self, node, *_):
+        for value in range(1, node["count"] + 1):
+            await self.call("progress", value)
+
+    async def op_attempt(self, node, _, suffix):
+        kind = {"declined": Declined, "errors": Exception, "everything": BaseException}
+        is_bug = False
+        try:
+            return ["ok", await self.block(node["body"], suffix)]
+        except Bug:
+            is_bug = True
+            raise
+        except kind[node["catches"]] as error:
+            self.report("caught", error=label(error))
+            try:
+                handled = await self.block(node["handler"], suffix)
+            except Bug:
+                is_bug = True
+                raise
+            if node.get("rethrow"):
+                raise
+            return ["caught", label(error), handled]
+        finally:
+            if "always" in node and not is_bug:
+                await self.block(node["always"], suffix)
+
+    async def op_bug(self, node, name, _):
+        if count(self.id, name) <= node["times"]:
+            raise (FatalBug if node.get("fatal") else Bug)(name)
+
+    async def op_mark(self, _, name, __):
+        self.report("marked", name=name, n=count(self.id, name))
+
+    async def op_hold(self, _, name, __):
+        self.report("held", name=name)
+        await self.hold(name)
+
+    async def op_loop(self, node, _, suffix):
+        return [await self.block(node["body"], f"{suffix}.{n}") for n in range(node["times"])]
+
+    async def op_choose(self, node, _, suffix):
+        value = await self.node(node["on"], suffix)
+        return [value, await self.block(node["cases"].get(str(value[0]), []), suffix)]
+
+    async def op_version(self, node, _, suffix):
+        is_new = counter(self.id, "deployed").exists()
+        return await self.block(node["new" if is_new else "old"], suffix)
+
+    def start(self, node, suffix):
+        tasks = [asyncio.ensure_future(self.block(each, suffix)) for each in node["branches"]]
+        for task in tasks:
+            task.add_done_callback(lambda task: task.cancelled() or task.exception())
+        self.branches += tasks
+        return tasks
+
+    async def op_together(self, node, _, suffix):
+        return await asyncio.gather(*self.start(node, suffix))
+
+    async def op_race(self, node, _, suffix):
+        tasks = self.start(node, suffix)
+        done, losers = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
+        for task in losers if node.get("cancel") else ():
+            task.cancel()
+        winner = min(map(tasks.index, done))
+        return [winner, tasks[winner].result()]
+
+    async def op_limit(self, node, _, suffix):
+        try:
+            return await asyncio.wait_for(self.block(node["body"], suffix), node["ms"] / 1000)
+        except TimeoutError:
+            return "gave up"

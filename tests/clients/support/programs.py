@@ -1,0 +1,109 @@
+"""Handlers as data, which drivers/programs.py and drivers/programs.mjs run.
+
+A program is a list of operations, and its value is the list of their values.
+"""
+HOUR = 3_600_000
+DAY = 24 * HOUR
+
+
+def op(kind, **fields):
+    return {"op": kind, **{key: value for key, value in fields.items() if value is not None}}
+
+
+def step(name, *first, retries=None, backoffMs=(0, 0), **fields):
+    """A step whose function has an effect. Run n returns `name#n`, unless it has another outcome.
+
+    first: The outcomes of the first runs; `then` is that of the others. They are `value`, the
+        errors `declined` and `permanent`, `postpone`, `halt` (hangs until it is interrupted),
+        `cancel` (cancels its job), `unstorable`, and `native` (a value whose JSON form differs).
+    gate: The function waits until the test opens this gate, or a step or mark of this name has run.
+        The gate `failed` opens when the handler has failed.
+    delayMs: The function takes this long.
+    size: It returns this many characters, and the operation's value is their number.
+    """
+    options = None if retries is None else {"retries": retries, "backoffMs": backoffMs}
+    return op("step", name=name, first=first or None, options=options, **fields)
+
+
+def nest(name, *body):
+    """A step whose function runs a program."""
+    return op("step", name=name, body=body)
+
+
+def sleep(name, ms=None, **fields):
+    """`until` is a time for `sleep_until`. With `at`, the handler subtracts the current time."""
+    return op("sleep", name=name, ms=ms, **fields)
+
+
+def wait(name, timeoutMs=None, signals=None):
+    """With `signals` it waits for any of them, and its value is [signal, value]."""
+    options = {} if timeoutMs is None else {"timeoutMs": timeoutMs}
+    return op("wait", name=name, options=options, signals=signals)
+
+
+def children(name, count, **fields):
+    """Its value is [total, completed, failed], or with `outcomes` what each child has returned.
+
+    Child n returns 2n, unless it has a `program`. `task` and `childOptions` (by n) make its call.
+    dead: These children die until the gate `fixed` opens. With `strict`, the handler then fails.
+    lazy: Passes a function. `shrinks` omits the children that have run, and `equal` makes n zero.
+    """
+    return op("children", name=name, count=count, **fields)
+
+
+def attempt(body, handler=(), catches="errors", **fields):
+    """try and catch, with `rethrow` and `always` (finally). It catches the class `declined`,
+    `errors`, or `everything` including a suspension.
+
+    Its value is ["ok", values] or ["caught", error, values].
+    """
+    return op("attempt", body=body, handler=handler, catches=catches, **fields)
+
+
+def together(*branches):
+    return op("together", branches=branches)
+
+
+def race(*branches, cancel=None):
+    """Its value is [winner, values]. With `cancel`, Python cancels the losers."""
+    return op("race", branches=branches, cancel=cancel)
+
+
+def choose(on, cases):
+    """Runs the case for the first element of the value of `on`. Its value is [value, values]."""
+    return op("choose", on=on, cases={str(key): body for key, body in cases.items()})
+
+
+def loop(times, *body):
+    """Round n appends `.n` to the names in the body."""
+    return op("loop", times=times, body=body)
+
+
+def limit(ms, *body):
+    """Python's asyncio.wait_for."""
+    return op("limit", ms=ms, body=body)
+
+
+def bug(name, times=1, fatal=None):
+    """Fails the first attempts that come here. A `fatal` error is permanent."""
+    return op("bug", name=name, times=times, fatal=fatal)
+
+
+def mark(name):
+    """An effect outside a step."""
+    return op("mark", name=name)
+
+
+def hold(gate):
+    """Waits for a gate outside a step."""
+    return op("hold", name=gate)
+
+
+def progress(count, awaited=None):
+    """Reports the numbers from 1 to `count`."""
+    return op("progress", count=count, awaited=awaited)
+
+
+def version(old, new):
+    """Code that changes when the test opens the gate `deployed`."""
+    return op("version", old=old, new=new)

@@ -1,0 +1,1 @@
+"""The property test of workflows: however a job is interrupted, it does what its code says."""

@@ -1,0 +1,179 @@
+"""Makes a random workflow from a seed."""
+import itertools
+import random
+from dataclasses import dataclass, field
+
+from support import programs as p
+
+NEVER = 30 * p.DAY
+
+
+@dataclass
+class Case:
+    seed: int
+    program: list = field(default_factory=list)
+    early: list = field(default_factory=list)
+    """The signals that are sent before the job starts, in this order."""
+    late: dict = field(default_factory=dict)
+    """By a wait's name, the signal that is sent after the job has reached it."""
+    repairs: dict = field(default_factory=dict)
+    """By a wait's name, the signal that an operator sends if its timeout has killed the job."""
+
+
+def generate(seed, *, branches, halts, tick):
+    """`halts` allows steps that hang until their worker ends. A wait lasts 1 to 4 `tick`s."""
+    generator = _Generator(seed, branches, halts, tick)
+    generator.case.program = generator.block(_Place(), 2, 4) + generator.epilogue()
+    return generator.case
+
+
+@dataclass(frozen=True)
+class _Place:
+    depth: int = 0
+    suffixes: tuple = ("",)  # of the names, in loops
+    caught: bool = False
+    in_step: bool = False
+    in_branch: bool = False
+    cancellable: bool = False
+
+    def inner(self, **changes):
+        return _Place(**{**vars(self), "depth": self.depth + 1, **changes})
+
+
+class _Generator:
+    def __init__(self, seed, branches, halts, tick):
+        self.case = Case(seed)
+        self.random = random.Random(seed)
+        self.branches, self.halts, self.tick = branches, halts, tick
+        self.numbers = itertools.count(1)
+        self.budget = self.random.randint(5, 14)
+
+    def chance(self, probability):
+        return self.random.random() < probability
+
+    def name(self, prefix):
+        self.budget -= 1
+        return f"{prefix}{next(self.numbers)}"
+
+    def block(self, place, least=1, most=2):
+        return [self.node(place) for _ in range(self.random.randint(least, most))]
+
+    def epilogue(self):
+        """Most faults show in a replay, so most programs end with one."""
+        return [p.sleep("last", self.tick), p.step("end")] if self.chance(0.7) else []
+
+    def node(self, place):
+        kinds = {self.step: 6, self.sleep: 1, self.wait: 2, self.children: 0.5,
+                 self.bug: 0 if place.in_step or place.in_branch else 1}
+        if place.depth < 3 and self.budget > 0:
+            kinds |= {self.attempt: 4, self.nest: 1.2, self.loop: 0.6, self.any: 1}
+            if self.branches:
+                kinds |= {self.together: 2.5, self.race: 2.5}
+        return self.random.choices(list(kinds), list(kinds.values()))[0](place)
+
+    def decoy(self, name, place):
+        """A signal must not stand in for a step or a join."""
+        if self.chance(0.15):
+            self.case.early += [name + each for each in place.suffixes]
+
+    def step(self, place, failing=False):
+        name, fields, first = self.name("s"), {}, []
+        self.decoy(name, place)
+        if place.in_branch and self.chance(0.6):
+            fields["delayMs"] = self.random.choice([0, 1, 3, 8, 20])
+        if self.chance(0.12):
+            first.append("halt" if self.halts and self.chance(0.7) else "postpone")
+        if self.chance(0.12):
+            retries = self.random.randint(1, 2)
+            backoff = self.random.choice([0, 1, 1, p.HOUR if self.tick >= p.HOUR else 1])
+            fields |= {"retries": retries, "backoffMs": [backoff] * 2}
+            if place.caught and self.chance(0.5):
+                fields["then"] = self.random.choice(["declined", "declined", "permanent"])
+            else:
+                first += ["declined"] * self.random.randint(1, retries)
+                self.random.shuffle(first)
+        elif failing or self.chance(0.3):
+            first += self.random.choices(
+                [["declined"], ["declined"] * 2, ["permanent"]], [5, 2, 1])[0]
+        return p.step(name, *first, **fields)
+
+    def duration(self):
+        return self.random.randint(1, 4) * self.tick
+
+    def sleep(self, place):
+        name = self.name("z")
+        if self.chance(0.2):  # a signal ends it
+            self.arrange(name, name, place)
+            return p.sleep(name, NEVER)
+        return p.sleep(name, until=0) if self.chance(0.1) else p.sleep(name, self.duration())
+
+    def arrange(self, name, signal, place):
+        is_early = self.chance(0.35)
+        for suffix in place.suffixes:
+            if is_early:
+                self.case.early.append(signal + suffix)
+            else:
+                self.case.late[name + suffix] = signal + suffix
+
+    def wait(self, place, signals=None):
+        name = self.name("w")
+        signal = self.random.choice(signals or [name])
+        if self.chance(0.5 if place.caught else 0.2):
+            self.case.repairs |= {name + each: signal + each for each in place.suffixes}
+            return p.wait(name, self.duration(), signals)
+        self.arrange(name, signal, place)
+        return p.wait(name, self.duration() if self.chance(0.3) else NEVER, signals)
+
+    def any(self, place):
+        signals = [f"{each}{next(self.numbers)}" for each in ("yes", "no")]
+        if self.chance(0.2):  # of two early signals, the first counts
+            self.case.early += [signal + suffix for suffix in place.suffixes
+                                for signal in self.random.sample(signals, 2)]
+            on = p.wait(self.name("w"), NEVER, signals)
+        else:
+            on = self.wait(place, signals)
+        return p.choose(on, {each: self.block(place.inner(), 1, 1) for each in signals})
+
+    def children(self, place):
+        name, count = self.name("c"), self.random.randint(0, 3)
+        self.decoy(name, place)
+        return p.children(name, count, lazy=self.chance(0.5),
+                          dead=[n for n in range(count) if self.chance(0.2)])
+
+    def bug(self, _):
+        return p.bug(self.name("b"), fatal=self.chance(0.4))
+
+    def attempt(self, place):
+        inner = place.inner(caught=True)
+        body = self.block(inner, 0, 1)
+        if self.chance(0.7) or not body:
+            body.append(self.step(inner, failing=True))
+        always = None
+        if not place.cancellable and self.chance(0.2):
+            always = [p.step(self.name("s"))]
+        return p.attempt(body, self.block(place.inner(), 0, 2),
+                         self.random.choice(["errors", "errors", "declined"]),
+                         rethrow=self.chance(0.25), always=always)
+
+    def nest(self, place):
+        return p.nest(self.name("n"), *self.block(place.inner(in_step=True)))
+
+    def loop(self, place):
+        self.budget -= 3
+        suffixes = tuple(f"{each}.{n}" for each in place.suffixes for n in range(2))
+        return p.loop(2, *self.block(place.inner(suffixes=suffixes, depth=place.depth + 2)))
+
+    def fork(self, place, **changes):
+        inner = place.inner(in_branch=True, **changes)
+        return [self.block(inner) for _ in range(self.random.choice([2, 2, 3]))]
+
+    def together(self, place):
+        return p.together(*self.fork(place))
+
+    def race(self, place):
+        cancel = self.chance(0.4)
+        branches = self.fork(place, cancellable=place.cancellable or cancel)
+        if self.chance(0.3):
+            branches.insert(0, [p.wait(self.name("w"), NEVER)])
+        cases = {n: [p.step(self.name("s"))] for n in range(len(branches))}
+        return p.choose(p.race(*branches, cancel=cancel), cases)

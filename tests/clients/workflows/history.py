@@ -1,0 +1,220 @@
+"""Checks what a job has done, over all its attempts.
+
+The reference interpreter runs each step once. `History` therefore first checks that every repeated
+run had a cause that the rules accept, and then gives the reference the last run of each step.
+"""
+from collections import defaultdict
+
+from .generate import NEVER
+from .reference import allows, entries
+
+ERRORS = ("Declined", "PermanentError", "StepTimeoutError")
+
+
+class Violation(AssertionError):
+    pass
+
+
+def require(condition, text):
+    if not condition:
+        raise Violation(text)
+
+
+class History:
+    """`events` are those of drivers/programs.py, and the operator's: `signalled`, `died`, `retried`
+    and `tick`. `stopped` has the ids of the processes that were killed or shut down."""
+
+    def __init__(self, case, events, stopped, retries):
+        self.case, self.retries = case, retries
+        self.entries = dict(entries(case.program))
+        self.events = [{**each, "index": index} for index, each in enumerate(events)]
+        self._interrupted = set()
+        attempts = self.find("began")
+        for attempt, following in zip(attempts, [*attempts[1:], None]):
+            at = attempt["at"]
+            ended = self.find("ended", at=at)
+            is_last_of_process = not following or following["pid"] != attempt["pid"]
+            lost_its_lease = (following and following["attempt"] > attempt["attempt"]
+                              and not self.find("failed", at=at))
+            if (not ended or ended[0]["interruption"] or lost_its_lease
+                    or (is_last_of_process and attempt["pid"] in stopped)):
+                self._interrupted.add(at)
+
+    def find(self, event, after=None, before=None, **fields):
+        wanted = {"event": event, **fields}.items()
+        events = self.events[after["index"] + 1 if after else 0:before and before["index"]]
+        return [each for each in events if wanted <= each.items()]
+
+    def first(self, event, after=None, before=None, **fields):
+        return next(iter(self.find(event, after, before, **fields)), None)
+
+    def end_of_handler(self, at):
+        return self.first("failed", at=at) or self.first("returned", at=at)
+
+    def has_suspended(self, at):
+        return at not in self._interrupted and not self.end_of_handler(at)
+
+    def has_survived(self, event):
+        """Whether the handler went on to a step or a suspension, which saves a failure."""
+        at, end = event["at"], self.end_of_handler(event["at"])
+        return self.has_suspended(at) or any(
+            self.find("ran", each, end, at=at, name=each["name"])
+            for each in self.find("reached", event, end, at=at))
+
+    def check(self, status):
+        self.check_handlers()
+        runs = defaultdict(list)
+        for run in self.find("ran"):
+            runs[run["name"]].append(run)
+        for name, each in runs.items():
+            for run, again in zip(each, each[1:]):
+                require(self.may_repeat(run, again), f"the step {name} has run again")
+            self.check_own_retries(name, each)
+        self.check_children()
+        self.check_deaths()
+        self.check_repairs()
+        self.check_deadlines()
+        last_runs = sorted((each[-1] for each in runs.values()), key=lambda run: run["index"])
+        if status["state"] == "completed":
+            ending = "value", status["result"]
+        else:
+            failed = self.first("failed", at=self.find("began")[-1]["at"])
+            require(failed, f"the job is {status['state']}, although its handler has not failed")
+            ending = "error", failed["error"]
+        require(allows(self.case, [(run["name"], self.result_of(run)) for run in last_runs],
+                       ending, NEVER), f"the reference does not allow the effects and {ending}")
+
+    @staticmethod
+    def result_of(run):
+        text = f"{run['name']}#{run['n']}"
+        return {"value": ("value", text), "declined": ("error", f"Declined {text} 402"),
+                "permanent": ("error", f"PermanentError {text}")}.get(run["outcome"])
+
+    def check_handlers(self):
+        for caught in self.find("caught"):
+            require(caught["error"].startswith(ERRORS), f"a handler has caught {caught['error']}")
+        for ended in self.find("ended"):
+            at = ended["at"]
+            if self.has_suspended(at) and not self.find("ran", at=at, outcome="postpone"):
+                require("error" not in ended, "middleware has seen a suspension as an error")
+            for run in self.find("ran", end, at=at) if (end := self.end_of_handler(at)) else ():
+                # Straight through, a step would have started at its call.
+                was_called = end["event"] == "returned" and self.find(
+                    "reached", None, end, at=at, name=run["name"])
+                require(was_called or self.entries[run["name"]]["nested"],
+                        f"the step {run['name']} has started after the handler's end")
+        for left in self.find("left", outcome="cancelled"):
+            require(left["at"] in self._interrupted or self.entries[left["name"]]["cancellable"],
+                    f"the library has cancelled the step {left['name']}")
+
+    def may_repeat(self, run, again):
+        name, at = run["name"], run["at"]
+        left = self.first("left", name=name, n=run["n"])
+        seen = self.find("saw", run, again, name=name)
+        if not left or left["outcome"] == "postpone":
+            return not seen and (left or at in self._interrupted or self.end_of_handler(at))
+        if left["outcome"] == "cancelled":
+            return not self.has_survived(left)
+        if left["outcome"] == "value":
+            return not seen and (at in self._interrupted or self.entries[name]["cancellable"]
+                                 and not self.has_survived(left))
+        if not seen:
+            return left["outcome"] == "declined" or not self.has_suspended(at)
+        return all(each["at"] == at for each in seen) and not self.has_survived(seen[0])
+
+    def check_own_retries(self, name, runs):
+        retries = self.entries[name].get("options", {}).get("retries")
+        seen = self.first("saw", name=name)
+        if not retries or not seen or "error" not in seen:
+            return
+        runs = [run for run in runs if run["index"] < seen["index"]]
+        failed = [run for run in runs if run["outcome"] in ("declined", "permanent")]
+        unsure = sum(not self.has_suspended(run["at"]) and run["at"] != seen["at"]
+                     for run in failed)
+        expected = 1 if failed[-1]["outcome"] == "permanent" else retries + 1
+        require(expected <= len(failed) <= expected + unsure,
+                f"the step {name} has failed {len(failed)} times with {retries} retries")
+
+    def check_children(self):
+        for name, node in self.entries.items():
+            if node["op"] != "children":
+                continue
+            rows = {(each["n"], each["jobId"]) for each in self.find("row", name=name)}
+            numbers = sorted(n for n, _ in rows)
+            require(len(numbers) == len(set(numbers)), f"{name} has created a child twice")
+            if seen := self.first("saw", name=name):
+                require(numbers == list(range(node["count"])), f"{name} has run only {numbers}")
+                require(not node["lazy"] or not self.find("listed", seen, name=name),
+                        f"the function of {name} was called after its list had won")
+
+    def check_deaths(self):
+        """A job dies at once of a saved failure, and otherwise only when its retries are used."""
+        failures = 0
+        for event in self.events:
+            kind, at = event["event"], event.get("at")
+            if kind == "retried" or (kind == "saw" and "error" not in event and self.find(
+                    "ran", None, event, at=at, name=event["name"])):
+                failures = 0
+            if kind != "failed" or at in self._interrupted:
+                continue
+            failures += 1
+            died = self.find("died", event, self.first("began", event))
+            if event["error"].startswith(("Declined", "Bug")):
+                surely, possibly = self.is_saved(event)
+                require(died or not surely, f"a saved failure was retried: {event['error']}")
+                require(not died or possibly or failures > self.retries,
+                        f"the job has died with retries left: {event['error']}")
+            else:
+                require(died, f"a permanent error was retried: {event['error']}")
+
+    def is_saved(self, failed):
+        """Whether the error that has ended a handler is surely a saved failure, and possibly."""
+        seen = self.find("saw", None, failed, error=failed["error"])
+        if not seen:
+            return False, False
+        if seen[0]["at"] != failed["at"]:
+            return True, True
+        starts = self.find("reached", seen[0], failed, at=failed["at"])
+        if self.entries[seen[0]["name"]]["nested"]:
+            starts += self.find("ran", seen[0], failed)
+        return self.has_survived(seen[-1]), bool(starts)
+
+    def check_repairs(self):
+        """If no step was saved after a fatal timeout, the wait takes its signal after a retry."""
+        for retried in self.find("retried"):
+            if not (name := retried["repairs"]):
+                continue
+            timeout = self.first("saw", name=name)
+            later = [each for each in self.find("saw", timeout, retried)
+                     if each["name"] != name and "error" not in each
+                     and not self.find("saw", None, timeout, name=each["name"])]
+            unseen = [run for run in self.find("ran", None, retried)
+                      if not self.find("saw", run, timeout, name=run["name"])]
+            others = {each["name"] for each in self.find("saw", error="StepTimeoutError")}
+            if not later and not unseen and others == {name}:
+                again = self.first("saw", retried, name=name)
+                require(again and "error" not in again, f"a retry has not restarted {name}")
+
+    def check_deadlines(self):
+        """In the test mode time is exact: a wait ends in the tick of its signal or its deadline."""
+        ticks = self.find("tick")
+
+        def time_of(event):
+            return sum(each["ms"] for each in ticks if each["index"] < event["index"])
+
+        for name, node in self.entries.items():
+            length = node.get("ms", node.get("options", {}).get("timeoutMs"))
+            if not ticks or length is None or not (reached := self.first("reached", name=name)):
+                continue
+            deadline = time_of(reached) + length
+            names = [each + node["suffix"] for each in node.get("signals", [node["name"]])]
+            signals = [each for each in self.find("signalled") if each["name"] in names]
+            seen = self.first("saw", name=name)
+            if seen and (not signals or "error" in seen):
+                require(time_of(seen) >= deadline, f"{name} has ended before its deadline")
+            for tick in self.find("tick", reached, seen) if not node["cancellable"] else ():
+                is_due = time_of(tick) >= deadline or signals and (
+                    signals[0]["index"] < tick["index"])
+                at = self.find("began", None, tick)[-1]["at"]
+                require(not is_due or not self.find("reached", name=name, at=at)
+                        or self.end_of_handler(at), f"{name} has not woken the job")

@@ -1,0 +1,196 @@
+"""The reference interpreter. It runs a program once, straight through, in every possible order.
+
+A state is the program's rest, as nested tuples, and the branches that nothing waits for any more.
+The world decides how a step ends, so the interpreter takes that from the observed effects.
+"""
+
+
+def entries(program, suffix="", nested=False, cancellable=False):
+    """Yields the names of a program's steps, waits and joins, each with its operation and place."""
+    for node in program:
+        kind = node["op"]
+        if kind in ("step", "sleep", "wait", "children"):
+            yield node["name"] + suffix, {
+                **node, "suffix": suffix, "nested": nested, "cancellable": cancellable}
+        suffixes = [f"{suffix}.{n}" for n in range(node["times"])] if kind == "loop" else [suffix]
+        blocks = [node.get(key, ()) for key in ("body", "handler", "always")]
+        blocks += [[node["on"]], *node["cases"].values()] if kind == "choose" else []
+        for block in [*blocks, *node.get("branches", ())]:
+            for each in suffixes:
+                yield from entries(block, each, nested or kind == "step",
+                                   cancellable or node.get("cancel", False))
+
+
+def allows(case, effects, ending, never):
+    """Whether the program can have `effects`, in their order, and then end with `ending`.
+
+    effects: (step, result) for each function that has run. The result is None if it did not end.
+    ending: A result, which is ("value", JSON value) or ("error", label).
+    never: A wait of this length does not time out.
+    """
+    reference = _Reference(case, effects, never)
+    first = (0, reference.settle(reference.block(case.program, "")))
+    seen, pending = {first}, [first]
+    while pending:
+        done, (main, *others) = pending.pop()
+        if _has_ended(main):
+            if done == len(effects) and main == (ending[0], _freeze(ending[1])):
+                return True
+            continue
+        terms = (main, *others)
+        for index, term in enumerate(terms):
+            for after, changed in reference.moves(term, done):
+                state = (after, reference.settle(*terms[:index], changed, *terms[index + 1:]))
+                if state not in seen:
+                    seen.add(state)
+                    pending.append(state)
+    return False
+
+
+def _freeze(value):
+    return tuple(map(_freeze, value)) if isinstance(value, (list, tuple)) else value
+
+
+def _has_ended(term):
+    return term[0] in ("value", "error")
+
+
+class _Reference:
+    """A term is a result, ("ready", name), ("running", name), ("then", term, continuation), or
+    ("together" | "race", terms). A continuation is a method's name and its first arguments."""
+
+    def __init__(self, case, effects, never):
+        self.case, self.effects, self.never = case, effects, never
+        self.entries = dict(entries(case.program))
+        self.results = dict(effects)
+        self.constants = {}
+        self.detached = []
+
+    def key(self, value):
+        """Terms are hashed, so they refer to the parts of the program by a key."""
+        return self.constants.setdefault(id(value), (id(value), value))[0]
+
+    def block(self, nodes, suffix):
+        return self.next(self.key(nodes), suffix, (), None)
+
+    def start(self, node, suffix):
+        kind = node["op"]
+        if kind == "step" and "body" in node:
+            return self.block(node["body"], suffix)
+        if kind in ("together", "race"):
+            return kind, tuple(self.block(each, suffix) for each in node["branches"])
+        if kind == "attempt":
+            caught = "then", self.block(node["body"], suffix), ("catch", self.key(node), suffix)
+            return "then", caught, ("always", self.key(node), suffix)
+        if kind == "choose":
+            return "then", self.start(node["on"], suffix), ("choose", self.key(node), suffix)
+        if kind == "loop":
+            return self.repeat(self.key(node), suffix, (), None)
+        return ("value", None) if kind == "bug" else ("ready", node["name"] + suffix)
+
+    def next(self, key, suffix, values, result):
+        if result and result[0] == "error":
+            return result
+        nodes, values = self.constants[key][1], values + (result or ())[1:]
+        if len(values) == len(nodes):
+            return "value", values
+        return "then", self.start(nodes[len(values)], suffix), ("next", key, suffix, values)
+
+    def repeat(self, key, suffix, values, result):
+        if result and result[0] == "error":
+            return result
+        node, values = self.constants[key][1], values + (result or ())[1:]
+        if len(values) == node["times"]:
+            return "value", values
+        body = self.block(node["body"], f"{suffix}.{len(values)}")
+        return "then", body, ("repeat", key, suffix, values)
+
+    def catch(self, key, suffix, result):
+        node = self.constants[key][1]
+        if result[0] == "value":
+            return "value", ("ok", result[1])
+        if node["catches"] == "declined" and not result[1].startswith("Declined"):
+            return result
+        after = ("keep", result) if node.get("rethrow") else ("prefix", ("caught", result[1]))
+        return "then", self.block(node["handler"], suffix), after
+
+    def always(self, key, suffix, result):
+        node = self.constants[key][1]
+        if "always" not in node:
+            return result
+        return "then", self.block(node["always"], suffix), ("keep", result)
+
+    def choose(self, key, suffix, result):
+        if result[0] == "error":
+            return result
+        case = self.constants[key][1]["cases"][str(result[1][0])]
+        return "then", self.block(case, suffix), ("prefix", (result[1],))
+
+    def keep(self, earlier, result):
+        return result if result[0] == "error" else earlier
+
+    def prefix(self, values, result):
+        return result if result[0] == "error" else ("value", (*values, result[1]))
+
+    def settle(self, main, *others):
+        """Runs the code between the steps and waits, which takes no time."""
+        main = self.reduce(main)
+        self.detached += others
+        rest = []
+        while self.detached:
+            rest.append(self.reduce(self.detached.pop()))
+        return main, *sorted((each for each in rest if not _has_ended(each)), key=hash)
+
+    def reduce(self, term):
+        kind = term[0]
+        if kind == "then":
+            inner, (method, *arguments) = self.reduce(term[1]), term[2]
+            if not _has_ended(inner):
+                return kind, inner, term[2]
+            return self.reduce(getattr(self, method)(*arguments, inner))
+        if kind not in ("together", "race"):
+            return term
+        branches = tuple(map(self.reduce, term[1]))
+        if kind == "together" and all(each[0] == "value" for each in branches):
+            return "value", tuple(each[1] for each in branches)
+        for index, each in enumerate(branches):
+            if each[0] == "error" or (kind == "race" and each[0] == "value"):
+                self.detached += branches  # they may go on for any time, which covers a cancel
+                return each if each[0] == "error" else ("value", (index, each[1]))
+        return kind, branches
+
+    def moves(self, term, done):
+        """Yields what can happen next: the number of effects so far, and the new term."""
+        kind = term[0]
+        if kind == "then":
+            for after, inner in self.moves(term[1], done):
+                yield after, (kind, inner, term[2])
+        elif kind in ("together", "race"):
+            for index, branch in enumerate(term[1]):
+                for after, inner in self.moves(branch, done):
+                    yield after, (kind, (*term[1][:index], inner, *term[1][index + 1:]))
+        elif kind == "running":
+            if self.results[term[1]]:
+                yield done, self.results[term[1]]
+        elif kind == "ready" and self.entries[term[1]]["op"] != "step":
+            for result in self.endings(term[1], self.entries[term[1]]):
+                yield done, result
+        elif kind == "ready" and done < len(self.effects) and self.effects[done][0] == term[1]:
+            yield done + 1, ("running", term[1])
+
+    def endings(self, name, node):
+        """How a wait or a join can end. A signal's value is its name in capitals."""
+        if node["op"] == "children":
+            return [("value", (node["count"], node["count"] - len(node["dead"]),
+                               len(node["dead"])))]
+        if node["op"] == "sleep":
+            return [("value", None)]
+        suffix = node["suffix"]
+        names = {each + suffix: each for each in node.get("signals", [node["name"]])}
+        early = [each for each in self.case.early if each in names][:1]
+        later = [each[name] for each in (self.case.late, self.case.repairs) if name in each]
+        results = [("value", (names[each], each.upper()) if "signals" in node else each.upper())
+                   for each in early or later]
+        if not early and node["options"]["timeoutMs"] < self.never:
+            results.append(("error", "StepTimeoutError"))
+        return results
