@@ -70,6 +70,8 @@ class Operation:
     is_seen: bool = False
     is_spoiled: bool = False
     """Whether the attempt has ended at an operation in its function."""
+    is_owed: bool = False
+    """Whether it was only waiting for its turn to start when the handler returned."""
     state: State = "running"
     resume: asyncio.Future[None] | None = None
     inner: int = 0
@@ -119,7 +121,7 @@ class Replay:
     def stopped(self, operation: Operation) -> bool:
         """A running step needs the steps in its function, even after the handler has ended."""
         return bool(self.halt or self.suspension or self._journal.interruption()
-                    or (self._attempt.has_ended and not operation.parent
+                    or (self._attempt.has_ended and not operation.parent and not operation.is_owed
                         and operation.task is not self._attempt.hooks_task))
 
     async def start(self, operation: Operation) -> None:
@@ -161,6 +163,7 @@ class Replay:
         if (loop := running_loop()) and loop not in self._lines:
             line = self._lines[loop] = _Line()
             line.task = loop.create_task(self._serve(loop, line))
+            line.task.add_done_callback(self._served)
         return self._lines[loop] if loop else None
 
     def changed(self) -> None:
@@ -192,26 +195,31 @@ class Replay:
             await result_of(request, bool(running_loop()))
 
     async def _serve(self, loop: asyncio.AbstractEventLoop, line: _Line) -> None:
-        try:
-            await asyncio.sleep(0)  # the task may start eagerly
-            while True:
-                for _ in range(_MAX_TURNS):
-                    if not self._is_active(loop):
-                        break
-                    await asyncio.sleep(0)
-                self.reacting = False
-                if not line.parked and not line.finished:
-                    return
-                if pause := await self._decide(line):
-                    change = asyncio.Event()
-                    line.wake = lambda: (change.set() if running_loop() is loop
-                                         else loop.call_soon_threadsafe(change.set))
-                    timer = loop.call_later(min(pause, _POLL_INTERVAL), change.set)
-                    await change.wait()
-                    timer.cancel()
-        finally:
-            line.wake = None
-            del self._lines[loop]
+        await asyncio.sleep(0)  # the task may start eagerly
+        while True:
+            for _ in range(_MAX_TURNS):
+                if not self._is_active(loop):
+                    break
+                await asyncio.sleep(0)
+            self.reacting = False
+            if not line.parked and not line.finished:
+                del self._lines[loop]
+                return
+            if pause := await self._decide(line):
+                change = asyncio.Event()
+                line.wake = lambda: (change.set() if running_loop() is loop
+                                     else loop.call_soon_threadsafe(change.set))
+                timer = loop.call_later(min(pause, _POLL_INTERVAL), change.set)
+                await change.wait()
+                timer.cancel()
+
+    def _served(self, task: asyncio.Task[None]) -> None:
+        """The end of `asyncio.run` cancels the task, and then waits for the operations."""
+        if task.cancelled() or task.exception():
+            line = self._lines.pop(task.get_loop())
+            self.halt = self.halt or (None if task.cancelled() else task.exception())
+            for operation in filter(_is_parked, [*line.parked, *(it[2] for it in line.finished)]):
+                _resume(operation, "stopped")
 
     def _is_alone(self, operation: Operation) -> bool:
         return len(self.operations) == 1 and not (

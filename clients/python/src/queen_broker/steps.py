@@ -65,7 +65,10 @@ class Steps:
     async def end(self, error: BaseException | None) -> BaseException | None:
         """Follows the handler. Returns the error with which the attempt ends."""
         replay, journal = self.replay, self.journal
-        journal.unsaved = []
+        if error:
+            journal.unsaved = []
+        for operation in () if error else list(replay.operations):
+            operation.is_owed = operation.state == "starting"
         halt = replay.halt if error or self._is_workflow or replay.has_unwound else None
         replay.changed()
         try:

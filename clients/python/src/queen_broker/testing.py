@@ -238,7 +238,7 @@ class Recorder:
         if job.state != "running":
             return {"status": "cancelled" if job.state == "cancelled" else "lost"}
         write = json.loads(text)
-        if write.get("op", "await") == "await" and self._settings(job).ordered:
+        if (kind == "create" or write.get("suspend")) and self._settings(job).ordered:
             raise StepError("waiting needs a queue with ordering none")
         if kind == "create":
             return self._create(job, write)

@@ -50,7 +50,7 @@ class Fetcher:
         self._settings = await self._load_settings(is_first=True)
         for name, handler in pool.subscription.handlers.items():
             if handler.is_workflow and not self._settings.has_workflows:
-                raise QueenError(f"the broker is too old for workflow {name}; upgrade it")
+                raise QueenError(f"the broker is too old for workflows, such as {name}")
         if self._settings.ordered and self._declared.merged.get("ordering") == "none":
             log.warning("queue %s is ordered, so each of its partitions runs one job at a time",
                         self._queue)
