@@ -81,9 +81,14 @@ export class CapturedSteps {
 
   /** Prepares the retry of a dead job. */
   repair(forget: readonly string[] = []): void {
-    const unknown = forget.find((name) => !this.#entries.has(name) && !this.#pending.has(name));
+    const records = [this.#entries, this.#pending, this.children];
+    const unknown = forget.find((name) => ![...records, this.#signals].some((each) => each.has(name)));
     if (unknown !== undefined) throw new BrokerError(`the job has no step ${unknown}`, 400);
-    for (const name of forget) for (const each of [this.#entries, this.#pending, this.children]) each.delete(name);
+    for (const name of forget) {
+      const signal = records.some((each) => each.has(name)) ? this.#entries.get(name)?.signal : name;
+      if (signal !== undefined) this.#signals.delete(signal);
+      for (const each of records) each.delete(name);
+    }
     for (const { name, kind, parent } of [...this.#entries.values()].reverse()) {
       if (kind === 'step' || kind === 'failure') break;
       if (kind !== 'children' && !(kind === 'timeout' && name === this.failedStep)) continue;
@@ -144,7 +149,6 @@ export class CapturedSteps {
   }
 
   #await({ waits, suspend }: Write): StepResponse {
-    if (this.#around.isOrdered()) return { status: 'rejected', error: 'a job can wait only in an unordered queue' };
     const time = this.#around.time();
     const open = waits.filter(({ name }) => !this.#entries.has(name));
     const records = open.map((wait) => {
@@ -162,6 +166,7 @@ export class CapturedSteps {
     this.#finish(open.map(({ name }) => name));
     const steps = [...this.#entries.values()].filter(({ name }) => names.includes(name));
     if (steps.length > 0 || !suspend) return { status: 'saved', steps };
+    if (this.#around.isOrdered()) return { status: 'rejected', error: 'waiting needs a queue with ordering none' };
     this.#suspendedFor = names;
     return { status: 'suspended' };
   }

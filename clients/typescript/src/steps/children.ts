@@ -1,11 +1,10 @@
 // Sends the children of a step, and reads their outcomes.
 import { randomUUID } from 'node:crypto';
-import { MAX_CHARACTERS, MAX_ITEMS } from '../batch.js';
+import { MAX_CHARACTERS, MAX_ITEMS, takeBatch } from '../batch.js';
 import { StepError } from '../errors.js';
 import type { Call, ChildOutcome } from './api.js';
 import { members, type ChildRow, type StepRequest, type StepResponse } from './protocol.js';
 
-/** Throws a `StepError` if the broker rejects the request. */
 type Send = (...request: StepRequest) => Promise<StepResponse>;
 
 /**
@@ -19,28 +18,38 @@ export async function sendChildren(send: Send, head: object, calls: Call[], asLi
   const list = asList ? randomUUID() : undefined;
   let encrypted: Promise<boolean> | undefined;
   const isEncrypted = () => (encrypted ??= send('read', '').then((job) => job.encrypted === true));
+  /** The calls from `first` on that have been encoded, and their size. */
+  const encoded: string[] = [];
+  let size = 0;
   let first = 0;
-  do {
-    const items: string[] = [];
-    let size = 0;
-    for (const call of calls.slice(first, first + MAX_ITEMS)) {
-      const { json } = await call.encode(asList ? isEncrypted : undefined);
-      if ((size += json.length) > MAX_CHARACTERS && items.length > 0) break;
-      items.push(json);
+  let maxItems = MAX_ITEMS;
+  for (;;) {
+    // A call passes the middleware once, however its chunk is split.
+    while (first + encoded.length < calls.length && encoded.length < maxItems && size <= MAX_CHARACTERS) {
+      const { json } = await calls[first + encoded.length]!.encode(asList ? isEncrypted : undefined);
+      encoded.push(json);
+      size += json.length;
     }
+    const items = takeBatch(encoded.slice(0, maxItems), ({ length }) => length);
     const last = asList ? first + items.length === calls.length : undefined;
-    const { status, created } = await send(
-      'create',
-      `${members({ ...head, list, first, last })},"items":[${items.join()}]`,
-    );
-    if (asList && status === 'exists') return;
-    first = asList ? first + items.length : created!;
-  } while (first < calls.length);
+    const body = `${members({ ...head, list, first, last })},"items":[${items.join()}]`;
+    const { status, error, tooLarge, created } = await send('create', body);
+    if (tooLarge && items.length > 1) {
+      maxItems = items.length >> 1;
+      continue;
+    }
+    if (status === 'rejected') throw new StepError(error);
+    const stored = asList ? items.length : created! - first;
+    for (const { length } of encoded.splice(0, stored)) size -= length;
+    first += stored;
+    if (first >= calls.length || (asList && status === 'exists')) return;
+  }
 }
 
 export async function* readOutcomes(send: Send, name: string): AsyncIterable<ChildOutcome> {
   for (let after: StepResponse['next'] = -1; after != null;) {
     const page = await send('read', `/children?name=${encodeURIComponent(name)}&after=${after}&limit=100`);
+    if (page.status === 'rejected') throw new StepError(page.error);
     for (const { outcome, index, queue, jobId, result, error } of page.children as ChildRow[]) {
       yield { index, queue, jobId, state: outcome, result, error: error ?? undefined };
     }

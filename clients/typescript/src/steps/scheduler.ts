@@ -109,6 +109,7 @@ export class Scheduler {
   /** Returns in the turn in which the operation may go on. A wait returns its entry. */
   pause(operation: Operation, state: State, delayMs = 0): Promise<Entry | undefined> {
     if (state === 'held') this.#holds = true;
+    this.#polled = false;
     this.schedule();
     return new Promise((resolve, reject) => {
       Object.assign(operation, { state, resolve, reject, dueAt: now() + delayMs });
@@ -200,7 +201,7 @@ export class Scheduler {
     this.#holds = false;
     if (starting.length > 0) return starting.forEach((each) => this.#resume(each));
     const polled = oldBroker ? [] : waits;
-    if (polled.some(({ dueAt }) => dueAt <= time || (idle && !this.#polled))) return void this.#poll(waits);
+    if (polled.some(({ dueAt }) => (idle ? !this.#polled : dueAt <= time))) return void this.#poll(waits);
     if (idle) return this.#suspend(paused, time);
     const dueAt = Math.min(...[...polled, ...rests].map((each) => each.dueAt));
     if (dueAt < Infinity) this.#timer = setTimeout(() => this.schedule(), dueAt - time + 1);

@@ -378,7 +378,6 @@ export class Steps {
     const { scheduler } = this;
     const stopped = scheduler.halted ?? this.#job.interruption;
     const response = stopped && request[0] === 'create' ? undefined : await scheduler.send(...request);
-    if (response?.status === 'rejected') throw new StepError(response.error);
     return response ?? scheduler.abort(operation);
   }
 

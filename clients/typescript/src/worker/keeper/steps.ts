@@ -68,7 +68,11 @@ export class StepRequests {
     } catch (error) {
       const cause = `${isUnknownRoute(error) ? 'the broker is too old for steps: ' : ''}${describe(error)}`;
       if (error instanceof UnavailableError || signal.aborted) return { status: 'lost' };
-      return { status: hasStatus(error, 400, 413) ? 'rejected' : 'failed', error: cause };
+      return {
+        status: hasStatus(error, 400, 413) ? 'rejected' : 'failed',
+        error: cause,
+        tooLarge: hasStatus(error, 413),
+      };
     }
   }
 }
