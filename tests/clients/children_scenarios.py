@@ -5,7 +5,7 @@ import uuid
 
 from support.broker import eventually
 from support.flows import Flow, FlowScenario, also
-from support.programs import children, progress, sleep, step, wait
+from support.programs import children, nap, progress, step, wait
 from support.proxy import LOSE
 from support.scenario import slow
 
@@ -25,7 +25,7 @@ class Children(FlowScenario):
                              "a child keeps the id and the headers that middleware has seen")
 
     def test_equal_calls_are_separate_children_and_a_function_is_called_once(self):
-        flow = self.submit(children("rows", 3, equal=True, lazy=True), sleep("nap", 1))
+        flow = self.submit(children("rows", 3, equal=True, lazy=True), nap()).wake()
         self.assertEqual(flow.result()[0], [3, 3, 0])
         self.assertEqual((len(flow.find("row")), len(flow.find("listed"))), (3, 1))
 
@@ -101,6 +101,15 @@ class FanOuts(FlowScenario):
         self.assertEqual([flow.result()[0] for flow in flows],
                          [list(range(0, 2 * n, 2)) for n in range(10)])
 
+    def test_a_fan_out_outlasts_lost_responses_and_its_outcomes_have_several_pages(self):
+        proxy = self.own_app().proxy()
+        self.fault_in_chunks(proxy, LOSE, LOSE)
+        self.app.work(proxy)
+        flow = self.submit(children("rows", 101, outcomes=True))
+        self.assertEqual(flow.result(), [list(range(0, 202, 2))])
+        self.assert_each_row_ran_once(flow, 101)
+
+    @slow
     def test_a_fan_out_outlasts_a_lost_response_and_a_failure_between_its_chunks(self):
         proxy = self.own_app().proxy()
         self.fault_in_chunks(proxy, LOSE, None, (500, {}, {"error": "broken", "code": "internal"}),
@@ -144,10 +153,9 @@ class FanOuts(FlowScenario):
         other = app.queue + "-other"
         app.tasks["row"] = {"queue": other}
         app.settings["queues"] = {other: {"maxInFlight": 2}}
-        app.work()
+        app.work(queues=[app.queue])
         self.submit(children("rows", 1)).suspended("rows")
         options = app.broker.options(other)
-        self.assertEqual(
-            [options[key] for key in ("maxInFlight", "retryLimit", "leaseTime", "encryptionEnabled")],
-            [2, 9, 30, True])
+        expected = {"maxInFlight": 2, "retryLimit": 9, "leaseTime": 30, "encryptionEnabled": True}
+        self.assertEqual({key: options[key] for key in expected}, expected)
         self.assertNotEqual(options["ttl"], 60)

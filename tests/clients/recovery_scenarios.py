@@ -36,8 +36,7 @@ class Interruptions(FlowScenario):
         self.assertEqual(flow.effects(), ["card", "card"])
 
     def test_a_lost_lease_or_a_cancellation_stops_the_handler_at_its_next_step(self):
-        self.own_app().start()
-        self.app.work(proxy := self.app.proxy())
+        self.own_app().work(proxy := self.app.proxy())
         proxy.inject("steps", [(200, {}, {"results": [{"status": "lost"}]})])
         flow = self.submit(step("first"), hold("between"), step("second"), task="task")
         flow.wait("held")
@@ -51,8 +50,7 @@ class Interruptions(FlowScenario):
 
 class Requests(FlowScenario):
     def test_writes_share_requests_and_only_a_later_attempt_reads_the_steps(self):
-        self.own_app().start()
-        self.app.work(proxy := self.app.proxy())
+        self.own_app().work(proxy := self.app.proxy())
         many = together(*([step(f"{n}")] for n in range(20)))
         for flow in self.app.submit_all([[many]] * 5):
             flow.result()
@@ -90,7 +88,7 @@ class RollingDeploy(FlowScenario):
 
     def setUp(self):
         released_libraries()
-        self.own_app(leaseTime=600).start()
+        self.own_app().start()
 
     def work_released(self):
         tasks = {**self.app.tasks, "workflow": self.app.tasks["task"]}

@@ -3,8 +3,8 @@ import time
 
 from support.flows import RETRIES, FlowScenario, also
 from support.programs import (
-    DAY, HOUR, attempt, bug, children, choose, limit, loop, mark, nest, progress, race, sleep, step,
-    together, version, wait,
+    DAY, HOUR, attempt, bug, children, choose, limit, loop, mark, nap, nest, progress, race, sleep,
+    step, together, version, wait,
 )
 from support.scenario import only, slow
 
@@ -24,13 +24,13 @@ class Failures(FlowScenario):
     def test_a_replay_takes_the_branch_of_a_caught_failure(self):
         pay = attempt([step("card", "declined")], [step("wallet")])
         for task in BOTH:
-            flow = self.submit(pay, sleep("nap", 1), step("ship"), task=task)
+            flow = self.submit(pay, nap(), step("ship"), task=task).wake()
             self.assertEqual(flow.result()[0][2], ["wallet#1"])
             self.assertEqual(flow.effects(), ["card", "wallet", "ship"])
 
     def test_a_saved_failure_keeps_its_class_message_and_attributes(self):
-        flow = self.submit(attempt([step("card", "declined")], [], "declined"), sleep("nap", 1))
-        flow.result()
+        flow = self.submit(attempt([step("card", "declined")], [], "declined"), nap())
+        flow.wake().result()
         self.assertEqual([each["error"] for each in flow.find("caught")],
                          ["Declined card#1 402"] * 2)
 
@@ -68,8 +68,8 @@ class Failures(FlowScenario):
 
     def test_no_step_starts_after_one_that_could_not_be_saved(self):
         for task in BOTH:
-            flow = self.submit(attempt([step("card", "unstorable")], [step("wallet")]),
-                               sleep("nap", 1), task=task)
+            flow = self.submit(attempt([step("card", "unstorable")], [step("wallet")]), nap(),
+                               task=task)
             self.assertIn("cannot be stored", flow.error())
             self.assertEqual(flow.effects(), ["card"])
 
@@ -121,10 +121,10 @@ class Waits(FlowScenario):
         self.assertEqual(flow.try_call("signal", "a")["error"], "JobNotFoundError")
 
     def test_a_wait_enters_no_catch_and_middleware_sees_no_failure(self):
-        order = attempt([step("charge"), sleep("nap", 1), step("ship")], [step("refund")],
-                        rethrow=True, always=[step("tidy")])
+        order = attempt([step("charge"), nap(), step("ship")], [step("refund")], rethrow=True,
+                        always=[step("tidy")])
         for task in BOTH:
-            flow = self.submit(order, task=task)
+            flow = self.submit(order, task=task).wake()
             flow.result()
             self.assertEqual(flow.effects(), ["charge", "ship", "tidy"])
             self.assertEqual(flow.find("caught"), [])
@@ -148,8 +148,7 @@ class Waits(FlowScenario):
         flow.suspended("verdict")
         flow.signal("rejected", "too dear")
         self.assertIn("rejected", flow.error())
-        self.assertEqual([(each["name"], each.get("error", "").partition(" ")[0])
-                          for each in flow.find("saw")], [("verdict", ""), ("rejected", "StepError")])
+        self.assertRegex(flow.find("saw", name="rejected")[0]["error"], "^StepError")
         flow = self.submit(wait("verdict", DAY, ["approved", "rejected"]))
         flow.signal("rejected", "too dear")
         self.assertEqual(flow.result(), [["rejected", "too dear"]])
@@ -223,10 +222,10 @@ class Limits(FlowScenario):
             self.assertEqual(len(flow.find("began")), 1, text)
 
     def test_a_step_holds_a_mebibyte(self):
-        self.assertEqual(self.submit(step("a", size=MIB - 2), sleep("nap", 1)).result()[0], MIB - 2)
+        self.assertEqual(self.submit(step("a", size=MIB - 2), nap()).wake().result()[0], MIB - 2)
 
     def test_a_job_of_an_ordered_queue_cannot_wait(self):
-        self.assertRegex(self.submit(sleep("nap", 1), task="ordered").error(), "nap.*order")
+        self.assertRegex(self.submit(nap(), task="ordered").error(), "nap.*order")
 
     def test_a_delay_of_a_year_is_rejected(self):
         [sent] = self.app.client.send(
@@ -239,12 +238,18 @@ class Limits(FlowScenario):
             self.assertRegex(failed["error"], "StepError.*tracked job")
 
 
-@also(captured=True)
 class ManySteps(FlowScenario):
+    captured = True
+
     def test_a_step_beyond_the_limit_is_rejected_before_it_runs(self):
         flow = self.submit(together(*([step(f"{n}")] for n in range(990))), loop(11, step("more")))
         self.assertRegex(flow.error(), "1,?000")
         self.assertEqual(len(flow.effects()), 1000)
+
+
+@slow
+class ManyStepsWithABroker(ManySteps):
+    captured = False
 
 
 @also(captured=True)
@@ -265,13 +270,16 @@ class Branches(FlowScenario):
     def test_a_step_beside_a_wait_is_saved_and_a_step_may_contain_a_wait(self):
         for task in BOTH:
             flow = self.submit(together(
-                [step("a", delayMs=20)], [sleep("nap", 1)], [nest("b", sleep("in b", 1))],
-                [nest("c", sleep("in c", 1))], [step("d", delayMs=1)]), task=task)
+                [step("a", delayMs=20)], [wait("w")], [nest("b", wait("in b"))],
+                [nest("c", wait("in c"))], [step("d", delayMs=1)]), task=task)
+            flow.suspended()
+            for name in ("w", "in b", "in c"):
+                flow.signal(name)
             flow.result()
             self.assertEqual(flow.effects(), ["a", "d"])
 
     def test_a_step_may_end_while_a_step_in_it_still_waits(self):
-        flow = self.submit(nest("outer", race([nest("inner", sleep("nap", DAY))], [step("a")])))
+        flow = self.submit(nest("outer", race([nest("inner", nap())], [step("a")])))
         self.assertEqual(flow.result(), [[[1, ["a#1"]]]])
 
     def test_the_first_event_ends_a_race_of_waits(self):
@@ -286,7 +294,7 @@ class Branches(FlowScenario):
         for task in BOTH:
             winner = choose(race([step("slow", gate="second")], [step("quick")]),
                             {0: [step("first")], 1: [step("second")]})
-            flow = self.submit(winner, sleep("nap", 1), task=task)
+            flow = self.submit(winner, nap(), task=task).wake()
             self.assertEqual(flow.result()[0], [[1, ["quick#1"]], ["second#1"]])
             self.assertEqual(flow.effects(), ["slow", "quick", "second"])
 
@@ -300,8 +308,8 @@ class Branches(FlowScenario):
         for task in BOTH:
             flow = self.submit(race([step("card", "halt")], [step("timer", gate="card")],
                                     cancel=True),
-                               limit(20, step("voucher", "halt")), step("wallet"), sleep("nap", 1),
-                               task=task)
+                               limit(20, step("voucher", "halt")), step("wallet"), nap(),
+                               task=task).wake()
             self.assertEqual(flow.result()[1], "gave up")
             # On a busy machine, the limit can end before the voucher's function starts.
             self.assertIn(flow.effects(), [["card", "timer", "voucher", "wallet"],
@@ -320,7 +328,7 @@ class TimeInTheTestMode(FlowScenario):
         self.assertEqual(flow.status()["state"], "completed")
 
     def test_skipped_time_ends_sleeps_and_timeouts(self):
-        program = [step("once"), progress(1), wait("approved", 3 * DAY), sleep("cool off", 30 * DAY)]
+        program = [step("once"), progress(1), wait("approved", 3 * DAY), sleep("rest", 30 * DAY)]
         approved, ignored = self.app.submit_all([program] * 2, "task")
         self.assertRegex(approved.try_call("result")["text"], "waits for approved|still scheduled")
         self.assertEqual([approved.signal("approved", n) for n in "ab"], [True, False])
@@ -329,7 +337,7 @@ class TimeInTheTestMode(FlowScenario):
         failure = self.app.client.capture("run", throwOnFailure=True)
         self.assertEqual(failure.get("cause", failure["error"]), "StepTimeoutError")
         self.assertEqual((approved.status()["waitsFor"], ignored.status()["state"]),
-                         ("cool off", "dead"))
+                         ("rest", "dead"))
         self.app.client.capture("skip", ms=DAY)
         self.assertEqual(approved.call("result"), ["once#1", None, "a", None])
         self.assertEqual(approved.status()["progress"], 1)

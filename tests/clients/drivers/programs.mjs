@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import * as library from 'queen-broker'; // the released one lacks some names
 import { emit } from './emit.mjs';
 
-const { PermanentError, Postpone, StepTimeoutError } = library;
+const { PermanentError, Postpone, StepError, StepTimeoutError } = library;
 const isSuspension = library.isSuspension ?? ((error) => error.name === 'Suspended');
 
 export const SETTINGS = JSON.parse(process.env.SETTINGS);
@@ -32,6 +32,7 @@ function label(error) {
   if (isSuspension(error)) return 'suspension';
   if (error instanceof Declined) return `Declined ${error.message} ${error.code}`;
   if (error instanceof StepTimeoutError) return 'StepTimeoutError';
+  if (error instanceof StepError && error.message.includes('taken')) return 'StepError taken';
   return `${error.name} ${error.message}`.slice(0, 300);
 }
 

@@ -13,7 +13,7 @@ import weakref
 from datetime import datetime, timezone
 from pathlib import Path
 
-from queen_broker import PermanentError, Postpone, StepTimeoutError, current_job
+from queen_broker import PermanentError, Postpone, StepError, StepTimeoutError, current_job
 
 SETTINGS = json.loads(os.environ["SETTINGS"])
 TASKS = {}  # the driver declares them
@@ -53,6 +53,8 @@ def label(error):
         return f"Declined {error} {error.code}"
     if isinstance(error, StepTimeoutError):
         return "StepTimeoutError"
+    if isinstance(error, StepError) and "taken" in str(error):
+        return "StepError taken"
     return f"{type(error).__name__} {error}"[:300]
 
 

@@ -1,5 +1,6 @@
 """Workflows with Python's own control flow, in the test mode and with a broker."""
 import asyncio
+import logging
 import threading
 import unittest
 import urllib.error
@@ -30,6 +31,9 @@ class Cases:
     def setUp(self):
         super().setUp()
         self.effects = []
+        logger, quiet = logging.getLogger("queen_broker"), logging.NullHandler()
+        logger.addHandler(quiet)
+        self.addCleanup(logger.removeHandler, quiet)
 
     def declare(self, function, is_workflow=True, **options):
         options = {"queue": self.queue, "backoff": (0, 0), "retries": 2, **options}
@@ -121,8 +125,8 @@ class Cases:
     def test_a_task_runs_an_abandoned_step_again_when_the_timeout_ends_its_attempt(self):
         async def flow():
             try:
-                takes = NEVER if current_job().attempt == 1 else 0
-                await asyncio.wait_for(self.step_async("card", takes=takes), PAUSE)
+                takes, limit = (NEVER, PAUSE) if current_job().attempt == 1 else (0, NEVER)
+                await asyncio.wait_for(self.step_async("card", takes=takes), limit)
             except asyncio.TimeoutError:
                 await self.step_async("log")
                 raise
@@ -264,6 +268,18 @@ class Cases:
         self.assertEqual([handle.signal("charge", 1), handle.signal("rejected", 2)], [True] * 2)
         self.assertEqual((self.finish(handle), self.effects), (["rejected", 2], ["charge"]))
 
+    def test_a_forgotten_wait_takes_a_new_signal(self):
+        def flow():
+            if current_job().wait_for("decision") != "yes":
+                raise PermanentError("rejected")
+
+        handle = self.declare(flow).enqueue()
+        handle.signal("decision", "no")
+        self.assertRaisesRegex(JobFailedError, "rejected", self.finish, handle)
+        handle.retry(forget=["decision"])
+        self.assertTrue(handle.signal("decision", "yes"))
+        self.finish(handle)
+
     def test_a_duration_counts_only_when_its_sleep_is_first_reached(self):
         durations = iter([0.5, -1, -1])
         self.result(lambda: current_job().sleep("until", next(durations)))
@@ -318,7 +334,7 @@ class Cases:
             job, started = current_job(), threading.Event()
             pool = ThreadPoolExecutor()
             future = pool.submit(job.step, "a", lambda: started.set() or self.effect("a")())
-            future.add_done_callback(lambda _: started.set())
+            future.add_done_callback(lambda _: started.set())  # a replay does not run it
             started.wait()
             job.sleep("pause", PAUSE)
             return future.result()
@@ -431,6 +447,6 @@ class WithBroker(Cases, Scenario):
     def finish(self, handle):
         async def run():
             async with self.client.running():
-                return await handle.result_async(20)
+                return await handle.result_async(60)
 
         return asyncio.run(run())

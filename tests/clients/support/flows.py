@@ -146,6 +146,11 @@ class Flow:
             return status.get("waitsFor") and name in (None, status["waitsFor"]) and status
         return self.app.until(probe)
 
+    def wake(self):
+        self.suspended("nap")
+        self.signal("nap")
+        return self
+
     def finished(self, state):
         """Waits for the job's end. The events share a pipe with the status, so all have arrived."""
         if not self.app.captured:

@@ -35,6 +35,11 @@ def sleep(name, ms=None, **fields):
     return op("sleep", name=name, ms=ms, **fields)
 
 
+def nap():
+    """A sleep that `Flow.wake` ends, which forces a replay. A short one may not suspend its job."""
+    return sleep("nap", DAY)
+
+
 def wait(name, timeoutMs=None, signals=None):
     """With `signals` it waits for any of them, and its value is [signal, value]."""
     options = {} if timeoutMs is None else {"timeoutMs": timeoutMs}

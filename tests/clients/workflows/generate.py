@@ -20,9 +20,12 @@ class Case:
     """By a wait's name, the signal that an operator sends if its timeout has killed the job."""
 
 
-def generate(seed, *, branches, halts, tick):
-    """`halts` allows steps that hang until their worker ends. A wait lasts 1 to 4 `tick`s."""
-    generator = _Generator(seed, branches, halts, tick)
+def generate(seed, *, branches, limits, halts, tick):
+    """`limits` allows asyncio.wait_for.
+
+    `halts` allows steps that hang until their worker ends. A wait lasts 1 to 4 `tick`s.
+    """
+    generator = _Generator(seed, branches, limits, halts, tick)
     generator.case.program = generator.block(_Place(), 2, 4) + generator.epilogue()
     return generator.case
 
@@ -41,10 +44,10 @@ class _Place:
 
 
 class _Generator:
-    def __init__(self, seed, branches, halts, tick):
+    def __init__(self, seed, branches, limits, halts, tick):
         self.case = Case(seed)
         self.random = random.Random(seed)
-        self.branches, self.halts, self.tick = branches, halts, tick
+        self.branches, self.limits, self.halts, self.tick = branches, limits, halts, tick
         self.numbers = itertools.count(1)
         self.budget = self.random.randint(5, 14)
 
@@ -65,6 +68,8 @@ class _Generator:
     def node(self, place):
         kinds = {self.step: 6, self.sleep: 1, self.wait: 2, self.children: 0.5,
                  self.bug: 0 if place.in_step or place.in_branch else 1}
+        if self.limits and not place.in_branch:
+            kinds[self.limit] = 0.8
         if place.depth < 3 and self.budget > 0:
             kinds |= {self.attempt: 4, self.nest: 1.2, self.loop: 0.6, self.any: 1}
             if self.branches:
@@ -83,6 +88,8 @@ class _Generator:
             fields["delayMs"] = self.random.choice([0, 1, 3, 8, 20])
         if self.chance(0.12):
             first.append("halt" if self.halts and self.chance(0.7) else "postpone")
+        elif not place.in_branch and self.chance(0.06):
+            first.append("unstorable")
         if self.chance(0.12):
             retries = self.random.randint(1, 2)
             backoff = self.random.choice([0, 1, 1, p.HOUR if self.tick >= p.HOUR else 1])
@@ -132,7 +139,14 @@ class _Generator:
             on = p.wait(self.name("w"), NEVER, signals)
         else:
             on = self.wait(place, signals)
-        return p.choose(on, {each: self.block(place.inner(), 1, 1) for each in signals})
+        cases = {each: self.block(place.inner(), 1, 1) for each in signals}
+        for signal in signals if self.chance(0.25) else ():
+            again = {**p.wait(self.name("w"), NEVER, [signal]), "taken": True}
+            cases[signal].append(p.attempt([again]))
+        return p.choose(on, cases)
+
+    def limit(self, _):
+        return p.limit(10, p.step(self.name("s"), delayMs=p.HOUR))
 
     def children(self, place):
         name, count = self.name("c"), self.random.randint(0, 3)

@@ -8,7 +8,7 @@ from collections import defaultdict
 from .generate import NEVER
 from .reference import allows, entries
 
-ERRORS = ("Declined", "PermanentError", "StepTimeoutError")
+ERRORS = ("Declined", "PermanentError", "StepTimeoutError", "StepError taken")
 
 
 class Violation(AssertionError):
@@ -37,6 +37,7 @@ class History:
             lost_its_lease = (following and following["attempt"] > attempt["attempt"]
                               and not self.find("failed", at=at))
             if (not ended or ended[0]["interruption"] or lost_its_lease
+                    or self.find("left", at=at, outcome="unstorable")
                     or (is_last_of_process and attempt["pid"] in stopped)):
                 self._interrupted.add(at)
 
@@ -60,6 +61,10 @@ class History:
         return self.has_suspended(at) or any(
             self.find("ran", each, end, at=at, name=each["name"])
             for each in self.find("reached", event, end, at=at))
+
+    def has_saved_a_step(self, at):
+        return any("error" not in each and self.find("ran", at=at, name=each["name"])
+                   for each in self.find("saw", at=at))
 
     def check(self, status):
         self.check_handlers()
@@ -92,7 +97,11 @@ class History:
 
     def check_handlers(self):
         for caught in self.find("caught"):
-            require(caught["error"].startswith(ERRORS), f"a handler has caught {caught['error']}")
+            require(caught["error"].startswith(ERRORS) or "cannot be stored" in caught["error"],
+                    f"a handler has caught {caught['error']}")
+        for left in self.find("left", outcome="unstorable"):
+            require(not self.find("ran", left, at=left["at"]),
+                    f"a step has started after {left['name']}, which could not be saved")
         for ended in self.find("ended"):
             at = ended["at"]
             if self.has_suspended(at) and not self.find("ran", at=at, outcome="postpone"):
@@ -101,7 +110,7 @@ class History:
                 # Straight through, a step would have started at its call.
                 was_called = end["event"] == "returned" and self.find(
                     "reached", None, end, at=at, name=run["name"])
-                require(was_called or self.entries[run["name"]]["nested"],
+                require(was_called or self.entries[run["name"]]["within"],
                         f"the step {run['name']} has started after the handler's end")
         for left in self.find("left", outcome="cancelled"):
             require(left["at"] in self._interrupted or self.entries[left["name"]]["cancellable"],
@@ -113,6 +122,8 @@ class History:
         seen = self.find("saw", run, again, name=name)
         if not left or left["outcome"] == "postpone":
             return not seen and (left or at in self._interrupted or self.end_of_handler(at))
+        if left["outcome"] == "unstorable":
+            return True
         if left["outcome"] == "cancelled":
             return not self.has_survived(left)
         if left["outcome"] == "value":
@@ -125,7 +136,7 @@ class History:
     def check_own_retries(self, name, runs):
         retries = self.entries[name].get("options", {}).get("retries")
         seen = self.first("saw", name=name)
-        if not retries or not seen or "error" not in seen:
+        if not retries or not seen or not seen.get("error", "").startswith(ERRORS):
             return
         runs = [run for run in runs if run["index"] < seen["index"]]
         failed = [run for run in runs if run["outcome"] in ("declined", "permanent")]
@@ -152,8 +163,7 @@ class History:
         failures = 0
         for event in self.events:
             kind, at = event["event"], event.get("at")
-            if kind == "retried" or (kind == "saw" and "error" not in event and self.find(
-                    "ran", None, event, at=at, name=event["name"])):
+            if kind == "retried" or (kind == "failed" and self.has_saved_a_step(at)):
                 failures = 0
             if kind != "failed" or at in self._interrupted:
                 continue
@@ -175,7 +185,7 @@ class History:
         if seen[0]["at"] != failed["at"]:
             return True, True
         starts = self.find("reached", seen[0], failed, at=failed["at"])
-        if self.entries[seen[0]["name"]]["nested"]:
+        if self.entries[seen[0]["name"]]["within"]:
             starts += self.find("ran", seen[0], failed)
         return self.has_survived(seen[-1]), bool(starts)
 
@@ -203,8 +213,9 @@ class History:
             return sum(each["ms"] for each in ticks if each["index"] < event["index"])
 
         for name, node in self.entries.items():
-            length = node.get("ms", node.get("options", {}).get("timeoutMs"))
-            if not ticks or length is None or not (reached := self.first("reached", name=name)):
+            length = node.get("ms", node.get("until", node.get("options", {}).get("timeoutMs")))
+            reached = self.first("reached", name=name)
+            if not ticks or length is None or not reached or node.get("taken"):
                 continue
             deadline = time_of(reached) + length
             names = [each + node["suffix"] for each in node.get("signals", [node["name"]])]
@@ -216,5 +227,8 @@ class History:
                 is_due = time_of(tick) >= deadline or signals and (
                     signals[0]["index"] < tick["index"])
                 at = self.find("began", None, tick)[-1]["at"]
-                require(not is_due or not self.find("reached", name=name, at=at)
-                        or self.end_of_handler(at), f"{name} has not woken the job")
+                # A wait ends with the handler, or with a step that encloses it.
+                is_dropped = self.end_of_handler(at) or any(
+                    self.find("saw", name=each, at=at) for each in node["within"])
+                require(not is_due or is_dropped or not self.find("reached", name=name, at=at),
+                        f"{name} has not woken the job")

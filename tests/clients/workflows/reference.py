@@ -5,20 +5,21 @@ The world decides how a step ends, so the interpreter takes that from the observ
 """
 
 
-def entries(program, suffix="", nested=False, cancellable=False):
+def entries(program, suffix="", within=(), cancellable=False):
     """Yields the names of a program's steps, waits and joins, each with its operation and place."""
     for node in program:
         kind = node["op"]
         if kind in ("step", "sleep", "wait", "children"):
             yield node["name"] + suffix, {
-                **node, "suffix": suffix, "nested": nested, "cancellable": cancellable}
+                **node, "suffix": suffix, "within": within, "cancellable": cancellable}
         suffixes = [f"{suffix}.{n}" for n in range(node["times"])] if kind == "loop" else [suffix]
         blocks = [node.get(key, ()) for key in ("body", "handler", "always")]
         blocks += [[node["on"]], *node["cases"].values()] if kind == "choose" else []
+        step = (node["name"] + suffix,) if kind == "step" else ()
         for block in [*blocks, *node.get("branches", ())]:
             for each in suffixes:
-                yield from entries(block, each, nested or kind == "step",
-                                   cancellable or node.get("cancel", False))
+                yield from entries(block, each, within + step,
+                                   cancellable or kind == "limit" or node.get("cancel", False))
 
 
 def allows(case, effects, ending, never):
@@ -56,8 +57,8 @@ def _has_ended(term):
 
 
 class _Reference:
-    """A term is a result, ("ready", name), ("running", name), ("then", term, continuation), or
-    ("together" | "race", terms). A continuation is a method's name and its first arguments."""
+    """A term is a result, ("ready", name), ("running", name), ("timer",), ("together", terms),
+    ("race", terms) or ("then", term, continuation). That names a method and its first arguments."""
 
     def __init__(self, case, effects, never):
         self.case, self.effects, self.never = case, effects, never
@@ -84,6 +85,9 @@ class _Reference:
             return "then", caught, ("always", self.key(node), suffix)
         if kind == "choose":
             return "then", self.start(node["on"], suffix), ("choose", self.key(node), suffix)
+        if kind == "limit":
+            race = "race", (self.block(node["body"], suffix), ("timer",))
+            return "then", race, ("keep", ("value", "gave up"))
         if kind == "loop":
             return self.repeat(self.key(node), suffix, (), None)
         return ("value", None) if kind == "bug" else ("ready", node["name"] + suffix)
@@ -169,6 +173,8 @@ class _Reference:
             for index, branch in enumerate(term[1]):
                 for after, inner in self.moves(branch, done):
                     yield after, (kind, (*term[1][:index], inner, *term[1][index + 1:]))
+        elif kind == "timer":
+            yield done, ("value", None)
         elif kind == "running":
             if self.results[term[1]]:
                 yield done, self.results[term[1]]
@@ -185,6 +191,8 @@ class _Reference:
                                len(node["dead"])))]
         if node["op"] == "sleep":
             return [("value", None)]
+        if node.get("taken"):
+            return [("error", "StepError taken")]
         suffix = node["suffix"]
         names = {each + suffix: each for each in node.get("signals", [node["name"]])}
         early = [each for each in self.case.early if each in names][:1]

@@ -45,13 +45,17 @@ class Run:
 
     def act(self, read_status):
         """Sends the signals that are due, and notices the job's end. Returns whether it acted."""
-        kinds = {each["event"] for each in self.attempt()}
+        attempt = self.attempt()
+        kinds = {each["event"] for each in attempt}
         # Every other job gets its signals while its attempt may still run.
         due = [name for name in self._late if self.flow.find("reached", name=name)
                and ("ended" in kinds or self.case.seed % 2)]
         for name in due:
             self.signal(self._late.pop(name))
-        if read_status or ("ended" in kinds and kinds & {"returned", "failed"}):
+        may_have_ended = kinds & {"returned", "failed"} or any(
+            each.get("outcome") == "unstorable" or each["event"] == "ended" and "error" in each
+            for each in attempt)
+        if read_status or ("ended" in kinds and may_have_ended):
             if (status := self.flow.status())["state"] in FINISHED:
                 return self.finish(status)
         return bool(due)
@@ -88,18 +92,19 @@ class Run:
                                 *events])
 
 
-def violations(app, seeds, branches):
-    """Runs a workflow for each seed, and describes those that have broken a rule."""
+def violations(app, seeds, **options):
+    """Runs a workflow for each seed, and describes the first that have broken a rule."""
     app.tasks["workflow"]["retries"] = RETRIES
     tick = HOUR if app.captured else 10
-    cases = [generate(seed, branches=branches, halts=not app.captured, tick=tick)
-             for seed in seeds]
+    cases = [generate(seed, halts=not app.captured, tick=tick, **options) for seed in seeds]
     size = 20 if app.captured else 100
     found = []
     for batch in (cases[first:first + size] for first in range(0, len(cases), size)):
         runs = list(map(Run, batch, app.submit_all([case.program for case in batch])))
         stopped = (_in_the_test_mode if app.captured else _with_workers)(app, runs)
         found += filter(None, (run.violation(stopped) for run in runs))
+        if found:
+            break
         if app.captured:
             app.client.capture("clear")
     return found
