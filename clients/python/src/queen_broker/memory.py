@@ -81,11 +81,12 @@ class StoredSteps:
 
     def repair(self, forget: list[str], now: int) -> None:
         """Prepares the retry of a dead job."""
-        if unknown := [name for name in forget if name not in self.entries | self.pending]:
+        known = {*self.entries, *self.pending, *self.signals}
+        if unknown := [name for name in forget if name not in known]:
             raise BrokerError(f"the job has no step {unknown[0]} (status 400)", 400)
         for name in forget:
-            self.entries.pop(name, None)
-            self.pending.pop(name, None)
+            record = self.entries.pop(name, None) or self.pending.pop(name, None)
+            self.signals.pop(record.get("signal", "") if record else name, None)
         for name, entry in reversed(list(self.entries.items())):
             if entry["kind"] in ("step", *FAILURES):
                 break
