@@ -2,6 +2,7 @@
 # Scrape each shard as one job whose name starts with "queen".
 # A scrape omits the metrics that come from the database while that is slow. The rules read those
 # over a range of 2m, because a gap would restart their `for`.
+# The series of the default tenant have no label `tenant`.
 groups:
   - name: queen
     rules:
@@ -95,57 +96,79 @@ groups:
           description: Raise limits.connections or the file descriptor limit, or add a broker.
 
       - alert: QueenQueueStalled
-        expr: max by (job, queue, reason) (max_over_time(queen_queue_condition{reason=~"no_consumer|jobs_unread|locked|staged"}[2m]))
+        expr: max by (job, tenant, queue, reason) (max_over_time(queen_queue_condition{reason=~"no_worker|no_consumer|jobs_unread|locked|staged"}[2m]))
         for: 5m
         labels: {severity: critical}
         annotations:
           summary: Messages of {{ $labels.queue }} are not being delivered ({{ $labels.reason }}).
-          description: Run `queenctl why {{ $labels.queue }}`.
+          description: Run `queenctl why {{ $labels.queue }}{{ with $labels.tenant }} --tenant {{ . }}{{ end }}`.
 
       - alert: QueenQueueNeedsOperator
-        expr: max by (job, queue, reason) (max_over_time(queen_queue_condition{reason=~"paused|maintenance|frozen|dead_letters"}[2m]))
+        expr: max by (job, tenant, queue, reason) (max_over_time(queen_queue_condition{reason=~"paused|maintenance|frozen|dead_letters"}[2m]))
         for: 30m
         labels: {severity: warning}
         annotations:
           summary: Queue {{ $labels.queue }} has needed an operator for 30 minutes ({{ $labels.reason }}).
-          description: Run `queenctl why {{ $labels.queue }}`.
+          description: Run `queenctl why {{ $labels.queue }}{{ with $labels.tenant }} --tenant {{ . }}{{ end }}`.
 
       # The condition `failing` outlasts a single burst of failures by up to 15 minutes, so `for` is longer.
       # Another task or error type can take the lead at any time, and must not restart `for`. They are
       # therefore looked up for the description, and are not labels of the alert.
       - alert: QueenJobsFailing
-        expr: max by (job, queue) (max_over_time(queen_task_failing[2m]))
+        expr: max by (job, tenant, queue) (max_over_time(queen_task_failing[2m]))
         for: 20m
         labels: {severity: warning}
         annotations:
           summary: Jobs of {{ $labels.queue }} keep failing.
           description: >-
-            {{ with printf "topk(1, max_over_time(queen_task_failing{job=%q, queue=%q, task!=''}[2m]))" $labels.job $labels.queue | query -}}
+            {{ with printf "topk(1, max_over_time(queen_task_failing{job=%q, tenant=%q, queue=%q, task!=''}[2m]))" $labels.job $labels.tenant $labels.queue | query -}}
             The task {{ first . | label "task" }} fails most{{ with first . | label "error_type" }}, usually with {{ . }}{{ end }}.
-            {{ end }}Run `queenctl failures {{ $labels.queue }}`.
+            {{ end }}Run `queenctl failures {{ $labels.queue }}{{ with $labels.tenant }} --tenant {{ . }}{{ end }}`.
+
+      # During a rolling deploy, old workers postpone the jobs of a new task for a few minutes.
+      - alert: QueenTaskUnknown
+        expr: max by (job, tenant, queue, task) (max_over_time(queen_queue_condition{reason="unknown_task"}[2m]))
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: No worker of {{ $labels.queue }} knows the task {{ $labels.task }}.
+          description: >-
+            Deploy a worker that has the task, or give a renamed task an alias.
+            Run `queenctl workers{{ with $labels.tenant }} --tenant {{ . }}{{ end }}` to see the workers.
+
+      - alert: QueenTaskCrashing
+        expr: max by (job, tenant, queue, task) (max_over_time(queen_queue_condition{reason="crashing"}[2m]))
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The leases of the task {{ $labels.task }} keep expiring in {{ $labels.queue }}.
+          description: >-
+            Its jobs crash or block their workers. Read the workers' logs, and check for out-of-memory kills.
+            Run `queenctl why {{ $labels.queue }}{{ with $labels.tenant }} --tenant {{ . }}{{ end }}`.
 
       # These conditions last for five minutes after a single event, so the next two rules have no `for`.
       - alert: QueenQueueLosingMessages
-        expr: max by (job, queue, reason) (max_over_time(queen_queue_condition{reason=~"rejected|dropped|expired"}[2m]))
+        expr: max by (job, tenant, queue, reason) (max_over_time(queen_queue_condition{reason=~"rejected|dropped|expired"}[2m]))
         labels: {severity: warning}
         annotations:
           summary: Queue {{ $labels.queue }} has rejected or discarded messages ({{ $labels.reason }}).
-          description: Run `queenctl why {{ $labels.queue }}`.
+          description: Run `queenctl why {{ $labels.queue }}{{ with $labels.tenant }} --tenant {{ . }}{{ end }}`.
 
       - alert: QueenQueueUnreadable
-        expr: max by (job, queue, reason) (max_over_time(queen_queue_condition{reason=~"undecryptable|corrupt"}[2m]))
+        expr: max by (job, tenant, queue, reason) (max_over_time(queen_queue_condition{reason=~"undecryptable|corrupt"}[2m]))
         labels: {severity: critical}
         annotations:
           summary: Queue {{ $labels.queue }} has messages that cannot be read ({{ $labels.reason }}).
-          description: Run `queenctl why {{ $labels.queue }}`.
+          description: Run `queenctl why {{ $labels.queue }}{{ with $labels.tenant }} --tenant {{ . }}{{ end }}`.
 
+      # Jobs that run, sleep or are held by a limit do not count as lag.
       - alert: QueenConsumerLag
-        expr: max by (job, queue, group) (last_over_time(queen_group_lag_seconds[2m])) > 300
+        expr: max by (job, tenant, queue, group) (last_over_time(queen_group_lag_seconds[2m])) > 300
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: Group {{ $labels.group }} is {{ $value | humanizeDuration }} behind on {{ $labels.queue }}.
-          description: Run `queenctl lagging`. Add consumers, or delete the group if it is unused.
+          description: Run `queenctl why {{ $labels.queue }}{{ with $labels.tenant }} --tenant {{ . }}{{ end }}`. If nothing holds the messages back, add consumers.
 
       - alert: QueenDeadLettersGrowing
         expr: max by (job) (increase(queen_cluster_dlq_total[15m])) > 0

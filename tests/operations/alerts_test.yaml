@@ -215,6 +215,92 @@ tests:
     promql_expr_test:
       - {eval_time: 70m, expr: 'count_over_time(ALERTS[70m])', exp_samples: []}
 
+  # One job runs for 20 minutes. The other 3,000 wait for a limit, so the broker reports no lag.
+  - name: A long job and a limited backlog raise no alert, and neither does a deploy
+    interval: 1m
+    input_series:
+      - series: queen_queue_condition{job="queen", instance="a", queue="video", reason="leased"}
+        values: 1x20 stale
+      - series: queen_group_lag_messages{job="queen", instance="a", queue="video", group="__QUEUE_MODE__"}
+        values: 1x20 0x20
+      - series: queen_group_lag_seconds{job="queen", instance="a", queue="video", group="__QUEUE_MODE__"}
+        values: 0x40
+      - series: queen_queue_condition{job="queen", instance="a", queue="sync", reason="limited"}
+        values: 1x40
+      - series: queen_group_lag_messages{job="queen", instance="a", queue="sync", group="__QUEUE_MODE__"}
+        values: 3000-60x40
+      - series: queen_group_lag_seconds{job="queen", instance="a", queue="sync", group="__QUEUE_MODE__"}
+        values: 0x40
+      - series: queen_queue_condition{job="queen", instance="a", queue="sync", reason="unknown_task", task="new"}
+        values: _x25 1x6 stale
+      - series: queen_workers{job="queen", instance="a", state="live"}
+        values: 2x40
+      - series: queen_workers{job="queen", instance="a", state="stopped"}
+        values: 0x25 2x5 0x9
+    promql_expr_test:
+      - {eval_time: 24m, expr: 'count_over_time(ALERTS[24m])', exp_samples: []}
+      - {eval_time: 40m, expr: 'count_over_time(ALERTS{alertstate="firing"}[40m])', exp_samples: []}
+
+  - name: The alerts about workers name the task and the tenant
+    interval: 1m
+    input_series:
+      - series: queen_queue_condition{job="queen", instance="a", queue="mail", reason="unknown_task", task="digest"}
+        values: 1x10
+      - series: queen_queue_condition{job="queen", instance="a", tenant="acme", queue="video", reason="crashing", task="encode"}
+        values: 1x10
+      - series: queen_queue_condition{job="queen", instance="a", tenant="acme", queue="mail", reason="no_worker"}
+        values: 1x10
+      - series: queen_task_failing{job="queen", instance="a", queue="mail", task="digest"}
+        values: 1x20
+      - series: queen_task_failing{job="queen", instance="a", tenant="acme", queue="mail", task="invoice"}
+        values: 1x20
+      - series: queen_group_lag_seconds{job="queen", instance="a", tenant="acme", queue="mail", group="__QUEUE_MODE__"}
+        values: 600x10
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: QueenTaskUnknown
+        exp_alerts:
+          - exp_labels: {job: queen, queue: mail, task: digest, severity: warning}
+            exp_annotations:
+              summary: No worker of mail knows the task digest.
+              description: >-
+                Deploy a worker that has the task, or give a renamed task an alias.
+                Run `queenctl workers` to see the workers.
+      - eval_time: 5m
+        alertname: QueenTaskCrashing
+        exp_alerts:
+          - exp_labels: {job: queen, tenant: acme, queue: video, task: encode, severity: warning}
+            exp_annotations:
+              summary: The leases of the task encode keep expiring in video.
+              description: >-
+                Its jobs crash or block their workers. Read the workers' logs, and check for out-of-memory kills.
+                Run `queenctl why video --tenant acme`.
+      - eval_time: 5m
+        alertname: QueenQueueStalled
+        exp_alerts:
+          - exp_labels: {job: queen, tenant: acme, queue: mail, reason: no_worker, severity: critical}
+            exp_annotations:
+              summary: Messages of mail are not being delivered (no_worker).
+              description: Run `queenctl why mail --tenant acme`.
+      - eval_time: 20m
+        alertname: QueenJobsFailing
+        exp_alerts:
+          - exp_labels: {job: queen, queue: mail, severity: warning}
+            exp_annotations:
+              summary: Jobs of mail keep failing.
+              description: The task digest fails most. Run `queenctl failures mail`.
+          - exp_labels: {job: queen, tenant: acme, queue: mail, severity: warning}
+            exp_annotations:
+              summary: Jobs of mail keep failing.
+              description: The task invoice fails most. Run `queenctl failures mail --tenant acme`.
+      - eval_time: 10m
+        alertname: QueenConsumerLag
+        exp_alerts:
+          - exp_labels: {job: queen, tenant: acme, queue: mail, group: __QUEUE_MODE__, severity: warning}
+            exp_annotations:
+              summary: Group __QUEUE_MODE__ is 10m 0s behind on mail.
+              description: Run `queenctl why mail --tenant acme`. If nothing holds the messages back, add consumers.
+
   - name: A back-off does not hide the lag of other messages
     interval: 1m
     input_series:
