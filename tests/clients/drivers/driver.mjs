@@ -90,7 +90,8 @@ async function callCapture({ capture, ms, throwOnFailure = false }) {
 function reportCall(command) {
   return (command.job ? callHandle : callCapture)(command).then(
     (value = null) => emit('called', { value }),
-    ({ name, message, state, status, cause }) => emit('called', { error: name, text: message, state, status, cause: cause?.name }),
+    ({ name, message, state, status, cause }) =>
+      emit('called', { error: name, text: message, state, status, cause: cause?.name }),
   );
 }
 

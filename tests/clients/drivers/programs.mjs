@@ -209,7 +209,8 @@ class Interpreter {
     } catch (error) {
       isBug = error.isBug;
       if (isBug || (catches === 'declined' && !(error instanceof Declined))) throw error;
-      if (catches === 'errors' && isSuspension(error)) throw error;
+      const isTask = SETTINGS.declare[this.job.task].kind !== 'workflow';
+      if (isTask && catches === 'errors' && isSuspension(error)) throw error;
       this.report('caught', { error: label(error) });
       const handled = await this.block(handler, suffix).catch((second) => {
         isBug = second.isBug;

@@ -73,7 +73,7 @@ class _Generator:
         if place.depth < 3 and self.budget > 0:
             kinds |= {self.attempt: 4, self.nest: 1.2, self.loop: 0.6, self.any: 1}
             if self.branches:
-                kinds |= {self.together: 2.5, self.race: 2.5}
+                kinds |= {self.together: 2.5, self.race: 2.5, self.timers: 1}
         return self.random.choices(list(kinds), list(kinds.values()))[0](place)
 
     def decoy(self, name, place):
@@ -90,12 +90,14 @@ class _Generator:
             first.append("halt" if self.halts and self.chance(0.7) else "postpone")
         elif not place.in_branch and self.chance(0.06):
             first.append("unstorable")
-        if self.chance(0.12):
+        if self.chance(0.3 if failing else 0.1):
             retries = self.random.randint(1, 2)
             backoff = self.random.choice([0, 1, 1, p.HOUR if self.tick >= p.HOUR else 1])
             fields |= {"retries": retries, "backoffMs": [backoff] * 2}
             if place.caught and self.chance(0.5):
                 fields["then"] = self.random.choice(["declined", "declined", "permanent"])
+                if fields["then"] == "declined":  # the count must outlast the attempt
+                    first += ["declined", "postpone"]
             else:
                 first += ["declined"] * self.random.randint(1, retries)
                 self.random.shuffle(first)
@@ -183,6 +185,10 @@ class _Generator:
 
     def together(self, place):
         return p.together(*self.fork(place))
+
+    def timers(self, place):
+        return p.together(*([self.sleep(place), self.step(place.inner(in_branch=True))]
+                            for _ in range(2)))
 
     def race(self, place):
         cancel = self.chance(0.4)

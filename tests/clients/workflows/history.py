@@ -57,10 +57,12 @@ class History:
 
     def has_survived(self, event):
         """Whether the handler went on to a step or a suspension, which saves a failure."""
-        at, end = event["at"], self.end_of_handler(event["at"])
-        return self.has_suspended(at) or any(
-            self.find("ran", each, end, at=at, name=each["name"])
-            for each in self.find("reached", event, end, at=at))
+        at = event["at"]
+        return self.has_suspended(at) or self.has_started_a_step(event, self.end_of_handler(at))
+
+    def has_started_a_step(self, after, before=None):
+        return any(self.find("ran", each, before, at=after["at"], name=each["name"])
+                   for each in self.find("reached", after, before, at=after["at"]))
 
     def has_saved_a_step(self, at):
         return any("error" not in each and self.find("ran", at=at, name=each["name"])
@@ -100,7 +102,7 @@ class History:
             require(caught["error"].startswith(ERRORS) or "cannot be stored" in caught["error"],
                     f"a handler has caught {caught['error']}")
         for left in self.find("left", outcome="unstorable"):
-            require(not self.find("ran", left, at=left["at"]),
+            require(not self.has_started_a_step(left),
                     f"a step has started after {left['name']}, which could not be saved")
         for ended in self.find("ended"):
             at = ended["at"]

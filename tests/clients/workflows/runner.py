@@ -128,8 +128,8 @@ def _in_the_test_mode(app, runs):
 
 
 def _with_workers(app, runs):
-    """Kills the worker or shuts it down, in turn, when several jobs hang in a step."""
-    endings = itertools.cycle(["kill", "stop", "stop"])
+    """Kills the worker or shuts it down, in turn, when some jobs hang in a step."""
+    endings = itertools.cycle(["stop", "kill"])
     stopped = set()
     worker = app.work(concurrency=40, graceMs=0)
     sizes, changed_at, read_at = {}, time.monotonic(), 0
@@ -146,7 +146,7 @@ def _with_workers(app, runs):
                 continue
             run.act(is_idle and time.monotonic() > changed_at + 4)
         halted = sum(run.is_halted(worker.pid) for run in runs)
-        if halted >= 8 or (halted and is_idle):
+        if halted > len(sizes) // 12 or (halted and is_idle):
             getattr(worker, next(endings))()
             stopped.add(worker.pid)
             worker = app.work(concurrency=40, graceMs=0)
