@@ -32,17 +32,13 @@ class Debouncing(Scenario):
         tasks = {name: {"queue": self.queue, "handler": "step", "track": name == "tracked"}
                  for name in ("tracked", "untracked")}
         worker = self.worker(declare=tasks)
-
-        def retrying():
-            return self.broker.call(f"jobs/{self.escaped_queue}?state=retrying")["jobs"]
-
         worker.send([{**call("old", delayMs=1, failures=1), "task": name} for name in tasks])
         self.events.wait("start", 2)
-        eventually(lambda: self.broker.depth(self.queue)[1] == 0 and len(retrying()) == 2)
+        eventually(lambda: self.broker.depth(self.queue) == (2, 0))
         worker.send([{**call(name, delayMs=1), "task": name} for name in tasks])
         self.assertCountEqual([each["n"] for each in self.events.wait("end", 2)], tasks)
         self.wait_until_finished()
-        self.assertEqual((retrying(), self.broker.dead_letters(self.queue)), ([], []))
+        self.assertEqual(self.broker.dead_letters(self.queue), [])
 
     def test_the_test_mode_keeps_the_newest_call_of_each_task_and_key(self):
         other = {"other": {"queue": self.queue, "handler": "step", "track": True}}

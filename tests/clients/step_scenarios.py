@@ -282,6 +282,16 @@ class Branches(FlowScenario):
         flow = self.submit(nest("outer", race([nest("inner", nap())], [step("a")])))
         self.assertEqual(flow.result(), [[[1, ["a#1"]]]])
 
+    def test_a_step_that_waits_is_left_alone_when_the_handler_fails(self):
+        flow = self.submit(together(
+            [nest("first", attempt([nap()], always=[step("tidy")]))],
+            [nest("second", wait("go")), step("last")], [step("flaky", "declined", delayMs=20)]))
+        flow.suspended()
+        self.assertEqual(flow.effects(), ["flaky", "flaky"])
+        flow.signal("go")
+        flow.signal("nap")
+        flow.result()
+
     def test_the_first_event_ends_a_race_of_waits(self):
         signals = self.submit(race([wait("ok", DAY)], [wait("error", DAY)]))
         signals.suspended()
