@@ -187,7 +187,8 @@ void collect_cluster(Page& page, const broker::ClusterMetrics& figures) {
     }
     page.add(m::kClusterDbErrors, {kCluster}, count(kDbErrorsName));
     for (const auto& [queue, reason, task, error_type, tenant] : figures.conditions) {
-        page.add(m::kQueueCondition, {queue, reason, tenant, reason == "failing" ? "" : std::string_view(task)}, 1);
+        page.add(m::kQueueCondition,
+                 {queue, reason, tenant, reason == "failing" ? "" : std::string_view(task)}, 1);
         if (reason == "failing") {
             page.add(m::kTaskFailing, {queue, task, error_type}, 1);
         }

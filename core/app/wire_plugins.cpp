@@ -2,11 +2,11 @@
 #include "app/broker_parts.hpp"
 #include "app/part_options.hpp"
 #include "app/plugin_services.hpp"
-#include "broker/pop/pop.hpp"
 #include "broker/candidates/cluster_shares.hpp"
 #include "broker/cluster/meshes.hpp"
 #include "broker/cluster/parking.hpp"
 #include "broker/cluster/switches.hpp"
+#include "broker/pop/pop.hpp"
 #include "broker/timers/active_driver.hpp"
 #include "pluginhost/plugin_check.hpp"
 #include "pluginhost/plugin_host.hpp"
@@ -50,8 +50,9 @@ Result<void> BrokerApp::Parts::load_plugins(const std::stop_token&) {
                                                   settings.database.statement_timeout);
     plugin_services = std::make_unique<PluginServices>(
         *parking, read_reseed_page, *executor, *ticker, clock,
-        broker::Reseeder::Options{.parallel = parallel_reseeds(session_count(settings)),
-        .limited = [this](const auto&... partition) { pop->hide(partition...); }},
+        broker::Reseeder::Options{
+            .parallel = parallel_reseeds(session_count(settings)),
+            .limited = [this](const auto&... partition) { pop->hide(partition...); }},
         [this] { return address->plugin_conninfo(); });
     cluster_shares = std::make_unique<broker::ClusterShares>(*database, clock);
     pluginhost::HostServices services = plugin_services->services();

@@ -76,7 +76,8 @@ struct Page::Model {
             // No label value of ours holds this byte; one that did could only hide a series.
             key.append(1, '\0').append(values[i]);
             if (!names[i].ends_with('?') || !values[i].empty()) {
-                metric.label.push_back({std::string(names[i].substr(0, names[i].find('?'))), std::string(values[i])});
+                metric.label.push_back(
+                    {std::string(names[i].substr(0, names[i].find('?'))), std::string(values[i])});
             }
         }
         if (!series.insert(std::move(key)).second) {

@@ -89,7 +89,8 @@ public:
     SteadyTime withheld_until(const plugin::Scope& scope, std::string_view partition) override;
     void prioritized(const plugin::Queue& queue, std::string_view group,
                      std::span<const plugin::WaitingPriority> partitions) override;
-    void report_running(const plugin::Scope& scope, std::span<const plugin::Running> partitions) override;
+    void report_running(const plugin::Scope& scope,
+                        std::span<const plugin::Running> partitions) override;
 
 private:
     bool left_alone(const plugin::Scope& scope);

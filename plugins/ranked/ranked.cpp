@@ -51,8 +51,8 @@ Ranked::Order Ranked::parse_order(const std::string& name) {
     if (name == "running") {
         return Order::running;
     }
-    throw ConfigError("order",
-                      '"' + name + "\" is not a valid order; allowed: oldest, backlog, fair or running");
+    throw ConfigError(
+        "order", '"' + name + "\" is not a valid order; allowed: oldest, backlog, fair or running");
 }
 
 void Ranked::add_weight(const std::string& item) {

@@ -154,18 +154,26 @@ class Queue:
         return self.broker.pending(self.name)
 
     def reasons(self):
-        return set(column(self.broker.get(self.path + "/conditions")["conditions"], "reason"))
+        return set(self.conditions())
 
     def timers(self):
         return self.broker.get(f"/timers/{self.name}")["rows"]
 
     def make_timers_due(self):
-        self.broker.sql(f"update queen.log_timers set deliver_at = now() where queue = '{self.name}'")
+        self.broker.sql("update queen.job_steps set deadline = now() where deadline > now() and run_id in "
+                        f"(select run_id from queen.jobs where queue_id = {self.id}); "
+                        f"update queen.log_timers set deliver_at = now() where queue = '{self.name}'")
         self.broker.push("wakes-the-timer-driver", delayMs=1)
 
-    def expire(self):
+    def conditions(self):
+        return {row["reason"]: row for row in self.broker.get(self.path + "/conditions")["conditions"]}
+
+    def depth(self):
+        return self.broker.get(self.path + "/depth")
+
+    def expire(self, rule="retention"):
         """Applies retention as if every stored message were too old."""
-        self.broker.sql("select queen.log_retention_step_v1(id, now() + interval '1 s', null, 1000, 'retention') "
+        self.broker.sql(f"select queen.log_retention_step_v1(id, now() + interval '1 s', null, 1000, '{rule}') "
                         f"from {self.partitions} p")
 
     def await_state(self, state, job="j"):

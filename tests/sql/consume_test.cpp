@@ -119,7 +119,7 @@ TEST_F(Consume, AFirstIndividualDeliveryNeedsNoGeneralClaim) {
     fill(0, 3);
     register_group();
     consume({.pops = {{"first"}}});
-    sql.script("begin; alter function queen._claim_round rename to absent");
+    sql.script("begin; alter function queen._visit_candidates rename to absent");
     consume({.runs = {{pid(), "first", 0, 0}}, .pops = {{"second", {"p"}, 5}}});
     EXPECT_EQ(summary(), "1:released 1:individual 1-2");
     EXPECT_EQ(unfinished(), "1 2");

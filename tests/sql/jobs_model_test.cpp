@@ -1,4 +1,4 @@
-// Priorities, tracked jobs, their steps and maxInFlight, compared with a model under random
+// Priorities, tracked jobs, their steps and limits, compared with a model under random
 // operations.
 #include "sql/deliveries_fixture.hpp"
 
@@ -179,12 +179,14 @@ protected:
         if (expected == "saved" && !message.steps.try_emplace(name, value).second) {
             expected = "exists " + message.steps[name];
         }
-        EXPECT_EQ(sql.one(R"(select concat_ws(' ', status, convert_from(value, 'UTF8'))
-                             from queen.write_steps_v1($1, array[($2, $3, $4, 'step', $5, convert_to($6, 'UTF8'),
-                                                                  false, 0, null, null)::queen.step_write]))",
-                          {kTenant, pid(), static_cast<std::int64_t>(offset),
-                           stale ? message.earlier_lease : message.lease, name, value}),
-                  expected);
+        EXPECT_EQ(
+            sql.one(
+                R"(select concat_ws(' ', status, case when status = 'exists' then convert_from(records[1].value, 'UTF8') end)
+                             from queen.write_steps_v2($1, array[($2, $3, $4, 'step', $5, null, convert_to($6, 'UTF8'), false, 0,
+                                                                  0, null, false, 0, '{}', null, null)::queen.step_request]))",
+                {kTenant, pid(), static_cast<std::int64_t>(offset),
+                 stale ? message.earlier_lease : message.lease, name, value}),
+            expected);
     }
 
     void work() {
@@ -308,12 +310,15 @@ TEST_P(JobsModel, StatesOrderAndTheLimitFollowTheModel) {
 
 INSTANTIATE_TEST_SUITE_P(
     Seeds, JobsModel,
-    testing::Values(JobsCase{R"({"ordering": "none"})", 0, 1},
-                    JobsCase{R"({"ordering": "none"})", 0, 2},
-                    JobsCase{R"({"ordering": "none", "maxInFlight": 1})", 1, 3},
-                    JobsCase{R"({"ordering": "none", "maxInFlight": 7})", 7, 4},
-                    JobsCase{R"({"ackMode": "individual"})", 0, 5},
-                    JobsCase{R"({"ackMode": "individual"})", 0, 6}),
+    testing::Values(
+        JobsCase{R"({"ordering": "none"})", 0, 1}, JobsCase{R"({"ordering": "none"})", 0, 2},
+        JobsCase{R"({"ordering": "none", "maxInFlight": 1})", 1, 3},
+        JobsCase{R"({"ordering": "none", "maxInFlight": 7})", 7, 4},
+        JobsCase{R"({"ackMode": "individual"})", 0, 5},
+        JobsCase{R"({"ackMode": "individual"})", 0, 6},
+        JobsCase{R"({"ordering": "none", "maxRunning": 3})", 3, 7},
+        JobsCase{R"({"ordering": "none", "maxRunning": 8, "maxInFlight": 5, "keyed": true})", 5,
+                 8}),
     [](const auto& test) { return std::to_string(test.param.seed); });
 
 class BrokenJobs : public JobsModel {};
@@ -342,13 +347,13 @@ INSTANTIATE_TEST_SUITE_P(
                     broken("_fate", "p_failures < ", "p_failures <= "),
                     broken("_run_outcome", "WHEN p_job.outcome = 'cancelled' THEN 'withdrawn'", ""),
                     broken("_shared_runs", "0), 0, -1)", "0), 0, 1)"),
-                    broken("_deliver", "p_queue.max_in_flight > 0", "false"),
+                    broken("_deliver", "queen._limits_keys(p_queue)", "false"),
                     broken("_finish_jobs", "j.outcome = 'cancelled' AND", "false AND"),
                     broken("_register_jobs", "IF queen._is_unfinished(",
                            "IF false AND queen._is_unfinished("),
                     broken("_hasten_jobs", "c.unfinished > 0", "false"),
                     broken("_fenced_job", "o_run.lease IS DISTINCT FROM p_lease", "false"),
-                    broken("_job_ended", "AND TG_OP = 'DELETE';", "AND false;")),
+                    broken("_job_ended", "OLD.run_id IS NOT NULL AND v_deleted", "false")),
     [](const auto& test) { return std::string(test.param.mutation.function).substr(1); });
 
 } // namespace

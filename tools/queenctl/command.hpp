@@ -117,7 +117,8 @@ Result<Exit> plugin_test(Session& session);
 Result<Exit> plugin_inspect(Session& session);
 Result<Exit> plugin_list(Session& session);
 
-extern const std::span<const Flag> kBackupFlags, kRestoreFlags, kDoctorFlags, kCompactFlags, kLimitsFlags, kLimitsSetFlags;
+extern const std::span<const Flag> kBackupFlags, kRestoreFlags, kDoctorFlags, kCompactFlags,
+    kLimitsFlags, kLimitsSetFlags;
 extern const std::span<const Flag> kLeaseFlags, kDlqAddFlags, kJobFlags, kJobRetryFlags, kJobsFlags,
     kRetryingFlags, kTaskStatsFlags, kFreezeFlags, kDlqReplayAllFlags;
 extern const std::span<const Flag> kPushFlags, kPopFlags, kAckFlags, kConfigureFlags, kPageFlags,

@@ -1,7 +1,7 @@
-#include "queenctl/safeguards.hpp"
 #include "queenctl/command.hpp"
 #include "queenctl/json_text.hpp"
 #include "queenctl/message_cells.hpp"
+#include "queenctl/safeguards.hpp"
 #include "queenctl/selection.hpp"
 #include "queenctl/text_table.hpp"
 
@@ -29,8 +29,9 @@ constexpr std::array kReplay{
     Flag{"partition", "NAME", "Replay into this partition instead."},
     kToGroup,
 };
-constexpr std::array kReplayAll{kGroupFilter, kPartitionFilter, kTaskFilter, kErrorTypeFilter,
-                                kErrorFilter, kFailedFrom,      kFailedTo,   kToGroup, kYes};
+constexpr std::array kReplayAll{kGroupFilter,     kPartitionFilter, kTaskFilter,
+                                kErrorTypeFilter, kErrorFilter,     kFailedFrom,
+                                kFailedTo,        kToGroup,         kYes};
 constexpr std::array kDlqDeleteOptions{
     Flag{"offset", "N", "Offset of the message, if several have the transaction id."},
 };
@@ -95,7 +96,8 @@ Result<Exit> dlq_list(Session& session) {
         query.emplace_back("queue", arguments.words()[0]);
     }
     auto reply = ask_quietly(session, "GET", "/api/v1/dlq", query);
-    while (reply && reply->document.root()["messages"].size() == 0 && !reply->document.root()["pagination"]["next"].string().empty()) {
+    while (reply && reply->document.root()["messages"].size() == 0 &&
+           !reply->document.root()["pagination"]["next"].string().empty()) {
         std::erase_if(query, [](const auto& field) { return field.first == "after"; });
         query.emplace_back("after", reply->document.root()["pagination"]["next"].string());
         reply = ask_quietly(session, "GET", "/api/v1/dlq", query);
@@ -196,13 +198,15 @@ Result<Exit> dlq_purge(Session& session) {
 }
 
 Result<Exit> dlq_replay_all(Session& session) {
-    return session.arguments.expect(1, 1, "QUEUE").and_then([&] { return confirm_despite_hooks(session, session.arguments.words()[0]); }).and_then([&] {
-        return run_bulk(session, {"/api/v1/dlq/replay",
-                                  "replayed",
-                                  "dead letters replayed",
-                                  {{"queue", session.arguments.words()[0]}},
-                                  session.arguments.has("to-group")});
-    });
+    return session.arguments.expect(1, 1, "QUEUE")
+        .and_then([&] { return confirm_despite_hooks(session, session.arguments.words()[0]); })
+        .and_then([&] {
+            return run_bulk(session, {"/api/v1/dlq/replay",
+                                      "replayed",
+                                      "dead letters replayed",
+                                      {{"queue", session.arguments.words()[0]}},
+                                      session.arguments.has("to-group")});
+        });
 }
 
 } // namespace queen::ctl

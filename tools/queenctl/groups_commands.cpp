@@ -1,7 +1,7 @@
 #include "model/names.hpp"
-#include "queenctl/safeguards.hpp"
 #include "queenctl/command.hpp"
 #include "queenctl/json_text.hpp"
+#include "queenctl/safeguards.hpp"
 #include "queenctl/text_table.hpp"
 
 #include <array>
@@ -246,7 +246,9 @@ Result<Exit> delete_group(Session& session) {
         return fail(words.error());
     }
     if (arguments.words()[0] == kQueueModeGroup) {
-        if (const auto confirmed = warn_and_confirm(session, "this group is how workers consume, so every stored job will run again"); !confirmed) {
+        if (const auto confirmed = warn_and_confirm(
+                session, "this group is how workers consume, so every stored job will run again");
+            !confirmed) {
             return fail(confirmed.error());
         }
     }

@@ -1,7 +1,7 @@
 // Commands for single tracked jobs.
-#include "queenctl/safeguards.hpp"
 #include "queenctl/command.hpp"
 #include "queenctl/json_text.hpp"
+#include "queenctl/safeguards.hpp"
 #include "queenctl/selection.hpp"
 #include "queenctl/text_table.hpp"
 
@@ -71,7 +71,9 @@ void print_job(Session& session, const Reply& reply) {
         }
     }
     if (const json::Value worker = job["worker"]; worker.is(json::Kind::object)) {
-        table.add({"worker", to_plain(worker["app"]) + " on " + to_plain(worker["host"]) + ", pid " + to_plain(worker["pid"]) + ", " + to_plain(worker["state"])});
+        table.add({"worker", to_plain(worker["app"]) + " on " + to_plain(worker["host"]) +
+                                 ", pid " + to_plain(worker["pid"]) + ", " +
+                                 to_plain(worker["state"])});
     }
     if (job["state"].string() == "cancelled" && job["held"].boolean() == true) {
         table.add({"held", "a worker has it, and may still complete it"});
@@ -137,9 +139,12 @@ Result<Exit> cancel_job(Session& session) {
 }
 
 Result<Exit> retry_job(Session& session) {
-    const auto job = job_path(session).and_then([&](const std::string& path) { return ask_quietly(session, "GET", path); });
+    const auto job = job_path(session).and_then(
+        [&](const std::string& path) { return ask_quietly(session, "GET", path); });
     if (job && job->document.root()["hookRan"].boolean() == true) {
-        if (const auto confirmed = warn_and_confirm(session, "the job's failure hook has already run"); !confirmed) {
+        if (const auto confirmed =
+                warn_and_confirm(session, "the job's failure hook has already run");
+            !confirmed) {
             return fail(confirmed.error());
         }
     }

@@ -2,8 +2,8 @@
 #include "base/json/json.hpp"
 
 #include <string>
-#include <vector>
 #include <string_view>
+#include <vector>
 
 namespace queen::ctl {
 

@@ -1,6 +1,6 @@
 // Commands that list or change many jobs or retrying messages, and that report on tasks.
-#include "queenctl/safeguards.hpp"
 #include "queenctl/json_text.hpp"
+#include "queenctl/safeguards.hpp"
 #include "queenctl/selection.hpp"
 #include "queenctl/text_table.hpp"
 
@@ -143,14 +143,19 @@ Result<void> confirm_retry(Session& session, const std::string& path) {
     const std::string state = session.arguments.text("state");
     Query query = selection_of(session.arguments);
     query.insert(query.end(), {{"state", "scheduled"}, {"limit", "1"}});
-    if (state.empty() && ask_quietly(session, "GET", path, query)
-                             .map([](const Reply& page) { return page.document.root()["jobs"].size() > 0; })
-                             .value_or(false)) {
-        if (auto confirmed = warn_and_confirm(session, "without --state, this also runs scheduled jobs before their time"); !confirmed) {
+    if (state.empty() &&
+        ask_quietly(session, "GET", path, query)
+            .map([](const Reply& page) { return page.document.root()["jobs"].size() > 0; })
+            .value_or(false)) {
+        if (auto confirmed = warn_and_confirm(
+                session, "without --state, this also runs scheduled jobs before their time");
+            !confirmed) {
             return confirmed;
         }
     }
-    return state.empty() || state == "dead" ? confirm_despite_hooks(session, session.arguments.words()[0]) : Result<void>();
+    return state.empty() || state == "dead"
+               ? confirm_despite_hooks(session, session.arguments.words()[0])
+               : Result<void>();
 }
 
 std::string queue_path(const Session& session, std::string_view rest) {
@@ -171,7 +176,9 @@ Result<Exit> jobs(Session& session) {
         return fail(*error);
     }
     const std::string path = "/api/v1/jobs" + segment(arguments.words()[0]);
-    if (const auto confirmed = arguments.has("retry") ? confirm_retry(session, path) : Result<void>(); !confirmed) {
+    if (const auto confirmed =
+            arguments.has("retry") ? confirm_retry(session, path) : Result<void>();
+        !confirmed) {
         return fail(confirmed.error());
     }
     for (const auto& [action, label] : {std::pair{"cancel", "jobs cancelled"},

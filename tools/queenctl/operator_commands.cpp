@@ -16,7 +16,8 @@ constexpr std::array kLimitsOptions{Flag{"group", "NAME", "Consumer group (defau
 
 /// Prints all pages of a list, for the queue that the command line may name.
 template <class Row>
-Result<Exit> print_list(Session& session, const std::string& name, std::vector<TextTable::Column> columns, Row row) {
+Result<Exit> print_list(Session& session, const std::string& name,
+                        std::vector<TextTable::Column> columns, Row row) {
     constexpr std::int64_t kPage = 1'000;
     if (const auto words = session.arguments.expect(0, 1, ""); !words) {
         return fail(words.error());
@@ -60,15 +61,18 @@ void print_limits(std::ostream& out, json::Value root) {
     limits.add(limit_cells("the queue", root["limit"]));
     limits.add(limit_cells("each key", root["limitPerKey"]));
     for (std::size_t i = 0; i < root["overrides"].size(); ++i) {
-        limits.add(limit_cells("key " + to_plain(root["overrides"].at(i)["key"]), root["overrides"].at(i)));
+        limits.add(limit_cells("key " + to_plain(root["overrides"].at(i)["key"]),
+                               root["overrides"].at(i)));
     }
     limits.print(out);
     const std::string held_by = printable(to_plain(root["heldBy"]));
-    out << "\nrunning: " << printable(to_plain(root["running"])) << "; held keys: " << printable(to_plain(root["heldKeyCount"]))
+    out << "\nrunning: " << printable(to_plain(root["running"]))
+        << "; held keys: " << printable(to_plain(root["heldKeyCount"]))
         << (held_by.empty() ? "" : "; the whole queue is held: " + held_by) << "\n";
     TextTable held({{"KEY"}, {"HELD BY"}, {"RUNNING", true}, {"WAITING", true}, {"AT MOST UNTIL"}});
     for (std::size_t i = 0; i < root["heldKeys"].size(); ++i) {
-        held.add(cells_of(root["heldKeys"].at(i), {"key", "reason", "running", "waiting", "until"}));
+        held.add(
+            cells_of(root["heldKeys"].at(i), {"key", "reason", "running", "waiting", "until"}));
     }
     if (!held.empty()) {
         held.print(out);
@@ -76,12 +80,15 @@ void print_limits(std::ostream& out, json::Value root) {
 }
 
 /// Every route for limits returns them all.
-Result<Exit> call_limits(Session& session, const std::string& method, const std::string& rest, const std::string& body = {}) {
+Result<Exit> call_limits(Session& session, const std::string& method, const std::string& rest,
+                         const std::string& body = {}) {
     Query query;
     if (session.arguments.has("group")) {
         query.emplace_back("group", session.arguments.text("group"));
     }
-    return ask(session, method, "/api/v1/resources/queues" + segment(session.arguments.words()[0]) + rest, query, body)
+    return ask(session, method,
+               "/api/v1/resources/queues" + segment(session.arguments.words()[0]) + rest, query,
+               body)
         .map([&](const Reply& reply) {
             if (!session.json()) {
                 print_limits(session.terminal.out, reply.document.root());
@@ -93,7 +100,10 @@ Result<Exit> call_limits(Session& session, const std::string& method, const std:
 Result<Exit> change_schedule(Session& session, const std::string& action, std::string_view done) {
     const auto& words = session.arguments.words();
     return session.arguments.expect(2, 2, "QUEUE and KEY")
-        .and_then([&] { return ask(session, "POST", "/api/v1/schedules" + segment(words[0]) + "/" + action + segment(words[1])); })
+        .and_then([&] {
+            return ask(session, "POST",
+                       "/api/v1/schedules" + segment(words[0]) + "/" + action + segment(words[1]));
+        })
         .map([&](const Reply&) {
             if (!session.json()) {
                 session.terminal.out << done << "\n";
@@ -110,29 +120,51 @@ constinit const std::span<const Flag> kLimitsSetFlags = kLimitOptions;
 Result<Exit> workers(Session& session) {
     return print_list(
         session, "workers",
-        {{"STATE"}, {"APP"}, {"HOST"}, {"PID", true}, {"LIBRARY"}, {"RUNNING", true}, {"SLOTS", true}, {"LAST SEEN"}, {"QUEUES"}, TextTable::if_used("LONGEST JOB")},
+        {{"STATE"},
+         {"APP"},
+         {"HOST"},
+         {"PID", true},
+         {"LIBRARY"},
+         {"RUNNING", true},
+         {"SLOTS", true},
+         {"LAST SEEN"},
+         {"QUEUES"},
+         TextTable::if_used("LONGEST JOB")},
         [](json::Value worker) {
-            auto cells = cells_of(worker, {"state", "app", "host", "pid", "library", "running", "slots", "seenAt"});
+            auto cells = cells_of(
+                worker, {"state", "app", "host", "pid", "library", "running", "slots", "seenAt"});
             std::string& queues = cells.emplace_back();
             for (std::size_t i = 0; i < worker["queues"].size(); ++i) {
                 queues += (i == 0 ? "" : ", ") + to_plain(worker["queues"].at(i)["name"]);
             }
             const json::Value job = worker["jobs"].at(0);
-            cells.push_back(worker["jobs"].size() == 0 ? "" : to_plain(job["taskName"]) + " since " + to_plain(job["startedAt"]));
+            cells.push_back(worker["jobs"].size() == 0 ? ""
+                                                       : to_plain(job["taskName"]) + " since " +
+                                                             to_plain(job["startedAt"]));
             return cells;
         });
 }
 
 Result<Exit> schedules(Session& session) {
-    return print_list(
-        session, "schedules",
-        {{"QUEUE"}, {"KEY"}, TextTable::if_used("OWNER"), TextTable::if_used("TASK"), {"LAST RUN"}, {"SKIPPED", true}, TextTable::if_used("LAST SKIPPED"), {"NEXT RUN"}, {"REPEATS"}},
-        [](json::Value schedule) {
-            auto cells = cells_of(schedule, {"queue", "timerKey", "owner", "taskName", "lastAt", "skipped", "lastSkippedAt"});
-            cells.push_back(schedule["paused"].boolean() == true ? "paused" : to_plain(schedule["nextAt"]));
-            cells.push_back(recurrence_of(schedule));
-            return cells;
-        });
+    return print_list(session, "schedules",
+                      {{"QUEUE"},
+                       {"KEY"},
+                       TextTable::if_used("OWNER"),
+                       TextTable::if_used("TASK"),
+                       {"LAST RUN"},
+                       {"SKIPPED", true},
+                       TextTable::if_used("LAST SKIPPED"),
+                       {"NEXT RUN"},
+                       {"REPEATS"}},
+                      [](json::Value schedule) {
+                          auto cells = cells_of(schedule, {"queue", "timerKey", "owner", "taskName",
+                                                           "lastAt", "skipped", "lastSkippedAt"});
+                          cells.push_back(schedule["paused"].boolean() == true
+                                              ? "paused"
+                                              : to_plain(schedule["nextAt"]));
+                          cells.push_back(recurrence_of(schedule));
+                          return cells;
+                      });
 }
 
 Result<Exit> schedule_run(Session& session) {
@@ -148,7 +180,9 @@ Result<Exit> schedule_resume(Session& session) {
 }
 
 Result<Exit> limits(Session& session) {
-    return session.arguments.expect(1, 1, "QUEUE").and_then([&] { return call_limits(session, "GET", "/limits"); });
+    return session.arguments.expect(1, 1, "QUEUE").and_then([&] {
+        return call_limits(session, "GET", "/limits");
+    });
 }
 
 Result<Exit> limits_set(Session& session) {
@@ -186,7 +220,8 @@ Result<Exit> limits_unset(Session& session) {
 Result<Exit> limits_unthrottle(Session& session) {
     const auto& words = session.arguments.words();
     return session.arguments.expect(1, 2, "QUEUE").and_then([&] {
-        return call_limits(session, "POST", "/unthrottle", words.size() > 1 ? R"({"key":)" + json::quoted(words[1]) + "}" : "{}");
+        return call_limits(session, "POST", "/unthrottle",
+                           words.size() > 1 ? R"({"key":)" + json::quoted(words[1]) + "}" : "{}");
     });
 }
 

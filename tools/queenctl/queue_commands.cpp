@@ -1,12 +1,11 @@
 #include "base/text/text_input.hpp"
 #include "model/queue_options.hpp"
-#include "queenctl/safeguards.hpp"
 #include "queenctl/command.hpp"
 #include "queenctl/json_text.hpp"
 #include "queenctl/option_report.hpp"
+#include "queenctl/safeguards.hpp"
 #include "queenctl/text_table.hpp"
 #include "settings/values.hpp"
-
 
 #include <algorithm>
 #include <array>

@@ -1,6 +1,6 @@
 #include "queenctl/safeguards.hpp"
 
-#include "queenctl/line_reader.hpp"
+#include "base/text/text_input.hpp"
 
 #include <Poco/String.h>
 #include <unistd.h>
@@ -26,11 +26,13 @@ Result<void> warn_and_confirm(Session& session, std::string_view warning) {
 }
 
 Result<void> confirm_despite_hooks(Session& session, const std::string& queue) {
-    const auto options = ask_quietly(session, "GET", "/api/v1/resources/queues" + segment(queue) + "/options");
+    const auto options =
+        ask_quietly(session, "GET", "/api/v1/resources/queues" + segment(queue) + "/options");
     if (!options || options->document.root()["failureHooks"].boolean() != true) {
         return {}; // the command itself reports an error
     }
-    return warn_and_confirm(session, "the application's failure hooks may already have run for these jobs");
+    return warn_and_confirm(session,
+                            "the application's failure hooks may already have run for these jobs");
 }
 
 } // namespace queen::ctl

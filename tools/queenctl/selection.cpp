@@ -129,7 +129,8 @@ std::string error_cell(const Session& session, json::Value error) {
     std::string_view text = error.string();
     text = text.substr(0, text.find_last_not_of(" \r\n") + 1);
     const bool javascript = text.find("\n    at ") != std::string_view::npos;
-    const std::string line = printable(javascript ? text.substr(0, text.find('\n')) : text.substr(text.rfind('\n') + 1));
+    const std::string line =
+        printable(javascript ? text.substr(0, text.find('\n')) : text.substr(text.rfind('\n') + 1));
     return session.full() ? line : cut_to(line, kErrorColumns);
 }
 

@@ -27,7 +27,8 @@ Result<Exit> why(Session& session) {
                                      : "No message is waiting.\n");
         return Exit::ok;
     }
-    TextTable table({{"REASON"}, {"GROUP"}, {"MESSAGES"}, {"EXPLANATION"}, TextTable::if_used("NEXT STEP")});
+    TextTable table(
+        {{"REASON"}, {"GROUP"}, {"MESSAGES"}, {"EXPLANATION"}, TextTable::if_used("NEXT STEP")});
     for (std::size_t i = 0; i < conditions.size(); ++i) {
         const json::Value condition = conditions.at(i);
         const std::string_view group = condition["group"].string();

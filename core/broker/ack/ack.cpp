@@ -43,8 +43,10 @@ const AckQuery kAckDeadLetters{
 const Query<std::vector<ForItem<Renewal>>(std::span<const Extension>, bool wait)> kRenew{
     "renew_lease", "select * from queen.log_renew_leases_v2($1, $2)", {.lane = Lane::ack}};
 
-const Query<void(Tenant, Uuid partition, Text group, Text lease, std::int64_t ms, bool whole_queue)> kThrottle{
-    "throttle", "select queen.log_throttle_v1($1, $2, $3, $4, $5, $6)", {.lane = Lane::ack, .repeat = Repeat::once}};
+const Query<void(Tenant, Uuid partition, Text group, Text lease, std::int64_t ms, bool whole_queue)>
+    kThrottle{"throttle",
+              "select queen.log_throttle_v1($1, $2, $3, $4, $5, $6)",
+              {.lane = Lane::ack, .repeat = Repeat::once}};
 
 /// @param wait for locks; the sets must then belong to one tenant
 Bound<AckRows> bind_acks(std::span<const CursorAcks* const> sets, bool wait,
@@ -211,7 +213,9 @@ private:
                 longest = std::max(longest, item->hold == level ? item->delay_ms().value_or(0) : 0);
             }
             if (const LeasedCursor& at = set.cursor; longest > 0) {
-                QUEEN_CHECK(parts_.database.run(kThrottle(at.tenant, at.partition_id, at.group, at.lease, longest, level == AckItem::Hold::queue)));
+                QUEEN_CHECK(
+                    parts_.database.run(kThrottle(at.tenant, at.partition_id, at.group, at.lease,
+                                                  longest, level == AckItem::Hold::queue)));
             }
         }
         co_return {};

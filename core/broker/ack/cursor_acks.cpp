@@ -69,7 +69,8 @@ void announce_effect(Announcer& announcer, AckRegistry* registry, const LeasedCu
         return outcome == "applied" || outcome == "filed" || outcome == "dropped";
     });
     announcer.finished(cursor.tenant.text, effect.queue, cursor.partition_id, cursor.group,
-                       static_cast<std::uint64_t>(std::max<std::int64_t>({effect.completed, ended, effect.released ? 1 : 0})));
+                       static_cast<std::uint64_t>(std::max<std::int64_t>(
+                           {effect.completed, ended, effect.released ? 1 : 0})));
     if (effect.freed) {
         announcer.freed(cursor.tenant.text, effect.queue, effect.partition, cursor.partition_id,
                         cursor.group, effect.covered);
@@ -95,7 +96,8 @@ void AckTally::add(const AckEffect& effect) {
 }
 
 void AckTally::add_attempt(const AckItem& item, bool dead_letter) {
-    if (item.status == AckStatus::postponed && item.error_type == "UnknownTask" && !item.task.empty()) {
+    if (item.status == AckStatus::postponed && item.error_type == "UnknownTask" &&
+        !item.task.empty()) {
         unknown_tasks.insert(item.task);
     }
     const bool failed =
@@ -129,7 +131,8 @@ void AckTally::record(metrics::Activity& activity, std::string_view tenant,
         activity.tasks.add(tenant, queue, tasks);
     }
     for (const std::string_view task : unknown_tasks) {
-        activity.events.add({std::string(tenant), std::string(queue), metrics::QueueEvent::Kind::unknown_task, std::string(task)});
+        activity.events.add({std::string(tenant), std::string(queue),
+                             metrics::QueueEvent::Kind::unknown_task, std::string(task)});
     }
     if (dropped > 0) {
         activity.events.add(

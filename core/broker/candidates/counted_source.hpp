@@ -77,7 +77,8 @@ public:
     SteadyTime withheld_until(const plugin::Scope& scope, std::string_view partition) override {
         return source_->withheld_until(scope, partition);
     }
-    void report_running(const plugin::Scope& scope, std::span<const plugin::Running> partitions) override {
+    void report_running(const plugin::Scope& scope,
+                        std::span<const plugin::Running> partitions) override {
         source_->report_running(scope, partitions);
     }
     void prioritized(const plugin::Queue& queue, std::string_view group,

@@ -97,7 +97,8 @@ void Experiment::add_samples(Group& group) const {
     throughput.add(std::max(a.messages, 0.5) / seconds, std::max(b.messages, 0.5) / seconds);
     if (a.messages > 0 && b.messages > 0) {
         lag.add(1e3 * a.lag_seconds / a.messages, 1e3 * b.lag_seconds / b.messages);
-        if (std::min(a.lag_seconds / a.messages, b.lag_seconds / b.messages) > std::chrono::duration<double>(period_).count()) {
+        if (std::min(a.lag_seconds / a.messages, b.lag_seconds / b.messages) >
+            std::chrono::duration<double>(period_).count()) {
             ++group.backlogged;
         }
         claim_time.add(1e3 * a.claim_seconds / a.messages, 1e3 * b.claim_seconds / b.messages);
@@ -111,7 +112,8 @@ Experiment::Results Experiment::results(WallTime now) {
     Results results{.groups = {}, .truncated = truncated_, .deciding = deciding_};
     for (const auto& [key, group] : groups_) {
         const auto& [tenant, queue, name] = key;
-        results.groups.push_back({tenant, queue, name, group.samples, group.prefixes, group.backlogged});
+        results.groups.push_back(
+            {tenant, queue, name, group.samples, group.prefixes, group.backlogged});
     }
     return results;
 }

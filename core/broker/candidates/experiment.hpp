@@ -60,8 +60,8 @@ public:
         std::string tenant, queue, group;
         Samples samples;
         Prefixes prefixes{};
-        /// The pairs in which the messages of both arms had waited for longer than a period. Such lag
-        /// is not the work of either arm, and leaves out the messages that still wait.
+        /// The pairs in which the messages of both arms had waited for longer than a period. Such
+        /// lag is not the work of either arm, and leaves out the messages that still wait.
         std::size_t backlogged = 0;
     };
     struct Results {

@@ -112,10 +112,11 @@ ExperimentAnalysis analyze(const Experiment::Results& results, Labels sources) {
         for (std::size_t i = 0; i < Experiment::kMetrics.size(); ++i) {
             const Experiment::Metric& metric = Experiment::kMetrics[i];
             const PairedSamples& samples = group.samples[i];
-            differences.push_back({std::string(metric.name), metric.higher_is_better,
-                                   samples.size() >= kMinExperimentPairs && !(backlogged && i == kLagMetric)
-                                       ? samples.sequential_ratio(risk)
-                                       : std::nullopt});
+            differences.push_back(
+                {std::string(metric.name), metric.higher_is_better,
+                 samples.size() >= kMinExperimentPairs && !(backlogged && i == kLagMetric)
+                     ? samples.sequential_ratio(risk)
+                     : std::nullopt});
         }
         ExperimentVerdict verdict =
             verdict_of(differences, group.samples.front().size(), sources, results.deciding);

@@ -14,7 +14,8 @@ bool is_limited(const ReseedPage& page, std::size_t index) {
     return index < page.limited_ms.size() && page.limited_ms[index] > 0;
 }
 
-void report_running(plugin::CandidateSource& source, const plugin::Scope& scope, const ReseedPage& page) {
+void report_running(plugin::CandidateSource& source, const plugin::Scope& scope,
+                    const ReseedPage& page) {
     std::vector<plugin::Running> running;
     running.reserve(page.running.size());
     for (std::size_t i = 0; i < page.running.size(); ++i) {
@@ -155,7 +156,8 @@ Task<bool> Reseeder::read_pages(Scan& scan) {
         rows.reserve(page->names.size());
         for (std::size_t i = 0; i < page->names.size(); ++i) {
             if (options_.limited && is_limited(*page, i)) {
-                options_.limited(scan.scope(), page->ids.at(i), page->names[i], std::chrono::milliseconds(page->limited_ms[i]));
+                options_.limited(scan.scope(), page->ids.at(i), page->names[i],
+                                 std::chrono::milliseconds(page->limited_ms[i]));
             } else {
                 rows.push_back({page->names[i], page->ids.at(i), page->backlogs.at(i, now)});
             }

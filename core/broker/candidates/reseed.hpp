@@ -41,7 +41,9 @@ public:
         /// Called after a source was told to forget a queue.
         std::function<void(std::string_view tenant, std::string_view queue)> forgot;
         /// Takes a partition that a limit holds, in place of the source.
-        std::function<void(const plugin::Scope&, const Uuid& id, std::string_view name, std::chrono::milliseconds left)> limited{};
+        std::function<void(const plugin::Scope&, const Uuid& id, std::string_view name,
+                           std::chrono::milliseconds left)>
+            limited{};
     };
     /// Returns the source of that name, or null. Called from any thread.
     using Find = std::function<SourcePtr(std::string_view name)>;

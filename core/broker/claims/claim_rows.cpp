@@ -89,7 +89,7 @@ void add_row(std::optional<ClaimResult>& result, const ConsumedRow& consumed,
                          .backlog = load.backlog,
                          .locked = row.verdict == "locked",
                          .waiting_priority = row.waiting_priority.value_or(0),
- .running = load.running};
+                         .running = load.running};
     // Sources forget a partition that cannot deliver, and SharedPartitions offers it again.
     const auto held = result->held.find(row.partition_id);
     if (held != result->held.end()) {

@@ -78,7 +78,9 @@ public:
                                        .until(deadline)
                                        .accepting_unreplicated(auto_ack_)));
             for (const BacklogRow* row : read_claims(rows, segments_, &BacklogRow::row)) {
-                read(row->row, {row->backlogs.at(0, ClockPair()), row->running.empty() ? std::nullopt : std::optional(row->running.front())});
+                read(row->row,
+                     {row->backlogs.at(0, ClockPair()),
+                      row->running.empty() ? std::nullopt : std::optional(row->running.front())});
             }
             co_return outcomes();
         }

@@ -95,7 +95,10 @@ void Announcer::freed(std::string_view tenant, std::string_view queue, std::stri
         offer(tenant, queue, partition, partition_id, group);
     }
     if (meshes_ != nullptr && meshes_->listened()) { // brokers of every release know this kind
-        tell_peers({.kind = plugin::HintKind::stored, .tenant = tenant, .queue = queue, .partition = partition});
+        tell_peers({.kind = plugin::HintKind::stored,
+                    .tenant = tenant,
+                    .queue = queue,
+                    .partition = partition});
         return;
     }
     const std::lock_guard lock(mutex_);

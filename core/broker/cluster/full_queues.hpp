@@ -25,8 +25,8 @@ public:
 
     /// Has no effect if the queue may have had room since `version`.
     /// @return when a pop should ask again
-    SteadyTime note_full(const std::string& queue_key, const std::string& group, std::uint64_t version,
-                         SteadyTime now, Nanoseconds left) {
+    SteadyTime note_full(const std::string& queue_key, const std::string& group,
+                         std::uint64_t version, SteadyTime now, Nanoseconds left) {
         const std::lock_guard lock(mutex_);
         in_use_ = true;
         const auto [found, added] = queues_.try_emplace(queue_key);
@@ -37,7 +37,8 @@ public:
             queue.until[group] = until;
         }
         if (added) {
-            std::erase_if(queues_, [now](const auto& old) { return old.second.noted_at + kUnused < now; });
+            std::erase_if(queues_,
+                          [now](const auto& old) { return old.second.noted_at + kUnused < now; });
         }
         return until;
     }

@@ -50,7 +50,9 @@ struct JobChecks {
         if (done && done->woken) {
             engine.timers.notify_driver_in({});
         }
-        co_return done && (done->more || done->notices) ? now : now + (now < busy_until ? kBusyChecks : kIdleChecks);
+        co_return done && (done->more || done->notices)
+            ? now
+            : now + (now < busy_until ? kBusyChecks : kIdleChecks);
     }
 };
 

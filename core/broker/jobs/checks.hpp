@@ -7,8 +7,9 @@
 
 namespace queen::broker {
 
-/// Does the checks of sql/functions/jobs/checks.sql, and relays failure notices, until a stop is requested. Any broker may ask
-/// for one, so it polls their table: often while there have been some lately.
+/// Does the checks of sql/functions/jobs/checks.sql, and relays failure notices, until a stop is
+/// requested. Any broker may ask for one, so it polls their table: often while there have been some
+/// lately.
 Task<> run_job_checks(Engine& engine, std::function<void(const std::string&)> warn,
                       std::stop_token stop);
 

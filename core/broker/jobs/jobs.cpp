@@ -57,7 +57,7 @@ const Query<bool()> kForgetStep{"forget_step", "select queen.forget_step_v1()"};
 void announce_freed(Engine& engine, JobName job, const FreedPartition& partition) {
     if (partition.name) {
         engine.announcer.freed(job.tenant, job.queue, *partition.name, partition.id,
-                                  kQueueModeGroup, false);
+                               kQueueModeGroup, false);
     }
 }
 

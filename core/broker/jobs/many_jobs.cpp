@@ -70,7 +70,7 @@ Task<Result<BulkResult>> change_some_jobs(Engine& engine, const JobPage& page,
     }
     for (std::size_t i = 0; i < changed->partitions.size(); ++i) {
         engine.announcer.freed(page.tenant, page.queue, changed->partitions[i],
-                                  changed->partition_ids.at(i), kQueueModeGroup, false);
+                               changed->partition_ids.at(i), kQueueModeGroup, false);
     }
     if (action == "retry" && changed->count > 0) {
         engine.timers.notify_driver_in({});

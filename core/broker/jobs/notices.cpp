@@ -33,8 +33,10 @@ struct Subscribed {
 };
 
 const Query<Subscribed(Tenant, Text queue)> kSubscribeNotices{
-    "subscribe_notices", "select r ->> 'queue', r ->> 'error' from queen.subscribe_notices_v1($1, $2) r" QUEEN_REPLICATED};
-const Query<std::vector<Notice>(std::int32_t rows)> kTakeNotices{"take_notices", "select * from queen.take_notices_v1($1)"};
+    "subscribe_notices", "select r ->> 'queue', r ->> 'error' from queen.subscribe_notices_v1($1, "
+                         "$2) r" QUEEN_REPLICATED};
+const Query<std::vector<Notice>(std::int32_t rows)> kTakeNotices{
+    "take_notices", "select * from queen.take_notices_v1($1)"};
 const Query<void(Tenant, std::vector<std::int64_t> ids, std::vector<TimerArgument>)> kSendNotices{
     "send_notices", "select queen.send_notices_v1($1, $2, $3)", {.repeat = Repeat::once}};
 
@@ -47,10 +49,13 @@ struct FailedPayload {
 
 FailedPayload payload_of(const Notice& notice, const std::optional<Decoded>& segment) {
     if (notice.payload) {
-        return {notice.payload_zstd ? decompress_segment(*notice.payload).value_or("") : *notice.payload, notice.encrypted};
+        return {notice.payload_zstd ? decompress_segment(*notice.payload).value_or("")
+                                    : *notice.payload,
+                notice.encrypted};
     }
     const auto index = notice.offset.value_or(0) - notice.base_offset.value_or(0);
-    const Frame* frame = segment && *segment ? (**segment)->at(static_cast<std::size_t>(index)) : nullptr;
+    const Frame* frame =
+        segment && *segment ? (**segment)->at(static_cast<std::size_t>(index)) : nullptr;
     if (frame == nullptr) {
         return {};
     }
@@ -58,7 +63,8 @@ FailedPayload payload_of(const Notice& notice, const std::optional<Decoded>& seg
 }
 
 /// @return nullopt if the broker lacks the key
-std::optional<TimerOp> notice_timer(const Notice& notice, const FailedPayload& failed, const Cipher* cipher) {
+std::optional<TimerOp> notice_timer(const Notice& notice, const FailedPayload& failed,
+                                    const Cipher* cipher) {
     std::string scratch;
     const RenderedPayload clear = render_payload(failed.stored, failed.encrypted, cipher, scratch);
     const bool encrypts = failed.encrypted || notice.encrypts;
@@ -67,8 +73,7 @@ std::optional<TimerOp> notice_timer(const Notice& notice, const FailedPayload& f
         return std::nullopt;
     }
     const Content content = detach_headers(clear.json);
-    const auto options = json::Document::parse(content.options);
-    const std::string_view task = options ? options->root()["taskName"].string() : "";
+    const std::string task = JobFields::of_members(content.options).task;
 
     TimerOp op;
     json::Writer out(op.payload);
@@ -106,10 +111,12 @@ std::optional<TimerOp> notice_timer(const Notice& notice, const FailedPayload& f
 
 } // namespace
 
-Task<Result<std::string>> subscribe_to_notices(Engine& engine, std::string_view tenant, std::string_view queue) {
+Task<Result<std::string>> subscribe_to_notices(Engine& engine, std::string_view tenant,
+                                               std::string_view queue) {
     QUEEN_TRY(auto result, engine.database.run(kSubscribeNotices(tenant, queue)));
     if (!result.queue) {
-        co_return fail(result.error ? Errc::invalid_argument : Errc::not_found, result.error.value_or("Queue not found"));
+        co_return fail(result.error ? Errc::invalid_argument : Errc::not_found,
+                       result.error.value_or("Queue not found"));
     }
     co_return std::move(*result.queue);
 }
@@ -123,7 +130,8 @@ Task<Result<void>> relay_notices(Engine& engine) {
         if (notice.blob) {
             segment = decode_segment(*notice.blob);
         }
-        if (auto op = notice_timer(notice, payload_of(notice, segment), engine.encryption.cipher())) {
+        if (auto op =
+                notice_timer(notice, payload_of(notice, segment), engine.encryption.cipher())) {
             by_tenant[notice.tenant].first.push_back(notice.id);
             by_tenant[notice.tenant].second.push_back(std::move(*op));
         } else {
@@ -132,7 +140,8 @@ Task<Result<void>> relay_notices(Engine& engine) {
     }
     for (const auto& entry : by_tenant) {
         const auto timers = timer_arguments(entry.second.second, "");
-        QUEEN_AWAIT(auto sent, engine.database.run(kSendNotices(entry.first, entry.second.first, timers)));
+        QUEEN_AWAIT(auto sent,
+                    engine.database.run(kSendNotices(entry.first, entry.second.first, timers)));
         result = result ? std::move(sent) : result;
         engine.timers.notify_driver_in({});
     }

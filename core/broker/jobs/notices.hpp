@@ -9,7 +9,8 @@ namespace queen::broker {
 
 /// Makes a queue record notices. @return the name of the queue that receives them
 /// @errors not_found; invalid_argument
-Task<Result<std::string>> subscribe_to_notices(Engine& engine, std::string_view tenant, std::string_view queue);
+Task<Result<std::string>> subscribe_to_notices(Engine& engine, std::string_view tenant,
+                                               std::string_view queue);
 
 /// Enqueues some of the notices that are due. One that fails is due again later.
 /// @errors conflict: a notice needs an encryption key that this broker lacks

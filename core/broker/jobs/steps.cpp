@@ -34,10 +34,10 @@ const Query<std::optional<Signalled>(Tenant, Text queue, Text id, Text name, Byt
     kSignalJob{"job_signal",
                "select * from queen.signal_job_v1($1, $2, $3, $4, $5, $6)" QUEEN_REPLICATED,
                {.lane = Lane::ack, .growth = Growth::data}};
-const Query<std::optional<JobSteps>(Tenant, Text queue, Text id, std::optional<Uuid> uid)> kReadSteps{
-    "job_steps",
-    "select * from queen.job_steps_v2($1, $2, $3, $4)",
-    {.lane = Lane::pop, .repeat = Repeat::once}};
+const Query<std::optional<JobSteps>(Tenant, Text queue, Text id, std::optional<Uuid> uid)>
+    kReadSteps{"job_steps",
+               "select * from queen.job_steps_v2($1, $2, $3, $4)",
+               {.lane = Lane::pop, .repeat = Repeat::once}};
 
 void decrypt_records(std::vector<StepRecord>& records, const Cipher* cipher) {
     for (StepRecord& record : records) {
@@ -141,8 +141,8 @@ Task<Result<bool>> signal_job(Engine& engine, JobName job, std::string_view name
 }
 
 Task<Result<JobSteps>> read_steps(Engine& engine, JobName job, std::optional<Uuid> uid) {
-    QUEEN_TRY(auto steps,
-              engine.database.run(kReadSteps(job.tenant, job.queue, job.id, uid).owned_by(job.tenant)));
+    QUEEN_TRY(auto steps, engine.database.run(
+                              kReadSteps(job.tenant, job.queue, job.id, uid).owned_by(job.tenant)));
     if (!steps) {
         co_return no_such_job();
     }

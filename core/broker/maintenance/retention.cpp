@@ -92,8 +92,8 @@ const Query<RowsStep(Uuid partition, Cutoff, Limit)> kDeleteHashes{
 const Query<CleanupStep(std::int64_t idle_seconds, Limit, CleanupPosition after)> kDeletePartitions{
     "retention_cleanup_step", "select * from queen.log_partition_cleanup_step_v1("
                               "queen._clock() - $1 * interval '1 s', $2, $3, $4)"};
-const Query<KeyCleanupStep(Limit, std::optional<Uuid> queue, std::optional<Uuid> after)> kDeleteKeys{
-    "retention_keys_step", "select * from queen.log_key_cleanup_step_v1($1, $2, $3)"};
+const Query<KeyCleanupStep(Limit, std::optional<Uuid> queue, std::optional<Uuid> after)>
+    kDeleteKeys{"retention_keys_step", "select * from queen.log_key_cleanup_step_v1($1, $2, $3)"};
 const Query<RowsStep(std::int64_t age_seconds, Limit)> kDeleteHistory{
     "retention_history_step",
     "select * from queen.log_history_purge_step_v2(queen._clock() - $1 * interval '1 s', $2)"};

@@ -37,7 +37,7 @@ const Query<std::vector<PeerWrites::Written>(Uuid process, std::vector<WatchArgu
                                              std::int32_t)>
     kRecentWrites{"recent_writes", "select * from queen.recent_writes_v1($1, $2, $3)", kRead};
 
-struct FreedPartition {
+struct FreedArgument {
     Tenant tenant;
     Text queue, partition;
     QUEEN_SQL_ROW(freed_partition, tenant, queue, partition)
@@ -47,8 +47,11 @@ struct FreedRow {
     std::string tenant, queue;
     std::vector<std::string> partitions;
 };
-const Query<std::vector<FreedRow>(Uuid process, std::vector<FreedPartition>, std::optional<WallTime> since)>
-    kExchangeFreed{"exchange_freed", "select * from queen.exchange_freed_v1($1, $2, $3)", {.repeat = Repeat::once}};
+const Query<std::vector<FreedRow>(Uuid process, std::vector<FreedArgument>,
+                                  std::optional<WallTime> since)>
+    kExchangeFreed{"exchange_freed",
+                   "select * from queen.exchange_freed_v1($1, $2, $3)",
+                   {.repeat = Repeat::once}};
 
 std::pair<std::string_view, std::string_view> tenant_and_queue(std::string_view key) {
     const std::size_t separator = key.find(kKeySeparator);
@@ -110,12 +113,13 @@ Task<> PeerWrites::poll() {
 }
 
 Task<> PeerWrites::exchange_freed(Announcer::Unannounced own) {
-    std::vector<FreedPartition> arguments;
+    std::vector<FreedArgument> arguments;
     arguments.reserve(own.size());
     for (const auto& [tenant, queue, partition] : own) {
         arguments.push_back({tenant, queue, partition});
     }
-    QUEEN_AWAIT(const auto rows, with_.database.run(kExchangeFreed(process_, arguments, freed_since_)));
+    QUEEN_AWAIT(const auto rows,
+                with_.database.run(kExchangeFreed(process_, arguments, freed_since_)));
     if (!rows) {
         co_return;
     }

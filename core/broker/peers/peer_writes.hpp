@@ -51,7 +51,7 @@ private:
     const Uuid process_ = Uuid7().next();
     SteadyTime next_heartbeat_ = SteadyTime::min();
     std::map<std::string, Watch> watches_; ///< by queue_key()
-    bool others_running_ = false; ///< as far as the last poll has shown
+    bool others_running_ = false;          ///< as far as the last poll has shown
     std::optional<WallTime> freed_since_;
     std::set<std::pair<WallTime, std::string>> freed_seen_; ///< the rows of the previous result
 };

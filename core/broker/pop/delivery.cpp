@@ -41,7 +41,7 @@ Task<> release_batches(PopContext& context, std::string tenant, std::string grou
         const ClaimedPartition& batch = batches.at((*released)[i] - 1);
         context.activity->pop.given_back.add();
         context.announcer.freed(tenant, batch.queue, batch.partition, batch.partition_id, group,
-                                   false);
+                                false);
     }
 }
 

@@ -54,8 +54,10 @@ std::optional<PollOutcome> Poll::hold_for_fuller_batch(std::optional<std::uint64
 }
 
 std::optional<PollOutcome> Poll::wait_for_room() const {
-    const auto until = full_until_ || !request.wait ? full_until_
-        : context.announcer.full_queues().full_until(pop.key, request.group, context.clock.now());
+    const auto until = full_until_ || !request.wait
+                           ? full_until_
+                           : context.announcer.full_queues().full_until(pop.key, request.group,
+                                                                        context.clock.now());
     return until ? std::optional(PollOutcome{.next_due = *until}) : std::nullopt;
 }
 
@@ -108,7 +110,8 @@ Task<Result<ClaimResult>> Poll::claim(Task<Result<ClaimResult>> statement) {
         context.shared.claimed(scope(), *result);
         full_until_.reset();
         if (const auto left = result->full_for; left && result->exhausted.empty()) {
-            full_until_ = full.note_full(pop.key, request.group, version, context.clock.now(), *left);
+            full_until_ =
+                full.note_full(pop.key, request.group, version, context.clock.now(), *left);
         }
     }
     for (const ClaimedPartition& batch : result->exhausted) {

@@ -207,7 +207,8 @@ void Pop::configured(std::string_view tenant, std::string_view queue,
     context_->configs.learn(queue_key(tenant, queue), settings);
 }
 
-void Pop::hide(const plugin::Scope& scope, const Uuid& id, std::string_view name, std::chrono::milliseconds left) {
+void Pop::hide(const plugin::Scope& scope, const Uuid& id, std::string_view name,
+               std::chrono::milliseconds left) {
     context_->shared.hide(scope, id, name, left);
 }
 

@@ -80,7 +80,8 @@ public:
     /// Waiting pops use these settings from their next poll on.
     void configured(std::string_view tenant, std::string_view queue, const QueueSettings& settings);
     /// Offers a partition of a queue without ordering to the sources once `left` has passed.
-    void hide(const plugin::Scope& scope, const Uuid& id, std::string_view name, std::chrono::milliseconds left);
+    void hide(const plugin::Scope& scope, const Uuid& id, std::string_view name,
+              std::chrono::milliseconds left);
     QueueConfigs& configs() noexcept;
     const Consumers& consumers() const noexcept;
     /// Drops what is cached about a deleted queue.

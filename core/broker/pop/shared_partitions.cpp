@@ -53,8 +53,10 @@ SharedPartitions::Group& SharedPartitions::find_or_add(const plugin::Scope& scop
         return old.check_at == SteadyTime::max() && old.used_at + kIdleTime < now;
     });
     in_use_ = true;
-    return groups_[key_of(scope)] = {.tenant = std::string(scope.queue.tenant), .queue = std::string(scope.queue.name),
-                                     .name = std::string(scope.group), .used_at = now};
+    return groups_[key_of(scope)] = {.tenant = std::string(scope.queue.tenant),
+                                     .queue = std::string(scope.queue.name),
+                                     .name = std::string(scope.group),
+                                     .used_at = now};
 }
 
 bool SharedPartitions::knows(const plugin::Scope& scope) {
@@ -131,7 +133,8 @@ void SharedPartitions::claimed(const plugin::Scope& scope, const ClaimResult& re
     schedule_check(key_of(scope), *group);
 }
 
-void SharedPartitions::hide(const plugin::Scope& scope, const Uuid& id, std::string_view name, milliseconds left) {
+void SharedPartitions::hide(const plugin::Scope& scope, const Uuid& id, std::string_view name,
+                            milliseconds left) {
     const std::lock_guard lock(mutex_);
     Group& group = find_or_add(scope);
     add_hidden(group, id, name, left);
@@ -139,9 +142,11 @@ void SharedPartitions::hide(const plugin::Scope& scope, const Uuid& id, std::str
 }
 
 /// Keeps the earlier of two deadlines, because verdicts can arrive out of order.
-void SharedPartitions::add_hidden(Group& group, Uuid partition, std::string_view name, milliseconds left) {
+void SharedPartitions::add_hidden(Group& group, Uuid partition, std::string_view name,
+                                  milliseconds left) {
     const SteadyTime until = clock_.now() + left;
-    const auto [found, added] = group.hidden.try_emplace(partition, Hidden{std::string(name), until});
+    const auto [found, added] =
+        group.hidden.try_emplace(partition, Hidden{std::string(name), until});
     if (added || until < found->second.until) {
         group.deadlines.erase({std::exchange(found->second.until, until), partition});
         group.deadlines.emplace(until, partition);
@@ -151,7 +156,8 @@ void SharedPartitions::add_hidden(Group& group, Uuid partition, std::string_view
 void SharedPartitions::schedule_check(const std::string& key, Group& group) {
     if (!group.deadlines.empty() && group.deadlines.begin()->first < group.check_at) {
         const SteadyTime at = group.check_at = group.deadlines.begin()->first;
-        ticker_.at(at, [this, key, at] { workers_.post([this, key, at] { spawn(check(key, at)); }); });
+        ticker_.at(at,
+                   [this, key, at] { workers_.post([this, key, at] { spawn(check(key, at)); }); });
     }
 }
 
@@ -170,9 +176,13 @@ Task<> SharedPartitions::check(std::string key, SteadyTime at) {
         }
         Group& group = found->second;
         group.check_at = SteadyTime::min();
-        of = {.tenant = group.tenant, .queue = group.queue, .name = group.name, .used_at = group.used_at};
+        of = {.tenant = group.tenant,
+              .queue = group.queue,
+              .name = group.name,
+              .used_at = group.used_at};
         const SteadyTime now = std::max(at, clock_.now());
-        while (!group.deadlines.empty() && group.deadlines.begin()->first <= now && ids.size() < kMaxChecked) {
+        while (!group.deadlines.empty() && group.deadlines.begin()->first <= now &&
+               ids.size() < kMaxChecked) {
             ids.push_back(group.deadlines.extract(group.deadlines.begin()).value().second);
             names.push_back(std::move(group.hidden.extract(ids.back()).mapped().name));
         }

@@ -48,7 +48,8 @@ public:
     std::vector<std::string> open(const plugin::Scope& scope);
     void claimed(const plugin::Scope& scope, const ClaimResult& result);
     /// For a partition that a scan has found hidden.
-    void hide(const plugin::Scope& scope, const Uuid& id, std::string_view name, std::chrono::milliseconds left);
+    void hide(const plugin::Scope& scope, const Uuid& id, std::string_view name,
+              std::chrono::milliseconds left);
 
 private:
     struct Hidden {
@@ -68,7 +69,8 @@ private:
     // These four require mutex_.
     Group* find(const plugin::Scope& scope);
     Group& find_or_add(const plugin::Scope& scope);
-    void add_hidden(Group& group, Uuid partition, std::string_view name, std::chrono::milliseconds left);
+    void add_hidden(Group& group, Uuid partition, std::string_view name,
+                    std::chrono::milliseconds left);
     void schedule_check(const std::string& key, Group& group);
 
     Task<> check(std::string key, SteadyTime at);

@@ -245,15 +245,17 @@ private:
 
     plugin::Take take() const {
         const bool spreads = context.shared.spreads(scope());
-        const auto partitions = static_cast<std::uint32_t>(spreads ? std::min(size.partitions, size.batch) : size.partitions);
-        const std::uint64_t usual = spreads ? partitions : std::max(std::uint64_t{8} * partitions, kMinCandidates);
+        const auto partitions = static_cast<std::uint32_t>(
+            spreads ? std::min(size.partitions, size.batch) : size.partitions);
+        const std::uint64_t usual =
+            spreads ? partitions : std::max(std::uint64_t{8} * partitions, kMinCandidates);
         return {.scope = scope(),
                 .round = round_,
                 .partitions = partitions,
                 // A conflating group or a spread pop may take one message per partition, so only
                 // the partitions count.
                 .messages = conflates_ || spreads ? std::numeric_limits<std::uint64_t>::max()
-                                       : static_cast<std::uint64_t>(size.batch),
+                                                  : static_cast<std::uint64_t>(size.batch),
                 // Later rounds ask for more, so that many stale candidates do not hide a good one.
                 .limit = round_ > 0 ? kMaxCandidates : std::min(usual, kMaxCandidates),
                 .consumer = request.consumer_id};
@@ -272,7 +274,8 @@ private:
     void record(const ClaimResult& result, Pick pick) {
         serving_->count_claim(scope(), pick, result, context.clock.now() - claimed_at);
         if (selection_) {
-            note_selection(!result.partitions.empty() || result.full_for || round_ + 1 < kMaxRounds);
+            note_selection(!result.partitions.empty() || result.full_for ||
+                           round_ + 1 < kMaxRounds);
             selection_->settle(result, request.auto_ack, claimed_at);
             selection_.reset();
         }

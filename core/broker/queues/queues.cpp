@@ -20,9 +20,11 @@ struct Configured {
 };
 
 const Query<Configured(Text queue, Jsonb options, Tenant)> kConfigure{
-    "configure", "select queen.configure_queue_v1($1, $2, $3), queen.resumed_groups_v1($3, $1)" QUEEN_REPLICATED};
-const Query<Configured(Tenant, Text queue, Jsonb defaults, std::optional<Jsonb> options)> kDeclareQueue{
-    "declare_queue", "select queen.declare_queue_v1($1, $2, $3, $4), queen.resumed_groups_v1($1, $2)" QUEEN_REPLICATED};
+    "configure_queue", "select queen.configure_queue_v1($1, $2, $3), queen.resumed_groups_v1($3, "
+                       "$1)" QUEEN_REPLICATED};
+const Query<Configured(Tenant, Text queue, Jsonb defaults, std::optional<Jsonb> options)>
+    kDeclareQueue{"declare_queue", "select queen.declare_queue_v1($1, $2, $3, $4), "
+                                   "queen.resumed_groups_v1($1, $2)" QUEEN_REPLICATED};
 const Query<Json(Tenant, Text queue)> kQueueOptions{"queue_options",
                                                     "select queen.queue_options_v1($1, $2)", kRead};
 const Query<bool(Tenant, Text queue)> kDeleteQueue{
@@ -54,10 +56,12 @@ std::optional<QueueSettings> pop_settings(std::string_view configuration) {
         std::chrono::milliseconds(options["minPopWaitTime"].integer().value_or(0))};
 }
 
-std::string announce(Engine& engine, std::string_view tenant, std::string_view queue, Configured configured) {
+std::string announce(Engine& engine, std::string_view tenant, std::string_view queue,
+                     Configured configured) {
     announce_configuration(engine, tenant, queue, configured.configuration);
     for (const std::string& group : configured.resumed_groups) {
-        announce_cursor_change(engine.pop, engine.announcer, {std::string(tenant), std::string(queue), group});
+        announce_cursor_change(engine.pop, engine.announcer,
+                               {std::string(tenant), std::string(queue), group});
     }
     return std::move(configured.configuration);
 }

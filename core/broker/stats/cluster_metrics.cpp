@@ -50,7 +50,7 @@ ClusterMetricsCache::Snapshot parse(std::string_view text) {
                                        std::string(conditions.at(i)["reason"].string()),
                                        std::string(conditions.at(i)["task"].string()),
                                        std::string(conditions.at(i)["errorType"].string()),
- std::string(conditions.at(i)["tenant"].string())});
+                                       std::string(conditions.at(i)["tenant"].string())});
     }
     for (const char* state : {"live", "lost", "stopped"}) {
         metrics->workers[state] = root["workers"][state].integer().value_or(0);

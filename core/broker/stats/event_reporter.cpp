@@ -125,7 +125,8 @@ Task<Result<std::optional<std::string>>> queue_conditions(Engine& engine, std::s
     QUEEN_RETURN(engine.database.run(kQueueConditions(tenant, queue)));
 }
 
-Task<Result<std::optional<std::string>>> tenant_conditions(Engine& engine, std::string_view tenant) {
+Task<Result<std::optional<std::string>>> tenant_conditions(Engine& engine,
+                                                           std::string_view tenant) {
     QUEEN_CHECK(engine.events.report());
     QUEEN_RETURN(engine.database.run(kTenantConditions(tenant)));
 }

@@ -21,11 +21,17 @@ struct ChangedSchedule {
 };
 
 const store::Query<bool(store::Tenant, std::vector<TimerName>)> kHasOwnedTimer{
-    "timers_owned", "select queen.has_owned_timer_v1($1, $2)", {.lane = store::Lane::push, .repeat = store::Repeat::once}};
-const store::Query<std::optional<std::string>(store::Tenant, std::optional<std::string> queue, std::int32_t limit, std::int32_t offset)>
-    kListSchedules{"list_schedules", "select queen.list_schedules_v1($1, $2, $3, $4)", store::kRead};
-const store::Query<std::optional<ChangedSchedule>(store::Tenant, store::Text queue, store::Text key, store::Text action)>
-    kChangeSchedule{"change_schedule", "select * from queen.change_schedule_v1($1, $2, $3, $4)" QUEEN_REPLICATED};
+    "timers_owned",
+    "select queen.has_owned_timer_v1($1, $2)",
+    {.lane = store::Lane::push, .repeat = store::Repeat::once}};
+const store::Query<std::optional<std::string>(store::Tenant, std::optional<std::string> queue,
+                                              std::int32_t limit, std::int32_t offset)>
+    kListSchedules{"list_schedules", "select queen.list_schedules_v1($1, $2, $3, $4)",
+                   store::kRead};
+const store::Query<std::optional<ChangedSchedule>(store::Tenant, store::Text queue, store::Text key,
+                                                  store::Text action)>
+    kChangeSchedule{"change_schedule",
+                    "select * from queen.change_schedule_v1($1, $2, $3, $4)" QUEEN_REPLICATED};
 
 } // namespace
 
@@ -52,17 +58,21 @@ Task<Result<DeclaredTimers>> declare_timers(Engine& engine, std::string_view ten
     co_return declared;
 }
 
-Task<Result<bool>> has_owned_timer(Engine& engine, std::string_view tenant, const std::vector<TimerName>& timers) {
+Task<Result<bool>> has_owned_timer(Engine& engine, std::string_view tenant,
+                                   const std::vector<TimerName>& timers) {
     return engine.database.run(kHasOwnedTimer(tenant, timers));
 }
 
-Task<Report> list_schedules(Engine& engine, std::string_view tenant, const std::optional<std::string>& queue,
-                            std::int32_t limit, std::int32_t offset) {
+Task<Report> list_schedules(Engine& engine, std::string_view tenant,
+                            const std::optional<std::string>& queue, std::int32_t limit,
+                            std::int32_t offset) {
     return engine.database.run(kListSchedules(tenant, queue, limit, offset));
 }
 
-Task<Result<std::string>> change_schedule(Engine& engine, std::string_view tenant, const TimerName& timer, std::string_view action) {
-    QUEEN_TRY(auto changed, engine.database.run(kChangeSchedule(tenant, timer.queue, timer.key, action)));
+Task<Result<std::string>> change_schedule(Engine& engine, std::string_view tenant,
+                                          const TimerName& timer, std::string_view action) {
+    QUEEN_TRY(auto changed,
+              engine.database.run(kChangeSchedule(tenant, timer.queue, timer.key, action)));
     if (!changed) {
         co_return fail(Errc::not_found, "Schedule not found");
     }

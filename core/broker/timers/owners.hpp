@@ -36,14 +36,17 @@ Task<Result<DeclaredTimers>> declare_timers(Engine& engine, std::string_view ten
                                             std::function<bool(std::string_view)> may_change);
 
 /// Whether any of these timers is a schedule that an application declares.
-Task<Result<bool>> has_owned_timer(Engine& engine, std::string_view tenant, const std::vector<TimerName>& timers);
+Task<Result<bool>> has_owned_timer(Engine& engine, std::string_view tenant,
+                                   const std::vector<TimerName>& timers);
 
-Task<Report> list_schedules(Engine& engine, std::string_view tenant, const std::optional<std::string>& queue,
-                            std::int32_t limit, std::int32_t offset);
+Task<Report> list_schedules(Engine& engine, std::string_view tenant,
+                            const std::optional<std::string>& queue, std::int32_t limit,
+                            std::int32_t offset);
 
 /// @param action pause, resume or run
 /// @return the schedule as JSON
 /// @errors not_found; conflict: it cannot run, because its job is unfinished
-Task<Result<std::string>> change_schedule(Engine& engine, std::string_view tenant, const TimerName& timer, std::string_view action);
+Task<Result<std::string>> change_schedule(Engine& engine, std::string_view tenant,
+                                          const TimerName& timer, std::string_view action);
 
 } // namespace queen::broker

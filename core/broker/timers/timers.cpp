@@ -22,15 +22,20 @@ const Query<std::vector<TimerRow>(Tenant, std::vector<TimerArgument>)> kApply{
     "select unnest(queen.log_timers_apply_v3($1, $2))" QUEEN_REPLICATED,
     {.lane = Lane::push}};
 const Query<std::optional<WaitingTimer>(Tenant, Text queue, Text key)> kPeek{
-    "timers_peek", "select * from queen.log_timers_peek_v2($1, $2, $3) t, "
-"queen.timer_job_v1($1, $2, t.timer_key) j", kRead};
+    "timers_peek",
+    "select * from queen.log_timers_peek_v2($1, $2, $3) t, "
+    "queen.timer_job_v1($1, $2, t.timer_key) j",
+    kRead};
 const Query<std::vector<WaitingTimer>(Tenant, Text queue, Text after, std::int32_t limit)>
-    kTimersList{"timers_list", "select * from queen.log_timers_list_v2($1, $2, $3, $4) t, "
-"queen.timer_job_v1($1, $2, t.timer_key) j", kRead};
+    kTimersList{"timers_list",
+                "select * from queen.log_timers_list_v2($1, $2, $3, $4) t, "
+                "queen.timer_job_v1($1, $2, t.timer_key) j",
+                kRead};
 const Query<std::vector<WaitingTimer>(Tenant, Text queue, std::optional<WallTime> due, Text key,
                                       std::int32_t limit)>
-    kListByDue{"timers_by_due", "select * from queen.log_timers_by_due_v1($1, $2, $3, $4, $5) t, "
-"queen.timer_job_v1($1, $2, t.timer_key) j",
+    kListByDue{"timers_by_due",
+               "select * from queen.log_timers_by_due_v1($1, $2, $3, $4, $5) t, "
+               "queen.timer_job_v1($1, $2, t.timer_key) j",
                kRead};
 const Query<std::int64_t(Tenant, Text queue, Text prefix)> kCount{
     "timers_count", "select queen.log_timers_count_v1($1, $2, $3)", kRead};

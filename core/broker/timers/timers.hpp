@@ -28,8 +28,10 @@ struct WaitingTimer {
     WallTime created_at{}, updated_at{};
     std::optional<std::chrono::milliseconds> every;
     std::optional<std::string> cron, timezone;
-    std::optional<std::string> job_id{}, task{}; ///< these and `suspended` are from timer_job_v1
+    std::optional<std::string> job_id{}, task{}; ///< from here on, those of timer_job_v1
     bool suspended = false;
+    std::optional<std::string> owner{};
+    bool paused = false;
 };
 
 struct TimerPage {

@@ -22,9 +22,11 @@ struct WorkerReport {
 };
 
 /// @param any_queue the caller may also replace a report that names other queues
-Task<Result<void>> report_worker(Engine& engine, std::string_view tenant, const WorkerReport& report, bool any_queue);
+Task<Result<void>> report_worker(Engine& engine, std::string_view tenant,
+                                 const WorkerReport& report, bool any_queue);
 
-Task<Report> list_workers(Engine& engine, std::string_view tenant, const std::optional<std::string>& queue,
-                          std::int32_t limit, std::int32_t offset);
+Task<Report> list_workers(Engine& engine, std::string_view tenant,
+                          const std::optional<std::string>& queue, std::int32_t limit,
+                          std::int32_t offset);
 
 } // namespace queen::broker

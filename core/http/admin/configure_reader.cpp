@@ -73,6 +73,15 @@ Result<std::string> read_word(const QueueOption& option, BodyValue value) {
                             shown(value)));
 }
 
+/// The database checks the form.
+Result<std::string> read_rate(const QueueOption& option, BodyValue value) {
+    const std::string text = value.text();
+    if (value.is(Kind::string) && (text.empty() || check_name(option.name, text))) {
+        return json::quoted(text);
+    }
+    return fail(not_allowed(option.name, R"(a rate such as "100/m")", shown(value)));
+}
+
 Result<std::string> read_choice(const QueueOption& option, BodyValue value) {
     std::string allowed;
     for (const std::string_view choice : option.choices) {
@@ -174,6 +183,9 @@ Result<std::string> read_queue_option(const QueueOption& option, BodyValue value
         return read_flag(option, value, has_key);
     case Type::text:
         break;
+    }
+    if (option.name == "rate" || option.name == "partitionRate") {
+        return read_rate(option, value);
     }
     return option.choices.empty() ? read_word(option, value) : read_choice(option, value);
 }

@@ -42,7 +42,8 @@ Response get_limits(Call& call) {
     QUEEN_TRY(const auto named, call.query().text("group"));
     QUEEN_TRY(const auto group, read_group(named.value_or("")));
     QUEEN_TRY(const auto keys, read_number(call.query(), "limit", 100, 1, 1'000));
-    QUEEN_AWAIT(auto limits, broker::read_limits(call.engine(), call.tenant(), call.parameter("queue"), group, keys));
+    QUEEN_AWAIT(auto limits, broker::read_limits(call.engine(), call.tenant(),
+                                                 call.parameter("queue"), group, keys));
     co_return report_reply(std::move(limits));
 }
 
@@ -50,7 +51,8 @@ Response change_and_report(Call& call, broker::LimitChange change) {
     if (change.key) {
         QUEEN_TRY(change.key, check_name("key", *change.key).map([&] { return change.key; }));
     }
-    QUEEN_CHECK(broker::change_limits(call.engine(), call.tenant(), call.parameter("queue"), change));
+    QUEEN_CHECK(
+        broker::change_limits(call.engine(), call.tenant(), call.parameter("queue"), change));
     QUEEN_RETURN(get_limits(call));
 }
 

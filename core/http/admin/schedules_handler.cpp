@@ -73,7 +73,8 @@ Response post_declare_timers(Call& call) {
 Response get_schedules(Call& call) {
     QUEEN_TRY(const PageQuery page, read_page(call.query(), 100));
     QUEEN_TRY(const auto queue, read_filter(call.query(), "queue"));
-    QUEEN_AWAIT(auto list, broker::list_schedules(call.engine(), call.tenant(), queue, page.limit, page.offset));
+    QUEEN_AWAIT(auto list, broker::list_schedules(call.engine(), call.tenant(), queue, page.limit,
+                                                  page.offset));
     co_return report_reply(std::move(list));
 }
 
@@ -82,7 +83,8 @@ Response post_schedule_action(Call& call) {
     if (action != "run" && action != "pause" && action != "resume") {
         co_return fail(not_allowed("action", "run, pause or resume", action));
     }
-    const TimerName timer{std::string(call.parameter("queue")), std::string(call.parameter("timerKey"))};
+    const TimerName timer{std::string(call.parameter("queue")),
+                          std::string(call.parameter("timerKey"))};
     QUEEN_CHECK(check_timer_key(timer.key));
     QUEEN_TRY(auto schedule, broker::change_schedule(call.engine(), call.tenant(), timer, action));
     co_return json_reply(std::move(schedule));

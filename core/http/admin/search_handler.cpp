@@ -26,7 +26,7 @@ const List* find_list(std::string_view name) {
            "lagSeconds"}}},
         {"partitions", {Resource::partitions, {"pending", "processing", "total", "retainedBytes"}}},
         {"groups", {Resource::groups, {"lag", "lagSeconds"}}},
-        {"timers", {Resource::timers, {"timers", "nextDue"}}},
+        {"timers", {Resource::timers, {"timers", "nextDue", "suspended"}}},
         {"consumers", {Resource::consumers, {"openPops", "pops", "messages"}}}};
     const auto found = kLists.find(name);
     return found == kLists.end() ? nullptr : &found->second;

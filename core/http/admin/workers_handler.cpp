@@ -46,7 +46,8 @@ Result<void> copy_queue(BodyValue value, json::Writer& out, std::vector<std::str
 
 Result<void> copy_job(BodyValue value, json::Writer& out) {
     BodyObject job(value, {"queue", "taskName", "jobId", "partitionId", "offset", "startedAt"});
-    copy_labels(job, out.begin_object(), {"queue", "taskName", "jobId", "partitionId", "startedAt"});
+    copy_labels(job, out.begin_object(),
+                {"queue", "taskName", "jobId", "partitionId", "startedAt"});
     copy_counts(job, out, {"offset"});
     out.end_object();
     return job.finish();
@@ -55,9 +56,11 @@ Result<void> copy_job(BodyValue value, json::Writer& out) {
 /// Keeps only the known members, so that readers can rely on their types.
 Result<broker::WorkerReport> read_worker_report(std::string_view body) {
     if (body.size() > kMaxReportBytes) {
-        return fail(Errc::invalid_argument, "a report must not exceed " + std::to_string(kMaxReportBytes) + " bytes");
+        return fail(Errc::invalid_argument,
+                    "a report must not exceed " + std::to_string(kMaxReportBytes) + " bytes");
     }
-    BodyObject root(body, {"id", "app", "host", "pid", "library", "startedAt", "slots", "running", "queues", "jobs", "stopped"});
+    BodyObject root(body, {"id", "app", "host", "pid", "library", "startedAt", "slots", "running",
+                           "queues", "jobs", "stopped"});
     broker::WorkerReport report;
     report.id = root.required("id");
     root.check(check_name("id", report.id));
@@ -66,7 +69,8 @@ Result<broker::WorkerReport> read_worker_report(std::string_view body) {
     copy_labels(root, out.begin_object(), {"id", "app", "host", "library", "startedAt"});
     copy_counts(root, out, {"pid", "slots", "running"});
     out.key("queues").begin_array();
-    root.each("queues", kMaxReportedQueues, [&](BodyValue queue) { return copy_queue(queue, out, report.queues); });
+    root.each("queues", kMaxReportedQueues,
+              [&](BodyValue queue) { return copy_queue(queue, out, report.queues); });
     out.end_array().key("jobs").begin_array();
     root.each("jobs", kMaxReportedJobs, [&](BodyValue job) { return copy_job(job, out); });
     out.end_array().end_object();
@@ -76,19 +80,23 @@ Result<broker::WorkerReport> read_worker_report(std::string_view body) {
 Response post_worker(Call& call) {
     QUEEN_TRY(const auto report, bad_body(read_worker_report(call.request().body)));
     QUEEN_CHECK(check_queues(call, report.queues));
-    QUEEN_CHECK(broker::report_worker(call.engine(), call.tenant(), report, !call.queues().limited()));
-    co_return json_reply(R"({"intervalMs":)" + std::to_string(broker::kWorkerReportInterval.count()) + "}");
+    QUEEN_CHECK(
+        broker::report_worker(call.engine(), call.tenant(), report, !call.queues().limited()));
+    co_return json_reply(R"({"intervalMs":)" +
+                         std::to_string(broker::kWorkerReportInterval.count()) + "}");
 }
 
 Response get_workers(Call& call) {
     QUEEN_TRY(const PageQuery page, read_page(call.query(), 100));
     QUEEN_TRY(const auto queue, read_filter(call.query(), "queue"));
-    QUEEN_AWAIT(auto list, broker::list_workers(call.engine(), call.tenant(), queue, page.limit, page.offset));
+    QUEEN_AWAIT(auto list,
+                broker::list_workers(call.engine(), call.tenant(), queue, page.limit, page.offset));
     co_return report_reply(std::move(list));
 }
 
 Response post_notices(Call& call) {
-    QUEEN_TRY(const auto queue, broker::subscribe_to_notices(call.engine(), call.tenant(), call.parameter("queue")));
+    QUEEN_TRY(const auto queue,
+              broker::subscribe_to_notices(call.engine(), call.tenant(), call.parameter("queue")));
     co_return json_reply(R"({"queue":)" + json::quoted(queue) + "}");
 }
 

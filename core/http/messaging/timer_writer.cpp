@@ -63,6 +63,12 @@ void write_waiting_timer(json::Writer& writer, std::string_view queue,
     if (timer.job_id) {
         writer.key("jobId").string(*timer.job_id).key("suspended").boolean(timer.suspended);
     }
+    if (timer.owner) {
+        writer.key("owner").string(*timer.owner);
+    }
+    if (timer.paused) {
+        writer.key("paused").boolean(true);
+    }
     if (timer.task) {
         writer.key("taskName").string(*timer.task);
     }

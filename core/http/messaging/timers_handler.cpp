@@ -69,7 +69,8 @@ Check check_removals(const Call& call, std::span<const TimerOp> ops) {
     }
     QUEEN_TRY(const bool owned, broker::has_owned_timer(call.engine(), call.tenant(), removed));
     if (owned) {
-        co_return fail(Errc::forbidden, "Insufficient permissions: this role cannot remove a schedule that an application declares");
+        co_return fail(Errc::forbidden, "Insufficient permissions: this role cannot remove a "
+                                        "schedule that an application declares");
     }
     co_return {};
 }

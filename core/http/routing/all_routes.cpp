@@ -43,7 +43,8 @@ std::span<const Route> all_routes() {
                  bulk_replay_routes(), groups_routes(),    fetch_routes(),    timers_routes(),
                  system_routes(),      analytics_routes(), traces_routes(),   kv_routes(),
                  streams_routes(),     identity_routes(),  tenant_routes(),   job_routes(),
-                 many_jobs_routes(),   schedules_routes(), step_routes(), limit_routes(), worker_routes(),
+                 many_jobs_routes(),   schedules_routes(), step_routes(),     limit_routes(),
+                 worker_routes(),
              }) {
             all.insert(all.end(), routes.begin(), routes.end());
         }

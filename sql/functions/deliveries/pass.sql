@@ -119,12 +119,12 @@ BEGIN
             v_rows_of := array_append(v_rows_of, array_position(v_names, (p_candidates[v_slot]).partition));
         END LOOP;
     END IF;
-    IF v_spreads THEN
-        OPEN c_reached NO SCROLL FOR
-            SELECT * FROM queen._spread_cursors(q, v_first, v_individual, p_candidates, v_places, p_now);
-    ELSE  -- FETCH locks no further than necessary, whereas a FOR loop reads ahead
+    IF NOT v_spreads THEN  -- FETCH locks no further than necessary, whereas a FOR loop reads ahead
         OPEN c_reached NO SCROLL FOR
             SELECT * FROM queen._reached_cursors(q, v_first, v_individual, p_candidates, v_places, p_now);
+    ELSE
+        OPEN c_reached NO SCROLL FOR
+            SELECT * FROM queen._spread_cursors(q, v_first, v_individual, p_candidates, v_places, p_now);
     END IF;
     FOR i IN 1..cardinality(v_places) LOOP
         EXIT WHEN p_room <= 0 OR p_allowed <= 0 OR v_alone AND least(v_pop.messages, v_pop.bytes) <= 0;

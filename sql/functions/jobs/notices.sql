@@ -76,20 +76,17 @@ CREATE OR REPLACE FUNCTION queen._notify_given_up(
 RETURNS void
 LANGUAGE plpgsql AS $$
 DECLARE
-    v_ack     queen.ack_v2;
-    v_run     queen.log_runs;
-    v_crashed boolean;
+    v_ack queen.ack_v2;
+    v_run queen.log_runs;
 BEGIN
     FOR i IN 1..cardinality(p_acks) LOOP
         v_ack := p_acks[i];
         CONTINUE WHEN (p_outcomes[i] IN ('filed', 'dropped') OR p_outcomes[i] = 'applied' AND v_ack.redriven) IS NOT TRUE;
         v_run := p_runs[i];
         v_run.task := coalesce(v_ack.task, v_run.task);
-        v_crashed := v_ack.error_type IS NULL AND v_run.error_type = 'LeaseExpired';
         PERFORM queen._notify_messages(
             q, v_ack.partition_id, queen._span(p_offsets[i], p_offsets[i]), 'failed', v_run,
-            coalesce(queen._kept_error(v_ack), nullif(v_ack.error, ''), v_run.error),
-            CASE WHEN v_crashed THEN v_run.error_type ELSE v_ack.error_type END,
+            coalesce(queen._kept_error(v_ack), nullif(v_ack.error, ''), v_run.error), v_ack.error_type,
             (SELECT m FROM unnest(p_messages) m WHERE m."offset" = p_offsets[i] AND m.partition_id = v_ack.partition_id));
     END LOOP;
 END $$;
@@ -141,7 +138,7 @@ BEGIN
                 WHERE l.id = ANY (p_letters) AND q.notices_until IS NOT NULL
                   AND l.consumer_group IN ('__QUEUE_MODE__', '__timer__') ORDER BY 3
     LOOP
-        DELETE FROM queen.notices n WHERE n.ending = v_at.ending COLLATE "C";
+        PERFORM queen._delete_notices(ARRAY(SELECT n.id FROM queen.notices n WHERE n.ending = v_at.ending COLLATE "C"));
         v_job := (SELECT j FROM queen._find_job(v_at.tenant_id, v_at.queue, v_at.ending) j);
         CONTINUE WHEN v_job.job_id IS NULL OR (queen._job_status(v_job)).state NOT IN ('scheduled', 'waiting')
                       OR v_job.started_at IS NOT NULL;
@@ -203,16 +200,23 @@ BEGIN
     RETURN jsonb_build_object('queue', queen._notice_queue(p_queue));
 END $$;
 
--- Deletes notices, and the segments that only they have needed.
+-- Deletes notices, and the segments that only they have needed. It also looks at a few others, which two brokers may each
+-- have left to the other.
 CREATE OR REPLACE FUNCTION queen._delete_notices(p_ids bigint[]) RETURNS void
 LANGUAGE plpgsql AS $$
+DECLARE
+    v_segments tid[];
 BEGIN
-    DELETE FROM queen.notices n WHERE n.id = ANY (p_ids);
+    WITH gone AS (DELETE FROM queen.notices n WHERE n.id = ANY (p_ids) RETURNING n.partition_id, n.base_offset, n.writer)
+    SELECT ARRAY(SELECT s.ctid FROM (SELECT DISTINCT * FROM gone) g JOIN queen.notice_segments s
+                     USING (partition_id, base_offset, writer))
+           || ARRAY(SELECT s.ctid FROM queen.notice_segments s ORDER BY s.partition_id LIMIT 10) INTO v_segments;
     DELETE FROM queen.notice_segments s WHERE s.ctid = ANY (ARRAY(
-        SELECT o.ctid FROM (SELECT o.ctid, o.partition_id, o.base_offset, o.writer FROM queen.notice_segments o
-                            ORDER BY o.partition_id, o.base_offset, o.writer LIMIT 1000 FOR UPDATE SKIP LOCKED) o
-        WHERE NOT EXISTS (SELECT FROM queen.notices n WHERE (n.partition_id, n.base_offset, n.writer)
-                                                            = (o.partition_id, o.base_offset, o.writer) OFFSET 0)));
+        SELECT o.ctid FROM queen.notice_segments o
+        WHERE o.ctid = ANY (v_segments) AND NOT EXISTS (
+            SELECT FROM queen.notices n
+            WHERE (n.partition_id, n.base_offset, n.writer) = (o.partition_id, o.base_offset, o.writer) OFFSET 0)
+        FOR UPDATE SKIP LOCKED));
 END $$;
 
 -- Reserves up to p_rows due notices for ten seconds, within a bound on their size. A row with a base_offset but neither

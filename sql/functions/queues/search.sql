@@ -143,7 +143,8 @@ CREATE OR REPLACE FUNCTION queen.search_timers_v1(
 RETURNS jsonb
 LANGUAGE sql STABLE AS $$
     WITH matches AS MATERIALIZED (
-        SELECT t.queue AS name, count(*) AS timers, queen._iso_ms(min(t.deliver_at)) AS "nextDue"
+        SELECT t.queue AS name, count(*) AS timers, queen._iso_ms(min(t.deliver_at)) AS "nextDue",
+               count(*) FILTER (WHERE t.resumes) AS suspended
         FROM queen.log_timers t
         WHERE t.tenant_id = p_tenant AND (p_queue IS NULL OR t.queue = p_queue)
           AND queen._contains(t.queue COLLATE "default", p_text)
@@ -151,7 +152,7 @@ LANGUAGE sql STABLE AS $$
     SELECT jsonb_build_object(
         'total', (SELECT count(*) FROM matches),
         'rows', ARRAY(SELECT m FROM matches m
-                      ORDER BY CASE p_sort WHEN 'timers' THEN m.timers END DESC,
+                      ORDER BY CASE p_sort WHEN 'timers' THEN m.timers WHEN 'suspended' THEN m.suspended END DESC,
                                CASE p_sort WHEN 'nextDue' THEN m."nextDue" END, m.name
                       LIMIT p_limit OFFSET p_offset))
 $$;

@@ -96,23 +96,24 @@ $$;
 CREATE OR REPLACE FUNCTION queen._check_join(p_uid uuid, p_step text, OUT o_finished boolean, OUT o_again timestamptz)
 LANGUAGE plpgsql AS $$
 DECLARE
-    v_child  record;
-    v_status record;
+    v_child record;
 BEGIN
     FOR i IN 1..100 LOOP
-        SELECT c.ctid AS tid, (SELECT j FROM queen._child_job(c) j) AS job INTO v_child FROM queen.job_children c
-        WHERE c.run_id = p_uid AND c.step = p_step COLLATE "C" AND c.outcome IS NULL ORDER BY c.n DESC LIMIT 1;
+        -- In one statement: with two snapshots, a child whose timer fires between them would look removed.
+        SELECT c.tid, c.job, s.state, s.run INTO v_child
+        FROM (SELECT c.ctid AS tid, (SELECT j FROM queen._child_job(c) j) AS job FROM queen.job_children c
+              WHERE c.run_id = p_uid AND c.step = p_step COLLATE "C" AND c.outcome IS NULL ORDER BY c.n DESC LIMIT 1) c,
+             queen._job_status(c.job) s;
         o_finished := NOT FOUND;
         IF o_finished THEN
             RETURN;
         END IF;
-        v_status := queen._job_status(v_child.job);
-        IF queen._is_unfinished(v_status.state) THEN
+        IF queen._is_unfinished(v_child.state) THEN
             RETURN;
-        ELSIF queen._run_is_leased(v_status.run, queen._clock()) THEN
-            o_again := (v_status.run).visible_at;
+        ELSIF queen._run_is_leased(v_child.run, queen._clock()) THEN
+            o_again := (v_child.run).visible_at;
             RETURN;
-        ELSIF NOT queen._record_child(v_child.job, v_status.state, false) THEN
+        ELSIF NOT queen._record_child(v_child.job, v_child.state, false) THEN
             UPDATE queen.job_children c SET outcome = 'removed' WHERE c.ctid = v_child.tid AND c.outcome IS NULL;
         END IF;
     END LOOP;

@@ -58,11 +58,11 @@ LANGUAGE sql STABLE SET enable_seqscan = off AS $$
         WHERE t.tenant_id = p_tenant AND t.queue = n.queue AND t.timer_key = n.key AND t.owner IS NOT NULL OFFSET 0) t)
 $$;
 
--- The job that a timer stands for. Always returns one row.
+-- The job or schedule that a timer stands for. Always returns one row.
 CREATE OR REPLACE FUNCTION queen.timer_job_v1(p_tenant uuid, p_queue text, p_key text)
-RETURNS TABLE (job_id text, task text, suspended boolean)
+RETURNS TABLE (job_id text, task text, suspended boolean, owner text, paused boolean)
 LANGUAGE sql STABLE AS $$
-    SELECT queen._shown_job_id(t.job_id), t.task, j.waits_for IS NOT NULL
+    SELECT queen._shown_job_id(t.job_id), t.task, j.waits_for IS NOT NULL, t.owner, t.paused IS TRUE
     FROM (SELECT) one
     LEFT JOIN LATERAL (SELECT * FROM queen.log_timers t
                        WHERE t.tenant_id = p_tenant AND t.queue = p_queue COLLATE "C" AND t.timer_key = p_key COLLATE "C"

@@ -60,8 +60,9 @@ std::map<std::string, std::string> documented() {
 TEST(Families, TheDocumentAndTheListAreOne) {
     std::map<std::string, std::string> listed;
     for (const auto* family : all_families()) {
-        listed.emplace(family->name,
-                       std::string(word(family->kind)) + "|" + std::string(family->labels));
+        std::string labels(family->labels);
+        std::erase(labels, '?');
+        listed.emplace(family->name, std::string(word(family->kind)) + "|" + labels);
     }
     EXPECT_EQ(documented(), listed);
 }

@@ -86,6 +86,8 @@ TEST_F(TenantDelete, CoversEveryTable) {
         "log_runs", "log_freed", "partition_stats",
         // Deleted with their job, by a trigger and by the check that it asks for.
         "job_checks", "job_children", "job_steps",
+        // Deleted by the relay, once their queue is gone.
+        "notices", "notice_segments",
         // Bookkeeping by id, which maintenance tasks purge.
         "log_dedup_index", "log_dedup_runs", "log_leases", "retention_history"};
     const auto forgotten = sql.query(R"(

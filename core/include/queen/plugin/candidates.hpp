@@ -236,8 +236,8 @@ public:
         std::atomic_ref<bool>{ignored_priorities_}.store(true);
     }
     /// Tells a source that wants backlogs how many jobs of some partitions are running on all
-    /// brokers. It follows each settle() and reseed_page() with the partitions that they have named,
-    /// and each ack that this broker has applied. Needs ABI 1.5. @thread worker
+    /// brokers. It follows each settle() and reseed_page() with the partitions that they have
+    /// named, and each ack that this broker has applied. Needs ABI 1.5. @thread worker
     virtual void report_running(const Scope&, std::span<const Running>) {}
     /// Whether the default prioritized() was called, which adds the metric kIgnoresPriorities.
     bool has_ignored_priorities() { return std::atomic_ref<bool>{ignored_priorities_}; }

@@ -1,9 +1,9 @@
--- Pushes, pops, extends and acknowledges in every delivery mode with the calls of a schema 6 broker, and describes
+-- Pushes, pops, extends and acknowledges in every delivery mode with the calls of a schema 7 broker, and describes
 -- the results. Its plans stay cached in the session, as that broker's prepared statements do.
-CREATE FUNCTION pg_temp.segment(p_queue text, p_partition text, p_hashes text) RETURNS queen.segment LANGUAGE sql AS $$
+CREATE FUNCTION pg_temp.segment(p_queue text, p_partition text, p_hashes text) RETURNS queen.segment_v2 LANGUAGE sql AS $$
     SELECT ROW('00000000-0000-0000-0000-000000000001', p_queue, p_partition, decode(p_hashes, 'hex'), 'x', false, -1,
                '00000000-0000-0000-0000-000000000000', -1, -1, 'epoch', NULL, '{}',
-               ARRAY[ROW(0, 0, p_partition, 'a')::queen.job_frame])::queen.segment
+               ARRAY[ROW(0, 0, p_partition, 'a', 't')::queen.job_frame_v2])::queen.segment_v2
 $$;
 
 CREATE FUNCTION pg_temp.work() RETURNS text LANGUAGE plpgsql AS $$
@@ -13,36 +13,44 @@ DECLARE
     v_said   text[];
     v_queue  text;
     v_pop    queen.pop;
-    v_claim  queen.claimed;
-    v_ack    queen.ack;
+    v_write  queen.step_write;
+    v_claim  queen.claimed_v2;
+    v_ack    queen.ack_v2;
 BEGIN
+    PERFORM queen.configure_queue_v1('fifo', '{"ackMode": "individual"}'),
+            queen.configure_queue_v1('tasks', '{"ordering": "none", "maxInFlight": 5}');
     FOREACH v_queue IN ARRAY '{log,fifo,tasks}'::text[] LOOP
-        v_said := v_said || (queen.log_append_v2(
+        v_said := v_said || (queen.log_append_v3(
             ARRAY[pg_temp.segment(v_queue, 'new', md5('a') || md5('b') || md5('c'))], true, '100ms'))[1].status;
         v_pop := ROW(c_tenant, c_group, v_queue, 3, 1, 1000, 0, false, 'all', '', NULL, false, 1, 1);
         SELECT (claim).* INTO v_claim
-        FROM queen.log_consume_v2('{}', ARRAY[v_pop], ARRAY[ROW(v_queue, 'new')::queen.candidate], false, '',
+        FROM queen.log_consume_v3('{}', ARRAY[v_pop], ARRAY[ROW(v_queue, 'new')::queen.candidate], false, '',
                                   v_queue = 'tasks')
-        WHERE (claim).verdict IS NOT NULL;
+        WHERE (claim).candidate > 0;
         v_said := v_said || concat_ws(' ', v_claim.verdict, v_claim.batch_start, v_claim.batch_end, v_claim.attempt,
                                       (v_claim.jobs[1]).id)
             || (SELECT renewed::text
                 FROM queen.log_renew_leases_v2(ARRAY[ROW(c_tenant, v_queue, 99)::queen.lease_extension], true));
+        v_write := ROW(v_claim.partition_id, 0, v_queue, 'step', 'a', '1', false, NULL, NULL, NULL);
+        v_said := v_said || ARRAY(SELECT concat_ws(' ', w.status, w.kind, w.value)
+                                  FROM queen.write_steps_v1(c_tenant, ARRAY[v_write, v_write]) w)
+                         || ARRAY(SELECT concat_ws(' ', s.item - 'at', s.value)
+                                  FROM queen.job_steps_v1(c_tenant, v_queue, 'new') s);
         v_ack := ROW(1, c_tenant, v_claim.partition_id, c_group, v_queue, decode(md5('a'), 'hex'), NULL, 'completed', '',
-                     NULL, NULL, false, false);
+                     NULL, NULL, false, false, NULL, NULL, NULL);
         v_said := v_said || (SELECT concat_ws(' ', completed, released, error, outcomes)
-                             FROM queen.log_ack_v2(ARRAY[v_ack], true, '{}', false));
+                             FROM queen.log_ack_v3(ARRAY[v_ack], true, '{}', false));
         v_ack.hash := decode(md5('b'), 'hex');
         v_said := v_said || (
             SELECT concat_ws(' ', ((t.acks[1]).result).completed, (t.pushes[1]).status, (t.timers[1]).status)
-            FROM queen.log_transaction_v2(
+            FROM queen.log_transaction_v3(
                 c_tenant, ARRAY[pg_temp.segment(v_queue, 'out', md5('d'))], ARRAY[v_ack], '{}', '{}', false,
                 ARRAY[ROW('schedule', v_queue, 'key', 'txn', 'new', 1000000, NULL, NULL, c_tenant, '1', false, false, '',
-                          0, 'timed', true)::queen.timer_operation], '{}') t);
+                          0, 'timed', true, 't', NULL)::queen.timer_operation_v2], '{}') t);
         PERFORM queen.cancel_job_v1(c_tenant, v_queue, 'timed');
         v_said := v_said || ARRAY(SELECT j.job ->> 'state' FROM unnest('{new,out,timed}'::text[]) id,
-                                                                queen.job_v1(c_tenant, v_queue, id) j)
-                         || ARRAY(SELECT l.error FROM queen.log_dlq_list_v1(c_tenant, v_queue, NULL, NULL, NULL, NULL,
+                                                                queen.job_v2(c_tenant, v_queue, id) j)
+                         || ARRAY(SELECT (l.letter).error FROM queen.log_dlq_list_v2(c_tenant, v_queue, NULL, NULL, NULL, NULL,
                                                                            NULL, NULL, 10, 0, 1000) l);
     END LOOP;
     RETURN array_to_string(v_said, e'\n');

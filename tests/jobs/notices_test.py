@@ -1,0 +1,133 @@
+"""Failure notices for every ending."""
+import uuid
+
+from harness import DAY, HOUR, Broker, Case, Queue, column
+from support import eventually
+
+
+def setUpModule():
+    global broker
+    broker = Broker(f"encryption: {{key: {'a' * 64}}}")
+
+
+def subscribed(**options):
+    queue = Queue(broker, **options)
+    worker = broker.using("produce-consume", [queue.name])
+    return queue, Queue(worker, worker.post(queue.path + "/notices")["queue"])
+
+
+def recorded(queue):
+    return int(broker.sql(f"select count(*) from queen.notices where queue_id = {queue.id}"))
+
+
+def all_notices(queue, notices):
+    eventually(lambda: recorded(queue) == 0 and not notices.timers())
+    return column(notices.pop(batch=1000, autoAck="true"), "data")
+
+
+def crash(queue):
+    broker.end_lease(queue.take())
+    broker.end_lease(queue.take())
+    eventually(lambda: queue.pop() == [] and queue.pending() == 0)
+
+
+def expire_while_retrying(queue):
+    broker.ack(queue.take(), "retry", delayMs=HOUR)
+    queue.expire("max_wait_time_eviction")
+
+
+class Endings(Case):
+    def test_each_ending_has_one_notice_with_the_arguments(self):
+        endings = [
+            ({}, lambda queue: broker.ack(queue.take(), "dlq", error="boom", errorType="E"),
+             {"cause": "failed", "error": "boom", "errorType": "E", "attempts": 1}),
+            ({"retryLimit": 0, "deadLetterQueue": False, "dlqAfterMaxRetries": False},
+             lambda queue: broker.ack(queue.take(), "failed"), {"cause": "failed"}),
+            ({"maxDeliveries": 2}, crash, {"cause": "failed", "errorType": "MaxDeliveriesReached", "attempts": 2}),
+            ({"maxDeliveries": 2, "redriveQueue": "redriven"}, crash, {"cause": "failed"}),
+            ({}, lambda queue: queue.expire("max_wait_time_eviction"), {"cause": "expired", "attempts": 0}),
+            ({}, expire_while_retrying, {"cause": "expired", "attempts": 1})]
+        for job in "j", None:
+            for options, end, expected in endings:
+                with self.subTest(job=job, options=options, expected=expected):
+                    queue, notices = subscribed(**options)
+                    queue.push(job, payload={"id": 7}, taskName="t", transactionId="x", headers={"h": "1"})
+                    end(queue)
+                    queue.expire()
+                    [notice] = all_notices(queue, notices)
+                    self.assert_has(notice, queue=queue.name, state="dead", jobId=job, taskName="t", data={"id": 7},
+                                    transactionId="x", headers={"h": "1"}, **expected)
+
+    def test_a_job_is_cancelled_while_it_waits_or_sleeps(self):
+        queue, notices = subscribed()
+        message = queue.start("sleeps", payload="s")
+        broker.save(message, "reserved", 5)
+        broker.wait(message, "nap")
+        queue.push("waits", payload="w")
+        queue.push("later", payload="l", delayMs=DAY)
+        broker.post(f"/jobs/{queue.name}", action="cancel")
+        found = {notice["jobId"]: notice for notice in all_notices(queue, notices)}
+        self.assertEqual({job: (notice["state"], notice["data"]) for job, notice in found.items()},
+                         {"sleeps": ("cancelled", "s"), "waits": ("cancelled", "w"), "later": ("cancelled", "l")})
+        queue.push("sleeps")
+        steps = notices.broker.get(queue.job_path("sleeps") + "/steps", version=2, uid=found["sleeps"]["uid"])["steps"]
+        self.assertEqual(column(steps, "value"), [5])
+        self.assertEqual(broker.sql("select count(*) from queen.notice_segments"), "0")
+
+    def test_a_notice_waits_for_a_held_job_and_is_dropped_if_that_completes(self):
+        for status, count in ("completed", 0), ("failed", 1):
+            queue, notices = subscribed()
+            message = queue.start()
+            queue.cancel()
+            broker.sql("select count(*) from queen.take_notices_v1(100)")
+            self.assertEqual((recorded(queue), notices.pop()), (1, []))
+            broker.ack(message, status)
+            self.assertEqual(len(all_notices(queue, notices)), count)
+
+    def test_purges_retention_named_groups_and_unsubscribed_queues_have_none(self):
+        queue, notices = subscribed()
+        for remove in queue.purge, queue.expire:
+            queue.push(None)
+            remove()
+        queue.push(None)
+        broker.ack(queue.take(consumerGroup="g", subscriptionMode="all"), "dlq", consumerGroup="g")
+        self.assertEqual(all_notices(queue, notices), [])
+        other = Queue(broker)
+        broker.ack(other.start(), "dlq")
+        self.assertEqual((recorded(other), broker.status("GET", other.path + "$failures")), (0, 404))
+
+    def test_many_jobs_of_one_segment(self):
+        queue, notices = subscribed()
+        broker.post("/push", items=[queue.item(f"j{n}", payload=n) for n in range(500)])
+        self.assertEqual(broker.ctl("jobs", queue.name, "--cancel").returncode, 0)
+        self.assertEqual(sorted(column(all_notices(queue, notices), "data")), list(range(500)))
+
+
+class Retries(Case):
+    def test_a_retry_drops_a_notice_that_has_not_started(self):
+        queue, notices = subscribed()
+        broker.ack(queue.start(), "dlq", error="first")
+        eventually(lambda: broker.get(f"/jobs/{notices.name}", state="waiting")["jobs"])
+        self.assertFalse(queue.job()["hookRan"])
+        broker.post(queue.job_path() + "/retry")
+        broker.ack(queue.take(), "dlq", error="second")
+        self.assertEqual(column(all_notices(queue, notices), "error"), ["second"])
+        self.assertTrue(queue.job()["hookRan"])
+        self.assertIn("hook has already run", broker.ctl("job-retry", queue.name, "j").stderr)
+
+
+class Access(Case):
+    def test_a_notice_is_encrypted_like_its_job(self):
+        queue, notices = subscribed(encryptionEnabled=True)
+        broker.ack(queue.start(payload="secret"), "dlq")
+        self.assertEqual(notices.take()["data"]["data"], "secret")
+        self.assertTrue(broker.get(notices.path + "/options")["options"]["encryptionEnabled"])
+
+    def test_it_has_the_rights_of_its_queue_and_goes_with_it(self):
+        queue, notices = subscribed()
+        for stranger, status in (broker.using(queues=["other"]), 403), (broker.using(tenant=str(uuid.uuid4())), 404):
+            self.assertEqual(stranger.status("GET", notices.path), status)
+            self.assertEqual(stranger.status("POST", queue.path + "/notices"), status)
+        self.assertEqual(broker.status("POST", notices.path + "/notices"), 400)
+        broker.native("DELETE", queue.path)
+        self.assertEqual(broker.status("GET", notices.path), 404)

@@ -1,0 +1,149 @@
+"""Workers' reports, conditions, lag and schedules."""
+import uuid
+
+from harness import DAY, HOUR, Broker, Case, Queue, column, unique
+from support import eventually
+
+
+def setUpModule():
+    global broker
+    broker = Broker()
+
+
+def report(queue, caller=None, tasks=("t",), **fields):
+    return (caller or broker).call("POST", "/workers", {
+        "id": queue.name, "app": "shop", "host": "<h>", "pid": 7, "queues": [{"name": queue.name, "tasks": tasks}], **fields})
+
+
+def workers(queue):
+    return broker.get("/workers", queue=queue.name)["workers"]
+
+
+def fall_silent(queue):
+    queue.conditions()  # stores the pops so far
+    broker.sql(f"update queen.workers set seen_at = seen_at - interval '30 s' where id = '{queue.name}'; "
+               f"update queen.queue_events set at = at - interval '30 s' where queue_id = {queue.id}")
+
+
+def alarms(queue):
+    return {reason: row.get("taskName") for reason, row in queue.conditions().items() if row["needsAction"]}
+
+
+class Workers(Case):
+    def test_a_worker_is_live_lost_or_stopped_and_holds_jobs(self):
+        queue = Queue(broker)
+        self.assertEqual(report(queue, broker.using("produce-consume", [queue.name]))[0], 200)
+        queue.push()
+        queue.take(consumerId=queue.name)
+        self.assert_has(queue.job()["worker"], host="<h>", pid=7, state="live")
+        fall_silent(queue)
+        self.assertEqual(column(workers(queue), "state"), ["lost"])
+        self.assertRegex(broker.ctl("workers", queue.name).stdout, "lost +shop +<h> +7")
+        report(queue, stopped=True)
+        self.assertEqual(column(workers(queue), "state"), ["stopped"])
+
+    def test_reports_are_bounded_and_stay_with_their_tenant(self):
+        queue = Queue(broker)
+        for fields in {"id": ""}, {"pid": "x"}, {"jobs": [{}] * 11}, {"queues": [{"name": "\0"}]}, {"app": "x" * 70_000}:
+            self.assertIn(report(queue, **fields)[0], (400, 413), fields)
+        self.assertEqual(report(queue, broker.using("produce-consume", ["other"]))[0], 403)
+        self.assertEqual(report(queue, broker.using(tenant=str(uuid.uuid4())), host="a\0b")[0], 200)
+        self.assertEqual(workers(queue), [])
+
+
+class Conditions(Case):
+    def test_a_backlog_without_a_live_worker(self):
+        queue = Queue(broker)
+        report(queue)
+        queue.start()
+        self.assertEqual(alarms(queue), {})
+        fall_silent(queue)
+        self.assertEqual(alarms(queue), {"no_worker": None})
+        [listed] = [row for row in broker.get("/resources/conditions")["conditions"] if row["queue"] == queue.name]
+        self.assertIn("Start a worker", listed["nextStep"])
+        broker.native("POST", f"/lease/{broker.sql(f'select lease from queen.log_runs where partition_id in {queue.partitions}')}/extend",
+                      {"seconds": 60})
+        self.assertEqual(alarms(queue), {})
+
+    def test_an_unknown_task_until_a_worker_knows_it(self):
+        queue = Queue(broker)
+        report(queue)
+        broker.ack(queue.start(), "postponed", delayMs=HOUR, taskName="new", errorType="UnknownTask")
+        self.assertEqual(alarms(queue), {"unknown_task": "new"})
+        report(queue, tasks=["new"])
+        self.assertEqual(alarms(queue), {})
+
+    def test_an_untracked_task_whose_leases_keep_expiring(self):
+        queue = Queue(broker, maxDeliveries=4)
+        queue.push(None, taskName="kills")
+        for _ in range(4):
+            broker.end_lease(queue.take())
+        eventually(lambda: queue.pop() == [] and queue.dead_letters())
+        self.assertEqual(alarms(queue)["crashing"], "kills")
+        self.assertEqual(column(queue.dead_letters(), "taskName"), ["kills"])
+
+    def test_only_a_job_that_waits_is_lag(self):
+        for options in {}, {"ordering": "partition"}, {"ordering": "partition", "ackMode": "individual"}:
+            queue = Queue(broker, **options)
+            queue.start(None)
+            for lags in "0", "1":
+                queue.conditions()
+                self.assertEqual(broker.sql(f"select count(waits_oldest) from queen.group_stats where queue_id = {queue.id}"), lags)
+                queue.push(None)
+
+
+class Schedules(Case):
+    def setUp(self):
+        self.queue = Queue(broker)
+        self.declare()
+
+    def declare(self):
+        broker.native("POST", "/timers", [{"op": "schedule", "queue": self.queue.name, "timerKey": "a/b", "everyMs": DAY,
+                                           "txn": unique(), "payload": "MQ==", "jobId": "j", "taskName": "t"}])
+        broker.post("/timers/declare", owner=self.queue.name, timers=[{"queue": self.queue.name, "timerKey": "a/b"}])
+
+    def schedule(self):
+        return broker.get("/schedules", queue=self.queue.name)["schedules"][0]
+
+    def occur(self):
+        before = self.schedule()["nextAt"]
+        self.queue.make_timers_due()
+        eventually(lambda: self.schedule()["nextAt"] > before)
+
+    def test_runs_and_skipped_occurrences_are_shown(self):
+        self.assert_has(self.schedule(), owner=self.queue.name, taskName="t", lastAt=None, skipped=0)
+        self.assertEqual(broker.ctl("schedules", "run", self.queue.name, "a/b").returncode, 0)
+        self.assert_has(self.queue.take(), jobId="j", data=1)
+        self.assertEqual(broker.status("POST", f"/schedules/{self.queue.name}/run/a/b"), 409)
+        self.occur()
+        self.assert_has(self.schedule(), skipped=1)
+        self.assertIn(self.schedule()["lastAt"], broker.ctl("schedules").stdout)
+
+    def test_a_pause_survives_a_deploy(self):
+        broker.ctl("schedules", "pause", self.queue.name, "a/b")
+        self.declare()
+        self.occur()
+        self.assertEqual(self.queue.pop(), [])
+        self.assert_has(self.schedule(), paused=True, skipped=0)
+        broker.ctl("schedules", "resume", self.queue.name, "a/b")
+        self.occur()
+        self.assertEqual(len(self.queue.pop()), 1)
+
+    def test_a_producer_cannot_remove_a_declared_schedule(self):
+        producer, name = broker.using("write-only"), {"queue": self.queue.name, "timerKey": "a/b"}
+        for operation in {"op": "cancel"}, {"op": "schedule", "delayMs": 0, "txn": "x", "payload": "MQ=="}:
+            self.assertEqual(producer.call("POST", "/timers", [{**name, **operation}])[0], 403)
+        self.assertEqual(producer.post("/timers/declare", owner=self.queue.name, removeAfterMs=0)["removed"], [])
+        self.assertEqual(self.schedule()["timerKey"], "a/b")
+
+
+class Commands(Case):
+    def test_safeguards_and_error_lines(self):
+        queue = Queue(broker)
+        broker.ack(queue.start("dead"), "dlq", error="TypeError: no\n    at run (file.js:1:1)", taskName="t")
+        queue.push(delayMs=DAY)
+        self.assertIn("TypeError: no", broker.ctl("failures", queue.name).stdout)
+        self.assertEqual(broker.ctl("jobs", queue.name, "--retry", "--state", "dead").stderr, "")
+        self.assertIn("before their time", broker.ctl("jobs", queue.name, "--retry").stderr)
+        self.assertIn("will run again", broker.ctl("groups", "delete", "__QUEUE_MODE__", queue.name).stderr)
+        self.assertIn("--waits-for", broker.ctl("--url", broker.url, "help", "jobs").stdout)

@@ -1,0 +1,135 @@
+"""Saved failures, several waits at once, lists of children, and repairs."""
+import uuid
+from concurrent.futures import ThreadPoolExecutor
+
+from harness import DAY, HOUR, Broker, Case, Queue, column, fence
+from support import eventually
+
+JOIN = {"name": "all", "join": True}
+
+
+def setUpModule():
+    global broker
+    broker = Broker()
+
+
+def wait(message, *waits, suspend=True):
+    return broker.step(message, "await", waits=waits, suspend=suspend)
+
+
+def signal(name, **fields):
+    return {"name": name, "signals": [name], **fields}
+
+
+def listing(queue, job="j"):
+    return broker.get(queue.job_path(job) + "/steps", version=2)
+
+
+def send_list(message, items, last=True, first=0, list_id=None):
+    return broker.post("/steps/children", **fence(message), name="all", list=list_id or str(uuid.uuid4()), first=first,
+                       last=last, items=items)
+
+
+class Waits(Case):
+    def test_a_job_wakes_for_the_first_of_its_waits_and_keeps_the_other_deadlines(self):
+        queue = Queue(broker)
+        self.assertEqual(wait(queue.start(), signal("a", timeoutMs=HOUR), signal("b"))["status"], "suspended")
+        self.assertEqual(column(broker.get(f"/jobs/{queue.name}", state="suspended", waitsFor="b")["jobs"], "state"),
+                         ["scheduled"])
+        queue.signal("b", 2)
+        result = wait(queue.take(), signal("a", timeoutMs=DAY), signal("b"))
+        self.assertEqual([(step["name"], step["value"]) for step in result["steps"]], [("b", 2)])
+        self.assertLessEqual(result["pending"][0]["remainingMs"], HOUR)
+
+    def test_a_job_counts_once_and_reaches_a_named_group_once(self):
+        queue = Queue(broker)
+        message = queue.start()
+        for name in "abc":
+            wait(message, signal(name))
+            queue.signal(name)
+            message = queue.take()
+        broker.ack(message)
+        self.assertEqual(len(queue.pop(consumerGroup="g", subscriptionMode="all")), 1)
+        self.assertEqual(broker.get(f"/jobs/{queue.name}", count="true")["count"], 1)
+        self.assert_has(broker.get(queue.path)["totals"], total=1)
+
+    def test_a_released_library_stops_at_a_saved_failure(self):
+        queue = Queue(broker)
+        broker.step(queue.start(), "save", name="card", kind="failure", value={})
+        self.assertEqual(broker.get(queue.job_path() + "/steps")["status"], "lost")
+        self.assertEqual(column(listing(queue)["steps"], "kind"), ["failure"])
+
+
+class Lists(Case):
+    def test_only_a_complete_list_starts_and_frees_the_ids_of_the_one_before(self):
+        queue, children = Queue(broker), Queue(broker)
+        message = queue.start()
+        send_list(message, [children.item("a"), children.item("old")], last=False)
+        self.assertEqual(children.pop(), [])
+        self.assertEqual(send_list(message, [children.item("a"), children.item("b")])["created"], 2)
+        self.assertEqual(send_list(message, [children.item("late")])["status"], "exists")
+        wait(message, JOIN)
+        for _ in "ab":
+            broker.ack(children.take())
+        self.assert_has(wait(queue.take(), JOIN)["steps"][0]["value"], total=2, completed=2)
+        self.assertEqual([broker.status("GET", children.job_path(job)) for job in ("a", "old", "late")], [200, 404, 404])
+
+    def test_a_retry_forgets_steps_and_revives_the_dead_children(self):
+        queue, children = Queue(broker), Queue(broker)
+        message = queue.start()
+        broker.save(message, "kept")
+        broker.save(message, "wrong")
+        send_list(message, [children.item("c")])
+        wait(message, JOIN)
+        broker.ack(children.take(), "dlq")
+        broker.ack(queue.take(), "dlq")
+        self.assertEqual(broker.status("POST", queue.job_path() + "/retry", forget=["unknown"]), 400)
+        self.assertEqual(broker.using("read-write", [queue.name]).status("POST", queue.job_path() + "/retry", children=True), 403)
+        self.assertEqual(broker.ctl("job-retry", queue.name, "j", "--forget", "wrong", "--children").returncode, 0)
+        self.assertEqual(wait(queue.take(), JOIN)["status"], "suspended")
+        broker.ack(children.take())
+        self.assert_has(wait(queue.take(), JOIN)["steps"][0]["value"], completed=1, dead=0)
+        self.assertEqual(column(listing(queue)["steps"], "name"), ["kept", "all"])
+
+
+class Debounce(Case):
+    def test_the_newest_arguments_replace_a_retry(self):
+        for job in "j", None:
+            queue = Queue(broker, retryDelay=HOUR)
+            broker.pop(queue.name)
+            queue.push(job, payload="old", debounceKey="k", delayMs=1)
+            broker.ack(queue.take(), "failed")
+            queue.push(job, payload="new", debounceKey="k", delayMs=1)
+            message = queue.take()
+            self.assertEqual(message["data"], "new")
+            broker.ack(message)
+            self.assertEqual(queue.pending(), 0)
+
+
+class BulkActions(Case):
+    def test_they_never_deadlock_with_sleeps_joins_and_signals(self):
+        queue, done = Queue(broker), []
+
+        def work():
+            while not done:
+                for message in broker.pop(queue.name, batch=5, partitions=5, wait="true", timeout=100):
+                    if message["data"] == "child" or message.get("hasSteps"):
+                        broker.ack(message)
+                    elif message["offset"] % 2:
+                        wait(message, signal("nap", timeoutMs=20, sleep=True))
+                    else:
+                        send_list(message, [queue.item(None, payload="child", partition=f"p{n}") for n in range(3)])
+                        wait(message, JOIN)
+
+        with ThreadPoolExecutor() as pool:
+            workers = [pool.submit(work) for _ in range(3)]
+            try:
+                for turn in range(20):
+                    broker.post("/push", items=[queue.item(f"{turn}-{n}", partition=f"p{n % 5}") for n in range(15)])
+                    self.assertLess(queue.signal("nap", job=f"{turn}-1")[0], 500)
+                    broker.post(f"/jobs/{queue.name}", action=("retry", "cancel", "delete")[turn % 3])
+                eventually(lambda: queue.pending() == 0 and not queue.timers())
+            finally:
+                done.append(True)
+        self.assertEqual([worker.exception() for worker in workers], [None] * 3)
+        self.assertEqual(broker.sql("select sum(deadlocks) from pg_stat_database"), "0")
