@@ -14,31 +14,35 @@ import { Message, Messages } from './pages/messages';
 import { Overview } from './pages/overview';
 import { Queue } from './pages/queue';
 import { Queues } from './pages/queues';
+import { Schedules } from './pages/schedules';
 import { Strategies } from './pages/strategies';
 import { Task, Tasks } from './pages/tasks';
 import { Timers } from './pages/timers';
 import { Traces } from './pages/traces';
+import { Workers } from './pages/workers';
 import { Overlays } from './ui/dialog';
 import { Field, submitted } from './ui/form';
 import { Page } from './ui/layout';
 
-/** A page has either a `label` in the menu or a `parent` that has one. */
-const PAGES: { name: string; View: ComponentType; label?: string; parent?: string }[] = [
+/** A page has either a `label` in the menu or a `parent` that has one. A `section` starts a group of the menu. */
+const PAGES: { name: string; View: ComponentType; label?: string; parent?: string; section?: string }[] = [
   { name: 'overview', View: Overview, label: 'Overview' },
-  { name: 'queues', View: Queues, label: 'Queues' },
-  { name: 'queue', View: Queue, parent: 'queues' },
-  { name: 'tasks', View: Tasks, label: 'Tasks' },
+  { name: 'tasks', View: Tasks, label: 'Tasks', section: 'Work' },
   { name: 'task', View: Task, parent: 'tasks' },
   { name: 'jobs', View: Jobs, label: 'Jobs' },
   { name: 'job', View: Job, parent: 'jobs' },
+  { name: 'workers', View: Workers, label: 'Workers' },
+  { name: 'schedules', View: Schedules, label: 'Schedules' },
+  { name: 'queues', View: Queues, label: 'Queues', section: 'Messaging' },
+  { name: 'queue', View: Queue, parent: 'queues' },
+  { name: 'dead-letters', View: DeadLetters, label: 'Dead letters' },
   { name: 'groups', View: Groups, label: 'Consumer groups' },
   { name: 'group', View: Group, parent: 'groups' },
   { name: 'messages', View: Messages, label: 'Messages' },
   { name: 'message', View: Message, parent: 'messages' },
-  { name: 'traces', View: Traces, label: 'Traces' },
-  { name: 'dead-letters', View: DeadLetters, label: 'Dead letters' },
   { name: 'timers', View: Timers, label: 'Timers' },
-  { name: 'keys', View: Keys, label: 'Keys and locks' },
+  { name: 'traces', View: Traces, label: 'Traces' },
+  { name: 'keys', View: Keys, label: 'Keys and locks', section: 'System' },
   { name: 'brokers', View: Brokers, label: 'Brokers' },
   { name: 'strategies', View: Strategies, label: 'Strategies' },
 ];
@@ -55,14 +59,16 @@ function Sidebar({ current, identity }: { current?: string; identity: Identity }
     <aside>
       <Brand />
       <nav>
-        {PAGES.map(
-          ({ name, label }) =>
-            label && (
+        {PAGES.map(({ name, label, section }) => (
+          <>
+            {section && <span class="section">{section}</span>}
+            {label && (
               <a href={href(name)} aria-current={name === current && 'page'}>
                 {label}
               </a>
-            ),
-        )}
+            )}
+          </>
+        ))}
       </nav>
       <div class="actions">
         <button onClick={refresh}>Refresh</button>

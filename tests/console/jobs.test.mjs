@@ -52,6 +52,7 @@ describe('jobs in the console', () => {
     await tab.open('job', { queue, jobId: 'report' });
     await tab.sees('Scheduled', tab.fact('State'));
     await tab.sees(/^\d{4}-/, tab.fact('Due'));
+    await tab.sees('1', tab.card('Arguments'));
     await tab.act('Run now');
     const [{ priority, jobId }] = await api.pop(queue);
     assert.deepEqual([priority, jobId], [2, 'report']);
@@ -168,7 +169,8 @@ describe('jobs in the console', () => {
 
     await tab.act('Resume');
     await row('Paused').waitFor({ state: 'detached' });
-    await row('Dead letters').getByRole('link', { name: '2 messages' }).click();
+    await tab.sees(/2 messages$/, row('Dead letters'));
+    await row('Dead letters').getByRole('link', { name: 'Show dead letters' }).click();
     await page.getByRole('heading', { name: 'Dead letters', level: 1 }).waitFor();
   });
 

@@ -52,6 +52,8 @@ describe('the console', () => {
       queues: /no queues yet/,
       tasks: /No worker has reported/,
       jobs: /no queues yet/,
+      workers: /No worker has reported/,
+      schedules: /no schedules/,
       groups: /after its first pop/,
       messages: /No messages/,
       traces: /No consumer has recorded/,

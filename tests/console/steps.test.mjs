@@ -20,24 +20,23 @@ describe('steps in the console', () => {
   afterEach(() => tab.check());
   after(() => Promise.all([browser?.close(), api.broker.stop()]));
 
-  /** Starts a job, and returns the fields with which its worker writes. */
+  /** Starts a job, and returns its message. */
   async function start(queue, jobId) {
     await api.unordered(queue);
-    await api.push(queue, [1], { jobId });
-    const [{ partitionId, offset, leaseId }] = await api.pop(queue);
-    return { partitionId, offset, leaseId };
+    await api.push(queue, [{ task: 'book', args: { trip: MARKUP } }], { jobId });
+    return (await api.pop(queue))[0];
   }
 
   it('shows progress, steps and what a job waits for, and sends the signal', async () => {
     const [queue, jobId] = ['imports', MARKUP];
     const fence = await start(queue, jobId);
     const value = `${MARKUP}\u001b[31m`;
-    const writes = [
+    await api.steps(
+      fence,
       { op: 'save', name: `saved ${NAME}`, value },
       { op: 'progress', value: { rows: 7 } },
       { op: 'wait', name: NAME, timeoutMs: HOUR_MS },
-    ];
-    for (const write of writes) await api.post('steps', { items: [{ ...fence, ...write }] });
+    );
     await tab.open('job', { queue, jobId });
     await tab.sees('Suspended', tab.fact('State'));
     await tab.sees(NAME, tab.fact('Waits for'));
@@ -45,24 +44,27 @@ describe('steps in the console', () => {
     await tab.sees(/^\d{4}-/, tab.fact('Waits until'));
     await tab.sees('{"rows":7}', tab.fact('Progress'));
     await tab.sees(JSON.stringify(value), tab.row(`saved ${NAME}`));
+    await tab.sees(`{ "trip": ${JSON.stringify(MARKUP)} }`, tab.card('Arguments'));
     assert.equal(await page.locator('main img').count(), 0);
 
-    await tab.act('Send signal', { Value: '{' });
+    await tab.button('Send signal').click();
+    assert.equal(await tab.dialog.getByLabel('Name').inputValue(), NAME);
+    await tab.dialog.getByLabel('Value').fill('{');
+    await tab.button('Send signal', tab.dialog).click();
     await tab.sees(/^The value is not valid JSON/);
     await tab.dialog.getByLabel('Value').fill('12345678901234567891');
     await tab.button('Send signal', tab.dialog).click();
-    await tab.sees('12345678901234567891', tab.row('Signal'));
+    await tab.sees('12345678901234567891', tab.card('Timeline'));
     assert.equal((await api.pop(queue))[0].jobId, jobId);
     await tab.act('Send signal', { Name: NAME });
-    await tab.sees(/^The job already has a step with this name/);
+    await tab.sees(/^The job already has this signal/);
     assert.equal((await api.get(path('jobs', queue, jobId, 'steps'))).steps.length, 2);
   });
 
   it('pages through the children, and links them to their parent', async () => {
     const fence = await start('parents', 'parent');
     const items = range(30).map((n) => ({ queue: 'rows', jobId: `row-${n}`, payload: n }));
-    await api.post('steps/children', { ...fence, name: NAME, first: 0, items });
-    await api.post('steps', { items: [{ ...fence, op: 'wait', name: NAME }] });
+    await api.fanOut(fence, NAME, items);
     const outcomes = [
       { status: 'completed', result: 'fine' },
       { status: 'dlq', error: MARKUP },
@@ -73,12 +75,64 @@ describe('steps in the console', () => {
     await tab.sees('"fine"', tab.row('row-0'));
     await tab.sees(MARKUP, tab.row('row-1'));
     await tab.button('Next').click();
-    await tab.sees('Unfinished', tab.row('row-25'));
+    await tab.sees('Waiting', tab.row('row-25'));
     assert.equal(await page.locator('td.id').count(), 5);
     await tab.follow('row-29');
     await tab.fact('Parent').getByRole('link', { name: 'parent' }).click();
     await tab.sees(NAME, tab.fact('Waits for'));
-    await tab.act('Send signal');
-    await tab.sees('This step ends when its children have finished.');
+    await tab.act('Send signal', { Name: NAME });
+    await tab.sees(/this step waits for children/);
+    await tab.button('Cancel').click();
+
+    await page.getByLabel('State').selectOption('Dead');
+    await tab.row('row-0').waitFor({ state: 'detached' });
+    await tab.row('row-1').waitFor();
+    assert.equal(await page.locator('td.id').count(), 1);
+    await api.push('rows', [0], { jobId: 'orphan' });
+    await tab.open('jobs', { queue: 'rows', parent: 'parents/parent' });
+    await tab.button('Count by state').click();
+    await page.getByRole('link', { name: 'Waiting 28' }).waitFor();
+  });
+
+  it('lets the operator choose among the awaited signals', async () => {
+    const queue = 'approvals';
+    const wait = { name: 'decision', signals: ['approved', 'rejected'], timeoutMs: HOUR_MS };
+    await api.steps(await start(queue, 'loan'), { op: 'await', waits: [wait], suspend: true });
+    await api.push(queue, [1], { jobId: 'other', delayMs: HOUR_MS });
+    await tab.open('jobs', { queue, waitsFor: 'rejected' });
+    await tab.button('Send signal', tab.row('loan')).click();
+    assert.equal(await tab.row('other').count(), 0);
+    await tab.sees('The job waits for approved or rejected.');
+    assert.equal(await tab.dialog.getByLabel('Name').inputValue(), '');
+    await tab.dialog.getByLabel('Name').fill('rejected');
+    await tab.button('Send signal', tab.dialog).click();
+    assert.equal((await api.pop(queue))[0].jobId, 'loan');
+  });
+
+  it('marks the failed step, forgets chosen steps, and retries dead children', async () => {
+    const [queue, jobId] = ['trips', 'trip-1'];
+    const first = await start(queue, jobId);
+    const save = (name, durationMs) => ({ op: 'save', name, value: name, durationMs });
+    await api.steps(first, save('hotel', 2500), save(NAME, 40));
+    await api.fanOut(first, 'seats', [{ queue: 'seats', jobId: 'seat-1', payload: 1 }]);
+    await api.work('seats', () => ({ status: 'dlq', error: 'sold out' }));
+    const [second] = await api.pop(queue);
+    await api.steps(second, { op: 'fail', name: 'flight' });
+    await api.ack(second, { status: 'dlq', error: 'NoSeats: none left' });
+
+    await tab.open('job', { queue, jobId });
+    await tab.sees('2.5 s', tab.row('hotel'));
+    await tab.sees('1 dead', tab.card('Timeline'));
+    await tab.sees('NoSeats: none left', tab.row('flight'));
+    assert.deepEqual(await tab.card('Timeline').locator('tr:has(.badge.bad) td.name').allTextContents(), ['flight']);
+    await tab.act('Retry now', { [NAME]: true, 'dead children (1)': true });
+    await tab.sees('The job forgot 1 step, and is due now.');
+    const { steps } = await api.get(`${path('jobs', queue, jobId, 'steps')}?version=2`);
+    assert.deepEqual(
+      steps.map(({ name }) => name),
+      ['hotel'],
+    );
+    assert.equal((await api.pop('seats'))[0].jobId, 'seat-1');
+    await tab.row('flight').waitFor({ state: 'detached' });
   });
 });

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
+import { randomUUID } from 'node:crypto';
 
 /** Sets up and inspects a broker without the console. */
 export class Api {
@@ -80,6 +81,48 @@ export class Api {
       found.push(...payloads(messages));
     }
   }
+
+  /** Sends the report of a worker that knows `tasks`. */
+  report = (id, queue, tasks, fields) =>
+    this.post('workers', {
+      id,
+      app: 'shop',
+      host: id,
+      pid: 4242,
+      library: 'python/0.2.0',
+      startedAt: new Date().toISOString(),
+      slots: 4,
+      running: 0,
+      queues: [{ name: queue, tasks }],
+      jobs: [],
+      ...fields,
+    });
+
+  /** Sends step operations for a message that the caller holds, and returns the last result. */
+  async steps({ partitionId, offset, leaseId }, ...writes) {
+    let results;
+    for (const write of writes) {
+      ({ results } = await this.post('steps', { items: [{ partitionId, offset, leaseId, ...write }] }));
+      assert.match(results[0].status, /^(saved|suspended)$/, JSON.stringify(results));
+    }
+    return results[0];
+  }
+
+  /** Starts the children of a held job, and suspends it until they have finished. */
+  async fanOut(parent, name, items) {
+    const { partitionId, offset, leaseId } = parent;
+    const list = { name, list: randomUUID(), first: 0, last: true, items };
+    await this.post('steps/children', { partitionId, offset, leaseId, ...list });
+    await this.steps(parent, { op: 'await', waits: [{ name, join: true }], suspend: true });
+  }
+
+  ack = ({ transactionId, partitionId, leaseId }, outcome) =>
+    this.post('ack/batch', { acknowledgments: [{ transactionId, partitionId, leaseId, ...outcome }] });
+
+  /** Sets the database's clock to the real time plus `seconds`. */
+  shiftClock = (seconds) =>
+    this.sql(`create or replace function queen._clock() returns timestamptz language sql volatile parallel safe
+              as $$ select clock_timestamp() + interval '${seconds} seconds' $$`);
 
   sql(statement) {
     return execFileSync('psql', ['-XAtqc', statement, `host=${this.broker.data}/run dbname=queen user=queen`], {

@@ -47,13 +47,13 @@ describe('tasks in the console', () => {
       jobs(2, 'digest', retrying('TimeoutError')),
     );
     await tab.open('overview');
-    const failing = tab.card('Failing tasks');
-    await failing.waitFor();
-    assert.deepEqual(await failing.locator('li p').allTextContents(), [
-      'send failed 250 times (50% of its attempts), usually with TimeoutError.',
-      'resize failed 5 times (100% of its attempts), usually with TimeoutError.',
+    const failing = tab.card('Needs action').getByRole('listitem').filter({ hasText: 'Jobs failing' });
+    await failing.first().waitFor();
+    assert.deepEqual(await failing.locator('small').allTextContents(), [
+      'send · Queue mail · 250 failures',
+      'resize · Queue images · 5 failures',
     ]);
-    await failing.getByRole('link').first().click();
+    await failing.getByRole('link', { name: 'send' }).click();
     await tab.sees('TimeoutError: no luck', tab.row('TimeoutError'));
     assert.deepEqual(await cells(tab.row('TimeoutError')), ['110', '120']);
     await tab.act('Retry all', {}, tab.row('TimeoutError'));
@@ -71,9 +71,9 @@ describe('tasks in the console', () => {
       ['few', 0, 4],
     ]) {
       await fill(queue, jobs(done, queue, completed), jobs(failed, queue, dead('OSError')));
-      await tab.open('overview');
-      await tab.card('Failing tasks').waitFor();
-      const shown = await tab.card('Failing tasks').getByText(`${queue} failed`).count();
+      await tab.open('tasks', { queue });
+      await tab.sees('OSError', tab.row(queue));
+      const shown = await tab.row(queue).locator('.badge.bad').count();
       const { conditions } = await api.get(`resources/queues/${queue}/conditions`);
       assert.equal(shown, conditions.filter(({ reason }) => reason === 'failing').length, queue);
       await tab.open('queue', { queue });
@@ -116,7 +116,7 @@ describe('tasks in the console', () => {
     await tab.open('jobs', { queue, error: 'OSError' });
     await tab.sees('old-0');
     await tab.button('Retry all').click();
-    await tab.sees('at least 0 jobs', tab.dialog);
+    await tab.sees('Dead jobs (3)', tab.dialog);
     await tab.button('Retry all', tab.dialog).click();
     await tab.sees('Retried 3 jobs.');
   });
@@ -151,9 +151,12 @@ describe('tasks in the console', () => {
     await fill(queue, jobs(130, 'a', dead('OSError'), 'a'), jobs(2, 'b', retrying('OSError'), 'b'));
     await tab.open('jobs', { queue, taskName: 'a' });
     await tab.button('Retry all').click();
-    await tab.sees('The filter matches 130 jobs.', tab.dialog);
+    await tab.sees('Dead jobs (130)', tab.dialog);
     await tab.button('Retry all', tab.dialog).click();
     await tab.sees('Retried 130 jobs.');
+    await tab.button('Cancel all').click();
+    await tab.sees('The filter matches 130 jobs.', tab.dialog);
+    await tab.button('Close').click();
     await tab.act('Cancel all', { 'to confirm': queue });
     await tab.sees('Cancelled 130 jobs.');
     await tab.act('Delete all', { 'to confirm': queue });
@@ -161,6 +164,35 @@ describe('tasks in the console', () => {
     await tab.sees('No tracked jobs match.');
     const left = (await api.get(`jobs/${queue}`)).jobs.map(({ jobId, state }) => `${jobId} ${state}`);
     assert.deepEqual(left.sort(), ['b-0 retrying', 'b-1 retrying']);
+  });
+
+  it('runs scheduled jobs early only when asked to', async () => {
+    const queue = 'renewals';
+    await fill(queue, jobs(3, 'renew', dead('OSError'), 'dead'));
+    for (const n of range(40)) await api.push(queue, [n], { jobId: `later-${n}`, delayMs: 30 * 24 * HOUR_MS });
+    await tab.open('jobs', { queue });
+    await tab.act('Retry all', { 'Dead jobs (3)': true });
+    await tab.sees('Retried 3 jobs.');
+    await tab.button('Count by state').click();
+    await tab.follow('Scheduled 40');
+    await tab.row('dead-0').waitFor({ state: 'detached' });
+    await tab.act('Retry all', { 'before their time (40)': true });
+    await tab.sees('Retried 40 jobs.');
+  });
+
+  it('counts the untracked jobs of a queue by task, and shows their arguments', async () => {
+    const queue = 'untracked';
+    await fill(queue, jobs(4, 'resize', completed), jobs(2, 'resize', dead('OSError')));
+    const calls = (task, length) => range(length).map((id) => ({ task, args: { id } }));
+    await api.push(queue, [...calls('resize', 3), ...calls(MARKUP, 1)]);
+    await api.pop(queue, { batch: 1 });
+    await tab.open('jobs', { queue });
+    await tab.row(MARKUP).waitFor();
+    assert.deepEqual(await cells(tab.row('resize')), ['2', '0', '1', '2', '4']);
+    assert.deepEqual(await cells(tab.row(MARKUP)), ['1', '0', '0', '0', '0']);
+    await tab.button('View', tab.row('resize')).click();
+    await tab.sees('{"id":0}', tab.row('Running').last());
+    await tab.button('Close').click();
   });
 
   it('reports how far a bulk command came before an error', async () => {
@@ -203,11 +235,11 @@ describe('tasks in the console', () => {
         (each) => each.scrollWidth > each.clientWidth,
       ).length;
     for (const [view, params, card, first, texts] of [
-      ['overview', {}, 'Failing tasks', 'Failing tasks', [name]],
+      ['overview', {}, 'Needs action', 'Needs action', [name]],
       ['tasks', { queue }, 'Most failures first', 'Most failures first', [name]],
       ['task', { queue, taskName: name }, 'Failures', 'Failures', [name, text]],
       ['queue', { queue }, 'Retrying', 'Why messages are not delivered', [name, text]],
-      ['jobs', { queue, taskName: name }, 'Newest first', 'Newest first', [name, text]],
+      ['jobs', { queue, taskName: name }, 'Tracked jobs', 'Tracked jobs', [name, text]],
       ['job', { queue, jobId: `${MARKUP}-0` }, 'Errors', 'Errors', [text]],
       ['dead-letters', { queue, errorType: name }, 'Newest first', 'Newest first', [name, text]],
     ]) {

@@ -57,7 +57,11 @@ export async function request(url: string, init: RequestInit = {}): Promise<stri
 }
 
 /** A string `body` is sent as it is. */
-export async function send<T>(method: 'GET' | 'POST' | 'DELETE', url: string, body?: object | string): Promise<T> {
+export async function send<T>(
+  method: 'GET' | 'POST' | 'PUT' | 'DELETE',
+  url: string,
+  body?: object | string,
+): Promise<T> {
   return JSON.parse(await request(url, { method, body: typeof body === 'string' ? body : JSON.stringify(body) })) as T;
 }
 

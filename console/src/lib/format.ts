@@ -45,8 +45,27 @@ export const seconds = scaled(
 /** Local time as "2026-01-31 14:05:09", which is the Swedish format. */
 export const time = orNone((iso: string) => new Date(iso).toLocaleString('sv'));
 
+/** The time from `start` until `end`, or until now in whole seconds. */
+export function since(start?: string | null, end?: string | number) {
+  const elapsed = (new Date(end ?? Date.now()).getTime() - Date.parse(start ?? '')) / 1000;
+  return seconds(end ? elapsed : Math.round(elapsed));
+}
+
+export interface Recurrence {
+  everyMs?: number | null;
+  cron?: string | null;
+  timezone?: string | null;
+}
+
+export function recurrence({ everyMs, cron, timezone }: Recurrence) {
+  if (everyMs) return `Every ${seconds(everyMs / 1000)}`;
+  return cron ? `${cron} (${timezone ?? 'UTC'})` : 'No';
+}
+
+export const QUEUE_MODE = '__QUEUE_MODE__';
+
 export const plural = (n: number, noun: string) => `${count(n)} ${noun}${n === 1 ? '' : 's'}`;
-export const groupName = (name: string) => (name === '__QUEUE_MODE__' ? '(queue mode)' : name);
+export const groupName = (name: string) => (name === QUEUE_MODE ? '(queue mode)' : name);
 export const clip = (text: string, length: number) => (text.length > length ? `${text.slice(0, length)}…` : text);
 
 /** Converts the value of a datetime-local input. The API reports an invalid one. */

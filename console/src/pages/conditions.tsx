@@ -3,7 +3,7 @@ import { plural, time } from '../lib/format';
 import { usePoll } from '../lib/poll';
 import { href } from '../lib/router';
 import { v1 } from '../lib/url';
-import { Badge, Card, GroupLink, Loaded, TaskLink } from '../ui/layout';
+import { Badge, Card, GroupLink, Loaded, QueueLink, TaskLink } from '../ui/layout';
 
 interface Condition {
   reason: string;
@@ -12,6 +12,7 @@ interface Condition {
   messages: number | null;
   at: string | null;
   message: string;
+  nextStep: string;
   taskName?: string;
 }
 
@@ -21,6 +22,9 @@ const LABELS: Record<string, string> = {
   maintenance: 'Maintenance',
   frozen: 'Tenant frozen',
   no_consumer: 'No consumer',
+  no_worker: 'No worker',
+  unknown_task: 'Unknown task',
+  crashing: 'Task crashing',
   jobs_unread: 'Jobs not read',
   failing: 'Jobs failing',
   locked: 'Locked',
@@ -34,30 +38,74 @@ const LABELS: Record<string, string> = {
   leased: 'Leased',
   backing_off: 'Backing off',
   in_flight_limit: 'In-flight limit',
+  limited: 'Limited',
   throttled: 'Throttled',
   delayed: 'Delayed',
   scheduled: 'Scheduled',
 };
 
-/** The pages that list the messages behind a reason. */
-const PAGES: Record<string, string> = { dead_letters: 'dead-letters', scheduled: 'timers' };
+/** The page to open next for a reason, and the text of its link. */
+const PAGES: Record<string, [page: string, text: string]> = {
+  no_worker: ['workers', 'Show workers'],
+  no_consumer: ['workers', 'Show workers'],
+  unknown_task: ['workers', 'Show workers'],
+  crashing: ['jobs', 'Show jobs'],
+  dead_letters: ['dead-letters', 'Show dead letters'],
+  scheduled: ['timers', 'Show timers'],
+};
 
-function Row({ queue, condition }: { queue: string; condition: Condition }) {
-  const { reason, needsAction, group, messages, at, message, taskName } = condition;
-  const page = PAGES[reason];
-  const amount = messages !== null && plural(messages, reason === 'failing' ? 'failure' : 'message');
+export const ReasonBadge = ({ reason, needsAction }: Condition) => (
+  <Badge tone={needsAction ? 'bad' : undefined}>{LABELS[reason] ?? reason}</Badge>
+);
+
+function Row({ queue, condition, namesQueue }: { queue: string; condition: Condition; namesQueue?: boolean }) {
+  const { reason, needsAction, group, messages, at, message, nextStep, taskName } = condition;
+  const [page, text] = PAGES[reason] ?? [];
   const details: ComponentChildren[] = [
     taskName && <TaskLink queue={queue} taskName={taskName} />,
+    namesQueue && ['Queue ', <QueueLink queue={queue} />],
     group !== null && <GroupLink group={group} queue={queue} />,
-    amount && page ? <a href={href(page, { queue })}>{amount}</a> : amount,
+    messages !== null && plural(messages, reason === 'failing' ? 'failure' : 'message'),
     at !== null && `Last at ${time(at)}`,
   ].filter(Boolean);
   return (
     <li class={needsAction ? 'needs-action' : undefined}>
-      <Badge tone={needsAction ? 'bad' : undefined}>{LABELS[reason] ?? reason}</Badge>
-      <p>{message}</p>
-      <small>{details.flatMap((detail, index) => (index > 0 ? [' · ', detail] : [detail]))}</small>
+      <ReasonBadge {...condition} />
+      <div>
+        <p>{message}</p>
+        <span class="muted">
+          {needsAction && nextStep}{' '}
+          {page && <a href={href(page, { queue, taskName: page === 'jobs' ? taskName : null })}>{text}</a>}
+        </span>
+      </div>
+      <small>{details.map((detail, index) => [index > 0 && ' · ', detail])}</small>
     </li>
+  );
+}
+
+/** The conditions of all queues that need action, worst first. */
+export function useUrgentConditions() {
+  type Report = { conditions: (Condition & { queue: string })[]; truncated: boolean };
+  return usePoll<Report>(v1`resources/conditions`, { atLeast: 4000 });
+}
+
+export function UrgentConditions() {
+  return (
+    <Loaded from={useUrgentConditions()}>
+      {({ conditions, truncated }) =>
+        conditions.length === 0 ? (
+          <p class="muted">No queue needs action.</p>
+        ) : (
+          <Card title="Needs action" note={`${truncated ? 'The worst ' : ''}${plural(conditions.length, 'condition')}`}>
+            <ul class="conditions">
+              {conditions.map((condition) => (
+                <Row queue={condition.queue} condition={condition} namesQueue />
+              ))}
+            </ul>
+          </Card>
+        )
+      }
+    </Loaded>
   );
 }
 

@@ -6,7 +6,7 @@ import { href, useParams } from '../lib/router';
 import { bounded, runBulk, select, selectionQuery, type Selection } from '../lib/selection';
 import { query, v1 } from '../lib/url';
 import { Action, type Progress } from '../ui/dialog';
-import { ErrorSummary, ErrorText, FailureFields } from '../ui/failure';
+import { ErrorSummary, ErrorText, FailureFields, HookWarning } from '../ui/failure';
 import { Choice, Field, Filters, type Values } from '../ui/form';
 import {
   Card,
@@ -61,7 +61,8 @@ async function remove(url: string) {
 
 const RECIPIENTS = Object.entries({ false: 'Every consumer group', true: 'Only the group that failed' });
 
-function BulkActions({ filter, total, ids }: { filter: Selection; total: string; ids: string[] }) {
+function BulkActions({ filter, total, selected }: { filter: Selection; total: string; selected: DeadLetter[] }) {
+  const ids = selected.map(({ id }) => id);
   const needsQueue = filter.queue ? undefined : 'Filter by a queue first';
   const effect = (
     <>
@@ -78,6 +79,9 @@ function BulkActions({ filter, total, ids }: { filter: Selection; total: string;
         run={(values, progress) => replay({ ids }, values, progress)}
       >
         {effect}
+        {[...new Set(selected.map(({ queue }) => queue))].map((queue) => (
+          <HookWarning queue={queue} />
+        ))}
       </Action>
       <Action
         label="Replay all"
@@ -86,6 +90,7 @@ function BulkActions({ filter, total, ids }: { filter: Selection; total: string;
         run={(values, progress) => replay(filter, values, progress)}
       >
         {effect}
+        {filter.queue && <HookWarning queue={filter.queue} />}
       </Action>
       <Action
         label="Delete all"
@@ -169,8 +174,8 @@ const columns = (oneQueue: boolean): Column<DeadLetter>[] => [
   { title: '', kind: 'controls', cell: (row) => <RowActions letter={row} /> },
 ];
 
-/** Returns the selected ids among `letters`, and the column of checkboxes that selects them. */
-function useSelection(letters: DeadLetter[]): [string[], Column<DeadLetter>] {
+/** Returns the selected ones among `letters`, and the column of checkboxes that selects them. */
+function useSelection(letters: DeadLetter[]): [DeadLetter[], Column<DeadLetter>] {
   const [checked, setChecked] = useState<string[]>([]);
   const all = letters.map(({ id }) => id);
   const selected = all.filter((id) => checked.includes(id));
@@ -185,7 +190,7 @@ function useSelection(letters: DeadLetter[]): [string[], Column<DeadLetter>] {
     />
   );
   return [
-    selected,
+    letters.filter(({ id }) => selected.includes(id)),
     { title: checkbox('Select this page', all), cell: (row) => checkbox(`Select ${row.transactionId}`, [row.id]) },
   ];
 }
@@ -199,7 +204,7 @@ export function DeadLetters() {
   // With a filter by task or error, the broker does not count the earlier pages.
   const atLeast = page.data?.atLeast || !!(after && (taskName || errorType || error));
   const amount = bounded(plural(total, 'dead letter'), atLeast);
-  const [ids, checkboxes] = useSelection(page.data?.messages ?? []);
+  const [selected, checkboxes] = useSelection(page.data?.messages ?? []);
   return (
     <Page
       title="Dead letters"
@@ -214,7 +219,7 @@ export function DeadLetters() {
       <Card
         title="Newest first"
         note={page.data && amount}
-        actions={(total > 0 || atLeast) && <BulkActions filter={filter} total={amount} ids={ids} />}
+        actions={(total > 0 || atLeast) && <BulkActions filter={filter} total={amount} selected={selected} />}
       >
         <Loaded from={page}>
           {({ messages, pagination }) => (

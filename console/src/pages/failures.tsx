@@ -5,7 +5,7 @@ import { href } from '../lib/router';
 import { bounded, runBulk, UNNAMED } from '../lib/selection';
 import { v1 } from '../lib/url';
 import { Action, type Progress } from '../ui/dialog';
-import { ErrorSummary, ErrorText } from '../ui/failure';
+import { ErrorSummary, ErrorText, HookWarning } from '../ui/failure';
 import { Card, Facts, Loaded, TaskLink } from '../ui/layout';
 import { Table, type Column } from '../ui/table';
 
@@ -37,6 +37,7 @@ function RetryGroup({ queue, group, atLeast }: { queue: string; group: Group; at
         Waiting retries with this task and error type become due now. Dead letters return to the consumer group in which
         they failed.
       </p>
+      {group.deadLetters > 0 && <HookWarning queue={queue} />}
     </Action>
   );
 }
@@ -76,10 +77,12 @@ const columns = (queue: string, oneTask: boolean, atLeast: boolean): Column<Grou
   },
 ];
 
+export const useFailures = (queue: string) =>
+  usePoll<{ groups: Group[]; atLeast: boolean }>(v1`resources/queues/${queue}/failures`, { atLeast: 10_000 });
+
 /** The failures of one task, or those of a whole queue if it has any. */
 export function Failures({ queue, taskName }: { queue: string; taskName?: string }) {
-  type Report = { groups: Group[]; atLeast: boolean };
-  const report = usePoll<Report>(v1`resources/queues/${queue}/failures`, { atLeast: 10_000 });
+  const report = useFailures(queue);
   if (!taskName && !report.error && !report.data?.groups.length) return null;
   return (
     <Card title="Failures" note="Largest group first">

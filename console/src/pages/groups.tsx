@@ -1,5 +1,5 @@
 import { send } from '../lib/api';
-import { count, groupName, seconds } from '../lib/format';
+import { count, groupName, QUEUE_MODE, seconds } from '../lib/format';
 import { usePoll } from '../lib/poll';
 import { navigate, useParams } from '../lib/router';
 import { v1 } from '../lib/url';
@@ -56,11 +56,16 @@ function DeleteGroup({ group, queue }: { group: string; queue: string }) {
     return `Deleted ${groupName(group)} from ${queue}.`;
   }
   return (
-    <Action label="Delete group" needs="admin" danger run={run}>
+    <Action label="Delete group" needs="admin" danger confirm={group === QUEUE_MODE ? queue : undefined} run={run}>
       <p>
         This deletes the position of <b>{groupName(group)}</b> in <b>{queue}</b>. A consumer that is still running
         recreates the group, and may receive every stored message again.
       </p>
+      {group === QUEUE_MODE && (
+        <p class="warning">
+          Workers use this group. If you delete it, the finished jobs that are still stored will run again.
+        </p>
+      )}
     </Action>
   );
 }

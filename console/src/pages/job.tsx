@@ -1,18 +1,17 @@
 // A tracked job: a message that was pushed with a job id.
-import { ApiError, send } from '../lib/api';
+import { ApiError } from '../lib/api';
 import { count, time } from '../lib/format';
 import { parseExact } from '../lib/json';
 import { usePoll } from '../lib/poll';
-import { href, navigate, useParams } from '../lib/router';
-import { v1 } from '../lib/url';
-import { Action } from '../ui/dialog';
+import { href, useParams } from '../lib/router';
+import { query, v1 } from '../lib/url';
 import { ErrorText } from '../ui/failure';
-import { Field, type Values } from '../ui/form';
 import {
   Badge,
   Card,
   Empty,
   Facts,
+  Headers,
   JobLink,
   Json,
   Loaded,
@@ -23,10 +22,16 @@ import {
   TaskLink,
   type Tone,
 } from '../ui/layout';
-import { SendSignal, Steps } from './steps';
+import { describeChildren, type ChildCounts } from './children';
+import { JobActions } from './job-actions';
+import { BROWSING } from './messages';
+import { Steps } from './steps';
+import { TimerPayload, type TimerContent } from './timers';
+import { WorkerLink, type WorkerName } from './workers';
 
 export const STATES = {
   scheduled: { label: 'Scheduled' },
+  suspended: { label: 'Suspended' },
   waiting: { label: 'Waiting' },
   running: { label: 'Running', tone: 'info' },
   retrying: { label: 'Retrying', tone: 'warn' },
@@ -36,10 +41,9 @@ export const STATES = {
   removed: { label: 'Removed', tone: 'warn' },
 } as const;
 
-type State = keyof typeof STATES;
+export type State = keyof typeof STATES;
 
-const UNFINISHED = ['scheduled', 'suspended', 'waiting', 'running', 'retrying'];
-const RETRIABLE = ['scheduled', 'retrying', 'dead'];
+export const UNFINISHED = ['scheduled', 'suspended', 'waiting', 'running', 'retrying'];
 
 interface Failure {
   at: string;
@@ -47,9 +51,9 @@ interface Failure {
   error: string | null;
 }
 
-export interface JobStatus extends Record<'createdAt' | 'runAt' | 'startedAt' | 'finishedAt', string | null> {
-  queue: string;
-  jobId: string;
+export type JobName = Record<'queue' | 'jobId', string>;
+
+export interface JobStatus extends JobName, Record<'createdAt' | 'runAt' | 'startedAt' | 'finishedAt', string | null> {
   state: State;
   priority: number | null;
   transactionId: string | null;
@@ -61,80 +65,76 @@ export interface JobStatus extends Record<'createdAt' | 'runAt' | 'startedAt' | 
   lastError: string | null;
   /** The step for which the job is suspended until `runAt`. */
   waitsFor?: string | null;
+  suspended?: boolean;
+  /** Oldest first. Lists omit them. */
+  errors?: Failure[] | null;
 }
 
-interface Detail extends JobStatus {
+export interface JobDetail extends JobStatus {
   hasSteps?: boolean;
+  hookRan?: boolean;
+  timerKey?: string | null;
   progress?: unknown;
-  parent?: { queue: string; jobId: string } | null;
-  /** Oldest first. */
-  errors: Failure[] | null;
+  /** `jobId` is null once another job has taken the parent's id. */
+  parent?: { queue: string; jobId: string | null } | null;
+  children?: ChildCounts | null;
+  worker?: WorkerName | null;
   result?: unknown;
 }
 
-export function StateBadge({ job }: { job: Pick<JobStatus, 'state' | 'waitsFor'> }) {
-  const { label, tone }: { label: string; tone?: Tone } = STATES[job.state];
-  return <Badge tone={tone}>{job.waitsFor ? 'Suspended' : label}</Badge>;
+type HasState = Pick<JobStatus, 'state' | 'suspended'>;
+
+/** The `state` of a suspended job is `scheduled`. */
+export const stateOf = ({ state, suspended }: HasState) => (suspended ? 'suspended' : state);
+
+export function StateBadge({ job }: { job: HasState }) {
+  const { label, tone }: { label: string; tone?: Tone } = STATES[stateOf(job)];
+  return <Badge tone={tone}>{label}</Badge>;
 }
 
-export function FindJob({ queue }: { queue: string }) {
-  async function run({ jobId = '' }: Values) {
-    await send('GET', v1`jobs/${queue}/${jobId}`).catch((error: unknown) => {
-      if (!(error instanceof ApiError && error.status === 404)) throw error;
-      throw new Error('The queue has no job with this id. A finished job is kept only for a limited time.');
-    });
-    navigate('job', { queue, jobId });
-    return '';
-  }
+/** Returns the payload if it is the call of a task, as the libraries write it. */
+export function taskCall(data: unknown) {
+  const { task, args } = (data ?? {}) as { task?: unknown; args?: unknown };
+  return typeof task === 'string' && args !== undefined ? { task, args } : undefined;
+}
+
+const argumentsOf = (data: unknown) => taskCall(data)?.args ?? data;
+
+/** The payload is in the job's message, or in its timer while the job waits for a time. */
+function payloadUrl({ queue, partitionId, transactionId, offset, timerKey }: JobDetail) {
+  if (partitionId && transactionId) return v1`messages/${partitionId}/${transactionId}` + query({ offset });
+  return timerKey ? v1`timers/${queue}/${timerKey}` : null;
+}
+
+function Arguments({ job }: { job: JobDetail }) {
+  const url = payloadUrl(job);
+  const stored = usePoll<TimerContent | { data: unknown; headers?: object }>(url, BROWSING);
+  const { data, error } = stored;
+  const gone = !url || (error instanceof ApiError && error.status === 404) || (data && 'found' in data && !data.found);
   return (
-    <Action label="Find job" needs="read-only" run={run}>
-      <Field label="Job id" name="jobId" required />
-    </Action>
+    <Card title="Arguments">
+      {gone ? (
+        <Empty>The job’s message is no longer stored.</Empty>
+      ) : (
+        <Loaded from={stored} forbidden="You may not read messages.">
+          {(content) => (
+            <>
+              {'found' in content ? (
+                <TimerPayload timer={content} show={argumentsOf} />
+              ) : (
+                <Json value={argumentsOf(content.data)} />
+              )}
+              <Headers value={content.headers} />
+            </>
+          )}
+        </Loaded>
+      )}
+    </Card>
   );
 }
 
-function JobActions({ job }: { job: Detail }) {
-  const { queue, jobId } = job;
-  const state = job.waitsFor ? 'suspended' : job.state;
-  const url = v1`jobs/${queue}/${jobId}`;
-  async function retry() {
-    await send('POST', `${url}/retry`);
-    return 'The job is due now.';
-  }
-  async function cancel() {
-    const { state: outcome } = await send<Detail>('DELETE', url);
-    return outcome === 'cancelled' ? 'Cancelled the job.' : `The job had already finished: it is ${outcome}.`;
-  }
-  return (
-    <>
-      <SendSignal job={job} />
-      <Action
-        label={state === 'scheduled' ? 'Run now' : 'Retry now'}
-        unavailable={RETRIABLE.includes(state) ? undefined : `The job is ${state}`}
-        run={retry}
-      >
-        <p>
-          The job <b>{jobId}</b> {state === 'dead' ? 'leaves the dead letters' : 'stops waiting'} and goes to the next
-          free worker, under the same id.
-        </p>
-      </Action>
-      <Action
-        label="Cancel job"
-        danger
-        unavailable={UNFINISHED.includes(state) ? undefined : 'The job has finished'}
-        run={cancel}
-      >
-        <p>
-          The job <b>{jobId}</b> will not start again. A worker that is running it may still complete it.
-          {job.hasSteps && ' Its unfinished children are cancelled too.'}
-        </p>
-      </Action>
-    </>
-  );
-}
-
-function Properties({ job }: { job: Detail }) {
-  const { queue, partition, partitionId, transactionId, offset, taskName, waitsFor, parent } = job;
+function Properties({ job }: { job: JobDetail }) {
+  const { queue, partition, partitionId, transactionId, offset, taskName, waitsFor, parent, children, worker } = job;
   const stored = partitionId && transactionId && offset !== null && job.state !== 'removed';
   return (
     <Card title="Properties">
@@ -144,7 +144,10 @@ function Properties({ job }: { job: Detail }) {
           ...(waitsFor && { 'Waits for': waitsFor, 'Waits until': time(job.runAt) }),
           ...('progress' in job && { Progress: <Preview value={job.progress} /> }),
           ...(taskName && { Task: <TaskLink queue={queue} taskName={taskName} /> }),
-          ...(parent && { Parent: <JobLink {...parent} /> }),
+          ...(worker && { Worker: <WorkerLink worker={worker} queue={queue} /> }),
+          ...(parent && { Parent: parent.jobId && <JobLink queue={parent.queue} jobId={parent.jobId} /> }),
+          ...(children && { Children: describeChildren(children) }),
+          ...(job.hookRan && { 'Failure hook': 'Has run' }),
           Queue: <QueueLink queue={queue} />,
           Partition: partition && <a href={href('messages', { queue, partition })}>{partition}</a>,
           Message: stored ? <MessageLink to={{ partitionId, transactionId, offset }} /> : transactionId,
@@ -184,7 +187,7 @@ function Errors({ errors }: { errors: Failure[] }) {
 
 export function Job() {
   const { queue = '', jobId = '' } = useParams();
-  const detail = usePoll<Detail>(v1`jobs/${queue}/${jobId}`, { parse: parseExact });
+  const detail = usePoll<JobDetail>(v1`jobs/${queue}/${jobId}`, { parse: parseExact });
   return (
     <Page title={jobId} note="Job" actions={detail.data && <JobActions job={detail.data} />}>
       <Loaded from={detail}>
@@ -192,15 +195,18 @@ export function Job() {
           <>
             <div class="columns">
               <Properties job={job} />
-              <Card title="Result">
-                {'result' in job ? (
-                  <Json value={job.result} />
-                ) : (
-                  <Empty>
-                    {UNFINISHED.includes(job.state) ? 'The job has not finished.' : 'No result was stored.'}
-                  </Empty>
-                )}
-              </Card>
+              <div class="stack">
+                <Arguments job={job} />
+                <Card title="Result">
+                  {'result' in job ? (
+                    <Json value={job.result} />
+                  ) : (
+                    <Empty>
+                      {UNFINISHED.includes(job.state) ? 'The job has not finished.' : 'No result was stored.'}
+                    </Empty>
+                  )}
+                </Card>
+              </div>
             </div>
             <Errors errors={job.errors ?? []} />
             {job.hasSteps && <Steps job={job} />}

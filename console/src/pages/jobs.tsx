@@ -1,17 +1,21 @@
 // The tracked jobs of a queue, and commands on all that match a filter.
+import type { ComponentChildren } from 'preact';
+import { useState } from 'preact/hooks';
 import { request } from '../lib/api';
 import { count, NONE, plural, time, toIso } from '../lib/format';
 import { usePoll } from '../lib/poll';
 import { href, useParams } from '../lib/router';
-import { bounded, runBulk, select, selectionQuery, type Selection } from '../lib/selection';
+import { runBulk, select, selectionQuery, type Selection } from '../lib/selection';
 import { v1 } from '../lib/url';
 import { Action, type Progress } from '../ui/dialog';
-import { ErrorSummary, FailureFields } from '../ui/failure';
-import { Choice, Field, Filters } from '../ui/form';
+import { ErrorSummary, FailureFields, HookWarning } from '../ui/failure';
+import { Check, Choice, Field, Filters, type Values } from '../ui/form';
 import { Card, JobLink, Loaded, Page, TaskLink } from '../ui/layout';
 import { SearchTable } from '../ui/search-table';
 import { numeric, PAGE_SIZE, Table, useCursor, type Column } from '../ui/table';
-import { StateBadge, STATES, type JobStatus } from './job';
+import { StateBadge, STATES, type JobStatus, type State } from './job';
+import { SendSignal } from './job-actions';
+import { JobsByTask } from './jobs-by-task';
 
 interface JobPage {
   jobs: JobStatus[];
@@ -35,32 +39,90 @@ async function fillPage(url: string, init: RequestInit): Promise<JobPage> {
   }
 }
 
-function Matches({ url }: { url: string }) {
+interface Selected {
+  queue: string;
+  selection: Selection;
+}
+
+/** `states` covers the jobs that match the other filters. */
+interface Counts {
+  count: number;
+  states: Partial<Record<State, number>>;
+}
+
+function Counted({ queue, selection, children }: Selected & { children: (counts: Counts) => ComponentChildren }) {
+  const url = v1`jobs/${queue}` + selectionQuery(selection, { count: 'true' });
+  return <Loaded from={usePoll<Counts>(url, { atLeast: Infinity })}>{children}</Loaded>;
+}
+
+/** A count reads every job of the queue, so it waits until the user asks for it. */
+function StateCounts(selected: Selected) {
+  const [asked, setAsked] = useState(false);
+  const params = useParams();
+  if (!asked) return <button onClick={() => setAsked(true)}>Count by state</button>;
   return (
-    <Loaded from={usePoll<{ count: number; atLeast: boolean }>(url, { atLeast: Infinity })}>
-      {(found) => (
-        <p>
-          The filter matches <b>{bounded(plural(found.count, 'job'), found.atLeast)}</b>.{' '}
-          {found.atLeast && 'The count covers the newest jobs, and the command covers all.'}
-        </p>
-      )}
-    </Loaded>
+    <Counted {...selected}>
+      {({ states }) =>
+        Object.entries(STATES).map(([state, { label }]) => (
+          <a class="button" href={href('jobs', { ...params, state })}>
+            {label} <b>{count(states[state as State] ?? 0)}</b>
+          </a>
+        ))
+      }
+    </Counted>
   );
 }
 
-function BulkActions({ queue, selection }: { queue: string; selection: Selection }) {
+/** Retrying jobs come first, so that a dead job that fails again is not retried twice. */
+const RETRIABLE = Object.entries({
+  retrying: 'Retrying jobs',
+  dead: 'Dead jobs',
+  scheduled: 'Scheduled jobs, which then run before their time',
+});
+
+function RetryAll({ queue, selection }: Selected) {
+  const offered = RETRIABLE.filter(([state]) => state === (selection.state ?? state));
+  function run(chosen: Values, progress: Progress) {
+    const bodies = Object.keys(chosen).map((state) => ({ ...selection, state, action: 'retry' }));
+    if (bodies.length === 0) throw new Error('Choose at least one state.');
+    const commands = bodies.map((body) => ({ url: v1`jobs/${queue}`, body }));
+    return runBulk(commands, (n) => `Retried ${plural(n, 'job')}`, progress);
+  }
+  return (
+    <Action label="Retry all" unavailable={offered[0] ? undefined : `These jobs are ${selection.state}`} run={run}>
+      <p>The chosen jobs that match the filter become due now, under the same ids. Suspended jobs go on waiting.</p>
+      <Counted queue={queue} selection={selection}>
+        {({ states }) => (
+          <>
+            {offered.map(([state, label]) => (
+              <Check name={state} defaultChecked={state !== 'scheduled' || !!selection.state}>
+                {label} ({count(states[state as State] ?? 0)})
+              </Check>
+            ))}
+            {!!states.dead && (selection.state ?? 'dead') === 'dead' && <HookWarning queue={queue} />}
+          </>
+        )}
+      </Counted>
+    </Action>
+  );
+}
+
+function BulkActions({ queue, selection }: Selected) {
   const url = v1`jobs/${queue}`;
-  const matches = <Matches url={url + selectionQuery(selection, { count: 'true' })} />;
+  const matches = (
+    <Counted queue={queue} selection={selection}>
+      {(found) => (
+        <p>
+          The filter matches <b>{plural(found.count, 'job')}</b>.
+        </p>
+      )}
+    </Counted>
+  );
   const command = (action: string, verb: string) => (_: unknown, progress: Progress) =>
     runBulk([{ url, body: { ...selection, action } }], (n) => `${verb} ${plural(n, 'job')}`, progress);
   return (
     <>
-      <Action label="Retry all" run={command('retry', 'Retried')}>
-        {matches}
-        <p>
-          Those that are scheduled, retrying or dead become due now, under the same ids. Suspended jobs go on waiting.
-        </p>
-      </Action>
+      <RetryAll queue={queue} selection={selection} />
       <Action label="Cancel all" danger confirm={queue} run={command('cancel', 'Cancelled')}>
         {matches}
         <p>Those that have not finished will not start again. A worker may still complete one that it is running.</p>
@@ -75,7 +137,16 @@ function BulkActions({ queue, selection }: { queue: string; selection: Selection
 
 const columns: Column<JobStatus>[] = [
   { title: 'Job', kind: 'id', cell: (row) => <JobLink {...row} /> },
-  { title: 'State', cell: (row) => <StateBadge job={row} /> },
+  {
+    title: 'State',
+    kind: 'name',
+    cell: (row) => (
+      <>
+        <StateBadge job={row} />
+        <div class="lines">{row.waitsFor && <small>for {row.waitsFor}</small>}</div>
+      </>
+    ),
+  },
   {
     title: 'Task',
     kind: 'name',
@@ -84,14 +155,19 @@ const columns: Column<JobStatus>[] = [
   { title: 'Last error', kind: 'fill', cell: (row) => <ErrorSummary error={row.lastError} /> },
   { title: 'Attempts', kind: 'number', cell: (row) => count(row.attempts) },
   { title: 'Created', cell: (row) => time(row.createdAt) },
+  { title: '', kind: 'controls', cell: (row) => row.suspended && <SendSignal job={row} /> },
 ];
 
-function JobList({ queue, selection }: { queue: string; selection: Selection }) {
+function JobList({ queue, selection }: Selected) {
   const url = v1`jobs/${queue}`;
   const { after, pager } = useCursor(url + selectionQuery(selection));
   const page = usePoll<JobPage>(url + selectionQuery(selection, { after }), { load: fillPage, atLeast: Infinity });
   return (
-    <Card title="Newest first" actions={page.data && <BulkActions queue={queue} selection={selection} />}>
+    <Card
+      title="Tracked jobs"
+      note="Newest first"
+      actions={page.data && <BulkActions queue={queue} selection={selection} />}
+    >
       <Loaded from={page}>
         {({ jobs, next }) => (
           <>
@@ -118,7 +194,19 @@ const queueColumns: Column<{ name: string } & Record<'pending' | 'processing' | 
 ];
 
 export function Jobs() {
-  const { queue, state = '', taskName, errorType, error, partition, idPrefix, from, to } = useParams();
+  const {
+    queue,
+    state = '',
+    taskName,
+    errorType,
+    error,
+    partition,
+    idPrefix,
+    parent,
+    waitsFor,
+    from,
+    to,
+  } = useParams();
   const selection = select({
     state,
     taskName,
@@ -126,11 +214,13 @@ export function Jobs() {
     error,
     partition,
     idPrefix,
+    parent,
+    waitsFor,
     from: toIso(from),
     to: toIso(to),
   });
   return (
-    <Page title="Jobs" note="A job is listed if it was pushed with a job id.">
+    <Page title="Jobs" note="A tracked job has an id, and a page of its own.">
       {queue ? (
         <>
           <Filters>
@@ -139,10 +229,16 @@ export function Jobs() {
             <FailureFields />
             <Field label="Partition" name="partition" defaultValue={partition} />
             <Field label="Id starts with" name="idPrefix" defaultValue={idPrefix} />
+            <Field label="Parent" name="parent" defaultValue={parent} placeholder="queue/job id" />
+            <Field label="Waits for" name="waitsFor" defaultValue={waitsFor} />
             <Field label="Created from" name="from" type="datetime-local" defaultValue={from} />
             <Field label="Created before" name="to" type="datetime-local" defaultValue={to} />
           </Filters>
+          <div class="actions">
+            <StateCounts key={queue} queue={queue} selection={selection} />
+          </div>
           <JobList queue={queue} selection={selection} />
+          <JobsByTask queue={queue} />
         </>
       ) : (
         <SearchTable title="Choose a queue" list="queues" columns={queueColumns} empty="There are no queues yet." />

@@ -27,7 +27,7 @@ function StatusBadge({ message: { status, deliveries } }: { message: StoredMessa
   return <Badge tone={tone}>{label}</Badge>;
 }
 
-interface StoredMessage extends Tracked {
+export interface StoredMessage extends Tracked {
   id: string;
   partition: string;
   status: string;
@@ -35,6 +35,12 @@ interface StoredMessage extends Tracked {
   data: unknown;
   headers?: object;
   payloadAvailable: boolean;
+}
+
+export interface MessageList {
+  messages: StoredMessage[];
+  complete: boolean;
+  pagination: { next: string | null };
 }
 
 /** The deliveries of the group that has received the message most often without finishing it. */
@@ -72,10 +78,7 @@ export function Messages() {
   const { queue, partition, status = '', from, to } = useParams();
   const filter = { queue, partition, status, from: toIso(from) ?? new Date(0).toISOString(), to: toIso(to) };
   const { after, pager } = useCursor(query(filter));
-  const page = usePoll<{ messages: StoredMessage[]; complete: boolean; pagination: { next: string | null } }>(
-    v1`messages` + query({ ...filter, after, limit: PAGE_SIZE }),
-    BROWSING,
-  );
+  const page = usePoll<MessageList>(v1`messages` + query({ ...filter, after, limit: PAGE_SIZE }), BROWSING);
   return (
     <Page
       title="Messages"

@@ -1,15 +1,16 @@
-import { count, seconds } from '../lib/format';
+import { count, plural, seconds } from '../lib/format';
 import { usePoll } from '../lib/poll';
 import { href } from '../lib/router';
 import { v1 } from '../lib/url';
-import { Card, Loaded, Page, Tiles } from '../ui/layout';
+import { Badge, Card, Loaded, Page, Tiles } from '../ui/layout';
 import { describeAge, type SearchResult } from '../ui/search-table';
 import { Table } from '../ui/table';
+import { UrgentConditions } from './conditions';
 import { groupColumns, type GroupRow } from './groups';
 import { Health } from './health';
 import { PushMessage } from './queue-actions';
-import { FailingTasks } from './tasks';
 import { Traffic } from './traffic';
+import type { WorkerList } from './workers';
 
 interface Totals {
   queues: number;
@@ -19,16 +20,47 @@ interface Totals {
   statsAge: number;
 }
 
+function WorkerCount() {
+  const counts = usePoll<WorkerList>(v1`workers?limit=1`).data?.counts;
+  return (
+    <a href={href('workers')}>
+      {count(counts?.live)} {!!counts?.lost && <Badge tone="bad">{count(counts.lost)} lost</Badge>}
+    </a>
+  );
+}
+
+/** A job that waits for a signal raises no condition, although it may be stuck. */
+function SuspendedJobs() {
+  type Row = { name: string; suspended: number };
+  const list = usePoll<SearchResult<Row>>(v1`resources/search/timers?sort=suspended&limit=10`, { atLeast: 10_000 });
+  const rows = list.data?.rows.filter(({ suspended }) => suspended > 0) ?? [];
+  if (rows.length === 0) return null;
+  return (
+    <Card title="Suspended jobs" note="They wait for a signal, a time or their children">
+      <ul class="links">
+        {rows.map(({ name, suspended }) => (
+          <li>
+            <a href={href('jobs', { queue: name, state: 'suspended' })}>
+              {plural(suspended, 'job')} in {name}
+            </a>
+          </li>
+        ))}
+      </ul>
+    </Card>
+  );
+}
+
 export function Overview() {
   const totals = usePoll<Totals>(v1`resources/overview?stats=cached`);
   const groups = usePoll<SearchResult<GroupRow>>(v1`resources/search/groups?sort=lag&limit=5`);
   return (
     <Page title="Overview" note={describeAge(totals.data?.statsAge)} actions={<PushMessage />}>
-      <FailingTasks />
+      <UrgentConditions />
       <Loaded from={totals}>
         {({ queues, partitions, messages, lag }) => (
           <Tiles
             items={{
+              Workers: <WorkerCount />,
               Queues: <a href={href('queues')}>{count(queues)}</a>,
               Partitions: count(partitions),
               Pending: <a href={href('queues', { 'queues.sort': 'pending' })}>{count(messages.pending)}</a>,
@@ -39,6 +71,7 @@ export function Overview() {
           />
         )}
       </Loaded>
+      <SuspendedJobs />
       <Traffic />
       <div class="columns wide-first">
         <Card title="Consumer groups with the most lag">

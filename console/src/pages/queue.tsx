@@ -8,7 +8,8 @@ import { Conditions } from './conditions';
 import { Consumers } from './consumers';
 import { Failures } from './failures';
 import { GroupTable } from './groups';
-import { FindJob } from './job';
+import { FindJob } from './job-actions';
+import { Limits } from './limits';
 import { Partitions } from './partitions';
 import { DeleteQueue, PauseQueue, PurgeQueue, PushMessage } from './queue-actions';
 import { Options, type QueueOptions } from './queue-options';
@@ -93,6 +94,7 @@ export function Queue() {
               }}
             />
             <Activity queue={queue} />
+            {options.ackMode === 'individual' && <Limits queue={queue} />}
             <Traffic queue={queue} backlog={totals.pending + totals.processing} />
             <Retrying key={queue} queue={queue} />
             <GroupTable queue={queue} />

@@ -3,6 +3,7 @@ import { RATE_MINUTES, useRates, useStrategies } from '../lib/queue-facts';
 import { Badge, Page, QueueLink } from '../ui/layout';
 import { SearchTable } from '../ui/search-table';
 import { numeric, type Column } from '../ui/table';
+import { ReasonBadge, useUrgentConditions } from './conditions';
 import { CreateQueue } from './queue-actions';
 
 type Count = 'partitions' | 'pending' | 'processing' | 'deadLetter' | 'total' | 'retainedBytes' | 'lagSeconds';
@@ -22,15 +23,20 @@ const counts: Column<Row>[] = [
 export function Queues() {
   const ratesOf = useRates();
   const strategyOf = useStrategies();
+  const urgent = useUrgentConditions().data?.conditions;
   const columns: Column<Row>[] = [
     {
       title: 'Name',
       sort: 'name',
-      cell: ({ name, paused }) => (
-        <>
-          {paused && <Badge tone="warn">Paused</Badge>} <QueueLink queue={name} />
-        </>
-      ),
+      cell: ({ name, paused }) => {
+        const worst = urgent?.find(({ queue }) => queue === name);
+        return (
+          <>
+            {paused ? <Badge tone="warn">Paused</Badge> : worst && <ReasonBadge {...worst} />}{' '}
+            <QueueLink queue={name} />
+          </>
+        );
+      },
     },
     { title: 'Pushed', kind: 'number', cell: ({ name }) => perSecond(ratesOf(name).pushPerSecond) },
     { title: 'Delivered', kind: 'number', cell: ({ name }) => perSecond(ratesOf(name).popPerSecond) },

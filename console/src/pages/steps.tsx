@@ -1,121 +1,172 @@
-// The stored steps of a job, its children, and the signal that it may wait for.
-import { send } from '../lib/api';
-import { count, time } from '../lib/format';
-import { parseExact, validPayload } from '../lib/json';
+// The timeline of a job's steps and waits, and the choice of steps to forget.
+import { plural, since, time } from '../lib/format';
+import { parseExact } from '../lib/json';
 import { usePoll } from '../lib/poll';
-import { query, v1 } from '../lib/url';
+import { v1 } from '../lib/url';
 import { Action } from '../ui/dialog';
 import { ErrorSummary } from '../ui/failure';
-import { Field, type Values } from '../ui/form';
-import { Card, JobLink, Json, Loaded, Preview } from '../ui/layout';
-import { PAGE_SIZE, Table, useCursor, type Column } from '../ui/table';
-import { StateBadge, type JobStatus } from './job';
+import { Check } from '../ui/form';
+import { Badge, Card, Facts, Json, Loaded, Preview, type Tone } from '../ui/layout';
+import { Table, type Column } from '../ui/table';
+import { Children, describeChildren, type ChildCounts, type FanOut } from './children';
+import type { JobName, JobStatus } from './job';
 
 interface Step {
   name: string;
   kind: string;
-  value: unknown;
-  at: string;
+  value?: unknown;
+  startedAt?: string | null;
+  /** When it ended. */
+  at?: string;
+  /** The step in which it is nested. */
+  parent?: string | null;
+  attempts?: number | null;
+  /** The signal that a wait took. */
+  signal?: string | null;
+  /** The signals that end a pending wait, unless its deadline comes first. */
+  signals?: string[];
+  deadline?: string | null;
 }
 
-interface FanOut {
-  name: string;
-  created: number;
-  finished: number;
+interface Listing extends Record<'steps' | 'pending' | 'signals', Step[]> {
+  failedStep: string | null;
+  children: FanOut[];
 }
 
-interface Child {
-  index: number;
-  queue: string;
-  jobId: string;
-  outcome: JobStatus['state'] | null;
-  result?: unknown;
-  error?: string | null;
+/** Steps can have megabytes in total. */
+export const useSteps = ({ queue, jobId }: JobName, atLeast = Infinity) =>
+  usePoll<Listing>(v1`jobs/${queue}/${jobId}/steps?version=2`, { parse: parseExact, atLeast });
+
+const KINDS: Record<string, [label: string, tone?: Tone]> = {
+  step: ['Step', 'good'],
+  signal: ['Signal', 'good'],
+  children: ['Children', 'good'],
+  timeout: ['Time elapsed'],
+  failure: ['Caught failure', 'warn'],
+  abandoned: ['Abandoned'],
+  wait: ['Waiting', 'info'],
+  join: ['Waiting for children', 'info'],
+  attempt: ['Retrying', 'warn'],
+  unused: ['Signal not taken'],
+};
+
+interface Row extends Step {
+  label: string;
+  tone?: Tone;
+  /** In milliseconds since the epoch. */
+  start: number;
+  end: number;
 }
 
-export function SendSignal({ job: { queue, jobId, state, waitsFor } }: { job: JobStatus }) {
-  async function run({ name = '', value }: Values) {
-    const body = `{"value":${validPayload(value || 'null', 'value')}}`;
-    const { children } = await send<{ children: FanOut[] }>('GET', v1`jobs/${queue}/${jobId}/steps`);
-    if (children.some((each) => each.name === name)) throw new Error('This step ends when its children have finished.');
-    const { stored } = await send<{ stored: boolean }>('POST', v1`jobs/${queue}/${jobId}/signals/${name}`, body);
-    if (!stored) throw new Error('The job already has a step with this name, and keeps its value.');
-    return 'Sent the signal.';
-  }
-  const ended = ['completed', 'cancelled', 'removed'].includes(state);
+function timeline({ steps, pending, signals, ...listing }: Listing, job: JobStatus): Row[] {
+  // The broker names the step of the last error, even if the job has passed it since.
+  const failedStep = job.state === 'dead' || job.state === 'retrying' ? listing.failedStep : null;
+  const until = job.finishedAt ?? new Date().toISOString();
+  const records = [...steps, ...pending.map((step) => ({ ...step, at: undefined }))];
+  // A failure that ends the attempt is not saved.
+  if (failedStep && !records.some(({ name }) => name === failedStep))
+    records.push({ name: failedStep, kind: 'failure', at: job.errors?.at(-1)?.at });
+  const unused = signals.filter(({ name }) => !steps.some(({ signal }) => signal === name));
+  const rows = [...records, ...unused.map((signal): Step => ({ ...signal, kind: 'unused' }))].map((step): Row => {
+    const failed = step.name === failedStep && step.kind !== 'unused';
+    const [label, tone] = failed ? (['Failed', 'bad'] as const) : (KINDS[step.kind] ?? [step.kind]);
+    const end = step.at ?? until;
+    return { ...step, label, tone, start: Date.parse(step.startedAt ?? end), end: Date.parse(end) };
+  });
+  return rows.sort((a, b) => a.start - b.start);
+}
+
+function Summary({ row: { kind, tone, value, signals, signal, deadline }, job }: { row: Row; job: JobStatus }) {
+  if (tone === 'bad') return <ErrorSummary error={job.lastError} />;
+  if (kind === 'wait') return <p class="wrap">{`For ${signals?.join(' or ')}, until ${time(deadline)}`}</p>;
+  if (kind === 'attempt') return <>Next attempt at {time(deadline)}</>;
+  if (kind === 'failure') return <ErrorSummary error={(value as { message?: string } | null)?.message?.toString()} />;
+  if (kind === 'children') return <>{describeChildren(value as ChildCounts)}</>;
+  if (['join', 'timeout', 'abandoned'].includes(kind)) return null;
   return (
-    <Action label="Send signal" unavailable={ended ? `The job is ${state}` : undefined} run={run}>
-      <p>The job continues if it waits for this name. Otherwise the value is kept until it does.</p>
-      <Field label="Name" name="name" defaultValue={waitsFor ?? ''} required />
-      <Field label="Value (JSON)" name="value" placeholder="null" />
-    </Action>
+    <>
+      {signal && `${signal}: `}
+      <Preview value={value} />
+    </>
   );
 }
 
-const KINDS: Record<string, string> = { step: 'Step', signal: 'Signal', timeout: 'Time elapsed', children: 'Children' };
-
-const stepColumns: Column<Step>[] = [
-  { title: 'Name', cell: (row) => row.name },
-  { title: 'Kind', cell: (row) => KINDS[row.kind] ?? row.kind },
-  { title: 'Value', kind: 'fill', cell: (row) => <Preview value={row.value} /> },
-  { title: 'Stored', cell: (row) => time(row.at) },
-  {
-    title: '',
-    kind: 'controls',
-    cell: (row) => (
-      <Action label="View" title={row.name} wide>
-        <Json value={row.value} />
-      </Action>
-    ),
-  },
-];
-
-const childColumns: Column<Child>[] = [
-  { title: 'Job', kind: 'id', cell: (row) => <JobLink {...row} /> },
-  { title: 'Outcome', cell: ({ outcome }) => (outcome ? <StateBadge job={{ state: outcome }} /> : 'Unfinished') },
-  {
-    title: 'Result or error',
-    kind: 'fill',
-    cell: (row) => ('result' in row ? <Preview value={row.result} /> : <ErrorSummary error={row.error} />),
-  },
-  { title: 'Queue', kind: 'name', cell: (row) => row.queue },
-];
-
-/** Steps and results can have megabytes in total. */
-const POLLING = { parse: parseExact, atLeast: 10_000 };
-
-function Children({ url, fanOut: { name, created, finished } }: { url: string; fanOut: FanOut }) {
-  const { after, pager } = useCursor(url);
-  type ChildPage = { children: Child[]; next: number | null };
-  const page = usePoll<ChildPage>(`${url}/children${query({ name, after, limit: PAGE_SIZE })}`, POLLING);
-  return (
-    <Card title={`Children of ${name}`} note={`${count(finished)} of ${count(created)} finished`}>
-      <Loaded from={page}>
-        {({ children, next }) => (
-          <>
-            <Table rows={children} columns={childColumns} empty="No children are stored." />
-            {pager(next === null ? null : String(next))}
-          </>
-        )}
-      </Loaded>
-    </Card>
-  );
+function Timeline({ rows, job }: { rows: Row[]; job: JobStatus }) {
+  const first = Math.min(...rows.map(({ start }) => start));
+  const length = Math.max(...rows.map(({ end }) => end - first), 1);
+  const share = (ms: number) => `${(100 * Math.max(ms, 0)) / length}%`;
+  const columns: Column<Row>[] = [
+    {
+      title: 'Name',
+      kind: 'name',
+      cell: ({ name, parent, attempts }) => (
+        <div class="lines">
+          <span>{name}</span>
+          {parent && <small>In {parent}</small>}
+          {!!attempts && <small>{plural(attempts, 'failed attempt')}</small>}
+        </div>
+      ),
+    },
+    { title: 'State', cell: ({ label, tone }) => <Badge tone={tone}>{label}</Badge> },
+    { title: 'Duration', kind: 'number', cell: ({ startedAt, end }) => since(startedAt, end) },
+    {
+      title: '',
+      kind: 'bar',
+      cell: ({ tone, start, end }) => (
+        <i class={tone} style={{ marginLeft: `min(${share(start - first)}, 100% - 3px)`, width: share(end - start) }} />
+      ),
+    },
+    { title: 'Value', kind: 'fill', cell: (row) => <Summary row={row} job={job} /> },
+    {
+      title: '',
+      kind: 'controls',
+      cell: ({ name, startedAt, at, value }) => (
+        <Action label="View" title={name} wide>
+          <Facts items={{ Started: time(startedAt), Ended: time(at) }} />
+          <Json value={value} />
+        </Action>
+      ),
+    },
+  ];
+  return <Table rows={rows} columns={columns} empty="No step has finished yet." />;
 }
 
-export function Steps({ job: { queue, jobId } }: { job: JobStatus }) {
-  const url = v1`jobs/${queue}/${jobId}`;
+export function Steps({ job }: { job: JobStatus }) {
   return (
-    <Loaded from={usePoll<{ steps: Step[]; children: FanOut[] }>(`${url}/steps`, POLLING)}>
-      {({ steps, children }) => (
+    <Loaded from={useSteps(job, 10_000)}>
+      {(listing) => (
         <>
-          <Card title="Steps">
-            <Table rows={steps} columns={stepColumns} empty="No step has finished yet." />
+          <Card title="Timeline" note="Steps, waits and children">
+            <Timeline rows={timeline(listing, job)} job={job} />
           </Card>
-          {children.map((fanOut) => (
-            <Children key={fanOut.name} url={url} fanOut={fanOut} />
+          {listing.children.map((fanOut) => (
+            <Children key={fanOut.name} parent={job} fanOut={fanOut} />
           ))}
         </>
       )}
+    </Loaded>
+  );
+}
+
+/** A checkbox for each saved step. Its value is the step's name, and its own name starts with "forget". */
+export function StepsToForget({ job }: { job: JobName }) {
+  return (
+    <Loaded from={useSteps(job)}>
+      {({ steps, failedStep }) =>
+        steps.length > 0 && (
+          <fieldset>
+            <legend>
+              The job keeps its saved steps, failures included. Choose any that it must forget and run again, with their
+              side effects:
+            </legend>
+            {steps.map(({ name, kind }, index) => (
+              <Check name={`forget${index}`} value={name}>
+                {name} <small>{name === failedStep ? 'Failed' : KINDS[kind]?.[0]}</small>
+              </Check>
+            ))}
+          </fieldset>
+        )
+      }
     </Loaded>
   );
 }

@@ -1,5 +1,5 @@
 // What each task has done lately, according to the acks of its workers.
-import { count, percent, perSecond, plural, seconds } from '../lib/format';
+import { count, percent, perSecond, seconds } from '../lib/format';
 import { usePoll } from '../lib/poll';
 import { href, setParams, useParams } from '../lib/router';
 import { query, v1 } from '../lib/url';
@@ -30,45 +30,14 @@ interface Report {
   tasks: TaskRow[];
 }
 
-const useReport = (minutes: number, queue?: string) =>
+export const useReport = (minutes: number, queue?: string) =>
   usePoll<Report>(v1`tasks` + query({ queue, minutes }), { atLeast: 10_000 });
 
 const duration = (ms?: number | null) => seconds(ms && ms / 1000);
 const failureRate = ({ completed, failed }: Metrics) => (failed && (100 * failed) / (completed + failed)) || 0;
 
-/** The period and the threshold of the broker's `failing` condition. */
-const FAILING_MINUTES = 15;
+/** The threshold of the broker's `failing` condition. */
 const keepsFailing = ({ completed, failed }: Metrics) => failed >= Math.max(5, completed / 9);
-
-const MAX_FAILING = 5;
-
-/** The tasks of all queues that keep failing, if there are any. */
-export function FailingTasks() {
-  const failing = useReport(FAILING_MINUTES).data?.tasks.filter(keepsFailing) ?? [];
-  if (failing.length === 0) return null;
-  return (
-    <Card
-      title="Failing tasks"
-      note={`Last ${FAILING_MINUTES} minutes, worst first`}
-      actions={failing.length > MAX_FAILING && <a href={href('tasks')}>All {count(failing.length)}</a>}
-    >
-      <ul class="conditions">
-        {failing.slice(0, MAX_FAILING).map((task) => (
-          <li class="needs-action">
-            <Badge tone="bad">Jobs failing</Badge>
-            <p>
-              <TaskLink {...task} /> failed {plural(task.failed, 'time')} ({percent(failureRate(task))} of its attempts)
-              {task.errorTypes[0]?.errorType && `, usually with ${task.errorTypes[0].errorType}`}.
-            </p>
-            <small>
-              Queue <QueueLink queue={task.queue} />
-            </small>
-          </li>
-        ))}
-      </ul>
-    </Card>
-  );
-}
 
 const RANGES = Object.entries({ '15 min': 15, '1 h': 60, '6 h': 360, '24 h': 1440 });
 

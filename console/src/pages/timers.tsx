@@ -1,5 +1,5 @@
 import { send } from '../lib/api';
-import { seconds, time, toIso } from '../lib/format';
+import { NONE, recurrence, time, toIso, type Recurrence } from '../lib/format';
 import { parseExact, validHeaders, validPayload, withVerbatim } from '../lib/json';
 import { usePoll } from '../lib/poll';
 import { href, useParams } from '../lib/router';
@@ -16,17 +16,20 @@ import {
   PayloadField,
   type Values,
 } from '../ui/form';
-import { Badge, Card, Facts, Headers, Json, Loaded, Page } from '../ui/layout';
+import { Badge, Card, Empty, Facts, Headers, JobLink, Json, Loaded, Page } from '../ui/layout';
 import { SearchTable } from '../ui/search-table';
 import { numeric, PAGE_SIZE, Table, useCursor, type Column } from '../ui/table';
 
-interface Timer {
+interface Timer extends Recurrence {
   timerKey: string;
   partition: string;
   deliverAt: string;
-  everyMs?: number;
-  cron?: string;
-  timezone?: string;
+  /** The App that declares this schedule. */
+  owner?: string | null;
+  paused?: boolean;
+  jobId?: string | null;
+  taskName?: string | null;
+  suspended?: boolean;
   txn: string;
   attempts: number;
   lastError: string | null;
@@ -95,10 +98,25 @@ function Schedule({ queue }: { queue?: string }) {
   );
 }
 
+export interface TimerContent {
+  found: boolean;
+  payload: string;
+  payloadZstd: boolean;
+  encrypted: boolean;
+  headers?: object;
+}
+
+/** `show` selects the part of the payload to show. */
+export function TimerPayload({ timer, show }: { timer: TimerContent; show?: (data: unknown) => unknown }) {
+  if (timer.encrypted || timer.payloadZstd)
+    return <Empty>The payload is {timer.encrypted ? 'encrypted' : 'compressed'}.</Empty>;
+  const data = parseExact(fromBase64(timer.payload));
+  return <Json value={show ? show(data) : data} />;
+}
+
 function TimerDetail({ url }: { url: string }) {
-  type Detail = Timer & { found: boolean; payload: string; payloadZstd: boolean; encrypted: boolean; headers?: object };
   return (
-    <Loaded from={usePoll<Detail>(url, { atLeast: Infinity, parse: parseExact })}>
+    <Loaded from={usePoll<Timer & TimerContent>(url, { atLeast: Infinity, parse: parseExact })}>
       {(timer) =>
         timer.found ? (
           <>
@@ -111,11 +129,7 @@ function TimerDetail({ url }: { url: string }) {
               }}
             />
             <Headers value={timer.headers} />
-            {timer.encrypted || timer.payloadZstd ? (
-              <p>The payload is {timer.encrypted ? 'encrypted' : 'compressed'}.</p>
-            ) : (
-              <Json value={parseExact(fromBase64(timer.payload))} />
-            )}
+            <TimerPayload timer={timer} />
           </>
         ) : (
           <p>{GONE}</p>
@@ -125,7 +139,28 @@ function TimerDetail({ url }: { url: string }) {
   );
 }
 
-function RowActions({ queue, timerKey }: { queue: string; timerKey: string }) {
+const repeats = ({ everyMs, cron }: Timer) => !!(everyMs || cron);
+
+function EffectOfDeleting({ queue, timer }: { queue: string; timer: Timer }) {
+  const { timerKey, owner, jobId, taskName, suspended } = timer;
+  if (repeats(timer) && (owner || timerKey.startsWith('schedule:')))
+    return (
+      <p class="warning">
+        The workers of {owner ? <b>{owner}</b> : 'an App'} declare this schedule, and will create it again. To stop it,{' '}
+        <a href={href('schedules', { queue })}>pause it</a> or remove it from their code.
+      </p>
+    );
+  if (repeats(timer) || !jobId) return <p>It will not fire again.</p>;
+  return (
+    <p class="warning">
+      This also cancels the {suspended ? 'suspended' : 'scheduled'} job <JobLink queue={queue} jobId={jobId} />
+      {taskName && ` of the task ${taskName}`}, which will not run again.
+    </p>
+  );
+}
+
+function RowActions({ queue, timer }: { queue: string; timer: Timer }) {
+  const { timerKey } = timer;
   const url = v1`timers/${queue}/${timerKey}`;
   async function run() {
     check(await send<Result>('DELETE', url));
@@ -138,21 +173,18 @@ function RowActions({ queue, timerKey }: { queue: string; timerKey: string }) {
       </Action>
       <Action label="Delete" danger run={run}>
         <p>
-          This cancels the timer <b>{timerKey}</b>. It will not fire again.
+          This cancels the timer <b>{timerKey}</b>.
         </p>
+        <EffectOfDeleting queue={queue} timer={timer} />
       </Action>
     </>
   );
 }
 
-function recurrence({ everyMs, cron, timezone }: Timer) {
-  if (everyMs) return `Every ${seconds(everyMs / 1000)}`;
-  return cron ? `${cron} (${timezone})` : 'No';
-}
-
-function state({ claimed, attempts }: Timer) {
+function state({ claimed, attempts, paused, suspended }: Timer) {
+  if (paused) return <Badge tone="warn">Paused</Badge>;
   if (claimed) return <Badge tone="info">Firing</Badge>;
-  return attempts > 0 ? <Badge tone="warn">Retrying</Badge> : <Badge>Waiting</Badge>;
+  return attempts > 0 ? <Badge tone="warn">Retrying</Badge> : <Badge>{suspended ? 'Job suspended' : 'Waiting'}</Badge>;
 }
 
 const ORDERS = Object.entries({ due: 'Due time', key: 'Key' });
@@ -164,12 +196,18 @@ function QueueTimers({ queue, order, start }: { queue: string; order: string; st
     v1`timers/${queue}` + query({ order, after, limit: PAGE_SIZE }),
   );
   const columns: Column<Timer>[] = [
-    { title: 'Key', cell: (row) => row.timerKey },
+    { title: 'Key', kind: 'name', cell: (row) => row.timerKey },
+    {
+      title: 'Job',
+      kind: 'name',
+      cell: (row) =>
+        row.jobId && !repeats(row) ? <JobLink queue={queue} jobId={row.jobId} /> : (row.taskName ?? NONE),
+    },
     { title: 'Partition', kind: 'name', cell: (row) => row.partition },
     { title: 'Due', cell: (row) => time(row.deliverAt) },
     { title: 'Repeats', cell: recurrence },
     { title: 'State', cell: state },
-    { title: '', kind: 'controls', cell: (row) => <RowActions queue={queue} timerKey={row.timerKey} /> },
+    { title: '', kind: 'controls', cell: (row) => <RowActions queue={queue} timer={row} /> },
   ];
   return (
     <>

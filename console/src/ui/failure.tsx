@@ -1,6 +1,8 @@
 import { summarize } from '../lib/errors';
 import { NONE } from '../lib/format';
+import { usePoll } from '../lib/poll';
 import { useParams } from '../lib/router';
+import { v1 } from '../lib/url';
 import { Field } from './form';
 
 type Props = { error: string | null | undefined };
@@ -20,6 +22,18 @@ export function ErrorText({ error, open }: Props & { open?: boolean }) {
       <summary>{summary}</summary>
       <pre>{error}</pre>
     </details>
+  );
+}
+
+/** Warns before dead jobs of a queue run again, if its workers have failure hooks. */
+export function HookWarning({ queue }: { queue: string }) {
+  const { data } = usePoll<{ failureHooks?: boolean }>(v1`resources/queues/${queue}/options`, { atLeast: Infinity });
+  if (!data?.failureHooks) return null;
+  return (
+    <p class="warning">
+      The queue <b>{queue}</b> has failure hooks, which may have run for its dead jobs. This does not undo what they
+      did.
+    </p>
   );
 }
 

@@ -40,6 +40,15 @@ export function Field({ label, help, ...input }: { label: string; help?: string 
   );
 }
 
+export function Check({ children, ...input }: InputHTMLAttributes) {
+  return (
+    <label class="inline">
+      <input type="checkbox" {...input} />
+      <span>{children}</span>
+    </label>
+  );
+}
+
 export const HeadersField = () => <Field label="Headers (JSON object)" name="headers" placeholder="None" />;
 
 export function JobFields() {
@@ -114,7 +123,7 @@ export function Choice({
 }
 
 function applyFilters(values: Values) {
-  setParams(values);
+  setParams({ ...values, offset: null });
   refresh();
 }
 

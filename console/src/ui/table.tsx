@@ -8,9 +8,9 @@ export interface Column<Row> {
   cell: (row: Row) => ComponentChildren;
   /**
    * A 'fill' column takes the width that the others leave. A 'name' column stays narrow, for tables with several.
-   * An 'id' column has room for a UUID.
+   * An 'id' column has room for a UUID, and a 'bar' column for a bar of a timeline.
    */
-  kind?: 'number' | 'controls' | 'fill' | 'name' | 'id';
+  kind?: 'number' | 'controls' | 'fill' | 'name' | 'id' | 'bar';
   /** The API's sort key, if the column has one. */
   sort?: string;
 }

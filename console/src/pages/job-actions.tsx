@@ -1,0 +1,116 @@
+// What an operator can do to one tracked job.
+import { ApiError, send } from '../lib/api';
+import { plural } from '../lib/format';
+import { validPayload } from '../lib/json';
+import { navigate } from '../lib/router';
+import { v1 } from '../lib/url';
+import { Action } from '../ui/dialog';
+import { Check, Field, type Values } from '../ui/form';
+import { Loaded } from '../ui/layout';
+import { stateOf, UNFINISHED, type JobDetail, type JobName, type State } from './job';
+import { StepsToForget, useSteps } from './steps';
+
+export function FindJob({ queue }: { queue: string }) {
+  async function run({ jobId = '' }: Values) {
+    await send('GET', v1`jobs/${queue}/${jobId}`).catch((error: unknown) => {
+      if (!(error instanceof ApiError && error.status === 404)) throw error;
+      throw new Error('The queue has no job with this id. A finished job is kept only for a limited time.');
+    });
+    navigate('job', { queue, jobId });
+    return '';
+  }
+  return (
+    <Action label="Find job" needs="read-only" run={run}>
+      <Field label="Job id" name="jobId" required />
+    </Action>
+  );
+}
+
+/** Fills in the name only if there is no choice, because "approved" and "rejected" may both be awaited. */
+function SignalName({ job }: { job: JobName }) {
+  return (
+    <Loaded from={useSteps(job)}>
+      {({ pending }) => {
+        const awaited = [...new Set(pending.flatMap(({ kind, signals = [] }) => (kind === 'wait' ? signals : [])))];
+        const help = awaited.length > 0 ? `The job waits for ${awaited.join(' or ')}.` : 'The job waits for no signal.';
+        return <Field label="Name" help={help} name="name" defaultValue={awaited[1] ? '' : awaited[0]} required />;
+      }}
+    </Loaded>
+  );
+}
+
+export function SendSignal({ job }: { job: JobName & { state: State } }) {
+  const { queue, jobId, state } = job;
+  async function run({ name, value }: Values) {
+    if (!name) throw new Error('Give the name of the signal.');
+    const body = `{"value":${validPayload(value || 'null', 'value')}}`;
+    const { stored } = await send<{ stored: boolean }>('POST', v1`jobs/${queue}/${jobId}/signals/${name}`, body);
+    if (!stored) throw new Error('The job already has this signal, or its wait has timed out.');
+    return 'Sent the signal.';
+  }
+  const ended = ['completed', 'cancelled', 'removed'].includes(state);
+  return (
+    <Action label="Send signal" unavailable={ended ? `The job is ${state}` : undefined} run={run}>
+      <p>
+        The job <b>{jobId}</b> continues if it waits for this name. Otherwise the value is kept until it does.
+      </p>
+      <SignalName job={job} />
+      <Field label="Value (JSON)" name="value" placeholder="null" />
+    </Action>
+  );
+}
+
+function Retry({ job }: { job: JobDetail }) {
+  const { queue, jobId, children } = job;
+  const state = stateOf(job);
+  async function run(values: Values) {
+    const forget = Object.entries(values).flatMap(([field, name]) => (field.startsWith('forget') ? [name] : []));
+    const repair = forget.length > 0 || values.children ? { forget, children: !!values.children } : undefined;
+    await send('POST', v1`jobs/${queue}/${jobId}/retry`, repair);
+    return forget.length > 0
+      ? `The job forgot ${plural(forget.length, 'step')}, and is due now.`
+      : 'The job is due now.';
+  }
+  return (
+    <Action
+      label={state === 'scheduled' ? 'Run now' : 'Retry now'}
+      unavailable={['scheduled', 'retrying', 'dead'].includes(state) ? undefined : `The job is ${state}`}
+      run={run}
+    >
+      <p>
+        The job <b>{jobId}</b> {state === 'dead' ? 'leaves the dead letters' : 'stops waiting'} and goes to the next
+        free worker, under the same id.
+      </p>
+      {job.hookRan && <p class="warning">The failure hook of this job has run. A retry does not undo what it did.</p>}
+      {state === 'dead' && !!children?.dead && (
+        <Check name="children">Also retry its dead children ({children.dead})</Check>
+      )}
+      {state === 'dead' && job.hasSteps && <StepsToForget job={job} />}
+    </Action>
+  );
+}
+
+export function JobActions({ job }: { job: JobDetail }) {
+  const { queue, jobId, state } = job;
+  async function cancel() {
+    const { state: outcome } = await send<JobDetail>('DELETE', v1`jobs/${queue}/${jobId}`);
+    return outcome === 'cancelled' ? 'Cancelled the job.' : `The job had already finished: it is ${outcome}.`;
+  }
+  return (
+    <>
+      <SendSignal job={job} />
+      <Retry job={job} />
+      <Action
+        label="Cancel job"
+        danger
+        unavailable={UNFINISHED.includes(state) ? undefined : 'The job has finished'}
+        run={cancel}
+      >
+        <p>
+          The job <b>{jobId}</b> will not start again. A worker that is running it may still complete it.
+          {job.hasSteps && ' Its unfinished children are cancelled too.'}
+        </p>
+      </Action>
+    </>
+  );
+}
