@@ -2,7 +2,7 @@
 # Scrape each shard as one job whose name starts with "queen".
 # A scrape omits the metrics that come from the database while that is slow. The rules read those
 # over a range of 2m, because a gap would restart their `for`.
-# The series of the default tenant have no label `tenant`.
+# Only queen_queue_condition has the label `tenant`, and not for the default tenant.
 groups:
   - name: queen
     rules:
@@ -115,13 +115,13 @@ groups:
       # Another task or error type can take the lead at any time, and must not restart `for`. They are
       # therefore looked up for the description, and are not labels of the alert.
       - alert: QueenJobsFailing
-        expr: max by (job, tenant, queue) (max_over_time(queen_task_failing[2m]))
+        expr: max by (job, tenant, queue) (max_over_time(queen_queue_condition{reason="failing"}[2m]))
         for: 20m
         labels: {severity: warning}
         annotations:
           summary: Jobs of {{ $labels.queue }} keep failing.
           description: >-
-            {{ with printf "topk(1, max_over_time(queen_task_failing{job=%q, tenant=%q, queue=%q, task!=''}[2m]))" $labels.job $labels.tenant $labels.queue | query -}}
+            {{ with printf "topk(1, max_over_time(queen_task_failing{job=%q, queue=%q, task!=''}[2m]))" $labels.job $labels.queue | query -}}
             The task {{ first . | label "task" }} fails most{{ with first . | label "error_type" }}, usually with {{ . }}{{ end }}.
             {{ end }}Run `queenctl failures {{ $labels.queue }}{{ with $labels.tenant }} --tenant {{ . }}{{ end }}`.
 
@@ -163,12 +163,12 @@ groups:
 
       # Jobs that run, sleep or are held by a limit do not count as lag.
       - alert: QueenConsumerLag
-        expr: max by (job, tenant, queue, group) (last_over_time(queen_group_lag_seconds[2m])) > 300
+        expr: max by (job, queue, group) (last_over_time(queen_group_lag_seconds[2m])) > 300
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: Group {{ $labels.group }} is {{ $value | humanizeDuration }} behind on {{ $labels.queue }}.
-          description: Run `queenctl why {{ $labels.queue }}{{ with $labels.tenant }} --tenant {{ . }}{{ end }}`. If nothing holds the messages back, add consumers.
+          description: Run `queenctl why {{ $labels.queue }}`. If nothing holds the messages back, add consumers.
 
       - alert: QueenDeadLettersGrowing
         expr: max by (job) (increase(queen_cluster_dlq_total[15m])) > 0

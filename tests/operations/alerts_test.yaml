@@ -116,6 +116,12 @@ tests:
   - name: Jobs that keep failing raise one alert, which names the task that fails most now
     interval: 1m
     input_series:
+      - series: queen_queue_condition{job="queen", instance="a", queue="mail", reason="failing"}
+        values: 1x14 stale 1x9 stale
+      - series: queen_queue_condition{job="queen", instance="a", queue="untyped", reason="failing"}
+        values: 1x25 stale
+      - series: queen_queue_condition{job="queen", instance="a", queue='no "names"', reason="failing"}
+        values: 1x25 stale
       - series: queen_task_failing{job="queen", instance="a", queue="mail", task="digest", error_type="KeyError"}
         values: 1x9 stale
       - series: queen_task_failing{job="queen", instance="a", queue="mail", task="invoice", error_type="SMTPError"}
@@ -250,11 +256,11 @@ tests:
         values: 1x10
       - series: queen_queue_condition{job="queen", instance="a", tenant="acme", queue="mail", reason="no_worker"}
         values: 1x10
-      - series: queen_task_failing{job="queen", instance="a", queue="mail", task="digest"}
+      - series: queen_queue_condition{job="queen", instance="a", tenant="acme", queue="mail", reason="failing"}
         values: 1x20
-      - series: queen_task_failing{job="queen", instance="a", tenant="acme", queue="mail", task="invoice"}
+      - series: queen_task_failing{job="queen", instance="a", queue="mail", task="invoice"}
         values: 1x20
-      - series: queen_group_lag_seconds{job="queen", instance="a", tenant="acme", queue="mail", group="__QUEUE_MODE__"}
+      - series: queen_group_lag_seconds{job="queen", instance="a", queue="mail", group="__QUEUE_MODE__"}
         values: 600x10
     alert_rule_test:
       - eval_time: 10m
@@ -285,10 +291,6 @@ tests:
       - eval_time: 20m
         alertname: QueenJobsFailing
         exp_alerts:
-          - exp_labels: {job: queen, queue: mail, severity: warning}
-            exp_annotations:
-              summary: Jobs of mail keep failing.
-              description: The task digest fails most. Run `queenctl failures mail`.
           - exp_labels: {job: queen, tenant: acme, queue: mail, severity: warning}
             exp_annotations:
               summary: Jobs of mail keep failing.
@@ -296,10 +298,10 @@ tests:
       - eval_time: 10m
         alertname: QueenConsumerLag
         exp_alerts:
-          - exp_labels: {job: queen, tenant: acme, queue: mail, group: __QUEUE_MODE__, severity: warning}
+          - exp_labels: {job: queen, queue: mail, group: __QUEUE_MODE__, severity: warning}
             exp_annotations:
               summary: Group __QUEUE_MODE__ is 10m 0s behind on mail.
-              description: Run `queenctl why mail --tenant acme`. If nothing holds the messages back, add consumers.
+              description: Run `queenctl why mail`. If nothing holds the messages back, add consumers.
 
   - name: A back-off does not hide the lag of other messages
     interval: 1m
