@@ -119,10 +119,11 @@ class Replay:
         journal.on_response = self.changed
 
     def stopped(self, operation: Operation) -> bool:
-        """A running step needs the steps in its function, even after the handler has ended."""
-        return bool(self.halt or self.suspension or self._journal.interruption()
-                    or (self._attempt.has_ended and not operation.parent and not operation.is_owed
-                        and operation.task is not self._attempt.hooks_task))
+        """After the handler has ended, a running step may use steps until it is unwound."""
+        if self.halt or self.suspension or self._journal.interruption():
+            return True
+        return self._attempt.has_ended and operation.task is not self._attempt.hooks_task and (
+            self.has_unwound or not (operation.parent or operation.is_owed))
 
     async def start(self, operation: Operation) -> None:
         """Returns when the operation may do something new."""

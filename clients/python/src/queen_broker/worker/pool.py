@@ -200,9 +200,9 @@ class Pool:
         for slot in self._running:
             job = slot.job
             if job.lease is lease and not job.interruption and not job.may_start:
+                self.turns.runner.interrupt(slot, "cancelled" if job.cancelled else "lease_lost")
                 log.log(logging.INFO if job.cancelled else logging.WARNING, "%s has %s", job,
                         "been cancelled" if job.cancelled else "lost its lease")
-                self.turns.runner.interrupt(slot, "cancelled" if job.cancelled else "lease_lost")
 
     def interrupt_running(self) -> None:
         for slot in self._running:
