@@ -65,8 +65,9 @@ class Steps:
     async def end(self, error: BaseException | None) -> BaseException | None:
         """Follows the handler. Returns the error with which the attempt ends."""
         replay, journal = self.replay, self.journal
-        if error:
-            journal.unsaved = []
+        if error:  # a step that still runs may have survived a failure in its function
+            running = {each.name for each in list(replay.operations)}
+            journal.unsaved = [each for each in journal.unsaved if each.get("parent") in running]
         for operation in () if error else list(replay.operations):
             operation.is_owed = operation.state == "starting"
         halt = replay.halt if error or self._is_workflow or replay.has_unwound else None
