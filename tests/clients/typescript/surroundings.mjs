@@ -115,6 +115,7 @@ export default function () {
     let connections = 0;
     proxy.server.on('connection', () => connections++);
     const app = createApp(t, {}, proxy.url);
+    t.after(() => app.close()); // after a failure, the waits would keep the process alive
     const task = app.task('step', { queue: await broker.queue(), track: true });
     const jobs = await Promise.all(Array.from({ length: 200 }, () => task.enqueue({})));
     const results = jobs.map((job) => job.result().catch((error) => error.state));
@@ -122,7 +123,6 @@ export default function () {
     await jobs.at(-1).cancel();
     assert.equal(await results.at(-1), 'cancelled');
     assert.ok(connections <= 70, `${connections} connections`);
-    await app.close();
   });
 
   it('waits for a response that makes progress', async (t) => {
