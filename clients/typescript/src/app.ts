@@ -1,22 +1,30 @@
 import type { Json, Saved, Schema } from './arguments.js';
 import { checkRange, QueenError, report } from './errors.js';
+import type { FailureHook } from './failures.js';
 import { JobHandle } from './handle.js';
 import { toSettings, type TransportOptions } from './http/settings.js';
 import { Tokens } from './http/tokens.js';
 import { Transport } from './http/transport.js';
 import { INTERNALS, type Internals } from './internals.js';
-import { toPolicy, type HandlerOptions, type Job, type Workflow } from './job.js';
+import { toPolicy, type HandlerOptions, type Job } from './job.js';
 import { defaultLogger, type Logger } from './logger.js';
 import type { PushOptions, Receipt } from './message.js';
 import type { EnqueueMiddleware, RunMiddleware } from './middleware.js';
 import { Producer, type ProducerOptions } from './producer.js';
+import { Queue } from './queue.js';
 import type { QueueOptions } from './queues.js';
 import { Registry, type Hook } from './registry.js';
+import type { ErrorClass } from './steps/saved-error.js';
 import { Task, type TaskOptions, type TaskOptionsWithSchema, type WorkflowOptions } from './task.js';
 import { isChild, serveSupervisor } from './worker/child.js';
 import { Worker, type WorkOptions } from './worker/worker.js';
 
-export interface AppOptions extends TransportOptions, ProducerOptions {
+/** Workers renew their leases, so a longer one is probably meant as milliseconds. */
+const LONG_LEASE_SECONDS = 3600;
+
+export interface AppOptions<Track extends boolean = false> extends TransportOptions, ProducerOptions {
+  /** The default of each task's `track`. */
+  track?: Track;
   /** The owner of this application's schedules. With a name, workers remove the schedules that have left the code. */
   name?: string;
   /** How long such a schedule stays. The default is `QUEEN_SCHEDULE_RETENTION` in seconds, or else five minutes. */
@@ -31,6 +39,8 @@ export interface EmbeddedWorker {
   readonly healthy: boolean;
   /** Settles when the worker has ended. If it fails and nothing handles this promise, Node ends the process. */
   readonly done: Promise<void>;
+  /** Changes how many jobs of `queue` run at a time, or of each queue that declares no `concurrency` of its own. */
+  setConcurrency(concurrency: number, queue?: string): void;
   /** Lets the running jobs finish within the grace period. It never rejects. */
   stop(): Promise<void>;
 }
@@ -39,21 +49,24 @@ type Handle<Args, Result = unknown> = (args: Args, job: Job) => Result | Promise
 type Checked<Args> = Json<Args> & object;
 /** The broker stores no result for `null`. */
 type Tracked<Result> = JobHandle<Saved<Result, undefined>>;
+type ByDefault<Track, Result> = Track extends true ? Tracked<Result> : Receipt;
 
 /** An application's tasks and consumers, and its connection to the brokers. */
-export class App {
+export class App<Track extends boolean = false> {
   readonly #parts: Internals;
+  readonly #track: boolean;
 
   /** @param url One or more brokers. The default is `QUEEN_URL` (comma-separated), or else the local broker. */
-  constructor(url?: string | readonly string[], options?: AppOptions);
-  constructor(options: AppOptions);
-  constructor(first?: string | readonly string[] | AppOptions, second: AppOptions = {}) {
+  constructor(url?: string | readonly string[], options?: AppOptions<Track>);
+  constructor(options: AppOptions<Track>);
+  constructor(first?: string | readonly string[] | AppOptions<Track>, second: AppOptions<Track> = {}) {
     const hasUrl = first == null || typeof first === 'string' || Array.isArray(first);
-    const [url, options] = hasUrl ? [first as string[] | undefined, second] : [undefined, first as AppOptions];
+    const [url, options] = hasUrl ? [first as string[] | undefined, second] : [undefined, first as AppOptions<Track>];
     const { name, logger: log = defaultLogger } = options;
     const retentionMs = options.scheduleRetentionMs ?? Number(process.env.QUEEN_SCHEDULE_RETENTION || 300) * 1000;
     checkRange('scheduleRetentionMs', retentionMs, 1, Number.MAX_SAFE_INTEGER);
-    const registry = new Registry();
+    this.#track = options.track ?? false;
+    const registry: Registry = new Registry(() => producer);
     const transport = new Transport(toSettings(url, options), Tokens.from(options.token), log);
     const producer = new Producer(transport, registry, options, log);
     this.#parts = { registry, producer, log, ownership: { owner: name, retentionMs: Math.ceil(retentionMs) } };
@@ -63,31 +76,41 @@ export class App {
   /** Declares a task. Omit `handler` to enqueue a task that another program runs. */
   task<Input extends object, Output, Result = unknown>(
     name: string,
-    options: TaskOptions & { schema: Schema<Input, Output>; track: true },
+    options: TaskOptions<Input> & { schema: Schema<Input, Output>; track: true },
     handler?: Handle<Output, Result>,
   ): Task<Input, Tracked<Result>>;
+  task<Input extends object, Output, Result = unknown>(
+    name: string,
+    options: TaskOptions<Input> & { schema: Schema<Input, Output>; track?: undefined },
+    handler?: Handle<Output, Result>,
+  ): Task<Input, ByDefault<Track, Result>>;
   task<Input extends object, Output>(
     name: string,
-    options: TaskOptions & { schema: Schema<Input, Output> },
+    options: TaskOptions<Input> & { schema: Schema<Input, Output> },
     handler?: Handle<Output>,
   ): Task<Input>;
   task<Args extends object, Result = unknown>(
     name: string,
-    options: TaskOptions & { track: true },
+    options: TaskOptions<Args> & { track: true },
     handler?: Handle<Args, Result>,
   ): Task<Checked<Args>, Tracked<Result>>;
+  task<Args extends object, Result = unknown>(
+    name: string,
+    options: TaskOptions<Args> & { track?: undefined },
+    handler?: Handle<Args, Result>,
+  ): Task<Checked<Args>, ByDefault<Track, Result>>;
   task<Args extends object>(
     name: string,
-    options: TaskOptions & { track?: false },
+    options: TaskOptions<Args> & { track?: false },
     handler?: Handle<Args>,
   ): Task<Checked<Args>>;
   task<Args extends object>(
     name: string,
-    options: TaskOptions,
+    options: TaskOptions<Args>,
     handler?: Handle<Args>,
   ): Task<Checked<Args>, Receipt | JobHandle>;
   task(name: string, options: TaskOptionsWithSchema, handler?: Handle<never>): Task<object, unknown> {
-    return this.#declare(name, { ...options }, handler);
+    return this.#declare(name, { ...options, track: options.track ?? this.#track }, handler);
   }
 
   /**
@@ -96,17 +119,20 @@ export class App {
    */
   workflow<Input extends object, Output, Result = unknown>(
     name: string,
-    options: WorkflowOptions & { schema: Schema<Input, Output> },
+    options: WorkflowOptions<Input> & { schema: Schema<Input, Output> },
     handler?: Handle<Output, Result>,
   ): Task<Input, Tracked<Result>>;
   workflow<Args extends object, Result = unknown>(
     name: string,
-    options: WorkflowOptions,
+    options: WorkflowOptions<Args>,
     handler?: Handle<Args, Result>,
   ): Task<Checked<Args>, Tracked<Result>>;
-  workflow(name: string, { errors = [], ...options }: WorkflowOptions, handler?: Handle<never>): Task<object, unknown> {
-    if (!errors.every((each) => typeof each === 'function')) throw new TypeError('errors must be a list of classes');
-    return this.#declare(name, { ...options, track: true }, handler, { errors: [...errors] });
+  workflow(
+    name: string,
+    { errors = [], ...options }: WorkflowOptions<never>,
+    handler?: Handle<never>,
+  ): Task<object, unknown> {
+    return this.#declare(name, { ...options, track: true }, handler, errors);
   }
 
   /** Declares a handler for every message of a queue. Each `group` receives all messages. */
@@ -116,12 +142,26 @@ export class App {
     handler: (job: Job<Payload>) => unknown,
   ): void {
     const only = { run: (job: Job) => handler(job as Job<Payload>), policy: toPolicy(options) };
-    this.#parts.registry.consumers.push({ queue, group: options.group, handlerOf: () => only });
+    this.#parts.registry.addConsumer({ queue, group: options.group, handlerOf: () => only });
   }
 
   /** Declares a queue's options. A starting worker applies those that have changed since the last declaration. */
   queue(name: string, options: QueueOptions): void {
     this.#parts.registry.addOptions(name, options);
+    const { leaseTime = 0 } = options;
+    if (leaseTime <= LONG_LEASE_SECONDS) return;
+    const hours = (leaseTime / 3600).toFixed(1);
+    this.#parts.log.warn(`leaseTime is in seconds: a crashed worker's jobs of queue ${name} return after ${hours} h`);
+  }
+
+  /** Returns an object that controls a queue. It declares nothing. */
+  queues(name: string): Queue {
+    return new Queue(this.#parts.producer, name);
+  }
+
+  /** Adds a function that runs at least once for each job of any task that ends as dead or cancelled. */
+  onFailure(hook: FailureHook): void {
+    this.#parts.registry.addHook(hook);
   }
 
   /** Adds middleware around every `enqueue` and `push`. The first one added is the outermost. */
@@ -171,6 +211,7 @@ export class App {
       get healthy() {
         return worker.healthy;
       },
+      setConcurrency: (concurrency, queue) => worker.setConcurrency(concurrency, queue),
       done: ended.then(() => running),
       stop() {
         stop.abort();
@@ -179,17 +220,15 @@ export class App {
     };
   }
 
-  /** Waits for the pushes in progress and closes the connections. A process can exit without this. */
-  close(): Promise<void> {
-    return this.#parts.producer.close();
+  /** Stops the workers, waits for the pushes in progress and closes the connections. A process can exit without it. */
+  async close(): Promise<void> {
+    const { registry, producer } = this.#parts;
+    if (registry.workers.size > 0) await Promise.all([...registry.workers].map((worker) => worker.stop()));
+    await producer.close();
   }
 
-  #declare(name: string, options: TaskOptionsWithSchema, handler?: Handle<never>, workflow?: Workflow) {
-    const { registry, producer } = this.#parts;
-    const { queue = 'default' } = options;
-    const tasks = registry.taskQueue(queue);
-    if (handler) tasks.addHandler(name, handler, options, workflow);
-    return new Task<object, unknown>(name, queue, options, registry, producer);
+  #declare(name: string, options: TaskOptionsWithSchema, handler?: Handle<never>, errors?: readonly ErrorClass[]) {
+    return new Task<object, unknown>(name, options, this.#parts.registry, this.#parts.producer, handler, errors);
   }
 
   #worker(options: WorkOptions): Worker {

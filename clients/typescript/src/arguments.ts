@@ -2,6 +2,10 @@
 import { ArgumentError } from './errors.js';
 
 interface Issue {
+  /** The members with which Zod, Valibot and ArkType report unknown fields. */
+  readonly code?: unknown;
+  readonly keys?: unknown;
+  readonly expected?: unknown;
   readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined;
 }
 
@@ -55,15 +59,37 @@ export type Saved<T, Nothing = null> = unknown extends T
               : { [Key in keyof T]: Saved<T[Key]> }
             : { [Key in keyof T]: Saved<T[Key], Extract<T[Key], null | undefined>> };
 
+/** A problem without a `kind` is an invalid value. */
+function problemsOf({ path = [], code, keys, expected }: Issue, args: unknown): { field: string; kind?: string }[] {
+  const names = Array.from(path, (part) => String(typeof part === 'object' ? part.key : part));
+  const field = ['args', ...names].join('.');
+  if (code === 'unrecognized_keys' && Array.isArray(keys)) {
+    return keys.map((key) => ({ field: `${field}.${key}`, kind: 'unknown' }));
+  }
+  if (expected === 'never' || expected === 'removed') return [{ field, kind: 'unknown' }];
+  const value = names.reduce((parent, name) => (Object(parent) as Record<string, unknown>)[name], args);
+  return [{ field, kind: value === undefined ? 'missing' : undefined }];
+}
+
+/** Rejects the numbers that `JSON.stringify` would turn into `null`. A replacer is slow, so it runs only if needed. */
+export function toJson(value: unknown): string {
+  const json = JSON.stringify(value);
+  if (!json.includes('null')) return json;
+  return JSON.stringify(value, (key, each: unknown) => {
+    if (typeof each !== 'number' || Number.isFinite(each)) return each;
+    throw new TypeError(`the field ${key} is ${each}, which is not a JSON value`);
+  });
+}
+
 /** Returns the schema's output, without a promise if the schema needs none. */
 export function convert(task: string, schema: Schema, args: unknown): unknown {
   const unwrap = (validation: Validation<unknown>) => {
     if (!validation.issues) return validation.value;
     // A validator's message may quote the value, and errors are stored in clear.
-    const fields = validation.issues.map(({ path = [] }) =>
-      ['args', ...path.map((part) => String(typeof part === 'object' ? part.key : part))].join('.'),
-    );
-    throw new ArgumentError(`invalid arguments of task ${task}: ${[...new Set(fields)].join(', ')}`);
+    const problems = validation.issues.flatMap((issue) => problemsOf(issue, args));
+    const fields = new Set(problems.map(({ field, kind }) => (kind ? `${field} (${kind})` : field)));
+    const retried = problems.some(({ kind }) => kind);
+    throw new ArgumentError(`invalid arguments of task ${task}: ${[...fields].join(', ')}`, { retried });
   };
   const validation = schema['~standard'].validate(args);
   return validation instanceof Promise ? validation.then(unwrap) : unwrap(validation);

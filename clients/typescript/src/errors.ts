@@ -59,6 +59,7 @@ export class WaitTimeoutError extends QueenError {
 // A program can load both the ES and the CommonJS form of this library, so `instanceof` would miss these errors.
 const PERMANENT = Symbol.for('queen-broker.permanent');
 const POSTPONE = Symbol.for('queen-broker.postpone');
+const RETRY = Symbol.for('queen-broker.retry');
 const SUSPENDED = Symbol.for('queen-broker.suspended');
 
 /** Throw this in a handler to make the job a dead letter without further retries. */
@@ -73,6 +74,12 @@ export class PermanentError extends Error {
 /** A task's arguments do not match its schema. The message names the fields, and never their values. */
 export class ArgumentError extends PermanentError {
   override name = 'ArgumentError';
+
+  /** A missing or unknown argument is `retried`, because another worker may have other code. */
+  constructor(message?: string, options?: ErrorOptions & { retried?: boolean }) {
+    super(message, options);
+    if (options?.retried) Object.defineProperties(this, { [PERMANENT]: { value: false }, [RETRY]: { value: true } });
+  }
 }
 
 /** A job has misused its steps, or has exceeded a limit. */
@@ -102,6 +109,36 @@ export class Postpone extends Error {
   }
 }
 
+/** A `Postpone` that also holds the other jobs of this job's key for `delayMs`, or with `queue` those of its queue. */
+export class Throttled extends Postpone {
+  override name = 'Throttled';
+  readonly hold: Hold;
+
+  constructor(delayMs: number, { queue = false }: { queue?: boolean } = {}) {
+    super(delayMs);
+    this.hold = queue ? 'queue' : 'partition';
+  }
+}
+
+export type Hold = 'partition' | 'queue';
+
+/** Throw this in a handler to fail with a delay of its choice. It counts as an attempt. */
+export class Retry extends Error {
+  override name = 'Retry';
+
+  constructor(
+    readonly delayMs: number,
+    options?: ErrorOptions,
+  ) {
+    super(`the handler asked for a retry in ${delayMs} ms`, options);
+    checkRange('delayMs', delayMs, 0, MAX_DELAY_MS);
+  }
+
+  static {
+    Object.assign(this.prototype, { [RETRY]: true });
+  }
+}
+
 /** Ends the handler of a task whose job has begun to wait. A workflow never sees it. */
 export class Suspended extends Error {
   override name = 'Suspended';
@@ -118,10 +155,15 @@ export function isSuspension(error: unknown): boolean {
 }
 
 export function isPermanent(error: unknown): boolean {
-  return PERMANENT in Object(error);
+  return Reflect.get(Object(error) as object, PERMANENT) === true;
 }
 
-export function isPostpone(error: unknown): error is Postpone {
+/** Whether an error is retried whatever its task's `retryOn` says. */
+export function isRetry(error: unknown): error is Partial<Retry> {
+  return RETRY in Object(error);
+}
+
+export function isPostpone(error: unknown): error is Postpone & { hold?: Hold } {
   return POSTPONE in Object(error);
 }
 

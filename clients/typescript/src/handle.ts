@@ -187,31 +187,37 @@ export class JobHandle<Result = unknown> {
     const staged = this.#staged;
     const job = (await this.#producer.job(this.queue, this.jobId, action, options)) as JobReport<Result> | undefined;
     if (!job) return staged ? STAGED : this.#notFound();
-    const [createdAt, runAt, startedAt, finishedAt] = [job.createdAt, job.runAt, job.startedAt, job.finishedAt].map(
-      (time) => (time ? new Date(time) : undefined),
-    );
+    const status = toStatus(job);
+    const { finishedAt } = status;
     // Until a staged job arrives, the broker reports the finished job that had its id before.
     if (staged && job.transactionId !== staged.id && finishedAt && +finishedAt < staged.stagedAt!) return STAGED;
     this.#staged = undefined;
-    const { state, attempts, result, errors } = job;
-    const lastError = job.lastError ?? undefined;
-    return {
-      state,
-      held: job.held ?? state === 'running',
-      attempts: attempts ?? 0,
-      result,
-      progress: job.progress,
-      waitsFor: job.waitsFor ?? undefined,
-      suspended: job.suspended ?? job.waitsFor != null,
-      failedStep: job.failedStep ?? undefined,
-      children: job.children ?? undefined,
-      parent: job.parent ?? undefined,
-      lastError,
-      errors: errors ?? [],
-      createdAt,
-      runAt,
-      startedAt,
-      finishedAt,
-    };
+    return status;
   }
+}
+
+export function toStatus<Result>(job: JobReport<Result>): JobStatus<Result> {
+  const [createdAt, runAt, startedAt, finishedAt] = [job.createdAt, job.runAt, job.startedAt, job.finishedAt].map(
+    (time) => (time ? new Date(time) : undefined),
+  );
+  const { state, attempts, result, errors } = job;
+  const lastError = job.lastError ?? undefined;
+  return {
+    state,
+    held: job.held ?? state === 'running',
+    attempts: attempts ?? 0,
+    result,
+    progress: job.progress,
+    waitsFor: job.waitsFor ?? undefined,
+    suspended: job.suspended ?? job.waitsFor != null,
+    failedStep: job.failedStep ?? undefined,
+    children: job.children ?? undefined,
+    parent: job.parent ?? undefined,
+    lastError,
+    errors: errors ?? [],
+    createdAt,
+    runAt,
+    startedAt,
+    finishedAt,
+  };
 }

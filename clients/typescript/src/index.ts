@@ -10,19 +10,23 @@ export {
   PermanentError,
   Postpone,
   QueenError,
+  Retry,
   StepError,
   StepTimeoutError,
+  Throttled,
   UnavailableError,
   WaitTimeoutError,
 } from './errors.js';
+export type { FailedJob, FailureHook } from './failures.js';
 export type { JobHandle, JobState, JobStatus, ResultOptions, RetryOptions } from './handle.js';
 export { Interrupted, type HandlerOptions, type Interruption, type Job } from './job.js';
 export type { Logger } from './logger.js';
 export type { Debounce, OutgoingJob, PushOptions, Receipt } from './message.js';
 export type { EnqueueMiddleware, RunMiddleware } from './middleware.js';
-export type { QueueOptions } from './queues.js';
+export type { JobFilter, ListedJob, Queue, QueueCounts } from './queue.js';
+export type { Limit, QueueOptions } from './queues.js';
 export type { ScheduleOptions } from './schedules.js';
 export type { SqlConnection, SqlFunction } from './sql.js';
 export type { Call, ChildOutcome, Children, JobSteps, Signal, StepOptions, WaitOptions } from './steps/api.js';
-export type { CallOptions, Task, TaskOptions, WorkflowOptions } from './task.js';
+export type { CallOptions, EnqueueOptions, Task, TaskOptions, WorkflowOptions } from './task.js';
 export type { WorkOptions } from './worker/worker.js';

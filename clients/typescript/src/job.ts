@@ -27,6 +27,8 @@ export interface Job<Payload = unknown> extends JobSteps {
   readonly partition: string;
   readonly payload: Payload;
   readonly headers: Readonly<Record<string, unknown>>;
+  /** When the job was enqueued. For an occurrence of a schedule or a plain message, when it entered the queue. */
+  readonly enqueuedAt: Date;
   /** The number of this delivery, from 1. */
   readonly attempt: number;
   /** The number of earlier attempts that failed. In a workflow, saving a step resets it. */
@@ -62,6 +64,8 @@ export interface Handler {
   readonly policy: Policy;
   readonly storesResult?: boolean;
   readonly workflow?: Workflow;
+  /** Whether the task's options allow a retry after this error. */
+  readonly retries?: (error: unknown) => boolean;
 }
 
 export function toPolicy({ timeoutMs = 3_600_000, retries, backoffMs, expiresMs }: HandlerOptions): Policy {
@@ -80,8 +84,14 @@ export interface Subscription {
   readonly queue: string;
   readonly group?: string;
   readonly hasWorkflows?: boolean;
+  /** The names of the tasks that it runs, with their aliases. */
+  readonly tasks?: readonly string[];
+  /** The current name for each alias. */
+  readonly aliases?: ReadonlyMap<string, string>;
+  /** Set if the messages are the notices of that queue's failed jobs. */
+  readonly noticesOf?: string;
   /** Returns the name of a payload's task. Throws if it should have one and does not. */
   taskOf?(payload: unknown): string;
   /** Returns `undefined` for an unknown task. */
-  handlerOf(task?: string): Handler | undefined;
+  handlerOf(task: string | undefined, payload: unknown): Handler | undefined;
 }

@@ -1,3 +1,4 @@
+import { toJson } from './arguments.js';
 import { checkInteger, checkRange } from './errors.js';
 import type { SqlConnection } from './sql.js';
 
@@ -14,7 +15,7 @@ export interface Debounce {
 
 export interface PushOptions {
   /** The broker stores an id once per partition within its dedup window. The default is a random UUID. */
-  id?: string;
+  id?: string | number;
   /**
    * The broker tracks the job under this id, and drops it while an unfinished job has the same.
    * For a tracked task, the default is `id`.
@@ -23,9 +24,11 @@ export interface PushOptions {
   /** From 0, the default, to 5. On an unordered queue, higher priorities run first. */
   priority?: number;
   /** On an ordered queue, the messages of one partition run in sequence. */
-  partition?: string;
+  partition?: string | number;
   delayMs?: number;
-  /** It excludes `id` and `delayMs`. */
+  /** When the job is due, instead of `delayMs`. A past time means now. */
+  at?: Date;
+  /** It excludes `id`, `delayMs` and `at`. */
   debounce?: Debounce;
   headers?: Record<string, unknown>;
   /** Enqueues in this open transaction of the broker's database instead of over HTTP. */
@@ -47,7 +50,7 @@ export interface OutgoingJob {
   /** The task's name, unless the message is a plain push. */
   readonly task?: string;
   readonly payload: unknown;
-  readonly options: PushOptions & { id: string; headers: Record<string, unknown> };
+  readonly options: PushOptions & { id: string; partition?: string; headers: Record<string, unknown> };
 }
 
 /** A message that is ready to be sent. */
@@ -70,6 +73,18 @@ export function checkName(subject: string, name: string, maxBytes = 255): void {
       `${subject} must have 1 to ${maxBytes} bytes and no control characters, and cannot be . or ..: ${name}`,
     );
   }
+}
+
+/** Converts an id or a partition. */
+export function toName(subject: string, value: string | number): string {
+  if (typeof value === 'string' || Number.isSafeInteger(value)) return `${value}`;
+  throw new TypeError(`${subject} must be a string or an integer`);
+}
+
+/** Returns milliseconds since the epoch. */
+export function toTime(name: string, time: Date): number {
+  if (Number.isFinite(time.getTime?.())) return time.getTime();
+  throw new TypeError(`${name} must be a valid Date`);
 }
 
 export function checkJobId(jobId: string): void {
@@ -109,13 +124,14 @@ export function encode({ queue, task, payload, options }: OutgoingJob, track: bo
     jobId = track ? (debounce?.debounceKey ?? id) : undefined,
     partition,
     priority,
-    delayMs = 0,
+    at,
+    delayMs = at === undefined ? 0 : Math.max(toTime('at', at) - Date.now(), 0),
     headers,
   } = options;
   checkRange('delayMs', delayMs, 0, Number.MAX_SAFE_INTEGER);
   checkPriority(priority);
   if (jobId !== undefined) checkJobId(jobId);
-  const json = JSON.stringify({
+  const json = toJson({
     queue,
     partition,
     transactionId: id,

@@ -5,11 +5,12 @@ import type { JobAction, JobReport, JobRequest } from './handle.js';
 import { objectWith } from './http/response.js';
 import { MAX_CONNECTIONS, type RequestOptions, type Transport } from './http/transport.js';
 import type { Logger } from './logger.js';
-import { encode, jobPath, type Message, type OutgoingJob, type PushOptions, type Receipt } from './message.js';
+import { encode, jobPath, toName, type Message, type OutgoingJob, type PushOptions, type Receipt } from './message.js';
 import { Outbox } from './outbox.js';
 import { Queues } from './queues.js';
 import type { Registry } from './registry.js';
 import { checkTransactional, stage, toFunction, type SqlConnection } from './sql.js';
+import type { Entry } from './steps/protocol.js';
 import { Tenant } from './tenant.js';
 import { now } from './time.js';
 
@@ -25,7 +26,8 @@ export interface ProducerOptions {
 
 /** Takes the place of the brokers in the test mode. */
 export interface Interceptor {
-  store(message: Message, job: OutgoingJob): Receipt;
+  store(message: Message, job: OutgoingJob): Receipt | Promise<Receipt>;
+  steps(queue: string, uid: string): readonly Entry[];
   job(queue: string, jobId: string, action: JobAction, options: JobRequest): Promise<JobReport | undefined>;
   signal(queue: string, jobId: string, name: string, json: string): boolean | undefined;
 }
@@ -102,15 +104,12 @@ export class Producer {
     return message;
   }
 
-  /** Asks the broker whether it has a feature. One that cannot be asked has none. */
-  async supports(feature: string, options: RequestOptions): Promise<boolean> {
-    try {
-      const request = { ...options, expect: objectWith('features') };
-      return (await this.transport.request<{ features: string[] }>('capabilities', request)).features.includes(feature);
-    } catch (error) {
-      if (isUnknownRoute(error) || hasStatus(error, 403)) return false;
-      throw error;
-    }
+  /** Returns what a job has saved, also after its id has been used again. A forgotten job has nothing. */
+  async steps(queue: string, jobId: string, uid: string): Promise<readonly Entry[]> {
+    if (this.interceptor) return this.interceptor.steps(queue, uid);
+    const path = `${jobPath(queue, jobId)}/steps?version=2&uid=${encodeURIComponent(uid)}`;
+    const request = { ...this.requestOptions(), expect: objectWith('steps') };
+    return (await this.transport.request<{ steps: Entry[] }>(path, request).catch(ignoreUnknownJob))?.steps ?? [];
   }
 
   /** Returns whether the broker has stored the signal, or `undefined` if the broker does not know the job. */
@@ -132,7 +131,7 @@ export class Producer {
     if (this.interceptor) return this.interceptor.job(queue, jobId, action, options);
     const body = options.repair && JSON.stringify(options.repair);
     // An older broker would ignore the body, and retry the job as it is.
-    if (body && !(await this.supports('workflows', options)))
+    if (body && !(await this.queues.supports('workflows', options)))
       throw new QueenError('the broker is too old for the options of retry');
     let { waitMs = 0 } = options;
     if (++this.#waits > MAX_CONNECTIONS / 2) waitMs = Math.min(waitMs, CROWDED_WAIT_MS);
@@ -160,9 +159,11 @@ export class Producer {
         ...declaration.options,
       };
       await this.queues.declare({ queue, defaults }, request);
+      // A job may be cancelled before the first worker has started.
+      if (this.#registry.hasHooks(queue)) await this.queues.subscribe(queue, request);
     } catch (error) {
       // A write-only token may push, but may not read or create a queue.
-      if (!hasStatus(error, 403)) throw error;
+      if (!hasStatus(error, 403) && !isUnknownRoute(error)) throw error;
       this.#log.info(`cannot check that queue ${queue} exists: ${describe(error)}`);
     }
     this.#checked.add(queue);
@@ -216,11 +217,13 @@ export class Producer {
 }
 
 function toOutgoing(queue: string, payload: unknown, options: PushOptions, task?: string): OutgoingJob {
-  if (options.debounce && (options.id !== undefined || options.delayMs)) {
+  if (options.debounce && (options.id !== undefined || options.delayMs || options.at)) {
     throw new TypeError('a debounced job cannot have an id or another delay');
   }
-  const { id = randomUUID(), headers } = options;
-  return { queue, task, payload, options: { ...options, id, headers: { ...headers } } };
+  if (options.at && options.delayMs !== undefined) throw new TypeError('a job cannot have both a time and a delay');
+  const id = toName('id', options.id ?? randomUUID());
+  const partition = options.partition == null ? undefined : toName('partition', options.partition);
+  return { queue, task, payload, options: { ...options, id, partition, headers: { ...options.headers } } };
 }
 
 function ignoreUnknownJob(error: unknown): undefined {

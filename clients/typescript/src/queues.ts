@@ -1,11 +1,11 @@
 // Creates queues, applies their declared options, and reads the settings that a worker depends on.
-import { describe, hasStatus, isUnknownRoute } from './errors.js';
+import { checkInteger, describe, hasStatus, isUnknownRoute, QueenError } from './errors.js';
 import { objectWith } from './http/response.js';
 import type { RequestOptions, Transport } from './http/transport.js';
 import type { Logger } from './logger.js';
 
 /** The broker's queue options, with its names and units. */
-export interface BrokerQueueOptions {
+interface KnownOptions {
   ordering?: 'none' | 'partition';
   ackMode?: 'cumulative' | 'individual';
   /** Seconds. */
@@ -20,12 +20,60 @@ export interface BrokerQueueOptions {
   /** The most jobs of a partition that run at once, over all workers. */
   maxInFlight?: number;
   maxPending?: number;
+}
+
+export interface BrokerQueueOptions extends KnownOptions {
   [option: string]: string | number | boolean | undefined;
 }
 
-export interface QueueOptions extends BrokerQueueOptions {
+/** A limit over all workers. */
+export interface Limit {
+  /** The most jobs that run at once. */
+  running?: number;
+  /** How many jobs start in a period, such as `100/m` or `5/10s`. The units are `s`, `m`, `h` and `d`. */
+  rate?: string;
+  /** How many jobs may start together under `rate`. The default is a fifth of a second's worth, and at least 1. */
+  burst?: number;
+}
+
+export interface QueueOptions extends KnownOptions {
   /** How many jobs of this queue each worker runs at a time. It overrides the worker's `concurrency`. */
   concurrency?: number;
+  limit?: Limit;
+  /** The limit of each `key`. Jobs without a key share one. */
+  limitPerKey?: Limit;
+  [option: string]: string | number | boolean | Limit | undefined;
+}
+
+const LIMITS = {
+  limit: { running: 'maxRunning', rate: 'rate', burst: 'rateBurst' },
+  limitPerKey: { running: 'maxInFlight', rate: 'partitionRate', burst: 'partitionRateBurst' },
+};
+/** The options that need the broker's feature `limits`. */
+const OF_LIMITS = ['keyed', 'maxRunning', 'rate', 'rateBurst', 'partitionRate', 'partitionRateBurst'];
+
+/** Returns the broker's options for the limits of a declaration. */
+export function limitsOf(options: QueueOptions): BrokerQueueOptions {
+  const result: BrokerQueueOptions = {};
+  for (const level of ['limit', 'limitPerKey'] as const) {
+    const limit = options[level] ?? {};
+    const { running, rate, burst, ...rest } = limit;
+    if (typeof limit !== 'object' || Object.keys(rest).length > 0 || (burst !== undefined && rate === undefined)) {
+      throw new TypeError(`${level} must be an object with running or rate; burst needs rate`);
+    }
+    if (running !== undefined) checkInteger(`${level}.running`, running, 1);
+    if (burst !== undefined) checkInteger(`${level}.burst`, burst, 1);
+    if (rate !== undefined && !/^[1-9]\d*\/([1-9]\d*)?[smhd]$/.test(rate)) {
+      throw new RangeError(`${level}.rate must have a form such as 100/m or 5/10s, not ${rate}`);
+    }
+    for (const [member, name] of Object.entries(LIMITS[level])) {
+      const value = limit[member as keyof Limit];
+      if (value === undefined) continue;
+      if (options[name] !== undefined) throw new TypeError(`${level}.${member} and ${name} are the same option`);
+      result[name] = value;
+    }
+  }
+  return result;
 }
 
 /** What an application says about a queue. */
@@ -34,6 +82,8 @@ export interface Declaration {
   readonly defaults: BrokerQueueOptions;
   /** The options of `app.queue`, which a worker also applies to an existing queue. */
   readonly options?: BrokerQueueOptions;
+  /** The options without which a worker must not start. */
+  readonly required?: readonly string[];
 }
 
 /** The queue options that a worker depends on. */
@@ -44,6 +94,8 @@ export interface QueueSettings {
   readonly leaseTime: number;
   readonly retryLimit: number;
   readonly maxDeliveries: number;
+  readonly keyed?: boolean;
+  readonly failureHooks?: boolean;
   /** The broker has no route for the options alone, and its pops do not count failures. */
   readonly oldBroker?: boolean;
 }
@@ -66,6 +118,10 @@ export const IMPLICIT_QUEUE: QueueSettings = { ordering: 'partition', leaseTime:
 
 const expect = objectWith('options');
 
+export function queuePath(queue: string): string {
+  return `resources/queues/${encodeURIComponent(queue)}`;
+}
+
 export class Queues {
   readonly #transport: Transport;
   readonly #log: Logger;
@@ -75,9 +131,39 @@ export class Queues {
     this.#log = log;
   }
 
+  /** A broker that cannot be asked has no features. */
+  async features(options: RequestOptions): Promise<readonly string[]> {
+    try {
+      const request = { ...options, expect: objectWith('features') };
+      return (await this.#transport.request<{ features: string[] }>('capabilities', request)).features;
+    } catch (error) {
+      if (isUnknownRoute(error) || hasStatus(error, 403)) return [];
+      throw error;
+    }
+  }
+
+  async supports(feature: string, options: RequestOptions): Promise<boolean> {
+    return (await this.features(options)).includes(feature);
+  }
+
+  /** Has the broker record a notice for each job of the queue that fails, for the next 30 days. */
+  async subscribe(queue: string, options: RequestOptions): Promise<void> {
+    const request = { ...options, method: 'POST', expect: objectWith('queue') } as const;
+    await this.#transport.request(`${queuePath(queue)}/notices`, request);
+  }
+
+  /** This is no declaration, which would erase the options that another program has declared. */
+  async setKeyed(queue: string, request: RequestOptions): Promise<void> {
+    const body = JSON.stringify({ queue, mode: 'merge', options: { keyed: true } });
+    await this.#transport.request('configure', { ...request, body, expect }).catch((error: unknown) => {
+      if (!hasStatus(error, 400, 403)) throw error;
+      this.#log.warn(`cannot apply the option keyed to queue ${queue}: ${describe(error)}`);
+    });
+  }
+
   /** Returns `undefined` if the queue does not exist. */
   async read(queue: string, request: RequestOptions, oldBroker = false): Promise<QueueSettings | undefined> {
-    const path = `resources/queues/${encodeURIComponent(queue)}${oldBroker ? '?limit=1' : '/options'}`;
+    const path = queuePath(queue) + (oldBroker ? '?limit=1' : '/options');
     try {
       const { options } = await this.#transport.request<{ options: QueueSettings }>(path, { ...request, expect });
       return { ...options, oldBroker };
@@ -89,7 +175,18 @@ export class Queues {
   }
 
   /** Creates the queue if it is missing. The broker remembers the declaration, and applies what has changed in it. */
-  async declare({ queue, defaults, options }: Declaration, request: RequestOptions): Promise<void> {
+  async declare(declaration: Declaration, request: RequestOptions): Promise<void> {
+    const { queue, required = [] } = declaration;
+    let { defaults, options } = declaration;
+    const require = (missing: string[], cause: string) => {
+      const names = missing.filter((name) => required.includes(name)).join(', ');
+      if (names) throw new QueenError(`cannot store the limit or encryption of queue ${queue} (${names}): ${cause}`);
+    };
+    if (OF_LIMITS.some((name) => name in { ...defaults, ...options }) && !(await this.supports('limits', request))) {
+      require(OF_LIMITS, 'the broker is too old');
+      defaults = withoutLimits(defaults);
+      options &&= withoutLimits(options);
+    }
     const configure = (body: object) =>
       this.#transport.request<{ applied?: string[] }>('configure', { ...request, body: JSON.stringify(body), expect });
     try {
@@ -104,7 +201,13 @@ export class Queues {
       const different = Object.keys(options ?? {}).filter((name) => Reflect.get(actual, name) !== options![name]);
       if (different.length === 0) return;
       const cause = oldBroker ? 'the broker is too old' : describe(error);
+      // Any other value may be an operator's.
+      require(different.filter((name) => !Reflect.get(actual, name)), cause);
       this.#log.warn(`cannot apply the options ${different.join(', ')} to queue ${queue}: ${cause}`);
     }
   }
+}
+
+function withoutLimits(options: BrokerQueueOptions): BrokerQueueOptions {
+  return Object.fromEntries(Object.entries(options).filter(([name]) => !OF_LIMITS.includes(name)));
 }

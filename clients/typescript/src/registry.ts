@@ -1,41 +1,81 @@
 import { checkInteger } from './errors.js';
+import { Notices, type FailureHook } from './failures.js';
 import type { Job, Subscription } from './job.js';
 import type { OutgoingJob, Receipt } from './message.js';
 import { Chain } from './middleware.js';
-import { TASK_QUEUE, type Declaration, type QueueOptions } from './queues.js';
+import type { Producer } from './producer.js';
+import { limitsOf, TASK_QUEUE, type BrokerQueueOptions, type Declaration, type QueueOptions } from './queues.js';
 import type { Schedule } from './schedules.js';
-import { TaskQueue } from './task.js';
-import { tracedEnqueue, tracedRun } from './tracing.js';
+import { TaskQueue, type DeclaredTask } from './task-queue.js';
+import { flushSpans, tracedEnqueue, tracedRun } from './tracing.js';
 
 export type Hook = () => unknown;
 
+export interface RunningWorker {
+  /** The queues to which it is restricted. */
+  readonly queues?: readonly string[];
+  /** Resolves when its jobs have ended. */
+  stop(): Promise<void>;
+}
+
 /** Everything that an application has declared. */
 export class Registry {
-  readonly consumers: Subscription[] = [];
   readonly schedules: Schedule[] = [];
   readonly aroundEnqueue = new Chain<OutgoingJob, Receipt>(tracedEnqueue);
   readonly aroundRun = new Chain<Job, unknown>(tracedRun);
   readonly onStart: Hook[] = [];
   readonly onStop: Hook[] = [];
   /** The workers that are running. They have read the schedules and the queues' options. */
-  workers = 0;
+  readonly workers = new Set<RunningWorker>();
 
+  readonly #producer: () => Producer;
+  readonly #consumers: Subscription[] = [];
+  readonly #hooks: FailureHook[] = [];
   readonly #taskQueues = new Map<string, TaskQueue>();
   readonly #options = new Map<string, QueueOptions>();
 
-  get subscriptions(): Subscription[] {
-    return [...[...this.#taskQueues.values()].filter((tasks) => tasks.hasHandlers), ...this.consumers];
+  constructor(producer: () => Producer) {
+    this.#producer = producer;
   }
 
-  taskQueue(queue: string): TaskQueue {
-    if (!this.#taskQueues.has(queue)) this.#taskQueues.set(queue, new TaskQueue(queue));
-    return this.#taskQueues.get(queue)!;
+  get subscriptions(): Subscription[] {
+    const all = [...this.#taskQueues.values()];
+    const hooked = all.filter((tasks) => tasks.hasHooks || (tasks.hasHandlers && this.#hooks.length > 0));
+    const notices = hooked.map((tasks) => new Notices(tasks, this.#hooks, this.#producer));
+    return [...all.filter((tasks) => tasks.hasHandlers), ...this.#consumers, ...notices];
+  }
+
+  hasHooks(queue: string): boolean {
+    return this.subscriptions.some(({ noticesOf }) => noticesOf === queue);
+  }
+
+  addTask(task: DeclaredTask, queues: readonly string[], keyed: readonly string[]): void {
+    for (const queue of queues) {
+      const tasks = this.#taskQueues.get(queue) ?? new TaskQueue(queue);
+      if (task.handler && !tasks.hasHandlers) this.#checkNotWorking(`the first task of queue ${queue}`, queue);
+      tasks.add(task);
+      tasks.keyed ||= keyed.includes(queue);
+      this.#taskQueues.set(queue, tasks);
+    }
+  }
+
+  addConsumer(consumer: Subscription): void {
+    this.#checkNotWorking(`the consumer of queue ${consumer.queue}`, consumer.queue);
+    this.#consumers.push(consumer);
+  }
+
+  /** Without `list` and `queues`, the hook is the App's. */
+  addHook(hook: FailureHook, list = this.#hooks, queues: readonly (string | undefined)[] = [undefined]): void {
+    if (typeof hook !== 'function') throw new TypeError('a failure hook must be a function');
+    for (const queue of queues) this.#checkNotWorking('a failure hook', queue);
+    list.push(hook);
   }
 
   addOptions(queue: string, options: QueueOptions): void {
     this.#checkNotWorking(`the options of queue ${queue}`);
     if (this.#options.has(queue)) throw new Error(`the options of queue ${queue} have been declared already`);
     if (options.concurrency !== undefined) checkInteger('concurrency', options.concurrency, 1);
+    limitsOf(options);
     this.#options.set(queue, { ...options });
   }
 
@@ -53,17 +93,24 @@ export class Registry {
 
   /** Returns `undefined` if the queue has neither tasks nor options. */
   declarationOf(queue: string): Declaration | undefined {
-    const hasTasks = this.#taskQueues.has(queue);
+    const tasks = this.#taskQueues.get(queue);
     const declared = this.#options.get(queue);
-    if (!hasTasks && !declared) return undefined;
-    const options = declared && { ...declared, concurrency: undefined };
-    return { queue, defaults: hasTasks ? TASK_QUEUE : {}, options };
+    if (!tasks && !declared) return undefined;
+    const own = { ...declared, concurrency: undefined, limit: undefined, limitPerKey: undefined } as BrokerQueueOptions;
+    const limits = limitsOf(declared ?? {});
+    // With cumulative acks, a key only orders the jobs.
+    const isCumulative = own.ordering === 'partition' && own.ackMode !== 'individual';
+    const keyed = (tasks?.keyed || declared?.limitPerKey) && !isCumulative ? { keyed: true } : {};
+    const options = declared && { ...keyed, ...own, ...limits };
+    const required = [...Object.keys(limits), ...(own.encryptionEnabled ? ['encryptionEnabled'] : [])];
+    return { queue, defaults: tasks ? { ...TASK_QUEUE, ...keyed } : {}, options, required };
   }
 
   /** Runs the start hooks. Returns a function that runs the stop hooks, the last one first. */
   async start(): Promise<() => Promise<void>> {
     for (const hook of this.onStart) await hook();
     return async () => {
+      await flushSpans();
       const errors: unknown[] = [];
       for (const hook of [...this.onStop].reverse()) {
         try {
@@ -76,7 +123,9 @@ export class Registry {
     };
   }
 
-  #checkNotWorking(what: string): void {
-    if (this.workers > 0) throw new Error(`declare ${what} before the worker starts`);
+  /** With `queue`, a worker that is restricted to other queues does not count. */
+  #checkNotWorking(what: string, queue?: string): void {
+    const isAffected = ({ queues }: RunningWorker) => queue === undefined || !queues || queues.includes(queue);
+    if ([...this.workers].some(isAffected)) throw new Error(`declare ${what} before the worker starts`);
   }
 }

@@ -13,6 +13,11 @@ export type ScheduleOptions = {
   /** Distinguishes the schedules of one task. The default is the task's name. */
   name?: string;
   priority?: number;
+  headers?: Record<string, unknown>;
+  /** The default is the task's key. */
+  partition?: string | number;
+  /** One of the task's `otherQueues`. */
+  queue?: string;
   /**
    * An occurrence is tracked under this id, and is skipped while the previous one is unfinished.
    * Without it, each occurrence of a tracked task has its own id.
@@ -38,6 +43,14 @@ export interface Ownership {
 interface Timer {
   queue: string;
   timerKey: string;
+}
+
+/** Some libraries begin with a field for the seconds, which the broker lacks. */
+export function toCron(cron: string): string {
+  const [seconds, ...rest] = cron.trim().split(/\s+/);
+  if (rest.length !== 5) return cron;
+  if (seconds === '0') return rest.join(' ');
+  throw new RangeError(`the seconds of the cron expression ${cron} can only be 0; use everyMs for a shorter interval`);
 }
 
 export class Scheduler {
@@ -113,15 +126,18 @@ export class Scheduler {
 
   /** The broker keeps the next occurrence of an unchanged timer, so every worker can do this. */
   async #set(schedule: Schedule, signal: AbortSignal): Promise<void> {
-    const { queue, name, payload, cron, timezone, everyMs, priority, jobId } = schedule;
+    const { queue, name, payload, cron, timezone, everyMs, priority, jobId, partition, headers } = schedule;
     await schedule.checked;
     await this.#producer.createQueue(queue, { signal });
-    const track = schedule.track && jobId === undefined && (await this.#producer.supports('workflows', { signal }));
+    const track =
+      schedule.track && jobId === undefined && (await this.#producer.queues.supports('workflows', { signal }));
     const timer = {
       op: 'schedule',
       queue,
       timerKey: KEY_PREFIX + name,
       txn: name,
+      partition: partition?.toString(),
+      headers,
       payload: Buffer.from(JSON.stringify(payload)).toString('base64'),
       cron,
       timezone,

@@ -4,9 +4,6 @@ import type { Message } from './message.js';
 /** Runs a statement with the placeholders `$1` and `$2` in an open transaction. */
 export type SqlFunction = (sql: string, params: string[]) => PromiseLike<unknown>;
 
-/** A schema without task metrics rejects an item with a task name, and so aborts the transaction. */
-const UNKNOWN_FIELD = `CASE WHEN to_regclass('queen.task_minutes') IS NULL THEN ARRAY['0', 'taskName'] ELSE ARRAY[]::text[] END`;
-
 type Has<Method extends string> = Record<Method, (...args: never[]) => unknown>;
 
 /** A client of node-postgres, a transaction of Drizzle, Prisma, Kysely, Knex or postgres.js, or a function. */
@@ -58,7 +55,8 @@ const DRIZZLE: Adapter = {
 };
 const NODE_POSTGRES: Adapter = {
   method: 'query',
-  isPool: (pg) => 'idleCount' in pg,
+  // The pools of node-postgres and pg-promise, and TypeORM's DataSource and its default manager.
+  isPool: (pg) => 'idleCount' in pg || '$pool' in pg || ('getRepository' in pg && !pg.queryRunner),
   run: (pg, sql, params) => pg.query(sql, params),
 };
 
@@ -100,8 +98,8 @@ export async function stage(run: SqlFunction, message: Message, tenant?: string)
   const select = 'SELECT (extract(epoch FROM clock_timestamp()) * 1000)::text AS at FROM';
   const items = `[${message.json}]`;
   const result = await (tenant
-    ? run(`${select} queen.enqueue_for_tenant($1::text::uuid, $2::text::jsonb #- ${UNKNOWN_FIELD})`, [tenant, items])
-    : run(`${select} queen.enqueue_batch($1::text::jsonb #- ${UNKNOWN_FIELD})`, [items]));
+    ? run(`${select} queen.enqueue_for_tenant($1::text::uuid, $2::text::jsonb)`, [tenant, items])
+    : run(`${select} queen.enqueue_batch($1::text::jsonb)`, [items]));
   const rows = ((result as { rows?: unknown } | undefined)?.rows ?? result) as { at?: string }[] | undefined;
   // A function may return its rows in another form.
   return Number(rows?.[0]?.at) || Date.now();

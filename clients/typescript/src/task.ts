@@ -1,74 +1,106 @@
-// A task's message is {"task": NAME, "args": OBJECT} in every language.
-import { convert, type Schema } from './arguments.js';
-import { PermanentError } from './errors.js';
+import { convert, toJson, type Schema } from './arguments.js';
+import { checkRange } from './errors.js';
+import type { FailureHook } from './failures.js';
 import { JobHandle } from './handle.js';
-import { toPolicy, type Handler, type HandlerOptions, type Job, type Subscription, type Workflow } from './job.js';
-import { checkJobId, checkPriority, type PushOptions, type Receipt } from './message.js';
+import { toPolicy, type Handler, type HandlerOptions, type Job, type Workflow } from './job.js';
+import { checkJobId, checkPriority, toName, toTime, type PushOptions, type Receipt } from './message.js';
 import type { Producer } from './producer.js';
 import type { Registry } from './registry.js';
-import type { ScheduleOptions } from './schedules.js';
+import { toCron, type ScheduleOptions } from './schedules.js';
 import type { Call } from './steps/api.js';
 import type { ErrorClass } from './steps/saved-error.js';
+import { isObject, type Envelope } from './task-queue.js';
 
-export interface TaskOptions extends HandlerOptions {
+export interface TaskOptions<Args = object> extends HandlerOptions {
   /** The default is `default`. */
   queue?: string;
   /** Enqueueing returns a `JobHandle`, and the broker stores the handler's return value. */
   track?: boolean;
+  /** Returns the job's partition, to which the queue's `limitPerKey` and `Throttled` apply. */
+  key?: (args: Args) => string | number | null | undefined;
+  /** Earlier names. Their jobs run as this task. */
+  aliases?: readonly string[];
+  /** The queues that the task has left. Workers still run its jobs from them. */
+  formerQueues?: readonly string[];
+  /** The queues that an enqueue may choose instead of `queue`. */
+  otherQueues?: readonly string[];
+  /** Any other error makes the job a dead letter at once. Timeouts and crashes are always retried. */
+  retryOn?: readonly ErrorClass[];
+  /** These errors make the job a dead letter at once, even if `retryOn` has their base class. */
+  noRetryOn?: readonly ErrorClass[];
 }
 
-export interface WorkflowOptions extends Omit<TaskOptions, 'track'> {
+export interface WorkflowOptions<Args = object> extends Omit<TaskOptions<Args>, 'track'> {
   /** The classes for which `instanceof` works on a step's error, apart from the built-in ones and the library's. */
   errors?: readonly ErrorClass[];
 }
 
 /** The schema checks the JSON form of the arguments in the producer, and converts it for the handler. */
-export type TaskOptionsWithSchema = TaskOptions & { schema?: Schema };
+export type TaskOptionsWithSchema = TaskOptions<never> & { schema?: Schema };
 
-export type CallOptions = Omit<PushOptions, 'delayMs' | 'debounce' | 'connection'>;
-
-interface Envelope {
-  task: string;
-  args: object;
+export interface EnqueueOptions extends PushOptions {
+  /** One of the task's `otherQueues`. */
+  queue?: string;
+  /** If the job has not started by then, it becomes a dead letter without running. */
+  expiresAt?: Date;
+  /** The same, counted from this call. */
+  expiresInMs?: number;
 }
+
+export type CallOptions = Omit<EnqueueOptions, 'delayMs' | 'at' | 'debounce' | 'connection'>;
 
 /** A named function that runs in a worker. `Enqueued` is a `JobHandle` if the task is tracked. */
 export class Task<Args extends object, Enqueued = Receipt> {
+  readonly queue: string;
   readonly #options: TaskOptionsWithSchema;
   readonly #registry: Registry;
   readonly #producer: Producer;
+  readonly #queues: readonly string[];
+  readonly #hooks: FailureHook[] = [];
 
   constructor(
     readonly name: string,
-    readonly queue: string,
     options: TaskOptionsWithSchema,
     registry: Registry,
     producer: Producer,
+    handle?: (args: never, job: Job) => unknown,
+    errors?: readonly ErrorClass[],
   ) {
+    const { queue = 'default', key, aliases = [], otherQueues = [], formerQueues = [], retryOn, noRetryOn } = options;
+    checkLists({ aliases, otherQueues, formerQueues }, 'string');
+    checkLists({ errors, retryOn, noRetryOn }, 'function');
+    if (key !== undefined && typeof key !== 'function') throw new TypeError('key must be a function of the arguments');
+    this.queue = queue;
     this.#options = options;
     this.#registry = registry;
     this.#producer = producer;
+    this.#queues = [...new Set([queue, ...otherQueues, ...formerQueues])];
+    const workflow = errors && { errors: [...errors, ...(retryOn ?? []), ...(noRetryOn ?? [])] };
+    const handler = handle && toHandler(name, handle, options, workflow);
+    registry.addTask({ name, aliases, handler, hooks: this.#hooks }, this.#queues, key ? [queue, ...otherQueues] : []);
   }
 
   /** Resolves when the broker has stored the job. */
-  async enqueue(args: Args, options: PushOptions = {}): Promise<Enqueued> {
-    const { name, queue } = this;
+  async enqueue(args: Args, options: EnqueueOptions = {}): Promise<Enqueued> {
     const { track } = this.#options;
-    const { payload, checked } = this.#wrap(args);
+    const mayWait = track || options.jobId !== undefined || options.delayMs || options.at || options.debounce;
+    const { queue, payload, partition, checked } = this.#wrap(args, options, mayWait ? Date.now() : undefined);
     if (checked) await checked;
-    const receipt = await this.#producer.push(queue, payload, options, name, track);
+    const receipt = await this.#producer.push(queue, payload, { ...options, partition }, this.name, track);
     return (track ? new JobHandle(this.#producer, queue, receipt.jobId!, receipt) : receipt) as Enqueued;
   }
 
   /** Describes a child for `job.children`, and enqueues nothing. */
   call(args: Args, options: CallOptions = {}): Call {
-    const { delayMs, debounce, connection } = options as PushOptions;
-    if (delayMs || debounce || connection) throw new TypeError('a child cannot have a delay, debounce or a connection');
+    const { delayMs, at, debounce, connection } = options as PushOptions;
+    if (delayMs || at || debounce || connection) {
+      throw new TypeError('a child cannot have a delay, debounce or a connection');
+    }
     return {
       encode: async (isEncrypted) => {
-        const { payload, checked } = this.#wrap(args);
+        const { queue, payload, partition, checked } = this.#wrap(args, options, Date.now());
         if (checked) await checked;
-        return this.#producer.encodeChild(this.queue, payload, options, this.name, isEncrypted);
+        return this.#producer.encodeChild(queue, payload, { ...options, partition }, this.name, isEncrypted);
       },
     };
   }
@@ -77,63 +109,71 @@ export class Task<Args extends object, Enqueued = Receipt> {
   schedule(args: Args, options: ScheduleOptions): void {
     checkPriority(options.priority);
     if (options.jobId !== undefined) checkJobId(options.jobId);
-    const { payload, checked } = this.#wrap(args);
-    checked?.catch(() => undefined); // the worker reports it when it starts
+    const wrapped = this.#wrap(args, { queue: options.queue, partition: options.partition });
     const { name = this.name } = options;
-    this.#registry.addSchedule({ ...options, queue: this.queue, name, payload, checked, track: this.#options.track });
+    const timing = options.cron === undefined ? options : { ...options, cron: toCron(options.cron) };
+    this.#registry.addSchedule({ ...timing, ...wrapped, name, track: this.#options.track });
+  }
+
+  /** Adds a function that a worker runs at least once for each job of this task that ends as dead or cancelled. */
+  onFailure(hook: FailureHook<Args>): void {
+    this.#registry.addHook(hook as FailureHook, this.#hooks, this.#queues);
   }
 
   /** `checked` is the outcome of an asynchronous schema. Any other has thrown already. */
-  #wrap(args: Args): { payload: Envelope; checked?: Promise<unknown> } {
-    if (!isObject(args)) throw new TypeError(`the arguments of task ${this.name} must be an object`);
-    const { schema } = this.#options;
-    if (!schema) return { payload: { task: this.name, args } };
-    const json = JSON.stringify(args);
-    const output = convert(this.name, schema, JSON.parse(json));
-    const payload = { task: this.name, args: JSON.parse(json) as object };
-    return { payload, checked: output instanceof Promise ? output : undefined };
+  #wrap(args: Args, options: EnqueueOptions, enqueuedAt?: number) {
+    const { name } = this;
+    const { schema, key, otherQueues } = this.#options;
+    const { queue = this.queue } = options;
+    if (!isObject(args)) throw new TypeError(`the arguments of task ${name} must be an object`);
+    if (queue !== this.queue && !otherQueues?.includes(queue)) {
+      throw new RangeError(`queue ${queue} is not among the otherQueues of task ${name}`);
+    }
+    const json = schema && toJson(args);
+    const output = json && convert(name, schema, JSON.parse(json));
+    const checked = output instanceof Promise ? output : undefined;
+    checked?.catch(() => undefined); // a schedule awaits it only when a worker starts
+    const payload: Envelope = { task: name, args: json ? (JSON.parse(json) as Envelope['args']) : args };
+    const expiresAt = expiryOf(options);
+    if (enqueuedAt !== undefined) payload.enqueuedAt = enqueuedAt;
+    if (expiresAt !== undefined) payload.expiresAt = expiresAt;
+    return { queue, payload, checked, partition: options.partition ?? toKey(name, key?.(args as never)) };
   }
 }
 
-/** The handlers of one queue's tasks. */
-export class TaskQueue implements Subscription {
-  readonly #handlers = new Map<string | undefined, Handler>();
+function toKey(task: string, key?: string | number | null): string | undefined {
+  if (key === '') throw new TypeError(`the key of task ${task} cannot be empty`);
+  return key == null ? undefined : toName(`the key of task ${task}`, key);
+}
 
-  constructor(readonly queue: string) {}
+function expiryOf({ expiresAt, expiresInMs }: EnqueueOptions): number | undefined {
+  if (expiresInMs === undefined) return expiresAt && toTime('expiresAt', expiresAt);
+  if (expiresAt) throw new TypeError('a job cannot have both expiresAt and expiresInMs');
+  checkRange('expiresInMs', expiresInMs, 1, Number.MAX_SAFE_INTEGER);
+  return Math.ceil(Date.now() + expiresInMs);
+}
 
-  get hasHandlers(): boolean {
-    return this.#handlers.size > 0;
-  }
-
-  get hasWorkflows(): boolean {
-    return [...this.#handlers.values()].some(({ workflow }) => workflow);
-  }
-
-  addHandler(
-    name: string,
-    handle: (args: never, job: Job) => unknown,
-    options: TaskOptionsWithSchema,
-    workflow?: Workflow,
-  ): void {
-    if (this.#handlers.has(name)) throw new Error(`queue ${this.queue} already has a task named ${name}`);
-    const { schema, track } = options;
-    const argsOf = (job: Job) => (job.payload as Envelope).args;
-    const run = schema
-      ? async (job: Job) => handle((await convert(name, schema, argsOf(job))) as never, job)
-      : (job: Job) => handle(argsOf(job) as never, job);
-    this.#handlers.set(name, { run, policy: toPolicy(options), storesResult: track, workflow });
-  }
-
-  taskOf(payload: unknown): string {
-    if (isObject(payload) && typeof payload.task === 'string' && isObject(payload.args)) return payload.task;
-    throw new PermanentError('the payload is not a task: expected {"task": NAME, "args": OBJECT}');
-  }
-
-  handlerOf(task?: string): Handler | undefined {
-    return this.#handlers.get(task);
+function checkLists(lists: Record<string, unknown>, type: 'string' | 'function'): void {
+  for (const [name, list = []] of Object.entries(lists)) {
+    if (Array.isArray(list) && list.every((each) => typeof each === type)) continue;
+    throw new TypeError(`${name} must be a list of ${type === 'string' ? 'names' : 'classes'}`);
   }
 }
 
-function isObject(value: unknown): value is Record<string, unknown> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
+function toHandler(
+  name: string,
+  handle: (args: never, job: Job) => unknown,
+  options: TaskOptionsWithSchema,
+  workflow?: Workflow,
+): Handler {
+  const { schema, track, retryOn, noRetryOn } = options;
+  const argsOf = (job: Job) => (job.payload as Envelope).args;
+  const run = schema
+    ? async (job: Job) => handle((await convert(name, schema, argsOf(job))) as never, job)
+    : (job: Job) => handle(argsOf(job) as never, job);
+  const retries = (error: unknown) => {
+    const matches = (each: ErrorClass) => error instanceof each;
+    return !noRetryOn?.some(matches) && (retryOn?.some(matches) ?? true);
+  };
+  return { run, policy: toPolicy(options), storesResult: track, workflow, retries };
 }

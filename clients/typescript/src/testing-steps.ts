@@ -59,6 +59,10 @@ export class CapturedSteps {
     this.#around = around;
   }
 
+  get entries(): Entry[] {
+    return structuredClone([...this.#entries.values()]);
+  }
+
   get isEmpty(): boolean {
     return this.#entries.size + this.#pending.size === 0;
   }

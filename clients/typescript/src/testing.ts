@@ -1,11 +1,13 @@
 // The test mode: `import { capture } from 'queen-broker/testing'`. It needs no broker and no database.
+import { randomUUID } from 'node:crypto';
 import type { App } from './app.js';
 import { BrokerError, checkRange, JobFailedError, QueenError } from './errors.js';
+import type { Notice } from './failures.js';
 import type { JobAction, JobReport, JobRequest, RetryOptions } from './handle.js';
 import { internalsOf, type Internals } from './internals.js';
 import type { Subscription } from './job.js';
 import type { Message, OutgoingJob, Receipt } from './message.js';
-import { IMPLICIT_QUEUE } from './queues.js';
+import { IMPLICIT_QUEUE, TASK_QUEUE } from './queues.js';
 import { MAX_WAIT_MS, members, type StepLink } from './steps/protocol.js';
 import { CapturedSteps, countChildren, isFinished, type Item } from './testing-steps.js';
 import { within } from './time.js';
@@ -46,11 +48,16 @@ export interface RunOptions {
   throwOnFailure?: boolean;
 }
 
+export interface CaptureOptions {
+  /** An enqueue without a delay or a transaction runs its job before it resolves, and rejects if the job dies. */
+  eager?: boolean;
+}
+
 /** Records the jobs of `app` instead of sending them, until `restore` is called. */
-export function capture(app: App): Capture {
+export function capture(app: App<boolean>, { eager = false }: CaptureOptions = {}): Capture {
   const internals = internalsOf(app);
   if (!internals) throw new TypeError('capture needs an App');
-  return new Capture(internals);
+  return new Capture(internals, eager);
 }
 
 class Capture {
@@ -63,16 +70,23 @@ class Capture {
   readonly #runs = new WeakMap<CapturedJob, Promise<void>>();
   readonly #attempts = new WeakMap<CapturedJob, Attempt>();
   readonly #steps = new WeakMap<CapturedJob, CapturedSteps>();
+  /** The notice of each job that has failed, until its hooks have started. */
+  readonly #notices = new Map<CapturedJob, CapturedJob>();
+  /** The steps of the jobs that have failed, by the `uid` of their notices. */
+  readonly #failedSteps = new Map<string, CapturedSteps>();
+  /** The queues and keys that `Throttled` holds. */
+  readonly #holds = new Set<string>();
   /** The milliseconds that have been skipped. */
   #time = 0;
 
-  constructor(app: Internals) {
+  constructor(app: Internals, eager: boolean) {
     const { producer } = app;
     const previous = producer.interceptor;
     this.#app = app;
     this.#restore = () => (producer.interceptor = previous);
     producer.interceptor = {
-      store: (...call) => this.#store(...call),
+      store: (...call) => this.#store(eager, ...call),
+      steps: (_, uid) => this.#failedSteps.get(uid)?.entries ?? [],
       job: (...call) => this.#report(...call),
       signal: (...call) => this.#signal(...call),
     };
@@ -80,28 +94,31 @@ class Capture {
 
   /**
    * Runs the waiting jobs and those that they enqueue, one at a time, through the schemas, middleware and retries.
-   * It skips delays, but a job that is postponed or given a delay meanwhile waits for the next call.
+   * It skips delays, but a job that is postponed or given a delay meanwhile waits for the next call. So do the
+   * jobs that `Throttled` holds. It also runs the failure hooks.
    */
   async run({ throwOnFailure = true }: RunOptions = {}): Promise<void> {
     const earlier = new Set(this.enqueued);
     const tried = new Set<CapturedJob>();
-    const isDue = (job: CapturedJob) => job.state === 'waiting' && (job.delayMs === 0 || earlier.has(job));
+    const isHeld = ({ queue, partition = 'Default' }: CapturedJob) =>
+      this.#holds.has(queue) || this.#holds.has(`${queue}\n${partition}`);
+    const isDue = (job: CapturedJob) =>
+      job.state === 'waiting' && !isHeld(job) && (job.delayMs === 0 || earlier.has(job));
+    this.#holds.clear();
     for (;;) {
+      for (const notice of await this.#runHooks()) tried.add(notice);
       for (const job of this.enqueued) if (this.#steps.get(job)!.wake()) tried.delete(job);
       const waiting = this.enqueued.filter((job) => isDue(job) && !tried.has(job));
       if (waiting.length === 0) break;
       const newest = this.enqueued.at(-1);
       for (const job of waiting.sort((a, b) => a.delayMs - b.delayMs || b.priority - a.priority)) {
-        if (job.state !== 'waiting') continue;
+        if (!isDue(job)) continue;
         tried.add(job);
         await this.#runOnce(job);
         if (this.enqueued.at(-1) !== newest) break; // a new job may come first
       }
     }
-    const dead = [...tried].find((job) => job.state === 'dead');
-    if (!dead || !throwOnFailure) return;
-    const error = new JobFailedError(`a job of ${dead.task ?? dead.queue} is dead: ${dead.errors.at(-1)}`, 'dead');
-    throw Object.assign(error, { cause: this.#causes.get(dead) });
+    if (throwOnFailure) this.#throwIfDead([...tried]);
   }
 
   /** Lets time pass for the jobs that sleep or wait. They continue in the next `run`. */
@@ -113,6 +130,8 @@ class Capture {
   /** Forgets all jobs. */
   clear(): void {
     this.enqueued.length = 0;
+    this.#notices.clear();
+    this.#failedSteps.clear();
   }
 
   /** Ends the test mode. */
@@ -120,12 +139,54 @@ class Capture {
     this.#restore();
   }
 
-  #store({ id, jobId, json }: Message, { task, options }: OutgoingJob): Receipt {
+  #throwIfDead(jobs: CapturedJob[]): void {
+    const dead = jobs.find((job) => job.state === 'dead');
+    if (!dead) return;
+    const error = new JobFailedError(`a job of ${dead.task ?? dead.queue} is dead: ${dead.errors.at(-1)}`, 'dead');
+    throw Object.assign(error, { cause: this.#causes.get(dead) });
+  }
+
+  #recordNotice(job: CapturedJob, state: Notice['state'], errorType?: string): void {
+    if (!this.#app.registry.hasHooks(job.queue)) return;
+    const { id: transactionId, jobId, payload: data, headers, attempts } = job;
+    const steps = this.#steps.get(job)!;
+    const uid = randomUUID();
+    const cause = state === 'dead' ? 'failed' : state;
+    const ending = {
+      state,
+      cause,
+      attempts,
+      error: job.errors.at(-1),
+      errorType,
+      failedStep: steps.failedStep,
+    } as const;
+    const payload: Notice = { transactionId, jobId, uid, data, headers, ...ending };
+    this.#failedSteps.set(uid, steps);
+    this.#notices.set(job, this.#create({ queue: `${job.queue}$failures`, transactionId: uid, jobId: uid, payload }));
+  }
+
+  /** Returns the notices that have finished. One that is postponed or suspended stays for the next call. */
+  async #runHooks(): Promise<CapturedJob[]> {
+    const finished: CapturedJob[] = [];
+    for (const [job, notice] of [...this.#notices]) {
+      if (!this.#notices.delete(job)) continue;
+      await this.#advance(notice);
+      if (isFinished(notice)) finished.push(notice);
+      else this.#notices.set(job, notice);
+    }
+    return finished;
+  }
+
+  async #store(eager: boolean, { id, jobId, json }: Message, { task, options }: OutgoingJob): Promise<Receipt> {
     const item = JSON.parse(json) as Item;
     if (item.delayMs! > MAX_WAIT_MS) throw new BrokerError('a delay is at most 90 days (status 400)', 400);
     const inTransaction = options.connection !== undefined;
     const duplicate = item.debounceKey === undefined && this.#isDuplicate(item);
-    if (!duplicate) this.#add(item, task, inTransaction);
+    const job = duplicate ? undefined : this.#add(item, task, inTransaction);
+    if (eager && job?.delayMs === 0 && !inTransaction) {
+      await this.#advance(job);
+      this.#throwIfDead([job, ...(await this.#runHooks())]);
+    }
     return { id, jobId, duplicate: duplicate && !inTransaction };
   }
 
@@ -137,6 +198,18 @@ class Capture {
   }
 
   #add(item: Item, task?: string, inTransaction = false): CapturedJob {
+    const { queue, debounceKey } = item;
+    if (debounceKey !== undefined) {
+      const isPending = (job: CapturedJob) => job.queue === queue && job.state === 'waiting' && !this.#runs.has(job);
+      const replaced = this.enqueued.findIndex((job) => job.debounceKey === debounceKey && isPending(job));
+      if (replaced >= 0) this.enqueued.splice(replaced, 1);
+    }
+    const job = this.#create(item, task, inTransaction);
+    this.enqueued.push(job);
+    return job;
+  }
+
+  #create(item: Item, task?: string, inTransaction = false): CapturedJob {
     const {
       queue,
       payload,
@@ -148,11 +221,6 @@ class Capture {
       headers = {},
       debounceKey,
     } = item;
-    if (debounceKey !== undefined) {
-      const isPending = (job: CapturedJob) => job.queue === queue && job.state === 'waiting' && !this.#runs.has(job);
-      const replaced = this.enqueued.findIndex((job) => job.debounceKey === debounceKey && isPending(job));
-      if (replaced >= 0) this.enqueued.splice(replaced, 1);
-    }
     const args = task === undefined ? undefined : (payload as Pick<CapturedJob, 'args'>).args;
     const job: CapturedJob = {
       queue,
@@ -171,7 +239,6 @@ class Capture {
       attempts: 0,
       errors: [],
     };
-    this.enqueued.push(job);
     const isOrdered = () => this.#settingsOf(queue).ordering !== 'none';
     const create = (items: Item[]) => this.#addChildren(items);
     this.#steps.set(job, new CapturedSteps(job, { time: () => this.#time, isOrdered, create }));
@@ -190,7 +257,8 @@ class Capture {
 
   #settingsOf(queue: string) {
     const declaration = this.#app.registry.declarationOf(queue);
-    return { ...IMPLICIT_QUEUE, ...declaration?.defaults, ...declaration?.options };
+    const implicit = queue.endsWith('$failures') ? TASK_QUEUE : IMPLICIT_QUEUE;
+    return { ...implicit, ...declaration?.defaults, ...declaration?.options };
   }
 
   #retry(job: CapturedJob, repair?: RetryOptions): void {
@@ -198,6 +266,7 @@ class Capture {
     if (state !== 'dead' && (state !== 'waiting' || repair)) throw new BrokerError(`the job is ${state}`, 409);
     if (state === 'dead') this.#steps.get(job)!.repair(repair?.forget);
     Object.assign(job, { state: 'waiting', attempts: 0 });
+    this.#notices.delete(job);
     for (const child of repair?.children ? this.#childrenOf(job) : []) if (child.state === 'dead') this.#retry(child);
   }
 
@@ -233,7 +302,8 @@ class Capture {
 
   #cancel(job: CapturedJob): void {
     if (job.state === 'running') this.#attempts.get(job)?.interrupt('cancelled');
-    else if (!isFinished(job)) Object.assign(job, { state: 'cancelled', waitsFor: undefined });
+    else if (!isFinished(job))
+      this.#recordNotice(Object.assign(job, { state: 'cancelled', waitsFor: undefined }), 'cancelled');
     for (const child of this.#childrenOf(job)) this.#cancel(child);
   }
 
@@ -268,6 +338,10 @@ class Capture {
     const settings = this.#settingsOf(captured.queue);
     const { id, jobId, partition = 'Default', payload, headers } = captured;
     const steps = this.#steps.get(captured)!;
+    const end = (state: Notice['state'], errorType?: string) => {
+      if (!subscription.group) this.#recordNotice(captured, state, errorType);
+      return state;
+    };
     if (steps.isEmpty) steps.failures = 0; // each group has its own retries
     for (;;) {
       const { failures } = steps;
@@ -281,9 +355,11 @@ class Capture {
       const { job, handler } = admission;
       this.#attempts.set(captured, job);
       let outcome = admission.outcome ?? timedOut(admission.handler.policy, failures);
-      if (outcome === UNKNOWN_TASK) return 'waiting';
+      if (outcome.errorType === UNKNOWN_TASK) return 'waiting';
       if (handler) {
-        const ended = new Promise<[Outcome, unknown?]>((end) => execute(this.#app, job, handler, (...all) => end(all)));
+        const ended = new Promise<[Outcome, unknown?]>((done) =>
+          execute(this.#app, job, handler, (...all) => done(all)),
+        );
         if (await within(handler.policy.timeoutMs, ended)) {
           outcome = (await ended)[0];
           this.#causes.set(captured, (await ended)[1]);
@@ -292,7 +368,8 @@ class Capture {
         }
       }
       held = false;
-      if (job.interruption === 'cancelled' && outcome.status !== 'completed') return 'cancelled';
+      if (job.interruption === 'cancelled' && outcome.status !== 'completed') return end('cancelled');
+      if (outcome.hold) this.#holds.add(outcome.hold === 'queue' ? job.queue : `${job.queue}\n${partition}`);
       // With a delay, a step has postponed the job, which then waits for the next call like any other.
       if (outcome.wait?.op === 'await' && outcome.delayMs === undefined) {
         const instead = afterSuspension(outcome, steps.respond('write', members(outcome.wait)));
@@ -310,7 +387,7 @@ class Capture {
         return 'completed';
       }
       captured.errors.push(outcome.error!);
-      if (outcome.status === 'dlq' || job.lastAttempt) return 'dead';
+      if (outcome.status === 'dlq' || job.lastAttempt) return end('dead', outcome.errorType);
       steps.failures++;
     }
   }

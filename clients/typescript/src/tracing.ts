@@ -1,9 +1,11 @@
 // OpenTelemetry as middleware. Every copy of its API finds the application's SDK in one global object. Reading that
 // object instead of importing the optional package works in ES modules, CommonJS and bundles alike.
 import type { Context, ContextManager, Span, SpanKind, TextMapPropagator, TracerProvider } from '@opentelemetry/api';
-import { describe, isPostpone } from './errors.js';
+import { describe, isPostpone, report } from './errors.js';
 import type { Job } from './job.js';
 import type { EnqueueMiddleware, RunMiddleware } from './middleware.js';
+import { within } from './time.js';
+import type { Attempt } from './worker/attempt.js';
 
 interface Registered {
   trace?: TracerProvider;
@@ -15,10 +17,19 @@ const REGISTERED = Symbol.for('opentelemetry.js.api.1');
 const SPAN = Symbol.for('OpenTelemetry Context Key SPAN');
 const KINDS: Record<'send' | 'process', SpanKind> = { send: 3, process: 4 };
 const STATUS_ERROR = 2;
+/** A child process must end within 3 s. */
+const FLUSH_MS = 2000;
 
 function registered(): Registered | undefined {
   const api = (globalThis as { [REGISTERED]?: Registered })[REGISTERED];
   return api?.trace || api?.propagation ? api : undefined;
+}
+
+/** A worker's process may exit before a batch processor exports its spans. The API hides the SDK behind a proxy. */
+export async function flushSpans(): Promise<void> {
+  type Provider = { getDelegate?(): Provider; forceFlush?(): Promise<void> };
+  const provider = (registered()?.trace as Provider | undefined)?.getDelegate?.();
+  if (provider?.forceFlush) await within(FLUSH_MS, Promise.allSettled([provider.forceFlush()]));
 }
 
 /** Sends a job in a producer span, and adds the trace context and baggage to its headers. */
@@ -39,7 +50,12 @@ export function tracedRun(): RunMiddleware | undefined {
   return (job, next) => {
     const get = (_: unknown, name: string) => (typeof job.headers[name] === 'string' ? job.headers[name] : undefined);
     const parent = api.propagation?.extract(toContext(), job.headers, { get, keys: Object.keys }) ?? toContext();
-    return inSpan(api, 'process', job, parent, next, job.signal);
+    const run = (context: Context) => {
+      const traceId = (context.getValue(SPAN) as Span | undefined)?.spanContext().traceId;
+      if (/[^0]/.test(traceId ?? '')) (job as Attempt).traceId = traceId;
+      return next();
+    };
+    return inSpan(api, 'process', job, parent, run, job.signal);
   };
 }
 
@@ -72,15 +88,17 @@ async function inSpan<Result>(
     return await (api.context ? api.context.with(context, () => step(context)) : step(context));
   } catch (error) {
     const failed = !isPostpone(error) && !signal?.aborted;
-    if (failed) recordError(span, (Object(error) as Error).name ?? '_OTHER', describe(error));
+    if (failed) recordError(span, (Object(error) as Error).name ?? '_OTHER', describe(error), report(error));
     throw error;
   } finally {
     if (span?.isRecording()) span.end();
   }
 }
 
-function recordError(span: Span | undefined, type: string, message: string): void {
-  if (span?.isRecording()) span.setAttribute('error.type', type).setStatus({ code: STATUS_ERROR, message });
+function recordError(span: Span | undefined, type: string, message: string, stack?: string): void {
+  if (!span?.isRecording()) return;
+  span.setAttribute('error.type', type).setStatus({ code: STATUS_ERROR, message });
+  span.recordException({ name: type, message, stack });
 }
 
 /** Without `values`, this is a root context: a job inherits nothing from the worker or from another job. */

@@ -2,16 +2,43 @@
 import { readFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { App, PermanentError, Postpone } from 'queen-broker';
+import * as library from 'queen-broker';
 import { emit } from './emit.mjs';
 import * as programs from './programs.mjs';
 
+const { App, PermanentError, Postpone, Retry, Throttled } = library; // the released library lacks some
 const { SETTINGS: settings, TASKS } = programs;
 const opened = new Set();
 const handles = new Map();
 
-async function run(step, { id, jobId, attempt, queue, partition, headers, signal }) {
-  emit('start', { n: step.n, id, jobId, attempt, queue, partition, headers });
+class Flaky extends Error {}
+class SubFlaky extends Flaky {}
+class Fatal extends Error {}
+const ERRORS = { Flaky, SubFlaky, Fatal };
+
+/** The arguments are `n` and the date `due`. Loading Zod would slow down the other scenarios. */
+async function typedSchema() {
+  const { z } = await import('zod');
+  return z.strictObject({ n: z.any(), due: z.iso.date() });
+}
+
+function typed({ n }, { attempt }) {
+  emit('start', { n, attempt });
+  emit('end', { n });
+}
+
+function hookOf(owner) {
+  return ({ args, ...failed }, { attempt, headers }) => {
+    const fields = Object.entries({ owner, n: args.n, ...failed, headers }).map(([key, value]) => [key, value ?? null]);
+    emit('hook', Object.fromEntries(fields));
+    if (attempt <= args.hookFailures) throw new Error('hook failed');
+  };
+}
+
+async function run(step, job) {
+  const { id, jobId, attempt, failures, queue, partition, headers, signal } = job;
+  const enqueuedAt = job.enqueuedAt?.getTime();
+  emit('start', { n: step.n, id, jobId, attempt, failures, queue, partition, headers, enqueuedAt });
   while (step.gate && !opened.has(step.gate)) {
     if (signal.aborted && !step.deaf) {
       emit('interrupted', { n: step.n, reason: signal.reason.interruption });
@@ -19,7 +46,14 @@ async function run(step, { id, jobId, attempt, queue, partition, headers, signal
     }
     await sleep(20, undefined, { ref: false });
   }
-  if (attempt <= (step.failures ?? 0)) throw new Error(step.error ?? 'step failed');
+  if (attempt <= (step.failures ?? 0)) {
+    throw step.retryInMs === undefined ? new Error(step.error ?? 'step failed') : new Retry(step.retryInMs);
+  }
+  if (step.raise) throw new ERRORS[step.raise]('step raised');
+  if (step.throttle && !opened.has(step.throttleUntil)) {
+    const call = () => Promise.reject(new Throttled(step.throttle.delayMs, step.throttle));
+    await (step.inStep ? job.step('call', call) : call());
+  }
   if (step.permanent) throw new PermanentError('step is hopeless');
   if (step.postponeUntil && !opened.has(step.postponeUntil)) throw new Postpone(step.delayMs ?? 50);
   if (step.crash) process.exit(70);
@@ -32,6 +66,7 @@ async function run(step, { id, jobId, attempt, queue, partition, headers, signal
 const log = (warning) => (text) => emit('log', { text: text.slice(0, 1000), warning });
 const app = new App(settings.urls, {
   name: settings.name,
+  track: settings.trackAll,
   token: settings.tokens && (() => settings.tokens.shift()),
   tenant: settings.tenant,
   tls: settings.ca && { ca: readFileSync(settings.ca) },
@@ -43,24 +78,32 @@ const tasks = settings.tasks.map((queue) =>
   app.task('step', { queue, track: settings.track, timeoutMs: settings.timeoutMs }, run),
 );
 for (const { queue, group } of settings.consumers ?? []) app.consumer(queue, { group }, (job) => run(job.payload, job));
-const HANDLERS = { program: programs.run, row: programs.row, step: run };
+const HANDLERS = { program: programs.run, row: programs.row, step: run, typed };
 TASKS.app = app;
-for (const [name, { kind = 'task', handler, ...options }] of Object.entries(settings.declare ?? {})) {
+for (const [name, { kind = 'task', handler, key, onFailure, ...options }] of Object.entries(settings.declare ?? {})) {
   if (kind === 'workflow') options.errors = [programs.Declined];
+  if (key) options.key = (args) => args[key];
+  if (handler === 'typed') options.schema = await typedSchema();
+  for (const list of ['retryOn', 'noRetryOn']) options[list] &&= options[list].map((each) => ERRORS[each]);
   TASKS[name] = app[kind](name, options, HANDLERS[handler]);
+  if (onFailure) TASKS[name].onFailure(hookOf('task'));
 }
+if (settings.onFailure) app.onFailure(hookOf('app'));
 if (settings.middleware) {
   app.aroundRun(programs.aroundRun);
   app.aroundEnqueue(programs.aroundEnqueue);
 }
 for (const [queue, options] of Object.entries(settings.queues ?? {})) app.queue(queue, options);
 for (const { task, args, ...rest } of settings.schedules ?? []) (TASKS[task] ?? tasks[0]).schedule(args, rest);
-const recorder = settings.capture && (await import('queen-broker/testing')).capture(app);
+const recorder =
+  settings.capture && (await import('queen-broker/testing')).capture(app, { eager: settings.capture === 'eager' });
+let worker;
 
-function send({ queue, payload, task, args, ...options }, connection) {
+function send({ queue, payload, task, args, atMs, expiresAtMs, toQueue, ...rest }, connection) {
+  const options = { ...rest, at: atMs && new Date(atMs), expiresAt: expiresAtMs && new Date(expiresAtMs) };
   return queue
     ? app.push(queue, payload, { ...options, connection })
-    : (TASKS[task] ?? tasks[0]).enqueue(args, { ...options, connection });
+    : (TASKS[task] ?? tasks[0]).enqueue(args, { ...options, queue: toQueue, connection });
 }
 
 async function sendAll({ send: calls, database, commit }) {
@@ -87,8 +130,14 @@ async function callCapture({ capture, ms, throwOnFailure = false }) {
   return recorder[capture](ms ?? { throwOnFailure });
 }
 
+async function call({ queueObject, concurrency, ...command }) {
+  if (queueObject) return app.queues(queueObject)[command.method](command);
+  if (concurrency !== undefined) return worker.setConcurrency(concurrency);
+  return (command.job ? callHandle : callCapture)(command);
+}
+
 function reportCall(command) {
-  return (command.job ? callHandle : callCapture)(command).then(
+  return call(command).then(
     (value = null) => emit('called', { value }),
     ({ name, message, state, status, cause }) =>
       emit('called', { error: name, text: message, state, status, cause: cause?.name }),
@@ -105,7 +154,9 @@ createInterface({ input: process.stdin }).on('line', async (line) => {
   }
 });
 
-if (settings.work) {
+if (settings.embedded) {
+  worker = app.start(settings.work);
+} else if (settings.work) {
   await app.work({ graceMs: 60_000, ...settings.work });
   process.stdin.destroy(); // the process must now end by itself
 }

@@ -148,8 +148,12 @@ class Driver:
 
     def capture(self, method, **options):
         """Calls `run`, `skip` or `clear` of the test mode, or reads its jobs with `enqueued`."""
+        return self.call(capture=method, **options)
+
+    def call(self, **command):
+        """Sends a command that the driver replies to with the event `called`."""
         self._called += 1
-        self._command(capture=method, **options)
+        self._command(**command)
         return self.job_outcome()
 
     def state(self, job_id):

@@ -3,7 +3,7 @@
 // The handler gets one completion in each turn of the event loop, in the stored order, so a replay sees what the
 // earlier attempts saw. Nothing new starts, and the job does not suspend, until the handler has had all of them.
 import { clearTimeout, setImmediate, setTimeout } from 'node:timers';
-import { QueenError, StepError, Suspended } from '../errors.js';
+import { QueenError, StepError, Suspended, type Hold } from '../errors.js';
 import { now } from '../time.js';
 import type { Attempt } from '../worker/attempt.js';
 import type { Outcome } from '../worker/outcome.js';
@@ -33,6 +33,8 @@ export class Operation {
   order = 0;
   durationMs = 0;
   wait?: Wait;
+  /** Set if its function has thrown `Throttled`. */
+  hold?: Hold;
   /** The stored failures whose branch the handler had yet to follow when it reached this operation. */
   follows: readonly Failure[] = [];
   resolve!: (entry?: Entry) => void;
@@ -236,7 +238,11 @@ export class Scheduler {
     if (paused.every(({ state }) => state === 'postponed')) wait = undefined;
     else if (this.#job.oldBroker) wait = { op: 'wait', name: waits[0]!.name, timeoutMs: waits[0]!.timeoutMs };
     const error = new Suspended(`${this.#job.toString()} waits for ${paused.map(({ name }) => name).join(', ')}`);
-    this.halt(error, { status: 'postponed', delayMs, wait });
+    // Only an ack can hold a key, so the waits are checked again after the hold.
+    const [throttled] = paused.filter(({ hold }) => hold).sort((a, b) => b.dueAt - a.dueAt);
+    if (!throttled) return this.halt(error, { status: 'postponed', delayMs, wait });
+    const holdMs = Math.ceil(Math.max(throttled.dueAt - time, 0));
+    this.halt(error, { status: 'postponed', delayMs: holdMs, hold: throttled.hold });
   }
 
   #resume(operation: Operation): void {

@@ -387,6 +387,7 @@ export class Steps {
     const workflow = this.#workflow;
     if (operation.aborted || this.#job.interruption || isPostpone(cause)) {
       if (!workflow) throw cause;
+      if (isPostpone(cause)) operation.hold = cause.hold;
       await scheduler.pause(operation, 'postponed', isPostpone(cause) ? cause.delayMs : 0);
     }
     const value = toSaved(cause);

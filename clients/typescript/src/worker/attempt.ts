@@ -31,7 +31,8 @@ export function isFirstStart({ deliveryAttempt, hasSteps }: PoppedMessage): bool
 }
 
 /** A job as plain data, which another process can receive. */
-export type JobData = Omit<Job, 'signal' | keyof JobSteps> & Pick<Attempt, 'hasSteps' | 'hasRetries' | 'oldBroker'>;
+export type JobData = Omit<Job, 'signal' | 'enqueuedAt' | keyof JobSteps> &
+  Pick<Attempt, 'enqueued' | 'hasSteps' | 'hasRetries' | 'oldBroker'>;
 
 /** One attempt to run a job. Handlers see it as a `Job`. */
 export class Attempt implements Job {
@@ -42,6 +43,8 @@ export class Attempt implements Job {
   readonly partition: string;
   readonly payload: unknown;
   readonly headers: Readonly<Record<string, unknown>>;
+  /** The time of `enqueuedAt`, which few handlers need to have parsed. */
+  readonly enqueued: string | number;
   readonly attempt: number;
   failures: number;
   lastAttempt: boolean;
@@ -51,6 +54,8 @@ export class Attempt implements Job {
   /** Whether the broker lacks the feature `workflows`. */
   oldBroker: boolean;
   interruption?: Interruption;
+  /** The OpenTelemetry trace of this attempt, for the log. */
+  traceId?: string;
   readonly #link: StepLink;
   #log!: Logger;
   #steps?: Steps;
@@ -65,6 +70,7 @@ export class Attempt implements Job {
     this.partition = data.partition;
     this.payload = data.payload;
     this.headers = data.headers;
+    this.enqueued = data.enqueued;
     this.attempt = data.attempt;
     this.failures = data.failures;
     this.lastAttempt = data.lastAttempt;
@@ -77,6 +83,10 @@ export class Attempt implements Job {
   /** Undefined until a task's handler uses steps, unless the job has some. */
   get steps(): Steps | undefined {
     return this.#steps;
+  }
+
+  get enqueuedAt(): Date {
+    return new Date(this.enqueued);
   }
 
   get signal(): AbortSignal {
@@ -144,7 +154,7 @@ export class Attempt implements Job {
   }
 
   toString(): string {
-    return `job ${this.id} of ${this.task === undefined ? '' : `task ${this.task} in `}queue ${this.queue}`;
+    return `job ${this.jobId ?? this.id} of ${this.task === undefined ? '' : `task ${this.task} in `}queue ${this.queue}`;
   }
 
   /** A handler may await an operation long after it has failed, or never. That must not end the process. */

@@ -23,7 +23,7 @@ delete process.env[SUPERVISOR_VARIABLE];
 
 export interface ChildApi {
   /** `full` means that the process is over its memory limit, and must not get another job. */
-  run(job: JobData, group: string): Promise<{ outcome: Outcome; full: boolean }>;
+  run(job: JobData, group: string): Promise<{ outcome: Outcome; full: boolean; traceId?: string }>;
   interrupt(interruption: Interruption): void;
   /** Runs the stop hooks and exits. */
   stop(): Promise<void>;
@@ -75,11 +75,11 @@ export async function serveSupervisor(app: Internals, maxMemoryMb = 0): Promise<
       const subscription = registry.subscriptions.find(
         (each) => each.queue === job.queue && (each.group ?? '') === group,
       );
-      const handler = subscription?.handlerOf(job.task);
+      const handler = subscription?.handlerOf(job.task, job.payload);
       if (!handler) throw new QueenError('a child process has no handler for the job; its code may have changed');
       const outcome = await new Promise<Outcome>((resolve) => execute(app, job, handler, resolve));
       current = undefined;
-      return { outcome, full: maxBytes > 0 && process.memoryUsage.rss() > maxBytes };
+      return { outcome, full: maxBytes > 0 && process.memoryUsage.rss() > maxBytes, traceId: job.traceId };
     },
     interrupt: (interruption) => current?.interrupt(interruption),
     async stop() {

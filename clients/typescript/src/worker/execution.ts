@@ -1,15 +1,20 @@
 // The path of a message to its handler, which a worker, its child processes and the test mode share.
 import { describe } from '../errors.js';
+import type { Notice } from '../failures.js';
 import type { Internals } from '../internals.js';
 import type { Handler, Interruption, Subscription } from '../job.js';
 import type { QueueSettings } from '../queues.js';
 import type { StepLink } from '../steps/protocol.js';
+import type { Envelope } from '../task-queue.js';
 import { within } from '../time.js';
 import { Attempt, INTERRUPT_MS, isFirstStart, type PoppedMessage } from './attempt.js';
 import { COMPLETED, completedWith, outcomeOf, RELEASED, type Outcome } from './outcome.js';
 
-/** A newer worker may know the task. The delay is a guess. */
-export const UNKNOWN_TASK: Outcome = { status: 'postponed', delayMs: 5000 };
+/** The `errorType` of a job that is postponed because a newer worker may know its task. */
+export const UNKNOWN_TASK = 'UnknownTask';
+const UNKNOWN_DELAY_MS = { min: 5000, max: 300_000 };
+/** How long the notice of an unknown task waits for a worker that has the task. */
+const UNKNOWN_NOTICE_MS = 24 * 3600 * 1000;
 
 const NO_HEADERS = Object.freeze({});
 
@@ -32,8 +37,9 @@ export function admit(
   } catch (error) {
     outcome = { status: 'dlq', error: describe(error), errorType: 'InvalidPayload' };
   }
-  const handler = subscription.handlerOf(task);
+  const handler = subscription.handlerOf(task, message.data);
   const { retries, expiresMs } = handler?.policy ?? {};
+  const { enqueuedAt, expiresAt } = (handler && subscription.taskOf ? message.data : {}) as Partial<Envelope>;
   const attempt = message.deliveryAttempt;
   const counted = !settings.oldBroker && (settings.ordering === 'none' || settings.ackMode === 'individual');
   const failures = message.failures ?? (counted ? 0 : attempt - 1);
@@ -45,7 +51,8 @@ export function admit(
     task,
     partition: message.partition,
     payload: message.data,
-    headers: message.headers ?? NO_HEADERS,
+    headers: (subscription.noticesOf ? (message.data as Notice | null)?.headers : message.headers) ?? NO_HEADERS,
+    enqueued: typeof enqueuedAt === 'number' ? enqueuedAt : message.createdAt,
     attempt,
     failures,
     lastAttempt: failures >= (retries ?? settings.retryLimit) || outOfDeliveries,
@@ -54,12 +61,27 @@ export function admit(
     oldBroker: !hasWorkflows,
   };
   const job = new Attempt(data, link);
-  if (!handler) return { job, outcome: outcome ?? UNKNOWN_TASK };
-  if (expiresMs !== undefined && isFirstStart(message) && Date.now() - Date.parse(message.createdAt) > expiresMs) {
-    const error = `the job expired: it did not start within ${expiresMs / 1000} s`;
-    return { job, outcome: { status: 'dlq', error, errorType: 'Expired' } };
+  if (!handler) return { job, outcome: outcome ?? unknownTask(subscription, message) };
+  if (!isFirstStart(message)) return { job, handler };
+  if (expiresMs !== undefined && Date.now() - Date.parse(message.createdAt) > expiresMs) {
+    return { job, outcome: expired(`within ${expiresMs / 1000} s`) };
+  }
+  if (typeof expiresAt === 'number' && Date.now() > expiresAt) {
+    return { job, outcome: expired(`by ${new Date(Math.max(expiresAt, 0)).toISOString()}`) };
   }
   return { job, handler };
+}
+
+function expired(when: string): Outcome {
+  return { status: 'dlq', error: `the job expired: it did not start ${when}`, errorType: 'Expired' };
+}
+
+/** The delay is the job's age, so it doubles each time without a counter. */
+function unknownTask({ noticesOf }: Subscription, { createdAt }: PoppedMessage): Outcome {
+  const ageMs = Date.now() - Date.parse(createdAt);
+  if (noticesOf !== undefined && ageMs > UNKNOWN_NOTICE_MS) return COMPLETED;
+  const delayMs = Math.min(Math.max(ageMs, UNKNOWN_DELAY_MS.min), UNKNOWN_DELAY_MS.max);
+  return { status: 'postponed', delayMs, errorType: UNKNOWN_TASK };
 }
 
 /** Receives a job's outcome, and the error that the handler threw in this process, if any. */
@@ -76,8 +98,7 @@ export function execute({ registry: { aroundRun }, log }: Internals, job: Attemp
   const succeed = (result: unknown) =>
     end(handler.storesResult && job.jobId !== undefined ? completedWith(result) : COMPLETED);
   // A handler that stops because it is interrupted has not failed.
-  const fail = (error: unknown) =>
-    end(job.interruption ? RELEASED : outcomeOf(error, handler.policy, job.failures), error);
+  const fail = (error: unknown) => end(job.interruption ? RELEASED : outcomeOf(error, handler, job.failures), error);
   // Middleware must not take a suspension for a failure.
   const run = async () => {
     try {

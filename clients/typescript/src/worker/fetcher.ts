@@ -1,19 +1,22 @@
 // Pops the jobs of one subscription as its pool has room for them.
 import { BrokerError, describe } from '../errors.js';
 import { IMPLICIT_QUEUE, type Queues } from '../queues.js';
-import { pause } from '../time.js';
+import { now, pause } from '../time.js';
 import type { Drain } from './drain.js';
 import type { Isolation } from './isolation.js';
-import type { Delivery } from './keeper/client.js';
+import type { Delivery, Popped, Refill } from './keeper/client.js';
+import type { PopRequest } from './keeper/protocol.js';
 import type { Pool, Sequence, Shared } from './pool.js';
 
 const MAX_BATCH = 1000;
+const MAX_PARTITIONS = 64; // as the broker's autopilot
 const MAX_LEASE_SECONDS = 604_800; // the broker's limit
 // These are guesses.
 const WAIT_MS = 10_000;
 const DRAIN_WAIT_MS = 1000;
 const ERROR_PAUSE_MS = 2000;
 const SETTINGS_INTERVAL_MS = 30_000;
+const SUBSCRIBE_MS = 3_600_000;
 
 export class Fetcher {
   readonly #shared: Shared;
@@ -27,6 +30,7 @@ export class Fetcher {
     this.#pool = pool;
     this.#isolation = isolation;
     this.#drain = drain;
+    pool.refill = () => this.#refill();
   }
 
   /** Returns when the worker stops, or has drained. */
@@ -36,18 +40,19 @@ export class Fetcher {
     const drain = this.#drain;
     for (;;) {
       await state.until(() => state.stopped || pool.demand > 0);
-      if (state.stopped || drain?.finished) return;
+      if (state.stopped || drain?.finished) break;
       let sequences;
       try {
         sequences = await (drain ? drain.observe(pool, () => this.#pop()) : this.#pop());
       } catch (error) {
-        if (state.stopped) return;
+        if (state.stopped) break;
         if (drain && error instanceof BrokerError) throw error;
         state.log.error(`cannot pop from queue ${pool.subscription.queue}: ${describe(error)}`);
         await pause(ERROR_PAUSE_MS, state.stopping.signal);
       }
       if (sequences) await this.#dispatch(sequences);
     }
+    await state.until(() => pool.refilling === 0);
   }
 
   /** A pop does not report the queue's mode, and running an ordered queue in parallel is unsafe. */
@@ -55,8 +60,8 @@ export class Fetcher {
     const { log, stopping } = this.#shared.state;
     const { signal } = stopping;
     const pool = this.#pool;
-    const { queue } = pool.subscription;
-    for (;;) {
+    const { queue, noticesOf } = pool.subscription;
+    for (let subscribedAt = now(); ;) {
       await pause(SETTINGS_INTERVAL_MS, signal);
       signal.throwIfAborted();
       const { ordering, oldBroker } = pool.settings;
@@ -65,6 +70,12 @@ export class Fetcher {
       try {
         pool.settings = (await queues.read(queue, { signal })) ?? IMPLICIT_QUEUE;
         if (ordering === 'none' && pool.settings.ordering !== 'none') log.warn(`queue ${queue} has become ordered`);
+        if (noticesOf === undefined) continue;
+        // A queue that has been deleted and created again has lost its subscription.
+        const source = await queues.read(noticesOf, { signal });
+        if (!source || (source.failureHooks && now() < subscribedAt + SUBSCRIBE_MS)) continue;
+        await queues.subscribe(noticesOf, { signal });
+        subscribedAt = now();
       } catch (error) {
         if (!signal.aborted) log.warn(`cannot read the settings of queue ${queue}: ${describe(error)}`);
       }
@@ -72,19 +83,46 @@ export class Fetcher {
   }
 
   async #pop(): Promise<Sequence[] | undefined> {
-    const { subscription, settings, demand } = this.#pool;
-    const request = {
+    const request = this.#request(Math.min(Math.max(this.#pool.demand, 1), this.#maxBatch));
+    const popped = await this.#shared.keeper.pop(request);
+    return popped && this.#toSequences(request, popped);
+  }
+
+  /** Keeps a slot for the job that its ack pops, so that the queue's limit is not left unused between two requests. */
+  #refill(): Refill {
+    const { state, keeper } = this.#shared;
+    const pool = this.#pool;
+    const request = this.#request(1);
+    const receive = (popped?: Popped) => {
+      const sequences = popped ? this.#toSequences(request, popped) : [];
+      // Only the main loop runs a job alone.
+      const isSuspect = this.#isolation && sequences.some(([first]) => first!.message.lastDelivery);
+      pool.refilling--;
+      if (state.stopped || pool.isolating || isSuspect) keeper.release(sequences.flat());
+      else pool.add(sequences);
+      state.notify();
+    };
+    pool.refilling++;
+    return { request, receive };
+  }
+
+  #request(batch: number): PopRequest {
+    const { subscription, settings, limited } = this.#pool;
+    return {
       queue: subscription.queue,
       group: subscription.group,
       ordered: settings.ordering !== 'none',
       reportsTasks: subscription.taskOf !== undefined && !settings.oldBroker,
-      batch: Math.min(Math.max(demand, 1), this.#maxBatch),
+      aliases: subscription.aliases,
+      batch,
+      partitions: settings.keyed || limited ? batch : Math.min(batch, MAX_PARTITIONS),
       leaseSeconds: Math.min(settings.leaseTime, MAX_LEASE_SECONDS),
       waitMs: this.#drain ? DRAIN_WAIT_MS : WAIT_MS,
     };
-    const popped = await this.#shared.keeper.pop(request);
-    if (!popped) return undefined;
-    const { deliveries, transferMs } = popped;
+  }
+
+  #toSequences(request: PopRequest, { deliveries, transferMs, limited }: Popped): Sequence[] {
+    this.#pool.limited = limited;
     // On a slow network, a batch must arrive within a third of its lease.
     const affordable = (deliveries.length * request.leaseSeconds * 1000) / 3 / Math.max(transferMs, 0.001);
     this.#maxBatch = Math.min(Math.max(Math.floor(affordable), 1), MAX_BATCH);

@@ -19,7 +19,7 @@ export class Isolation {
 
   async run(pool: Pool, delivery: Delivery): Promise<void> {
     const { state, keeper } = this.#shared;
-    const name = `job ${delivery.message.transactionId} of queue ${pool.subscription.queue}`;
+    const name = `job ${delivery.message.jobId ?? delivery.message.transactionId} of queue ${pool.subscription.queue}`;
     state.log.warn(`${name} is on its last delivery and will run alone`);
     pool.isolating = true;
     pool.releaseWaiting();

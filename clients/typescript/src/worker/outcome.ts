@@ -1,5 +1,5 @@
-import { describe, isPermanent, isPostpone, report, typeOf } from '../errors.js';
-import type { Policy } from '../job.js';
+import { describe, isPermanent, isPostpone, isRetry, report, typeOf, type Hold } from '../errors.js';
+import type { Handler, Policy } from '../job.js';
 import { toStored } from '../message.js';
 import type { StepResponse, Suspension } from '../steps/protocol.js';
 
@@ -10,6 +10,8 @@ export interface Outcome {
   readonly errorType?: string;
   readonly delayMs?: number;
   readonly retryLimit?: number;
+  /** What else a postponed job holds for its delay. */
+  readonly hold?: Hold;
   /** JSON. */
   readonly result?: string;
   /** The write that takes the place of a postponed job's ack. */
@@ -68,15 +70,20 @@ export function timedOut(policy: Policy, failures: number): Outcome {
   return failure(`the job timed out after ${policy.timeoutMs / 1000} s`, 'Timeout', policy, failures);
 }
 
-export function outcomeOf(error: unknown, policy: Policy, failures: number): Outcome {
+export function outcomeOf(error: unknown, { policy, retries }: Handler, failures: number): Outcome {
   try {
     // Promise.any wraps the errors of its branches.
     const errors: unknown[] = error instanceof AggregateError && error.errors.length > 0 ? error.errors : [error];
     if (errors.every(isPostpone)) {
-      return { status: 'postponed', delayMs: Math.ceil(Math.max(...errors.map((each) => each.delayMs))) };
+      const { delayMs, hold } = errors.reduce((a, b) => (b.delayMs > a.delayMs ? b : a));
+      return { status: 'postponed', delayMs: Math.ceil(delayMs), hold };
     }
-    if (errors.some(isPermanent)) return { status: 'dlq', error: report(error), errorType: typeOf(error) };
-    return failure(report(error), typeOf(error), policy, failures);
+    if (errors.some(isPermanent) || !(isRetry(error) || (retries?.(error) ?? true))) {
+      return { status: 'dlq', error: report(error), errorType: typeOf(error) };
+    }
+    const { delayMs, cause } = isRetry(error) ? error : {};
+    const outcome = failure(report(error), typeOf(cause ?? error), policy, failures);
+    return delayMs === undefined ? outcome : { ...outcome, delayMs: Math.ceil(delayMs) };
   } catch {
     // A getter of the error has thrown, which must not end the worker.
     return failure('the handler threw an error that cannot be read', 'Error', policy, failures);

@@ -5,13 +5,14 @@
 // No ack can therefore complete a job that did not run, even in a cumulative queue.
 import { setImmediate } from 'node:timers/promises';
 import { QueenError } from '../errors.js';
+import { failedTaskOf } from '../failures.js';
 import type { Interruption, Policy, Subscription } from '../job.js';
 import { IMPLICIT_QUEUE } from '../queues.js';
 import { now } from '../time.js';
 import { INTERRUPT_MS, type Attempt } from './attempt.js';
 import { admit, UNKNOWN_TASK, type Runner } from './execution.js';
-import type { Delivery, KeeperClient } from './keeper/client.js';
-import { RELEASED, timedOut, type Outcome } from './outcome.js';
+import type { Delivery, KeeperClient, Refill } from './keeper/client.js';
+import { COMPLETED, RELEASED, timedOut, type Outcome } from './outcome.js';
 import { Prefetch } from './prefetch.js';
 import type { WorkerState } from './state.js';
 
@@ -45,9 +46,14 @@ export class Pool {
   hasWorkflows = false;
   /** Whether the pool takes no jobs, because one of them is to run alone. */
   isolating = false;
+  /** Whether the queue has a limit. A prefetched job would count as running, so there are none. */
+  limited = false;
+  /** The slots whose next job is being popped with the ack of their last one. */
+  refilling = 0;
+  /** Returns the means to pop a job with an ack. The fetcher sets it. */
+  refill?: () => Refill;
   readonly #shared: Shared;
-  readonly #concurrency: number;
-  readonly #prefetch: Prefetch;
+  readonly #prefetch = new Prefetch();
   readonly #running = new Set<Execution>();
   readonly #waiting: Sequence[] = [];
   /** The sequences that have a slot, and are between two jobs. */
@@ -61,23 +67,22 @@ export class Pool {
   constructor(
     shared: Shared,
     readonly subscription: Subscription,
-    concurrency: number,
+    public concurrency: number,
   ) {
     this.#shared = shared;
-    this.#concurrency = concurrency;
-    this.#prefetch = new Prefetch(concurrency);
   }
 
   /** How many jobs to pop now. The prefetched jobs are refilled when half of them have started. */
   get demand(): number {
-    const { target } = this.#prefetch;
+    const target = this.limited ? 0 : this.#prefetch.target(this.concurrency);
     if (this.isolating || this.#waitingJobs > target / 2) return 0;
-    return this.#concurrency - this.#running.size - this.#continuing.length + target - this.#waitingJobs;
+    return this.#freeSlots + target - this.#waitingJobs;
   }
 
   /** Whether no job is waiting or running, apart from those whose handlers are stuck. */
   get idle(): boolean {
     if (this.#waiting.length + this.#continuing.length > 0) return false;
+    if (this.refilling > 0 && !this.#shared.state.stopped) return false;
     for (const { stuck } of this.#running) if (!stuck) return false;
     return true;
   }
@@ -102,11 +107,16 @@ export class Pool {
     return this.#waiting.some(([first]) => first === delivery) || !!this.#find(delivery.leaseId, delivery.index);
   }
 
-  releaseWaiting(): void {
-    for (const sequence of [...this.#continuing.splice(0), ...this.#waiting.splice(0)]) {
-      this.#shared.keeper.release(sequence);
+  /** Gives up the jobs that have not started, or those of one partition. */
+  releaseWaiting(partition?: string): void {
+    for (const list of [this.#continuing, this.#waiting]) {
+      for (const sequence of list.splice(0)) {
+        if (partition === undefined || sequence[0]!.message.partition === partition)
+          this.#shared.keeper.release(sequence);
+        else list.push(sequence);
+      }
     }
-    this.#waitingJobs = 0;
+    this.#waitingJobs = this.#waiting.reduce((sum, { length }) => sum + length, 0);
   }
 
   interrupt(leaseId: string, index: number, interruption: Interruption): void {
@@ -117,9 +127,8 @@ export class Pool {
     if (interruption === 'cancelled') state.log.info(`${job.toString()} has been cancelled`);
     if (interruption === 'lease_lost') state.log.warn(`${job.toString()} has lost its lease`);
     if (interruption === 'timeout') {
-      const { status, error } = timedOut(policy, 0);
       const kept = `; it keeps its slot until its handler returns, and its lease for at most ${graceMs / 1000} s`;
-      this.#logFailure(job, { status, error: `${error}${runner.kills ? '' : kept}` });
+      state.log.warn(`${job.toString()} timed out after ${policy.timeoutMs / 1000} s${runner.kills ? '' : kept}`);
     }
     runner.interrupt(job, interruption);
   }
@@ -129,9 +138,10 @@ export class Pool {
     const execution = this.#find(leaseId, index);
     if (!execution) return;
     const { state } = this.#shared;
+    this.#logFailure(execution.job, timedOut(execution.policy, 0));
     setTimeout(() => {
       execution.stuck = true;
-      if ([...this.#running].filter(({ stuck }) => stuck).length === this.#concurrency) {
+      if ([...this.#running].filter(({ stuck }) => stuck).length >= this.concurrency) {
         const { queue } = this.subscription;
         state.fail(new QueenError(`every slot of queue ${queue} is held by a handler that has timed out`));
       }
@@ -148,8 +158,12 @@ export class Pool {
     for (const execution of this.#running) this.#end(execution, RELEASED);
   }
 
+  get #freeSlots(): number {
+    return this.concurrency - this.#running.size - this.#continuing.length - this.refilling;
+  }
+
   get #canStart(): boolean {
-    const hasSlot = this.#waiting.length > 0 && this.#running.size < this.#concurrency;
+    const hasSlot = this.#waiting.length > 0 && this.#running.size < this.concurrency;
     return (hasSlot || this.#continuing.length > 0) && this.#shared.runner.free;
   }
 
@@ -197,7 +211,9 @@ export class Pool {
       runner.run(this.subscription, job, handler, (ending) => this.#end(execution, ending));
     } else {
       keeper.finish(delivery, outcome, sequence);
-      if (outcome === UNKNOWN_TASK) this.#logUnknownTask(job);
+      if (outcome.errorType === UNKNOWN_TASK) this.#logUnknownTask(job);
+      else if (outcome === COMPLETED)
+        state.log.warn(`dropped ${job.toString()}: no worker has known its task for a day`);
       else this.#logFailure(job, outcome);
     }
   }
@@ -206,10 +222,14 @@ export class Pool {
     if (!this.#running.delete(execution)) return;
     const { state, keeper } = this.#shared;
     const { delivery, rest, job, policy, startedAt } = execution;
-    const outcome = job.interruption === 'timeout' ? timedOut(policy, job.failures) : ending;
+    // A handler that returns late has still done its work.
+    const isLate = job.interruption === 'timeout' && ending.status !== 'completed';
+    const outcome = isLate ? timedOut(policy, job.failures) : ending;
     const durationMs = now() - startedAt;
-    if (keeper.finish(delivery, outcome, rest, durationMs)) {
-      if (outcome.error !== undefined && job.interruption !== 'timeout') this.#logFailure(job, outcome);
+    const refills = this.limited && rest.length === 0 && this.demand > 0 && !state.stopped;
+    if (keeper.finish(delivery, outcome, rest, durationMs, refills ? this.refill : undefined)) {
+      if (outcome.error !== undefined) this.#logFailure(job, outcome);
+      if (outcome.hold) this.releaseWaiting(outcome.hold === 'queue' ? undefined : job.partition);
       if (outcome.status === 'completed' && rest.length > 0) {
         if (this.isolating || state.stopped) keeper.release(rest);
         else this.#continuing.push(rest);
@@ -224,12 +244,12 @@ export class Pool {
 
   #logFailure(job: Attempt, { status, error }: Outcome): void {
     const { log } = this.#shared.state;
-    const failed = `${job.toString()} failed in attempt ${job.attempt}`;
+    const failed = `${job.toString()} failed in attempt ${job.attempt}${job.traceId ? ` (trace ${job.traceId})` : ''}`;
     if (status === 'dlq' || job.lastAttempt) log.error(`${failed} and becomes a dead letter: ${error}`);
     else log.warn(`${failed}: ${error}`);
   }
 
-  #logUnknownTask({ task, queue }: Attempt): void {
+  #logUnknownTask({ payload, task = failedTaskOf(payload), queue }: Attempt): void {
     if (now() - this.#unknownTasksSince > UNKNOWN_TASK_WARNING_MS) {
       this.#unknownTasks.clear();
       this.#unknownTasksSince = now();

@@ -7,17 +7,12 @@ const WEIGHT = 0.1;
 
 /** Estimates from the duration of recent jobs how many should wait in the worker. */
 export class Prefetch {
-  readonly #concurrency: number;
   #meanMs?: number;
 
-  constructor(concurrency: number) {
-    this.#concurrency = concurrency;
-  }
-
   /** Zero until a job has finished, and for slow jobs. */
-  get target(): number {
+  target(concurrency: number): number {
     if (this.#meanMs === undefined) return 0;
-    return Math.min(Math.floor((this.#concurrency * HORIZON_MS) / this.#meanMs), MAX_PREFETCH);
+    return Math.min(Math.floor((concurrency * HORIZON_MS) / this.#meanMs), MAX_PREFETCH);
   }
 
   record(durationMs: number): void {

@@ -99,9 +99,10 @@ export class Supervisor implements Runner {
       .call('run', job, group)
       .catch((error: unknown) => {
         const outcome = job.interruption ? RELEASED : failure(describe(error), 'Crash', policy, job.failures);
-        return { outcome, full: true };
+        return { outcome, full: true, traceId: undefined };
       })
-      .then(({ outcome, full }) => {
+      .then(({ outcome, full, traceId }) => {
+        job.traceId = traceId;
         clearTimeout(child.killTimer);
         child.job = child.killTimer = undefined;
         // The other queues get their turn before this job's pool takes the child again.

@@ -1,4 +1,5 @@
 // Starts and stops a worker: the keeper's thread, a runner, and one fetcher and one pool for each subscription.
+import { hostname } from 'node:os';
 import { checkInteger, checkRange, QueenError } from '../errors.js';
 import type { Internals } from '../internals.js';
 import type { Subscription } from '../job.js';
@@ -20,6 +21,9 @@ import { Supervisor } from './supervisor.js';
 const POP_LINGER_MS = 500;
 /** How often a worker asks whether an old broker has been upgraded. A guess. */
 const UPGRADE_CHECK_MS = 30_000;
+
+/** The workers that this process has created. */
+let created = 0;
 
 export interface WorkOptions extends HealthOptions {
   /** How many jobs of each queue run at a time. The default is 10, or the number of `processes`. */
@@ -44,6 +48,7 @@ export class Worker {
   readonly #shared: Shared;
   readonly #pools: Pool[];
   readonly #fetching: Promise<void>[] = [];
+  #features: readonly string[] = [];
 
   constructor(app: Internals, options: WorkOptions) {
     const { processes, maxMemoryMb, concurrency = processes ?? 10, graceMs = 20_000 } = options;
@@ -65,10 +70,12 @@ export class Worker {
       : localRunner(app);
     const holdMs = runner.kills ? Infinity : graceMs;
     const transport = producer.transport.settings;
-    const keeper = new KeeperClient({ transport, holdMs, healthFile, healthPort, healthHost }, this.#host(), state);
+    const consumerId = `${hostname()}:${process.pid}${++created > 1 ? `:${created}` : ''}`;
+    const health = { healthFile, healthPort, healthHost };
+    const keeper = new KeeperClient({ transport, holdMs, consumerId, ...health }, this.#host(), state);
     this.#shared = { state, keeper, runner, graceMs };
     this.#pools = subscriptions.map((each) => {
-      const slots = Math.min(registry.concurrencyOf(each.queue) ?? concurrency, processes ?? Infinity);
+      const slots = Math.min(registry.concurrencyOf(sourceOf(each)) ?? concurrency, processes ?? Infinity);
       return new Pool(this.#shared, each, slots);
     });
   }
@@ -77,18 +84,37 @@ export class Worker {
     return !this.#shared.state.stopped;
   }
 
+  setConcurrency(concurrency: number, queue?: string): void {
+    checkInteger('concurrency', concurrency, 1);
+    const pools = this.#pools.filter(({ subscription }) => {
+      const name = sourceOf(subscription);
+      return queue === undefined ? this.#app.registry.concurrencyOf(name) === undefined : name === queue;
+    });
+    if (queue !== undefined && pools.length === 0) throw new RangeError(`the worker does not consume queue ${queue}`);
+    for (const pool of pools) {
+      pool.concurrency = concurrency;
+      pool.dispatch();
+    }
+    this.#shared.state.notify();
+    this.#describe();
+  }
+
   /** Resolves only if the worker was asked to stop, or has drained. */
   async run(signal?: AbortSignal): Promise<void> {
     const { state, keeper, runner } = this.#shared;
     const fail = (error: unknown) => state.fail(error);
     const stopListening = onStopRequest(signal, () => state.stop());
-    this.#app.registry.workers++;
+    const finished = state
+      .until(() => state.stopped)
+      .then(() => this.#finishJobs())
+      .catch(fail);
+    const closed = finished.then(() => keeper.close()).catch(fail);
+    // A stop hook may close the App, so `stop` does not wait for the hooks.
+    const running = { queues: this.#options.queues, stop: () => (state.stop(), closed) };
+    this.#app.registry.workers.add(running);
     void state.supervise(this.#serve().then(() => state.stop()));
-    await state.until(() => state.stopped);
-    if (state.failure) keeper.channel.notify('setUnhealthy');
-    await this.#finishJobs().catch(fail);
-    await Promise.all([keeper.close().catch(fail), runner.stop().catch(fail)]);
-    this.#app.registry.workers--;
+    await Promise.all([closed, finished.then(() => runner.stop()).catch(fail)]);
+    this.#app.registry.workers.delete(running);
     stopListening();
     if (state.failure) throw state.failure.error;
   }
@@ -107,15 +133,18 @@ export class Worker {
     // A crash in a child process takes no other job along.
     const isolation = runner.kills ? undefined : new Isolation(this.#shared);
     const drain = this.#options.drain ? new Drain(this.#shared, [...this.#pools]) : undefined;
+    const queues = new Set(this.#pools.map(({ subscription }) => sourceOf(subscription)));
+    const declared = new Map([...queues].map((queue) => [queue, this.#declare(queue)]));
     const prepared = this.#pools.map(async (pool) => {
+      await declared.get(sourceOf(pool.subscription));
       await this.#prepare(pool);
       const fetcher = new Fetcher(this.#shared, pool, isolation, drain);
       this.#fetching.push(state.supervise(fetcher.run()));
       void state.supervise(fetcher.watchSettings(producer.queues));
     });
     await Promise.all(prepared);
+    this.#describe();
     const scheduler = new Scheduler(producer, registry.schedules, ownership, log);
-    const queues = new Set(this.#pools.map(({ subscription }) => subscription.queue));
     if (await scheduler.start([...queues], signal)) void state.supervise(scheduler.maintain(signal));
     await Promise.all(this.#fetching);
   }
@@ -124,19 +153,49 @@ export class Worker {
     const { state } = this.#shared;
     const { signal } = state.stopping;
     const ask = async () => {
-      const hasWorkflows = await this.#app.producer.supports('workflows', { signal });
+      this.#features = await this.#app.producer.queues.features({ signal });
+      const hasWorkflows = this.#features.includes('workflows');
       for (const pool of this.#pools) pool.hasWorkflows = hasWorkflows;
       return hasWorkflows;
     };
-    if (await ask()) return;
+    const hasWorkflows = await ask();
+    const hooked = this.#pools.find(({ subscription }) => subscription.noticesOf)?.subscription.noticesOf;
+    if (hooked !== undefined && !this.#features.includes('notices')) {
+      throw new QueenError(`queue ${hooked} has a failure hook, and the broker is too old for failure hooks`);
+    }
+    if (hasWorkflows) return;
     const queue = this.#pools.find(({ subscription }) => subscription.hasWorkflows)?.subscription.queue;
     if (queue !== undefined)
       throw new QueenError(`queue ${queue} has a workflow, and the broker is too old for workflows`);
     const awaitUpgrade = async () => {
       do await pause(UPGRADE_CHECK_MS, signal);
       while (!signal.aborted && !(await ask().catch(() => false)));
+      this.#describe();
     };
     void awaitUpgrade();
+  }
+
+  async #declare(queue: string): Promise<void> {
+    const { registry, producer } = this.#app;
+    const { signal } = this.#shared.state.stopping;
+    const declaration = registry.declarationOf(queue);
+    if (declaration) await producer.queues.declare(declaration, { signal });
+    if (registry.hasHooks(queue)) await producer.queues.subscribe(queue, { signal });
+  }
+
+  #describe(): void {
+    if (!this.#features.includes('workers')) return;
+    const tasks = new Map<string, readonly string[]>();
+    let slots = 0;
+    for (const { subscription, concurrency } of this.#pools) {
+      tasks.set(subscription.queue, subscription.tasks ?? tasks.get(subscription.queue) ?? []);
+      if (subscription.noticesOf === undefined) slots += concurrency;
+    }
+    this.#shared.keeper.channel.notify('describe', {
+      app: this.#app.ownership.owner,
+      slots: Math.min(slots, this.#options.processes ?? Infinity),
+      queues: [...tasks].map(([name, names]) => ({ name, tasks: names })),
+    });
   }
 
   async #prepare(pool: Pool): Promise<void> {
@@ -144,10 +203,13 @@ export class Worker {
     const { signal } = this.#shared.state.stopping;
     const { queue } = pool.subscription;
     const declaration = registry.declarationOf(queue);
-    if (declaration) await producer.queues.declare(declaration, { signal });
     pool.settings = (await producer.queues.read(queue, { signal })) ?? IMPLICIT_QUEUE;
     if (pool.subscription.taskOf && pool.settings.ordering !== 'none' && !declaration?.options?.ordering) {
       log.warn(`queue ${queue} is ordered, so each of its partitions runs one job at a time`);
+    }
+    if (declaration?.defaults.keyed && pool.settings.keyed === false && !declaration.options) {
+      await producer.queues.setKeyed(queue, { signal });
+      pool.settings = { ...pool.settings, keyed: true };
     }
     log.info(`consuming queue ${queue}`);
   }
@@ -173,6 +235,7 @@ export class Worker {
   async #finishJobs(): Promise<void> {
     const { state, keeper, graceMs } = this.#shared;
     const pools = this.#pools;
+    if (state.failure) keeper.channel.notify('setUnhealthy');
     state.log.info(`stopping; running jobs have ${graceMs / 1000} s to finish`);
     for (const pool of pools) pool.releaseWaiting();
     const linger = setTimeout(() => keeper.channel.notify('abortPops'), POP_LINGER_MS);
@@ -187,10 +250,15 @@ export class Worker {
   }
 }
 
+/** The notices of a queue belong to that queue. */
+function sourceOf({ queue, noticesOf }: Subscription): string {
+  return noticesOf ?? queue;
+}
+
 function select(subscriptions: Subscription[], queues?: readonly string[]): Subscription[] {
-  const unknown = queues?.find((name) => !subscriptions.some(({ queue }) => queue === name));
+  const unknown = queues?.find((name) => !subscriptions.some((each) => sourceOf(each) === name));
   if (unknown !== undefined) throw new Error(`queue ${unknown} has no task or consumer`);
-  const selected = subscriptions.filter(({ queue }) => queues?.includes(queue) ?? true);
+  const selected = subscriptions.filter((each) => queues?.includes(sourceOf(each)) ?? true);
   if (selected.length === 0) throw new Error('the worker has no task or consumer');
   const keys = selected.map(({ queue, group }) => JSON.stringify([queue, group || '']));
   const repeated = selected.find((_, index) => keys.indexOf(keys[index]!) !== index);

@@ -4,11 +4,12 @@
 import { setImmediate } from 'node:timers/promises';
 import { sendHalves, takeBatch } from '../../batch.js';
 import { describe, hasStatus } from '../../errors.js';
-import { listOf } from '../../http/response.js';
+import { listOf, objectWith } from '../../http/response.js';
 import { members } from '../../steps/protocol.js';
 import { now, pause } from '../../time.js';
 import { afterSuspension, invalidResult, type Outcome } from '../outcome.js';
 import type { Context, Lease } from './lease.js';
+import type { PopBody, PopRequest } from './protocol.js';
 
 const RETRY_MS = 1000; // a guess
 
@@ -16,6 +17,8 @@ export interface Ack {
   readonly lease: Lease;
   readonly index: number;
   readonly outcome: Outcome;
+  /** Asks for a job in place of this one. */
+  readonly next?: { readonly request: PopRequest; resolve(popped?: PopBody): void };
 }
 
 export class Acks {
@@ -48,7 +51,10 @@ export class Acks {
       const waits = batch.some(({ outcome }) => outcome.wait);
       const acks = waits ? (await Promise.all(batch.map((ack) => this.#suspend(ack)))).flat() : batch;
       if (acks.length > 0) await this.#send(acks);
-      for (const { lease } of batch) lease.unacknowledged--;
+      for (const { lease, next } of batch) {
+        lease.unacknowledged--;
+        next?.resolve();
+      }
       this.#pending -= batch.length;
       this.#context.state.notify();
     }
@@ -70,13 +76,23 @@ export class Acks {
     const { signal } = state.closed;
     try {
       type Result = { success: boolean; error: string | null };
-      const results = await transport.request<Result[] | undefined>('ack/batch', {
-        body: `{"consumerGroup":${JSON.stringify(this.#group ?? null)},"acknowledgments":[{${batch.map(encode).join('},{')}}]}`,
-        expect: listOf(batch.length, 'success'),
+      type Response = Result[] | { results: Result[]; next: PopBody | null } | undefined;
+      const askers = state.stopped ? [] : batch.filter((ack) => ack.next);
+      const next = askers[0]?.next;
+      const head = members({
+        consumerGroup: this.#group ?? null,
+        next: next && this.#pop(next.request, askers.length),
+      });
+      const isList = listOf(batch.length, 'success');
+      const response = await transport.request<Response>('ack/batch', {
+        body: `{${head},"acknowledgments":[{${batch.map(encode).join('},{')}}]}`,
+        expect: (body) => isList(body) || (next !== undefined && objectWith('results')(body)),
         unparsed: allSucceeded,
         urgent: true,
         signal,
       });
+      const { results, next: popped } = response && 'results' in response ? response : { results: response };
+      next?.resolve(popped ?? undefined);
       results?.forEach(({ success, error }, index) => {
         const ack = batch[index]!;
         // A job whose lease has ended is released already.
@@ -101,8 +117,14 @@ export class Acks {
     }
   }
 
+  /** This pop does not wait, because later acks would wait with it. */
+  #pop({ queue, leaseSeconds }: PopRequest, batch: number): object {
+    return { queue, batch, partitions: batch, leaseSeconds, consumerId: this.#context.consumerId };
+  }
+
   #describe({ lease, index }: Ack): string {
-    return `job ${lease.messages[index]!.transactionId} of queue ${this.#queue}`;
+    const { jobId, transactionId } = lease.messages[index]!;
+    return `job ${jobId ?? transactionId} of queue ${this.#queue}`;
   }
 }
 

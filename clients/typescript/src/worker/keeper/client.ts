@@ -7,7 +7,7 @@ import { Channel } from '../channel.js';
 import { RELEASED, type Outcome } from '../outcome.js';
 import type { WorkerState } from '../state.js';
 import { DONE, ENDED, WAITING, type HostApi, type KeeperApi, type KeeperOptions } from './protocol.js';
-import type { PopBody, PopRequest } from './protocol.js';
+import type { PopBody, PopRequest, PopResult } from './protocol.js';
 import { SOURCE } from './source.js';
 import { summarize } from './summary.js';
 
@@ -19,6 +19,19 @@ export interface Delivery {
   readonly times: Float64Array;
   /** The position of the message in its pop. */
   readonly index: number;
+}
+
+export interface Popped {
+  readonly deliveries: Delivery[];
+  readonly transferMs: number;
+  /** Whether the queue has a limit. */
+  readonly limited: boolean;
+}
+
+/** A pop that is sent with an ack. `receive` is called exactly once. */
+export interface Refill {
+  readonly request: PopRequest;
+  readonly receive: (popped?: Popped) => void;
 }
 
 /** Starts the keeper's thread, and is the host's way to it. */
@@ -45,16 +58,23 @@ export class KeeperClient {
     });
   }
 
-  async pop(request: PopRequest): Promise<{ deliveries: Delivery[]; transferMs: number } | undefined> {
-    const popped = await this.channel.call('pop', request);
+  async pop(request: PopRequest): Promise<Popped | undefined> {
+    return this.#parse(request, await this.channel.call('pop', request));
+  }
+
+  #parse(request: PopRequest, popped?: PopResult): Popped | undefined {
     if (!popped) return undefined;
     const { text, ticket, cells, times, transferMs } = popped;
     const body = JSON.parse(text) as PopBody;
-    const { leaseId, messages, errors = [] } = body;
-    if (ticket !== undefined) this.channel.notify('adopt', ticket, summarize(body, request.reportsTasks));
+    const { leaseId, messages, errors = [], limited = false } = body;
+    if (ticket !== undefined) this.channel.notify('adopt', ticket, summarize(body, request));
     for (const { detail } of errors) this.#state.log.error(detail);
     if (messages.length === 0) return undefined;
-    return { deliveries: messages.map((message, index) => ({ message, leaseId, cells, times, index })), transferMs };
+    return {
+      deliveries: messages.map((message, index) => ({ message, leaseId, cells, times, index })),
+      transferMs,
+      limited,
+    };
   }
 
   /** Marks a job as running under `policy`, or else as not to be run. Returns false if the keeper has withdrawn it. */
@@ -75,14 +95,21 @@ export class KeeperClient {
     outcome: Outcome,
     rest: readonly Delivery[],
     durationMs = 0,
+    refill?: () => Refill,
   ): boolean {
     times[2 * index + 1] = durationMs;
-    const plain = outcome.status === 'completed' && outcome.result === undefined;
+    const plain = outcome.status === 'completed' && outcome.result === undefined && !refill;
     const cell = cells[index]!;
     if (cell !== ENDED && (cell < 0 || Atomics.compareExchange(cells, index, cell, plain ? DONE : ENDED) !== cell)) {
       return false;
     }
-    if (!plain) {
+    if (refill) {
+      const { request, receive } = refill();
+      this.channel
+        .call('finishAndPop', leaseId, index, outcome, request)
+        .then((popped) => receive(this.#parse(request, popped)))
+        .catch((error: unknown) => this.#closing || this.#state.fail(error));
+    } else if (!plain) {
       const released = outcome.status === 'completed' ? [] : rest.map((each) => each.index);
       this.channel.notify('finish', leaseId, index, outcome, released);
     } else if (!this.#collecting) {

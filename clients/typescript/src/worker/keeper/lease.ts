@@ -7,7 +7,7 @@ import type { PoppedMessage } from '../attempt.js';
 import type { Channel } from '../channel.js';
 import { COMPLETED, RELEASED, timedOut, type Outcome } from '../outcome.js';
 import type { WorkerState } from '../state.js';
-import type { Acks } from './acks.js';
+import type { Ack, Acks } from './acks.js';
 import { DONE, WAITING, WITHDRAWN, type HostApi, type PopBody, type PopRequest, type PopResult } from './protocol.js';
 import type { StepRequests } from './steps.js';
 import type { Summary } from './summary.js';
@@ -36,6 +36,7 @@ export interface Context {
   readonly steps: StepRequests;
   readonly policies: ReadonlyMap<number, Policy>;
   readonly holdMs: number;
+  readonly consumerId: string;
   abandoned(lease: Lease, index: number): void;
 }
 
@@ -114,9 +115,19 @@ export class Lease {
     for (const index of this.#open) if (this.cells[index] === DONE) this.finish(index, COMPLETED);
   }
 
+  /** The indexes of the jobs whose handlers are running. */
+  get running(): number[] {
+    return [...this.#open].filter((index) => this.cells[index]! > 0 && this.times[2 * index]);
+  }
+
   /** The first outcome of a job counts. */
-  finish(index: number, outcome: Outcome): void {
-    if (this.#open.delete(index)) this.#acks.add({ lease: this, index, outcome });
+  finish(index: number, outcome: Outcome, next?: Ack['next']): void {
+    if (this.#open.delete(index)) this.#acks.add({ lease: this, index, outcome, next });
+    else next?.resolve();
+  }
+
+  taskOf(index: number): string | undefined {
+    return (JSON.parse(`{${this.ackMembers(index)}}`) as { taskName?: string }).taskName;
   }
 
   /** The members of an ack that name the job and this lease, and describe its task. */

@@ -32,6 +32,15 @@ export interface KeeperOptions extends HealthOptions {
   readonly transport: TransportSettings;
   /** How long a job that has timed out keeps its lease. */
   readonly holdMs: number;
+  /** Names the worker in its pops and its reports. */
+  readonly consumerId: string;
+}
+
+/** The part of a worker's report that only the host knows. */
+export interface Description {
+  readonly app?: string;
+  readonly slots: number;
+  readonly queues: readonly { readonly name: string; readonly tasks: readonly string[] }[];
 }
 
 export interface PopRequest {
@@ -40,7 +49,9 @@ export interface PopRequest {
   readonly ordered: boolean;
   /** Whether the acks have the names and times of tasks. */
   readonly reportsTasks: boolean;
+  readonly aliases?: ReadonlyMap<string, string>;
   readonly batch: number;
+  readonly partitions: number;
   readonly leaseSeconds: number;
   readonly waitMs: number;
 }
@@ -48,6 +59,7 @@ export interface PopRequest {
 export interface PopBody {
   leaseId: string;
   messages: PoppedMessage[];
+  limited?: boolean;
   errors?: { detail: string }[];
 }
 
@@ -74,6 +86,10 @@ export interface KeeperApi {
   collect(): void;
   /** Acknowledges the job `index`, and releases the jobs `rest`. */
   finish(leaseId: string, index: number, outcome: Outcome, rest: number[]): void;
+  /** Acknowledges a job and pops in the same request. If acks share a request, the first gets the jobs of all. */
+  finishAndPop(leaseId: string, index: number, outcome: Outcome, request: PopRequest): Promise<PopResult | undefined>;
+  /** Begins to report the worker to the broker, or changes what is reported. */
+  describe(description: Description): void;
   step(leaseId: string, index: number, ...request: StepRequest): Promise<StepResponse>;
   /** Resolves when the acks so far have been confirmed or given up. */
   flush(): Promise<void>;

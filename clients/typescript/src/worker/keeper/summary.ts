@@ -1,6 +1,6 @@
 // Parsing a pop is the largest cost of a short job. The host must do it, so it sends the keeper a summary.
 import { isFirstStart } from '../attempt.js';
-import type { PopBody } from './protocol.js';
+import type { PopBody, PopRequest } from './protocol.js';
 
 /** Any producer can write a payload, and its task must not make the broker reject a batch of acks. */
 const TASK_NAME = /^\P{Cs}{1,255}$/u;
@@ -16,7 +16,7 @@ export interface Summary {
   readonly queuedAt: Float64Array;
 }
 
-export function summarize({ leaseId, messages }: PopBody, reportsTasks: boolean): Summary {
+export function summarize({ leaseId, messages }: PopBody, { reportsTasks, aliases }: PopRequest): Summary {
   const labels: string[] = [];
   const labelIndexes = new Uint32Array(messages.length);
   const offsets = new Float64Array(messages.length);
@@ -28,7 +28,7 @@ export function summarize({ leaseId, messages }: PopBody, reportsTasks: boolean)
     const previous = index > 0 ? messages[index - 1] : undefined;
     const task = reportsTasks && (data as { task?: unknown } | null)?.task;
     if (task !== previousTask || partitionId !== previous?.partitionId) {
-      const taskName = typeof task === 'string' && TASK_NAME.test(task) ? task : undefined;
+      const taskName = typeof task === 'string' && TASK_NAME.test(task) ? (aliases?.get(task) ?? task) : undefined;
       labels.push(JSON.stringify({ partitionId, leaseId, taskName }).slice(1, -1));
       previousTask = task;
     }

@@ -1,6 +1,5 @@
 // The program of the keeper's thread. It runs no code of the application. An uncaught error here fails the worker.
 import { writeSync } from 'node:fs';
-import { hostname } from 'node:os';
 import { parentPort, workerData } from 'node:worker_threads';
 import { describe, isUnknownRoute } from '../../errors.js';
 import { objectWith } from '../../http/response.js';
@@ -18,11 +17,11 @@ import { WorkerState } from '../state.js';
 import { Acks } from './acks.js';
 import { reportHealth } from './health.js';
 import { Lease, type Context, type Pop, type Position } from './lease.js';
-import type { HostApi, KeeperApi, KeeperOptions, PopBody, PopRequest, PopResult } from './protocol.js';
+import type { Description, HostApi, KeeperApi, KeeperOptions, PopBody, PopRequest, PopResult } from './protocol.js';
+import { Reports } from './reports.js';
 import { StepRequests } from './steps.js';
 import { summarize, type Summary } from './summary.js';
 
-const MAX_PARTITIONS = 64; // as the broker's autopilot
 const MAX_CHECKED_LEASES = 1000; // the broker's limit
 /** With this interval, a worker learns of a cancellation within a second. */
 const CHECK_MS = 400;
@@ -30,12 +29,12 @@ const CHECK_MS = 400;
 const FLUSH_MS = 5000;
 // These are guesses.
 const TICK_MS = 50;
+const LAST_REPORT_MS = 1000;
 /** Parsing a shorter pop costs less than a message with its summary. */
 const LONG_POP = 16_384;
 /** A host that is blocked for this long, and not by a job within its timeout, is unhealthy. */
 const UNRESPONSIVE_MS = 30_000;
 
-const CONSUMER_ID = `${hostname()}:${process.pid}`;
 const hasMessages = objectWith('messages');
 
 const unposted: object[] = [];
@@ -52,8 +51,10 @@ class Keeper implements KeeperApi, Context {
   readonly steps: StepRequests = new StepRequests(this);
   readonly policies = new Map<number, Policy>();
   readonly holdMs: number;
+  readonly consumerId: string;
   readonly #options: KeeperOptions;
   readonly #leases = new Map<string, Lease>();
+  readonly #reports: Reports = new Reports(this, this.#leases);
   readonly #acks = new Map<string, Acks>();
   /** The pops that wait for their summary, by ticket. */
   readonly #unparsed = new Map<number, Pop>();
@@ -75,6 +76,7 @@ class Keeper implements KeeperApi, Context {
     // Every subscription has a pop in flight, so the number of connections must not be limited.
     this.transport = new Transport(options.transport, tokens, log, Infinity);
     this.holdMs = options.holdMs;
+    this.consumerId = options.consumerId;
     this.#options = options;
   }
 
@@ -83,17 +85,17 @@ class Keeper implements KeeperApi, Context {
   }
 
   async pop(request: PopRequest): Promise<PopResult | undefined> {
-    const { queue, group, batch, leaseSeconds, waitMs } = request;
+    const { queue, group, batch, partitions, leaseSeconds, waitMs } = request;
     const { state } = this;
     const acks = this.#acksOf(request);
     await state.until(() => state.stopped || acks.pending <= MAX_PREFETCH);
     const query = new URLSearchParams({
       batch: `${batch}`,
-      partitions: `${Math.min(batch, MAX_PARTITIONS)}`,
+      partitions: `${partitions}`,
       leaseSeconds: `${leaseSeconds}`,
       wait: 'true',
       timeout: `${waitMs}`,
-      consumerId: CONSUMER_ID,
+      consumerId: this.consumerId,
       ...(group && { consumerGroup: group }),
     });
     let grantedAt = 0;
@@ -105,9 +107,26 @@ class Keeper implements KeeperApi, Context {
       signal: state.stopping.signal,
       onHeaders: () => (grantedAt = now()),
     });
-    if (!text) return undefined;
+    return text ? this.#receive(request, text, grantedAt, body) : undefined;
+  }
+
+  async finishAndPop(leaseId: string, index: number, outcome: Outcome, request: PopRequest) {
+    const lease = this.#leases.get(leaseId);
+    if (!lease) return undefined;
+    if (outcome.status !== 'completed') lease.collect(); // a nack must not overtake the acks before it
+    const body = await new Promise<PopBody | undefined>((resolve) =>
+      lease.finish(index, outcome, { request, resolve }),
+    );
+    return body && this.#receive(request, JSON.stringify(body), now(), body);
+  }
+
+  describe(description: Description): void {
+    this.#reports.describe(description);
+  }
+
+  #receive(request: PopRequest, text: string, grantedAt: number, body?: PopBody): PopResult {
     const transferMs = now() - grantedAt;
-    const count = body?.messages.length ?? batch;
+    const count = body?.messages.length ?? request.batch;
     const memory = new SharedArrayBuffer(count * (2 * Float64Array.BYTES_PER_ELEMENT + Int32Array.BYTES_PER_ELEMENT));
     const times = new Float64Array(memory, 0, 2 * count);
     const result = { text, times, cells: new Int32Array(memory, times.byteLength), transferMs };
@@ -116,7 +135,7 @@ class Keeper implements KeeperApi, Context {
     if (transferMs > TICK_MS) {
       this.#keep(pop).tick(now()); // the lease may have expired on the way
     } else if (body) {
-      this.#keep(pop, summarize(body, request.reportsTasks));
+      this.#keep(pop, summarize(body, request));
     } else {
       this.#unparsed.set(++this.#nextTicket, pop);
       return { ...result, ticket: this.#nextTicket };
@@ -168,6 +187,7 @@ class Keeper implements KeeperApi, Context {
 
   async close(): Promise<void> {
     await within(FLUSH_MS, this.flush());
+    await within(LAST_REPORT_MS, this.#reports.close());
     this.state.closed.abort();
     await within(TICK_MS, this.flush()); // the acks that are given up log it
     this.#endHealth?.();
@@ -178,7 +198,7 @@ class Keeper implements KeeperApi, Context {
     void this.host.call('abandoned', lease.id, index).finally(() => (this.#abandonedAt = undefined));
   }
 
-  #keep(pop: Pop, summary = summarize(JSON.parse(pop.text) as PopBody, pop.request.reportsTasks)): Lease {
+  #keep(pop: Pop, summary = summarize(JSON.parse(pop.text) as PopBody, pop.request)): Lease {
     const lease = new Lease(this, this.#acksOf(pop.request), pop, summary);
     this.#leases.set(lease.id, lease);
     return lease;
@@ -246,7 +266,7 @@ class Keeper implements KeeperApi, Context {
     return this.#healthy && (now() < this.#pingedAt + UNRESPONSIVE_MS || this.#working);
   }
 
-  /** The blocked host can neither log nor exit, and no thread can make it. */
+  /** The blocked host can neither log nor exit. */
   async #killProcess(): Promise<void> {
     try {
       await this.close();
@@ -254,6 +274,10 @@ class Keeper implements KeeperApi, Context {
       writeSync(2, 'with --processes, only that job would\n');
     } finally {
       process.kill(process.pid, 'SIGKILL');
+      // The first process of a container cannot kill itself, but the inspector can interrupt its main thread.
+      const session = new (await import('node:inspector')).Session();
+      session.connectToMainThread();
+      session.post('Runtime.evaluate', { expression: 'process.reallyExit(137)' });
     }
   }
 }

@@ -1,0 +1,89 @@
+// Reports the worker to the broker, for operators. A failed report never affects the work.
+import { hostname } from 'node:os';
+import { describe } from '../../errors.js';
+import { objectWith } from '../../http/response.js';
+import { now, pause } from '../../time.js';
+import { VERSION } from '../../version.js';
+import type { Context, Lease } from './lease.js';
+import type { Description } from './protocol.js';
+
+// The broker's limits.
+const MAX_QUEUES = 100;
+const MAX_JOBS = 10;
+/** The share of a report's 64 KiB that the queues and their tasks may take. */
+const MAX_QUEUE_BYTES = 48_000;
+const MIN_INTERVAL_MS = 1000;
+
+export class Reports {
+  readonly #context: Context;
+  readonly #leases: ReadonlyMap<string, Lease>;
+  readonly #startedAt = new Date();
+  readonly #ended = new AbortController();
+  #description?: object;
+  #loop?: Promise<void>;
+  #intervalMs = 8000;
+  #failing = false;
+
+  constructor(context: Context, leases: ReadonlyMap<string, Lease>) {
+    this.#context = context;
+    this.#leases = leases;
+  }
+
+  describe({ queues, ...rest }: Description): void {
+    const listed = queues.slice(0, MAX_QUEUES).map(({ name, tasks }, _, { length }) => {
+      const size = (text: string) => Buffer.byteLength(JSON.stringify(text)) + 1;
+      let room = MAX_QUEUE_BYTES / length - size(name);
+      const fitting = tasks.filter((task) => (room -= size(task)) >= 0);
+      return { name, tasks: fitting, moreTasks: fitting.length < tasks.length || undefined };
+    });
+    this.#description = { ...rest, queues: listed };
+    this.#loop ??= this.#run();
+  }
+
+  /** Sends the last report. */
+  async close(): Promise<void> {
+    this.#ended.abort();
+    await this.#loop;
+  }
+
+  async #run(): Promise<void> {
+    const { signal } = this.#ended;
+    while (!signal.aborted) {
+      await this.#send(false);
+      await pause(this.#intervalMs, signal);
+    }
+    await this.#send(true);
+  }
+
+  async #send(stopped: boolean): Promise<void> {
+    const { transport, state, consumerId: id } = this.#context;
+    const running = [...this.#leases.values()].flatMap((lease) =>
+      lease.running.map((index) => ({ lease, index, at: lease.times[2 * index]! })),
+    );
+    const longest = running.sort((a, b) => a.at - b.at).slice(0, MAX_JOBS);
+    const jobs = longest.map(({ lease, index, at }) => {
+      const { jobId, partitionId, offset } = lease.messages[index]!;
+      return { queue: lease.queue, taskName: lease.taskOf(index), jobId, partitionId, offset, startedAt: new Date(at) };
+    });
+    const origin = {
+      id,
+      host: hostname(),
+      pid: process.pid,
+      library: `typescript/${VERSION}`,
+      startedAt: this.#startedAt,
+    };
+    try {
+      const { intervalMs } = await transport.request<{ intervalMs: number }>('workers', {
+        body: JSON.stringify({ ...origin, ...this.#description, running: running.length, jobs, stopped }),
+        expect: objectWith('intervalMs'),
+        deadline: now() + (stopped ? 0 : this.#intervalMs),
+        signal: state.closed.signal,
+      });
+      this.#intervalMs = Math.max(intervalMs, MIN_INTERVAL_MS);
+      this.#failing = false;
+    } catch (error) {
+      if (!this.#failing && !stopped) state.log.warn(`cannot report this worker to the broker: ${describe(error)}`);
+      this.#failing = true;
+    }
+  }
+}

@@ -1,0 +1,177 @@
+"""Limits, keys and Throttled."""
+import subprocess
+
+from support.broker import eventually
+from support.programs import HOUR
+from support.scenario import Scenario
+
+
+def call(n, account=None, task="sync", **args):
+    return {"task": task, "args": {"n": n, "account": account, **args}}
+
+
+class Keyed(Scenario):
+    def setUp(self):
+        super().setUp()
+        task = {"queue": self.queue, "handler": "step", "key": "account"}
+        self.settings = {"declare": {"sync": task, "flow": {**task, "kind": "workflow"}}}
+
+    def limited_worker(self, concurrency=10, via=None, **options):
+        return self.worker(concurrency, via=via, queues={self.queue: {"leaseTime": 600, **options}})
+
+    def limits(self):
+        return self.broker.call(f"resources/queues/{self.escaped_queue}/limits")
+
+    def held_keys(self):
+        return {each["key"]: each["reason"] for each in self.limits()["heldKeys"]}
+
+    def unthrottle(self):
+        self.broker.call(f"resources/queues/{self.escaped_queue}/unthrottle", b"{}")
+
+
+class Keys(Keyed):
+    def test_a_key_is_the_partition_however_the_job_is_enqueued(self):
+        worker = self.worker(schedules=[{"task": "sync", "everyMs": 1000, "headers": {"a": "b"},
+                                         "args": {"n": "schedule", "account": "s"}}])
+        worker.send([call("plain", "a"), call("integer", 7), call("none"),
+                     {**call("explicit", "a"), "partition": "p"},
+                     {**call("delay", "b"), "delayMs": 1},
+                     {**call("debounce", "c"), "debounce": {"key": "k", "delayMs": 1}}])
+        worker.send([call("transaction", "d")], database=self.broker.database, commit=True)
+        expected = {"plain": "a", "integer": "7", "none": "Default", "explicit": "p", "delay": "b",
+                    "debounce": "c", "transaction": "d", "schedule": "s"}
+        self.assertEqual({n: self.events.wait("start", n=n)[0]["partition"] for n in expected},
+                         expected)
+        self.assertEqual(self.events.find("start", n="schedule")[0]["headers"], {"a": "b"})
+        self.assertTrue(self.limits()["keyed"])
+
+    def test_an_invalid_key_fails_its_enqueue(self):
+        for sent in self.driver().send([call(0, ""), call(1, 1.5), call(2, ["a"])]):
+            self.assertIn("key", sent["text"])
+
+    def test_a_worker_makes_an_existing_queue_keyed_and_keeps_its_other_options(self):
+        self.broker.call("configure", {"queue": self.queue, "mode": "declare", "options": {
+            "ordering": "none", "maxRunning": 3}})
+        self.worker()
+        limits = eventually(lambda: (found := self.limits())["keyed"] and found)
+        self.assertEqual(limits["limit"]["running"], 3)
+
+    def test_one_pop_serves_more_than_64_keys(self):
+        self.driver().send([call(n, n, gate="never") for n in range(80)])
+        proxy = self.proxy()
+        self.worker(80, via=proxy)
+        self.events.wait("start", 80)
+        first = next(path for path in proxy.paths if "/pop/" in path)
+        self.assertIn("partitions=80", first)
+
+
+class Limits(Keyed):
+    def test_both_levels_hold_over_two_workers(self):
+        options = {"limit": {"running": 3}, "limitPerKey": {"running": 2}}
+        workers = [self.limited_worker(**options) for _ in range(2)]
+        workers[0].send([call(n, "a", gate="go") for n in range(5)])
+        self.events.wait("start", 2)
+        eventually(lambda: self.held_keys() == {"a": "running"})
+        workers[0].send([call(n, "b", gate="go") for n in range(5, 10)])
+        self.events.wait("start", 3)
+        eventually(lambda: self.limits()["heldBy"] == "running")
+        self.assertEqual([each["partition"] for each in self.events.find("start")], [*"aab"])
+        for worker in workers:
+            worker.open("go")
+        self.assert_each_ran_once(range(10))
+
+    def test_a_rate_lets_its_burst_start(self):
+        worker = self.limited_worker(limit={"rate": "1/d", "burst": 3},
+                                     limitPerKey={"rate": "1/d", "burst": 2})
+        worker.send([call(n, "a") for n in range(3)])
+        self.events.wait("end", 2)
+        eventually(lambda: self.held_keys() == {"a": "rate"})
+        worker.send([call(n, "b") for n in (3, 4)])
+        eventually(lambda: self.broker.depth(self.queue) == (2, 0))
+        self.assertEqual(self.limits()["heldBy"], "rate")
+        self.assertEqual([each["partition"] for each in self.events.wait("end", 3)], [*"aab"])
+
+    def test_a_worker_prefetches_nothing_and_pops_with_its_acks(self):
+        queues = {self.queue: {"limit": {"running": 100}}}
+        self.driver(queues=queues).send([call(n, "a", gate=n >= 30 and "go") for n in range(60)])
+        proxy = self.proxy()
+        worker = self.worker(2, via=proxy, queues=queues)
+        self.events.wait("start", 32)
+        eventually(lambda: self.broker.depth(self.queue) == (28, 2))
+        self.assertLess(len(proxy.bodies("pop")), 10)
+        self.assertTrue(all(body["next"]["batch"] <= 2 for body in proxy.bodies("ack")))
+        worker.open("go")
+        self.assert_each_ran_once(range(60))
+
+    def test_a_stopping_worker_leaves_no_job_of_a_limited_queue_leased(self):
+        worker = self.limited_worker(4, limit={"running": 4})
+        worker.send([call(n, n % 7) for n in range(400)])
+        self.events.wait("end", 20)
+        worker.stop()
+        self.assertEqual(self.broker.depth(self.queue)[1], 0)
+        self.limited_worker(limit={"running": 4})
+        self.assert_each_ran_once(range(400))
+
+    def test_a_worker_starts_only_if_its_limit_is_stored(self):
+        self.create_queue()
+        forbidden = (403, {}, {"error": "forbidden", "code": "forbidden"})
+        old = (404, {}, {"error": "not found", "code": "no_such_route"})
+        self.settings = {}
+        for route, fault in (("configure", forbidden), ("capabilities", old)):
+            proxy = self.proxy()
+            proxy.inject(route, [fault] * 9)
+            worker = self.worker(via=proxy, queues={self.queue: {"limit": {"running": 2}}},
+                                 stderr=subprocess.PIPE)
+            self.assertIn("cannot store the limit", worker.process.stderr.read())
+            self.assertNotEqual(worker.exit_status(), 0)
+
+        self.create_queue(maxRunning=5)  # an operator's value
+        proxy = self.proxy()
+        proxy.inject("configure", [forbidden] * 9)
+        self.limited_worker(via=proxy, limit={"running": 2})
+        self.broker.enqueue(self.queue, [{"n": 0}])
+        self.assert_each_ran_once([0])
+
+
+class Throttling(Keyed):
+    def test_throttled_holds_its_key_and_uses_no_attempt(self):
+        worker = self.worker()
+        throttle = {"throttle": {"delayMs": HOUR}, "throttleUntil": "never"}
+        worker.send([call("task", "a", **throttle),
+                     call("step", "b", task="flow", inStep=True, **throttle)])
+        self.events.wait("start", 2)
+        eventually(lambda: self.broker.depth(self.queue) == (2, 0))
+        worker.send([call(account, account) for account in "abc"])
+        self.events.wait("end", n="c")
+        eventually(lambda: self.held_keys() == {"a": "throttled", "b": "throttled"})
+        self.assertEqual(self.events.numbers("end"), ["c"])
+
+        self.unthrottle()
+        self.events.wait("end", 3)
+        worker.open("never")
+        self.broker.call(f"resources/queues/{self.escaped_queue}/retrying/run", b"{}")
+        self.events.wait("end", 5)
+        self.assertEqual({(each["attempt"], each["failures"])
+                          for each in self.events.find("start")}, {(1, 0)})
+
+    def test_throttled_can_hold_the_queue_and_returns_the_prefetched_jobs(self):
+        throttle = {"throttle": {"delayMs": HOUR, "queue": True}, "throttleUntil": "never"}
+        self.driver().send([call(n, "a", **(throttle if n == 50 else {})) for n in range(100)])
+        worker = self.worker(1)
+        eventually(lambda: self.limits()["heldBy"] == "throttled")
+        worker.send([call(100, "b")])
+        eventually(lambda: self.broker.depth(self.queue)[1] == 0)
+        self.assertEqual(self.events.numbers("start", partition="b"), [])
+        self.assertLess(len(self.events.numbers("start")), 100)
+        self.unthrottle()
+        self.events.wait("end", 100)
+
+    def test_in_the_test_mode_a_hold_lasts_until_the_next_run(self):
+        driver = self.driver(capture=True)
+        driver.send([call(0, "a", throttle={"delayMs": HOUR}, throttleUntil="go"),
+                     call(1, "a"), call(2, "b")])
+        driver.capture("run")
+        self.assertEqual(self.events.numbers("end"), [2])
+        driver.open("go")
+        driver.capture("run")
+        self.assertEqual(self.events.numbers("end"), [2, 0, 1])
