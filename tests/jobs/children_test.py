@@ -30,11 +30,6 @@ def listed(queue, job="j", **query):
     return broker.get(queue.job_path(job) + "/children", **{"name": "rows", **query})
 
 
-def sweep():
-    """Makes the periodic checks of waiting parents due."""
-    broker.sql("update queen.job_checks set at = at - interval '1 minute' where at > now()")
-
-
 class Children(Case):
     def assert_wakes(self, parent, **counts):
         self.assertEqual(parent.take()["jobId"], "j")
@@ -54,7 +49,9 @@ class Children(Case):
         self.assert_wakes(parent, completed=1, dead=1, cancelled=1)
         page = listed(parent, limit=2)
         rest = listed(parent, limit=1, after=page["next"])
-        self.assertEqual((page["children"] + rest["children"], rest["next"]), ([
+        found = page["children"] + rest["children"]
+        self.assertEqual([child.pop("state") for child in found], column(found, "outcome"))
+        self.assertEqual((found, rest["next"]), ([
             {"index": 0, "queue": children.name, "jobId": "a", "outcome": "completed", "error": None, "result": 7},
             {"index": 1, "queue": children.name, "jobId": "b", "outcome": "cancelled", "error": None},
             {"index": 2, "queue": children.name, "jobId": c["jobId"], "outcome": "dead", "error": "broken"}], None))
@@ -85,12 +82,11 @@ class Children(Case):
         families = [family("j", **options) for _, options, _ in cases]
         for (_, _, end), (_, children) in zip(cases, families):
             end(children)
-        sweep()
         for n, ((outcome, _, _), (parent, _)) in enumerate(zip(cases, families)):
             with self.subTest(n):
                 self.assert_wakes(parent, **{outcome: 1})
 
-    def test_the_first_outcome_is_kept_while_the_parent_waits(self):
+    def test_the_latest_outcome_counts_while_the_parent_waits(self):
         parent, children = family("replayed", "reused", "forgotten", "last")
         replayed, reused, forgotten, last = children.pop()
         broker.ack(replayed, "dlq")
@@ -103,7 +99,7 @@ class Children(Case):
             broker.forget(queue)
         self.assertEqual(broker.status("GET", children.job_path("forgotten")), 404)
         broker.ack(last)
-        self.assert_wakes(parent, dead=1, completed=3)
+        self.assert_wakes(parent, completed=4)
         self.assertEqual(column(listed(parent)["children"], "result"), [None, "first", "kept", None])
 
     def test_children_may_finish_before_the_wait(self):
@@ -127,7 +123,7 @@ class Children(Case):
         children, lost = Queue(broker, unique()), parent.start()
         items = [children.item(None, payload=n, partition=str(n % 2)) for n in range(5)]
         self.assertEqual(create(lost, items[:2]), {"status": "saved", "created": 2})
-        self.assert_has(broker.get(children.path + "/options")["options"], ordering="none", retryLimit=7, maxInFlight=0)
+        self.assert_has(broker.get(children.path + "/options")["options"], ordering="none", retryLimit=3, maxInFlight=0)
         broker.end_lease(lost)
         message = parent.take()
         self.assertEqual((message["hasSteps"], create(lost, items[2:], first=2)), (True, {"status": "lost"}))
@@ -201,15 +197,15 @@ class Children(Case):
             broker.wait(message, "rows")
             if end == "purge":
                 children.purge()
-                sweep()
                 self.assert_wakes(parent, removed=1100)
             else:
                 parent.cancel()
                 eventually(lambda children=children: children.pending() == 0)
             run = broker.sql(f"select run_id from queen.jobs where queue_id = {parent.id}")
             broker.native("DELETE", parent.path)
-            eventually(lambda run=run: sweep() or not broker.sql(" union ".join(
-                f"select 1 from queen.job_{kind} where run_id = '{run}'" for kind in ("children", "steps", "checks"))))
+            eventually(lambda run=run: not broker.sql(" union ".join(
+                f"select 1 from queen.job_{table} = '{run}'"
+                for table in ("children where run_id", "steps where run_id", "checks where subject"))))
 
 
 class RandomRun(Case):

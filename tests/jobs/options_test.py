@@ -1,6 +1,7 @@
 """The same odd items through every way of enqueueing."""
 import json
 import uuid
+from datetime import datetime, timedelta, timezone
 
 from harness import Broker, Case, Queue, fence
 from support import eventually
@@ -17,11 +18,25 @@ ITEMS = [
     {"taskName": "t"}, {"taskName": "x" * 300}, {"taskName": 7}, {"taskName": ""}, {"taskName": "é \"t\""},
     {"debounceKey": "k"}, {"debounceKey": "k", "delayMs": 60000}, {"debounceKey": 7, "delayMs": 60000},
     {"headers": {"a": "b"}, "taskName": "t", "priority": 3}, {"headers": [1]}]
+# Where a way differs from a push. Apart from those of children, released programs rely on these.
+DIFFERENCES = [
+    # A push warns of a bad label or priority and repairs it. SQL cannot warn.
+    ("sql", [{"jobId": 42}, {"jobId": ""}, {"jobId": "x" * 300}, {"jobId": "a\nb"}, {"track": "yes"}, {"priority": "5"},
+             {"priority": 2.5}, {"taskName": "x" * 300}, {"taskName": 7}, {"taskName": ""}], "rejected"),
+    # SQL does not know the broker's timers.max_horizon.
+    ("sql", [{"deliverAt": LATER}], "later"),
+    # A negative delay is in the past.
+    ("transaction", [{"delayMs": -1}], "now"), ("timer", [{"delayMs": -1}], "now"),
+    # A timer needs a time, and has no debounceKey.
+    ("timer", [{"delayMs": None}], "rejected"), ("timer", [{"debounceKey": 7, "delayMs": 60000}], "later"),
+    # A child has no delay.
+    ("child", [{"delayMs": 60000.0}, {"delayMs": 60000.5}, {"deliverAt": "2001-01-01T00:00:00Z"}, {"debounceKey": "k"},
+               {"debounceKey": "k", "delayMs": 60000}], "rejected")]
 
 
 def setUpModule():
     global broker
-    broker = Broker()
+    broker = Broker("enqueue: {poll_interval: 10ms}")
 
 
 def push(item):
@@ -64,8 +79,8 @@ def outcome(way, fields):
     queue = Queue(broker)
     if not way({"queue": queue.name, "payload": 1, **fields}):
         return "rejected"
-    later = f"select count(*) from queen.log_timers where queue = '{queue.name}' and deliver_at > now() + '30 s' and parked is null"
-    found = eventually(lambda: queue.pop() or broker.sql(later) == "1")
+    soon = (datetime.now(timezone.utc) + timedelta(seconds=30)).isoformat()
+    found = eventually(lambda: queue.pop() or way is not child and any(row["deliverAt"] > soon for row in queue.timers()))
     if found is True:
         return "later"
     return {"tracked": way is child or "jobId" in found[0], **{name: found[0].get(name) for name in ("priority", "taskName", "headers")}}
@@ -73,11 +88,14 @@ def outcome(way, fields):
 
 class Corpus(Case):
     def test_the_outcomes_agree(self):
-        differences = {}
         for fields in ITEMS:
             expected = outcome(push, fields)
             for way in transaction, spool, sql, child, timer:
-                found = outcome(way, fields)
-                if found != (expected | {"tracked": True} if way is child and isinstance(expected, dict) else expected):
-                    differences.setdefault(way.__name__, {})[json.dumps(fields)[:50]] = found if isinstance(found, str) else "now"
-        self.assertEqual(differences, {})
+                with self.subTest(fields=str(fields)[:60], way=way.__name__):
+                    found = outcome(way, fields)
+                    if listed := [result for name, items, result in DIFFERENCES if name == way.__name__ and fields in items]:
+                        self.assertEqual(found if isinstance(found, str) else "now", listed[0])
+                    elif way is child and isinstance(expected, dict):
+                        self.assertEqual(found, expected | {"tracked": True})
+                    else:
+                        self.assertEqual(found, expected)

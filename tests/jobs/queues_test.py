@@ -141,7 +141,7 @@ class DeclaredTimers(Case):
         self.assertEqual(broker.post("/timers/declare", owner=owner, timers=[fresh])["removed"], [])
         self.schedule(queue, stale["timerKey"])
         for caller, removed in [(broker.using(tenant=str(uuid.uuid4())), []),
-                                (broker.using("write-only", [queue.name]), [stale]), (broker, [elsewhere])]:
+                                (broker.using("produce-consume", [queue.name]), [stale]), (broker, [elsewhere])]:
             self.assertEqual(caller.post("/timers/declare", owner=owner, timers=[kept], removeAfterMs=HOUR)["removed"],
                              removed)
         self.assertEqual(column(queue.timers(), "timerKey"), column([kept, fresh, foreign, unowned], "timerKey"))

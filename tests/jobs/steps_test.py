@@ -44,7 +44,7 @@ class Saving(Case):
                 {"op": "save", "name": "a", "value": 2}, {"op": "progress", "value": [2]},
                 {"op": "save", "name": "b"}]])
             self.assertEqual(column(results["results"], "status"), ["saved", "saved", "exists", "saved", "saved"])
-            self.assertEqual(results["results"][2], {"status": "exists", "kind": "step", "value": value})
+            self.assertEqual(results["results"][2], {"status": "exists", "seq": 1, "kind": "step", "value": value})
             self.assertEqual(queue.steps(), {"a": ("step", value), "b": ("step", None)})
             self.assert_has(queue.job(), progress=[2], hasSteps=True, state="running")
             broker.ack(message, "failed")
@@ -126,18 +126,18 @@ class Saving(Case):
     def test_limits(self):
         queue = Queue(broker)
         message = queue.start()
-        for fields in ({"name": ""}, {"name": "n" * 256}, {"name": "a\n"}, {"value": "v" * 65535}, {"op": "other"},
+        for fields in ({"name": ""}, {"name": "n" * 256}, {"name": "a\n"}, {"value": "v" * (2**20 - 1)}, {"op": "other"},
                        {"op": "wait", "timeoutMs": 90 * DAY + 1}, {"op": "wait", "timeoutMs": -1}, {"leaseId": ""}):
             item = {**fence(message), "op": "save", "name": "a", **fields}
             self.assertIn(broker.status("POST", "/steps", items=[item]), (400, 413), str(fields)[:50])
         self.assertEqual((queue.signal("a", "v" * 65535)[0], queue.signal("\n")[0]), (400, 400))
-        self.assertEqual(broker.save(message, "n" * 255, "v" * 65534)["status"], "saved")
+        self.assertEqual(broker.save(message, "n" * 255, "v" * (2**20 - 2))["status"], "saved")
         results = broker.post("/steps", items=[{**fence(message), "op": "save", "name": str(n)}
                                                for n in range(1000)])["results"]
         self.assertEqual(column(results, "status"), ["saved"] * 999 + ["rejected"])
         self.assertIn("1000 steps", results[-1]["error"])
         self.assertEqual((broker.wait(message, "w"), queue.signal("s")[0], broker.save(message, "0")["status"],
-                          broker.step(message, "progress")["status"]), ("rejected", 409, "exists", "saved"))
+                          broker.step(message, "progress")["status"]), ("rejected", 200, "exists", "saved"))
 
     def test_values_are_encrypted(self):
         queue = Queue(broker, encryptionEnabled=True)

@@ -78,7 +78,7 @@ class Lists(Case):
                 ({"idPrefix": "b%"}, "b%"), ({"from": middle}, "b1 b2 b% c1 c2"), ({"to": "2020-01-01T00:00:00Z"}, "")]:
             with self.subTest(query):
                 self.assertEqual(pages(path, "jobs", limit=2, **query), ids.split()[::-1])
-                self.assertEqual(broker.get(path, count="true", **query), {"count": len(ids.split()), "atLeast": False})
+                self.assert_has(broker.get(path, count="true", **query), count=len(ids.split()), atLeast=False)
 
     def test_retrying_messages_and_dead_letters(self):
         for query, ids in self.FILTERS:
@@ -125,7 +125,9 @@ class Lists(Case):
                    f" finished_at, timer_key) select {queue.id}, n, n, 0, now(), 'infinity', 'cancelled', now(), n "
                    "from generate_series(1, 25000) n")
         path = f"/jobs/{queue.name}"
-        self.assertEqual(broker.get(path, taskName="rare", count="true"), {"count": 0, "atLeast": True})
+        self.assertEqual(broker.get(path, taskName="rare", count="true"),
+                         {"count": 1, "states": {"waiting": 1}, "atLeast": False})
+        self.assertIn("oldest", broker.ctl("jobs", queue.name, "--state", "waiting").stdout)
         self.assertEqual(pages(path, "jobs", taskName="rare"), ["oldest"])
         self.assertEqual(column(broker.get(path, idPrefix="old")["jobs"], "jobId"), ["oldest"])
 
