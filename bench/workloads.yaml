@@ -38,6 +38,7 @@
 #   poll_interval       0s       If set, pops do not wait, and a consumer pauses this long after an
 #                                empty one.
 #   work_time           0s       Time that a consumer holds each batch before it acknowledges it.
+#   noisy_work_time     0s       Is added to that for each noisy message of the batch.
 #   ack_last_only       false    Acknowledges only the last message of each partition in a batch.
 #   ack_each            false    Acknowledges each message in a request of its own.
 #   ack_next            false    Each ack also asks for the next batch.
@@ -284,6 +285,19 @@ noisy:
   consumers: 4
   pop_batch: 10
   work_time: 5ms
+
+slow-customer:
+  description: two customers have a backlog, one with jobs of 20 ms and one with jobs of 200 ms
+  duration: 24s
+  delivery: unordered
+  queue_options: {keyed: true}
+  partitions: 1
+  noisy_partitions: 1
+  producers: 1
+  max_backlog: 10
+  consumers: 8
+  work_time: 20ms
+  noisy_work_time: 180ms
 
 partitions:
   description: non-waiting pops at a fixed message rate; a fixed share of the partitions is recent

@@ -44,6 +44,7 @@ struct Round {
     struct Part {
         double share = 0; ///< of its group's deliveries while the producers ran, in percent
         double p50_ms = 0, p99_ms = 0;
+        double time = 0; ///< like `share`, of the time that the consumers worked
     };
     std::map<std::pair<std::string, std::string>, Part> parts{}; ///< by group and prefix
     double handovers = 0; ///< the batches that went to another consumer, in percent

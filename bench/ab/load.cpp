@@ -19,14 +19,16 @@ double percent(std::int64_t part, std::int64_t whole) {
 }
 
 void record_breakdown(const Breakdown& breakdown, Round& round) {
-    std::map<std::string_view, std::int64_t> by_group;
+    std::map<std::string_view, std::int64_t> by_group, work;
     for (const auto& [key, part] : breakdown.parts) {
         by_group[key.first] += part.contended;
+        work[key.first] += part.work.count();
     }
     round.parts.clear();
     for (const auto& [key, part] : breakdown.parts) {
         round.parts[key] = {percent(part.contended, by_group[key.first]),
-                            part.latencies.milliseconds(0.5), part.latencies.milliseconds(0.99)};
+                            part.latencies.milliseconds(0.5), part.latencies.milliseconds(0.99),
+ percent(part.work.count(), work[key.first])};
     }
     round.handovers = percent(breakdown.handovers, breakdown.batches);
 }

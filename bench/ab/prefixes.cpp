@@ -23,6 +23,7 @@ std::vector<PrefixRow> prefix_rows(const Case& test) {
             Round::Part mean;
             for (const Round::Part& part : sides[side]) {
                 mean.share += part.share / static_cast<double>(test.outcomes[side].rounds.size());
+                mean.time += part.time / static_cast<double>(test.outcomes[side].rounds.size());
                 mean.p50_ms += part.p50_ms / static_cast<double>(sides[side].size());
                 mean.p99_ms += part.p99_ms / static_cast<double>(sides[side].size());
             }
@@ -39,7 +40,8 @@ std::vector<PrefixRow> prefix_rows(const Case& test) {
 std::vector<std::vector<std::string>> prefix_table(const Experiment& experiment, const Case& test) {
     constexpr std::array kColumns{std::pair{" share (%)", &Round::Part::share},
                                   std::pair{" p50 (ms)", &Round::Part::p50_ms},
-                                  std::pair{" p99 (ms)", &Round::Part::p99_ms}};
+                                  std::pair{" p99 (ms)", &Round::Part::p99_ms},
+ std::pair{" time (%)", &Round::Part::time}};
     std::vector<std::vector<std::string>> table{{"group", "prefix"}};
     for (const auto& column : kColumns) {
         for (const Side& side : experiment.sides) {

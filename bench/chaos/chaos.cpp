@@ -15,14 +15,13 @@ namespace queen::bench {
 namespace {
 
 constexpr int kMaxFaultMilliseconds = 100;
-constexpr int kMaxInFlight = 4;
 constexpr std::size_t kLogTailBytes = 4'000;
 
 Workload chaos_workload(std::int64_t rate) {
     return {.partitions = 32,
             // With this lease, a lost pop response blocks a partition only briefly.
             .queue_options =
-                R"({"leaseTime":1,"maxInFlight":)" + std::to_string(kMaxInFlight) + "}",
+                R"({"leaseTime":1,"maxInFlight":4})",
             .producers = 6,
             .push_batch = 3,
             .scatter = true,
@@ -66,14 +65,17 @@ std::vector<FaultKind> plan(const std::vector<FaultKind>& kinds, std::int64_t fa
 }
 
 void check_in_flight(const Testbed& testbed) {
-    const std::int64_t most = testbed.postgres.connect().integer(
-        "select coalesce(max(n), 0) from (select sum(queen._size(r.offsets)) as n "
-        "from queen.log_runs r join queen.log_consumers c using (partition_id, consumer_group) "
-        "where c.shared and r.state = 'leased' and r.visible_at > clock_timestamp() "
-        "group by r.partition_id, r.consumer_group) leases");
-    if (most > kMaxInFlight) {
-        throw std::runtime_error(std::to_string(most) +
-                                 " messages of a partition were leased at once");
+    const auto exceeded = testbed.postgres.connect().query(R"(
+        select sum(queen._size(r.offsets)), q.name
+        from queen.log_runs r join queen.log_consumers c using (partition_id, consumer_group)
+        join queen.log_partition_keys k on k.id = r.partition_id join queen.queues q on q.id = k.queue_id
+        where c.shared and r.state = 'leased' and r.visible_at > clock_timestamp()
+        group by q.id, r.consumer_group, rollup (r.partition_id)
+        having sum(queen._size(r.offsets))
+               > nullif(case when r.partition_id is null then q.max_running else q.max_in_flight end, 0))");
+    if (exceeded.size() > 0) {
+        throw std::runtime_error(exceeded.get(0, 0) + " messages of " + exceeded.get(0, 1) +
+                                 " were leased at once, which exceeds a limit");
     }
 }
 

@@ -13,13 +13,15 @@ struct Breakdown {
     struct Part {
         Latencies latencies;
         std::int64_t contended = 0; ///< deliveries while the producers were running
+        Nanoseconds work{};         ///< the time that consumers spent on those
     };
     using Key = std::pair<std::string, std::string>; ///< group and prefix
 
-    void add(std::string_view group, std::string_view prefix, Nanoseconds latency, bool contended) {
+    void add(std::string_view group, std::string_view prefix, Nanoseconds latency, bool contended, Nanoseconds work) {
         Part& part = parts[Key(group, prefix)];
         part.latencies.add(latency);
         part.contended += contended ? 1 : 0;
+        part.work += contended ? work : Nanoseconds{};
     }
 
     std::map<Key, Part> parts;

@@ -135,6 +135,7 @@ public:
         /// If set, pops do not wait, and the consumer pauses this long after an empty one.
         Nanoseconds poll_interval{};
         Nanoseconds work_time{}; ///< between receiving a batch and acknowledging it
+        Nanoseconds noisy_work_time{}; ///< is added for each noisy message of the batch
         bool ack_each = false;   ///< see Workload
         bool ack_next = false;
         bool transact = false;

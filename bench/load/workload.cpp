@@ -101,6 +101,7 @@ const std::map<std::string_view, Setter>& setters() {
         {"pop_partitions", integer(&Workload::pop_partitions, 1, 1'000)},
         {"poll_interval", delay(&Workload::poll_interval)},
         {"work_time", delay(&Workload::work_time)},
+        {"noisy_work_time", delay(&Workload::noisy_work_time)},
         {"ack_last_only", boolean(&Workload::ack_last_only)},
         {"ack_each", boolean(&Workload::ack_each)},
         {"ack_next", boolean(&Workload::ack_next)},

@@ -40,7 +40,7 @@ struct Workload {
     std::int64_t pop_batch = 1;
     std::int64_t pop_partitions = 1;
     Nanoseconds poll_interval{};
-    Nanoseconds work_time{};
+    Nanoseconds work_time{}, noisy_work_time{};
     bool ack_last_only = false;
     bool ack_each = false;
     bool ack_next = false;

@@ -146,14 +146,15 @@ private:
         }
         deliveries_.clear();
         for (std::size_t i = 0; i < messages.size(); ++i) {
-            deliveries_.push_back(verify(messages.at(i), received));
+            deliveries_.push_back(verify(messages.at(i), received, player_.clients_.work_time / static_cast<std::int64_t>(messages.size())));
         }
         count_handovers(group_, deliveries_);
         ++context_.open_batches;
         context_.loop.at(received + player_.clients_.work_time, [this] { ack(); });
     }
 
-    Delivery verify(json::Value message, SteadyTime received) {
+    /// @param work the message's part of the time that its batch is held
+    Delivery verify(json::Value message, SteadyTime received, Nanoseconds work) {
         Delivery delivery{.offset = message["offset"].integer().value_or(-1),
                           .intact = false,
                           .transaction_id = message["transactionId"].string(),
@@ -175,7 +176,7 @@ private:
         if (group_.verifier.delivered(delivery, requested_)) {
             context_.statistics.end_to_end.add(received - due);
             context_.statistics.breakdown.add(group_.name, row, received - due,
-                                              received <= context_.producing_until);
+                                              received <= context_.producing_until, work);
         }
         return delivery;
     }

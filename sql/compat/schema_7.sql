@@ -36,7 +36,8 @@ LANGUAGE sql STABLE AS $$
                || CASE WHEN EXISTS (SELECT FROM unnest(j.records) s WHERE s.kind IN ('failure', 'abandoned'))
                        THEN '{"status": "lost"}' ELSE '{}' END::jsonb, NULL, false
         UNION ALL
-        SELECT s.at, jsonb_build_object('name', s.name, 'kind', replace(s.kind, 'sent', 'signal'), 'at', queen._iso_ms(s.at)),
+        SELECT s.at, jsonb_build_object('name', s.name, 'kind', replace(s.kind, 'sent', 'signal'), 'at',
+                                        queen._iso_ms(s.at)),
                s.value, s.encrypted
         FROM unnest(j.records) s
         WHERE queen._is_entry(s.kind) OR s.kind = 'sent'
@@ -53,7 +54,8 @@ LANGUAGE sql STABLE AS $$
     SELECT jsonb_build_object('next', CASE WHEN count(*) > p_limit THEN p_after + p_limit END), NULL::bytea, false
     FROM c HAVING coalesce(min(c.n), 0) >= 0
     UNION ALL
-    (SELECT jsonb_build_object('index', c.n, 'queue', c.queue, 'jobId', c.job_id, 'outcome', c.outcome, 'error', c.error),
+    (SELECT jsonb_build_object('index', c.n, 'queue', c.queue, 'jobId', c.job_id, 'outcome', c.outcome, 'error',
+                               c.error),
             c.result, c.encrypted
      FROM c WHERE c.n >= 0 LIMIT p_limit)
 $$;

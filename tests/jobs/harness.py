@@ -168,6 +168,10 @@ class Queue:
     def conditions(self):
         return {row["reason"]: row for row in self.broker.get(self.path + "/conditions")["conditions"]}
 
+    def lags(self):
+        self.conditions()  # refreshes the statistics
+        return self.broker.sql(f"select count(waits_oldest) from queen.group_stats where queue_id = {self.id}") != "0"
+
     def depth(self):
         return self.broker.get(self.path + "/depth")
 

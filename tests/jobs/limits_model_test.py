@@ -11,17 +11,18 @@ QUEUE_LIMIT, KEY_LIMIT, KEYS, JOBS = 5, 2, 6, 120
 ROUTES = ("candidates: {routes: [{queue: 'sqlscan-*', source: sqlscan}, {queue: 'ranked-*', source: ranked}]}\n"
           "extra_plugins: [{name: ranked, path: ranked.so, options: {order: running}}")
 WITNESS = """
-    create table peaks (queue text, key text, running bigint);
+    create table public.peaks (queue text, key text, running bigint);
     create function witness() returns trigger language plpgsql as $$ begin
         perform pg_advisory_xact_lock(1);
-        insert into peaks
+        insert into public.peaks
         select q.name, k.name, sum(queen._size(r.offsets))
-        from queen.log_runs r join queen.log_partition_keys k on k.id = r.partition_id join queen.queues q on q.id = k.queue_id
+        from queen.log_runs r join queen.log_partition_keys k on k.id = r.partition_id
+        join queen.queues q on q.id = k.queue_id
         where queen._run_is_leased(r, clock_timestamp()) group by q.name, rollup (k.name);
         return null;
     end $$;
     create constraint trigger witness after insert or update on queen.log_runs initially deferred
-    for each row when (new.lease is not null) execute function witness()""".replace("peaks", "public.peaks")
+    for each row when (new.lease is not null) execute function witness()"""
 
 
 def work(broker, queue, done, seed):
@@ -35,7 +36,8 @@ def work(broker, queue, done, seed):
                     {"partitionId": message["partitionId"], "offset": message["offset"], "leaseMs": lease_ms}]})
             if action != "abandon":
                 status = "retry" if action == "fail" else "completed"
-                if broker.native("POST", "/ack", {**fence(message), "status": status})[0]["success"] and action != "fail":
+                [result] = broker.native("POST", "/ack", {**fence(message), "status": status})
+                if result["success"] and action != "fail":
                     done.add(message["data"])
 
 
@@ -53,8 +55,8 @@ class TwoBrokers(Case):
             "ordering": "none", "maxRunning": QUEUE_LIMIT, "maxInFlight": KEY_LIMIT, "keyed": True, "retryLimit": 999}})
 
     def peaks(self, queue):
-        return [int(n) for n in self.first.sql("select max(running) filter (where key is null), max(running) filter "
-                                               f"(where key is not null) from peaks where queue = '{queue}'").split("|")]
+        return [int(self.first.sql(f"select max(running) from peaks where queue = '{queue}' and key is {level}"))
+                for level in ("null", "not null")]
 
     def test_no_limit_is_exceeded_and_none_stays_taken(self):
         seed = int(os.environ.get("QUEEN_SEED", "1"))

@@ -154,7 +154,7 @@ class Holds(Case):
 
     def test_the_longest_override_wins_and_survives_a_deploy(self):
         queue = Queue(broker, maxInFlight=1)
-        broker.post("/push", items=[queue.item(None, partition=key) for key in ("x", "gold-a", "gold-b", "gold-b2")] * 9)
+        fill(queue, **dict.fromkeys(("x", "gold-a", "gold-b", "gold-b2"), 9))
         self.assertEqual(len(pop(queue)), 4)
         for key, running in ("gold-*", 2), ("gold-b*", 3), ("gold-b", 0):
             self.assertEqual(broker.ctl("limits", "set", queue.name, key, "--running", str(running)).returncode, 0)
@@ -174,7 +174,7 @@ class Holds(Case):
             self.assert_has(queue.depth(), ready=0, limited=26, processing=4)
             self.assertEqual([row["reason"] for row in queue.conditions().values() if row["needsAction"]], [])
             self.assertTrue(queue.reasons() & {"limited", "in_flight_limit"})
-            self.assertEqual(broker.sql(f"select count(waits_oldest) from queen.group_stats where queue_id = {queue.id}"), "0")
+            self.assertFalse(queue.lags())
 
     def test_a_drained_key_is_removed_once_its_bucket_is_full(self):
         queue = fill(Queue(broker, keyed=True, partitionRate="1/h", dedupWindowSeconds=0), a=1)
@@ -215,7 +215,8 @@ class Turns(Case):
         queue = fill(Queue(broker, keyed=True, maxInFlight=1, leaseTime=3600), **{f"k{n}": 2 for n in range(50)})
         held = []
         eventually(lambda: held.extend(pop(queue)) or len(held) == 50)
-        versions = f"select sum(xmin::text::bigint + xmax::text::bigint) from queen.log_consumers where partition_id in {queue.partitions}"
+        versions = ("select sum(xmin::text::bigint + xmax::text::bigint) from queen.log_consumers "
+                    f"where partition_id in {queue.partitions}")
         before = broker.sql(versions)
         self.assertEqual((pop(queue), broker.sql(versions)), ([], before))
         broker.ack(held[7])

@@ -12,7 +12,8 @@ def setUpModule():
 
 def report(queue, caller=None, tasks=("t",), **fields):
     return (caller or broker).call("POST", "/workers", {
-        "id": queue.name, "app": "shop", "host": "<h>", "pid": 7, "queues": [{"name": queue.name, "tasks": tasks}], **fields})
+        "id": queue.name, "app": "shop", "host": "<h>", "pid": 7, "queues": [{"name": queue.name, "tasks": tasks}],
+        **fields})
 
 
 def workers(queue):
@@ -44,7 +45,8 @@ class Workers(Case):
 
     def test_reports_are_bounded_and_stay_with_their_tenant(self):
         queue = Queue(broker)
-        for fields in {"id": ""}, {"pid": "x"}, {"jobs": [{}] * 11}, {"queues": [{"name": "\0"}]}, {"app": "x" * 70_000}:
+        for fields in ({"id": ""}, {"pid": "x"}, {"jobs": [{}] * 11}, {"queues": [{"name": "\0"}]},
+                       {"app": "x" * 70_000}):
             self.assertIn(report(queue, **fields)[0], (400, 413), fields)
         self.assertEqual(report(queue, broker.using("produce-consume", ["other"]))[0], 403)
         self.assertEqual(report(queue, broker.using(tenant=str(uuid.uuid4())), host="a\0b")[0], 200)
@@ -55,14 +57,13 @@ class Conditions(Case):
     def test_a_backlog_without_a_live_worker(self):
         queue = Queue(broker)
         report(queue)
-        queue.start()
+        message = queue.start()
         self.assertEqual(alarms(queue), {})
         fall_silent(queue)
         self.assertEqual(alarms(queue), {"no_worker": None})
         [listed] = [row for row in broker.get("/resources/conditions")["conditions"] if row["queue"] == queue.name]
         self.assertIn("Start a worker", listed["nextStep"])
-        broker.native("POST", f"/lease/{broker.sql(f'select lease from queen.log_runs where partition_id in {queue.partitions}')}/extend",
-                      {"seconds": 60})
+        broker.post(f"/lease/{message['leaseId']}/extend", seconds=60)
         self.assertEqual(alarms(queue), {})
 
     def test_an_unknown_task_until_a_worker_knows_it(self):
@@ -86,10 +87,9 @@ class Conditions(Case):
         for options in {}, {"ordering": "partition"}, {"ordering": "partition", "ackMode": "individual"}:
             queue = Queue(broker, **options)
             queue.start(None)
-            for lags in "0", "1":
-                queue.conditions()
-                self.assertEqual(broker.sql(f"select count(waits_oldest) from queen.group_stats where queue_id = {queue.id}"), lags)
-                queue.push(None)
+            self.assertFalse(queue.lags())
+            queue.push(None)
+            self.assertTrue(queue.lags())
 
 
 class Schedules(Case):
@@ -98,8 +98,9 @@ class Schedules(Case):
         self.declare()
 
     def declare(self):
-        broker.native("POST", "/timers", [{"op": "schedule", "queue": self.queue.name, "timerKey": "a/b", "everyMs": DAY,
-                                           "txn": unique(), "payload": "MQ==", "jobId": "j", "taskName": "t"}])
+        broker.native("POST", "/timers", [{
+            "op": "schedule", "queue": self.queue.name, "timerKey": "a/b", "everyMs": DAY, "txn": unique(),
+            "payload": "MQ==", "jobId": "j", "taskName": "t"}])
         broker.post("/timers/declare", owner=self.queue.name, timers=[{"queue": self.queue.name, "timerKey": "a/b"}])
 
     def schedule(self):

@@ -80,10 +80,12 @@ def outcome(way, fields):
     if not way({"queue": queue.name, "payload": 1, **fields}):
         return "rejected"
     soon = (datetime.now(timezone.utc) + timedelta(seconds=30)).isoformat()
-    found = eventually(lambda: queue.pop() or way is not child and any(row["deliverAt"] > soon for row in queue.timers()))
+    found = eventually(lambda: queue.pop()
+                       or way is not child and any(row["deliverAt"] > soon for row in queue.timers()))
     if found is True:
         return "later"
-    return {"tracked": way is child or "jobId" in found[0], **{name: found[0].get(name) for name in ("priority", "taskName", "headers")}}
+    return {"tracked": way is child or "jobId" in found[0],
+            **{name: found[0].get(name) for name in ("priority", "taskName", "headers")}}
 
 
 class Corpus(Case):
@@ -93,7 +95,8 @@ class Corpus(Case):
             for way in transaction, spool, sql, child, timer:
                 with self.subTest(fields=str(fields)[:60], way=way.__name__):
                     found = outcome(way, fields)
-                    if listed := [result for name, items, result in DIFFERENCES if name == way.__name__ and fields in items]:
+                    if listed := [result for name, items, result in DIFFERENCES
+                                  if name == way.__name__ and fields in items]:
                         self.assertEqual(found if isinstance(found, str) else "now", listed[0])
                     elif way is child and isinstance(expected, dict):
                         self.assertEqual(found, expected | {"tracked": True})

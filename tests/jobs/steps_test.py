@@ -126,8 +126,9 @@ class Saving(Case):
     def test_limits(self):
         queue = Queue(broker)
         message = queue.start()
-        for fields in ({"name": ""}, {"name": "n" * 256}, {"name": "a\n"}, {"value": "v" * (2**20 - 1)}, {"op": "other"},
-                       {"op": "wait", "timeoutMs": 90 * DAY + 1}, {"op": "wait", "timeoutMs": -1}, {"leaseId": ""}):
+        for fields in ({"name": ""}, {"name": "n" * 256}, {"name": "a\n"}, {"value": "v" * (2**20 - 1)},
+                       {"op": "other"}, {"op": "wait", "timeoutMs": 90 * DAY + 1}, {"op": "wait", "timeoutMs": -1},
+                       {"leaseId": ""}):
             item = {**fence(message), "op": "save", "name": "a", **fields}
             self.assertIn(broker.status("POST", "/steps", items=[item]), (400, 413), str(fields)[:50])
         self.assertEqual((queue.signal("a", "v" * 65535)[0], queue.signal("\n")[0]), (400, 400))

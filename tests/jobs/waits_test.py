@@ -72,7 +72,8 @@ class Lists(Case):
         for _ in "ab":
             broker.ack(children.take())
         self.assert_has(wait(queue.take(), JOIN)["steps"][0]["value"], total=2, completed=2)
-        self.assertEqual([broker.status("GET", children.job_path(job)) for job in ("a", "old", "late")], [200, 404, 404])
+        self.assertEqual([broker.status("GET", children.job_path(job)) for job in ("a", "old", "late")],
+                         [200, 404, 404])
 
     def test_a_retry_forgets_steps_and_revives_the_dead_children(self):
         queue, children = Queue(broker), Queue(broker)
@@ -84,7 +85,8 @@ class Lists(Case):
         broker.ack(children.take(), "dlq")
         broker.ack(queue.take(), "dlq")
         self.assertEqual(broker.status("POST", queue.job_path() + "/retry", forget=["unknown"]), 400)
-        self.assertEqual(broker.using("read-write", [queue.name]).status("POST", queue.job_path() + "/retry", children=True), 403)
+        limited = broker.using("read-write", [queue.name])
+        self.assertEqual(limited.status("POST", queue.job_path() + "/retry", children=True), 403)
         self.assertEqual(broker.ctl("job-retry", queue.name, "j", "--forget", "wrong", "--children").returncode, 0)
         self.assertEqual(wait(queue.take(), JOIN)["status"], "suspended")
         broker.ack(children.take())

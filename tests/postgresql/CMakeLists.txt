@@ -12,3 +12,10 @@ add_test(NAME sql_on_postgresql_18
     --no-tests=error -L "^sql$" -E plpgsql_check)
 set_tests_properties(sql_on_postgresql_18 PROPERTIES LABELS slow SKIP_RETURN_CODE 77 TIMEOUT 3600)
 add_dependencies(tests_slow tests_sql)
+
+# A minor release can reject a migration that the installed one accepts.
+add_test(NAME schema_on_newest_postgresql_15
+  COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/on-version" 15
+    "${CMAKE_CTEST_COMMAND}" --test-dir "${PROJECT_BINARY_DIR}/tests/sql" --output-on-failure
+    --no-tests=error -R "schema|upgrade" -E plpgsql_check)
+set_tests_properties(schema_on_newest_postgresql_15 PROPERTIES LABELS slow SKIP_RETURN_CODE 77 TIMEOUT 1800)

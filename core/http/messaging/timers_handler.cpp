@@ -1,5 +1,7 @@
 #include "base/text/text.hpp"
+#include "broker/push/encryption.hpp"
 #include "broker/timers/owners.hpp"
+#include "model/headers.hpp"
 #include "http/messaging/job_reader.hpp"
 #include "http/messaging/timer_reader.hpp"
 #include "http/messaging/timer_writer.hpp"
@@ -142,6 +144,18 @@ Response cancel_timer(Call& call) {
     co_return reply;
 }
 
+/// Whoever may read a timer may also read its message once it has fired.
+void write_decrypted(json::Writer& writer, const broker::WaitingTimer& timer, const Cipher* cipher) {
+    if (!timer.encrypted || timer.payload_zstd) {
+        return;
+    }
+    std::string scratch;
+    const RenderedPayload clear = render_payload(timer.payload, true, cipher, scratch);
+    if (const auto data = detach_headers(clear.json).payload; !clear.sealed && json::check(data)) {
+        writer.key("data").raw(data);
+    }
+}
+
 Response peek_timer(Call& call) {
     const auto queue = call.parameter("queue");
     const auto key = call.parameter("timerKey");
@@ -157,6 +171,7 @@ Response peek_timer(Call& call) {
     writer.begin_object().key("found").boolean(timer->has_value());
     if (const auto& found = *timer) {
         write_waiting_timer(writer, queue, *found, true);
+        write_decrypted(writer, *found, call.engine().encryption.cipher());
     } else {
         writer.key("queue").string(queue).key("timerKey").string(key);
     }

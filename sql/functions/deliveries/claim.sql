@@ -92,7 +92,8 @@ BEGIN
         END IF;
         v_wanted := least(v_wanted, queen._key_room(p_cursor, v_limits, v_leased, p_now));
         IF v_wanted <= 0 THEN
-            o_cursor := queen._charged(p_cursor, v_limits, 0, CASE WHEN v_leased >= v_limits.running THEN v_until END, p_now);
+            v_until := CASE WHEN v_leased >= v_limits.running THEN v_until END;
+            o_cursor := queen._charged(p_cursor, v_limits, 0, v_until, p_now);
             RETURN;
         END IF;
     END IF;
@@ -131,9 +132,10 @@ BEGIN
             v_leased := v_leased + CASE WHEN (p_pops[v_claim.pop]).auto_ack THEN 0 ELSE v_claim.messages END;
             v_until := least(v_until, p_now + v_claim.lease_ms * interval '1 ms');
         END LOOP;
-        o_cursor := queen._charged(o_cursor, v_limits, v_spent, CASE
-            WHEN v_leased >= v_limits.running
-                 AND (o_cursor.delivered_to < p_base.last_offset OR o_cursor.unfinished > v_leased) THEN v_until END, p_now);
+        v_until := CASE WHEN v_leased >= v_limits.running
+                             AND (o_cursor.delivered_to < p_base.last_offset OR o_cursor.unfinished > v_leased)
+                        THEN v_until END;
+        o_cursor := queen._charged(o_cursor, v_limits, v_spent, v_until, p_now);
     END IF;
 END $$;
 
@@ -149,7 +151,8 @@ DECLARE
 BEGIN
     IF p_locked.partition_id IS NOT NULL OR v_held THEN
         p_claim.verdict := CASE
-            WHEN coalesce(v_cursor.shared, p_queue.ordering = 'none' AND queen._is_limited(v_cursor, p_now)) THEN 'hidden'
+            WHEN coalesce(v_cursor.shared, p_queue.ordering = 'none' AND queen._is_limited(v_cursor, p_now))
+                THEN 'hidden'
             WHEN v_cursor.unfinished > 0 OR v_held THEN 'leased' ELSE 'empty' END;
         p_claim.lease_ms := queen._held_ms(v_cursor, p_now);
         IF v_cursor.shared AND queen._takes_new(v_cursor, p_queue) AND NOT v_held THEN

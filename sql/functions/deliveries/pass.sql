@@ -41,10 +41,10 @@ LANGUAGE sql STABLE AS $$
               WHEN r.priority > 0 THEN queen._waiting_count(r.id, r.seen, r.priority, p_now)
               ELSE least(r.last_offset - coalesce((r.seen).delivered_to, (r.seen).committed, -1)
                          + CASE WHEN queen._may_redeliver(r.seen, p_now) THEN (r.seen).unfinished ELSE 0 END,
-                         queen._key_room(r.seen, queen._key_limits(q, (p_candidates[p_places[r.n]]).partition),
-                                         coalesce((r.seen).unfinished, 0), p_now), p_pop.messages) END AS available
-          FROM (SELECT r.*, coalesce(CASE WHEN r.jobs_to > coalesce((r.seen).committed, -1)
-                                          THEN queen._waiting_priority(r.id, p_pop.consumer_group, p_now) END, 0) AS priority
+                         nullif(q.max_in_flight, 0), p_pop.messages) END AS available
+          FROM (SELECT r.*, CASE WHEN r.jobs_to > coalesce((r.seen).committed, -1)
+                                 THEN coalesce(queen._waiting_priority(r.id, p_pop.consumer_group, p_now), 0)
+                                 ELSE 0 END AS priority
                 FROM queen._reached_cursors(q, p_pop, p_individual, p_candidates, p_places, p_now) r OFFSET 0) r
           OFFSET 0) r
     WINDOW w AS (ORDER BY r.priority, r.available DESC, r.n DESC)
@@ -72,11 +72,12 @@ BEGIN
 END $$;
 
 -- Serves the pops at the positions p_served, which are alike, from the queue q. Several pops visit only their first
--- candidates, and share those that they have in common. A single pop goes on up to p_last. p_base has the fields that all
--- claims share.
+-- candidates, and share those that they have in common. A single pop goes on up to p_last. p_base has the fields that
+-- all claims share.
 --
--- p_room are the bytes and p_allowed the messages that are left for all pops. p_started are the pops that have messages,
--- p_cursors and p_rows have not been written yet, and p_touched are the partitions whose cursors this pass has changed.
+-- p_room are the bytes and p_allowed the messages that are left for all pops. p_started are the pops that have
+-- messages, p_cursors and p_rows have not been written yet, and p_touched are the partitions whose cursors this pass
+-- has changed.
 CREATE OR REPLACE FUNCTION queen._visit_candidates(
     q queen.queues, p_base queen.claimed_v2, p_candidates queen.candidate[], p_served integer[], p_last integer,
     p_now timestamptz, INOUT p_pops queen.pop[], INOUT p_room bigint, INOUT p_allowed bigint, INOUT p_started integer[],
@@ -140,8 +141,10 @@ BEGIN
         v_most := p_allowed;
         IF v_spreads THEN
             v_most := least((p_pops[v_left[1]]).messages, p_allowed);
-            v_most := greatest(1, CASE WHEN v_at.peers = 1 AND coalesce(v_at.lower, 0) = 0 THEN (v_most - 1) / v_at.later + 1 END,
-                               least((v_most - 1) / v_at.peers + 1, CASE WHEN v_at.priority > 0 THEN v_at.available END));
+            -- Its share of its own priority. If no higher priority follows, also a share of the rest.
+            v_most := greatest(
+                least((v_most - 1) / v_at.peers + 1, CASE WHEN v_at.priority > 0 THEN v_at.available END), 1,
+                CASE WHEN v_at.peers = 1 AND coalesce(v_at.lower, 0) = 0 THEN (v_most - 1) / v_at.later + 1 END);
         END IF;
         p_base.partition := (p_candidates[v_places[v_at.n]]).partition;
         p_base.partition_id := v_at.id;
@@ -175,7 +178,8 @@ BEGIN
             END IF;
             -- A cumulative lease or retry delay from before a change of mode has to end first.
             EXIT WHEN v_cursor.partition_id IS NULL OR queen._is_held(v_cursor, v_at.last_offset, p_now);
-            v_done := queen._deliver(v_cursor, q, v_at.jobs_to, p_base, p_pops, v_left, p_started, p_room, v_most, p_now);
+            v_done := queen._deliver(v_cursor, q, v_at.jobs_to, p_base, p_pops, v_left, p_started, p_room, v_most,
+                                     p_now);
             FOREACH v_claim IN ARRAY v_done.o_claims LOOP
                 v_pop := p_pops[v_claim.pop];
                 IF v_claim.pop = ANY (v_left) THEN
@@ -377,10 +381,12 @@ BEGIN
         END LOOP;
 
         IF v_limited THEN
-            v_until := queen._spend_limit(v_queue, v_limit.p_limit, v_limit.o_room, v_limit.o_until, v_own, p_pops, v_now);
+            v_until := queen._spend_limit(v_queue, v_limit.p_limit, v_limit.o_room, v_limit.o_until, v_own, p_pops,
+                                          v_now);
         END IF;
         IF NOT queen._is_unlimited(v_queue, v_now) THEN
-            v_own := array_cat(v_own, queen._queue_notes(v_queue, v_base, v_given, p_candidates, v_alike, v_own, v_until, v_now));
+            v_own := array_cat(v_own, queen._queue_notes(v_queue, v_base, v_given, p_candidates, v_alike, v_own,
+                                                         v_until, v_now));
         END IF;
         v_claims := array_cat(v_claims, v_own);
     END LOOP;

@@ -127,7 +127,8 @@ BEGIN
         WHEN NOT queen._is_name(v -> 'jobId')
             THEN 'jobId must be a string of 1 to 255 bytes without control characters'
         WHEN jsonb_typeof(v -> 'track') <> 'boolean' THEN 'track must be a boolean'
-        WHEN CASE WHEN jsonb_typeof(v -> 'priority') = 'number' THEN (v -> 'priority')::numeric % 1 <> 0 ELSE v ? 'priority' END
+        WHEN CASE WHEN jsonb_typeof(v -> 'priority') = 'number' THEN (v -> 'priority')::numeric % 1 <> 0
+            ELSE v ? 'priority' END
             THEN 'priority must be a whole number'
         WHEN v -> 'deduplicate' <> 'true' THEN 'deduplicate must be true: enqueued messages are always deduplicated'
         WHEN NOT queen._is_name(v -> 'debounceKey') OR octet_length(v ->> 'debounceKey') > 200
@@ -145,7 +146,8 @@ END $$;
 CREATE OR REPLACE FUNCTION queen._with_options(p_headers jsonb, p_options jsonb) RETURNS text
 LANGUAGE sql IMMUTABLE AS $$
     SELECT CASE WHEN p_options = '{}' THEN p_headers::text
-                ELSE '{"queen.job":' || p_options::text || E'\n' || coalesce(',' || substr(nullif(p_headers, '{}')::text, 2), '}') END
+                ELSE '{"queen.job":' || p_options::text || E'\n'
+                    || coalesce(',' || substr(nullif(p_headers, '{}')::text, 2), '}') END
 $$;
 
 -- Enqueues an array of push items for any tenant, in order. Null, which jsonb_agg returns for no

@@ -31,13 +31,17 @@ DECLARE
     v_at record;
 BEGIN
     SELECT (SELECT l.ctid FROM queen.log_timers l
-            WHERE (l.tenant_id, l.queue, l.timer_key) = (t.tenant_id, t.queue, t.timer_key) FOR UPDATE SKIP LOCKED) AS tid
+            WHERE (l.tenant_id, l.queue, l.timer_key) = (t.tenant_id, t.queue, t.timer_key)
+            FOR UPDATE SKIP LOCKED) AS tid
     INTO v_at FROM queen.queues q, queen.log_timers t
-    WHERE q.id = p_qid AND t.tenant_id = q.tenant_id AND t.queue = q.name COLLATE "C" AND t.timer_key = p_key COLLATE "C";
+    WHERE q.id = p_qid AND t.tenant_id = q.tenant_id AND t.queue = q.name COLLATE "C"
+      AND t.timer_key = p_key COLLATE "C";
     IF FOUND AND v_at.tid IS NULL THEN
-        INSERT INTO queen.job_checks VALUES (queen._clock() + interval '20 ms', gen_random_uuid(), false, p_qid, NULL, p_key);
+        INSERT INTO queen.job_checks VALUES (queen._clock() + interval '20 ms', gen_random_uuid(), false, p_qid, NULL,
+                                             p_key);
     ELSIF FOUND THEN
-        UPDATE queen.log_timers t SET deliver_at = least(t.deliver_at, queen._clock()), claimed_until = NULL, parked = NULL
+        UPDATE queen.log_timers t SET deliver_at = least(t.deliver_at, queen._clock()), claimed_until = NULL,
+            parked = NULL
         WHERE t.ctid = v_at.tid AND t.claim_token IS NULL AND (t.parked OR t.latest_at IS NULL);
     END IF;
 END $$;
@@ -51,7 +55,8 @@ DECLARE
 BEGIN
     IF OLD.parent_run IS NULL THEN
         NULL;
-    ELSIF (CASE WHEN v_outcome = 'cancelled' THEN queen._run_is_leased((queen._job_status(NEW)).run, queen._clock()) END) THEN
+    ELSIF (CASE WHEN v_outcome = 'cancelled'
+           THEN queen._run_is_leased((queen._job_status(NEW)).run, queen._clock()) END) THEN
         PERFORM queen._ask_for_check(OLD.queue_id, OLD.parent_run, false);
     ELSIF queen._record_child(coalesce(NEW, OLD), v_outcome, CASE WHEN v_deleted OR OLD.outcome IS NULL THEN false
                               ELSE queen._is_open_join(OLD.parent_run, OLD.parent_step) END) THEN
@@ -87,9 +92,12 @@ DECLARE
     v_rows tid[];
     v_last bigint;
 BEGIN
-    SELECT array_agg(j.tid) FILTER (WHERE j.awaited), CASE WHEN count(*) = 200 THEN max(j."offset") END INTO v_rows, v_last
-    FROM (SELECT j.ctid AS tid, j."offset", j.outcome IS NULL AND num_nonnulls(j.parent_run, j.run_id, j.blocks) > 0 AS awaited
-          FROM queen.jobs j WHERE j.partition_id = p_pid AND j."offset" >= lower(p_offsets) AND j."offset" < upper(p_offsets)
+    SELECT array_agg(j.tid) FILTER (WHERE j.awaited), CASE WHEN count(*) = 200 THEN max(j."offset") END
+    INTO v_rows, v_last
+    FROM (SELECT j.ctid AS tid, j."offset", j.outcome IS NULL
+          AND num_nonnulls(j.parent_run, j.run_id, j.blocks) > 0 AS awaited
+          FROM queen.jobs j WHERE j.partition_id = p_pid AND j."offset" >= lower(p_offsets)
+              AND j."offset" < upper(p_offsets)
           ORDER BY j."offset" LIMIT 200) j;
     UPDATE queen.jobs j SET outcome = 'removed', finished_at = queen._clock()
     WHERE j.ctid = ANY (v_rows) AND CASE WHEN j.outcome IS NULL THEN (queen._job_status(j)).state = 'removed' END;
@@ -104,11 +112,13 @@ DECLARE
     v_started integer;
     v_join    record;
 BEGIN
-    FOR v_step IN SELECT * FROM queen.job_steps s WHERE s.run_id = j.run_id AND s.started IS NOT NULL AND s.list IS NOT NULL LOOP
+    FOR v_step IN SELECT * FROM queen.job_steps s
+                  WHERE s.run_id = j.run_id AND s.started IS NOT NULL AND s.list IS NOT NULL LOOP
         CONTINUE WHEN v_step.started >= queen._children_created(j.run_id, v_step.name);
         v_started := queen._start_children(v_step);
         o_woken := o_woken OR v_started > v_step.started;
-        o_again := least(o_again, queen._clock() + interval '50 ms' * CASE WHEN v_started > v_step.started THEN 1 ELSE 3 END);
+        o_again := least(o_again, queen._clock() + interval '50 ms' * CASE WHEN v_started > v_step.started THEN 1
+                         ELSE 3 END);
     END LOOP;
     FOR v_step.name IN SELECT s.name FROM queen.job_steps s WHERE s.run_id = j.run_id AND s.kind = 'join'
                        UNION
@@ -141,7 +151,8 @@ BEGIN
     -- The list of a job that has ended cannot win any more.
     UPDATE queen.job_steps s SET list = queen._discarded_list()
     WHERE s.run_id = p_uid AND s.kind = 'list' AND s.list <> queen._discarded_list() AND s.at <= j.finished_at;
-    v_step := (SELECT s.name FROM queen.job_steps s WHERE s.run_id = p_uid AND s.list = queen._discarded_list() LIMIT 1);
+    v_step := (SELECT s.name FROM queen.job_steps s WHERE s.run_id = p_uid AND s.list = queen._discarded_list()
+               LIMIT 1);
     IF v_step IS NOT NULL THEN
         PERFORM queen._discard_children(p_uid, v_step);
         RETURN true;
@@ -228,7 +239,8 @@ BEGIN
     BEGIN
         FOREACH v_cleanup IN ARRAY ARRAY[false, true] LOOP
             v_until := clock_timestamp() + CASE WHEN v_cleanup THEN interval '15 ms' ELSE interval '50 ms' END;
-            FOR v_check IN SELECT * FROM queen._due_checks(v_cleanup, v_now, CASE WHEN v_cleanup THEN 50 ELSE 500 END) LOOP
+            FOR v_check IN SELECT * FROM queen._due_checks(v_cleanup, v_now, CASE WHEN v_cleanup THEN 50 ELSE 500 END)
+            LOOP
                 v_tids := v_check.tids;
                 DELETE FROM queen.job_checks k WHERE k.ctid = ANY (v_tids);
                 woken := queen._do_check(v_check.whole) OR woken;

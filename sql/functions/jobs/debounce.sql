@@ -1,7 +1,7 @@
 -- What happens to a due timer whose job id belongs to an unfinished job. Nothing here waits for a lock.
 --
--- A recurring timer skips the occurrence, as it does while it is paused. A debounced call replaces a job that only waits for a retry. Otherwise it is
--- parked until that job fails or ends, so the newest arguments are the last to run.
+-- A recurring timer skips the occurrence, as it does while it is paused. A debounced call replaces a job that only
+-- waits for a retry. Otherwise it is parked until that job fails or ends, so the newest arguments are the last to run.
 --
 -- A debounced call without a job id gets one that no request can name. Named groups do not finish jobs, so that is
 -- left out in a queue that has any.
@@ -21,8 +21,10 @@ DECLARE
     v_cursor queen.log_consumers := queen._locked_cursor(j.partition_id, '__QUEUE_MODE__');
 BEGIN
     UPDATE queen.jobs k SET
-        partition_id = NULL, "offset" = NULL, timer_key = t.timer_key, transaction_id = t.txn, created_at = queen._clock(),
-        started_at = NULL, attempts = 0, earlier_attempts = NULL, earlier_failures = NULL, errors = NULL, error_type = NULL,
+        partition_id = NULL, "offset" = NULL, timer_key = t.timer_key, transaction_id = t.txn,
+        created_at = queen._clock(),
+        started_at = NULL, attempts = 0, earlier_attempts = NULL, earlier_failures = NULL, errors = NULL,
+        error_type = NULL,
         outcome = NULL, finished_at = NULL
     WHERE k.queue_id = j.queue_id AND k.job_id = j.job_id;
     PERFORM queen._leave_message(v_cursor, j."offset");
@@ -44,7 +46,8 @@ DECLARE
     v_state  text;
 BEGIN
     IF v_id IS NULL AND v_queue.ack_mode = 'individual' THEN
-        v_groups := ARRAY(SELECT m.consumer_group FROM queen.consumer_groups_metadata m WHERE m.queue_id = v_queue.id LIMIT 2);
+        v_groups := ARRAY(SELECT m.consumer_group FROM queen.consumer_groups_metadata m WHERE m.queue_id = v_queue.id
+                          LIMIT 2);
         v_id := CASE WHEN v_groups <@ '{__QUEUE_MODE__}' THEN chr(1) || v_timer.timer_key END;
     END IF;
     IF queen._repeats_job(v_timer.tenant_id, v_timer.queue, v_timer.timer_key, v_id) THEN
@@ -98,7 +101,8 @@ BEGIN
     INTO v_calls, v_skipped, v_free
     FROM (SELECT l.ctid AS tid, l.deliver_at, l.latest_at IS NOT NULL AS debounced,
                  l.latest_at IS NULL
-                     AND (l.paused OR queen._repeats_job(l.tenant_id, l.queue, l.timer_key, l.job_id)) IS TRUE AS repeats
+                     AND (l.paused OR queen._repeats_job(l.tenant_id, l.queue, l.timer_key,
+                                                         l.job_id)) IS TRUE AS repeats
           FROM queen.log_timers l
           -- IS TRUE keeps the planner from answering this from the index on visible_at.
           WHERE l.ctid = ANY (p_rows) AND (l.visible_at <= p_now) IS TRUE FOR UPDATE SKIP LOCKED) l;

@@ -76,8 +76,8 @@ BEGIN
     WHERE j.queue_id = f.queue_id AND j.job_id = f.job_id AND j.timer_key = p_key COLLATE "C" AND j.outcome IS NULL;
 END $$;
 
--- The tracked jobs among the pieces that a claim has chosen, and the first message that must not be delivered: its job is
--- cancelled, or has left it before a seek.
+-- The tracked jobs among the pieces that a claim has chosen, and the first message that must not be delivered: its job
+-- is cancelled, or has left it before a seek.
 CREATE OR REPLACE FUNCTION queen._chosen_jobs(
     p_pid uuid, p_pieces queen.piece[], OUT o_jobs queen.claimed_job_v2[], OUT o_cancelled bigint)
 LANGUAGE plpgsql STABLE AS $$
@@ -85,10 +85,12 @@ DECLARE
     v_untracked bigint;
 BEGIN
     SELECT array_agg(j.claimed) FILTER (WHERE (j.claimed).id IS NOT NULL),
-           min(j."offset") FILTER (WHERE j.outcome = 'cancelled'), (SELECT sum(p.messages) FROM unnest(p_pieces) p) - count(*)
+           min(j."offset") FILTER (WHERE j.outcome = 'cancelled'), (SELECT sum(p.messages)
+                                                                    FROM unnest(p_pieces) p) - count(*)
     INTO o_jobs, o_cancelled, v_untracked FROM unnest(p_pieces) p, queen._jobs_among(p_pid, p.offsets) j;
     IF v_untracked > 0 THEN
-        o_cancelled := least(o_cancelled, (SELECT min(w.pos) FROM unnest(p_pieces) p, queen._moved_among(p_pid, p.offsets) w));
+        o_cancelled := least(o_cancelled, (SELECT min(w.pos)
+                                           FROM unnest(p_pieces) p, queen._moved_among(p_pid, p.offsets) w));
     END IF;
 END $$;
 
@@ -97,7 +99,8 @@ CREATE OR REPLACE FUNCTION queen._moved_among(p_pid uuid, p_offsets int8multiran
 LANGUAGE sql STABLE AS $$
     SELECT w."offset" FROM unnest(p_offsets) r,
          LATERAL (SELECT w."offset" FROM queen.log_withdrawn w
-                  WHERE w.partition_id = p_pid AND w."offset" >= lower(r) AND w."offset" < upper(r) AND w.moved OFFSET 0) w
+                  WHERE w.partition_id = p_pid AND w."offset" >= lower(r) AND w."offset" < upper(r)
+                    AND w.moved OFFSET 0) w
 $$;
 
 -- Keeps stored messages from counting as completed. With p_moved, they do not count at all, and a seek skips them.

@@ -1,5 +1,5 @@
--- Lists and counts the tracked jobs of a queue. A count is exact. A page does a bounded amount of work, so one of a very
--- sparse selection may have few jobs or none, and still a cursor.
+-- Lists and counts the tracked jobs of a queue. A count is exact. A page does a bounded amount of work, so one of a
+-- very sparse selection may have few jobs or none, and still a cursor.
 --
 -- p_more has the filters that the type `selection` lacks: parentQueue with parentId, and waitsFor.
 
@@ -88,7 +88,8 @@ BEGIN
                     ORDER BY j.job_id LIMIT c_rare);
     IF s.id_prefix IS NOT NULL AND cardinality(o_rows) < c_rare THEN
         o_rows := ARRAY(SELECT j.ctid FROM queen.jobs j
-                        WHERE j.ctid = ANY (o_rows) AND ((j.created_at, j.job_id) < (p_before_at, p_before_id)) IS TRUE);
+                        WHERE j.ctid = ANY (o_rows)
+                          AND ((j.created_at, j.job_id) < (p_before_at, p_before_id)) IS TRUE);
     ELSE
         o_rows := ARRAY(SELECT j.ctid FROM queen.jobs j
                         WHERE (j.queue_id, j.created_at, j.job_id) < (p_qid, p_before_at, p_before_id)

@@ -43,10 +43,12 @@ DECLARE
     v_name   text := (SELECT k.name FROM queen.log_partition_keys k WHERE k.id = p_pid);
 BEGIN
     WITH added AS (
-        INSERT INTO queen.notices (due_at, queue_id, partition_id, "offset", base_offset, ending, facts, payload, encrypted)
+        INSERT INTO queen.notices (due_at, queue_id, partition_id, "offset", base_offset, ending, facts, payload,
+                                   encrypted)
         SELECT queen._clock(), q.id, p_pid, o.pos, CASE WHEN p_message.payload IS NULL THEN g.base_offset END,
                queen._ending(p_pid, o.pos, NULL, NULL),
-               queen._notice_facts(p_cause, v_name, j, coalesce(p_run.task, r.task), coalesce(p_run.attempts, r.attempts),
+               queen._notice_facts(p_cause, v_name, j, coalesce(p_run.task, r.task),
+                                   coalesce(p_run.attempts, r.attempts),
                                    p_error, p_error_type)
                || jsonb_build_object('transactionId', p_message.transaction_id),
                p_message.payload, p_message.encrypted IS TRUE
@@ -81,13 +83,15 @@ DECLARE
 BEGIN
     FOR i IN 1..cardinality(p_acks) LOOP
         v_ack := p_acks[i];
-        CONTINUE WHEN (p_outcomes[i] IN ('filed', 'dropped') OR p_outcomes[i] = 'applied' AND v_ack.redriven) IS NOT TRUE;
+        CONTINUE WHEN (p_outcomes[i] IN ('filed', 'dropped') OR p_outcomes[i] = 'applied'
+                       AND v_ack.redriven) IS NOT TRUE;
         v_run := p_runs[i];
         v_run.task := coalesce(v_ack.task, v_run.task);
         PERFORM queen._notify_messages(
             q, v_ack.partition_id, queen._span(p_offsets[i], p_offsets[i]), 'failed', v_run,
             coalesce(queen._kept_error(v_ack), nullif(v_ack.error, ''), v_run.error), v_ack.error_type,
-            (SELECT m FROM unnest(p_messages) m WHERE m."offset" = p_offsets[i] AND m.partition_id = v_ack.partition_id));
+            (SELECT m FROM unnest(p_messages) m
+             WHERE m."offset" = p_offsets[i] AND m.partition_id = v_ack.partition_id));
     END LOOP;
 END $$;
 
@@ -97,7 +101,8 @@ LANGUAGE plpgsql AS $$
 BEGIN
     INSERT INTO queen.notices (due_at, queue_id, ending, facts, payload, payload_zstd, encrypted)
     SELECT queen._clock(), q.id, queen._ending(NULL, NULL, t.timer_key, t.txn),
-           queen._notice_facts(p_cause, t.partition, j, t.task, 0, CASE WHEN p_cause = 'failed' THEN t.last_error END, NULL)
+           queen._notice_facts(p_cause, t.partition, j, t.task, 0, CASE
+                               WHEN p_cause = 'failed' THEN t.last_error END, NULL)
            || jsonb_build_object('transactionId', t.txn), t.payload, t.payload_zstd, t.encrypted
     FROM queen.log_timers t
     JOIN queen.queues q ON q.tenant_id = t.tenant_id AND q.name = t.queue COLLATE "default"
@@ -107,14 +112,16 @@ BEGIN
       AND (t.recurrence IS NULL OR p_cause = 'failed');
 END $$;
 
--- Finishes a locked cursor's messages up to p_last, except the leased ones, because they are too old. Returns the cursor.
+-- Finishes a locked cursor's messages up to p_last, except the leased ones, because they are too old. Returns the
+-- cursor.
 CREATE OR REPLACE FUNCTION queen._skip_expired(p_cursor queen.log_consumers, p_last bigint, p_notified queen.queues)
 RETURNS queen.log_consumers
 LANGUAGE plpgsql AS $$
 DECLARE
     v_now timestamptz := queen._clock();
 BEGIN
-    IF queen._has_notices(p_notified, v_now) AND p_cursor.consumer_group = '__QUEUE_MODE__' AND p_last > p_cursor.committed THEN
+    IF queen._has_notices(p_notified, v_now) AND p_cursor.consumer_group = '__QUEUE_MODE__'
+        AND p_last > p_cursor.committed THEN
         PERFORM queen._notify_messages(
             p_notified, p_cursor.partition_id,
             queen._from(queen._span(0, p_last), coalesce(p_cursor.delivered_to, p_cursor.committed) + 1)
@@ -133,7 +140,8 @@ DECLARE
     v_job queen.jobs;
 BEGIN
     FOR v_at IN SELECT q.tenant_id, queen._notice_queue(q.name) AS queue,
-                       queen._ending(l.partition_id, l."offset", l.timer_key, l.transaction_id) COLLATE "default" AS ending
+                       queen._ending(l.partition_id, l."offset", l.timer_key,
+                                     l.transaction_id) COLLATE "default" AS ending
                 FROM queen.log_dlq l JOIN queen.queues q ON q.id = l.queue_id
                 WHERE l.id = ANY (p_letters) AND q.notices_until IS NOT NULL
                   AND l.consumer_group IN ('__QUEUE_MODE__', '__timer__') ORDER BY 3
@@ -171,7 +179,8 @@ BEGIN
     IF v_stored.ordering IS DISTINCT FROM 'none' THEN
         PERFORM queen.configure_queue_v1(v_name, '{"ordering": "none", "leaseTime": 30, "retryLimit": 9,
             "maxDeliveries": 10, "retryDelay": 5000, "retryBackoff": 2, "retryDelayMax": 3600000, "ttl": 2592000,
-            "retentionEnabled": true, "completedRetentionSeconds": 86400, "jobRetentionSeconds": 2592000}', q.tenant_id);
+            "retentionEnabled": true, "completedRetentionSeconds": 86400,
+            "jobRetentionSeconds": 2592000}', q.tenant_id);
     END IF;
     IF q.encryption_enabled AND v_stored.encryption_enabled IS NOT TRUE THEN
         PERFORM queen.configure_queue_v1(v_name, '{"encryptionEnabled": true, "mode": "merge"}', q.tenant_id);
@@ -200,14 +209,15 @@ BEGIN
     RETURN jsonb_build_object('queue', queen._notice_queue(p_queue));
 END $$;
 
--- Deletes notices, and the segments that only they have needed. It also looks at a few others, which two brokers may each
--- have left to the other.
+-- Deletes notices, and the segments that only they have needed. It also looks at a few others, which two brokers may
+-- each have left to the other.
 CREATE OR REPLACE FUNCTION queen._delete_notices(p_ids bigint[]) RETURNS void
 LANGUAGE plpgsql AS $$
 DECLARE
     v_segments tid[];
 BEGIN
-    WITH gone AS (DELETE FROM queen.notices n WHERE n.id = ANY (p_ids) RETURNING n.partition_id, n.base_offset, n.writer)
+    WITH gone AS (DELETE FROM queen.notices n
+                  WHERE n.id = ANY (p_ids) RETURNING n.partition_id, n.base_offset, n.writer)
     SELECT ARRAY(SELECT s.ctid FROM (SELECT DISTINCT * FROM gone) g JOIN queen.notice_segments s
                      USING (partition_id, base_offset, writer))
            || ARRAY(SELECT s.ctid FROM queen.notice_segments s ORDER BY s.partition_id LIMIT 10) INTO v_segments;
@@ -245,7 +255,8 @@ BEGIN
         IF v_queue.id IS DISTINCT FROM v_at.queue_id THEN
             v_queue := (SELECT q FROM queen.queues q WHERE q.id = v_at.queue_id);
         END IF;
-        v_job := (SELECT j FROM queen._job_at(v_at.partition_id, v_at."offset") j WHERE v_at.facts ->> 'state' = 'cancelled');
+        v_job := (SELECT j FROM queen._job_at(v_at.partition_id, v_at."offset") j
+                  WHERE v_at.facts ->> 'state' = 'cancelled');
         IF v_queue.id IS NULL OR v_job.outcome = 'completed' THEN
             v_dropped := array_append(v_dropped, v_at.id);
             CONTINUE;
@@ -255,13 +266,16 @@ BEGIN
         UPDATE queen.notices n SET due_at = v_now + CASE WHEN v_held THEN interval '500 ms' ELSE interval '10 s' END
         WHERE n.id = v_at.id;
         CONTINUE WHEN v_held OR v_queue.frozen;
-        blob := CASE WHEN v_at.partition_id || '/' || v_at.base_offset || '/' || v_at.writer IS DISTINCT FROM v_segment THEN (
+        blob := CASE WHEN v_at.partition_id || '/' || v_at.base_offset || '/' || v_at.writer IS DISTINCT FROM v_segment
+            THEN (
             SELECT s.blob FROM queen.notice_segments s
             WHERE (s.partition_id, s.base_offset, s.writer) = (v_at.partition_id, v_at.base_offset, v_at.writer)) END;
         v_segment := v_at.partition_id || '/' || v_at.base_offset || '/' || v_at.writer;
-        RETURN QUERY SELECT v_at.id, v_queue.tenant_id::text, queen._notice_queue(v_queue.name), v_at.ending COLLATE "default",
+        RETURN QUERY SELECT v_at.id, v_queue.tenant_id::text, queen._notice_queue(v_queue.name),
+            v_at.ending COLLATE "default",
                             v_at.facts || jsonb_build_object('queue', v_queue.name), v_at.payload, v_at.payload_zstd,
-                            v_at.encrypted, v_queue.encryption_enabled, v_at."offset", v_at.base_offset, take_notices_v1.blob;
+                            v_at.encrypted, v_queue.encryption_enabled, v_at."offset", v_at.base_offset,
+                            take_notices_v1.blob;
         v_bytes := v_bytes + coalesce(octet_length(v_at.payload), queen._uncompressed_size(take_notices_v1.blob), 0);
         EXIT WHEN v_bytes > queen._result_bytes();
     END LOOP;

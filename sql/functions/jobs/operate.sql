@@ -97,11 +97,12 @@ BEGIN
         SELECT j."offset" FROM queen._jobs_among(p_cursor.partition_id, queen._span(p_first, p_first + c_reach)) j
         WHERE j.outcome = 'cancelled'
         UNION ALL
-        SELECT w.pos FROM queen._moved_among(p_cursor.partition_id, queen._span(p_first, p_first + c_reach)) w)), p_now);
+        SELECT w.pos FROM queen._moved_among(p_cursor.partition_id, queen._span(p_first, p_first + c_reach)) w)),
+               p_now);
 END $$;
 
--- Cancels the unfinished ones among some locked jobs, and the unfinished children of all. A running job keeps its lease.
--- Returns the number of jobs, and the partitions in which other messages may now be free.
+-- Cancels the unfinished ones among some locked jobs, and the unfinished children of all. A running job keeps its
+-- lease. Returns the number of jobs, and the partitions in which other messages may now be free.
 CREATE OR REPLACE FUNCTION queen._cancel_jobs(
     q queen.queues, p_jobs queen.jobs[], OUT o_count bigint, OUT o_partitions uuid[])
 LANGUAGE plpgsql AS $$
@@ -148,8 +149,8 @@ BEGIN
     END LOOP;
 END $$;
 
--- Makes the scheduled and retrying ones among some locked jobs due now, unless they are suspended or parked. Returns their
--- number, and their partitions.
+-- Makes the scheduled and retrying ones among some locked jobs due now, unless they are suspended or parked. Returns
+-- their number, and their partitions.
 CREATE OR REPLACE FUNCTION queen._hasten_jobs(
     q queen.queues, p_jobs queen.jobs[], OUT o_count bigint, OUT o_partitions uuid[])
 LANGUAGE plpgsql AS $$

@@ -144,6 +144,7 @@ BEGIN
                    LIMIT 100)
                   UNION ALL
                   SELECT r.offsets FROM unnest('{waiting,released,leased}'::text[]) s,
-                       LATERAL (SELECT * FROM queen._runs_visible(p_cursor, p_priority, s, p_cursor.lease_expires_at, p_now)
+                       LATERAL (SELECT * FROM queen._runs_visible(p_cursor, p_priority, s, p_cursor.lease_expires_at,
+                                                                  p_now)
                                 LIMIT 100) r) r (offsets));
 END $$;

@@ -49,7 +49,8 @@ BEGIN
         WHERE l.tid IS NOT NULL OR starts_with(f.transaction_id, 'dlq:')
     LOOP
         v_job := v_old.job;
-        v_replayed := CASE WHEN starts_with(v_old.transaction_id, 'dlq:') THEN queen._replayed_job(v_old.transaction_id) END;
+        v_replayed := CASE WHEN starts_with(v_old.transaction_id, 'dlq:')
+            THEN queen._replayed_job(v_old.transaction_id) END;
         IF v_job.outcome IS NULL AND v_job.timer_key = p_timer THEN
             v_continued := array_append(v_continued, v_old.tid);
         ELSIF queen._is_unfinished((queen._job_status(v_job)).state) THEN
@@ -80,7 +81,8 @@ BEGIN
         PERFORM queen._resume_job(v_resumed[i]) FROM generate_subscripts(v_resumed, 1) i;
     END IF;
     IF v_revived IS NOT NULL THEN
-        v_continued := v_continued || ARRAY(SELECT queen._revive_job(v_revived[i]) FROM generate_subscripts(v_revived, 1) i);
+        v_continued := v_continued || ARRAY(SELECT queen._revive_job(v_revived[i])
+                                            FROM generate_subscripts(v_revived, 1) i);
     END IF;
     INSERT INTO queen.jobs AS j (queue_id, job_id, partition_id, "offset", timer_key, transaction_id, priority,
                                  task, created_at, check_at)

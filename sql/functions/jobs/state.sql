@@ -15,7 +15,8 @@ DECLARE
     v_cursor queen.log_consumers;
 BEGIN
     IF p_job.partition_id IS NULL THEN
-        SELECT CASE WHEN t.parked IS NULL THEN t.deliver_at END INTO run_at FROM queen.queues q, queen._job_timer(q, p_job) t
+        SELECT CASE WHEN t.parked IS NULL THEN t.deliver_at END INTO run_at
+        FROM queen.queues q, queen._job_timer(q, p_job) t
         WHERE q.id = p_job.queue_id AND p_job.outcome IS NULL;
         state := CASE WHEN FOUND THEN 'scheduled' ELSE coalesce(p_job.outcome, 'removed') END;
         RETURN;
@@ -48,7 +49,8 @@ DECLARE
 BEGIN
     RETURN queen._is_unfinished(v_status.state) OR (v_status.run).state IS NOT NULL
            OR (v_status.state = 'cancelled'
-               AND queen._is_undelivered(j, (SELECT c.whole FROM queen._cursor(j.partition_id, '__QUEUE_MODE__') c))) IS TRUE
+               AND queen._is_undelivered(j, (SELECT c.whole
+                                             FROM queen._cursor(j.partition_id, '__QUEUE_MODE__') c))) IS TRUE
            OR EXISTS (SELECT FROM queen.job_children c WHERE c.run_id = j.run_id AND c.outcome IS NULL)
               AND (queen._cancels_children(j) OR EXISTS (
                        SELECT FROM queen.job_steps s
@@ -150,8 +152,9 @@ LANGUAGE plpgsql STABLE SET enable_seqscan = off SET plan_cache_mode = force_gen
 BEGIN
     RETURN QUERY
     SELECT NOT queen._is_unfinished(s.state) AND o.json -> 'held' = 'false',
-           o.json || jsonb_build_object('worker', CASE WHEN NOT p_polls AND o.json -> 'held' = 'true'
-                                                      THEN queen._lease_holder(p_tenant, p_queue, (s.run).lease) END, 'children', (
+           o.json || jsonb_build_object('worker', CASE
+               WHEN NOT p_polls AND o.json -> 'held' = 'true' THEN queen._lease_holder(p_tenant, p_queue, (s.run).lease)
+           END, 'children', (
                SELECT queen._child_counts(j.run_id, array_agg(f.name)) FROM unnest(queen._fan_outs(j.run_id)) f
                WHERE j.run_id IS NOT NULL AND NOT (p_polls AND queen._is_unfinished(s.state)) HAVING count(*) > 0)),
            CASE WHEN s.state = 'completed' THEN j.result END, j.result_encrypted IS TRUE, g.value, g.encrypted IS TRUE

@@ -73,7 +73,8 @@ BEGIN
         END IF;
     ELSIF p_action = 'set' THEN
         error := coalesce(
-            replace(queen._option_fault('maxInFlight', coalesce(p_values -> 'running', 'null')), 'maxInFlight', 'running'),
+            replace(queen._option_fault('maxInFlight', coalesce(p_values -> 'running', 'null')), 'maxInFlight',
+                    'running'),
             queen._option_fault('rate', coalesce(p_values -> 'rate', 'null')),
             replace(queen._option_fault('rateBurst', coalesce(p_values -> 'burst', 'null')), 'rateBurst', 'burst'),
             CASE WHEN v_queue.ack_mode <> 'individual' THEN 'limits need ackMode "individual"'
@@ -111,13 +112,15 @@ BEGIN
     v_room := queen._queue_room(v_queue, queen._group_limit(v_queue, p_group), false, v_now);
     RETURN (
         WITH behind AS MATERIALIZED (
-            SELECT p.name, c.whole AS c, p.last_offset - coalesce(c.delivered_to - (c.whole).unfinished, c.committed) AS backlog
+            SELECT p.name, c.whole AS c,
+                   p.last_offset - coalesce(c.delivered_to - (c.whole).unfinished, c.committed) AS backlog
             FROM queen.log_partitions p, queen._cursor(p.id, p_group) c
             WHERE p.queue_id = v_queue.id AND p.last_offset > c.committed),
         held AS (SELECT * FROM behind b WHERE queen._is_limited(b.c, v_now))
         SELECT jsonb_build_object(
             'queue', p_queue, 'keyed', v_queue.keyed,
-            'limit', jsonb_build_object('running', v_queue.max_running, 'rate', v_queue.rate, 'burst', v_queue.rate_burst),
+            'limit', jsonb_build_object('running', v_queue.max_running, 'rate', v_queue.rate, 'burst',
+                                        v_queue.rate_burst),
             'limitPerKey', jsonb_build_object('running', v_queue.max_in_flight, 'rate', v_queue.partition_rate,
                                               'burst', v_queue.partition_rate_burst),
             'running', coalesce(v_room.o_running, (SELECT sum((queen._leased_in(b.c, v_now)).o_messages) FROM behind b
@@ -134,5 +137,6 @@ BEGIN
                     'until', queen._iso_ms(greatest((h.c).limited_until, (h.c).full_until)),
                     'reason', CASE WHEN queen._is_live((h.c).throttled_until, v_now) THEN 'throttled'
                                    WHEN queen._is_live((h.c).limited_until, v_now) THEN 'rate' ELSE 'running' END)
-                FROM (SELECT * FROM held ORDER BY backlog DESC, name LIMIT p_limit) h, queen._leased_in(h.c, v_now) n)));
+                FROM (SELECT * FROM held ORDER BY backlog DESC, name
+                      LIMIT p_limit) h, queen._leased_in(h.c, v_now) n)));
 END $$;

@@ -97,7 +97,8 @@ BEGIN
                     WHERE o.queue_id = l.queue_id AND o.consumer_group BETWEEN l.consumer_group AND l.consumer_group
                     ORDER BY o.consumer_group DESC LIMIT 1);
     IF NOT FOUND THEN
-        INSERT INTO queen.group_limits SELECT (l).* FROM queen.queues q WHERE q.id = l.queue_id FOR KEY SHARE SKIP LOCKED;
+        INSERT INTO queen.group_limits SELECT (l).* FROM queen.queues q WHERE q.id = l.queue_id
+        FOR KEY SHARE SKIP LOCKED;
     END IF;
 END $$;
 

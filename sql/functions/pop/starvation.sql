@@ -19,7 +19,8 @@ BEGIN
     SELECT i, CASE WHEN cardinality(page.ids) = p_page THEN page.ids[p_page] END, found.*
     FROM generate_subscripts(p_queues, 1) i,
          LATERAL (SELECT q.id, q.delayed_processing AS delay, q.window_buffer AS wait,
-                         queen._is_live(queen._last_limited(q.id, p_groups[i], v_now) + interval '10 s', v_now) AS limited
+                         queen._is_live(queen._last_limited(q.id, p_groups[i], v_now) + interval '10 s',
+                                        v_now) AS limited
                   FROM queen.queues q
                   WHERE q.tenant_id = p_tenants[i] AND q.name = p_queues[i] LIMIT 1) q,
          LATERAL (SELECT ARRAY(SELECT p.id FROM queen.log_partitions p

@@ -39,9 +39,10 @@ CREATE OR REPLACE FUNCTION queen._condition_kinds()
 RETURNS TABLE (ord integer, reason text, needs_action boolean, lasts interval, message text, next_step text)
 LANGUAGE sql IMMUTABLE AS $$
     VALUES
-    (1, 'paused', true, NULL::interval, 'The queue is paused. Resume it to deliver its messages.', 'Resume the queue.'),
-    (2, 'maintenance', true, NULL, 'Pop maintenance is on, so no queue delivers messages.', 'Switch pop maintenance off.'),
-    (3, 'frozen', true, NULL, 'The tenant is frozen for a move. Lift that once the move is done.', 'Unfreeze the tenant.'),
+    (1, 'paused', true, NULL::interval, 'The queue is paused.', 'Resume it to deliver its messages.'),
+    (2, 'maintenance', true, NULL, 'Pop maintenance is on, so no queue delivers messages.',
+     'Switch pop maintenance off.'),
+    (3, 'frozen', true, NULL, 'The tenant is frozen for a move.', 'Lift that once the move is done.'),
     (4, 'no_worker', true, NULL, 'Jobs are waiting, and all workers of the queue are lost or have stopped.',
      'Start a worker, and read the log of the last one.'),
     (5, 'no_consumer', true, NULL, 'Messages are waiting, and no consumer has asked for them in two minutes.',
@@ -53,17 +54,17 @@ LANGUAGE sql IMMUTABLE AS $$
     (8, 'unknown_task', true, '6 minutes', 'Jobs are postponed because no worker knows their task.',
      'Deploy a worker that has the task, or give the renamed task an alias.'),
     (9, 'failing', true, NULL, 'Jobs keep failing.', 'Read their errors, fix the cause, and retry them.'),
-    (10, 'locked', true, NULL, 'A database transaction keeps a partition locked. End it.', 'End that transaction.'),
-    (11, 'staged', true, NULL, 'Messages from queen.enqueue have not been relayed. Check push maintenance, '
-                               'enqueue.poll_interval and the log.', 'Read the broker''s log.'),
+    (10, 'locked', true, NULL, 'A database transaction keeps a partition locked.', 'End that transaction.'),
+    (11, 'staged', true, NULL, 'Messages from queen.enqueue have not been relayed.',
+     'Check push maintenance, enqueue.poll_interval and the log.'),
     (12, 'rejected', true, '5 minutes', 'Pushes were rejected because the queue had reached maxPending.',
      'Add consumers, or raise maxPending.'),
-    (13, 'undecryptable', true, '5 minutes', 'Messages were delivered as ciphertext. Add the key that encrypted '
-                                             'them to encryption.decryption_keys.', 'Add the missing key.'),
+    (13, 'undecryptable', true, '5 minutes', 'Messages were delivered as ciphertext.',
+     'Add the key that encrypted them to encryption.decryption_keys.'),
     (14, 'corrupt', true, '5 minutes', 'A stored segment is damaged. The errors in the pop response name it.',
      'Restore the segment from a backup, or skip it.'),
-    (15, 'dropped', true, '5 minutes', 'Messages were given up without a dead letter. Enable deadLetterQueue to '
-                                       'keep such messages.', 'Enable deadLetterQueue.'),
+    (15, 'dropped', true, '5 minutes', 'Messages were given up without a dead letter.',
+     'Enable deadLetterQueue to keep such messages.'),
     (16, 'expired', true, '5 minutes', 'Messages expired before they were processed.',
      'Add consumers, or keep messages for longer.'),
     (17, 'dead_letters', true, NULL, 'Messages are dead-lettered. They stay there until they are replayed.',
@@ -155,7 +156,8 @@ LANGUAGE sql STABLE AS $$
             ('maintenance', NULL, s.backlog > 0 AND (SELECT m.pop_maintenance FROM queen.read_switches_v1() m)),
             ('frozen', NULL, q.frozen),
             -- A worker's last pop is recorded up to 14 s after its last report. A later one is another consumer's.
-            ('no_worker', s.backlog, s.backlog > 0 AND NOT r.live AND r.seen_at < p_now - interval '25 s' AND NOT EXISTS (
+            ('no_worker', s.backlog, s.backlog > 0 AND NOT r.live AND r.seen_at < p_now - interval '25 s'
+             AND NOT EXISTS (
                 SELECT FROM queen.queue_events e
                 WHERE e.queue_id = q.id AND e.kind = 'polled' AND e.consumer_group = '__QUEUE_MODE__'
                   AND e.at > r.seen_at + interval '14 s')),
@@ -167,7 +169,8 @@ LANGUAGE sql STABLE AS $$
             ('limited', NULL, w.limited AND NOT w.at_limit
                               OR s.backlog > s.processing AND queen._limits_groups(q, p_now) AND EXISTS (
                 SELECT FROM queen.group_limits l
-                WHERE l.queue_id = q.id AND queen._last_limited(q.id, l.consumer_group, p_now) > p_now - interval '5 s')),
+                WHERE l.queue_id = q.id AND queen._last_limited(q.id, l.consumer_group,
+                                                                p_now) > p_now - interval '5 s')),
             ('delayed', NULL, s.backlog > 0 AND q.delayed_processing + q.window_buffer::bigint > 0 AND EXISTS (
                 SELECT FROM queen.log_partitions p
                 WHERE p.queue_id = q.id AND p.last_write_at > p_now - make_interval(
@@ -195,7 +198,8 @@ LANGUAGE sql STABLE AS $$
     UNION ALL
     SELECT q.id, e.kind, NULL, NULL, e.at, ' The task is ' || e.consumer_group || '.', e.consumer_group, NULL
     FROM queen.queues q JOIN queen.queue_stats s ON s.queue_id = q.id
-    JOIN queen.queue_events e ON e.queue_id = q.id AND e.kind = 'unknown_task' JOIN queen._condition_kinds() k ON k.reason = e.kind
+    JOIN queen.queue_events e ON e.queue_id = q.id AND e.kind = 'unknown_task' JOIN queen._condition_kinds() k
+        ON k.reason = e.kind
     WHERE q.id = ANY (p_qids) AND s.backlog > 0 AND e.at > p_now - k.lasts
       AND NOT queen._has_worker_for(q, e.consumer_group, p_now)
     UNION ALL
@@ -204,7 +208,8 @@ LANGUAGE sql STABLE AS $$
          LATERAL (SELECT m.task, sum(m.failed)::bigint AS failed FROM queen.task_minutes m
                   WHERE m.queue_id = q.id AND m.minute > p_now - interval '15 minutes' GROUP BY m.task
                   -- One dead worker loses many leases, of tasks that otherwise complete.
-                  HAVING sum(m.failed) FILTER (WHERE m.error_type = 'LeaseExpired') >= greatest(3, sum(m.completed) / 9)) m
+                  HAVING sum(m.failed) FILTER (WHERE m.error_type = 'LeaseExpired') >= greatest(3,
+                                                                                                sum(m.completed) / 9)) m
     UNION ALL
     SELECT q.id, 'staged', NULL, count(*), NULL, NULL, NULL, NULL
     FROM (SELECT s.tenant_id, s.queue, s.created_at FROM queen.log_staged s ORDER BY s.id LIMIT 10000) s
@@ -223,13 +228,16 @@ LANGUAGE sql STABLE AS $$
     FROM queen._conditions(p_qids, queen._clock()) c JOIN queen._condition_kinds() k USING (reason)
 $$;
 
--- {conditions, truncated}: the first p_limit conditions of a tenant's queues that need action, from the cached statistics.
+-- {conditions, truncated}: the first p_limit conditions of a tenant's queues that need action, from the cached
+-- statistics.
 CREATE OR REPLACE FUNCTION queen.tenant_conditions_v1(p_tenant uuid, p_limit integer) RETURNS jsonb
 LANGUAGE sql STABLE SET enable_seqscan = off AS $$
     SELECT jsonb_build_object('truncated', count(*) > p_limit,
-                              'conditions', coalesce(jsonb_agg(l.shown ORDER BY l.n) FILTER (WHERE l.n <= p_limit), '[]'))
+                              'conditions', coalesce(jsonb_agg(l.shown
+                                                               ORDER BY l.n) FILTER (WHERE l.n <= p_limit), '[]'))
     FROM (SELECT c.shown || jsonb_build_object('queue', q.name) AS shown,
-                 row_number() OVER (ORDER BY c.ord, q.name, c.shown ->> 'group', c.shown ->> 'taskName') AS n
+                 row_number() OVER (ORDER BY c.ord, (c.shown ->> 'messages')::bigint DESC NULLS LAST, q.name,
+                                             c.shown ->> 'group', c.shown ->> 'taskName') AS n
           FROM queen._shown_conditions(queen._queue_ids(p_tenant, NULL)) c JOIN queen.queues q ON q.id = c.queue_id
           WHERE c.needs_action) l
 $$;

@@ -215,7 +215,8 @@ BEGIN
     END IF;
 
     PERFORM pg_advisory_xact_lock(queen._queue_lock(p_tenant, p_name));
-    v_opt := coalesce((SELECT queen._options_of(q) FROM queen.queues q WHERE q.tenant_id = p_tenant AND q.name = p_name),
+    v_opt := coalesce((SELECT queen._options_of(q) FROM queen.queues q
+                       WHERE q.tenant_id = p_tenant AND q.name = p_name),
                       '{}') || v_given;
     IF (v_opt -> 'maxRunning' > '0' OR concat(v_opt ->> 'rate', v_opt ->> 'partitionRate') <> '')
        AND (v_opt ->> 'ackMode' = 'individual' OR v_opt ->> 'ordering' = 'none') IS NOT TRUE THEN

@@ -63,5 +63,6 @@ CREATE OR REPLACE FUNCTION queen.resumed_groups_v1(p_tenant uuid, p_name text) R
 LANGUAGE plpgsql SET enable_seqscan = off AS $$
 BEGIN
     RETURN ARRAY(SELECT r.consumer_group FROM queen.hotlist_repairs r
-                 WHERE r.tenant_id = p_tenant AND r.queue_name = p_name AND r.xmin = xid(pg_current_xact_id_if_assigned()));
+                 WHERE r.tenant_id = p_tenant AND r.queue_name = p_name
+                   AND r.xmin = xid(pg_current_xact_id_if_assigned()));
 END $$;

@@ -391,7 +391,8 @@ DECLARE
     v_alone boolean;  -- the group takes the newest message of each partition alone
 BEGIN
     SELECT q.id, v_now - make_interval(secs => q.delayed_processing) AS visible,
-           q.delayed_processing > 0 AS delays, queen._is_stopped(q) AS paused, q.ordering = 'none' AS unordered, q AS whole,
+           q.delayed_processing > 0 AS delays, queen._is_stopped(q) AS paused, q.ordering = 'none' AS unordered,
+           q AS whole,
            CASE WHEN q.window_buffer > 0
                 THEN v_now - make_interval(secs => q.window_buffer) END AS quiet
     INTO v_queue

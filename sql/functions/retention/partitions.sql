@@ -107,8 +107,8 @@ BEGIN
     RETURN QUERY SELECT queen._delete_unused(v_page.dead, p_cutoff), v_page.rows < v_limit, v_page.at, v_page.id;
 END $$;
 
--- The same for the drained keys of the queues that declare keys, which are unused after a minute. It examines p_max_rows
--- partitions of one queue, after the given ids.
+-- The same for the drained keys of the queues that declare keys, which are unused after a minute. It examines
+-- p_max_rows partitions of one queue, after the given ids.
 CREATE OR REPLACE FUNCTION queen.log_key_cleanup_step_v1(p_max_rows integer, p_queue uuid, p_after uuid)
 RETURNS TABLE (deleted bigint, done boolean, last_queue uuid, last_id uuid)
 LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off SET plan_cache_mode = force_custom_plan AS $$
@@ -120,7 +120,8 @@ BEGIN
     PERFORM set_config('lock_timeout', queen._step_lock_timeout(), true);
     last_queue := CASE WHEN p_after IS NOT NULL THEN p_queue ELSE (
         SELECT q.id FROM queen.queues q WHERE q.id > coalesce(p_queue, c_first) AND q.keyed ORDER BY q.id LIMIT 1) END;
-    SELECT array_agg(p.id) FILTER (WHERE CASE WHEN p.segment_count = 0 THEN queen.log_partition_dead_v1(p.id, v_cutoff) END),
+    SELECT array_agg(p.id) FILTER (WHERE CASE
+                                   WHEN p.segment_count = 0 THEN queen.log_partition_dead_v1(p.id, v_cutoff) END),
            CASE WHEN count(*) >= p_max_rows THEN (array_agg(p.id ORDER BY p.id DESC))[1] END
     INTO v_dead, last_id
     FROM (SELECT p.id, p.segment_count FROM queen.log_partitions p

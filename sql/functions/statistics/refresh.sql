@@ -115,7 +115,8 @@ BEGIN
                                 f.limited IS TRUE AS limited
                          FROM queen.queues q LEFT JOIN figures f ON f.queue_id = q.id WHERE q.id = ANY (v_qids)) n
         LEFT JOIN LATERAL (SELECT * FROM queen.queue_waits o WHERE o.queue_id = n.id OFFSET 0) o ON true
-        WHERE (n.backing_off, n.at_limit, n.limited) <> (coalesce(o.backing_off, 0), o.at_limit IS TRUE, o.limited IS TRUE)
+        WHERE (n.backing_off, n.at_limit, n.limited) <> (coalesce(o.backing_off, 0), o.at_limit IS TRUE,
+                                                         o.limited IS TRUE)
         ON CONFLICT (queue_id) DO UPDATE SET
             backing_off = excluded.backing_off, at_limit = excluded.at_limit, limited = excluded.limited),
     now_is AS (
@@ -207,7 +208,8 @@ BEGIN
             FROM queen.log_consumers l WHERE l.partition_id = p.id OFFSET 0) c
         CROSS JOIN LATERAL (
             SELECT greatest(p.last_offset - c.done - c.finished, 0) AS backlog,
-                   CASE WHEN p.last_offset > c.done THEN queen._runnable_since(p.id, c.whole, c.done, v_now) END AS waits) d
+                   CASE WHEN p.last_offset > c.done
+                       THEN queen._runnable_since(p.id, c.whole, c.done, v_now) END AS waits) d
         GROUP BY p.queue_id, c.consumer_group),
     whole AS (
         SELECT w.queue_id, w.consumer_group, w.backlog, w.waits_oldest
@@ -242,7 +244,8 @@ BEGIN
         INSERT INTO queen.group_stats AS s
         SELECT n.*
         FROM (SELECT n.queue_id, n.consumer_group, n.backlog, CASE WHEN n.waits_oldest IS NOT NULL THEN nullif(greatest(
-                         n.waits_oldest, queen._last_limited(n.queue_id, n.consumer_group, v_now)), v_now) END AS waits_oldest
+                         n.waits_oldest, queen._last_limited(n.queue_id, n.consumer_group, v_now)),
+                         v_now) END AS waits_oldest
               FROM now_is n OFFSET 0) n
         LEFT JOIN LATERAL (
             SELECT * FROM queen.group_stats o

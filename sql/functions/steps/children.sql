@@ -1,7 +1,8 @@
 -- Creates, starts, cancels and discards the children of a job.
 --
 -- The children of a list wait as parked timers, which reserves their job ids. The list wins with its last request, and
--- checks then make the timers due in batches. A list that fits one request, and one without an id, are appended at once.
+-- checks then make the timers due in batches. A list that fits one request, and one without an id, are appended at
+-- once.
 
 CREATE OR REPLACE FUNCTION queen._discarded_list() RETURNS uuid
 LANGUAGE sql IMMUTABLE AS $$ SELECT '00000000-0000-0000-0000-000000000000'::uuid $$;
@@ -55,7 +56,8 @@ BEGIN
     PERFORM pg_advisory_xact_lock_shared(778120032, s.stripe)
     FROM (SELECT DISTINCT queen._deletion_stripe(p_tenant, o.queue) AS stripe FROM unnest(p_timers) o ORDER BY 1) s;
     FOR v_at IN SELECT queen._queue(p_tenant, o.queue) AS queue, bool_and(o.encrypted) AS encrypted,
-                       array_agg(ROW(o.ordinality, o.priority, o.job_id, o.transaction_id, o.task)::queen.job_frame_v2) AS jobs
+                       array_agg(ROW(o.ordinality, o.priority, o.job_id, o.transaction_id,
+                                     o.task)::queen.job_frame_v2) AS jobs
                 FROM unnest(p_timers) WITH ORDINALITY o GROUP BY o.queue ORDER BY o.queue
     LOOP
         IF (v_at.queue).ack_mode IS DISTINCT FROM 'individual' OR (v_at.queue).encryption_enabled <> v_at.encrypted THEN
@@ -124,8 +126,10 @@ BEGIN
           IS DISTINCT FROM (CASE WHEN v_step.name IS NOT NULL THEN (v_step.kind, v_step.list) END)::text THEN
         RAISE serialization_failure USING MESSAGE = 'the children have just changed';
     ELSIF v_step.kind = 'list' AND v_step.list IS DISTINCT FROM p_list THEN
-        PERFORM queen._reject_children('rejected', 'this list of children was discarded') WHERE p_first > 0 AND p_list IS NOT NULL;
-        UPDATE queen.job_steps s SET list = queen._discarded_list() WHERE s.run_id = v_job.run_id AND s.name = v_step.name;
+        PERFORM queen._reject_children('rejected', 'this list of children was discarded')
+        WHERE p_first > 0 AND p_list IS NOT NULL;
+        UPDATE queen.job_steps s SET list = queen._discarded_list()
+        WHERE s.run_id = v_job.run_id AND s.name = v_step.name;
         status := 'again';
         RETURN;
     ELSIF NOT v_adds OR cardinality(p_ids) = 0 AND NOT p_last THEN
@@ -155,7 +159,8 @@ BEGIN
     IF queen._children_created(v_job.run_id, w.name) <> created THEN
         PERFORM queen._reject_children('rejected', 'the queue of a child cannot track jobs');
     ELSIF p_list IS NOT NULL AND (p_last OR v_step.name IS NULL) THEN
-        INSERT INTO queen.job_steps (run_id, at, encrypted, name, kind, value, started_at, deadline, parent, list, started)
+        INSERT INTO queen.job_steps (run_id, at, encrypted, name, kind, value, started_at, deadline, parent, list,
+                                     started)
         VALUES (v_job.run_id, v_now, false, w.name, CASE WHEN p_last THEN 'join' ELSE 'list' END, 'null', v_now,
                 v_now + queen._longest_wait(), w.parent, p_list, CASE WHEN v_starts THEN created WHEN p_last THEN 0 END)
         ON CONFLICT (run_id, name) DO UPDATE SET kind = excluded.kind, started = excluded.started;
@@ -252,6 +257,7 @@ BEGIN
     SELECT array_agg(g.job_id) INTO v_parked FROM gone g;
     DELETE FROM queen.jobs j WHERE j.ctid = ANY (ARRAY(SELECT r.tid FROM queen._job_rows(v_at.o_queue, v_parked) r));
     UPDATE queen.jobs j SET parent_run = NULL, parent_step = NULL, parent_index = NULL
-    WHERE j.ctid = ANY (ARRAY(SELECT r.tid FROM unnest(v_at.o_jobs) k, queen._job_rows(v_at.o_queue, ARRAY[k.job_id]) r));
+    WHERE j.ctid = ANY (ARRAY(SELECT r.tid
+                              FROM unnest(v_at.o_jobs) k, queen._job_rows(v_at.o_queue, ARRAY[k.job_id]) r));
     RETURN true;
 END $$;

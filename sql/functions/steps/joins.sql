@@ -65,7 +65,8 @@ CREATE OR REPLACE FUNCTION queen._record_child(j queen.jobs, p_outcome text, p_r
 LANGUAGE plpgsql AS $$
 BEGIN
     UPDATE queen.job_children c SET
-        outcome = p_outcome, result = CASE WHEN p_outcome = 'completed' THEN j.result END, encrypted = j.result_encrypted,
+        outcome = p_outcome, result = CASE
+            WHEN p_outcome = 'completed' THEN j.result END, encrypted = j.result_encrypted,
         error = CASE WHEN p_outcome = 'dead' THEN j.errors -> -1 ->> 'error' END
     WHERE (c.run_id, c.step, c.n) = (j.parent_run, j.parent_step COLLATE "C", j.parent_index)
       AND (p_replaces OR c.outcome IS NULL);
@@ -91,8 +92,8 @@ LANGUAGE sql STABLE AS $$
 $$;
 
 -- Looks for an unfinished child of a step, and records those that have ended without a record. Children mostly finish
--- in order, so it starts with the last. o_again is when to look again without being asked: a cancelled child counts once
--- its lease has ended.
+-- in order, so it starts with the last. o_again is when to look again without being asked: a cancelled child counts
+-- once its lease has ended.
 CREATE OR REPLACE FUNCTION queen._check_join(p_uid uuid, p_step text, OUT o_finished boolean, OUT o_again timestamptz)
 LANGUAGE plpgsql AS $$
 DECLARE
@@ -123,7 +124,8 @@ END $$;
 -- Up to p_limit children of a step after the position p_after. p_outcome selects by outcome, or the `unfinished`.
 CREATE OR REPLACE FUNCTION queen.job_children_v2(
     p_tenant uuid, p_queue text, p_id text, p_step text, p_outcome text, p_after integer, p_limit integer)
-RETURNS TABLE (n integer, queue text, job_id text, outcome text, state text, error text, result bytea, encrypted boolean)
+RETURNS TABLE (n integer, queue text, job_id text, outcome text, state text, error text, result bytea,
+               encrypted boolean)
 LANGUAGE plpgsql STABLE SET enable_seqscan = off AS $$
 DECLARE
     v_job queen.jobs := (SELECT j FROM queen._find_job(p_tenant, p_queue, p_id) j);
@@ -133,8 +135,10 @@ BEGIN
         RETURN;
     END IF;
     RETURN QUERY
-    SELECT c.n, (SELECT q.name::text FROM queen.queues q WHERE q.id = c.queue_id), c.job_id COLLATE "default", c.outcome,
-           coalesce(c.outcome, (SELECT queen._listed_state(j, (queen._job_status(j)).state) FROM queen._child_job(c) j)),
+    SELECT c.n, (SELECT q.name::text FROM queen.queues q
+                 WHERE q.id = c.queue_id), c.job_id COLLATE "default", c.outcome,
+           coalesce(c.outcome, (SELECT queen._listed_state(j, (queen._job_status(j)).state)
+                                FROM queen._child_job(c) j)),
            c.error, c.result, c.encrypted IS TRUE
     FROM queen.job_children c
     WHERE c.run_id = v_job.run_id AND c.step = p_step COLLATE "C" AND c.n > p_after

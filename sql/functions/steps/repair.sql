@@ -6,7 +6,8 @@ LANGUAGE plpgsql STABLE AS $$
 BEGIN
     RETURN EXISTS (SELECT FROM queen.job_steps l
                    WHERE l.run_id = s.run_id AND l.name <> s.name
-                     AND (l.kind IN ('step', 'failure', 'abandoned') AND (coalesce(l.seq, 0), l.at) > (coalesce(s.seq, 0), s.at)
+                     AND (l.kind IN ('step', 'failure', 'abandoned')
+                          AND (coalesce(l.seq, 0), l.at) > (coalesce(s.seq, 0), s.at)
                           OR l.started IS NOT NULL AND l.started_at > s.at));
 END $$;
 

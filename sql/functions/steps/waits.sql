@@ -39,7 +39,8 @@ BEGIN
         RETURN;
     END IF;
     DELETE FROM queen.job_steps s USING unnest(v_new) w WHERE s.run_id = p_uid AND s.name = w.name COLLATE "C";
-    INSERT INTO queen.job_steps (run_id, at, encrypted, name, kind, value, started_at, deadline, parent, signals, sleeps,
+    INSERT INTO queen.job_steps (run_id, at, encrypted, name, kind, value, started_at, deadline, parent, signals,
+                                 sleeps,
                                  started)
     SELECT p_uid, v_now, false, w.name, CASE WHEN w.kind = 'join' THEN 'join' ELSE 'wait' END, 'null', v_now,
            greatest(coalesce(w.until, v_now + w.wait_ms * interval '1 ms', v_now + queen._longest_wait()), v_now),
@@ -125,7 +126,8 @@ DECLARE
 BEGIN
     j := queen._with_run(j);
     IF w.kind = 'wait' THEN
-        w.waits := ARRAY[ROW(w.name, CASE WHEN queen._children_created(j.run_id, w.name) > 0 THEN 'join' ELSE 'sleep' END,
+        w.waits := ARRAY[ROW(w.name, CASE WHEN queen._children_created(j.run_id, w.name) > 0 THEN 'join'
+                             ELSE 'sleep' END,
                              NULL, ARRAY[w.name], w.wait_ms, NULL)::queen.step_wait];
     END IF;
     SELECT * INTO o_error, o_name FROM queen._reach_waits(j.run_id, w.waits);

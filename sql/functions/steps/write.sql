@@ -109,7 +109,8 @@ BEGIN
     ELSIF w.kind = 'progress' THEN
         v_job := queen._with_run(v_job);
         INSERT INTO queen.job_steps VALUES (v_job.run_id, queen._clock(), w.encrypted, '', w.kind, w.value)
-        ON CONFLICT (run_id, name) DO UPDATE SET at = excluded.at, encrypted = excluded.encrypted, value = excluded.value;
+        ON CONFLICT (run_id, name) DO UPDATE SET at = excluded.at, encrypted = excluded.encrypted,
+            value = excluded.value;
     ELSE
         v_done := queen._save_step(queen._with_run(v_job), w);
         o_status := v_done.o_status;
@@ -152,13 +153,15 @@ BEGIN
             ack := NULL;
             IF status = 'ready' THEN
                 ack := queen._ack(ARRAY[queen._new_ack(p_tenant, v_partition.id, '__QUEUE_MODE__', v_request.lease,
-                                                       'postponed', n, p_offset => v_request."offset")], '{}', true, false);
+                                                       'postponed', n, p_offset => v_request."offset")], '{}', true,
+                                                       false);
             ELSIF status = 'suspended' THEN
                 ack := queen._new_ack_result(
                     n, v_at.queue, v_at.partition,
                     p_freed => (v_at.cursor).full_until IS NOT NULL OR (v_at.settings).max_running > 0,
                     p_covered => (v_at.cursor).full_until IS NULL,
-                    p_released => NOT EXISTS (SELECT FROM queen._runs_of(v_request.lease, v_partition.id, '__QUEUE_MODE__')));
+                    p_released => NOT EXISTS (SELECT
+                                              FROM queen._runs_of(v_request.lease, v_partition.id, '__QUEUE_MODE__')));
             END IF;
             IF status IN ('ready', 'suspended') THEN  -- the cursor has changed
                 v_at := queen._lock_for_ack(p_tenant, v_partition.id, '__QUEUE_MODE__', false);

@@ -66,7 +66,8 @@ DECLARE
 BEGIN
     IF cardinality(p_freed) > 0 AND EXISTS (SELECT FROM queen.brokers b WHERE b.process <> p_process) THEN
         INSERT INTO queen.freed_partitions
-        SELECT v_now, p_process, f.tenant, f.queue, array_agg(f.partition) FROM unnest(p_freed) f GROUP BY f.tenant, f.queue;
+        SELECT v_now, p_process, f.tenant, f.queue, array_agg(f.partition) FROM unnest(p_freed) f
+        GROUP BY f.tenant, f.queue;
         DELETE FROM queen.freed_partitions f WHERE f.ctid = ANY (ARRAY(
             SELECT o.ctid FROM queen.freed_partitions o WHERE o.at < v_now - interval '30 s' FOR UPDATE SKIP LOCKED));
     END IF;

@@ -27,7 +27,8 @@ BEGIN
                                           row_number() OVER (ORDER BY o.seen_at DESC) AS place
                                    FROM queen.workers o WHERE o.tenant_id = p_tenant) o
                 WHERE o.state IS NULL OR o.place >= p_most)) FOR UPDATE SKIP LOCKED));
-        INSERT INTO queen.workers VALUES (p_tenant, p_id, p_tag, v_now, p_stopped, p_queues, p_report) ON CONFLICT DO NOTHING;
+        INSERT INTO queen.workers VALUES (p_tenant, p_id, p_tag, v_now, p_stopped, p_queues, p_report)
+            ON CONFLICT DO NOTHING;
     END IF;
 END $$;
 
@@ -47,8 +48,10 @@ LANGUAGE sql STABLE AS $$
         'workers', ARRAY(
             SELECT p.report || jsonb_build_object('state', p.state, 'seenAt', queen._iso_ms(p.seen_at)) || CASE
                 WHEN p_queue IS NULL THEN '{}' ELSE jsonb_build_object(  -- the caller may not know the other queues
-                    'queues', jsonb_path_query_array(p.report, '$.queues[*] ? (@.name == $q)', jsonb_build_object('q', p_queue)),
-                    'jobs', jsonb_path_query_array(p.report, '$.jobs[*] ? (@.queue == $q)', jsonb_build_object('q', p_queue))) END
+                    'queues', jsonb_path_query_array(p.report, '$.queues[*] ? (@.name == $q)',
+                                                     jsonb_build_object('q', p_queue)),
+                    'jobs', jsonb_path_query_array(p.report, '$.jobs[*] ? (@.queue == $q)',
+                                                   jsonb_build_object('q', p_queue))) END
             FROM (SELECT * FROM listed ORDER BY array_position('{lost,live,stopped}', state), id
                   LIMIT p_limit OFFSET p_offset) p))
     FROM listed l

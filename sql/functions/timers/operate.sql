@@ -4,8 +4,10 @@ CREATE OR REPLACE FUNCTION queen._schedule_json(t queen.log_timers) RETURNS json
 LANGUAGE sql STABLE AS $$
     SELECT jsonb_build_object(
         'queue', t.queue, 'timerKey', t.timer_key, 'owner', t.owner, 'taskName', t.task, 'cron', t.recurrence -> 'cron',
-        'timezone', t.recurrence -> 'timezone', 'everyMs', t.recurrence -> 'everyMs', 'nextAt', queen._iso_ms(t.deliver_at),
-        'lastAt', queen._iso_ms(t.last_at), 'skipped', coalesce(t.skipped, 0), 'lastSkippedAt', queen._iso_ms(t.skipped_at),
+        'timezone', t.recurrence -> 'timezone', 'everyMs', t.recurrence -> 'everyMs', 'nextAt',
+        queen._iso_ms(t.deliver_at),
+        'lastAt', queen._iso_ms(t.last_at), 'skipped', coalesce(t.skipped, 0), 'lastSkippedAt',
+        queen._iso_ms(t.skipped_at),
         'paused', t.paused IS TRUE)
 $$;
 
@@ -65,7 +67,8 @@ LANGUAGE sql STABLE AS $$
     SELECT queen._shown_job_id(t.job_id), t.task, j.waits_for IS NOT NULL, t.owner, t.paused IS TRUE
     FROM (SELECT) one
     LEFT JOIN LATERAL (SELECT * FROM queen.log_timers t
-                       WHERE t.tenant_id = p_tenant AND t.queue = p_queue COLLATE "C" AND t.timer_key = p_key COLLATE "C"
+                       WHERE t.tenant_id = p_tenant AND t.queue = p_queue COLLATE "C"
+                         AND t.timer_key = p_key COLLATE "C"
                        LIMIT 1) t ON true
     LEFT JOIN LATERAL (SELECT * FROM queen._find_job(p_tenant, p_queue, t.job_id COLLATE "default") j
                        WHERE j.timer_key = t.timer_key LIMIT 1) j ON true

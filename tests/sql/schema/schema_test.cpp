@@ -88,15 +88,17 @@ TEST_F(Schema, ThePlannerInlinesPredicatesAndConstructors) {
     }
 }
 
-// PostgreSQL 15.20 would reject a migration that adds a column with a default to that table.
-TEST_F(Schema, NoDefaultArgumentHasTheRowTypeOfATable) {
-    EXPECT_EQ(sql.query(R"sql(
-        select p.proname
-        from pg_proc p, pg_type t join pg_class c on c.oid = t.typrelid and c.relkind = 'r'
-        where p.pronamespace = 'queen'::regnamespace
-          and array[t.oid, t.typarray] && (p.proargtypes::oid[])[p.pronargs - p.pronargdefaults:])sql")
-                  .column(0),
-              "");
+// PostgreSQL rejects such a column while some objects depend on the table's row type. 15.20 knows
+// more of them than earlier releases, so tests/postgresql also runs this on the newest one.
+TEST_F(Schema, EveryTableCanGainAColumnWithADefault) {
+    const auto tables = sql.query("select oid::regclass from pg_class "
+                                  "where relnamespace = 'queen'::regnamespace and relkind = 'r'");
+    ASSERT_GT(tables.size(), 50U);
+    for (std::size_t i = 0; i < tables.size(); ++i) {
+        sql.script("begin");
+        EXPECT_NO_THROW(sql.script("alter table " + tables.get(i, 0) + " add column probe integer not null default 0"));
+        sql.script("rollback");
+    }
 }
 
 TEST_F(Schema, CurrentFunctionsDoNotCallThoseOfEarlierReleases) {
