@@ -34,20 +34,20 @@ class Handlers(Scenario):
                              retries, text)
 
     @slow
-    def test_a_job_that_times_out_fails_and_keeps_its_slot_until_it_returns(self):
+    def test_a_job_that_times_out_keeps_its_slot_and_completes_if_it_still_returns(self):
         self.create_queue(retryLimit=0)
         self.broker.enqueue(self.queue, [
             {"n": 0, "gate": "shut"}, {"n": 1, "gate": "late", "deaf": True}, {"n": 2}])
         worker = self.worker(1, timeoutMs=200)
         self.events.wait("interrupted", n=0, reason="timeout")
         self.events.wait("start", n=1)
-        self.events.wait_for_log("timed out", 2)
+        self.events.wait_for_log("keeps its slot", 2)
         worker.open("late")
         self.assertEqual([each["n"] for each in self.events.wait("end", 2)], [1, 2])
         self.wait_until_finished()
         errors = {each["data"]["args"]["n"]: each["errorMessage"]
                   for each in self.broker.dead_letters(self.queue)}
-        self.assertEqual([errors[0], errors[1]], ["the job timed out after 0.2 s"] * 2)
+        self.assertEqual(errors, {0: "the job timed out after 0.2 s"})
         worker.stop()
 
     def test_a_job_times_out_although_an_earlier_job_did_not(self):

@@ -7,18 +7,35 @@ import os
 import ssl
 import sys
 import threading
-from datetime import datetime
+from datetime import date, datetime, timezone
 from typing import Any
 
 import programs
 from programs import SETTINGS as settings, TASKS, emit, to_python
 
+import queen_broker  # the released library lacks some names
 from queen_broker import (
     App, Debounce, Job, JobHandle, PermanentError, Postpone, Receipt, current_job,
 )
 
 opened: set[str] = set()
 handles: dict[str, JobHandle[Any]] = {}
+workers: list[Any] = []
+
+
+class Flaky(Exception):
+    pass
+
+
+class SubFlaky(Flaky):
+    pass
+
+
+class Fatal(Exception):
+    pass
+
+
+ERRORS = {each.__name__: each for each in (Flaky, SubFlaky, Fatal)}
 
 
 class LogEvents(logging.Handler):
@@ -28,11 +45,21 @@ class LogEvents(logging.Handler):
 
 def begin(job: Job, step: dict[str, Any]) -> None:
     emit("start", n=step["n"], id=job.id, attempt=job.attempt, queue=job.queue,
-         partition=job.partition, headers=job.headers, jobId=job.job_id)
+         partition=job.partition, headers=job.headers, jobId=job.job_id, failures=job.failures,
+         enqueuedAt=hasattr(job, "enqueued_at") and round(job.enqueued_at.timestamp() * 1000))
+
+
+def to_time(ms: float) -> datetime:
+    return datetime.fromtimestamp(ms / 1000, timezone.utc)
+
+
+def throttle(step: dict[str, Any]) -> None:
+    if "throttle" in step and step.get("throttleUntil") not in opened:
+        raise queen_broker.Throttled(**to_python(step["throttle"]))
 
 
 def is_held(job: Job, step: dict[str, Any]) -> bool:
-    if "gate" not in step or step["gate"] in opened:
+    if not step.get("gate") or step["gate"] in opened:
         return False
     if job.interruption and not step.get("deaf"):
         emit("interrupted", n=step["n"], reason=job.interruption)
@@ -41,7 +68,12 @@ def is_held(job: Job, step: dict[str, Any]) -> bool:
 
 
 def finish(job: Job, step: dict[str, Any]) -> object:
+    throttle(step)
+    if "raise" in step:
+        raise ERRORS[step["raise"]]("step failed")
     if job.attempt <= step.get("failures", 0):
+        if "retryInMs" in step:
+            raise queen_broker.Retry(step["retryInMs"] / 1000)
         raise RuntimeError(step.get("error", "step failed"))
     if step.get("permanent"):
         raise PermanentError("step is hopeless")
@@ -62,20 +94,47 @@ def run_plain(**step: Any) -> object:
     begin(job, step)
     while is_held(job, step):
         threading.Event().wait(0.02)
+    if in_step(step):
+        job.step("call", lambda: throttle(step))
     return finish(job, step)
 
 
 async def run_async(**step: Any) -> object:
     job = current_job()
     begin(job, step)
-    while "gate" in step and step["gate"] not in opened:
+    while step.get("gate") and step["gate"] not in opened:
         try:
             await asyncio.sleep(0.02)
         except asyncio.CancelledError:
             if not step.get("deaf"):
                 emit("interrupted", n=step["n"], reason=job.interruption)
                 raise
+    if in_step(step):
+        await job.step_async("call", lambda: throttle(step))
     return finish(job, step)
+
+
+def in_step(step: dict[str, Any]) -> bool:
+    return bool(step.get("inStep") or step.get("throttle", {}).get("inStep"))
+
+
+def run_typed(n: Any, due: date) -> None:
+    emit("start", n=n, attempt=current_job().attempt)
+    emit("end", n=n)
+
+
+def failure_hook(owner: str) -> Any:
+    def hook(failed: Any) -> None:
+        job, fields = current_job(), to_json(failed)
+        args = fields.pop("args")
+        emit("hook", owner=owner, n=args.get("n"), headers=job.headers, **fields)
+        if job.attempt <= args.get("hookFailures", 0):
+            raise RuntimeError("hook failed")
+
+    async def async_hook(failed: Any) -> None:
+        hook(failed)
+
+    return async_hook if settings.get("async") else hook
 
 
 logging.basicConfig(level=logging.INFO, handlers=[LogEvents()])
@@ -88,28 +147,41 @@ app = App(
     tls=ssl.create_default_context(cafile=settings["ca"]) if "ca" in settings else None,
     push_timeout=settings.get("pushTimeoutMs", 60_000) / 1000,
     max_buffer_bytes=settings.get("maxBufferBytes", 2**26),
+    **({"track": True} if settings.get("trackAll") else {}),
 )
 run = run_async if settings.get("async") else run_plain
-track = settings.get("track", False)
+track = settings.get("track", settings.get("trackAll", False))
 timeout = settings.get("timeoutMs", 600_000) / 1000
 tasks = [app.task(queue=queue, name="step", timeout=timeout, track=track)(run)
          for queue in settings["tasks"]]
 for consumer in settings.get("consumers", []):
     app.consumer(consumer["queue"], group=consumer.get("group"))(lambda job: run(**job.payload))
 HANDLERS = {"program": programs.run_async if settings.get("async") else programs.run_plain,
-            "row": programs.row, "step": run}
+            "row": programs.row, "step": run, "typed": run_typed}
 TASKS["app"] = app
 for name, declared in settings.get("declare", {}).items():
     options = to_python(declared)
     declare, handler = getattr(app, options.pop("kind", "task")), options.pop("handler", None)
+    has_hook = options.pop("on_failure", False)
+    if "key" in options:
+        options["key"] = lambda _name=options["key"], **args: args.get(_name)
+    for option in options.keys() & {"retry_on", "no_retry_on"}:
+        options[option] = [ERRORS[each] for each in options[option]]
     TASKS[name] = declare(name=name, remote=not handler, **options)(HANDLERS[handler or "step"])
+    if has_hook:
+        TASKS[name].on_failure(failure_hook("task"))
+if settings.get("onFailure"):
+    app.on_failure(failure_hook("app"))
 if settings.get("middleware"):
     app.around_run(programs.around_run)
     app.around_enqueue(programs.around_enqueue)
 for queue, declared in settings.get("queues", {}).items():
-    app.queue(queue, **to_python(declared))
+    app.queue(queue, **{name: queen_broker.Limit(**value) if name.startswith("limit") else value
+                        for name, value in to_python(declared).items()})
 for schedule in map(to_python, settings.get("schedules", [])):
-    (TASKS[schedule.pop("task")] if "task" in schedule else tasks[0]).schedule(**schedule)
+    task = TASKS[schedule.pop("task")] if "task" in schedule else tasks[0]
+    options = {name: schedule.pop(name) for name in ("partition", "headers") if name in schedule}
+    task.options(**options).schedule(**schedule)
 
 
 async def send(call: dict[str, Any], connection: Any = None) -> Receipt | JobHandle[Any]:
@@ -120,7 +192,12 @@ async def send(call: dict[str, Any], connection: Any = None) -> Receipt | JobHan
         options["debounce"] = Debounce(**to_python(call["debounce"]))
     if "queue" in call:
         return await app.push_async(call["queue"], call["payload"], **options)
-    task = TASKS[call["task"]] if "task" in call else tasks[0]
+    for key, name, convert in [("atMs", "at", to_time), ("expiresAtMs", "expires", to_time),
+                               ("expiresInMs", "expires", lambda ms: ms / 1000),
+                               ("toQueue", "queue", str)]:
+        if key in call:
+            options[name] = convert(call[key])
+    task = TASKS.get(call.get("task")) or tasks[0]
     return await task.options(**options).enqueue_async(**call["args"])
 
 
@@ -154,8 +231,21 @@ def call_capture(capture: str, ms: float = 0, throwOnFailure: bool = False) -> A
     return [{"task": job.task, "args": job.args, "state": job.state} for job in recorder.enqueued]
 
 
+def call_queue(queueObject: str, method: str, **options: Any) -> Any:
+    queue, [method] = app.queues[queueObject], to_python({method: None})
+    if settings.get("async"):
+        return asyncio.run(getattr(queue, f"{method}_async")(**options))
+    return getattr(queue, method)(**options)
+
+
+def call_worker(concurrency: int) -> None:
+    workers[0].concurrency = concurrency
+
+
 def to_json(value: Any) -> Any:
     """Gives a status the form that it has in TypeScript."""
+    if isinstance(value, list):
+        return list(map(to_json, value))
     if dataclasses.is_dataclass(value) or hasattr(value, "_asdict"):
         fields = value._asdict() if hasattr(value, "_asdict") else vars(value)
         return {key[0] + key.title().replace("_", "")[1:]: to_json(each)
@@ -172,7 +262,8 @@ async def close_during(handle: JobHandle[Any]) -> Any:
 
 def report_call(command: dict[str, Any]) -> None:
     try:
-        value = (call_handle if "job" in command else call_capture)(**command)
+        value = (call_handle if "job" in command else call_capture if "capture" in command
+                 else call_queue if "queueObject" in command else call_worker)(**command)
     except Exception as error:
         return emit("called", error=type(error).__name__, text=str(error),
                     state=getattr(error, "state", None), status=getattr(error, "status", None))
@@ -202,13 +293,15 @@ if __name__ != "__main__":
     pass  # the worker command, or one of its child processes, has imported the App
 elif settings.get("capture"):
     from queen_broker.testing import capture
-    with capture(app) as recorder:
+    with capture(app, **({"eager": True} if settings["capture"] == "eager" else {})) as recorder:
         obey()
 elif "processes" in settings.get("work", {}):
     os.chdir(os.path.dirname(__file__))
     os.execv(sys.executable, [sys.executable, "-m", "queen_broker", "worker", "driver",
                               "--processes", str(settings["work"]["processes"])])
 elif "work" in settings:
+    create_worker = app._worker  # `work` does not return its worker
+    app._worker = lambda options: workers.append(create_worker(options)) or workers[0]
     threading.Thread(target=obey, daemon=True).start()
     app.work(**to_python({"graceMs": 60_000, **settings["work"]}))
 else:

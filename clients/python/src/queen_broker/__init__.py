@@ -1,31 +1,39 @@
 """Background jobs and ordered consumers for Queen broker."""
+from .admin import Queue, QueueCounts
 from .app import App
 from .children import ChildOutcome, Children
 from .errors import (
+    ArgumentError,
     BrokerError,
     BufferFullError,
+    Interrupted,
     JobFailedError,
     JobNotFoundError,
     PermanentError,
     Postpone,
     QueenError,
+    Retry,
     StepError,
     StepTimeoutError,
+    Throttled,
     UnavailableError,
     ValidationError,
     WaitTimeoutError,
 )
 from .handle import ChildCounts, JobHandle, JobState, JobStatus
 from .job import Interruption, Job, Signal, current_job
+from .limits import Limit
 from .message import Call, Debounce, NewJob, Receipt
+from .notices import FailedJob
 from .task import Task
 from .version import __version__
 from .worker import Worker
 
 __all__ = [
-    "App", "BrokerError", "BufferFullError", "Call", "ChildCounts", "ChildOutcome", "Children",
-    "Debounce", "Interruption", "Job", "JobFailedError", "JobHandle", "JobNotFoundError",
-    "JobState", "JobStatus", "NewJob", "PermanentError", "Postpone", "QueenError", "Receipt",
-    "Signal", "StepError", "StepTimeoutError", "Task", "UnavailableError", "ValidationError",
+    "App", "ArgumentError", "BrokerError", "BufferFullError", "Call", "ChildCounts", "ChildOutcome",
+    "Children", "Debounce", "FailedJob", "Interrupted", "Interruption", "Job", "JobFailedError",
+    "JobHandle", "JobNotFoundError", "JobState", "JobStatus", "Limit", "NewJob", "PermanentError",
+    "Postpone", "QueenError", "Queue", "QueueCounts", "Receipt", "Retry", "Signal", "StepError",
+    "StepTimeoutError", "Task", "Throttled", "UnavailableError", "ValidationError",
     "WaitTimeoutError", "Worker", "__version__", "current_job",
 ]

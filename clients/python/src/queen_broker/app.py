@@ -5,26 +5,31 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager
 from typing import Any, Literal, ParamSpec, TypeVar, cast, overload
 
+from .admin import Queues
 from .arguments import Signature
 from .background import complete
 from .brokers import Brokers, Tls, Token
 from .durations import Backoff, Duration, check_retries, limit
 from .handle import JobHandle
-from .job import DEFAULT_TIMEOUT, Handler, Job
+from .job import DEFAULT_TIMEOUT, Errors, Handler, Job
+from .limits import Limit, to_options
 from .message import Debounce, Id, NewJob, Receipt
 from .middleware import to_hook
+from .notices import FailureHook
 from .producer import Producer
 from .queues import to_broker_options
 from .registry import Registry, Subscription
 from .sql import SqlConnection
-from .task import Task
+from .task import Key, Task
 from .worker import DEFAULT_CONCURRENCY, DEFAULT_GRACE, Worker, WorkerOptions
 
 P = ParamSpec("P")
 R = TypeVar("R")
 OnJob = TypeVar("OnJob", bound=Callable[[Job], object])
 OnNewJob = TypeVar("OnNewJob", bound=Callable[[NewJob], object])
+OnFailure = TypeVar("OnFailure", bound=FailureHook)
 OnEvent = TypeVar("OnEvent", bound=Callable[[], object])
+Names = Collection[str]
 
 
 class App:
@@ -41,18 +46,21 @@ class App:
         UnavailableError.
     max_buffer_bytes: The size of the unconfirmed messages above which a push raises
         BufferFullError.
+    track: Tracks every task that does not say `track=False`.
     """
 
     def __init__(
         self, url: str | Sequence[str] | None = None, *, name: str | None = None,
         token: Token | None = None, tenant: str | None = None, tls: Tls | None = None,
         headers: Mapping[str, str] | None = None, push_timeout: Duration = 30,
-        max_buffer_bytes: int = 64 * 2**20,
+        max_buffer_bytes: int = 64 * 2**20, track: bool = False,
     ) -> None:
+        self._track = track
         self._brokers = Brokers(url, token, tenant, tls, headers)
         self._registry = Registry(name)
         self._producer = Producer(self._brokers, self._registry,
                                   limit("push_timeout", push_timeout), max_buffer_bytes)
+        self.queues = Queues(self._producer)
 
     @overload
     def task(self, function: Callable[P, R]) -> Task[P, R, Receipt]: ...
@@ -61,6 +69,8 @@ class App:
     def task(
         self, *, queue: str = ..., name: str | None = ..., timeout: Duration = ...,
         retries: int | None = ..., backoff: Backoff | None = ..., expires: Duration | None = ...,
+        key: Key | None = ..., aliases: Names = ..., former_queues: Names = ...,
+        other_queues: Names = ..., retry_on: Errors = ..., no_retry_on: Errors = ...,
         remote: bool = ..., track: Literal[False] = ...,
     ) -> Callable[[Callable[P, R]], Task[P, R, Receipt]]: ...
 
@@ -68,6 +78,8 @@ class App:
     def task(
         self, *, queue: str = ..., name: str | None = ..., timeout: Duration = ...,
         retries: int | None = ..., backoff: Backoff | None = ..., expires: Duration | None = ...,
+        key: Key | None = ..., aliases: Names = ..., former_queues: Names = ...,
+        other_queues: Names = ..., retry_on: Errors = ..., no_retry_on: Errors = ...,
         remote: bool = ..., track: Literal[True],
     ) -> Callable[[Callable[P, R]], Task[P, R, JobHandle[R]]]: ...
 
@@ -75,7 +87,9 @@ class App:
         self, function: Callable[P, R] | None = None, *, queue: str = "default",
         name: str | None = None, timeout: Duration = DEFAULT_TIMEOUT, retries: int | None = None,
         backoff: Backoff | None = None, expires: Duration | None = None, remote: bool = False,
-        track: bool = False,
+        key: Key | None = None, aliases: Names = (), former_queues: Names = (),
+        other_queues: Names = (), retry_on: Errors = BaseException, no_retry_on: Errors = (),
+        track: bool | None = None,
     ) -> Any:
         """Declares a plain or async function as a task.
 
@@ -85,9 +99,16 @@ class App:
         backoff: The first and the longest delay before a retry. The delay doubles each time.
         expires: A job that has not started within this time becomes a dead letter.
         remote: Another program runs the task, and the function only declares its arguments.
+        key: Receives a job's arguments by name, and returns its key for `limit_per_key`, or None.
+        aliases: Earlier names, under which jobs may still wait.
+        former_queues: Earlier queues, in which jobs may still wait.
+        other_queues: The queues that `options(queue=...)` can choose besides `queue`.
+        retry_on, no_retry_on: The exception classes after which a job is retried, and is not.
         track: Enqueueing returns a JobHandle, and the broker stores the function's return value.
         """
-        declare = self._declarer(queue, name, timeout, retries, backoff, expires, remote, track)
+        declare = self._declarer(queue, name, timeout, retries, backoff, expires, remote, key,
+                                 aliases, former_queues, other_queues, retry_on, no_retry_on,
+                                 self._track if track is None else track)
         return declare if function is None else declare(function)
 
     @overload
@@ -97,6 +118,8 @@ class App:
     def workflow(
         self, *, queue: str = ..., name: str | None = ..., timeout: Duration = ...,
         retries: int | None = ..., backoff: Backoff | None = ..., expires: Duration | None = ...,
+        key: Key | None = ..., aliases: Names = ..., former_queues: Names = ...,
+        other_queues: Names = ..., retry_on: Errors = ..., no_retry_on: Errors = ...,
         remote: bool = ...,
     ) -> Callable[[Callable[P, R]], Task[P, R, JobHandle[R]]]: ...
 
@@ -104,47 +127,63 @@ class App:
         self, function: Callable[P, R] | None = None, *, queue: str = "default",
         name: str | None = None, timeout: Duration = DEFAULT_TIMEOUT, retries: int | None = None,
         backoff: Backoff | None = None, expires: Duration | None = None, remote: bool = False,
+        key: Key | None = None, aliases: Names = (), former_queues: Names = (),
+        other_queues: Names = (), retry_on: Errors = BaseException, no_retry_on: Errors = (),
     ) -> Any:
         """Declares a tracked task with steps. `task` describes the options.
 
         However often it waits, crashes or is retried, it has the effects that its code would have
         if it ran straight through, provided that its side effects and I/O are in steps.
         """
-        declare = self._declarer(queue, name, timeout, retries, backoff, expires, remote,
+        declare = self._declarer(queue, name, timeout, retries, backoff, expires, remote, key,
+                                 aliases, former_queues, other_queues, retry_on, no_retry_on,
                                  track=True, is_workflow=True)
         return declare if function is None else declare(function)
 
     def _declarer(
         self, queue: str, name: str | None, timeout: Duration, retries: int | None,
-        backoff: Backoff | None, expires: Duration | None, remote: bool, track: bool,
-        is_workflow: bool = False,
+        backoff: Backoff | None, expires: Duration | None, remote: bool, key: Key | None,
+        aliases: Names, former_queues: Names, other_queues: Names, retry_on: Errors,
+        no_retry_on: Errors, track: bool, is_workflow: bool = False,
     ) -> Callable[[Callable[P, R]], Task[P, R, Any]]:
         check_retries(None, backoff)
+        if any(isinstance(each, str) for each in (aliases, former_queues, other_queues)):
+            raise TypeError("aliases, former_queues and other_queues must be lists, not strings")
+        retried, fatal = ((each,) if isinstance(each, type) else tuple(each)
+                          for each in (retry_on, no_retry_on))
 
         def declare(function: Callable[P, R]) -> Task[P, R, Any]:
-            signature = Signature(function)
+            signature, task_name = Signature(function), name or function.__name__
 
-            def enqueued(receipt: Receipt) -> Receipt | JobHandle[Any]:
+            def enqueued(queue: str, receipt: Receipt) -> Receipt | JobHandle[Any]:
                 if track and receipt.job_id:
                     return self._handle(queue, receipt.job_id, receipt, signature.result)
                 return receipt
 
-            task = Task(name or function.__name__, queue, function, signature, track,
-                        self._registry, self._producer, enqueued)
             handler = Handler(
                 lambda job: function(**signature.arguments(job.payload["args"])),
-                inspect.iscoroutinefunction(function), limit("timeout", timeout), task.name, track,
+                inspect.iscoroutinefunction(function), limit("timeout", timeout), task_name, track,
                 retries, backoff, None if expires is None else limit("expires", expires),
-                is_workflow=is_workflow)
-            self._registry.add_task(queue, task.name, None if remote else handler)
+                is_workflow=is_workflow, decode=signature.arguments, retry_on=retried,
+                no_retry_on=fatal)
+            queues = [queue, *other_queues]
+            task = Task(task_name, queues, function, signature, handler, key, self._registry,
+                        self._producer, enqueued)
+            for each in dict.fromkeys([*queues, *(() if remote else former_queues)]):
+                self._registry.add_task(each, [task_name, *aliases], handler, remote)
+                self._registry.queue(each).keyed |= key is not None and each in queues
             return task
 
         return declare
 
-    def queue(self, name: str, *, concurrency: int | None = None, **options: object) -> None:
+    def queue(
+        self, name: str, *, concurrency: int | None = None, limit: Limit | None = None,
+        limit_per_key: Limit | None = None, **options: object,
+    ) -> None:
         """Declares a queue's options. A starting worker applies those that have changed.
 
         concurrency: How many of the queue's jobs each worker runs at a time.
+        limit, limit_per_key: For the whole queue, and for each `key` of its tasks.
         options: The broker's queue options in snake case, with every duration in seconds.
         """
         self._registry.require_no_worker(f"queue {name}")
@@ -153,7 +192,12 @@ class App:
             raise ValueError(f"queue {name} is already declared")
         if concurrency is not None and concurrency < 1:
             raise ValueError(f"concurrency must be positive, not {concurrency}")
-        declaration.options, declaration.concurrency = to_broker_options(options), concurrency
+        given, limits = to_broker_options(options), to_options(limit, limit_per_key)
+        if both := given.keys() & limits.keys():
+            raise ValueError(f"queue {name} has {min(both)} both as an option and in a Limit")
+        declaration.options, declaration.limits = given | limits, limits.keys()
+        declaration.concurrency = concurrency
+        declaration.keyed |= limit_per_key is not None
 
     def consumer(
         self, queue: str, *, group: str | None = None, timeout: Duration = DEFAULT_TIMEOUT
@@ -163,6 +207,7 @@ class App:
         def declare(function: OnJob) -> OnJob:
             is_async = inspect.iscoroutinefunction(function)
             handler = Handler(function, is_async, limit("timeout", timeout), group=group)
+            self._registry.note_module()
             self._registry.consumers.append(Subscription(queue, group, handler))
             return function
 
@@ -170,6 +215,7 @@ class App:
 
     def around_enqueue(self, hook: OnNewJob) -> OnNewJob:
         """Declares a generator that receives each NewJob, and yields while it is enqueued."""
+        self._registry.note_module()
         self._registry.around_enqueue.append(to_hook(hook))
         return hook
 
@@ -179,13 +225,21 @@ class App:
         self._registry.around_run.append(to_hook(hook))
         return hook
 
+    def on_failure(self, hook: OnFailure) -> OnFailure:
+        """Like `Task.on_failure`, for every job of the queues whose tasks this App runs."""
+        self._registry.require_no_worker("a hook")
+        self._registry.on_failure.append(hook)
+        return hook
+
     def on_start(self, hook: OnEvent) -> OnEvent:
         """Declares a function that each process which runs handlers calls before its first job."""
+        self._registry.note_module()
         self._registry.on_start.append(hook)
         return hook
 
     def on_stop(self, hook: OnEvent) -> OnEvent:
         """Declares a function that such a process calls after its last job."""
+        self._registry.note_module()
         self._registry.on_stop.append(hook)
         return hook
 

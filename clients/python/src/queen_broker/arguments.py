@@ -1,4 +1,5 @@
 """Converts arguments and results to JSON, and back to what their annotations say."""
+import base64
 import dataclasses
 import inspect
 import json
@@ -10,24 +11,27 @@ from collections.abc import Callable
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
 from enum import Enum, EnumMeta
-from functools import cached_property, partial
+from functools import cached_property, partial, reduce
+from pathlib import PurePath
 from typing import Any
 from uuid import UUID
 
 from .durations import parse_time
-from .errors import ValidationError
+from .errors import ArgumentError, ValidationError
 
 Decoder = Callable[[Any, str], Any]
 """Takes a JSON value, and the name of its field for an error."""
 
 _MAX_STORED_BYTES = 64 * 1024  # the broker's limit
 _MASK = '"**********"'
+_MISMATCHES = ("missing", "extra_forbidden", "value_error.missing", "value_error.extra")  # Pydantic
 _JSON_TYPES = (str, int, float, bool, type(None), list, dict)
 _COLLECTIONS: dict[type, type] = {
     list: list, set: set, frozenset: frozenset, tuple: tuple, abc.Set: set, abc.Sequence: list,
     abc.Collection: list, abc.Iterable: list}
 _PARSERS: dict[type, Callable[[Any], object]] = {
     UUID: UUID,
+    bytes: lambda value: base64.b64decode(value, validate=True),
     Decimal: lambda value: Decimal(str(value)),
     date: date.fromisoformat,
     datetime: parse_time,
@@ -35,6 +39,10 @@ _PARSERS: dict[type, Callable[[Any], object]] = {
     timedelta: lambda value: timedelta(seconds=value),
 }
 _encode = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":")).encode
+
+
+class _Mismatch(ValidationError):
+    """A field is missing or unknown, so the value may be valid for another version of its class."""
 
 
 def to_json(value: object) -> str:
@@ -60,8 +68,10 @@ def _plain(value: Any) -> Any:
         return {_plain(key): _plain(each) for key, each in value.items()}
     if isinstance(value, (list, tuple, set, frozenset)):
         return [_plain(each) for each in value]
-    if isinstance(value, (UUID, Decimal)):
+    if isinstance(value, (UUID, Decimal, PurePath)):
         return str(value)
+    if isinstance(value, bytes):
+        return base64.b64encode(value).decode()
     if isinstance(value, (date, time)):
         return value.isoformat()
     if isinstance(value, timedelta):
@@ -72,12 +82,35 @@ def _plain(value: Any) -> Any:
     if _is_model(type(value)):
         dump = getattr(value, "model_dump_json", None)
         text = dump(by_alias=True, round_trip=True) if dump else value.json(by_alias=True)
-        plain, name = json.loads(text), type(value).__name__
+        plain, name = _with_input_names(value, json.loads(text)), type(value).__name__
         if _MASK in text and _model(type(value), plain, name) != value:
             raise TypeError(f"{name} has a secret field, which Pydantic replaces with asterisks; "
                             "give that field a serializer")
         return plain
     return value
+
+
+def _with_input_names(value: Any, plain: Any) -> Any:
+    """Pydantic writes a field under its serialization alias, and reads its validation alias."""
+    if getattr(value, "__pydantic_root_model__", False):
+        return _with_input_names(value.root, plain)
+    if isinstance(value, (list, tuple, dict)) and isinstance(plain, (list, dict)):
+        if isinstance(value, dict) and isinstance(plain, dict) and len(value) == len(plain):
+            return dict(zip(plain, map(_with_input_names, value.values(), plain.values())))
+        if isinstance(plain, list) and len(value) == len(plain):
+            return list(map(_with_input_names, value, plain))
+    if not isinstance(plain, dict) or not hasattr(type(value), "model_fields"):
+        return plain
+    moved = [(spec.validation_alias or name, _with_input_names(getattr(value, name), plain.pop(at)))
+             for name, spec in type(value).model_fields.items()
+             if (at := spec.serialization_alias or name) in plain]
+    for alias, each in moved:
+        alias = getattr(alias, "choices", [alias])[0]
+        *path, last = getattr(alias, "path", [alias])
+        if any(isinstance(key, int) for key in (*path, last)):
+            raise TypeError(f"{type(value).__name__} has a validation alias with a list index")
+        reduce(lambda inner, key: inner.setdefault(key, {}), path, plain)[last] = each
+    return plain
 
 
 class Signature:
@@ -86,30 +119,24 @@ class Signature:
     def __init__(self, function: Callable[..., object]) -> None:
         self.inspected = _inspect(function)
         function = getattr(function, "func", function)  # of a partial
+        self._is_wrapped = hasattr(function, "__wrapped__")
         self._names = getattr(inspect.unwrap(function), "__globals__", {})
 
     def arguments(self, values: dict[str, Any]) -> dict[str, Any]:
-        """Raises ValidationError."""
-        named, others = self._parameters
-        if not others and not any(named.values()):
-            return values
-        return {name: decode(value, name) if (decode := named.get(name, others)) else value
-                for name, value in values.items()}
+        """Raises ArgumentError or ValidationError."""
+        try:
+            return self._fields.decode(values, "")
+        except _Mismatch as error:
+            raise ArgumentError(str(error)) from None
 
     def result(self, value: object) -> Any:
         decode = _decoder(_resolve(self.inspected.return_annotation, self._names))
         return decode(value, "the result") if decode and value is not None else value
 
     @cached_property
-    def _parameters(self) -> tuple[dict[str, Decoder | None], Decoder | None]:
-        named, others = {}, None
-        for name, parameter in self.inspected.parameters.items():
-            decode = _parameter_decoder(parameter, self._names)
-            if parameter.kind is parameter.VAR_KEYWORD:
-                others = decode
-            else:
-                named[name] = decode
-        return named, others
+    def _fields(self) -> "_Fields":
+        # A decorator may supply or take arguments. Python's own error then names the wrong one.
+        return _Fields(self.inspected, self._names, strict=not self._is_wrapped)
 
 
 def as_annotated(function: Callable[[], Any], hint: object, value: object) -> Any:
@@ -170,7 +197,7 @@ def _decoder(hint: Any, aliases: tuple[object, ...] = ()) -> Decoder | None:
         return _union(members, parts) if any(parts) else None
     if not isinstance(kind, type):
         return None
-    if kind in _PARSERS or issubclass(kind, Enum):
+    if kind in _PARSERS or issubclass(kind, (Enum, PurePath)):
         return _checked(kind, lambda value, _: _PARSERS.get(kind, kind)(value))
     if _is_model(kind):
         return _checked(kind, partial(_model, kind))
@@ -222,9 +249,9 @@ def _union(members: tuple[Any, ...], parts: list[Decoder | None]) -> Decoder:
                 if part:
                     return part(value, field)
             except ValidationError as error:
-                errors.append(str(error))
+                errors.append(error)
         if errors and not has_unknown:
-            raise ValidationError("; ".join(errors))
+            raise _combined(errors)
         return value
 
     return decode
@@ -250,9 +277,53 @@ def _model(model: Any, value: object, field: str) -> Any:
         return (getattr(model, "model_validate_json", None) or model.parse_raw)(to_json(value))
     except sys.modules["pydantic"].ValidationError as error:
         # Pydantic's messages can contain the value.
-        problems = [f"{'.'.join(map(str, (field, *each['loc'])))} is not valid ({each['type']})"
-                    for each in error.errors()]
-    raise ValidationError("; ".join(problems))
+        problems = [(_Mismatch if each["type"] in _MISMATCHES else ValidationError)(
+            f"{'.'.join(map(str, (field, *each['loc'])))} is not valid ({each['type']})")
+            for each in error.errors()]
+    raise _combined(problems)
+
+
+def _combined(errors: list[ValidationError]) -> ValidationError:
+    is_mismatch = any(isinstance(each, _Mismatch) for each in errors)
+    return (_Mismatch if is_mismatch else ValidationError)("; ".join(map(str, errors)))
+
+
+class _Fields:
+    """The parameters of a function or of a constructor."""
+
+    def __init__(self, signature: inspect.Signature, names: dict[str, Any], strict: bool) -> None:
+        self.named: dict[str, Decoder | None] = {}
+        self._others: Decoder | None = None
+        self._required: set[str] = set()
+        self._is_closed = strict
+        for name, parameter in signature.parameters.items():
+            decode = _parameter_decoder(parameter, names)
+            if parameter.kind is parameter.VAR_KEYWORD:
+                self._others, self._is_closed = decode, False
+            elif parameter.kind is not parameter.VAR_POSITIONAL:
+                self.named[name] = decode
+                if strict and parameter.default is parameter.empty:
+                    self._required.add(name)
+
+    def decode(self, values: dict[str, Any], prefix: str) -> dict[str, Any]:
+        given = values.keys()
+        if not given >= self._required or (self._is_closed and not given <= self.named.keys()):
+            unknown = sorted(given - self.named.keys()) if self._is_closed else []
+            raise _Mismatch("; ".join([
+                *(f"{prefix}{name} is missing" for name in sorted(self._required - given)),
+                *(f"{prefix}{name} is unknown" for name in unknown)]))
+        if not self._others and not any(self.named.values()):
+            return values
+        decoded, errors = dict(values), []
+        for name, value in values.items():
+            try:
+                if decode := self.named.get(name, self._others):
+                    decoded[name] = decode(value, prefix + name)
+            except ValidationError as error:
+                errors.append(error)
+        if errors:
+            raise _combined(errors)
+        return decoded
 
 
 class _Record:
@@ -263,21 +334,20 @@ class _Record:
 
     def __call__(self, value: Any, field: str) -> Any:
         if issubclass(self._kind, tuple):
-            value = dict(zip(self._fields, value))
-        if issubclass(self._kind, dict) and not any(self._fields.values()):
+            value = dict(zip(self._fields.named, value))
+        if issubclass(self._kind, dict) and not any(self._fields.named.values()):
             return value
-        return self._kind(**{
-            name: decode(each, f"{field}.{name}") if (decode := self._fields.get(name)) else each
-            for name, each in value.items()})
+        return self._kind(**self._fields.decode(value, f"{field}."))
 
     @cached_property
-    def _fields(self) -> dict[str, Decoder | None]:
+    def _fields(self) -> _Fields:
         kind = self._kind
         names: dict[str, Any] = {}
         for base in reversed(kind.__mro__):  # a field may be inherited from another module
             names |= {**vars(sys.modules.get(base.__module__, types)), base.__name__: base}
-        if issubclass(kind, dict):
-            return {name: _decoder(_resolve(hint, names))
-                    for name, hint in kind.__annotations__.items()}
-        return {name: _parameter_decoder(each, names)
-                for name, each in _inspect(kind).parameters.items()}
+        if not issubclass(kind, dict):
+            return _Fields(_inspect(kind), names, strict=True)
+        fields = _Fields(inspect.Signature(), names, strict=False)  # a key need not be a valid name
+        fields.named = {name: _decoder(_resolve(hint, names))
+                        for name, hint in kind.__annotations__.items()}
+        return fields

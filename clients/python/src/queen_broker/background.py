@@ -99,7 +99,7 @@ class Threads:
             self._idle.pop()
         except IndexError:
             if self._threads < self._limit:
-                threading.Thread(target=self._serve, name=self._name, daemon=True).start()
+                threading.Thread(target=self.serve, name=self._name, daemon=True).start()
                 self._threads += 1
         self._calls.put(call)
 
@@ -107,7 +107,7 @@ class Threads:
         for _ in range(self._threads):
             self._calls.put(None)
 
-    def _serve(self) -> None:
+    def serve(self) -> None:
         while call := self._calls.get():
             call()
             del call

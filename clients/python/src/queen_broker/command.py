@@ -15,6 +15,7 @@ from .app import App
 from .errors import QueenError
 from .handle import BEFORE_BLOCKING
 from .worker import DEFAULT_CONCURRENCY, DEFAULT_GRACE, WorkerOptions
+from .worker.execution import CLEANUP_TIME
 from .worker.host import exit_now
 from .worker.options import Processes
 
@@ -40,6 +41,11 @@ def add_worker_arguments(parser: argparse.ArgumentParser) -> None:
         help="run handlers in N child processes, one job at a time in each")
     add("--max-memory", type=int, metavar="MB",
         help="replace a child process that uses more memory, and fail its running job")
+    add("--recycle-memory", type=int, metavar="MB",
+        help="replace a child process that uses more memory after a job")
+    add("--max-jobs", type=int, metavar="N", help="replace a child process after N jobs")
+    add("--kill-after", type=float, metavar="SECONDS",
+        help=f"kill a child this long after its job is interrupted (default: {CLEANUP_TIME})")
     add("--health-file", metavar="PATH", help="touch this file every second while healthy")
     add("--health-port", type=int, metavar="N", help="respond to HTTP with 200 while healthy")
     add("--health-host", metavar="ADDRESS", help="the address of that port (default: all)")
@@ -73,9 +79,11 @@ def _to_options(target: str, arguments: argparse.Namespace) -> WorkerOptions:
     processes = None
     if arguments.processes is not None:
         processes = Processes(arguments.processes, target, arguments.log_level,
-                              arguments.max_memory)
-    elif arguments.max_memory is not None:
-        raise ValueError("--max-memory needs --processes")
+                              arguments.max_memory, arguments.recycle_memory, arguments.max_jobs,
+                              CLEANUP_TIME if (time := arguments.kill_after) is None else time)
+    for name in () if processes else ("max_memory", "recycle_memory", "max_jobs", "kill_after"):
+        if getattr(arguments, name) is not None:
+            raise ValueError(f"--{name.replace('_', '-')} needs --processes")
     default = processes.count if processes else DEFAULT_CONCURRENCY
     return WorkerOptions(
         default if arguments.concurrency is None else arguments.concurrency, arguments.queues,

@@ -45,5 +45,11 @@ def retry_delay(backoff: Backoff, failures: int) -> int:
     return math.ceil(min(first * 2.0 ** min(failures, 64), longest) * random.uniform(800, 1000))
 
 
+def timestamp(name: str, time: datetime) -> float:
+    if not isinstance(time, datetime) or time.utcoffset() is None:
+        raise ValueError(f"{name} must be a datetime with a time zone, not {time!r}")
+    return time.timestamp()
+
+
 def parse_time(text: str) -> datetime:
     return datetime.fromisoformat(text.replace("Z", "+00:00"))  # Python 3.10 does not know Z

@@ -62,6 +62,11 @@ class ValidationError(PermanentError, ValueError):
     """A value does not match its annotation. The text names the field, and never the value."""
 
 
+class ArgumentError(TypeError):
+    """An argument or a field is missing or unknown. Another version may accept it, so the job is
+    retried."""
+
+
 class StepError(QueenError, PermanentError):
     """A step is not valid, for example because its name repeats or it exceeds a limit."""
 
@@ -72,6 +77,10 @@ class StepTimeoutError(StepError, TimeoutError):
 
 class Unwind(BaseException):
     """Ends a handler at a step, because its job waits or is interrupted."""
+
+
+class Interrupted(BaseException):
+    """Is raised in a plain handler that must stop, if it runs in a child process."""
 
 
 class UnknownTask(LookupError):
@@ -89,20 +98,40 @@ class Postpone(Exception):
         super().__init__(self.delay)
 
 
+class Throttled(Postpone):
+    """Like Postpone, and no other job of this key starts meanwhile; with `queue`, of any key."""
+
+    def __init__(self, delay: Duration, *, queue: bool = False) -> None:
+        super().__init__(delay)
+        self.queue = queue
+
+
+class Retry(Exception):
+    """Raise this in a handler to fail, and to choose the delay before the next attempt."""
+
+    def __init__(self, delay: Duration) -> None:
+        self.delay = seconds("delay", delay, MAX_DELAY)
+        super().__init__(self.delay)
+
+    def __str__(self) -> str:
+        return f"the handler asked for a retry in {self.delay:g} s"
+
+
 def is_invalid(error: Exception) -> bool:
     """Whether the content or the size of a request has caused its rejection."""
     return isinstance(error, BrokerError) and error.status in (400, 413)
 
 
 def decisive(error: BaseException) -> BaseException:
-    """Finds the PermanentError or Postpone in an exception group, which a TaskGroup raises.
+    """Finds the PermanentError, Retry or Postpone in an exception group, which a TaskGroup raises.
 
     One PermanentError decides, but a Postpone must not hide a failure.
     """
-    leaves = _leaves(error)
-    if all(isinstance(each, Postpone) for each in leaves):
-        return leaves[0]
-    return next((each for each in leaves if isinstance(each, PermanentError)), error)
+    found = leaves(error)
+    if all(isinstance(each, Postpone) for each in found):
+        return max(found, key=lambda each: isinstance(each, Throttled))
+    return next((each for kind in (PermanentError, Retry) for each in found
+                 if isinstance(each, kind)), error)
 
 
 def members(error: BaseException) -> Sequence[BaseException]:
@@ -120,8 +149,8 @@ def causes(error: BaseException, implicit: bool) -> list[BaseException]:
     return found
 
 
-def _leaves(error: BaseException) -> list[BaseException]:
-    return [leaf for each in members(error) for leaf in _leaves(each)] or [error]
+def leaves(error: BaseException) -> list[BaseException]:
+    return [leaf for each in members(error) for leaf in leaves(each)] or [error]
 
 
 def describe(error: BaseException, default: str | None = None) -> str:

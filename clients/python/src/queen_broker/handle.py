@@ -15,7 +15,7 @@ from .durations import Duration, limit, parse_time
 from .errors import BrokerError, JobFailedError, JobNotFoundError, QueenError, WaitTimeoutError
 from .message import Receipt, check_name, job_path
 from .producer import Producer
-from .queues import has_workflows
+from .queues import features
 from .transport import Transport
 
 R = TypeVar("R", covariant=True)
@@ -76,6 +76,22 @@ class JobStatus:
     failed_step: str | None = None
     """The step or wait at which the last attempt has failed."""
     children: ChildCounts | None = None
+    job_id: str | None = None
+    task: str | None = None
+
+
+def to_status(job: Any) -> JobStatus:
+    parent, counts, get = job.get("parent"), job.get("children"), job.get
+    created, due, started, finished = (
+        get(key) and parse_time(job[key])
+        for key in ("createdAt", "runAt", "startedAt", "finishedAt"))
+    return JobStatus(job["state"], job["attempts"] or 0, get("result"), get("lastError"),
+                     get("errors") or (), created, due, started, finished, get("held", False),
+                     get("progress"), get("waitsFor"),
+                     parent and (parent["queue"], parent["jobId"]),
+                     get("suspended", bool(get("waitsFor"))), get("failedStep"),
+                     counts and ChildCounts(*map(counts.get, ChildCounts._fields)),
+                     get("jobId"), get("taskName"))
 
 
 class JobHandle(Generic[R]):
@@ -88,6 +104,7 @@ class JobHandle(Generic[R]):
         check_name("a job id", job_id)
         self.queue = queue
         self.job_id = job_id
+        self.id = receipt.id if receipt else None
         self.duplicate = receipt is not None and receipt.duplicate
         """Whether the job existed already, possibly from a resend."""
         self._producer = producer
@@ -175,7 +192,7 @@ class JobHandle(Generic[R]):
 
     def _change(self, method: str, suffix: str = "", repair: Any = None) -> Future[JobStatus]:
         async def send(transport: Transport, deadline: float) -> JobStatus:
-            if repair and not await has_workflows(transport, deadline):  # it would ignore the body
+            if repair and "workflows" not in await features(transport, deadline):
                 raise QueenError("the broker is too old to forget steps or to retry children")
             return await self._request(transport, suffix, method=method, deadline=deadline,
                                        body=repair and to_json(repair))
@@ -265,16 +282,7 @@ class JobHandle(Generic[R]):
             if staged:
                 return JobStatus("staged")
             raise
-        parent, counts = job.get("parent"), job.get("children")
-        created, due, started, finished = (
-            job[key] and parse_time(job[key])
-            for key in ("createdAt", "runAt", "startedAt", "finishedAt"))
-        status = JobStatus(job["state"], job["attempts"] or 0, job.get("result"), job["lastError"],
-                           job["errors"] or (), created, due, started, finished,
-                           job.get("held", False), job.get("progress"), job.get("waitsFor"),
-                           parent and (parent["queue"], parent["jobId"]),
-                           job.get("suspended", bool(job.get("waitsFor"))), job.get("failedStep"),
-                           counts and ChildCounts(*map(counts.get, ChildCounts._fields)))
+        status = to_status(job)
         # Until a staged job arrives, the broker reports the finished job that had its id before.
         if staged and staged.staged_at and job["transactionId"] != staged.id:
             if status.finished_at and status.finished_at.timestamp() < staged.staged_at:

@@ -3,13 +3,13 @@ import threading
 from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping
 from contextvars import ContextVar
 from dataclasses import dataclass, field
-from datetime import datetime
+from datetime import datetime, timezone
 from typing import Any, Literal, NamedTuple, TypeVar, overload
 
 from .background import blocking
 from .children import Children
-from .durations import MAX_WAIT, Backoff, Duration, check_retries
-from .errors import StepError
+from .durations import MAX_WAIT, Backoff, Duration, check_retries, parse_time
+from .errors import ArgumentError, Retry, StepError, leaves
 from .message import Call
 from .queues import QueueSettings
 from .replay import Attempt
@@ -18,6 +18,7 @@ from .steps import Steps
 T = TypeVar("T")
 Scalar = TypeVar("Scalar", str, bool, int, float)
 Calls = Iterable[Call]
+Errors = type[BaseException] | Collection[type[BaseException]]
 Interruption = Literal["timeout", "lease_lost", "shutdown", "cancelled"]
 
 DEFAULT_TIMEOUT = 3600
@@ -43,8 +44,8 @@ class Job:
     """The id that the producer chose. It is the same in every attempt."""
     queue: str
     partition: str
-    payload: Any
-    headers: Mapping[str, Any]
+    payload: Any = field(repr=False)  # an error tracker stores the jobs in log records
+    headers: Mapping[str, Any] = field(repr=False)
     attempt: int
     """The number of this delivery, from 1."""
     job_id: str | None = None
@@ -58,6 +59,7 @@ class Job:
     has_steps: bool = False
     """Whether the job had stored steps when this attempt began."""
     _settings: QueueSettings = field(default=QueueSettings(), repr=False)
+    _created_at: str = field(default="", repr=False)
     interruption: Interruption | None = field(default=None, init=False)
     """Why the handler should stop."""
     _attempt: Attempt | None = field(default=None, init=False, repr=False)
@@ -68,6 +70,17 @@ class Job:
         # Few jobs need an event, and it is expensive. With `setdefault`, all threads get the same.
         event: threading.Event | None = vars(self).get("_interrupted")
         return event or vars(self).setdefault("_interrupted", threading.Event())
+
+    @property
+    def enqueued_at(self) -> datetime:
+        """When the job was enqueued, or when its schedule fired."""
+        if (time := self._time_in_payload("enqueuedAt")) is None:
+            return parse_time(self._created_at)
+        return datetime.fromtimestamp(time, timezone.utc)
+
+    def _time_in_payload(self, name: str) -> float | None:
+        value = self.payload.get(name) if self.task else None
+        return value / 1000 if type(value) in (int, float) and 0 <= value < 10**14 else None
 
     @property
     def _steps(self) -> Steps | None:
@@ -195,7 +208,7 @@ class Job:
 
     def __str__(self) -> str:
         task = f" (task {self.task})" if self.task else ""
-        return f"job {self.id} of queue {self.queue}{task}"
+        return f"job {self.job_id or self.id} of queue {self.queue}{task}"
 
 
 CURRENT_JOB: ContextVar[Job] = ContextVar("queen_broker.job")
@@ -204,6 +217,12 @@ CURRENT_JOB: ContextVar[Job] = ContextVar("queen_broker.job")
 def current_job() -> Job:
     """Returns the job that the calling handler runs. Raises LookupError outside a handler."""
     return CURRENT_JOB.get()
+
+
+def task_name(payload: Any) -> str | None:
+    """Returns None if the payload is not a task."""
+    is_task = isinstance(payload, dict) and isinstance(payload.get("args"), dict)
+    return name if is_task and isinstance(name := payload.get("task"), str) else None
 
 
 @dataclass(frozen=True)
@@ -218,8 +237,25 @@ class Handler:
     expires: float | None = None
     group: str | None = None
     is_workflow: bool = False
+    is_hook: bool = False
+    decode: Callable[[Any], Any] = dict
+    """Converts a task's arguments."""
+    retry_on: tuple[type, ...] = (BaseException,)
+    no_retry_on: tuple[type, ...] = ()
+    on_failure: list[Callable[[Any], object]] = field(default_factory=list)
 
     def __post_init__(self) -> None:
         if not self.timeout > 0:
             raise ValueError(f"timeout must be positive, not {self.timeout}")
         check_retries(self.retries, self.backoff)
+        for kind in (*self.retry_on, *self.no_retry_on):
+            if not (isinstance(kind, type) and issubclass(kind, BaseException)):
+                raise TypeError(f"retry_on and no_retry_on take exception classes, not {kind!r}")
+
+    def may_retry(self, error: BaseException) -> bool:
+        """An exception group is retried if its own class, or that of each member, allows that."""
+        if isinstance(error, (Retry, ArgumentError)):
+            return True
+        return not any(isinstance(each, self.no_retry_on) for each in (error, *leaves(error))) and (
+            isinstance(error, self.retry_on)
+            or all(isinstance(each, self.retry_on) for each in leaves(error)))

@@ -13,7 +13,8 @@ from .errors import QueenError, StepError, Unwind
 
 Link = Callable[[Any, str, str], Future[Any]]
 """Makes a request for a job from any thread: "write" or "create" with a JSON object, or "read" with
-the end of a path. A failure is a response too, with a `status` and an `error`."""
+the end of a path; "notice" reads the steps for a failure hook. A failure is a response too, with a
+`status` and an `error`."""
 
 MAX_NAMES = 1000  # of a job; the broker's limit
 FAILURES = ("failure", "abandoned")

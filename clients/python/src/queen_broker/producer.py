@@ -1,8 +1,12 @@
 """Pushes messages for plain and async callers: over HTTP, in a transaction, or to a test."""
 import atexit
+import logging
+import math
 import os
+from collections import deque
 from collections.abc import Awaitable, Callable, Iterable, Sequence
-from concurrent.futures import Future
+from concurrent.futures import Future, wait
+from functools import partial
 from threading import Lock
 from time import time
 from typing import Any, Protocol, TypeVar
@@ -13,12 +17,17 @@ from .brokers import Brokers
 from .errors import BufferFullError, QueenError
 from .message import Message, NewJob, Receipt, encode
 from .middleware import Hook, around
+from .outbox import take
 from .registry import Registry
 from .sender import Sender
 from .transport import Transport
 
-T = TypeVar("T")
+log = logging.getLogger(__name__)
 
+T = TypeVar("T")
+_Staged = tuple[NewJob, Message, Future[Receipt]]
+
+_AFTER_COMMIT_WAIT = 2  # seconds; a guess
 _SUPPRESSED = "an around_enqueue hook has suppressed the error of a job that was not enqueued"
 
 
@@ -28,6 +37,8 @@ class Recorder(Protocol):
     def record(self, job: NewJob, message: Message) -> Receipt: ...
 
     def handle(self, *arguments: Any) -> Any: ...
+
+    async def after_enqueue(self, is_async: bool) -> None: ...
 
 
 class Producer:
@@ -46,27 +57,41 @@ class Producer:
         # remove the parent's sockets from the epoll instance that they share.
         self._senders: dict[int, Sender] = {}
         self._lock = Lock()
+        self._overdue: Future[Any] = resolved(None)
 
     async def push(self, job: NewJob, is_async: bool) -> Receipt:
+        receipt = None
+        staged: deque[_Staged] = deque()
         async with around(self._hooks(), job, is_async):
-            return await result_of(await self._submit(job, is_async), is_async)
-        raise QueenError(_SUPPRESSED)
+            submitted = self._submit(job, staged)
+            await self._stage(staged, is_async)
+            receipt = await result_of(submitted, is_async)
+        if not receipt:
+            raise QueenError(_SUPPRESSED)
+        if self.recorder:
+            await self.recorder.after_enqueue(is_async)
+        return receipt
 
     async def push_many(self, jobs: Iterable[NewJob], is_async: bool) -> list[Receipt]:
         """The hooks end when a job is in the buffer, because the jobs are confirmed together."""
         receipts: list[Future[Receipt]] = []
+        staged: deque[_Staged] = deque()
         confirmed = 0
         for job in jobs:
             async with around(self._hooks(), job, is_async):
                 while True:
                     try:
-                        receipts.append(await self._submit(job, is_async))
+                        receipts.append(self._submit(job, staged))
                         break
                     except BufferFullError:
                         if confirmed == len(receipts):
                             raise
+                    await self._stage(staged, is_async)
                     await result_of(receipts[confirmed], is_async)
                     confirmed += 1
+        await self._stage(staged, is_async)
+        if self.recorder:
+            await self.recorder.after_enqueue(is_async)
         return [await result_of(each, is_async) for each in receipts]
 
     async def encode_child(self, job: NewJob, is_async: bool, encrypted: bool) -> Message:
@@ -90,20 +115,47 @@ class Producer:
         declared = self._registry.around_enqueue
         return [tracing.send_span, *declared] if tracing.available() else declared
 
-    async def _submit(self, job: NewJob, is_async: bool) -> Future[Receipt]:
+    def _submit(self, job: NewJob, staged: deque[_Staged]) -> Future[Receipt]:
         message = encode(job)
         if job.connection is not None:
             sql.check(job.connection, message.json)
         if self.recorder:
             return resolved(self.recorder.record(job, message))
         if job.connection is not None:
-            tenant = await result_of(self._sender().prepare_staging(job.queue), is_async)
-            staged_at = await sql.stage(job.connection, message.json, tenant, is_async)
-            return resolved(message.staged(staged_at))
+            staged.append((job, message, Future()))
+            return staged[-1][2]
         if job.after_commit:
-            job.after_commit(lambda: self._send(message).result())
+            job.after_commit(partial(self._send_after_commit, message))
             return resolved(message.staged(time()))
         return self._send(message)
+
+    async def _stage(self, staged: deque[_Staged], is_async: bool) -> None:
+        """Neighbours with the same connection and queue share a statement."""
+        while staged:
+            first = staged[0][0]
+            batch = take(staged, lambda each: each[1].size if (
+                each[0].connection is first.connection and each[0].queue == first.queue
+            ) else math.inf)
+            tenant = await result_of(self._sender().prepare_staging(first.queue), is_async)
+            items = ",".join(message.json for _, message, _ in batch)
+            staged_at = await sql.stage(first.connection, items, tenant, is_async)
+            for _, message, receipt in batch:
+                receipt.set_result(message.staged(staged_at))
+
+    def _send_after_commit(self, message: Message) -> None:
+        """An error would skip the transaction's other callbacks, and a long wait delay them."""
+        def report(error: BaseException | None) -> None:
+            if error:
+                log.error("job %s of queue %s was not enqueued after its transaction: %s",
+                          message.job_id or message.id, message.queue, error)
+
+        try:
+            receipt = self._send(message)
+        except BufferFullError as error:
+            return report(error)
+        receipt.add_done_callback(lambda _: report(receipt.exception()))
+        if self._overdue.done() and wait([receipt], _AFTER_COMMIT_WAIT).not_done:
+            self._overdue = receipt
 
     def _send(self, message: Message) -> Future[Receipt]:
         return self._sender().send(message, self.timeout)

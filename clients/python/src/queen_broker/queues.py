@@ -2,15 +2,15 @@
 import logging
 import math
 import re
-from collections.abc import Mapping
-from dataclasses import dataclass, field, replace
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass, field
 from datetime import timedelta
 from typing import Any
 from urllib.parse import quote
 
 from .arguments import to_json
 from .durations import seconds
-from .errors import BrokerError
+from .errors import BrokerError, QueenError
 from .transport import Transport
 
 log = logging.getLogger(__name__)
@@ -39,6 +39,9 @@ class Declaration:
     options: Mapping[str, Any] | None = None
     """From `App.queue`, in the broker's names and units."""
     concurrency: int | None = None
+    limits: Collection[str] = ()
+    """The options that come from a Limit."""
+    keyed: bool = False
 
     @property
     def merged(self) -> dict[str, Any]:
@@ -60,6 +63,10 @@ class QueueSettings:
     encrypted: bool = False
     has_workflows: bool = False
     """Whether the broker has this feature. Only a worker asks."""
+    has_limits: bool = False
+    keyed: bool = False
+    has_notices: bool = False
+    """Whether the queue is subscribed to failure notices."""
 
 
 def to_broker_options(options: Mapping[str, Any]) -> dict[str, Any]:
@@ -69,6 +76,8 @@ def to_broker_options(options: Mapping[str, Any]) -> dict[str, Any]:
         if name in _IN_MILLISECONDS or isinstance(value, timedelta):
             value = round(seconds(key, value) * (1000 if name in _IN_MILLISECONDS else 1))
         converted[name] = value
+    if isinstance(lease := converted.get("leaseTime"), int) and lease > 3600:
+        log.warning("leaseTime is %d seconds; a crashed worker's jobs return only then", lease)
     return converted
 
 
@@ -82,7 +91,7 @@ async def load_settings(
     apply: An existing queue takes the declared options that have changed.
     encrypt: A missing queue is encrypted, unless its options say otherwise.
     """
-    queue, wanted = declared.queue, declared.options
+    queue, wanted, defaults = declared.queue, declared.options, declared.defaults
 
     async def configure(**fields: object) -> Any:
         body = to_json(dict(fields, queue=queue))
@@ -91,51 +100,84 @@ async def load_settings(
             log.info("queue %s has new values for %s", queue, ", ".join(applied))
         return response["options"]
 
-    options, is_current = await _read(transport, queue, deadline)
-    if not declared.defaults and wanted is None:
+    found, is_current = await _read(transport, queue, deadline)
+    options = found.get("options")
+    if not defaults and wanted is None:
         missing = QueueSettings(is_current=is_current)
-        return _to_settings(options, is_current) if options else missing
+        return _to_settings(options, is_current, found) if options else missing
     if encrypt and not options:
-        declared = replace(declared, defaults={**declared.defaults, "encryptionEnabled": True})
+        defaults = {**defaults, "encryptionEnabled": True}
+    keyed = {"keyed": True} if declared.keyed else {}
+    if (keyed or declared.limits) and "limits" not in await features(transport, deadline):
+        keyed, unknown = {}, set(declared.limits) - {"maxInFlight"}
+        if unknown and apply:
+            raise QueenError(f"cannot store the limit of queue {queue}: the broker is too old")
+        wanted = wanted and {name: each for name, each in wanted.items() if name not in unknown}
+    # Without App.queue, a declaration of options would erase that of another program.
+    defaults, wanted = {**defaults, **keyed}, None if wanted is None else {**wanted, **keyed}
     obstacle = None if is_current else "the broker is too old"
     if is_current and (declare or not options):
         extra = {"options": wanted} if wanted is not None and (apply or not options) else {}
         try:
-            options = await configure(mode="declare", defaults=declared.defaults, **extra)
+            options = await configure(mode="declare", defaults=defaults, **extra)
+            if apply and keyed and wanted is None and not options["keyed"]:
+                options = await configure(mode="merge", options=keyed)
         except BrokerError as error:
             if error.status != 403:
                 raise
             obstacle = str(error)
     # This changes nothing if the queue has been created meanwhile.
-    options = options or await configure(mode="create", options=declared.merged)
-    differing = [name for name, value in (wanted or {}).items() if options.get(name) != value]
-    if apply and obstacle and differing:
-        log.warning("cannot set %s of queue %s: %s", ", ".join(differing), queue, obstacle)
-    return _to_settings(options, is_current)
+    options = options or await configure(mode="create", options={**defaults, **(wanted or {})})
+    if apply and obstacle:
+        _check_unapplied(declared, wanted or keyed, options, obstacle)
+    return _to_settings(options, is_current, found)
 
 
-async def has_workflows(transport: Transport, deadline: float = math.inf) -> bool:
+def _check_unapplied(declared: Declaration, wanted: Any, options: Any, obstacle: str) -> None:
+    """A limit with another value is no reason to stop, because an operator may have set it."""
+    differing = [name for name, value in wanted.items() if options.get(name) != value]
+    for name in differing:
+        if not options.get(name) and (name in declared.limits or name == "encryptionEnabled"):
+            kind = "limit" if name in declared.limits else "option"
+            raise QueenError(
+                f"cannot store the {kind} {name} of queue {declared.queue}: {obstacle}")
+    if differing:
+        log.warning("cannot set %s of queue %s: %s", ", ".join(differing), declared.queue, obstacle)
+
+
+async def features(transport: Transport, deadline: float = math.inf) -> Collection[str]:
     try:
         response = await transport.request("capabilities", expect="features", deadline=deadline)
     except BrokerError as error:
         if not error.unknown_route and error.status != 403:
             raise
-        return False
-    return "workflows" in response["features"]
+        return ()
+    return tuple(response["features"])
+
+
+async def subscribe(transport: Transport, queue: str, deadline: float = math.inf) -> bool:
+    """Asks for the queue's failure notices. Returns False if the broker has none."""
+    if has_notices := "notices" in await features(transport, deadline):
+        await transport.request(f"{queue_path(queue)}/notices", "", expect="queue",
+                                deadline=deadline)
+    return has_notices
+
+
+def queue_path(queue: str) -> str:
+    return f"resources/queues/{quote(queue, safe='')}"
 
 
 async def _read(transport: Transport, queue: str, deadline: float) -> tuple[Any, bool]:
-    """Returns the options or None, and whether the broker has the route that reads only them."""
-    path = f"resources/queues/{quote(queue, safe='')}"
+    """Returns the response, or nothing, and whether the broker can report only the options."""
 
     async def read(suffix: str) -> Any:
         try:
-            response = await transport.request(path + suffix, expect="options", deadline=deadline)
-            return response["options"]
+            return await transport.request(queue_path(queue) + suffix, expect="options",
+                                           deadline=deadline)
         except BrokerError as error:
             if error.status != 404 or error.unknown_route:
                 raise
-            return None
+            return {}
 
     try:
         return await read("/options"), True
@@ -146,9 +188,10 @@ async def _read(transport: Transport, queue: str, deadline: float) -> tuple[Any,
     return await read("?limit=1"), False
 
 
-def _to_settings(options: Mapping[str, Any], is_current: bool) -> QueueSettings:
+def _to_settings(options: Mapping[str, Any], is_current: bool, found: Any) -> QueueSettings:
     ordered = options["ordering"] != "none"
     individual = not ordered or options["ackMode"] == "individual"
     return QueueSettings(ordered, options["leaseTime"], options["retryLimit"],
                          options["maxDeliveries"], is_current and individual, is_current,
-                         options.get("encryptionEnabled", False))
+                         options.get("encryptionEnabled", False), keyed=options.get("keyed", False),
+                         has_notices=found.get("failureHooks", False))

@@ -1,12 +1,18 @@
 """Everything that an application declares."""
-from collections.abc import Callable
+import inspect
+import logging
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
+from typing import Any
 
+from . import notices
 from .errors import PermanentError, UnknownTask
-from .job import Handler
+from .job import Handler, task_name
 from .message import check_name, check_priority
 from .middleware import Hook
 from .queues import TASK_QUEUE, Declaration
+
+log = logging.getLogger(__name__)
 
 
 @dataclass(frozen=True)
@@ -22,6 +28,8 @@ class Schedule:
     priority: int
     job_id: str | None
     track: bool
+    partition: str | None
+    headers: Any
 
     def __post_init__(self) -> None:
         if (self.cron is None) == (self.every is None):
@@ -39,16 +47,17 @@ class Subscription:
     group: str | None = None
     consumer: Handler | None = None
     handlers: dict[str, Handler] = field(default_factory=dict)
+    source: str | None = None
+    """If this queue has failure notices, the queue of their jobs."""
+    on_failure: list[notices.FailureHook] = field(default_factory=list)
 
     def route(self, payload: object) -> Handler:
         """Raises UnknownTask or PermanentError if the payload has no handler."""
         if self.consumer:
             return self.consumer
-        if not (
-            isinstance(payload, dict)
-            and isinstance(name := payload.get("task"), str)
-            and isinstance(payload.get("args"), dict)
-        ):
+        if self.source:
+            return notices.route(payload, self.handlers, self.on_failure)
+        if (name := task_name(payload)) is None:
             raise PermanentError(
                 'the payload is not a task: expected {"task": NAME, "args": OBJECT}'
             )
@@ -68,20 +77,45 @@ class Registry:
     around_run: list[Hook] = field(default_factory=list)
     on_start: list[Callable[[], object]] = field(default_factory=list)
     on_stop: list[Callable[[], object]] = field(default_factory=list)
+    on_failure: list[notices.FailureHook] = field(default_factory=list)
+    remote_tasks: dict[str, list[tuple[str, Handler]]] = field(default_factory=dict)
+    """By queue, each with its name or an alias."""
+    modules: dict[str, None] = field(default_factory=dict)
+    """Those whose import has declared something, in that order."""
+    local_zone: str | None = None
+    """The time zone that the application's framework has, if that is not UTC."""
     workers: int = 0
     """How many are running in this process."""
 
     @property
     def subscriptions(self) -> list[Subscription]:
-        return [*self.task_queues.values(), *self.consumers]
+        return [*self.task_queues.values(), *self.consumers,
+                *filter(None, map(self.notices, list(self.queues)))]
+
+    def notices(self, queue: str) -> Subscription | None:
+        """Returns None if the queue has no failure hook."""
+        local = self.task_queues.get(queue)
+        tasks = {name: each for name, each in self.remote_tasks.get(queue, ()) if each.on_failure}
+        tasks |= local.handlers if local else {}
+        of_app = self.on_failure if local else []
+        if not of_app and not any(each.on_failure for each in tasks.values()):
+            return None
+        return Subscription(queue + notices.SUFFIX, None, None, tasks, queue, of_app)
 
     def queue(self, name: str) -> Declaration:
         return self.queues.setdefault(name, Declaration(name))
 
-    def add_task(self, queue: str, name: str, handler: Handler | None) -> None:
+    def add_task(self, queue: str, names: Iterable[str], handler: Handler, remote: bool) -> None:
+        self.note_module()
         self.queue(queue).defaults = TASK_QUEUE
-        if handler:
-            handlers = self.task_queues.setdefault(queue, Subscription(queue)).handlers
+        if remote:
+            self.remote_tasks.setdefault(queue, []).extend((name, handler) for name in names)
+            return
+        if self.workers and queue not in self.task_queues:
+            log.warning("task %s is declared after the worker has started, so that worker does not "
+                        "consume its queue %s", handler.task, queue)
+        handlers = self.task_queues.setdefault(queue, Subscription(queue)).handlers
+        for name in names:
             if name in handlers:
                 raise ValueError(f"queue {queue} already has a task named {name}")
             handlers[name] = handler
@@ -95,3 +129,13 @@ class Registry:
     def require_no_worker(self, subject: str) -> None:
         if self.workers:
             raise RuntimeError(f"{subject} must be declared before the worker starts")
+        self.note_module()
+
+    def note_module(self) -> None:
+        """A child process must import the module too, although its App's module may not."""
+        frame = inspect.currentframe()
+        while frame and frame.f_code.co_name != "<module>":
+            frame = frame.f_back
+        if frame and (spec := frame.f_globals.get("__spec__")):
+            if frame.f_globals["__name__"] == spec.name:  # not the main program
+                self.modules[spec.name] = None

@@ -14,7 +14,7 @@ from .brokers import Brokers, tenant_claim
 from .errors import BrokerError, BufferFullError, QueenError, UnavailableError
 from .message import Message, Receipt
 from .outbox import Entry, Outbox
-from .queues import load_settings
+from .queues import load_settings, subscribe
 from .registry import Registry
 from .transport import Transport
 
@@ -31,7 +31,7 @@ class Sender:
 
     def __init__(self, brokers: Brokers, registry: Registry, max_bytes: int) -> None:
         self._brokers = brokers
-        self._queues = registry.queues
+        self._registry = registry
         self._tenant: str | None = None
         self._next_attempts: dict[str, float] = {}
         self._checked: set[str] = set()
@@ -114,11 +114,13 @@ class Sender:
 
     async def _create(self, queue: str, deadline: float, encrypted: bool = False) -> None:
         """Precedes the first message of a task, which would otherwise create an ordered queue."""
-        if queue in self._checked or queue not in self._queues:
+        if queue in self._checked or queue not in self._registry.queues:
             return
         try:
-            await load_settings(self._transport, self._queues[queue], declare=True,
+            await load_settings(self._transport, self._registry.queues[queue], declare=True,
                                 encrypt=encrypted, deadline=deadline)
+            if self._registry.notices(queue):  # a job can be cancelled before any worker starts
+                await subscribe(self._transport, queue, deadline)
         except BrokerError as error:
             # A write-only token may push, but may not read or create a queue.
             if error.status != 403:

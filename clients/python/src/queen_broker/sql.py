@@ -1,4 +1,4 @@
-"""Stages a message in the caller's transaction. A broker relays it after the commit.
+"""Stages messages in the caller's transaction. A broker relays it after the commit.
 
 Drivers are recognized by the names of their classes, so the library imports none of them.
 """
@@ -14,9 +14,6 @@ SqlConnection = object
 """A connection of psycopg, asyncpg, SQLAlchemy or Django, or a function of (sql, params)."""
 
 _ESCAPED_NUL = re.compile(r"(?<!\\)(?:\\\\)*\\u0000")
-# A schema without task metrics rejects an item with a task name, and so aborts the transaction.
-_UNKNOWN_FIELD = ("CASE WHEN to_regclass('queen.task_minutes') IS NULL "
-                  "THEN ARRAY['0', 'taskName'] ELSE ARRAY[]::text[] END")
 _POOLS = ("Pool", "Engine", "AsyncEngine", "ConnectionPool", "AsyncConnectionPool",
           "AbstractConnectionPool", "sessionmaker", "async_sessionmaker")
 
@@ -31,9 +28,9 @@ def check(connection: SqlConnection, item: str) -> None:
                          "because PostgreSQL's jsonb cannot hold one")
 
 
-async def stage(connection: SqlConnection, item: str, tenant: str | None, is_async: bool) -> float:
-    """Returns the Unix time on the database's clock."""
-    result = _execute(connection, item, tenant)
+async def stage(connection: SqlConnection, items: str, tenant: str | None, is_async: bool) -> float:
+    """`items` are separated by commas. Returns the Unix time on the database's clock."""
+    result = _execute(connection, items, tenant)
     if not inspect.isawaitable(result):
         return _time_of(result)
     if is_async:
@@ -43,15 +40,15 @@ async def stage(connection: SqlConnection, item: str, tenant: str | None, is_asy
     raise TypeError("an async connection needs enqueue_async or push_async")
 
 
-def _execute(connection: Any, item: str, tenant: str | None) -> object:
-    params = (tenant, f"[{item}]") if tenant else (f"[{item}]",)
+def _execute(connection: Any, items: str, tenant: str | None) -> object:
+    params = (tenant, f"[{items}]") if tenant else (f"[{items}]",)
 
     def query(placeholder: Callable[[int], str] = lambda _: "%s") -> str:
         # The parameters are declared as text, so that no driver encodes the JSON again.
         first, last = (f"CAST({placeholder(n)} AS text)" for n in (1, len(params)))
         call = f"enqueue_for_tenant({first}::uuid, " if tenant else "enqueue_batch("
         return (f"SELECT extract(epoch FROM clock_timestamp())::text "
-                f"FROM queen.{call}{last}::jsonb #- {_UNKNOWN_FIELD})")
+                f"FROM queen.{call}{last}::jsonb)")
 
     packages = {each.__module__.partition(".")[0] for each in type(connection).__mro__}
     if "sqlalchemy" in packages:

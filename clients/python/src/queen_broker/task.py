@@ -1,13 +1,19 @@
 """Tasks, as their callers see them."""
+import json
 import sys
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from datetime import datetime
 from functools import update_wrapper
+from time import time
 from typing import Any, Generic, ParamSpec, TypeVar
+from uuid import UUID
 
 from .arguments import Signature, to_json
 from .background import complete
-from .durations import Duration, seconds
+from .durations import Duration, seconds, timestamp
+from .job import Handler
 from .message import Call, Debounce, Id, NewJob, Receipt, check_priority
+from .notices import FailureHook
 from .producer import Producer
 from .registry import Registry, Schedule
 from .sql import SqlConnection
@@ -15,6 +21,8 @@ from .sql import SqlConnection
 P = ParamSpec("P")
 R = TypeVar("R")
 E = TypeVar("E")
+OnFailure = TypeVar("OnFailure", bound=FailureHook)
+Key = Callable[..., Id | None]
 
 _KEEP: Any = object()
 
@@ -28,18 +36,21 @@ class Task(Generic[P, R, E]):
     __name__: str
 
     def __init__(
-        self, name: str, queue: str, function: Callable[P, R], signature: Signature, track: bool,
-        registry: Registry, producer: Producer, enqueued: Callable[[Receipt], E],
+        self, name: str, queues: Sequence[str], function: Callable[P, R], signature: Signature,
+        handler: Handler, key: Key | None, registry: Registry, producer: Producer,
+        enqueued: Callable[[str, Receipt], E],
     ) -> None:
         update_wrapper(self, function, updated=())
         self.name = name
-        self.queue = queue
+        self.queue = queues[0]
+        self._queues = queues
         self._function = function
         self._signature = signature.inspected
-        self._track = track
+        self._handler = handler
+        self._key = key
         self._registry = registry
         self._producer = producer
-        self._enqueued = enqueued
+        self._to_result = enqueued
         self._declared = self
         self._options: dict[str, Any] = {}
         for parameter in self._signature.parameters.values():
@@ -78,18 +89,28 @@ class Task(Generic[P, R, E]):
 
     def call(self, /, *args: P.args, **kwargs: P.kwargs) -> Call:
         """Describes a child for `Job.children`, and enqueues nothing."""
-        if any(self._options.get(name) for name in ("delay", "debounce", "connection")):
+        if any(self._options.get(name) for name in ("delay", "at", "debounce", "connection")):
             raise ValueError("a child cannot have a delay, debounce or a connection")
         unused = [self._job(args, kwargs)]  # each further use is another child, with its own id
         return Call(lambda *options: self._producer.encode_child(
             unused.pop() if unused else self._job(args, kwargs), *options))
+
+    def on_failure(self, hook: OnFailure) -> OnFailure:
+        """Declares a function that receives each job of this task that dies or is cancelled.
+
+        It runs at least once, as a job of its own with retries, whatever has ended the job.
+        """
+        self._registry.require_no_worker("a hook")
+        self._handler.on_failure.append(hook)
+        return hook
 
     def options(
         self, *,
         id: Id | None = _KEEP, job_id: str | None = _KEEP, partition: Id | None = _KEEP,
         priority: int = _KEEP, delay: Duration = _KEEP,
         headers: Mapping[str, object] | None = _KEEP, connection: SqlConnection | None = _KEEP,
-        debounce: Debounce | None = _KEEP,
+        debounce: Debounce | None = _KEEP, at: datetime | None = _KEEP,
+        expires: Duration | datetime | None = _KEEP, queue: str = _KEEP,
     ) -> "Task[P, R, E]":
         """Returns a copy of the task that enqueues with these options, besides those it has.
 
@@ -98,8 +119,13 @@ class Task(Generic[P, R, E]):
         job_id: The broker tracks the job under this id, and drops it while an unfinished job has
             the same. For a tracked task, the default is `id`.
         priority: From 0 to 5. On an unordered queue, higher priorities run first.
-        partition: On an ordered queue, the jobs of one partition run in sequence.
+        partition: On an ordered queue, the jobs of one partition run in sequence. It replaces the
+            task's key.
         delay: The time until the job enters the queue.
+        at: Instead of `delay`, the time at which it does.
+        expires: The job becomes a dead letter if it has not started by this time, or this long
+            after it was enqueued.
+        queue: One of the task's `other_queues`.
         connection: Enqueues in this connection's transaction instead of over HTTP.
         debounce: Replaces the waiting job with the same key. That key, after the task's name and a
             colon, is the default `job_id` of a tracked task.
@@ -107,7 +133,8 @@ class Task(Generic[P, R, E]):
         if headers is not _KEEP and headers is not None:
             headers = {**(self._options.get("headers") or {}), **headers}
         given = dict(id=id, job_id=job_id, partition=partition, priority=priority, delay=delay,
-                     headers=headers, connection=connection, debounce=debounce)
+                     headers=headers, connection=connection, debounce=debounce, at=at,
+                     expires=expires, queue=queue)
         return self._with({name: value for name, value in given.items() if value is not _KEEP})
 
     def schedule(
@@ -120,28 +147,72 @@ class Task(Generic[P, R, E]):
         Give either `cron` or `every`. `name` distinguishes the schedules of one task.
         With `job_id`, an occurrence is tracked, and is skipped while the previous is unfinished.
         Without it, each occurrence of a tracked task has an id of its own.
+        The queue, partition, priority, headers and job id from `options` apply too.
         """
+        if cron and len(fields := cron.split()) == 6:
+            if fields[0] != "0":
+                raise ValueError(f"the seconds of cron must be 0, not {fields[0]}; use `every`")
+            cron = " ".join(fields[1:])
+        given, arguments = self._options, self._arguments((), args or {})
+        partition = self._partition(arguments)
         self._registry.add_schedule(Schedule(
-            self.queue, self.name, name or self.name, to_json(self._payload((), args or {})), cron,
-            timezone, None if every is None else seconds("every", every), priority, job_id,
-            self._track))
+            self.queue, self.name, name or self.name,
+            to_json({"task": self.name, "args": arguments}), cron, timezone,
+            None if every is None else seconds("every", every),
+            priority or given.get("priority", 0), job_id or given.get("job_id"),
+            self._handler.stores_result, None if partition is None else str(partition),
+            json.loads(to_json(given.get("headers") or None))))
 
     def _with(self, options: Mapping[str, Any]) -> "Task[P, R, E]":
         check_priority(options.get("priority", 0))
         seconds("delay", options.get("delay", 0))
+        options = {**self._options, **options}
+        if options.get("at") is not None:
+            timestamp("at", options["at"])
+            if options.get("delay") or options.get("debounce"):
+                raise ValueError("a job with `at` cannot have a delay or debounce")
+        if (queue := options.get("queue", self.queue)) not in self._queues:
+            raise ValueError(f"queue {queue} is not among the other_queues of task {self.name}")
         task = object.__new__(type(self))
-        vars(task).update(vars(self), _options={**self._options, **options})
+        vars(task).update(vars(self), _options=options, queue=queue)
         return task
 
+    def _enqueued(self, receipt: Receipt) -> E:
+        return self._to_result(self.queue, receipt)
+
     def _job(self, args: Any, kwargs: Any) -> NewJob:
-        payload = self._payload(args, kwargs)
-        return NewJob(self.queue, payload, self.name, track=self._track, **self._options)
+        arguments, now, track = self._arguments(args, kwargs), time(), self._handler.stores_result
+        payload: dict[str, object] = {"task": self.name, "args": arguments}
+        options = {**self._options, "queue": self.queue, "partition": self._partition(arguments)}
+        if (at := options.pop("at", None)) is not None:
+            options["delay"] = max(at.timestamp() - now, 0)
+        # Otherwise the message's own time is right.
+        if track or options.get("delay") or options.get("debounce"):
+            payload["enqueuedAt"] = round(now * 1000)
+        if (expires := options.pop("expires", None)) is not None:
+            payload["expiresAt"] = round(1000 * (
+                timestamp("expires", expires) if isinstance(expires, datetime)
+                else now + seconds("expires", expires)))
+        return NewJob(payload=payload, task=self.name, track=track, **options)
+
+    def _partition(self, arguments: dict[str, Any]) -> Any:
+        if (partition := self._options.get("partition")) is not None or not self._key:
+            return partition
+        defaults = {name: each.default for name, each in self._signature.parameters.items()
+                    if each.default is not each.empty}
+        key = self._key(**{**defaults, **arguments})
+        if isinstance(key, bool) or not isinstance(key, (str, int, UUID, type(None))):
+            raise TypeError(f"the key of task {self.name} must be a string, an integer or a UUID, "
+                            f"not a {type(key).__name__}")
+        if key == "":
+            raise ValueError(f"the key of task {self.name} is empty")
+        return getattr(key, "value", key)  # of an enum
 
     def _jobs(self, jobs: Iterable[Mapping[str, object]]) -> Iterator[NewJob]:
         if self._options.get("id") is not None or self._options.get("job_id") is not None:
             raise ValueError("several messages cannot share one id")
         return (self._job((), kwargs) for kwargs in jobs)
 
-    def _payload(self, args: Any, kwargs: Any) -> object:
+    def _arguments(self, args: Any, kwargs: Any) -> dict[str, Any]:
         self._signature.bind(*args, **kwargs)  # a wrong call fails here, not in the worker
-        return {"task": self.name, "args": dict(zip(self._signature.parameters, args), **kwargs)}
+        return dict(zip(self._signature.parameters, args), **kwargs)

@@ -8,6 +8,7 @@ from concurrent.futures import Future
 from contextlib import contextmanager
 from contextvars import copy_context
 from dataclasses import dataclass, field
+from datetime import datetime, timezone
 from functools import partial
 from threading import RLock
 from typing import Any
@@ -24,12 +25,14 @@ from .errors import (
     StepError,
     UnknownTask,
     WaitTimeoutError,
+    describe,
 )
 from .handle import ChildCounts, JobHandle, JobState, JobStatus
 from .job import Job
 from .memory import StoredSteps
 from .message import Message, NewJob, Receipt
 from .middleware import run_hooks
+from .notices import NO_HOOK, SUFFIX
 from .producer import resolved
 from .queues import QueueSettings
 from .worker.execution import Execution
@@ -72,9 +75,13 @@ class RecordedJob:
     _depth: int = field(default=0, repr=False)
     _debounce_key: str | None = field(default=None, repr=False)
     _exists: Callable[[], bool] = field(default=lambda: True, repr=False)
+    _error_type: str | None = field(default=None, repr=False)
+    _notice: "RecordedJob | None" = field(default=None, repr=False)
+    """Of its current ending, for the failure hooks."""
 
     def __post_init__(self) -> None:
         self._steps = StoredSteps(self._join)
+        self._created_at = datetime.now(timezone.utc).isoformat()
 
     @property
     def args(self) -> Any:
@@ -99,6 +106,18 @@ class RecordedJob:
             for index, each in enumerate(self.children[name])]
         return dict(zip(COUNTS, counts))
 
+    def _due_notice(self) -> "RecordedJob | None":
+        if self.state in ("dead", "cancelled") and not self._notice:
+            payload = {
+                "queue": self.queue, "transactionId": self.id, "jobId": self.job_id, "uid": self.id,
+                "state": self.state, "cause": "failed" if self.state == "dead" else "cancelled",
+                "attempts": self.attempts, "error": self.last_error, "errorType": self._error_type,
+                "failedStep": self._steps.failed_step, "data": self.payload}
+            name = f"notice:{self.id}"
+            self._notice = RecordedJob(self.queue + SUFFIX, None, payload, name, name, None, 0, 0,
+                                       self.headers, None, "waiting")
+        return self._notice
+
     def _cancel(self) -> None:
         if self.state in _UNFINISHED:
             self.state, self.waits_for = "cancelled", None
@@ -107,7 +126,7 @@ class RecordedJob:
 
     def _revive(self, now: int, forget: Sequence[str] = (), children: bool = False) -> None:
         self._steps.repair(list(forget), now)
-        self.state, self.failures = "waiting", 0
+        self.state, self.failures, self._notice = "waiting", 0, None
         for name in forget:
             self.children.pop(name, None)
         for child in self._all_children() if children else ():
@@ -116,10 +135,14 @@ class RecordedJob:
 
 
 @contextmanager
-def capture(app: App) -> Iterator["Recorder"]:
-    """Records what any thread enqueues through `app`, instead of sending it."""
+def capture(app: App, *, eager: bool = False) -> Iterator["Recorder"]:
+    """Records what any thread enqueues through `app`, instead of sending it.
+
+    eager: An enqueue runs its job, unless that has a delay or a connection. It raises
+        JobFailedError if the job dies.
+    """
     previous = app._producer.recorder
-    recorder = app._producer.recorder = Recorder(app)
+    recorder = app._producer.recorder = Recorder(app, eager)
     try:
         yield recorder
     finally:
@@ -127,7 +150,12 @@ def capture(app: App) -> Iterator["Recorder"]:
 
 
 class Recorder:
-    def __init__(self, app: App) -> None:
+    def __init__(self, app: App, eager: bool = False) -> None:
+        self._eager = eager
+        self._only_due = False
+        self._runs = 0  # in progress
+        self._error: BaseException | None = None  # to be raised after the failure hooks
+        self._holds: set[tuple[str, str | None]] = set()  # queues and keys, until the next run
         self._registry = app._registry
         self._producer = app._producer
         self._jobs: list[RecordedJob] = []
@@ -193,6 +221,20 @@ class Recorder:
             recorded._exists = lambda: bool(committed) or is_pending()
         return Receipt(message.id, False, message.job_id)
 
+    async def after_enqueue(self, is_async: bool) -> None:
+        if not self._eager or self._runs:
+            return
+        self._only_due = True
+        try:
+            if is_async:
+                await self.run_async()
+            else:
+                self.run()
+        except Exception as error:
+            raise JobFailedError(f"a job is dead: {describe(error)}") from error
+        finally:
+            self._only_due = False
+
     def handle(self, *arguments: Any) -> JobHandle[Any]:
         handle = _RecordedHandle(self._producer, *arguments)
         handle.recorder = self
@@ -218,9 +260,10 @@ class Recorder:
         return job
 
     def _settings(self, job: RecordedJob) -> QueueSettings:
-        options = self._registry.queue(job.queue).merged
+        options = self._registry.queue(job.queue.removesuffix(SUFFIX)).merged
         return QueueSettings(options.get("ordering", "none") != "none", counts_failures=True,
-                             retry_limit=options.get("retryLimit", 3), has_workflows=True)
+                             retry_limit=options.get("retryLimit", 3), has_workflows=True,
+                             has_limits=True)
 
     def _link(self, job: RecordedJob, _: Job, kind: str, text: str) -> Future[Any]:
         try:
@@ -231,6 +274,8 @@ class Recorder:
 
     def _respond(self, job: RecordedJob, kind: str, text: str) -> Any:
         """Stands in for the broker's routes of steps."""
+        if kind == "notice":
+            return next(one for one in self._jobs if one._notice is job)._steps.listing(self._now)
         if kind == "read":
             name = parse_qs(text.partition("?")[2]).get("name")
             return ({"next": None, "children": job._outcomes.get(name[0], [])} if name
@@ -281,6 +326,8 @@ class Recorder:
             elif response["status"] != "suspended":
                 outcome = RELEASED
         status = outcome["status"]
+        if hold := outcome.get("hold"):
+            self._holds.add((job.queue, None if hold == "queue" else execution.job.partition))
         if status == "completed":
             job.state, job.result = "completed", json.loads(outcome.get("result", "null"))
         elif job.state == "cancelled":
@@ -292,40 +339,58 @@ class Recorder:
                 job.state = "waiting"
         else:
             job.failures += 1
-            job.last_error = outcome["error"]
+            job.last_error, job._error_type = outcome["error"], outcome["errorType"]
             job.error = execution.error or JobFailedError(outcome["error"])
             job.state = "dead" if status == "dlq" or execution.job.last_attempt else "retrying"
             if job.state == "dead" and raise_errors:
-                raise job.error
+                self._error = self._error or job.error
 
     def _due(self, skipped: set[RecordedJob]) -> Iterator[RecordedJob]:
         """Yields by priority. A scan for each job would make a large fan-out quadratic."""
         while True:
             self._wake()
-            due = [job for job in self.enqueued if job.state in _DUE and job not in skipped]
+            jobs = self.enqueued
+            notices = filter(None, [job._due_notice() for job in jobs])
+            due = [job for job in [*notices, *(() if self._error else jobs)]
+                   if job.state in _DUE and job not in skipped]
             if not due:
                 return
-            count = len(self._jobs)
+            before = len(self._jobs), self._error
             for job in sorted(due, key=lambda each: -each.priority):
-                while job.state in _DUE and job not in skipped and len(self._jobs) == count:
+                if self._holds & {(job.queue, None), (job.queue, job.partition or "Default")}:
+                    skipped.add(job)
+                while job.state in _DUE and job not in skipped and before == (
+                        len(self._jobs), self._error):
                     yield job
 
     def _executions(self) -> Iterator[tuple[RecordedJob, Execution]]:
+        self._holds = self._holds if self._only_due else set()
+        self._runs += 1
+        try:
+            yield from self._deliveries()
+        finally:
+            self._runs -= 1
+            error, self._error = self._error, None
+        if error:
+            raise error
+
+    def _deliveries(self) -> Iterator[tuple[RecordedJob, Execution]]:
         current = set(self.enqueued)
-        for job in self._jobs:
+        skipped = {job for job in current if self._only_due and job.connection is not None}
+        notices = filter(None, (each._notice for each in self._jobs))
+        for job in () if self._only_due else [*self._jobs, *notices]:
             if job._debounce_key and job not in current:
                 job._exists = lambda: False
             job._debounce_key = None  # a later call causes another run
             if job.state == "scheduled" and not job.waits_for:
                 job.state = "waiting"
-        skipped: set[RecordedJob] = set()
         for job in self._due(skipped):
             subscriptions = [s for s in self._registry.subscriptions if s.queue == job.queue]
             try:
                 handlers = [each.route(job.payload) for each in subscriptions]
             except UnknownTask:
                 handlers = []
-            if not handlers:  # another program runs it
+            if not handlers or handlers[0] is NO_HOOK:  # another program runs it
                 skipped.add(job)
                 continue
             job.attempts += 1
@@ -335,7 +400,7 @@ class Recorder:
                     job.id, job.queue, job.partition or "Default",
                     json.loads(json.dumps(job.payload)), job.headers, job.attempts, job.job_id,
                     handler.task, has_steps=bool(steps.entries or steps.pending or steps.signals),
-                    _settings=self._settings(job))
+                    _settings=self._settings(job), _created_at=job._created_at)
                 delivery._count(handler, job.failures, job.attempts)
                 yield job, Execution(delivery, handler, partial(self._link, job))
                 if job.state != "completed":
@@ -374,7 +439,8 @@ class _RecordedHandle(JobHandle[Any]):
             job.state, job.attempts, job.result, job.last_error, progress=job.progress,
             waits_for=job.waits_for, suspended=bool(job.waits_for),
             failed_step=job._steps.failed_step,
-            children=_count(job._all_children()) if job.children else None))
+            children=_count(job._all_children()) if job.children else None,
+            job_id=job.job_id, task=job.task))
 
     def _send_signal(self, name: str, value: str) -> Future[bool]:
         if (job := self._job()).state in ("completed", "cancelled"):

@@ -49,9 +49,21 @@ def process_span(job: Job) -> Iterator[None]:
     token = api.context.attach(api.propagate.extract(carrier, api.context.Context()))
     try:
         with _span("process", api.trace.SpanKind.CONSUMER, job):
+            vars(job)["_trace"] = api.context.get_current()
             yield
     finally:
         api.context.detach(token)
+
+
+@contextmanager
+def in_trace_of(job: Job) -> Iterator[None]:
+    """Gives a log record the ids of the job's span, which has ended by then."""
+    token = _api().context.attach(context) if (context := vars(job).get("_trace")) else None
+    try:
+        yield
+    finally:
+        if token:
+            _api().context.detach(token)
 
 
 @contextmanager
@@ -71,12 +83,12 @@ def _span(operation: str, kind: object, job: Job | NewJob) -> Iterator[None]:
         try:
             yield
         except BaseException as error:
-            if not getattr(job, "interruption", None) and not isinstance(decisive(error), Postpone):
-                _mark(span, type(error).__qualname__, describe(error))
-            raise
-        finally:
-            if getattr(job, "interruption", None) == "timeout":
+            if (interruption := getattr(job, "interruption", None)) == "timeout":
                 _mark(span, "timeout", "the job timed out")
+            elif not interruption and not isinstance(decisive(error), Postpone):
+                _mark(span, type(error).__qualname__, describe(error))
+                span.record_exception(error)
+            raise
 
 
 def _mark(span: Any, error_type: str, description: str) -> None:

@@ -53,7 +53,7 @@ class Transport:
         """How many callers wait for a job. They count themselves."""
         self._brokers = brokers
         self._current = 0
-        self._failing = False
+        self.failing = False
         self._warning = ""
         self._token: str | None = None
         self._token_lock = asyncio.Lock()
@@ -97,9 +97,9 @@ class Transport:
                 if rejection and not rejection.temporary:
                     raise
                 cause = _describe(error)
-                if not self._failing:
+                if not self.failing:
                     log.warning("a request to %s failed: %s", address.url, cause)
-                self._failing = True
+                self.failing = True
 
                 # A full queue is full on every broker.
                 if not rejection or rejection.status != 429:
@@ -117,9 +117,9 @@ class Transport:
                     raise UnavailableError(
                         f"no broker accepted the request in time; {address.url}: {cause}"
                     ) from rejection
-        if self._failing:
+        if self.failing:
             log.info("%s accepts requests", address.url)
-        self._failing = False
+        self.failing = False
         return response
 
     async def token(self, rejected: str | None = None) -> str | None:

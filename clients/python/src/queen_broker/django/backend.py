@@ -11,6 +11,7 @@ from time import time
 from typing import Any
 
 from asgiref.sync import sync_to_async
+from django.tasks import task_backends
 from django.tasks.backends.base import BaseTaskBackend
 from django.tasks.base import TaskContext, TaskError, TaskResult, TaskResultStatus
 from django.tasks.exceptions import TaskResultDoesNotExist
@@ -34,7 +35,9 @@ _RAISED = re.compile(r"^([\w.]+)(?::|$)", re.MULTILINE)
 _MAX_STAGED = 60  # seconds for which an unknown job may still be in its transaction; a guess
 
 # Django has a backend object for each thread, but a task is declared once.
-_declared: dict[str, tuple[Any, Task[..., Any, Any]]] = {}
+_declared: dict[str, tuple[Any, "QueenBackend", Task[..., Any, Any]]] = {}
+_keys: dict[tuple[str, str, str], str] = {}
+"""Of `_declared`, by the backend's alias, the function's path and the queue."""
 
 
 class QueenBackend(BaseTaskBackend):
@@ -43,21 +46,31 @@ class QueenBackend(BaseTaskBackend):
     supports_async_task = supports_defer = supports_get_result = supports_priority = True
 
     def validate_task(self, task: Any) -> None:
-        """Django calls this when a task is defined. `using` may move it to any of the QUEUES."""
+        """Django calls this when a task is defined. `using` may change its backend and queue."""
         super().validate_task(task)
-        for queue in {task.queue_name, *self.queues}:
-            if (key := _key(task, queue)) not in _declared:
-                declare = app.task(queue=queue, name=task.module_path, track=True, **self.options)
-                _declared[key] = task, declare(self._handler(task))
+        if (self.alias, task.module_path, task.queue_name) not in _keys:
+            others = [task_backends[alias] for alias in task_backends if alias != self.alias]
+            for backend in [self, *(each for each in others if isinstance(each, QueenBackend))]:
+                for queue in backend.queues or [task.queue_name]:
+                    backend._declare(task, queue)
+
+    def _declare(self, task: Any, queue: str) -> None:
+        if (place := (self.alias, task.module_path, queue)) not in _keys:
+            name = task.module_path
+            if _key(name, queue) in _declared:  # by another backend, with other options
+                name += f"@{self.alias}"
+            declare = app.task(queue=queue, name=name, track=True, **self.options)
+            _keys[place] = _key(name, queue)
+            _declared[_keys[place]] = task, self, declare(self._handler(task))
 
     def enqueue(self, task: Any, args: Any, kwargs: Any) -> Any:
         self.validate_task(task)
         # The id is all that `get_result` receives. Django promises fewer than 64 characters.
-        key = _key(task, task.queue_name)
+        key = _keys[self.alias, task.module_path, task.queue_name]
         result_id = f"{key}-{int(time()):x}-{uuid.uuid4().hex}"
         now = timezone.now()
         result = self._result(task, result_id, JobStatus("waiting", created_at=now), args, kwargs)
-        _declared[key][1].options(
+        _declared[key][2].options(
             job_id=result_id, priority=max(math.ceil(task.priority / 20), 0),
             delay=max((task.run_after or now) - now, timedelta()),
         ).enqueue(result.args, result.kwargs)
@@ -67,7 +80,7 @@ class QueenBackend(BaseTaskBackend):
     def get_result(self, result_id: str) -> Any:
         try:
             key, timestamp, _ = result_id.split("-")
-            task, declared = _declared[key]
+            task, backend, declared = _declared[key]
             age = time() - int(timestamp, 16)
         except (KeyError, ValueError):
             raise TaskResultDoesNotExist(result_id) from None
@@ -77,7 +90,7 @@ class QueenBackend(BaseTaskBackend):
             if age > _MAX_STAGED:
                 raise TaskResultDoesNotExist(result_id) from None
             status = JobStatus("staged")
-        return self._result(task, result_id, status)
+        return backend._result(task, result_id, status)
 
     def _handler(self, task: Any) -> Any:
         async def run(args: Any, kwargs: Any) -> Any:
@@ -104,10 +117,12 @@ class QueenBackend(BaseTaskBackend):
         try:
             returned = task.func(*context, *args, **kwargs)
             value = normalize_json(await returned if is_async else returned)
-        except Exception as error:
+        except (Exception, SystemExit) as error:
             cause = decisive(error)
             returns = job.waits_for or isinstance(cause, Postpone)
-            if not returns and (job.last_attempt or isinstance(cause, PermanentError)):
+            is_final = isinstance(cause, PermanentError) or not (
+                job._attempt and job._attempt.handler.may_retry(cause))
+            if not returns and (job.last_attempt or is_final):
                 await send(task_finished, state="dead", finished_at=timezone.now(),
                            last_error=traceback.format_exc())
             raise
@@ -130,8 +145,8 @@ class QueenBackend(BaseTaskBackend):
         return result
 
 
-def _key(task: Any, queue: str) -> str:
-    return hashlib.sha256(f"{task.module_path}:{queue}".encode()).hexdigest()[:16]
+def _key(name: str, queue: str) -> str:
+    return hashlib.sha256(f"{name}:{queue}".encode()).hexdigest()[:16]
 
 
 def _to_error(text: str) -> Any:

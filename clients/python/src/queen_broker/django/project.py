@@ -8,11 +8,11 @@ from typing import Any
 from django.conf import settings
 from django.core.exceptions import ImproperlyConfigured
 from django.db import DEFAULT_DB_ALIAS, connections
+from django.db.models.signals import post_migrate
 
 from ..app import App
 from ..handle import JobHandle
 from ..message import NewJob
-from ..testing import Recorder
 
 # It reads only the catalogue, because an error would abort the caller's transaction.
 _CAN_ENQUEUE = """
@@ -35,6 +35,7 @@ class _ProjectApp(App):
 
 
 app = _ProjectApp(**_options)
+app._registry.local_zone = None if settings.TIME_ZONE in ("UTC", "Etc/UTC") else settings.TIME_ZONE
 
 
 def _follow_test_runner() -> None:
@@ -43,7 +44,10 @@ def _follow_test_runner() -> None:
     state = getattr(sys.modules.get("django.test.utils"), "_TestState", None)
     is_test = hasattr(state, "saved_data") if _test_mode is None else _test_mode
     if is_test and not app._producer.recorder:
-        app._producer.recorder = Recorder(app)
+        from ..testing import Recorder
+        recorder = app._producer.recorder = Recorder(app)
+        # A TransactionTestCase sends this signal when it empties the tables after each test.
+        post_migrate.connect(lambda **_: recorder.clear(), weak=False)
 
 
 @app.around_enqueue

@@ -7,8 +7,8 @@ their jobs.
 import asyncio
 import logging
 from collections import deque
-from collections.abc import Iterable
-from functools import lru_cache
+from collections.abc import Awaitable, Callable, Iterable
+from functools import lru_cache, partial
 from time import monotonic
 from typing import Any
 
@@ -25,16 +25,20 @@ _MAX_CHARACTERS = 2**19  # a guess, far below the broker's limit
 _quoted = lru_cache(maxsize=1024)(to_json)
 
 Ack = tuple[Delivery, Outcome]
+Send = Callable[[str], Awaitable[Any]]
+"""Takes further members of the request, each after a comma. Returns None if the request fails."""
 
 
 class Acks:
     def __init__(self, state: WorkerState, group: str | None) -> None:
         self.pending = 0
         """The acks that the broker has not confirmed."""
+        self.sending = False
+        self.with_pop: Callable[[Send], Awaitable[object]] = lambda send: send("")
+        """The fetcher replaces this, so that a pop can share the request."""
         self._state = state
         self._group = group
         self._unsent: deque[Ack] = deque()
-        self._sending = False
 
     def add(self, job: Delivery, outcome: Outcome) -> None:
         self.pending += 1
@@ -42,8 +46,8 @@ class Acks:
             self._state.spawn(self._suspend(job, *outcome["wait"]))
             return
         self._unsent.append((job, outcome))
-        if not self._sending:
-            self._sending = True
+        if not self.sending:
+            self.sending = True
             self._state.spawn(self._run())
 
     def release(self, jobs: Iterable[Delivery]) -> None:
@@ -53,12 +57,14 @@ class Acks:
     async def _run(self) -> None:
         while self._unsent:
             batch = take(self._unsent, _size, _MAX_CHARACTERS)
-            await self._send(batch)
+            # A pop would take the released jobs again.
+            releases = all(outcome == RELEASED for _, outcome in batch)
+            await (self._send(batch) if releases else self.with_pop(partial(self._send, batch)))
             for job, _ in batch:
                 job.lease.finish_one()
             self.pending -= len(batch)
             self._state.notify()
-        self._sending = False
+        self.sending = False
 
     async def _suspend(self, job: Delivery, name: str, write: dict[str, Any]) -> None:
         """A wait is the job's ack, unless it has finished meanwhile or is rejected."""
@@ -73,12 +79,14 @@ class Acks:
         self.pending -= 1
         self._state.notify()
 
-    async def _send(self, batch: list[Ack]) -> None:
+    async def _send(self, batch: list[Ack], pop: str = "") -> Any:
         try:
-            results = await self._request(batch)
+            response = await self._request(batch, pop)
         except QueenError as error:
             # One invalid ack fails a whole request, and a proxy may limit its size.
-            if is_invalid(error) and len(batch) > 1:
+            if pop:
+                await self._send(batch)
+            elif is_invalid(error) and len(batch) > 1:
                 await self._send(batch[:len(batch) // 2])
                 await self._send(batch[len(batch) // 2:])
             elif is_invalid(error) and "result" in batch[0][1]:
@@ -86,24 +94,25 @@ class Acks:
             else:
                 log.error("%d jobs of queue %s were not acknowledged and will return: %s",
                           len(batch), batch[0][0].queue, error)
-            return
-        for (job, outcome), result in zip(batch, results):
+            return None
+        for (job, outcome), result in zip(batch, response["results"] if pop else response):
             # A job whose lease has ended is released already.
             if not result["success"] and outcome != RELEASED:
                 log.warning("the ack of %s was rejected: %s", job, result["error"])
+        return response
 
-    async def _request(self, batch: list[Ack]) -> Any:
+    async def _request(self, batch: list[Ack], pop: str) -> Any:
         """Outlasts any outage, and repeats a rejected request for the length of a lease."""
         acks = ",".join([_encode(job, outcome) for job, outcome in batch])
-        body = f'{{"consumerGroup":{to_json(self._group)},"acknowledgments":[{acks}]}}'
+        body = f'{{"consumerGroup":{to_json(self._group)},"acknowledgments":[{acks}]{pop}}}'
         deadline = None
         while True:
             try:
                 return await self._state.transport.request(
-                    "ack/batch", body, expect=None, max_pause=LEASE_PAUSE)
+                    "ack/batch", body, expect="results" if pop else None, max_pause=LEASE_PAUSE)
             except QueenError as error:
                 deadline = deadline or monotonic() + batch[0][0].lease.seconds
-                if is_invalid(error) or monotonic() > deadline:
+                if pop or is_invalid(error) or monotonic() > deadline:
                     raise
                 log.warning("cannot acknowledge jobs of queue %s yet: %s", batch[0][0].queue, error)
             await asyncio.sleep(LEASE_PAUSE)

@@ -1,4 +1,9 @@
-"""The program of a child process. Its arguments are its channel, the App and the log level."""
+"""The program of a child process.
+
+Its arguments are its channel, the App, the log level and the modules that it must import. Only the
+main thread can be interrupted in a blocking call, so that one runs the plain handlers, and the
+event loop has another.
+"""
 import asyncio
 import fcntl
 import itertools
@@ -6,11 +11,16 @@ import os
 import signal
 import socket
 import sys
-from concurrent.futures import Future
+import threading
+from concurrent.futures import Future, ThreadPoolExecutor
+from dataclasses import replace
+from importlib import import_module
 from typing import Any
 
+from ..background import Threads
 from ..command import configure_logging, load_app
-from ..job import Job
+from ..errors import Interrupted
+from ..job import Handler, Job
 from ..journal import new_response
 from ..registry import Registry
 from .channel import Channel
@@ -20,18 +30,55 @@ from .local import local_runner
 from .signals import default_signals_in_forks
 
 
+class _MainThread(Threads):
+    def __init__(self) -> None:
+        super().__init__("main", limit=0)
+        self._job: Job | None = None
+        self._target: Job | None = None
+
+    def close(self) -> None:
+        self._calls.put(None)
+
+    def guarded(self, handler: Handler) -> Handler:
+        """The exception is raised only in the handler, and not in middleware."""
+        def run(job: Job) -> object:
+            try:
+                self._job = job
+                return handler.run(job)
+            finally:
+                self._job = None
+
+        return handler if handler.is_async else replace(handler, run=run)
+
+    def raise_in(self, job: Job) -> None:
+        self._target = job
+        signal.pthread_kill(threading.main_thread().ident or 0, signal.SIGTERM)
+
+    def on_signal(self, *_: object) -> None:
+        if (job := self._job) and job is self._target:
+            self._target = None
+            raise Interrupted(f"{job} must stop: {job.interruption}")
+
+
 def main() -> None:
-    descriptor, app, log_level = sys.argv[1:]
+    descriptor, app, log_level, *modules = sys.argv[1:]
     connection = socket.socket(fileno=int(descriptor))
     connection.set_inheritable(False)
     _end_with_supervisor()
+    main_thread = _MainThread()
     # A service manager signals every process, but the supervisor decides when a job must end.
     for number in (signal.SIGTERM, signal.SIGINT):
-        signal.signal(number, lambda *_: None)
+        signal.signal(number, main_thread.on_signal)
     with default_signals_in_forks():
         registry = load_app(app)._registry
+        for module in modules:
+            import_module(module)
         configure_logging(log_level)
-        run_as_main(_serve(registry, connection))
+        with ThreadPoolExecutor(1, "queen-loop") as executor:
+            serving = executor.submit(run_as_main, _serve(registry, connection, main_thread))
+            serving.add_done_callback(lambda _: main_thread.close())
+            main_thread.serve()
+        serving.result()
 
 
 def _end_with_supervisor() -> None:
@@ -46,7 +93,7 @@ def _end_with_supervisor() -> None:
         os.dup2(nothing.fileno(), 0)
 
 
-async def _serve(registry: Registry, connection: socket.socket) -> None:
+async def _serve(registry: Registry, connection: socket.socket, main_thread: _MainThread) -> None:
     channel = await Channel.open(connection)
     subscriptions = {(each.queue, each.group): each for each in registry.subscriptions}
     loop, numbers = asyncio.get_running_loop(), itertools.count()
@@ -72,16 +119,19 @@ async def _serve(registry: Registry, connection: socket.socket) -> None:
         sys.stdout.flush()  # the process may be killed during its next job
         channel.send(outcome)
 
-    async with local_runner(registry, loop) as runner:
+    async with local_runner(registry, loop, main_thread) as runner:
         channel.send("ready")
         while message := await channel.receive():
             match message:
                 case "run", group, fields:
                     job = Job(*fields)
                     handler = subscriptions[job.queue, group].route(job.payload)
+                    handler = main_thread.guarded(handler)
                     runner.start(execution := Execution(job, handler, link), report)
                 case "interrupt", interruption if execution:
                     runner.interrupt(execution, interruption)
+                case "raise" if execution:
+                    main_thread.raise_in(execution.job)
                 case "response", number, response:
                     responses.pop(number).set_result(response)
     channel.close()

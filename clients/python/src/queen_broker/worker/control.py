@@ -11,6 +11,7 @@ from .execution import CLEANUP_TIME, Runner
 from .fetcher import Fetcher
 from .lease import watch_cancellations
 from .pool import Pool, Turns
+from .reports import Reports
 from .state import WorkerState
 from .timers import Timers
 
@@ -33,11 +34,9 @@ class Control:
         self._registry = registry
         turns = Turns(runner)
         self._pools = [
-            Pool(state, turns, each,
-                 registry.queue(each.queue).concurrency or state.options.concurrency)
+            Pool(state, turns, each, registry.queue(each.source or each.queue).concurrency)
             for each in subscriptions]
-        self._fetchers = [Fetcher(state, pool, registry.queue(pool.subscription.queue), self._idle)
-                          for pool in self._pools]
+        self._fetchers = [Fetcher(state, pool, registry, self._idle) for pool in self._pools]
         self._has_started = False
 
     async def run(self) -> None:
@@ -49,10 +48,14 @@ class Control:
             state.spawn(health.serve_port(state, options.health_host, options.health_port))
         state.spawn(watch_cancellations(state))
         state.spawn(self._declare())
+        reports = Reports(state, self._registry.name, self._pools)
+        reporting = state.spawn(reports.keep())
         fetching = [state.spawn(fetcher.run()) for fetcher in self._fetchers]
         await state.until(lambda: state.stopped or (options.drain and self._drained()))
         state.stop()
         await self._shut_down(fetching)
+        reporting.cancel()
+        await reports.stop()
 
     async def _declare(self) -> None:
         """Declares the schedules, and the queues that have no fetcher to do that."""
@@ -94,4 +97,6 @@ class Control:
 
     def _interrupt(self, pool: Pool) -> None:
         pool.interrupt_running()
-        self._state.loop.call_later(CLEANUP_TIME, pool.abandon_running)
+        processes = self._state.options.processes
+        self._state.loop.call_later(processes.kill_after if processes else CLEANUP_TIME,
+                                    pool.abandon_running)

@@ -21,12 +21,12 @@ class Delivery(Job):
             message.get("headers", {}), attempt, message.get("jobId"), None,
             message.get("failures", 0) if settings.counts_failures else attempt - 1,
             has_steps=message.get("hasSteps", False), _settings=settings,
+            _created_at=message["createdAt"],
         )
         self.partition_id: str = message["partitionId"]
         self.offset: int = message["offset"]
         self.last_delivery: bool = message.get("lastDelivery", False)
         self.lease = lease
-        self._created_at: str = message["createdAt"]
         self.measurements = ""
         """The fields of the ack for the task's metrics, each after a comma."""
 
@@ -47,13 +47,27 @@ class Delivery(Job):
     def assign(self, handler: Handler) -> None:
         """Fills in the fields that depend on the task."""
         self.task = handler.task
+        if handler.is_hook and isinstance(headers := self.payload.get("headers"), dict):
+            self.headers = headers
         self._count(handler, self.failures, self.attempt)
 
     @property
     def age(self) -> float:
         """Seconds since the job entered its queue, or -1 if it has started before."""
         is_first = self.attempt == 1 and not self.has_steps
-        return max(time() - _timestamp(self._created_at), 0) if is_first else -1
+        return self.time_in_queue if is_first else -1
+
+    @property
+    def time_in_queue(self) -> float:
+        return max(time() - _timestamp(self._created_at), 0)
+
+    def expiry(self, handler: Handler) -> str | None:
+        """Returns the reason if the job must not start any more."""
+        if handler.expires is not None and self.age > handler.expires:
+            return f"the job expired, because it did not start within {handler.expires:g} s"
+        if (at := self._time_in_payload("expiresAt")) is not None and at < time() and self.age >= 0:
+            return "the job expired, because it did not start in time"
+        return None
 
     def measure(self, started_at: float, ended_at: float) -> None:
         self.measurements = f',"durationMs":{round((ended_at - started_at) * 1000)}'

@@ -59,7 +59,7 @@ class Execution:
                 self.error = error
                 # A handler that stops because it is interrupted has not failed.
                 is_final = job._steps is not None and job._steps.is_final
-                return RELEASED if job.interruption else raised(job, error, is_final)
+                return RELEASED if job.interruption else raised(job, self.handler, error, is_final)
             return self._completed(result)
 
     async def _call(self, wait: Wait | None, watch: Callable[[Any], Any] = lambda it: it) -> Any:

@@ -1,16 +1,19 @@
 """Pops the jobs of one subscription as its pool has room for them."""
 import asyncio
 import logging
-import os
-import socket
-from collections.abc import Callable
+import math
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from dataclasses import replace
 from time import monotonic
 from typing import Any
 from urllib.parse import quote, urlencode
 
+from ..arguments import to_json
 from ..errors import QueenError
-from ..queues import Declaration, QueueSettings, has_workflows, load_settings
+from ..queues import Declaration, QueueSettings, features, load_settings, subscribe
+from ..registry import Registry
+from .acks import Send
 from .delivery import Delivery
 from .lease import Lease
 from .pool import Pool, Sequence
@@ -26,23 +29,26 @@ _WAIT = 10
 _DRAIN_WAIT = 1
 _ERROR_PAUSE = 2
 _SETTINGS_INTERVAL = 30
+_SUBSCRIPTION_INTERVAL = 3600
 
 
 class Fetcher:
     def __init__(
-        self, state: WorkerState, pool: Pool, declared: Declaration, all_idle: Callable[[], bool]
+        self, state: WorkerState, pool: Pool, registry: Registry, all_idle: Callable[[], bool]
     ) -> None:
         self.empty_after: int | None = None
         """The worker's `pops` when it was last idle and this queue then stayed empty."""
         self._state = state
         self._pool = pool
-        self._declared = declared
-        self._queue = declared.queue
+        self._queue = pool.subscription.queue
+        self._declared = registry.queue(pool.subscription.source or self._queue)
+        self._has_hooks = bool(registry.notices(self._declared.queue))
+        self._subscribed_at = -math.inf
         self._all_idle = all_idle
         self._settings = QueueSettings()
         self._max_batch = _MAX_BATCH
         self._responded_at = 0.0
-        self._consumer_id = f"{socket.gethostname()}:{os.getpid()}"
+        pool.acks.with_pop = self._acknowledge_and_pop
 
     async def run(self) -> None:
         """Returns when the worker stops."""
@@ -57,7 +63,8 @@ class Fetcher:
         log.info("consuming queue %s", self._queue)
         state.spawn(self._watch_settings())
         while True:
-            await state.until(lambda: state.stopped or pool.demand > 0)
+            await state.until(lambda: state.stopped or (
+                pool.demand > 0 and not (pool.limited and pool.acks.sending)))
             if state.stopped:
                 return
             has_turn = pool in pool.turns.line
@@ -76,30 +83,48 @@ class Fetcher:
             state.notify()
 
     async def _fetch(self, wait: int) -> None:
-        batch = min(self._pool.demand, self._max_batch)
-        seconds = min(self._settings.lease_seconds, _MAX_LEASE)
-        query = {
-            "batch": batch,
-            "partitions": min(batch, _MAX_PARTITIONS),
-            "leaseSeconds": seconds,
-            "wait": "true",
-            "timeout": wait * 1000,
-            "consumerId": self._consumer_id,
-        }
-        if group := self._pool.subscription.group:
-            query["consumerGroup"] = group
-        response = await self._state.transport.request(
-            f"pop/queue/{quote(self._queue, safe='')}?{urlencode(query)}",
-            expect="messages", wait=wait, on_headers=self._note_response) or {}
+        with self._pop() as pop:
+            query = {**pop, "wait": "true", "timeout": wait * 1000}
+            if group := self._pool.subscription.group:
+                query["consumerGroup"] = group
+            response = await self._state.transport.request(
+                f"pop/queue/{quote(self._queue, safe='')}?{urlencode(query)}",
+                expect="messages", wait=wait, on_headers=self._note_response)
+        self._receive(response or {}, pop["leaseSeconds"], self._responded_at)
+
+    async def _acknowledge_and_pop(self, send: Send) -> None:
+        """A limited queue has no prefetched job, so this saves a free slot a round trip."""
+        if not (self._pool.limited and self._pool.accepts_jobs and self._pool.demand > 0):
+            await send("")
+            return
+        with self._pop() as pop:
+            response = await send(f',"next":{to_json({**pop, "queue": self._queue})}') or {}
+        self._receive(response.get("next") or {}, pop["leaseSeconds"], monotonic())
+
+    @contextmanager
+    def _pop(self) -> Iterator[dict[str, Any]]:
+        """Yields the parameters of a pop, and keeps its slots from being requested again."""
+        pool, batch = self._pool, min(self._pool.demand, self._max_batch)
+        spread = self._settings.keyed or pool.limited
+        pool.requested += batch
+        try:
+            yield {"batch": batch, "partitions": batch if spread else min(batch, _MAX_PARTITIONS),
+                   "leaseSeconds": min(self._settings.lease_seconds, _MAX_LEASE),
+                   "consumerId": self._state.id}
+        finally:
+            pool.requested -= batch
+
+    def _receive(self, response: dict[str, Any], seconds: int, responded_at: float) -> None:
         for damage in response.get("errors", []):
             log.error("%s", damage["detail"])
         if messages := response.get("messages"):
             self._state.pops += 1
+            self._pool.limited = response.get("limited", False)
             # A lease cannot be renewed while its jobs are arriving, so a slow link gets fewer.
-            is_slow = monotonic() - self._responded_at > seconds / 3
+            is_slow = monotonic() - responded_at > seconds / 3
             self._max_batch = (max(len(messages) // 2, 1) if is_slow
                                else min(2 * self._max_batch, _MAX_BATCH))
-            self._dispatch(messages, Lease(self._state, response, seconds, self._responded_at,
+            self._dispatch(messages, Lease(self._state, response, seconds, responded_at,
                                            self._pool.on_lease_change))
 
     def _note_response(self) -> None:
@@ -121,8 +146,18 @@ class Fetcher:
 
     async def _load_settings(self, is_first: bool) -> QueueSettings:
         transport = self._state.transport
-        settings = await load_settings(transport, self._declared, declare=is_first, apply=is_first)
-        return replace(settings, has_workflows=await has_workflows(transport))
+        source = self._pool.subscription.source
+        settings = await load_settings(transport, self._declared, declare=is_first,
+                                       apply=is_first and not source)
+        is_due = monotonic() - self._subscribed_at > _SUBSCRIPTION_INTERVAL
+        if self._has_hooks and (is_due or not settings.has_notices):
+            if not await subscribe(transport, self._declared.queue):
+                raise QueenError("the broker is too old for failure hooks")
+            self._subscribed_at = monotonic()
+        if source:
+            settings = await load_settings(transport, Declaration(self._queue))
+        known = await features(transport)
+        return replace(settings, has_workflows="workflows" in known, has_limits="limits" in known)
 
     async def _watch_settings(self) -> None:
         """Notices above all when the queue becomes ordered, which a pop does not report.

@@ -7,6 +7,7 @@ import threading
 from collections.abc import Coroutine
 from concurrent.futures import Future
 from contextlib import AsyncExitStack, nullcontext, suppress
+from dataclasses import replace
 from typing import Any
 
 from ..background import new_loop, start_loop
@@ -42,6 +43,19 @@ class Worker:
     def healthy(self) -> bool:
         """False once an error has stopped the worker. An outage of the brokers is not an error."""
         return not self._ended.done() and not (self._state and self._state.failure)
+
+    @property
+    def concurrency(self) -> int:
+        """Of each queue that declares none of its own. Any thread may change it at any time."""
+        return self._options.concurrency
+
+    @concurrency.setter
+    def concurrency(self, value: int) -> None:
+        self._options = replace(self._options, concurrency=value)
+        if self._state:
+            self._state.options = self._options
+            with suppress(RuntimeError):  # the worker has ended
+                self._state.loop.call_soon_threadsafe(self._state.notify)
 
     def stop(self) -> None:
         """Begins the grace period. Any thread, and a signal handler, may call this."""
@@ -114,7 +128,7 @@ class Worker:
             state.stop()
         async with AsyncExitStack() as stack:
             stack.push_async_callback(state.close)
-            runner = runner or await stack.enter_async_context(ProcessRunner(state))
+            runner = runner or await stack.enter_async_context(ProcessRunner(state, self._registry))
             assert runner
             await Control(state, self._registry, subscriptions, runner).run()
         if state.failure:
@@ -157,9 +171,10 @@ def exit_now(status: int) -> None:
 def _select(subscriptions: list[Subscription], options: WorkerOptions) -> list[Subscription]:
     queues = options.queues
     for queue in queues or ():
-        if all(subscription.queue != queue for subscription in subscriptions):
+        if all((each.source or each.queue) != queue for each in subscriptions):
             raise ValueError(f"queue {queue} has no task or consumer")
-    selected = [each for each in subscriptions if queues is None or each.queue in queues]
+    selected = [each for each in subscriptions
+                if queues is None or (each.source or each.queue) in queues]
     if not selected:
         raise ValueError("the worker has no task or consumer")
     keys = [(each.queue, each.group or None) for each in selected]

@@ -22,13 +22,15 @@ class LocalRunner:
 
     free = sys.maxsize
 
-    def __init__(self, registry: Registry, control_loop: asyncio.AbstractEventLoop) -> None:
+    def __init__(
+        self, registry: Registry, control_loop: asyncio.AbstractEventLoop, threads: Threads | None
+    ) -> None:
         self._hooks = run_hooks(registry.around_run)
         self._context, self._task_context = copy_context(), copy_context()
         self._loop = asyncio.get_running_loop()
         self._to_handlers = Mailbox(self._loop)
         self._to_control = Mailbox(control_loop)
-        self._threads = Threads("queen-handler")
+        self._threads = threads or Threads("queen-handler")
 
     def start(self, execution: Execution, on_return: OnReturn) -> None:
         if execution.handler.is_async:
@@ -88,7 +90,7 @@ class LocalRunner:
 
 @asynccontextmanager
 async def local_runner(
-    registry: Registry, control_loop: asyncio.AbstractEventLoop
+    registry: Registry, control_loop: asyncio.AbstractEventLoop, threads: Threads | None = None
 ) -> AsyncIterator[LocalRunner]:
     """Calls the start and stop hooks around the life of a runner."""
     for hook in registry.on_start:
@@ -97,7 +99,7 @@ async def local_runner(
         for hook in registry.on_stop:
             stack.push_async_callback(_call, hook)
         # A start hook may have configured Django or an error tracker.
-        yield stack.enter_context(closing(LocalRunner(registry, control_loop)))
+        yield stack.enter_context(closing(LocalRunner(registry, control_loop, threads)))
 
 
 async def _call(hook: Callable[[], Any]) -> None:

@@ -4,7 +4,7 @@ import sys
 from collections.abc import Collection
 from dataclasses import dataclass
 
-from ..durations import Duration, limit
+from ..durations import Duration, limit, seconds
 
 DEFAULT_CONCURRENCY = 10
 DEFAULT_GRACE = 20
@@ -17,14 +17,21 @@ class Processes:
     """MODULE:NAME, from which each child loads the App."""
     log_level: str
     max_memory_mb: int | None
+    recycle_memory_mb: int | None
+    max_jobs: int | None
+    kill_after: float
 
     def __post_init__(self) -> None:
         if self.count < 1:
             raise ValueError(f"processes must be positive, not {self.count}")
         if os.name != "posix":
             raise ValueError("processes are not available on this system")
-        if self.max_memory_mb is not None and (self.max_memory_mb < 1 or sys.platform != "linux"):
-            raise ValueError("max-memory must be positive, and needs Linux")
+        for name, size in (("max", self.max_memory_mb), ("recycle", self.recycle_memory_mb)):
+            if size is not None and (size < 1 or sys.platform != "linux"):
+                raise ValueError(f"{name}-memory must be positive, and needs Linux")
+        if self.max_jobs is not None and self.max_jobs < 1:
+            raise ValueError(f"max-jobs must be positive, not {self.max_jobs}")
+        seconds("kill-after", self.kill_after)
 
 
 @dataclass(frozen=True)

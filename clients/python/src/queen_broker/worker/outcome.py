@@ -6,8 +6,9 @@ from typing import Any, Literal, TypedDict
 
 from ..arguments import to_stored
 from ..durations import retry_delay
-from ..errors import PermanentError, Postpone, decisive, describe
+from ..errors import PermanentError, Postpone, Retry, Throttled, decisive, describe
 from ..job import Handler, Job
+from ..tracing import in_trace_of
 
 log = logging.getLogger(__name__)
 
@@ -19,6 +20,7 @@ class Outcome(TypedDict, total=False):
     error: str
     errorType: str
     delayMs: int
+    hold: Literal["partition", "queue"]
     retryLimit: int
     result: str
     """JSON."""
@@ -44,21 +46,29 @@ def invalid_result(job: Job, error: Exception) -> Outcome:
                   permanent=True)
 
 
-def raised(job: Job, error: BaseException, is_final: bool) -> Outcome:
+def raised(job: Job, handler: Handler, error: BaseException, is_final: bool) -> Outcome:
     cause = decisive(error)
     if isinstance(cause, Postpone):
-        return {"status": "postponed", "delayMs": math.ceil(cause.delay * 1000)}
-    return failed(job, error, type(cause).__name__,
-                  permanent=is_final or isinstance(cause, PermanentError))
+        outcome: Outcome = {"status": "postponed", "delayMs": math.ceil(cause.delay * 1000)}
+        if isinstance(cause, Throttled) and job._settings.has_limits:
+            outcome["hold"] = "queue" if cause.queue else "partition"
+        return outcome
+    permanent = is_final or isinstance(cause, PermanentError) or not handler.may_retry(cause)
+    origin = cause.__cause__ or cause if isinstance(cause, Retry) else cause
+    outcome = failed(job, error, type(origin).__name__, permanent=permanent)
+    if isinstance(cause, Retry) and not permanent:
+        outcome["delayMs"] = math.ceil(cause.delay * 1000)
+    return outcome
 
 
 def failed(job: Job, cause: BaseException | str, kind: str, *, permanent: bool = False) -> Outcome:
     """Also logs the failure. Only the last is an ERROR, which error trackers report."""
     is_last = permanent or job.last_attempt
-    log.log(logging.ERROR if is_last else logging.WARNING, "%s failed in attempt %d%s: %s", job,
-            job.attempt, " and becomes a dead letter" if is_last else "",
-            cause if isinstance(cause, str) else describe(cause),
-            exc_info=None if isinstance(cause, str) else cause)
+    with in_trace_of(job):
+        log.log(logging.ERROR if is_last else logging.WARNING, "%s failed in attempt %d%s: %s", job,
+                job.attempt, " and becomes a dead letter" if is_last else "",
+                cause if isinstance(cause, str) else describe(cause),
+                exc_info=None if isinstance(cause, str) else cause)
     text = cause if isinstance(cause, str) else _format(cause)
     text = text.encode(errors="replace").decode()  # a lone surrogate is not valid UTF-8
     return {"status": "dlq" if permanent else "failed", "error": text, "errorType": kind}
@@ -67,7 +77,7 @@ def failed(job: Job, cause: BaseException | str, kind: str, *, permanent: bool =
 def with_retry_policy(outcome: Outcome, job: Job, handler: Handler) -> Outcome:
     """Completes a `failed` outcome."""
     outcome = outcome.copy()
-    if handler.backoff:
+    if handler.backoff and "delayMs" not in outcome:
         outcome["delayMs"] = retry_delay(handler.backoff, job.failures)
     if handler.retries is not None and job._settings.counts_failures:
         outcome["retryLimit"] = handler.retries

@@ -17,12 +17,13 @@ from typing import NamedTuple
 
 from ..errors import PermanentError, QueenError, UnknownTask
 from ..job import Handler
+from ..notices import NO_HOOK
 from ..registry import Subscription
 from .acks import Acks
 from .delivery import Delivery
 from .execution import Execution, Runner
 from .lease import Lease
-from .outcome import RELEASED, Outcome, failed, with_retry_policy
+from .outcome import COMPLETED, RELEASED, Outcome, failed, with_retry_policy
 from .prefetch import MAX_PREFETCH, Prefetch
 from .state import WorkerState
 
@@ -32,8 +33,8 @@ log = logging.getLogger(__name__)
 _MAX_WAIT = 1  # after which a sequence that has not started is released
 _MAX_ISOLATION_WAIT = 10  # for the other jobs of the queue, before a last delivery starts anyway
 _WARNING_INTERVAL = 60
-
-_UNKNOWN_TASK: Outcome = {"status": "postponed", "delayMs": 5000}
+_UNKNOWN_DELAYS = (5, 300)  # the shortest and the longest, for the job of an unknown task
+_MAX_NOTICE_AGE = 86_400  # after which the notice of an unknown task is dropped
 
 Sequence = list[Delivery]
 """Its next job is the last element."""
@@ -50,16 +51,18 @@ class _Slot(Execution):
         self.ended_at = 0.0
         self.deadline = self.created_at + handler.timeout
         self.overdue: Outcome | None = None
-        """The outcome after a timeout, whatever the handler does."""
+        """The outcome after a timeout, unless the handler returns."""
         self.successor: _Slot | _Refusal | None = None
         self.taken = 0
         """How many waiting jobs the successor has taken."""
 
     def follow(self, outcome: Outcome) -> Execution | None:
         self.ended_at = monotonic()
-        if self.job.interruption or not self.pool.accepts_jobs:
+        if self.job.interruption or not self.pool.accepts_jobs or "hold" in outcome:
             return None
         if not self.rest:
+            if len(self.pool.running) > self.pool.concurrency:  # it has been lowered
+                return None
             sequence = self.pool.claim()
             self.taken = len(sequence)
         elif outcome["status"] == "completed":
@@ -98,7 +101,7 @@ class Turns:
 
 class Pool:
     def __init__(
-        self, state: WorkerState, turns: Turns, subscription: Subscription, concurrency: int
+        self, state: WorkerState, turns: Turns, subscription: Subscription, concurrency: int | None
     ) -> None:
         self.subscription = subscription
         self.acks = Acks(state, subscription.group)
@@ -106,8 +109,12 @@ class Pool:
         self.link = state.steps.link
         self._state = state
         self._concurrency = concurrency
-        self._prefetch = Prefetch(concurrency)
-        self._running: set[_Slot] = set()
+        self._prefetch = Prefetch()
+        self.limited = False
+        """Whether the queue has a limit, against which a prefetched job would count."""
+        self.requested = 0
+        """How many jobs the pops in progress ask for."""
+        self.running: set[_Slot] = set()
         self._stuck = 0  # slots whose job has been acknowledged, but whose handler still runs
         self._waiting: deque[Sequence] = deque()
         self._waiting_jobs = 0
@@ -118,25 +125,29 @@ class Pool:
         turns.pools.append(self)
 
     @property
+    def concurrency(self) -> int:
+        return self._concurrency or self._state.options.concurrency
+
+    @property
     def accepts_jobs(self) -> bool:
         return not self._isolating and not self._state.stopped
 
     @property
     def demand(self) -> int:
         """How many jobs to pop now. The prefetched jobs are refilled when half have started."""
-        target = self._prefetch.target
+        target = 0 if self.limited else self._prefetch.target(self.concurrency)
         if self._isolating or self._waiting_jobs > target / 2 or self.acks.pending > MAX_PREFETCH:
             return 0
         if self.acks.pending and self in self.turns.line:
             return 0  # the pop would miss the job that is being released, and waste the turn
-        if (room := self._room) > 0 or self._running:
-            return max(room, 0) + target - self._waiting_jobs
+        if (room := self._room) > 0 or self.running:
+            return max(room, 0) + target - self._waiting_jobs - self.requested
         # Other queues have all the processes. With one job, this queue can take its turn.
-        return int(not self._waiting and self not in self.turns.line)
+        return int(not self._waiting and not self.requested and self not in self.turns.line)
 
     @property
     def busy(self) -> bool:
-        return bool(self._running or self._waiting) or self._isolating
+        return bool(self.running or self._waiting) or self._isolating
 
     @property
     def idle(self) -> bool:
@@ -172,11 +183,11 @@ class Pool:
             outcome = failed(job, str(error), "InvalidPayload", permanent=True)
             return _Refusal(job, outcome, sequence)
         except UnknownTask as error:
-            self._warn_of_unknown(str(error))
-            return _Refusal(job, _UNKNOWN_TASK, sequence)
+            return _Refusal(job, self._postpone_unknown(job, str(error)), sequence)
+        if handler is NO_HOOK:
+            return _Refusal(job, COMPLETED, sequence)
         job.assign(handler)
-        if handler.expires is not None and job.age > handler.expires:
-            reason = f"the job expired, because it did not start within {handler.expires:g} s"
+        if reason := job.expiry(handler):
             return _Refusal(job, failed(job, reason, "Expired", permanent=True), sequence)
         return _Slot(self, job, handler, sequence)
 
@@ -197,7 +208,7 @@ class Pool:
 
     def on_lease_change(self, lease: Lease) -> None:
         """Notifies the handlers whose job is cancelled or whose lease is lost."""
-        for slot in self._running:
+        for slot in self.running:
             job = slot.job
             if job.lease is lease and not job.interruption and not job.may_start:
                 self.turns.runner.interrupt(slot, "cancelled" if job.cancelled else "lease_lost")
@@ -205,17 +216,17 @@ class Pool:
                         "been cancelled" if job.cancelled else "lost its lease")
 
     def interrupt_running(self) -> None:
-        for slot in self._running:
+        for slot in self.running:
             if not slot.job.interruption:
                 self.turns.runner.interrupt(slot, "shutdown")
 
     def abandon_running(self) -> None:
-        for slot in list(self._running):
+        for slot in list(self.running):
             self._abandon(slot)
 
     @property
     def _room(self) -> int:
-        return min(self._concurrency - len(self._running) - self._stuck, self.turns.free_for(self))
+        return min(self.concurrency - len(self.running) - self._stuck, self.turns.free_for(self))
 
     def _take(self) -> Sequence:
         sequence = self.claim()
@@ -225,21 +236,31 @@ class Pool:
     def _release(self, sequence: Sequence) -> None:
         self.acks.release(reversed(sequence))
 
+    def _release_held(self, partition_id: str | None) -> None:
+        for sequence in list(iter(self._take, [])):
+            if partition_id in (None, sequence[0].partition_id):
+                self._release(sequence)
+            else:
+                self._waiting_jobs += len(sequence)
+                self._waiting.append(sequence)
+
     def _release_stale(self, lease: Lease) -> None:
-        # Older leases have had their turn, so the sequences of this one are at the front.
+        if self._state.transport.failing and self._waiting:  # no other worker could get them
+            self._state.loop.call_later(_MAX_WAIT, self._release_stale, lease)
+            return
         while sequence := self.claim():
-            if sequence[0].lease is not lease:
+            if sequence[0].lease.granted_at > lease.granted_at:
                 return self._waiting.appendleft(sequence)
             self._waiting_jobs -= len(sequence)
             self._release(sequence)
             self._prefetch.reset()
-            if self._state.options.processes and not self._running and self not in self.turns.line:
+            if self._state.options.processes and not self.running and self not in self.turns.line:
                 self.turns.line.append(self)
 
     async def _run_alone(self, job: Delivery) -> None:
         state = self._state
         with suppress(asyncio.TimeoutError):
-            alone = state.until(lambda: state.stopped or not (self._running or self.acks.pending))
+            alone = state.until(lambda: state.stopped or not (self.running or self.acks.pending))
             await asyncio.wait_for(alone, _MAX_ISOLATION_WAIT)
         await state.until(
             lambda: state.stopped or (self._room > 0 and not state.last_delivery_runs))
@@ -248,7 +269,7 @@ class Pool:
         else:
             state.last_delivery_runs = True
             slot = self._start([job])
-            await state.until(lambda: slot not in self._running)
+            await state.until(lambda: slot not in self.running)
             await state.until(lambda: state.stopped or not self.acks.pending)
             state.last_delivery_runs = False
         self._isolating = False
@@ -264,26 +285,35 @@ class Pool:
             self.acks.add(admitted.job, admitted.outcome)
             self._release(admitted.rest)
             return None
-        self._running.add(admitted)
+        self.running.add(admitted)
         if admitted.deadline < self._due_at:
             self._check_at(admitted.deadline)
         return admitted
 
-    def _warn_of_unknown(self, task: str) -> None:
-        now = monotonic()
+    def _postpone_unknown(self, job: Delivery, task: str) -> Outcome:
+        """The delay is the job's age, so it doubles each time."""
+        now, age, shown = monotonic(), job.time_in_queue, ascii(task[:200])[1:-1]
+        if self.subscription.source and age > _MAX_NOTICE_AGE:
+            log.warning("dropping a failure notice of queue %s for the unknown task %s",
+                        self.subscription.source, shown)
+            return COMPLETED
         if self._unknown_tasks.get(task, 0) <= now:
             log.warning("queue %s has jobs of the unknown task %s, which are postponed until a "
-                        "worker knows it", self.subscription.queue, ascii(task[:200])[1:-1])
+                        "worker knows it", self.subscription.queue, shown)
             if len(self._unknown_tasks) > MAX_PREFETCH:  # any producer can invent names
                 self._unknown_tasks.clear()
             self._unknown_tasks[task] = now + _WARNING_INTERVAL
+        job.task = task[:255].encode(errors="replace").decode()
+        delay = min(max(age, _UNKNOWN_DELAYS[0]), _UNKNOWN_DELAYS[1])
+        return {"status": "postponed", "delayMs": round(delay * 1000), "errorType": "UnknownTask"}
 
     def _returned(self, slot: _Slot, outcome: Outcome) -> None:
         self._prefetch.record((slot.ended_at or monotonic()) - slot.created_at)
         self._waiting_jobs -= slot.taken
-        if slot in self._running:
+        if slot in self.running:
             # A job with a successor has ended before its timeout was noticed.
-            self._finish(slot, outcome if slot.successor else slot.overdue or outcome)
+            counts = slot.successor or outcome["status"] == "completed"
+            self._finish(slot, outcome if counts else slot.overdue or outcome)
         else:
             self._stuck -= 1
         if slot.successor and (successor := self._register(slot.successor)):
@@ -296,13 +326,15 @@ class Pool:
         self._state.notify()
 
     def _finish(self, slot: _Slot, outcome: Outcome) -> None:
-        self._running.remove(slot)
+        self.running.remove(slot)
         job = slot.job
         if job.task and slot.started_at is not None:
             job.measure(slot.started_at, slot.ended_at or monotonic())
         if outcome["status"] == "failed":
             outcome = with_retry_policy(outcome, job, slot.handler)
         self.acks.add(job, outcome)
+        if hold := outcome.get("hold"):
+            self._release_held(None if hold == "queue" else job.partition_id)
         if slot.rest and outcome["status"] == "completed" and self.accepts_jobs:
             self._start(slot.rest)
         elif slot.rest:
@@ -317,12 +349,12 @@ class Pool:
 
     def _check_timeouts(self) -> None:
         now = monotonic()
-        for slot in self._running:
+        for slot in self.running:
             if slot.started_at is not None and not slot.overdue:
                 slot.deadline = slot.started_at + slot.handler.timeout
             if slot.deadline <= now:
                 self._time_out(slot)
-        self._check_at(min((slot.deadline for slot in self._running), default=math.inf))
+        self._check_at(min((slot.deadline for slot in self.running), default=math.inf))
 
     def _time_out(self, slot: _Slot) -> None:
         slot.deadline = math.inf
@@ -338,14 +370,14 @@ class Pool:
 
     def _abandon(self, slot: _Slot) -> None:
         """Acknowledges the job of a handler that does not return. A thread cannot be killed."""
-        if slot not in self._running:
+        if slot not in self.running:
             return
         log.warning("the handler of %s ignores its interruption, and is left behind", slot.job)
         self._stuck += 1
         self._finish(slot, slot.overdue or RELEASED)
         self._state.notify()
         blocks_loop = slot.task and asyncio.current_task(slot.task.get_loop()) is slot.task
-        if (blocks_loop or self._stuck == self._concurrency) and not self._state.stopped:
+        if (blocks_loop or self._stuck >= self.concurrency) and not self._state.stopped:
             held = "the event loop" if blocks_loop else f"every slot of queue {slot.job.queue}"
             self._state.fail(QueenError(f"{held} has a handler that has outlived its timeout; "
                                         "--processes can end such handlers"))

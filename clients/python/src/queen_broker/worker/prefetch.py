@@ -8,16 +8,14 @@ MAX_PREFETCH = 2000  # as in the TypeScript library
 
 
 class Prefetch:
-    def __init__(self, concurrency: int) -> None:
-        self._concurrency = concurrency
+    def __init__(self) -> None:
         self._mean = 0.0
 
-    @property
-    def target(self) -> int:
+    def target(self, concurrency: int) -> int:
         """Zero until a job has finished, and for slow jobs."""
         if not self._mean:
             return 0
-        return int(min(self._concurrency * _HORIZON / self._mean, MAX_PREFETCH))
+        return int(min(concurrency * _HORIZON / self._mean, MAX_PREFETCH))
 
     def record(self, duration: float) -> None:
         self._mean = _WEIGHT * duration + (1 - _WEIGHT) * (self._mean or duration)

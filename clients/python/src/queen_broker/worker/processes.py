@@ -15,6 +15,7 @@ from typing import Any
 from ..errors import QueenError
 from ..job import Interruption, Job
 from ..journal import Link
+from ..registry import Registry
 from .channel import Channel
 from .execution import CLEANUP_TIME, Execution, OnReturn
 from .options import Processes
@@ -24,25 +25,30 @@ from .state import WorkerState
 log = logging.getLogger(__name__)
 
 _MEMORY_INTERVAL = 0.1  # seconds; a guess
+_MAX_COURTESY = 1  # seconds for a handler to stop by itself, before it gets an exception; a guess
 _JOB_FIELDS = [each.name for each in dataclasses.fields(Job) if each.init]
 
 
 class _Child:
     def __init__(
         self, process: asyncio.subprocess.Process, channel: Channel, lifeline: int,
-        max_memory_mb: int | None,
+        options: Processes,
     ) -> None:
         self.channel = channel
+        self.retirement: str | None = None
+        """Why the process takes no further job."""
         self._process = process
         self._lifeline = lifeline
-        self._max_memory_mb = max_memory_mb
+        self._options = options
+        self._max_memory_mb = options.max_memory_mb
+        self._jobs = 0
         self._excess: str | None = None
         self._exit = asyncio.create_task(process.wait())
         self._exit.add_done_callback(lambda _: self.kill())
         self._killed = False
 
     @classmethod
-    async def start(cls, options: Processes) -> "_Child":
+    async def start(cls, options: Processes, modules: list[str]) -> "_Child":
         """The child has its own process group, which ends with the pipe at its standard input."""
         ours, theirs = socket.socketpair()
         stdin, lifeline = os.pipe()  # with a pipe of its own, asyncio would wait for all readers
@@ -51,13 +57,13 @@ class _Child:
                 sys.executable, "-c",
                 f"import sys; sys.path[:] = {list(map(str, sys.path))!r}; "
                 f"from {__package__}.child import main; main()",
-                str(theirs.fileno()), options.app, options.log_level,
+                str(theirs.fileno()), options.app, options.log_level, *modules,
                 stdin=stdin, pass_fds=[theirs.fileno()], start_new_session=True)
-        return cls(process, await Channel.open(ours), lifeline, options.max_memory_mb)
+        return cls(process, await Channel.open(ours), lifeline, options)
 
     @property
     def usable(self) -> bool:
-        return not self._killed and not self.exceeds_memory()
+        return not self._killed and not self.retirement and not self.exceeds_memory()
 
     async def wait_until_ready(self) -> None:
         if await self.channel.receive() is None or self.exceeds_memory():
@@ -79,6 +85,11 @@ class _Child:
         outcome: Outcome | None = message
         if watcher:
             watcher.cancel()
+        self._jobs += 1
+        if self._jobs == self._options.max_jobs:
+            self.retirement = f"has run {self._jobs} jobs"
+        elif (most := self._options.recycle_memory_mb) and (size := self._memory()) > most:
+            self.retirement = f"uses {size} MB"
         if outcome:
             return outcome
         fate = await self.stop()
@@ -91,12 +102,14 @@ class _Child:
             self.channel.send(("response", number, response.result()))
 
     def exceeds_memory(self) -> bool:
-        if self._max_memory_mb:
-            with suppress(OSError), open(f"/proc/{self._process.pid}/statm") as statm:
-                size = int(statm.read().split()[1]) * os.sysconf("SC_PAGE_SIZE") >> 20
-                if size > self._max_memory_mb:
-                    self._excess = f"used {size} MB, and the limit is {self._max_memory_mb}"
+        if self._max_memory_mb and (size := self._memory()) > self._max_memory_mb:
+            self._excess = f"used {size} MB, and the limit is {self._max_memory_mb}"
         return self._excess is not None
+
+    def _memory(self) -> int:
+        with suppress(OSError), open(f"/proc/{self._process.pid}/statm") as statm:
+            return int(statm.read().split()[1]) * os.sysconf("SC_PAGE_SIZE") >> 20
+        return 0
 
     def kill(self) -> None:
         """Also ends the processes that its jobs have started."""
@@ -126,8 +139,9 @@ class _Child:
 class ProcessRunner:
     """Its children run during an `async with`. One that ends is replaced."""
 
-    def __init__(self, state: WorkerState) -> None:
+    def __init__(self, state: WorkerState, registry: Registry) -> None:
         assert state.options.processes
+        self._modules = list(registry.modules)
         self._options = state.options.processes
         self._state = state
         self._executions: asyncio.Queue[tuple[Execution, OnReturn]] = asyncio.Queue()
@@ -157,7 +171,14 @@ class ProcessRunner:
         execution.job._interrupt(interruption)
         if child := self._running.get(execution):
             child.channel.send(("interrupt", interruption))
-            self._state.loop.call_later(CLEANUP_TIME, self._kill, execution)
+            kill_after, call_later = self._options.kill_after, self._state.loop.call_later
+            call_later(min(kill_after / 3, _MAX_COURTESY), self._raise_in, execution)
+            call_later(kill_after, self._kill, execution)
+
+    def _raise_in(self, execution: Execution) -> None:
+        if child := self._running.get(execution):
+            child.retirement = "was interrupted"  # the exception can leave any state behind
+            child.channel.send("raise")
 
     def _kill(self, execution: Execution) -> None:
         if child := self._running.get(execution):
@@ -166,7 +187,7 @@ class ProcessRunner:
 
     async def _supervise(self, number: int) -> None:
         while True:
-            child = self._children[number] = await _Child.start(self._options)
+            child = self._children[number] = await _Child.start(self._options, self._modules)
             await child.wait_until_ready()
             self._started += 1
             self._state.notify()
@@ -179,4 +200,5 @@ class ProcessRunner:
                     del self._running[execution]
                 self.free += 1
                 on_return(execution, outcome)
-            log.info("replacing a process that %s", await child.stop())
+            fate = await child.stop()
+            log.info("replacing a process that %s", child.retirement or fate)

@@ -1,6 +1,9 @@
 """What the parts of the control loop share, and a way to wait for a change in any of them."""
 import asyncio
+import itertools
 import logging
+import os
+import socket
 from collections.abc import Callable, Coroutine
 from typing import TYPE_CHECKING, Any
 
@@ -17,11 +20,15 @@ log = logging.getLogger(__name__)
 LEASE_PAUSE = 1
 """The longest Retry-After that acks and renewals obey, and their pause after a rejection."""
 
+_numbers = itertools.count(1)
+
 
 class WorkerState:
     steps: "StepRequests"
 
     def __init__(self, transport: Transport, options: WorkerOptions) -> None:
+        suffix = f":{number}" if (number := next(_numbers)) > 1 else ""
+        self.id = f"{socket.gethostname()}:{os.getpid()}{suffix}"
         self.transport = transport
         self.options = options
         self.loop = asyncio.get_running_loop()

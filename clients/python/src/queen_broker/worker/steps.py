@@ -7,6 +7,7 @@ from concurrent.futures import Future
 from contextlib import suppress
 from time import monotonic
 from typing import Any
+from urllib.parse import quote
 
 from ..background import Mailbox
 from ..errors import BrokerError, UnavailableError, is_invalid
@@ -59,6 +60,10 @@ class StepRequests:
         if kind == "read":
             path = f"{job_path(job.queue, job.job_id or '')}/{text}"
             self._state.spawn(send(path, None, "children"))
+        elif kind == "notice":  # the steps of the job that has ended
+            queue, job_id, uid = (str(job.payload.get(key)) for key in ("queue", "jobId", "uid"))
+            path = f"{job_path(queue, job_id)}/steps?version=2&uid={quote(uid)}"
+            self._state.spawn(send(path, None, "steps"))
         elif kind == "create":
             self._state.spawn(send("steps/children", f"{{{job.fence},{text[1:]}", "status"))
         else:
@@ -94,4 +99,4 @@ class StepRequests:
             if error.unknown_route:
                 return {"status": "failed", "error": f"the broker is too old for steps: {error}"}
             return {"status": "rejected" if is_invalid(error) else "failed", "error": str(error),
-                    "tooLarge": error.status == 413}
+                    "tooLarge": error.status == 413, "notFound": error.status == 404}

@@ -9,7 +9,7 @@ from typing import Any
 
 from ..arguments import to_json
 from ..errors import BrokerError, QueenError
-from ..queues import has_workflows, load_settings
+from ..queues import features, load_settings
 from ..registry import Registry, Schedule
 from ..transport import Transport
 
@@ -35,6 +35,9 @@ class Timers:
 
     async def set_all(self) -> None:
         for key, schedule in list(self._schedules.items()):
+            if schedule.cron and not schedule.timezone and (zone := self._registry.local_zone):
+                log.warning("schedule %s runs in UTC, not in %s; give it a timezone",
+                            schedule.name, zone)
             try:
                 await self._set(schedule)
             except BrokerError as error:
@@ -102,10 +105,12 @@ class Timers:
             "everyMs": None if schedule.every is None else round(schedule.every * 1000),
             "priority": int(schedule.priority) or None,
             "jobId": schedule.job_id,
+            "partition": schedule.partition,
+            "headers": schedule.headers,
             "taskName": schedule.task if settings.is_current else None,
         }
-        if schedule.track and not schedule.job_id and await has_workflows(self._transport):
-            timer["track"] = True
+        if schedule.track and not schedule.job_id:
+            timer["track"] = "workflows" in await features(self._transport) or None
         given = {key: value for key, value in timer.items() if value is not None}
         await self._transport.request("timers", to_json([given]), expect="results")
 

@@ -1,0 +1,93 @@
+"""Reports the worker and its longest-running jobs to the broker, for operators."""
+import asyncio
+import heapq
+import logging
+import os
+import socket
+from bisect import bisect
+from datetime import datetime, timezone
+from itertools import accumulate
+from time import monotonic, time
+from typing import Any
+
+from ..arguments import to_json
+from ..errors import BrokerError, QueenError
+from ..queues import features
+from ..version import __version__
+from .pool import Pool
+from .state import WorkerState
+
+log = logging.getLogger(__name__)
+
+_INTERVAL = 8  # seconds, unless the broker names another
+# The broker's limits are 100 queues, 10 jobs and 64 KiB.
+_MAX_QUEUES = 100
+_MAX_JOBS = 10
+_MAX_TASK_BYTES = 20_000
+
+
+class Reports:
+    """A report that fails does not affect the work."""
+
+    def __init__(self, state: WorkerState, app: str | None, pools: list[Pool]) -> None:
+        self._state = state
+        self._pools = pools
+        self._is_known = False
+        self._fields = {
+            "id": state.id, "app": app, "host": socket.gethostname(), "pid": os.getpid(),
+            "library": f"python/{__version__}", "startedAt": _to_text(time())}
+
+    async def keep(self) -> None:
+        while True:
+            interval = _INTERVAL
+            try:
+                if self._is_known or "workers" in await features(self._state.transport):
+                    self._is_known = True
+                    interval = max((await self._send(False))["intervalMs"] / 1000, 1)
+            except QueenError as error:
+                if isinstance(error, BrokerError) and error.status in (400, 403):
+                    self._is_known = False
+                    return log.warning("operators will not see this worker: %s", error)
+            await asyncio.sleep(interval)
+
+    async def stop(self) -> None:
+        try:
+            if self._is_known:
+                await self._send(True)
+        except QueenError as error:
+            log.info("cannot report that the worker has stopped: %s", error)
+
+    async def _send(self, stopped: bool) -> Any:
+        running = [slot for pool in self._pools for slot in pool.running]
+        longest = heapq.nsmallest(_MAX_JOBS, running, key=lambda slot: slot.created_at)
+        body = to_json({
+            **self._fields, "stopped": stopped, "running": len(running), "queues": self._queues(),
+            "slots": self._slots(),
+            "jobs": [{"queue": (job := slot.job).queue, "taskName": job.task, "jobId": job.job_id,
+                      "partitionId": job.partition_id, "offset": job.offset,
+                      "startedAt": _to_text(time() - monotonic() + slot.created_at)}
+                     for slot in longest]})
+        return await self._state.transport.request(
+            "workers", body, expect="intervalMs", deadline=monotonic())
+
+    def _slots(self) -> int:
+        slots = sum(pool.concurrency for pool in self._pools if not pool.subscription.source)
+        processes = self._state.options.processes
+        return min(slots, processes.count) if processes else slots
+
+    def _queues(self) -> list[object]:
+        names: dict[str, list[str]] = {}
+        for each in (pool.subscription for pool in self._pools[:_MAX_QUEUES]):
+            names.setdefault(each.queue, []).extend(() if each.source else each.handlers)
+        queues: list[object] = []
+        room = _MAX_TASK_BYTES
+        for name, tasks in names.items():
+            sizes = list(accumulate(len(to_json(task).encode()) for task in tasks))
+            listed = tasks[:bisect(sizes, room)]
+            room -= sizes[len(listed) - 1] if listed else 0
+            queues.append({"name": name, "tasks": listed, "moreTasks": len(listed) < len(tasks)})
+        return queues
+
+
+def _to_text(timestamp: float) -> str:
+    return datetime.fromtimestamp(timestamp, timezone.utc).isoformat(timespec="milliseconds")
