@@ -18,10 +18,10 @@ describe('controls in the console', () => {
   after(() => Promise.all([browser?.close(), api.broker.stop()]));
 
   /** Does what a starting worker of the App "shop" does. */
-  async function declareSchedule(queue, name) {
+  async function declareSchedule(queue, name, start) {
     const timer = { queue, timerKey: `schedule:${name}` };
     const content = { txn: name, payload: btoa('1'), taskName: 'digest', jobId: 'daily' };
-    await api.post('timers', [{ op: 'schedule', everyMs: 24 * HOUR_MS, ...timer, ...content }]);
+    await api.post('timers', [{ op: 'schedule', everyMs: 24 * HOUR_MS, ...timer, ...content, ...start }]);
     await api.post('timers/declare', { owner: 'shop', timers: [timer] });
   }
 
@@ -36,6 +36,9 @@ describe('controls in the console', () => {
     assert.equal((await api.pop(queue))[0].jobId, 'daily');
     await tab.sees(/^\d{4}-/, row.locator('[data-label="Last run"]'));
     await tab.act('Run now');
+    await tab.sees(/previous job has not finished/, tab.dialog);
+    await tab.button('Cancel').click();
+    await declareSchedule(queue, MARKUP, { delayMs: 0, everyMs: HOUR_MS });
     await tab.sees(/^1Last \d{4}-/, row.locator('[data-label="Skipped"]'));
     assert.equal(await page.locator('main img').count(), 0);
   });

@@ -39,6 +39,7 @@ describe('incidents in the console', () => {
 
   async function fromOverview(...targets) {
     assert.ok(targets.length <= MAX_CLICKS);
+    await api.post('stats/refresh');
     await tab.open('overview');
     for (const target of targets) await target.click();
   }
@@ -67,8 +68,9 @@ describe('incidents in the console', () => {
     await tab.sees('1', tab.tile('Workers'));
     await tab.sees('Connected');
     assert.equal(await page.locator('main :is(.bad, .warn, .needs-action, .error)').count(), 0);
+    const metrics = await (await fetch(`${api.broker.url}/metrics/prometheus`)).text();
     for (const queue of ['video', 'sync']) {
-      assert.equal(await api.broker.metric(`queen_group_lag_seconds{queue="${queue}",group="__QUEUE_MODE__"}`), 0);
+      assert.match(metrics, new RegExp(`^queen_group_lag_seconds{queue="${queue}".*} 0$`, 'm'));
       await tab.open('queue', { queue });
       await tab.sees('No action is needed');
     }
@@ -114,11 +116,10 @@ describe('incidents in the console', () => {
   it('names a task whose leases keep expiring, and shows the arguments of its job', async () => {
     await api.unordered('images', { leaseTime: 10 });
     await enqueue('images', 'thumbnail', 2);
-    for (let crashes = 0; crashes < 4; crashes++) {
-      await api.pop('images');
+    for (let attempt = 1; attempt <= 5; attempt++) {
       skip(11);
+      assert.equal((await api.get('pop/queue/images/partition/Default?batch=2')).messages.length, 2);
     }
-    await api.pop('images');
     await fromOverview(link('Show jobs', condition('Task crashing', 'thumbnail')), link('thumbnail-1'));
     await tab.sees('{ "id": 1 }', tab.card('Arguments'));
     await tab.sees('5', tab.fact('Attempts'));
@@ -130,6 +131,10 @@ describe('incidents in the console', () => {
     await api.pop('exports', { batch: 1, consumerId: 'killed' });
     const jobs = [{ queue: 'exports', taskName: MARKUP, jobId: 'export-0', startedAt: new Date().toISOString() }];
     await api.report('killed', 'exports', ['export'], { host: MARKUP, app: MARKUP, library: MARKUP, running: 1, jobs });
+    // The broker records a pop a few seconds later, which must not count as one after the worker's death.
+    const recorded = `select from queen.queue_events e join queen.queues q on q.id = e.queue_id
+                      where q.name = 'exports' and e.kind = 'polled'`;
+    api.sql(`do $$ begin while not exists (${recorded}) loop perform pg_sleep(0.1); end loop; end $$`);
     skip(30);
     await fromOverview(link('Show workers', condition('No worker', 'exports')));
     const worker = tab.row(`${MARKUP}, pid 4242`);
@@ -145,7 +150,6 @@ describe('incidents in the console', () => {
     await api.unordered('crm', { keyed: true });
     await enqueue('crm', 'upload', 12, { partition: 'acme' });
     await api.work('crm', () => ({ status: 'postponed', delayMs: HOUR_MS, hold: 'partition' }), { batch: 1 });
-    await api.post('stats/refresh');
     await fromOverview(link('Queues').first(), link('crm'));
     const held = tab.card('Limits').getByRole('row', { name: 'acme' });
     await tab.sees('Throttled by a job', held);

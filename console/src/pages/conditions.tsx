@@ -12,7 +12,7 @@ interface Condition {
   messages: number | null;
   at: string | null;
   message: string;
-  nextStep: string;
+  nextStep: string | null;
   taskName?: string;
 }
 
@@ -65,7 +65,7 @@ function Row({ queue, condition, namesQueue }: { queue: string; condition: Condi
     taskName && <TaskLink queue={queue} taskName={taskName} />,
     namesQueue && ['Queue ', <QueueLink queue={queue} />],
     group !== null && <GroupLink group={group} queue={queue} />,
-    messages !== null && plural(messages, reason === 'failing' ? 'failure' : 'message'),
+    messages !== null && plural(messages, ['failing', 'crashing'].includes(reason) ? 'failure' : 'message'),
     at !== null && `Last at ${time(at)}`,
   ].filter(Boolean);
   return (
@@ -74,8 +74,7 @@ function Row({ queue, condition, namesQueue }: { queue: string; condition: Condi
       <div>
         <p>{message}</p>
         <span class="muted">
-          {needsAction && nextStep}{' '}
-          {page && <a href={href(page, { queue, taskName: page === 'jobs' ? taskName : null })}>{text}</a>}
+          {nextStep} {page && <a href={href(page, { queue, taskName: page === 'jobs' ? taskName : null })}>{text}</a>}
         </span>
       </div>
       <small>{details.map((detail, index) => [index > 0 && ' · ', detail])}</small>

@@ -31,8 +31,7 @@ function Controls({ schedule }: { schedule: Schedule }) {
     <>
       <Action label="Run now" run={command('run', `An occurrence of ${name} is due now.`)}>
         <p>
-          This enqueues one occurrence of <b>{name}</b> now. It is skipped if the schedule has a job id whose job is
-          unfinished.
+          This enqueues one occurrence of <b>{name}</b> now. The next regular run keeps its time.
         </p>
       </Action>
       {paused ? (
@@ -69,7 +68,7 @@ const columns: Column<Schedule>[] = [
     cell: (row) => (
       <div class="lines">
         <b>{nameOf(row)}</b>
-        <small>{recurrence(row)}</small>
+        <small class="wrap">{recurrence(row)}</small>
       </div>
     ),
   },
