@@ -135,8 +135,8 @@ BEGIN
     END LOOP;
 END $$;
 
--- Drops the retired functions, once the statements that were running have ended or five seconds have passed.
-CREATE OR REPLACE FUNCTION queen._drop_retired_functions() RETURNS void
+-- Drops the retired functions, once the statements that were running have ended or p_wait has passed.
+CREATE OR REPLACE FUNCTION queen._drop_retired_functions(p_wait interval) RETURNS void
 LANGUAGE plpgsql SET quote_all_identifiers = off AS $$
 DECLARE
     v_retired record;
@@ -144,7 +144,7 @@ BEGIN
     SELECT array_agg(p.proname::text) AS names, array_agg(p.oid || '/' || p.xmin) AS versions INTO v_retired
     FROM pg_proc p
     WHERE p.pronamespace = 'queen'::regnamespace AND obj_description(p.oid, 'pg_proc') = 'retired ' || p.xmin;
-    WHILE v_retired.names IS NOT NULL AND clock_timestamp() < now() + interval '5 s' AND EXISTS (
+    WHILE v_retired.names IS NOT NULL AND clock_timestamp() < now() + p_wait AND EXISTS (
               SELECT FROM pg_stat_activity a
               WHERE a.datname = current_database() AND a.pid <> pg_backend_pid() AND a.backend_type = 'client backend'
                 AND a.state = 'active' AND a.query_start < now()) LOOP

@@ -28,7 +28,7 @@ void record_breakdown(const Breakdown& breakdown, Round& round) {
     for (const auto& [key, part] : breakdown.parts) {
         round.parts[key] = {percent(part.contended, by_group[key.first]),
                             part.latencies.milliseconds(0.5), part.latencies.milliseconds(0.99),
- percent(part.work.count(), work[key.first])};
+                            percent(part.work.count(), work[key.first])};
     }
     round.handovers = percent(breakdown.handovers, breakdown.batches);
 }

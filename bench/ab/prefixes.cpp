@@ -38,10 +38,9 @@ std::vector<PrefixRow> prefix_rows(const Case& test) {
 }
 
 std::vector<std::vector<std::string>> prefix_table(const Experiment& experiment, const Case& test) {
-    constexpr std::array kColumns{std::pair{" share (%)", &Round::Part::share},
-                                  std::pair{" p50 (ms)", &Round::Part::p50_ms},
-                                  std::pair{" p99 (ms)", &Round::Part::p99_ms},
- std::pair{" time (%)", &Round::Part::time}};
+    constexpr std::array kColumns{
+        std::pair{" share (%)", &Round::Part::share}, std::pair{" p50 (ms)", &Round::Part::p50_ms},
+        std::pair{" p99 (ms)", &Round::Part::p99_ms}, std::pair{" time (%)", &Round::Part::time}};
     std::vector<std::vector<std::string>> table{{"group", "prefix"}};
     for (const auto& column : kColumns) {
         for (const Side& side : experiment.sides) {

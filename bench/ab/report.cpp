@@ -102,7 +102,8 @@ void write_prefixes(json::Writer& json, const Case& test) {
                 write_map(json.key(kSideKeys[side]),
                           std::map<std::string, double>{{"share", part->share},
                                                         {"p50", part->p50_ms},
-                                                        {"p99", part->p99_ms}, {"time", part->time}});
+                                                        {"p99", part->p99_ms},
+                                                        {"time", part->time}});
             }
         }
         json.end_object();

@@ -20,8 +20,7 @@ constexpr std::size_t kLogTailBytes = 4'000;
 Workload chaos_workload(std::int64_t rate) {
     return {.partitions = 32,
             // With this lease, a lost pop response blocks a partition only briefly.
-            .queue_options =
-                R"({"leaseTime":1,"maxInFlight":4})",
+            .queue_options = R"({"leaseTime":1,"maxInFlight":4})",
             .producers = 6,
             .push_batch = 3,
             .scatter = true,

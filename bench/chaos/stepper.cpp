@@ -36,7 +36,7 @@ Stepper::Stepper(Testbed& testbed) : testbed_(testbed), requests_(testbed) {
     const bool ready = poll_until(1min, [this] {
         if (requests_.send("POST", "/api/v1/configure",
                            R"({"options":{"ordering":"none","leaseTime":1,"maxInFlight":4,)"
- R"("maxRunning":3,"rate":"2000/s","partitionRate":"1000/s"},)" +
+                           R"("maxRunning":3,"rate":"2000/s","partitionRate":"1000/s"},)" +
                                queue_field() + "}")) {
             push();
             work();

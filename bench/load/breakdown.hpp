@@ -17,7 +17,8 @@ struct Breakdown {
     };
     using Key = std::pair<std::string, std::string>; ///< group and prefix
 
-    void add(std::string_view group, std::string_view prefix, Nanoseconds latency, bool contended, Nanoseconds work) {
+    void add(std::string_view group, std::string_view prefix, Nanoseconds latency, bool contended,
+             Nanoseconds work) {
         Part& part = parts[Key(group, prefix)];
         part.latencies.add(latency);
         part.contended += contended ? 1 : 0;

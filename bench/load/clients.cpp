@@ -206,8 +206,10 @@ void Consumer::received(std::string_view batch) {
         ack_items_ = write_ack(ack_body_, group_.name, deliveries_, last_only);
     }
     ++context_.open_batches;
-    const auto noisy = std::ranges::count_if(deliveries_, [](const Delivery& one) { return one.message.noisy; });
-    after(options_.work_time + noisy * options_.noisy_work_time, group_.forward_to.empty() ? &Consumer::ack : &Consumer::forward);
+    const auto noisy =
+        std::ranges::count_if(deliveries_, [](const Delivery& one) { return one.message.noisy; });
+    after(options_.work_time + noisy * options_.noisy_work_time,
+          group_.forward_to.empty() ? &Consumer::ack : &Consumer::forward);
 }
 
 void Consumer::after(Nanoseconds delay, void (Consumer::*step)()) {
@@ -233,10 +235,11 @@ void Consumer::verify(SteadyTime received) {
                     context_.statistics.end_to_end.add(received - due);
                 }
                 if (const auto until = context_.producing_until) {
-                    context_.statistics.breakdown.add(group_.name,
-                                                      delivery.message.noisy ? "noisy" : "",
-                                                      received - due, received <= *until,
- options_.work_time / std::ssize(deliveries_) + (delivery.message.noisy ? options_.noisy_work_time : Nanoseconds{}));
+                    context_.statistics.breakdown.add(
+                        group_.name, delivery.message.noisy ? "noisy" : "", received - due,
+                        received <= *until,
+                        options_.work_time / std::ssize(deliveries_) +
+                            (delivery.message.noisy ? options_.noisy_work_time : Nanoseconds{}));
                 }
             }
         }

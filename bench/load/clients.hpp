@@ -134,9 +134,9 @@ public:
         std::function<bool()> done = [] { return false; };
         /// If set, pops do not wait, and the consumer pauses this long after an empty one.
         Nanoseconds poll_interval{};
-        Nanoseconds work_time{}; ///< between receiving a batch and acknowledging it
+        Nanoseconds work_time{};       ///< between receiving a batch and acknowledging it
         Nanoseconds noisy_work_time{}; ///< is added for each noisy message of the batch
-        bool ack_each = false;   ///< see Workload
+        bool ack_each = false;         ///< see Workload
         bool ack_next = false;
         bool transact = false;
         bool draining = false; ///< takes long leases for its large batches, and withholds no ack

@@ -165,7 +165,7 @@ void Traffic::start_consumers() {
                                     .wait = 500ms,
                                     .poll_interval = workload_.poll_interval,
                                     .work_time = workload_.work_time,
-.noisy_work_time = workload_.noisy_work_time,
+                                    .noisy_work_time = workload_.noisy_work_time,
                                     .ack_each = workload_.ack_each,
                                     .ack_next = workload_.ack_next,
                                     .transact = workload_.transact};

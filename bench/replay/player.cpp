@@ -146,7 +146,9 @@ private:
         }
         deliveries_.clear();
         for (std::size_t i = 0; i < messages.size(); ++i) {
-            deliveries_.push_back(verify(messages.at(i), received, player_.clients_.work_time / static_cast<std::int64_t>(messages.size())));
+            deliveries_.push_back(
+                verify(messages.at(i), received,
+                       player_.clients_.work_time / static_cast<std::int64_t>(messages.size())));
         }
         count_handovers(group_, deliveries_);
         ++context_.open_batches;

@@ -9,9 +9,10 @@ $$;
 CREATE OR REPLACE FUNCTION queen.write_steps_v1(p_tenant uuid, p_writes queen.step_write[])
 RETURNS TABLE (n integer, status text, error text, kind text, value bytea, encrypted boolean, ack queen.ack_result)
 LANGUAGE sql AS $$
-    SELECT r.n, o.status, r.error, r.records[1].kind, r.records[1].value, r.records[1].encrypted, o.ack
-    FROM queen.write_steps_v2(p_tenant, ARRAY(SELECT queen._from_v7(w) FROM unnest(p_writes) w)) r,
-         LATERAL (VALUES (r.status, NULL), ('acked', r.ack)) AS o (status, ack)
+    SELECT r.n, o.status, r.error, s.kind, s.value, s.encrypted, o.ack
+    FROM queen.write_steps_v2(p_tenant, ARRAY(SELECT queen._from_v7(w) FROM unnest(p_writes) w)) r
+    CROSS JOIN LATERAL (VALUES (r.status, NULL), ('acked', r.ack)) AS o (status, ack)
+    LEFT JOIN unnest(r.records[:1]) s ON o.status = 'exists'
     WHERE o.status <> 'acked' OR (r.ack).n IS NOT NULL
 $$;
 

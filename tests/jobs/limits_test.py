@@ -211,6 +211,14 @@ class Turns(Case):
             held.append(queue.take())
         self.assertEqual(keys(held), {"slow": 4, "fast": 4})
 
+    def test_a_job_that_is_released_again_is_offered_again(self):
+        queue = Queue(broker, ordering="none", leaseTime=3600)
+        queue.start(None)
+        queue.push(None)
+        for _ in range(3):
+            [message] = pop(queue, 3)
+            broker.ack(message, "postponed")
+
     def test_a_held_key_is_not_claimed_again(self):
         queue = fill(Queue(broker, keyed=True, maxInFlight=1, leaseTime=3600), **{f"k{n}": 2 for n in range(50)})
         held = []

@@ -61,6 +61,9 @@ class Conditions(Case):
         self.assertEqual(alarms(queue), {})
         fall_silent(queue)
         self.assertEqual(alarms(queue), {"no_worker": None})
+        for _ in range(5):
+            fall_silent(queue)
+        self.assertEqual(alarms(queue), {"no_worker": None})
         [listed] = [row for row in broker.get("/resources/conditions")["conditions"] if row["queue"] == queue.name]
         self.assertIn("Start a worker", listed["nextStep"])
         broker.post(f"/lease/{message['leaseId']}/extend", seconds=60)
@@ -88,6 +91,9 @@ class Conditions(Case):
             queue = Queue(broker, **options)
             queue.start(None)
             self.assertFalse(queue.lags())
+            broker.sql("update queen.queue_stats set waits_oldest = waits_oldest - interval '1 h' "
+                       f"where queue_id = {queue.id}")
+            self.assertFalse(broker.get("/search/queues", queue=queue.name)["rows"][0]["lagSeconds"])
             queue.push(None)
             self.assertTrue(queue.lags())
 

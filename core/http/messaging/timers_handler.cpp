@@ -1,13 +1,13 @@
 #include "base/text/text.hpp"
 #include "broker/push/encryption.hpp"
 #include "broker/timers/owners.hpp"
-#include "model/headers.hpp"
 #include "http/messaging/job_reader.hpp"
 #include "http/messaging/timer_reader.hpp"
 #include "http/messaging/timer_writer.hpp"
 #include "http/routing/call.hpp"
 #include "http/routing/error_map.hpp"
 #include "http/routing/queue_checks.hpp"
+#include "model/headers.hpp"
 
 #include <algorithm>
 
@@ -145,7 +145,8 @@ Response cancel_timer(Call& call) {
 }
 
 /// Whoever may read a timer may also read its message once it has fired.
-void write_decrypted(json::Writer& writer, const broker::WaitingTimer& timer, const Cipher* cipher) {
+void write_decrypted(json::Writer& writer, const broker::WaitingTimer& timer,
+                     const Cipher* cipher) {
     if (!timer.encrypted || timer.payload_zstd) {
         return;
     }

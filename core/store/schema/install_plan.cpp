@@ -110,6 +110,9 @@ std::vector<InstallStep> plan_installation(std::span<const SqlFile> files, std::
                             literal(ours.checksum) + ", " + literal(function_text(files)) + ");\n" +
                             mark_statement(version),
                         "sql/functions, revision " + std::to_string(ours.number)});
+        if (installed.version < version - 1) { // its brokers have stopped
+            plan.back().sql += ";\nselect queen._drop_retired_functions(interval '0')";
+        }
         for (const InstallStep& step : with_functions) {
             plan.back().sql += ";\n" + step.sql;
         }
@@ -121,7 +124,7 @@ std::vector<InstallStep> plan_installation(std::span<const SqlFile> files, std::
         }
     }
     if (!plan.empty() || !after_functions.empty()) {
-        plan.push_back({"select queen._drop_retired_functions()", "retired functions"});
+        plan.push_back({"select queen._drop_retired_functions(interval '5 s')", "retired functions"});
         plan.insert(plan.end(), after_functions.begin(), after_functions.end());
         plan.insert(plan.begin(),
                     {std::string(text_of(files, "installer.sql")), "sql/installer.sql"});

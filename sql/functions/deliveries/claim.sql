@@ -26,7 +26,7 @@ CREATE OR REPLACE FUNCTION queen._open_cursor(
 LANGUAGE plpgsql AS $$
 BEGIN
     IF p_cursor.unfinished > 0 AND queen._may_redeliver(p_cursor, p_now) AND queen._lifetime(p_queue) > 0 THEN
-        p_cursor := queen._skip_expired(
+        p_cursor := queen._drop_expired(
             p_cursor, queen._expired_until(p_cursor.partition_id, queen._lifetime(p_queue), p_cursor.committed,
                                            p_cursor.delivered_to, p_now),
             CASE WHEN queen._max_wait(p_queue) = queen._lifetime(p_queue) THEN p_queue END);

@@ -48,8 +48,7 @@ BEGIN
         SELECT queen._clock(), q.id, p_pid, o.pos, CASE WHEN p_message.payload IS NULL THEN g.base_offset END,
                queen._ending(p_pid, o.pos, NULL, NULL),
                queen._notice_facts(p_cause, v_name, j, coalesce(p_run.task, r.task),
-                                   coalesce(p_run.attempts, r.attempts),
-                                   p_error, p_error_type)
+                                   coalesce(p_run.attempts, r.attempts), p_error, p_error_type)
                || jsonb_build_object('transactionId', p_message.transaction_id),
                p_message.payload, p_message.encrypted IS TRUE
         FROM unnest(p_offsets) a,
@@ -83,8 +82,8 @@ DECLARE
 BEGIN
     FOR i IN 1..cardinality(p_acks) LOOP
         v_ack := p_acks[i];
-        CONTINUE WHEN (p_outcomes[i] IN ('filed', 'dropped') OR p_outcomes[i] = 'applied'
-                       AND v_ack.redriven) IS NOT TRUE;
+        CONTINUE WHEN (p_outcomes[i] IN ('filed', 'dropped')
+                       OR p_outcomes[i] = 'applied' AND v_ack.redriven) IS NOT TRUE;
         v_run := p_runs[i];
         v_run.task := coalesce(v_ack.task, v_run.task);
         PERFORM queen._notify_messages(
@@ -101,11 +100,12 @@ LANGUAGE plpgsql AS $$
 BEGIN
     INSERT INTO queen.notices (due_at, queue_id, ending, facts, payload, payload_zstd, encrypted)
     SELECT queen._clock(), q.id, queen._ending(NULL, NULL, t.timer_key, t.txn),
-           queen._notice_facts(p_cause, t.partition, j, t.task, 0, CASE
-                               WHEN p_cause = 'failed' THEN t.last_error END, NULL)
+           queen._notice_facts(p_cause, t.partition, j, t.task, 0,
+                               CASE WHEN p_cause = 'failed' THEN t.last_error END, NULL)
            || jsonb_build_object('transactionId', t.txn), t.payload, t.payload_zstd, t.encrypted
     FROM queen.log_timers t
-    JOIN queen.queues q ON q.tenant_id = t.tenant_id AND q.name = t.queue COLLATE "default"
+    CROSS JOIN LATERAL (SELECT * FROM queen.queues q
+                        WHERE q.tenant_id = t.tenant_id AND q.name = t.queue COLLATE "default" OFFSET 0) q
     LEFT JOIN LATERAL (SELECT * FROM queen.jobs j
                        WHERE j.queue_id = q.id AND j.job_id = t.job_id AND j.timer_key = t.timer_key OFFSET 0) j ON true
     WHERE t.ctid = ANY (p_rows) AND queen._has_notices(q, queen._clock()) AND coalesce(t.job_id, t.task) IS NOT NULL
@@ -114,7 +114,7 @@ END $$;
 
 -- Finishes a locked cursor's messages up to p_last, except the leased ones, because they are too old. Returns the
 -- cursor.
-CREATE OR REPLACE FUNCTION queen._skip_expired(p_cursor queen.log_consumers, p_last bigint, p_notified queen.queues)
+CREATE OR REPLACE FUNCTION queen._drop_expired(p_cursor queen.log_consumers, p_last bigint, p_notified queen.queues)
 RETURNS queen.log_consumers
 LANGUAGE plpgsql AS $$
 DECLARE
@@ -142,9 +142,10 @@ BEGIN
     FOR v_at IN SELECT q.tenant_id, queen._notice_queue(q.name) AS queue,
                        queen._ending(l.partition_id, l."offset", l.timer_key,
                                      l.transaction_id) COLLATE "default" AS ending
-                FROM queen.log_dlq l JOIN queen.queues q ON q.id = l.queue_id
-                WHERE l.id = ANY (p_letters) AND q.notices_until IS NOT NULL
-                  AND l.consumer_group IN ('__QUEUE_MODE__', '__timer__') ORDER BY 3
+                FROM unnest(p_letters) AS u (id),
+                     LATERAL (SELECT * FROM queen.log_dlq l WHERE l.id = u.id OFFSET 0) l,
+                     LATERAL (SELECT * FROM queen.queues q WHERE q.id = l.queue_id OFFSET 0) q
+                WHERE q.notices_until IS NOT NULL AND l.consumer_group IN ('__QUEUE_MODE__', '__timer__') ORDER BY 3
     LOOP
         PERFORM queen._delete_notices(ARRAY(SELECT n.id FROM queen.notices n WHERE n.ending = v_at.ending COLLATE "C"));
         v_job := (SELECT j FROM queen._find_job(v_at.tenant_id, v_at.queue, v_at.ending) j);
@@ -218,8 +219,10 @@ DECLARE
 BEGIN
     WITH gone AS (DELETE FROM queen.notices n
                   WHERE n.id = ANY (p_ids) RETURNING n.partition_id, n.base_offset, n.writer)
-    SELECT ARRAY(SELECT s.ctid FROM (SELECT DISTINCT * FROM gone) g JOIN queen.notice_segments s
-                     USING (partition_id, base_offset, writer))
+    SELECT ARRAY(SELECT s.ctid FROM (SELECT DISTINCT * FROM gone) g, LATERAL (
+                     SELECT s.ctid FROM queen.notice_segments s
+                     WHERE (s.partition_id, s.base_offset, s.writer) = (g.partition_id, g.base_offset, g.writer)
+                     OFFSET 0) s)
            || ARRAY(SELECT s.ctid FROM queen.notice_segments s ORDER BY s.partition_id LIMIT 10) INTO v_segments;
     DELETE FROM queen.notice_segments s WHERE s.ctid = ANY (ARRAY(
         SELECT o.ctid FROM queen.notice_segments o

@@ -50,7 +50,7 @@ BEGIN
     LOOP
         v_job := v_old.job;
         v_replayed := CASE WHEN starts_with(v_old.transaction_id, 'dlq:')
-            THEN queen._replayed_job(v_old.transaction_id) END;
+                           THEN queen._replayed_job(v_old.transaction_id) END;
         IF v_job.outcome IS NULL AND v_job.timer_key = p_timer THEN
             v_continued := array_append(v_continued, v_old.tid);
         ELSIF queen._is_unfinished((queen._job_status(v_job)).state) THEN

@@ -149,18 +149,19 @@ LANGUAGE sql STABLE AS $$
     LEFT JOIN queen.queue_stats s ON s.queue_id = q.id
     LEFT JOIN queen.queue_waits w ON w.queue_id = q.id
     LEFT JOIN queen._queue_workers(p_qids, p_now) r ON r.queue_id = q.id
+    -- A worker's last pop is recorded up to 14 s after its last report. A later one is another consumer's.
+    CROSS JOIN LATERAL (
+        SELECT s.backlog > 0 AND NOT r.live AND r.seen_at < p_now - interval '25 s' AND NOT EXISTS (
+            SELECT FROM queen.queue_events e
+            WHERE e.queue_id = q.id AND e.kind = 'polled' AND e.consumer_group = '__QUEUE_MODE__'
+              AND e.at > r.seen_at + interval '14 s') AS deserted OFFSET 0) d
     CROSS JOIN LATERAL (
         SELECT v.reason, NULL::text, v.messages, NULL::timestamptz
         FROM (VALUES
             ('paused', NULL::bigint, q.paused),
             ('maintenance', NULL, s.backlog > 0 AND (SELECT m.pop_maintenance FROM queen.read_switches_v1() m)),
             ('frozen', NULL, q.frozen),
-            -- A worker's last pop is recorded up to 14 s after its last report. A later one is another consumer's.
-            ('no_worker', s.backlog, s.backlog > 0 AND NOT r.live AND r.seen_at < p_now - interval '25 s'
-             AND NOT EXISTS (
-                SELECT FROM queen.queue_events e
-                WHERE e.queue_id = q.id AND e.kind = 'polled' AND e.consumer_group = '__QUEUE_MODE__'
-                  AND e.at > r.seen_at + interval '14 s')),
+            ('no_worker', s.backlog, d.deserted),
             ('jobs_unread', NULL, q.ack_mode = 'individual' AND queen._has_unread_jobs(q.id, p_now)),
             ('dead_letters', s.dead, s.dead > 0),
             ('leased', s.processing, s.processing > 0),
@@ -180,7 +181,7 @@ LANGUAGE sql STABLE AS $$
         ) v (reason, messages, holds) WHERE v.holds
         UNION ALL
         SELECT 'no_consumer', g.consumer_group, g.messages, NULL FROM queen._unread_groups(s, p_now) g
-        WHERE (r.live AND coalesce(g.consumer_group = '__QUEUE_MODE__', true)) IS NOT TRUE
+        WHERE ((r.live OR d.deserted) AND coalesce(g.consumer_group = '__QUEUE_MODE__', true)) IS NOT TRUE
         UNION ALL
         SELECT e.kind, nullif(e.consumer_group, ''), NULL, e.at
         FROM queen.queue_events e JOIN queen._condition_kinds() k ON k.reason = e.kind
@@ -233,8 +234,8 @@ $$;
 CREATE OR REPLACE FUNCTION queen.tenant_conditions_v1(p_tenant uuid, p_limit integer) RETURNS jsonb
 LANGUAGE sql STABLE SET enable_seqscan = off AS $$
     SELECT jsonb_build_object('truncated', count(*) > p_limit,
-                              'conditions', coalesce(jsonb_agg(l.shown
-                                                               ORDER BY l.n) FILTER (WHERE l.n <= p_limit), '[]'))
+                              'conditions',
+                              coalesce(jsonb_agg(l.shown ORDER BY l.n) FILTER (WHERE l.n <= p_limit), '[]'))
     FROM (SELECT c.shown || jsonb_build_object('queue', q.name) AS shown,
                  row_number() OVER (ORDER BY c.ord, (c.shown ->> 'messages')::bigint DESC NULLS LAST, q.name,
                                              c.shown ->> 'group', c.shown ->> 'taskName') AS n

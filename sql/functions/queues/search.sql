@@ -14,6 +14,14 @@ LANGUAGE sql IMMUTABLE AS $$ SELECT p_text IS NULL OR strpos(lower(p_name), lowe
 CREATE OR REPLACE FUNCTION queen._stem(p_name text) RETURNS text
 LANGUAGE sql IMMUTABLE AS $$ SELECT rtrim(p_name, '0123456789') $$;
 
+-- The lag of a queue's slowest group. Without groups, it is the age of the oldest message.
+CREATE OR REPLACE FUNCTION queen._lag_seconds(s queen.queue_stats) RETURNS TABLE (seconds bigint)
+LANGUAGE sql STABLE AS $$
+    SELECT queen._seconds_since(CASE WHEN count(*) > 0 THEN min(g.waits_oldest) ELSE s.waits_oldest END,
+                                coalesce(s.as_of, queen._clock()))
+    FROM queen.group_stats g WHERE g.queue_id = s.queue_id AND s.backlog > 0
+$$;
+
 -- Queues with their cached statistics.
 CREATE OR REPLACE FUNCTION queen.search_queues_v1(
     p_tenant uuid, p_queue text, p_group text, p_text text, p_sort text, p_limit integer,
@@ -29,9 +37,7 @@ LANGUAGE sql STABLE SET enable_seqscan = off AS $$
                        WHEN 'deadLetter' THEN s.dead
                        WHEN 'total' THEN s.total
                        WHEN 'retainedBytes' THEN s.bytes
-                       WHEN 'lagSeconds'
-                       THEN queen._seconds_since(s.waits_oldest,
-                                                 coalesce(s.as_of, (SELECT queen._clock()))) END
+                       WHEN 'lagSeconds' THEN (SELECT * FROM queen._lag_seconds(s)) END
                    FROM queen.queue_stats s WHERE s.queue_id = q.id), 0) END AS rank
         FROM queen.queues q
         WHERE q.tenant_id = p_tenant AND (p_queue IS NULL OR q.name = p_queue)
@@ -44,7 +50,7 @@ LANGUAGE sql STABLE SET enable_seqscan = off AS $$
             'pending', coalesce(s.backlog - s.processing, 0),
             'processing', coalesce(s.processing, 0), 'deadLetter', coalesce(s.dead, 0),
             'total', coalesce(s.total, 0), 'retainedBytes', coalesce(s.bytes, 0),
-            'lagSeconds', queen._seconds_since(s.waits_oldest, coalesce(s.as_of, queen._clock())))
+            'lagSeconds', (SELECT * FROM queen._lag_seconds(s)))
             ORDER BY m.rank DESC, m.name), '[]'))
     FROM (SELECT * FROM matches ORDER BY rank DESC, name LIMIT p_limit OFFSET p_offset) m
     LEFT JOIN LATERAL (SELECT * FROM queen.queue_stats s WHERE s.queue_id = m.id OFFSET 0) s ON true

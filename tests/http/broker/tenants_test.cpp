@@ -34,7 +34,7 @@ bool is_of_the_broker(const http::Route& route) {
     return path.starts_with("/api/v1/system/") || path.starts_with("/internal/") ||
            path.starts_with("/auth/") || path.starts_with("/health") || path == "/status" ||
            path.starts_with("/metrics") || path == "/api/v1/stats/refresh" ||
-           path == "/api/v1/status/buffers" || path == "/openapi.json" || path == "/" ||
+           path == "/api/v1/status/buffers" || path == "/openapi.json" || path == "/api/v1/capabilities" || path == "/" ||
            path.starts_with("/console/");
 }
 
@@ -71,6 +71,7 @@ std::string path_of(const http::Route& route, const Learnt& learnt) {
                                                          {"*key", "k"},
                                                          {"*timerKey", "k"},
                                                          {":view", "queue-lag"},
+{":action", "pause"},
                                                          {":name", "n"}};
     std::string path;
     std::string_view rest = route.pattern;
@@ -88,7 +89,7 @@ std::string path_of(const http::Route& route, const Learnt& learnt) {
 std::string rows_of(SqlSession& sql, const std::string& tenant) {
     std::string out;
     for (const std::string table : {"log_partitions", "log_dlq", "consumer_groups_metadata",
-                                    "consumer_watermarks", "traces", "jobs"}) {
+                                    "consumer_watermarks", "traces", "jobs", "limit_overrides"}) {
         out += sql.one("select coalesce(string_agg(t::text, E'\\n' order by t::text), '') from "
                        "queen." +
                            table +
@@ -102,6 +103,7 @@ std::string rows_of(SqlSession& sql, const std::string& tenant) {
                    {tenant});
     out += sql.one("select array_agg(k order by version) from queen.kv k where tenant_id = $1",
                    {tenant});
+    out += sql.one("select array_agg(w order by id) from queen.workers w where tenant_id = $1", {tenant});
     for (const std::string table :
          {"log_segments", "log_consumers", "log_runs", "log_txns", "stream_state"}) {
         out += sql.one("select coalesce(string_agg(t::text, E'\\n' order by t::text), '') from "
@@ -232,6 +234,15 @@ protected:
                                 (probe.query.empty() ? "" : "?" + filled(probe.query, learnt)),
                             filled(probe.body, learnt), tenant);
     }
+    Learnt learn_for(const Probe& probe, const std::string& queue) {
+        Learnt learnt = learn(queue, probe.ack_mode);
+        for (const http::Route& route : http::all_routes()) {
+            if (std::string(route.method) + " " + std::string(route.pattern) == probe.after) {
+                EXPECT_LT(ask(route, probes().at(probe.after), learnt, one).status, 300);
+            }
+        }
+        return learnt;
+    }
 
     std::unique_ptr<BrokerProcess> broker_;
     HttpClient http{broker_->port()};
@@ -253,7 +264,7 @@ TEST_F(TenantsTest, TEN3_WhatOneTenantLearntDoesNothingForAnother) {
         ASSERT_NE(found, probes().end()) << "how does another tenant try it?";
         const Probe& probe = found->second;
         const std::string step = std::to_string(++walked);
-        const Learnt learnt = learn("walk" + step + ".step" + step, probe.ack_mode);
+        const Learnt learnt = learn_for(probe, "walk" + step + ".step" + step);
         if (name.ends_with("/freeze") && route.method != "POST") {
             session.query("select queen.freeze_tenant_v1($1, true)", {kOne});
         }
@@ -379,7 +390,7 @@ protected:
                 name != "GET /status") {
                 const Probe probe = is_of_the_broker(route) ? Probe{} : probes().at(name);
                 check(route, name, probe,
-                      learn("sweep.n" + std::to_string(++step), probe.ack_mode));
+                      learn_for(probe, "sweep.n" + std::to_string(++step)));
             }
         }
     }

@@ -96,7 +96,8 @@ TEST_F(Schema, EveryTableCanGainAColumnWithADefault) {
     ASSERT_GT(tables.size(), 50U);
     for (std::size_t i = 0; i < tables.size(); ++i) {
         sql.script("begin");
-        EXPECT_NO_THROW(sql.script("alter table " + tables.get(i, 0) + " add column probe integer not null default 0"));
+        EXPECT_NO_THROW(sql.script("alter table " + tables.get(i, 0) +
+                                   " add column probe integer not null default 0"));
         sql.script("rollback");
     }
 }

@@ -54,6 +54,7 @@ TEST_F(RetentionTaskTest, RunsEachPhaseToItsEndAndCountsWhatItDeleted) {
     database_.substitute("retention_cleanup_step", "select 2, false, now(), " + id("8"));
     EXPECT_EQ(argument("retention_cleanup_step", 3), 8);
     database_.substitute("retention_cleanup_step", "select 2, true, now(), null::uuid");
+    database_.substitute("retention_keys_step", "select 0, true, null::uuid, null::uuid");
     database_.substitute("retention_history_step", "select 5, false");
     database_.substitute("retention_history_step", "select 5, true");
     EXPECT_TRUE(task.result());
