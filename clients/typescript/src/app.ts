@@ -47,6 +47,8 @@ export interface EmbeddedWorker {
 
 type Handle<Args, Result = unknown> = (args: Args, job: Job) => Result | PromiseLike<Result>;
 type Checked<Args> = Json<Args> & object;
+/** Keeps an overload without a schema from fixing the parameter types of a task that has one. */
+type WithoutSchema<Options> = Options & { schema?: undefined };
 /** The broker stores no result for `null`. */
 type Tracked<Result> = JobHandle<Saved<Result, undefined>>;
 type ByDefault<Track, Result> = Track extends true ? Tracked<Result> : Receipt;
@@ -91,22 +93,22 @@ export class App<Track extends boolean = false> {
   ): Task<Input>;
   task<Args extends object, Result = unknown>(
     name: string,
-    options: TaskOptions<Args> & { track: true },
+    options: WithoutSchema<TaskOptions<Args>> & { track: true },
     handler?: Handle<Args, Result>,
   ): Task<Checked<Args>, Tracked<Result>>;
   task<Args extends object, Result = unknown>(
     name: string,
-    options: TaskOptions<Args> & { track?: undefined },
+    options: WithoutSchema<TaskOptions<Args>> & { track?: undefined },
     handler?: Handle<Args, Result>,
   ): Task<Checked<Args>, ByDefault<Track, Result>>;
   task<Args extends object>(
     name: string,
-    options: TaskOptions<Args> & { track?: false },
+    options: WithoutSchema<TaskOptions<Args>> & { track?: false },
     handler?: Handle<Args>,
   ): Task<Checked<Args>>;
   task<Args extends object>(
     name: string,
-    options: TaskOptions<Args>,
+    options: WithoutSchema<TaskOptions<Args>>,
     handler?: Handle<Args>,
   ): Task<Checked<Args>, Receipt | JobHandle>;
   task(name: string, options: TaskOptionsWithSchema, handler?: Handle<never>): Task<object, unknown> {
@@ -124,7 +126,7 @@ export class App<Track extends boolean = false> {
   ): Task<Input, Tracked<Result>>;
   workflow<Args extends object, Result = unknown>(
     name: string,
-    options: WorkflowOptions<Args>,
+    options: WithoutSchema<WorkflowOptions<Args>>,
     handler?: Handle<Args, Result>,
   ): Task<Checked<Args>, Tracked<Result>>;
   workflow(

@@ -16,7 +16,7 @@ export interface FailedJob<Args = Record<string, unknown>> {
   readonly state: 'dead' | 'cancelled';
   readonly cause: 'failed' | 'expired' | 'cancelled';
   readonly error?: string;
-  /** The error's name, or one such as `Timeout`, `Crash` and `LeaseExpired`. */
+  /** The error's name, or one such as `Timeout`, `Crash` and `MaxDeliveriesReached`. */
   readonly errorType?: string;
   readonly attempts: number;
   readonly failedStep?: string;

@@ -41,16 +41,16 @@ export class Queue {
 
   /** No job starts until `resume`. Running jobs and enqueueing continue. */
   async pause(): Promise<void> {
-    await this.#change(`${queuePath(this.name)}/pause`);
+    await this.#change(`${queuePath(this.name)}/pause`, 'paused');
   }
 
   async resume(): Promise<void> {
-    await this.#change(`${queuePath(this.name)}/resume`);
+    await this.#change(`${queuePath(this.name)}/resume`, 'paused');
   }
 
   /** Removes all unfinished jobs without calling their failure hooks. Dead letters and schedules stay. */
   async purge(): Promise<void> {
-    await this.#change(`${queuePath(this.name)}/purge`);
+    await this.#change(`${queuePath(this.name)}/purge`, 'queue');
   }
 
   async counts(): Promise<QueueCounts> {
@@ -80,15 +80,19 @@ export class Queue {
     type Page = { replayed: number; next: string | null };
     let count = 0;
     for (let after: string | null | undefined; after !== null;) {
-      const page: Page = await this.#change<Page>('dlq/replay', { queue: this.name, taskName: task, after });
+      const page: Page = await this.#change<Page>('dlq/replay', 'replayed', {
+        queue: this.name,
+        taskName: task,
+        after,
+      });
       count += page.replayed;
       after = page.next;
     }
     return count;
   }
 
-  #change<Body>(path: string, body: object = {}): Promise<Body> {
-    return this.#request(path, 'success', { body: JSON.stringify(body), waitMs: WORK_MS });
+  #change<Body>(path: string, field: string, body: object = {}): Promise<Body> {
+    return this.#request(path, field, { body: JSON.stringify(body), waitMs: WORK_MS });
   }
 
   #request<Body>(path: string, field: string, more = {}): Promise<Body> {

@@ -24,6 +24,8 @@ export class Operation {
   state: State = 'running';
   /** The open operations that this one's function has reached. */
   nested?: Set<Operation>;
+  /** Whether the enclosing step has raced this operation, and has gone on without it. */
+  hasLost?: () => boolean;
   closed = false;
   /** The attempt has halted inside this operation, so its outcome is not its own and must not be saved. */
   aborted = false;
@@ -173,8 +175,10 @@ export class Scheduler {
     if (this.#ready.length > 0 && !(this.halted && this.#isWorkflow)) return this.#resume(this.#ready.shift()!);
 
     const open = [...this.#open];
-    // A step whose function has reached another operation is as busy as that one.
-    const busy = open.some(({ state, nested }) => state === 'running' && !nested?.size);
+    // A step whose function has reached another operation is as busy as that one, unless that has lost a race.
+    const busy = open.some(
+      ({ state, nested = [] }) => state === 'running' && [...nested].every((each) => each.hasLost?.()),
+    );
     const paused = open.filter(({ state }) => state !== 'running' && state !== 'ready');
     if (interruption && paused.length > 0) this.halted ??= { error: this.#job.signal.reason };
     if (this.halted && !this.#isWorkflow && paused.length > 0) return paused.forEach((each) => this.#reject(each));

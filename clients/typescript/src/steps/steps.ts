@@ -12,6 +12,7 @@ import { readOutcomes, sendChildren } from './children.js';
 import { Failures, isSaved, type Failure } from './failures.js';
 import { MAX_NAMES, MAX_SIGNALS_OF_WAIT, MAX_STEP_BYTES, MAX_WAIT_MS, members, RENEW } from './protocol.js';
 import type { Entry, Pending, StepRequest, StepResponse, Wait } from './protocol.js';
+import { watchRaces } from './races.js';
 import { rebuild, toSaved, type SavedError } from './saved-error.js';
 import { Scheduler, type Operation } from './scheduler.js';
 
@@ -196,6 +197,12 @@ export class Steps {
       return this.#request(operation, ...request).finally(() => this.scheduler.close(operation));
     };
     return { ...counts, failed: counts.total - counts.completed, outcomes: () => readOutcomes(read, name) };
+  }
+
+  /** Must be called with the promise that the handler gets for an operation. */
+  watch(name: string, promise: Promise<unknown>): void {
+    const operation = this.#reached.get(name);
+    if (operation?.parent) operation.hasLost ??= watchRaces(promise);
   }
 
   /** The first attempt fixes a deadline. A later one may compute a duration that is no longer valid. */

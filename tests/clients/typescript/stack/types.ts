@@ -69,3 +69,12 @@ export const map: Promise<Map<string, number>> = job.step('map', () => new Map<s
 
 declare const transactions: [NodePgDatabase, Knex.Transaction, Transaction<object>, TransactionSql];
 export const connections: SqlConnection[] = [...transactions, (sql, params) => Promise.resolve(sql + params.length)];
+
+const tracking = new App({ track: true });
+export const byDefault: Promise<JobHandle<number>> = tracking.task('one', {}, () => 1).enqueue({});
+export const eager = capture(tracking, { eager: true });
+app.queue('sync', { limit: { running: 20 }, limitPerKey: { rate: '10/m' }, ttl: 60 });
+const sync = app.task('sync', { key: (args) => args.account }, (args: { account: string }) => args);
+sync.onFailure(({ args }) => args.account.length);
+// @ts-expect-error: the task has no such argument
+app.task('typo', { key: (args) => args.acount }, (args: { account: string }) => args);

@@ -78,7 +78,7 @@ export class Acks {
       type Result = { success: boolean; error: string | null };
       type Response = Result[] | { results: Result[]; next: PopBody | null } | undefined;
       const askers = state.stopped ? [] : batch.filter((ack) => ack.next);
-      const next = askers[0]?.next;
+      const next = askers.at(-1)?.next;
       const head = members({
         consumerGroup: this.#group ?? null,
         next: next && this.#pop(next.request, askers.length),
@@ -92,7 +92,8 @@ export class Acks {
         signal,
       });
       const { results, next: popped } = response && 'results' in response ? response : { results: response };
-      next?.resolve(popped ?? undefined);
+      // The other slots must be free when the jobs arrive.
+      for (const ack of askers) ack.next!.resolve(ack.next === next ? (popped ?? undefined) : undefined);
       results?.forEach(({ success, error }, index) => {
         const ack = batch[index]!;
         // A job whose lease has ended is released already.

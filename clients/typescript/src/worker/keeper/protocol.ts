@@ -86,7 +86,7 @@ export interface KeeperApi {
   collect(): void;
   /** Acknowledges the job `index`, and releases the jobs `rest`. */
   finish(leaseId: string, index: number, outcome: Outcome, rest: number[]): void;
-  /** Acknowledges a job and pops in the same request. If acks share a request, the first gets the jobs of all. */
+  /** Acknowledges a job and pops in the same request. If acks share a request, the last gets the jobs of all. */
   finishAndPop(leaseId: string, index: number, outcome: Outcome, request: PopRequest): Promise<PopResult | undefined>;
   /** Begins to report the worker to the broker, or changes what is reported. */
   describe(description: Description): void;

@@ -1,0 +1,123 @@
+// The start and end of a worker inside a program, and what an App rejects.
+import assert from 'node:assert/strict';
+import { spawnSync } from 'node:child_process';
+import { it } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { capture } from 'queen-broker/testing';
+import { APPLICATION, broker, CLI, createApp, createFolder, eventually, LIBRARY } from './support.mjs';
+
+const UNSHARE = ['unshare', '--pid', '--fork', '--kill-child'];
+const NEEDS_NAMESPACE = {
+  skip: spawnSync(UNSHARE[0], [...UNSHARE.slice(1), 'true']).status !== 0 && 'it needs unshare',
+};
+
+const TRACED = `
+import { BatchSpanProcessor, NodeTracerProvider } from '@opentelemetry/sdk-trace-node';
+import { App } from 'queen-broker';
+import { emit } from '../emit.mjs';
+
+const exporter = {
+  export(spans, done) {
+    for (const span of spans) emit('span', { trace: span.spanContext().traceId, events: span.events.map(({ name }) => name) });
+    done({ code: 0 });
+  },
+};
+new NodeTracerProvider({ spanProcessors: [new BatchSpanProcessor(exporter, { scheduledDelayMillis: 3_600_000 })] }).register();
+export const app = new App();
+app.task('fail', { queue: process.env.QUEUE, retries: 0 }, () => Promise.reject(new Error('no')));`;
+
+export default function () {
+  it('stops its workers when the App is closed, after their running jobs', async (t) => {
+    const app = createApp(t);
+    const queue = await broker.queue();
+    let finish;
+    const task = app.task('slow', { queue }, () => new Promise((resolve) => (finish = resolve)));
+    app.onStop(() => app.close());
+    const working = app.work({ signal: new AbortController().signal });
+    await task.enqueue({});
+    await eventually(() => finish);
+    const closing = app.close();
+    await app.logs(/stopping/);
+    finish();
+    await Promise.all([working, closing]);
+    await broker.depthIs(queue, 0, 0);
+  });
+
+  it('rejects what a running worker would never run', async (t) => {
+    const app = createApp(t);
+    const [queue, other] = [await broker.queue(), await broker.queue()];
+    const task = app.task('first', { queue }, () => undefined);
+    app.serve({ queues: [queue] });
+    app.task('elsewhere', { queue: other }, () => undefined);
+    app.serve({ queues: [other] });
+    assert.throws(() => task.onFailure(() => undefined), /before the worker starts/);
+    app.serve();
+    assert.throws(() => app.task('late', { queue: 'new' }, () => undefined), /before the worker starts/);
+    assert.throws(() => app.consumer('new', {}, () => undefined), /before the worker starts/);
+    assert.equal(await (await app.task('late', { queue, track: true }, () => 7).enqueue({})).result(), 7);
+  });
+
+  it('rejects NaN, fractions as ids, and the pools of TypeORM and pg-promise', async (t) => {
+    const app = createApp(t);
+    const jobs = capture(app);
+    const task = app.task('task', {});
+    await assert.rejects(task.enqueue({ price: NaN }), /price is NaN/);
+    await assert.rejects(task.enqueue({}, { id: 1.5 }), /integer/);
+    const query = () => Promise.resolve([]);
+    for (const pool of [{ getRepository() {} }, { $pool: {} }]) {
+      await assert.rejects(task.enqueue({}, { connection: { query, ...pool } }), /is a pool/);
+    }
+    await task.enqueue(
+      { none: null },
+      { id: 1, partition: 2, connection: { query, getRepository() {}, queryRunner: {} } },
+    );
+    assert.deepEqual(
+      jobs.enqueued.map(({ id, partition }) => [id, partition]),
+      [['1', '2']],
+    );
+  });
+
+  it('does not suspend a step that has raced waits and awaits something else', async (t) => {
+    const app = createApp(t);
+    const jobs = capture(app);
+    let runs = 0;
+    const flow = app.workflow('flow', {}, (_, job) =>
+      job.step('outer', async () => {
+        const reply = job.waitFor('reply');
+        await Promise.race([reply, job.waitFor('late').then(() => 'late'), job.sleep('reminder', 0)]);
+        await sleep(20);
+        runs++;
+        return runs === 1 ? await reply : 'resumed';
+      }),
+    );
+    const handle = await flow.enqueue({});
+    await jobs.run();
+    assert.deepEqual([runs, jobs.enqueued[0].state], [1, 'scheduled']);
+    await handle.signal('reply');
+    assert.equal(await handle.result(), 'resumed');
+    assert.deepEqual(app.logged, []);
+  });
+
+  it('exits as the first process of a container if a handler blocks for ever', NEEDS_NAMESPACE, async (t) => {
+    const queue = await broker.queue({ retryLimit: 0 });
+    await broker.enqueue(queue, 'block', [{ gate: 'never' }]);
+    const env = { SETTINGS: JSON.stringify({ queues: [queue], timeoutMs: 100 }) };
+    const worker = createFolder(t).run([...UNSHARE, ...CLI, 'worker', APPLICATION, '--grace', '0.1'], env);
+    assert.equal(await worker.exit(), 137, worker.output);
+  });
+
+  for (const flags of [[], ['--processes', '1']]) {
+    it(`exports the span of a failure before it exits, and logs its trace ${flags.join(' ')}`, async (t) => {
+      const folder = createFolder(t, `${LIBRARY}/tests`);
+      const queue = await broker.queue();
+      await broker.enqueue(queue, 'fail');
+      const worker = folder.run([...CLI, 'worker', folder.write('app.mjs', TRACED), '--drain', ...flags], {
+        QUEUE: queue,
+      });
+      assert.equal(await worker.exit(), 0, worker.output);
+      const [{ trace, events }] = worker.find('span');
+      assert.deepEqual(events, ['exception']);
+      assert.ok(worker.output.includes(`(trace ${trace})`), worker.output);
+    });
+  }
+}
