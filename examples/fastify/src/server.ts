@@ -1,8 +1,10 @@
+import { randomUUID } from 'node:crypto';
+import { eq } from 'drizzle-orm';
 import Fastify from 'fastify';
 import pg from 'pg';
 import { JobNotFoundError } from 'queen-broker';
-import { db, users } from './db.js';
-import { app, countPrimes, welcome } from './tasks.js';
+import { db, reports, users } from './db.js';
+import { app, listPrimes, welcome } from './tasks.js';
 
 const UNIQUE_VIOLATION = '23505';
 
@@ -31,16 +33,34 @@ server.post<{ Body: { email: string } }>(
   },
 );
 
-server.post<{ Body: { below: number } }>(
-  '/reports',
-  { schema: body({ below: { type: 'integer', minimum: 1 } }) },
-  async ({ body: { below } }, reply) => {
-    const { jobId } = await countPrimes.enqueue({ below });
-    return reply.code(202).send({ id: jobId });
-  },
+const report = body({ customer: { type: 'string', format: 'email' }, below: { type: 'integer', minimum: 1 } });
+const params = { type: 'object', properties: { id: { type: 'string', format: 'uuid' } } };
+type ById = { Params: { id: string } };
+
+server.post<{ Body: { customer: string; below: number } }>('/reports', { schema: report }, async ({ body }, reply) => {
+  const id = randomUUID();
+  await db.transaction(async (tx) => {
+    await tx.insert(reports).values({ id, status: 'queued' });
+    await listPrimes.enqueue({ ...body, id }, { jobId: id, expiresInMs: 3_600_000, connection: tx });
+  });
+  return reply.code(202).send({ id });
+});
+
+server.get<ById>('/reports/:id', { schema: { params } }, async ({ params: { id } }, reply) => {
+  const [row] = await db.select().from(reports).where(eq(reports.id, id));
+  return row ?? reply.code(404).send({ error: 'there is no such report' });
+});
+
+server.get<ById>('/reports/:id/primes', { schema: { params } }, ({ params: { id } }) =>
+  app.job('reports', id).result({ timeoutMs: 10_000 }),
 );
 
-server.get<{ Params: { id: string } }>('/reports/:id', async ({ params: { id } }) => {
-  const { state, result } = await app.job('reports', id).status();
-  return { state, result };
+server.post<ById>('/reports/:id/approval', { schema: { params } }, async ({ params: { id } }, reply) => {
+  await app.job('reports', id).signal('approval');
+  return reply.code(204).send();
+});
+
+server.delete<ById>('/reports/:id', { schema: { params } }, async ({ params: { id } }, reply) => {
+  await app.job('reports', id).cancel();
+  return reply.code(204).send();
 });

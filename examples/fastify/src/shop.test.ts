@@ -1,27 +1,35 @@
 // These tests need neither a broker nor a database.
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { randomUUID } from 'node:crypto';
+import { test, type TestContext } from 'node:test';
 import { capture } from 'queen-broker/testing';
-import { server } from './server.js';
-import { app, countPrimes } from './tasks.js';
+import { store } from './db.js';
+import { app, listPrimes } from './tasks.js';
 
-void test('a report is enqueued, and has its result after the job has run', async (t) => {
+const report = { id: randomUUID(), customer: 'ada@example.com' };
+
+function setUp(t: TestContext) {
   const jobs = capture(app);
+  const statuses: string[] = [];
   t.after(() => jobs.restore());
+  t.mock.method(store, 'hasUser', () => Promise.resolve(true));
+  t.mock.method(store, 'setStatus', (_: string, status: string) => Promise.resolve(void statuses.push(status)));
+  return { jobs, statuses };
+}
 
-  const { id } = (await server.inject().post('/reports').body({ below: 100 })).json<{ id: string }>();
-  assert.deepEqual(
-    jobs.enqueued.map(({ task, args }) => [task, args]),
-    [['count-primes', { below: 100 }]],
-  );
-  await jobs.run();
-  assert.deepEqual((await server.inject().get(`/reports/${id}`)).json(), { state: 'completed', result: 25 });
+void test("a report counts against its customer's limit, and has a result", async (t) => {
+  const { jobs, statuses } = setUp(t);
+  const job = await listPrimes.enqueue({ ...report, below: 10 });
+  assert.equal(jobs.enqueued[0].partition, 'ada@example.com');
+  assert.deepEqual(await job.result(), [2, 3, 5, 7]);
+  assert.deepEqual(statuses, ['running', 'done']);
 });
 
-void test('a negative limit is rejected before it is enqueued', async (t) => {
-  const jobs = capture(app);
-  t.after(() => jobs.restore());
-
-  await assert.rejects(countPrimes.enqueue({ below: -1 }), /args\.below/);
-  assert.deepEqual(jobs.enqueued, []);
+void test('a large report can be cancelled while it waits for approval', async (t) => {
+  const { jobs, statuses } = setUp(t);
+  const job = await listPrimes.enqueue({ ...report, below: 2_000_000 });
+  await jobs.run();
+  await job.cancel();
+  await jobs.run();
+  assert.deepEqual(statuses, ['unapproved', 'cancelled']);
 });
