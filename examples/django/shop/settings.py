@@ -13,4 +13,4 @@ DATABASES = {
     },
 }
 
-QUEEN = {"NAME": "shop"}
+QUEEN = {"NAME": "shop", "TRACK": True}
