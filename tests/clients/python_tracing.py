@@ -33,6 +33,8 @@ class Tracing(Scenario):
              "send postponed": (None, None), "process postponed": ("send postponed", None),
              "send slow": (None, None),
              "process slow": ("send slow", ["timeout", "the job timed out"])})
+        self.assertEqual(spans["process bad"]["events"], ["exception"])
+        self.assertIn("step is hopeless", spans["process bad"]["log"])
         for operation, span_kind in (("send", "PRODUCER"), ("process", "CONSUMER")):
             span = spans[f"{operation} good"]
             self.assertEqual(

@@ -12,7 +12,15 @@ from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanE
 
 from queen_broker import App, PermanentError, Postpone, current_job
 
-logging.disable(logging.ERROR)  # the failure of a job is expected
+logged: dict[int, str] = {}
+
+
+class BySpan(logging.Handler):
+    def emit(self, record: logging.LogRecord) -> None:
+        logged[trace.get_current_span().get_span_context().span_id] = record.getMessage()
+
+
+logging.basicConfig(handlers=[BySpan()])
 exporter = InMemorySpanExporter()
 provider = TracerProvider()
 provider.add_span_processor(SimpleSpanProcessor(exporter))
@@ -40,6 +48,7 @@ async def step_async() -> None:
 
 def slow() -> None:
     current_job().interrupted.wait()
+    raise RuntimeError("interrupted")
 
 
 async def slow_async() -> None:
@@ -54,6 +63,8 @@ def describe(span: Any) -> dict[str, object]:
         "name": span.name,
         "kind": span.kind.name,
         "attributes": attributes,
+        "events": [event.name for event in span.events],
+        "log": logged.get(span.context.span_id),
         "id": span.context.span_id,
         "parent": span.parent and span.parent.span_id,
         "error": span.status.description and [attributes["error.type"], span.status.description],

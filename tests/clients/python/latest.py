@@ -8,6 +8,8 @@ from datetime import date
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from pydantic import AliasChoices, AliasPath, BaseModel, Field
+
 from queen_broker import current_job
 from queen_broker.testing import capture
 
@@ -42,6 +44,32 @@ class Latest(WorkerCase):
             [(each["task"], each["user"], each["error"]) for each in self.events.wait("sentry", 4)],
             [(name, user, "KeyError") for name in ("for_user", "for_user_async")
              for user in ({"id": "ada"}, None)])
+
+    def test_a_sentry_event_has_no_arguments(self):
+        self.create_queue(retryLimit=0)
+        self.enqueue("for_user", user=None, password="hunter2")
+        self.run_program("-m", "queen_broker", "worker", "with_sentry")
+        self.assertNotIn("hunter2", self.events.wait("sentry")[0]["text"])
+
+    def test_a_field_with_a_one_way_alias_arrives(self):
+        class Options(BaseModel):
+            read: bool = Field(False, validation_alias="readAs")
+            written: bool = Field(False, serialization_alias="writtenAs")
+            nested: bool = Field(False, validation_alias=AliasChoices(AliasPath("a", "b"), "c"))
+
+        class Request(BaseModel):
+            options: dict[str, list[Options]]
+
+        sent = Request(options={"x": [Options(readAs=True, written=True, c=True)]})
+        app, received = self.app(), []
+
+        @app.task
+        def run(request: Request):
+            received.append(request)
+
+        with capture(app, eager=True):
+            run.enqueue(sent)
+        self.assertEqual(received, [sent])
 
     def test_a_worker_runs_in_the_lifespan_of_fastapi_and_stops_with_uvicorn(self):
         listener = self.enterContext(socket.create_server(("127.0.0.1", 0)))

@@ -1,5 +1,6 @@
 """The option --processes."""
 import json
+from collections import Counter
 
 from support.broker import eventually
 from support.scenario import slow
@@ -65,6 +66,35 @@ class Processes(WorkerCase):
         self.assertFalse(is_running(pids["b"]))
         self.assertEqual([self.broker.job(self.queue, n)["state"] for n in "ab"],
                          ["cancelled", "waiting"])
+
+    def test_blocking_code_gets_an_exception_before_its_process_is_killed(self):
+        self.enqueue("sleeps", n="slow")
+        worker = self.start("--processes", 1, "--kill-after", 600, task={"timeout": 0.1})
+        self.events.wait("tidied", n="slow", reason="timeout")
+        self.wait_until_finished()
+        self.assertEqual(self.errors(), ["the job timed out after 0.1 s"])
+        self.stop(worker)
+
+        for n in "ab":
+            self.enqueue("sleeps", job_id=n, n=n)
+        worker = self.start("--processes", 2, "--kill-after", 600, "--grace", 0)
+        self.events.wait("start", 3)
+        self.app().job(self.queue, "a").cancel()
+        self.events.wait("tidied", n="a", reason="cancelled")
+        self.stop(worker)
+        self.events.wait("tidied", n="b", reason="shutdown")
+        self.assertEqual(self.broker.job(self.queue, "b")["state"], "waiting")
+        self.assertEqual(self.events.find("caught"), [])
+
+    def test_a_child_is_replaced_between_jobs(self):
+        for task, options in (("plain", ["--max-jobs", 2]),
+                              ("leaks", ["--recycle-memory", 150, "--max-memory", 240])):
+            for n in range(5):
+                self.enqueue(task, n=n)
+            self.assertEqual(self.start("--processes", 1, "--drain", *options).wait(60), 0)
+            pids = Counter(each["pid"] for each in self.events.wait("end", 5, task=task))
+            self.assertEqual(list(pids.values()), [2, 2, 1])
+        self.assertEqual(self.errors(), [])
 
     def test_a_deeply_nested_payload_does_not_stop_the_worker(self) -> None:
         self.enqueue("plain", result=json.loads("[" * 503 + "]" * 503))

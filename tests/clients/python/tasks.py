@@ -8,6 +8,7 @@ import unittest
 from dataclasses import dataclass, field
 from datetime import date, datetime, time, timedelta, timezone
 from decimal import Decimal
+from pathlib import Path
 from typing import Annotated, NamedTuple, NewType, TypedDict
 from unittest import mock
 from uuid import UUID, uuid4
@@ -15,7 +16,8 @@ from uuid import UUID, uuid4
 import pydantic
 
 from queen_broker import (
-    App, JobFailedError, PermanentError, Postpone, ValidationError, WaitTimeoutError, current_job,
+    App, ArgumentError, JobFailedError, PermanentError, Postpone, ValidationError, WaitTimeoutError,
+    current_job,
 )
 from queen_broker.testing import capture
 
@@ -97,6 +99,7 @@ class Arguments(Case):
             (datetime | date, today), (datetime | date, now), (str | UUID, "text"),
             (Annotated[date, "due"], today), (dict[Level, int], {Level.HIGH: 1}),
             (dict[NewType("Id", int), int], {1: 1}), (Reminder, Reminder()),
+            (Path, Path("/a b")), (bytes, b"\xff\0"),
         ]:
             with self.subTest(annotation):
                 self.assertEqual(repr(self.arrives(annotation, value)), repr(value))
@@ -120,6 +123,16 @@ class Arguments(Case):
     def test_the_wire_is_plain_json(self):
         self.arrives(Line, Line(Decimal("1.50")))
         self.assertEqual(self.jobs.enqueued[0].args, {"value": {"price": "1.50", "parts": []}})
+
+    def test_a_missing_or_unknown_field_is_retried_and_named(self):
+        for annotation, value, text in [
+            (list[Line], [{}], "value[0].price is missing"), (Customer, {}, "value.id is"),
+            (Reminder | None, {"due": "never", "note": 1}, "value.note is unknown"),
+        ]:
+            with self.subTest(annotation), self.assertRaises(ArgumentError) as raised:
+                self.arrives(annotation, value)
+            self.assertIn(text, str(raised.exception))
+            self.assertEqual(self.jobs.enqueued[-1].attempts, 10)
 
     def test_an_invalid_value_is_not_retried_and_its_error_names_only_the_field(self):
         for annotation, value, name in [

@@ -9,7 +9,7 @@ from unittest import mock, skipUnless
 import psycopg
 
 from producing_scenarios import SECRET, token
-from support.broker import reserve_port
+from support.broker import eventually, reserve_port
 from support.scenario import slow
 
 from .case import WorkerCase
@@ -130,3 +130,15 @@ class Drivers(Transactions):
             await engine.dispose()
 
         asyncio.run(run())
+
+
+class Batches(Transactions):
+    def test_many_jobs_share_one_statement(self):
+        connection, statements = self.enterContext(psycopg.connect(**self.broker.database)), []
+        task = self.task.options(
+            connection=lambda *statement: statements.append(connection.execute(*statement)))
+        task.enqueue_many({"n": n} for n in range(500))
+        connection.commit()
+        self.assertEqual(len(statements), 1)
+        eventually(lambda: self.broker.depth(self.queue) == (500, 0))
+        self.assertEqual(self.stored(), list(range(500)))

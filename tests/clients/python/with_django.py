@@ -7,7 +7,7 @@ from unittest import skipUnless
 import django
 import psycopg
 
-from support.broker import eventually
+from support.broker import eventually, reserve_port
 from support.scenario import slow
 
 from .case import WorkerCase
@@ -41,6 +41,24 @@ class Django(WorkerCase):
         self.assertEqual(self.run_django("blog.scripts", "before_and_during_tests").wait(60), 0)
         self.assertEqual(self.broker.depth(self.queue), (1, 0))
         self.assertEqual(self.broker.job(self.queue, "real")["state"], "waiting")
+
+    def test_a_test_does_not_see_the_jobs_of_the_previous_one(self):
+        self.assertEqual(self.run_django("blog.scripts", "two_tests").wait(60), 0,
+                         (self.folder / "stderr").read_text())
+
+    def test_other_callbacks_of_a_commit_run_while_the_broker_is_down(self):
+        url = f"http://127.0.0.1:{self.enterContext(reserve_port()).getsockname()[1]}"
+        self.run_django("blog.scripts", "commit_without_a_broker",
+                        queen={"SHARED_DATABASE": False, "URL": url, "PUSH_TIMEOUT": 0.1})
+        self.events.wait("committed")
+        self.events.wait_for_log("was not enqueued after its transaction")
+
+    def test_a_child_process_knows_the_tasks_that_only_the_urls_import(self):
+        self.enqueue("export")
+        self.run_django("django", "queen_worker", "--processes", 1)
+        self.events.wait("end", n="export")
+        self.events.wait_for_log("runs in UTC, not in Europe/Rome")
+        self.assertEqual(eventually(lambda: self.broker.timers(self.queue))[0]["cron"], "0 1 1 1 *")
 
     def check_transactions(self, deferred, **settings):
         script = self.run_django("blog.scripts", "transactions", **settings)
@@ -80,7 +98,8 @@ class Django(WorkerCase):
         self.run_django("django", "queen_worker")
         self.run_django("blog.scripts", "tasks_framework")
         self.events.wait("results", values=[[2, 1], "hello ada"], error="ZeroDivisionError",
-                         later="READY")
+                         later="READY", attempts=[1, 2])
+        self.events.wait("finished", task="leave", status="FAILED")
         self.events.wait("staged", status="READY", short_id=True)
         self.assertEqual([each["status"] for each in self.events.find("finished", task="patient")],
                          ["SUCCESSFUL"])

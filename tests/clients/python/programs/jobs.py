@@ -133,6 +133,24 @@ def grows():
     return len(hoard)
 
 
+leaked = []
+
+
+@task
+def leaks(n):
+    leaked.append(b"x" * 60 * 2**20)
+
+
+@task
+def sleeps(n=None):
+    try:
+        time.sleep(600)
+    except Exception:
+        emit("caught")
+    finally:
+        emit("tidied", n=n, reason=current_job().interruption)
+
+
 @task
 def spins():
     emit("helper", helper=subprocess.Popen(["sleep", "600"]).pid)

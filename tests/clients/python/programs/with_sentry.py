@@ -10,15 +10,16 @@ class Events(Transport):
     def capture_envelope(self, envelope):
         if event := envelope.get_event():
             emit("sentry", task=event["tags"]["queen.task"], user=event.get("user"),
-                 error=event["exception"]["values"][-1]["type"])
+                 error=event["exception"]["values"][-1]["type"], text=str(event))
 
 
-sentry_sdk.init("http://key@127.0.0.1/1", transport=Events, auto_enabling_integrations=False)
+sentry_sdk.init("http://key@127.0.0.1/1", transport=Events, auto_enabling_integrations=False,
+                include_local_variables=False)
 app = App()
 
 
 @app.task(queue=SETTINGS["queue"])
-def for_user(user):
+def for_user(user, password=None):
     if user:
         sentry_sdk.set_user({"id": user})
     raise KeyError

@@ -1,12 +1,15 @@
 """python -m blog.scripts FUNCTION"""
 import sys
 import time
+import unittest
 from contextlib import suppress
 from datetime import timedelta
 
 import django
 from django.core import mail
+from django.core.management import call_command
 from django.db import connection, transaction
+from django.test import TransactionTestCase
 from django.test.utils import setup_test_environment
 from django.utils import timezone
 from report import emit, wait_for
@@ -37,21 +40,45 @@ def before_and_during_tests() -> None:
     query.enqueue("recorded")
 
 
+def commit_without_a_broker():
+    from .tasks import query
+    with transaction.atomic():
+        query.enqueue("lost")
+        transaction.on_commit(lambda: emit("committed"))
+
+
+def two_tests():
+    from .tasks import query
+
+    class Case(TransactionTestCase):
+        def test_first(self):
+            self.assertFalse(query.options(job_id="same").enqueue().duplicate)
+
+        test_second = test_first
+
+    setup_test_environment()
+    call_command("migrate", verbosity=0)
+    suite = unittest.defaultTestLoader.loadTestsFromTestCase(Case)
+    sys.exit(not unittest.TextTestRunner().run(suite).wasSuccessful())
+
+
 def tasks_framework():
-    from .tasks import divide, greet, patient
+    from .tasks import divide, greet, leave, patient
     later = greet.using(run_after=timezone.now() + timedelta(hours=1)).enqueue("later")
     with transaction.atomic():
         staged = patient.enqueue()
         staged.refresh()
         emit("staged", status=staged.status, short_id=len(staged.id) < 64)
     results = [divide.using(priority=100).enqueue(6, b=3), divide.enqueue(1, 0),
-               greet.enqueue(name="ada"), staged]
+               greet.enqueue(name="ada"), staged, leave.enqueue(),
+               divide.using(backend="persistent").enqueue(1, 0)]
     for result in results:
         while not result.is_finished:
             time.sleep(0.02)
             result.refresh()
     emit("results", values=[results[0].return_value, results[2].return_value],
          error=results[1].errors[0].exception_class.__name__,
+         attempts=[results[1].attempts, results[5].attempts],
          later=greet.get_result(later.id).status)
 
 

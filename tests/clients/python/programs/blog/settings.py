@@ -3,6 +3,7 @@ from report import SETTINGS
 
 SECRET_KEY = "test"
 USE_TZ = True
+TIME_ZONE = "Europe/Rome"
 ALLOWED_HOSTS = ["127.0.0.1"]
 ROOT_URLCONF = "blog.web"
 INSTALLED_APPS = ["queen_broker.django", "blog", "django.contrib.contenttypes"]
@@ -14,3 +15,4 @@ DATABASES = {"default": {
 QUEEN = SETTINGS.get("queen", {})
 TASKS = {"default": {"BACKEND": "queen_broker.django.backend.QueenBackend",
                      "QUEUES": [SETTINGS["queue"]], "OPTIONS": {"retries": 0}}}
+TASKS["persistent"] = {**TASKS["default"], "OPTIONS": {"retries": 1, "backoff": (0, 0)}}

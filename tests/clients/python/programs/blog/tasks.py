@@ -43,5 +43,9 @@ if django.VERSION >= (6,):
         return [a / b, context.attempt]
 
     @task(queue_name=SETTINGS["queue"])
+    def leave():
+        raise SystemExit(3)
+
+    @task(queue_name=SETTINGS["queue"])
     async def greet(name):
         return f"hello {name}"

@@ -3,6 +3,8 @@ from django.core.wsgi import get_wsgi_application
 from django.http import HttpResponse
 from django.urls import path
 
+from . import exports  # noqa: F401
+
 
 def view(request):
     from .tasks import query
