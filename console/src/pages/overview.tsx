@@ -14,9 +14,7 @@ import type { WorkerList } from './workers';
 
 interface Totals {
   queues: number;
-  partitions: number;
   messages: { pending: number; processing: number; deadLetter: number };
-  lag: { time: { max: number } };
   statsAge: number;
 }
 
@@ -52,20 +50,21 @@ function SuspendedJobs() {
 
 export function Overview() {
   const totals = usePoll<Totals>(v1`resources/overview?stats=cached`);
+  // Unlike that of a group, the lag of a queue counts messages that run or are held by a limit.
+  const oldest = usePoll<SearchResult<GroupRow>>(v1`resources/search/groups?sort=lagSeconds&limit=1`);
   const groups = usePoll<SearchResult<GroupRow>>(v1`resources/search/groups?sort=lag&limit=5`);
   return (
     <Page title="Overview" note={describeAge(totals.data?.statsAge)} actions={<PushMessage />}>
       <UrgentConditions />
       <Loaded from={totals}>
-        {({ queues, partitions, messages, lag }) => (
+        {({ queues, messages }) => (
           <Tiles
             items={{
               Workers: <WorkerCount />,
               Queues: <a href={href('queues')}>{count(queues)}</a>,
-              Partitions: count(partitions),
               Pending: <a href={href('queues', { 'queues.sort': 'pending' })}>{count(messages.pending)}</a>,
               Processing: count(messages.processing),
-              'Oldest waiting': seconds(Math.round(lag.time.max)),
+              'Oldest waiting': seconds(oldest.data && (oldest.data.rows[0]?.lagSeconds ?? 0)),
               'Dead letters': <a href={href('dead-letters')}>{count(messages.deadLetter)}</a>,
             }}
           />
