@@ -9,6 +9,7 @@ from contextlib import ExitStack, closing
 from pathlib import Path
 from statistics import median, quantiles
 
+import keys
 import light_load
 import measure
 import servers
@@ -56,6 +57,17 @@ def parse_arguments() -> argparse.Namespace:
                               "100 (default: %(const)s); it needs Node.js 20")
     durable.add_argument("--absurd-schema", type=Path, metavar="PATH",
                          help="sql/absurd.sql of Absurd's repository, which its npm package lacks")
+    limits = parser.add_argument_group(
+        "limits for each key, against pg-boss, DBOS and BullMQ; --duration applies too")
+    limits.add_argument("--keys", type=int, nargs="?", const=30_000, metavar="N",
+                        help=f"measure only these, with N jobs in a run (default: %(const)s); "
+                             f"DBOS gets 1/{keys.DBOS_DIVISOR} of them")
+    limits.add_argument("--key-systems", nargs="+", choices=keys.SYSTEMS, default=[*keys.SYSTEMS],
+                        help="default: all")
+    limits.add_argument("--workloads", nargs="+", choices=keys.WORKLOADS, default=keys.WORKLOADS,
+                        help="N/30 keys, N keys, the use of a limit, or held keys (default: all)")
+    limits.add_argument("--held", type=int, default=10_000, metavar="N",
+                        help="the number of held keys (default: %(default)s)")
     long = parser.add_argument_group("a long run of both libraries, with six broker restarts")
     long.add_argument("--soak", type=int, nargs="?", const=60, metavar="MINUTES",
                       help="run only this, for an even number of minutes (default: %(const)s)")
@@ -65,6 +77,8 @@ def parse_arguments() -> argparse.Namespace:
     arguments = parser.parse_args()
     if arguments.soak is not None and (arguments.soak < 2 or arguments.soak % 2):
         parser.error("--soak must be a positive, even number")
+    if arguments.keys is not None and arguments.keys < 30 or arguments.held < 1:
+        parser.error("--keys must be at least 30, and --held must be positive")
     if arguments.rate < 1:
         parser.error("--rate must be positive")
     if arguments.plot and not (arguments.plot.suffix == ".svg" and arguments.plot.parent.is_dir()):
@@ -156,6 +170,10 @@ def main() -> None:
         if arguments.steps:
             steps.report(broker, database, arguments.steps, arguments.absurd_schema,
                          arguments.rounds)
+        elif arguments.keys:
+            keys.report(broker, database, folder, size=arguments.keys, held=arguments.held,
+                        systems=arguments.key_systems, workloads=arguments.workloads,
+                        seconds=arguments.duration, rounds=arguments.rounds)
         elif arguments.light_load:
             light_load.report(broker, database, arguments.systems, arguments.loads,
                               arguments.duration, arguments.rounds)

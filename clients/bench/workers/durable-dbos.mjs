@@ -1,12 +1,8 @@
 import { DBOS } from '@dbos-inc/dbos-sdk';
+import { configure } from './dbos.mjs';
 
 export async function start(work, { database }) {
-  const telemetry = { enableOTLP: false, tracingEnabled: false, runAdminServer: false };
-  const logger = { debug() {}, info() {}, warn: console.error, error: console.error }; // standard output has the events
-  // DBOS needs a host in the URL, so the socket's directory moves there.
-  const [, directory] = database.split('?host=');
-  const systemDatabaseUrl = `postgresql://queen@${directory.replaceAll('/', '%2F')}/queen`;
-  DBOS.setConfig({ name: 'bench', systemDatabaseUrl, logger, ...telemetry });
+  configure(database);
   const register = (name, run) => DBOS.registerWorkflow(run, { name });
   const child = register('child', (n) => work.unit(n));
   const tasks = {

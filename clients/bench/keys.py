@@ -1,0 +1,157 @@
+"""Compares limits for each key with those of pg-boss and DBOS, and with BullMQ's global limit."""
+import json
+import os
+import signal
+import subprocess
+import uuid
+from collections.abc import Iterator, Sequence
+from contextlib import ExitStack, contextmanager
+from dataclasses import asdict, dataclass
+from pathlib import Path
+from statistics import median
+from urllib.request import Request, urlopen
+
+import psycopg
+
+import servers
+from measure import Worker, cpu
+from report import alternate, print_table, verdict
+from servers import Failure, Server, process
+from systems import CONCURRENCY, NODE_WORKERS
+
+SYSTEMS = {"queen": "Queen", "pg-boss": "pg-boss", "dbos": "DBOS",
+           "bullmq": "BullMQ, global limit"}
+WORKLOADS = ["few", "many", "use", "held"]
+MIN_USE = 0.9
+MAX_HELD_CPU = 0.03
+MAX_NEW_KEY_MS = 100
+DBOS_DIVISOR = 5  # of its backlog, so that a run stays within the timeout
+
+
+@dataclass(frozen=True)
+class Workload:
+    jobs: int
+    keys: int
+    perKey: int | None = None
+    overall: int | None = None
+    ms: int = 0
+
+
+@dataclass(frozen=True)
+class Run:
+    server_cpu: float
+    """Seconds per job."""
+    rate: float
+    running: float
+    """The mean number of running jobs."""
+    most: int
+    """The most jobs that ran at once under one limit."""
+
+
+class Bench:
+    def __init__(self, broker: Server, database: Server, redis: Server | None, rounds: int) -> None:
+        self._broker = broker
+        self._database = database
+        self._redis = redis
+        self._rounds = rounds
+
+    def compare_cpu(self, systems: Sequence[str], workload: Workload) -> None:
+        results = alternate(systems, self._rounds, lambda each: self._run(each, workload))
+        seconds = {name: median(run.server_cpu for run in results[name]) for name in systems}
+        rows = []
+        for name, runs in results.items():
+            compared = name == "pg-boss" and "queen" in systems
+            rows.append([
+                SYSTEMS[name], f"{seconds[name] * 1e6:,.0f} us",
+                f"{median(run.rate for run in runs):,.0f}", str(max(run.most for run in runs)),
+                verdict("Queen at most", seconds["queen"] <= seconds[name]) if compared else ""])
+        print_table([f"{workload.keys:,} keys, {workload.jobs:,} jobs", "Server CPU", "Jobs/s",
+                     "Most of a key", "Target"], rows)
+
+    def compare_use(self, systems: Sequence[str], jobs: int) -> None:
+        limit = 20
+        workload = Workload(jobs, 1, overall=limit, ms=50)
+        rows = []
+        results = alternate(systems, self._rounds, lambda each: self._run(each, workload))
+        for name, runs in results.items():
+            running = median(run.running for run in runs)
+            target = verdict(f"{MIN_USE:.0%}", running >= MIN_USE * limit)
+            rows.append([SYSTEMS[name], f"{running:.1f}", str(max(run.most for run in runs)),
+                         target if name == "queen" else ""])
+        print_table([f"Limit of {limit}, jobs of {workload.ms} ms", "Running", "Most", "Target"],
+                    rows)
+
+    def report_held(self, keys: int, seconds: int) -> None:
+        pids = self._broker.pid, self._database.pid
+        with self._queue("queen") as queue, process(
+            ["node", str(NODE_WORKERS / "held.mjs"), self._broker.url, queue, str(keys),
+             str(seconds)], subprocess.PIPE,
+        ) as child:
+            worker = Worker("Queen", child)
+            began, before = worker.wait("warm")["time"], cpu(*pids)
+            elapsed = worker.wait("done")["time"] - began
+            share = (cpu(*pids) - before) / elapsed
+            ms = median(worker.wait("latencies")["seconds"]) * 1000
+        print_table([f"{keys:,} held keys", "Queen", "Target"], [
+            ["Share of a core", f"{share:.1%}",
+             verdict(f"{MAX_HELD_CPU:.0%}", share < MAX_HELD_CPU)],
+            ["A new key waits, p50", f"{ms:.1f} ms",
+             verdict(f"{MAX_NEW_KEY_MS} ms", ms < MAX_NEW_KEY_MS)]])
+
+    @contextmanager
+    def _queue(self, system: str) -> Iterator[str]:
+        queue = f"bench-{uuid.uuid4().hex}"
+        yield queue
+        self._execute("DROP SCHEMA IF EXISTS pgboss, dbos CASCADE")
+        if system == "queen":
+            url = f"{self._broker.url}/api/v1/resources/queues/{queue}"
+            urlopen(Request(url, method="DELETE")).close()
+
+    def _execute(self, statement: str) -> None:
+        with psycopg.connect(self._database.url, autocommit=True) as connection:
+            connection.execute(statement.encode())
+
+    def _run(self, system: str, workload: Workload) -> Run:
+        fields = {name: value for name, value in asdict(workload).items() if value is not None}
+        jobs = workload.jobs
+        if system == "dbos" and workload.perKey:
+            jobs = fields["jobs"] = max(jobs // DBOS_DIVISOR, 1)
+        pids = [self._database.pid, *([self._broker.pid] if system == "queen" else [])]
+        if system == "bullmq" and self._redis:
+            pids, fields["redis"] = [self._redis.pid], self._redis.url
+        fields.update(broker=self._broker.url, database=self._database.url,
+                      concurrency=int(CONCURRENCY))
+        with self._queue(system) as queue, process(
+            ["node", str(NODE_WORKERS / "keys.mjs"), system,
+             json.dumps({**fields, "queue": queue})], subprocess.PIPE,
+        ) as child:
+            worker = Worker(SYSTEMS[system], child)
+            worker.wait("filled")
+            self._execute("VACUUM ANALYZE")
+            before = cpu(*pids)
+            os.kill(worker.pid, signal.SIGUSR2)
+            done = worker.wait("done")
+            seconds = cpu(*pids) - before
+        if done["once"] != jobs:
+            raise Failure(f"{SYSTEMS[system]}: {jobs - done['once']} jobs did not run exactly once")
+        if system == "queen" and done["most"] > (workload.overall or workload.perKey):
+            raise Failure(f"Queen ran {done['most']} jobs at once, which exceeds its limit")
+        return Run(seconds / jobs, jobs / done["seconds"], done["busySeconds"] / done["seconds"],
+                   done["most"])
+
+
+def report(
+    broker: Server, database: Server, folder: Path, *, size: int, held: int,
+    systems: Sequence[str], workloads: Sequence[str], seconds: int, rounds: int,
+) -> None:
+    with ExitStack() as stack:
+        redis = stack.enter_context(servers.redis(folder)) if "bullmq" in systems else None
+        bench = Bench(broker, database, redis, rounds)
+        if "few" in workloads:
+            bench.compare_cpu(systems, Workload(size, size // 30, perKey=2))
+        if "many" in workloads:
+            bench.compare_cpu(systems, Workload(size, size, perKey=2))
+        if "use" in workloads:
+            bench.compare_use(systems, 400 * seconds)
+        if "held" in workloads and "queen" in systems:
+            bench.report_held(held, seconds)
