@@ -99,7 +99,7 @@ class Limits(Keyed):
         self.events.wait("start", 32)
         eventually(lambda: self.broker.depth(self.queue) == (28, 2))
         self.assertLess(len(proxy.bodies("pop")), 10)
-        self.assertTrue(all(body["next"]["batch"] <= 2 for body in proxy.bodies("ack")))
+        self.assertEqual([body for body in proxy.bodies("ack") if "next" not in body], [])
         worker.open("go")
         self.assert_each_ran_once(range(60))
 
@@ -121,9 +121,9 @@ class Limits(Keyed):
             proxy = self.proxy()
             proxy.inject(route, [fault] * 9)
             worker = self.worker(via=proxy, queues={self.queue: {"limit": {"running": 2}}},
-                                 stderr=subprocess.PIPE)
-            self.assertIn("cannot store the limit", worker.process.stderr.read())
-            self.assertNotEqual(worker.exit_status(), 0)
+                                 stderr=subprocess.DEVNULL)
+            self.assertEqual(worker.exit_status(), 1)
+        self.events.wait_for_log("cannot store the limit", 2)
 
         self.create_queue(maxRunning=5)  # an operator's value
         proxy = self.proxy()

@@ -157,6 +157,9 @@ createInterface({ input: process.stdin }).on('line', async (line) => {
 if (settings.embedded) {
   worker = app.start(settings.work);
 } else if (settings.work) {
-  await app.work({ graceMs: 60_000, ...settings.work });
+  await app.work({ graceMs: 60_000, ...settings.work }).catch((error) => {
+    log(true)(error.message);
+    throw error;
+  });
   process.stdin.destroy(); // the process must now end by itself
 }

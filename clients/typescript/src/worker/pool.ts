@@ -226,7 +226,8 @@ export class Pool {
     const isLate = job.interruption === 'timeout' && ending.status !== 'completed';
     const outcome = isLate ? timedOut(policy, job.failures) : ending;
     const durationMs = now() - startedAt;
-    const refills = this.limited && rest.length === 0 && this.demand > 0 && !state.stopped;
+    const freesSlot = rest.length === 0 && this.#freeSlots > this.#waitingJobs;
+    const refills = this.limited && freesSlot && !this.isolating && !state.stopped;
     if (keeper.finish(delivery, outcome, rest, durationMs, refills ? this.refill : undefined)) {
       if (outcome.error !== undefined) this.#logFailure(job, outcome);
       if (outcome.hold) this.releaseWaiting(outcome.hold === 'queue' ? undefined : job.partition);
