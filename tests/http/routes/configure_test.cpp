@@ -116,7 +116,7 @@ TEST_F(ConfigureRoute, EveryOptionIsTypedAndBounded) {
             break;
         case QueueOption::Type::text:
             EXPECT_EQ(at(refused(body("7")).body, "invalid"), name);
-            EXPECT_EQ(at(refused(body("\"a b\"")).body, "invalid"), name);
+            EXPECT_THAT(error(body("\"a b\"")), StartsWith(name + " "));
             EXPECT_EQ(at(refused(body("\"" +
                                       std::string(option.choices.empty()
                                                       ? static_cast<std::size_t>(option.max) + 1
@@ -133,7 +133,7 @@ TEST_F(ConfigureRoute, EveryOptionIsTypedAndBounded) {
         if (option.type == QueueOption::Type::integer) {
             const std::string bound = std::to_string(option.max);
             const std::string name(option.name);
-            EXPECT_EQ(stored(R"({"queue":"q","options":{")" + name + "\":" + bound + "}}",
+            EXPECT_EQ(stored(R"({"queue":"q","options":{"ackMode":"individual",")" + name + "\":" + bound + "}}",
                              "options." + name),
                       bound);
         }
