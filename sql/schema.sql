@@ -566,6 +566,7 @@ CREATE TABLE freed_partitions (
     queue text NOT NULL,
     partitions text[] NOT NULL
 ) WITH (vacuum_truncate=false);
+ALTER TABLE freed_partitions REPLICA IDENTITY FULL;
 CREATE INDEX freed_partitions_at ON queen.freed_partitions USING btree (at);
 
 CREATE TABLE frozen_tenants (

@@ -103,6 +103,7 @@ CREATE UNLOGGED TABLE queen.freed_partitions (
     queue      text NOT NULL,
     partitions text[] NOT NULL
 ) WITH (vacuum_truncate = false);
+ALTER TABLE queen.freed_partitions REPLICA IDENTITY FULL;
 CREATE INDEX freed_partitions_at ON queen.freed_partitions (at);
 
 CREATE TYPE queen.key_limits AS (running integer, gap interval, burst integer);

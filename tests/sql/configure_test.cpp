@@ -34,7 +34,8 @@ std::string other_value(const QueueOption& option) {
     case QueueOption::Type::text:
         break;
     }
-    return json::quoted(option.choices.empty() ? "x" : option.choices.back());
+    const bool rate = option.name == "rate" || option.name == "partitionRate";
+    return json::quoted(rate ? "1/s" : option.choices.empty() ? "x" : option.choices.back());
 }
 
 TEST_F(Configure, OptionsAndDefaultsAreThoseOfTheModel) {
@@ -57,6 +58,7 @@ TEST_F(Configure, OptionsAndDefaultsAreThoseOfTheModel) {
 }
 
 TEST_F(Configure, RangesAreThoseOfTheModel) {
+    set(R"({"ackMode": "individual"})");
     for (const QueueOption& declared : queue_options()) {
         if (declared.type != QueueOption::Type::integer) {
             continue;
@@ -79,6 +81,7 @@ TEST_F(Configure, ReplaceKeepsExactlyTheOptionsThatTheModelDeclares) {
     for (const QueueOption& declared : queue_options()) {
         const std::string name(declared.name);
         const std::string start = "{" + json::quoted(name) + ":";
+        set(name == "ackMode" ? "{}" : R"({"ackMode": "individual"})", name); // limits need it
         const std::string response = set(start + other_value(declared) + "}", name);
         const std::string changed = option(response, name);
         const std::string fallback = default_text(declared);

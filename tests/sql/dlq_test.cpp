@@ -415,13 +415,9 @@ TEST_F(DlqUpgrade, LettersOfTimersBecomeTheirQueuesAndTheOldRowsOfFunctionsGo) {
         update queen.log_dlq set partition_id = '00000000-0000-0000-0000-000000000000'
         where consumer_group = '__timer__';
         alter table queen.log_dlq drop column timer_key, drop column partition_name;
-        drop function queen._letters, queen.log_dlq_find_v1, queen.log_dlq_newest_v1;
+        drop function queen._letters;
         create function queen._letters(p_ids uuid[], p_bytes bigint) returns table (id uuid)
-            language sql as 'select p_ids[1]';
-        create function queen.log_dlq_find_v1(p_tenant uuid, p_id uuid) returns table (id uuid)
-            language sql as 'select p_id';
-        create function queen.log_dlq_newest_v1(p_tenant uuid, p_pid uuid, p_txn text)
-            returns table (id uuid) language sql as 'select p_pid';)");
+            language sql as 'select p_ids[1]';)");
     sql.script("delete from queen.migrations where name = 'migrations/001_log.sql'");
     for (int boot = 0; boot < 2; ++boot) {
         ASSERT_NO_THROW(install_schema(sql));

@@ -66,7 +66,7 @@ figures as (
 select jsonb_build_object(
     'queue', $2::text, 'group', $3::text, 'pending', coalesce(sum(backlog - processing), 0),
     'processing', coalesce(sum(processing), 0), 'ready', coalesce(sum(ready), 0),
-    'delayed', coalesce(sum(delayed), 0),
+    'delayed', coalesce(sum(delayed), 0), 'limited', 0,
     'partitionsPending', count(*) filter (where backlog > processing),
     'partitionsReady', count(*) filter (where ready > 0), 'conflation', false,
     'effectivePending', coalesce(sum(backlog - processing), 0),

@@ -49,8 +49,9 @@ TEST_F(Resources, DepthHasTheContractsFieldsAndNothingForAnUnknownQueue) {
     pop({.group = "g", .budget = 1});
     EXPECT_EQ(
         depth("g"),
-        R"({"next": null, "group": "g", "queue": "q", "ready": 1, "delayed": 0, "pending": 2, )"
-        R"("conflation": false, "partitions": [{"ready": 0, "pending": 1, "partition": "p", )"
+        R"({"next": null, "group": "g", "queue": "q", "ready": 1, "delayed": 0, "limited": 0, )"
+        R"("pending": 2, "conflation": false, )"
+        R"("partitions": [{"ready": 0, "pending": 1, "partition": "p", )"
         R"("processing": 1}, {"ready": 1, "pending": 1, "partition": "r", "processing": 0}], )"
         R"("processing": 1, "effectiveReady": 1, "partitionCount": 2, "partitionsReady": 1, )"
         R"("effectivePending": 2, "partitionsPending": 2})");
@@ -304,7 +305,7 @@ TEST_F(Resources, RowsOfTheListCarryOptionsAndAllCounts) {
     EXPECT_EQ(sql.one("select count(*) from jsonb_array_elements(queen.list_queues_v1($1) -> "
                       "'queues') q, jsonb_object_keys(q -> 'options') k",
                       {kTenant}),
-              "29");
+              "35");
 }
 
 /// What statements of a transaction touched, by the server's own count.

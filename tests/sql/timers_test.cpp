@@ -297,7 +297,9 @@ TEST_F(Timers, TheTableIsAsDescribed) {
         "timestamp with time zone not null, updated_at timestamp with time zone not null, "
         "recurrence jsonb, series_txn text, priority integer, job_id text, task text, "
         "owner text, declared_at timestamp with time zone, latest_at timestamp with time zone, "
-        "next_at timestamp with time zone, next_txn text");
+        "next_at timestamp with time zone, next_txn text, parked boolean, resumes boolean, paused "
+        "boolean, last_at timestamp with time zone, skipped bigint, skipped_at timestamp with time "
+        "zone");
     EXPECT_EQ(sql.one("select string_agg(a.attname, ' ' order by a.attnum) from pg_attribute a "
                       "join pg_collation c on c.oid = a.attcollation and c.collname = 'C' where "
                       "a.attrelid = 'queen.log_timers'::regclass and a.attnum > 0"),
@@ -310,7 +312,8 @@ TEST_F(Timers, TheTableIsAsDescribed) {
               "CREATE INDEX log_timers_owner ON queen.log_timers USING btree (tenant_id, owner) "
               "WHERE (owner IS NOT NULL); "
               "CREATE UNIQUE INDEX log_timers_pkey ON queen.log_timers USING btree "
-              "(tenant_id, queue, timer_key)");
+              "(tenant_id, queue, timer_key); CREATE INDEX log_timers_recurring ON "
+              "queen.log_timers USING btree (tenant_id) WHERE (recurrence IS NOT NULL)");
     EXPECT_EQ(sql.integer("select count(*) from pg_constraint where conrelid = "
                           "'queen.log_timers'::regclass and contype = 'f'"),
               0);

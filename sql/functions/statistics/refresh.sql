@@ -243,9 +243,10 @@ BEGIN
     stored AS (
         INSERT INTO queen.group_stats AS s
         SELECT n.*
-        FROM (SELECT n.queue_id, n.consumer_group, n.backlog, CASE WHEN n.waits_oldest IS NOT NULL THEN nullif(greatest(
-                         n.waits_oldest, queen._last_limited(n.queue_id, n.consumer_group, v_now)),
-                         v_now) END AS waits_oldest
+        FROM (SELECT n.queue_id, n.consumer_group, n.backlog, CASE WHEN n.waits_oldest IS NOT NULL THEN (
+                         SELECT greatest(n.waits_oldest, l.at)
+                         FROM queen._last_limited(n.queue_id, n.consumer_group, v_now) AS l (at)
+                         WHERE l.at IS DISTINCT FROM v_now) END AS waits_oldest
               FROM now_is n OFFSET 0) n
         LEFT JOIN LATERAL (
             SELECT * FROM queen.group_stats o

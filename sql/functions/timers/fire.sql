@@ -149,11 +149,13 @@ BEGIN
     -- Timers are not deduplicated.
     SELECT array_agg(n ORDER BY n),
            array_agg(queen._plain_segment(p_tenants[n], p_queues[n], p_partitions[n], p_hashes[n], p_blobs[n], NULL,
-                                          9223372036854775807, j.jobs) ORDER BY n)
-    INTO v_places, v_segments
+                                          9223372036854775807, j.jobs) ORDER BY n),
+           array_agg(n) FILTER (WHERE j.jobs IS NOT NULL)
+    INTO v_places, v_segments, v_resumed
     FROM unnest(array_positions(v_whole, true)) n
     LEFT JOIN queen._timer_jobs(v_held, p_row_segments) j ON j.segment = n;
-    v_resumed := ARRAY(SELECT r.seg FROM unnest(p_row_segments, v_held) AS r (seg, tid) WHERE v_whole[r.seg] GROUP BY 1
+    v_resumed := ARRAY(SELECT r.seg FROM unnest(p_row_segments, v_held) AS r (seg, tid)
+                       WHERE r.seg = ANY (v_resumed) GROUP BY 1
                        HAVING bool_and((SELECT t.resumes FROM queen.log_timers t WHERE t.ctid = r.tid) IS TRUE));
     PERFORM queen._finish_timers(ARRAY(
         SELECT r.tid FROM unnest(p_row_segments, v_held) AS r (seg, tid) WHERE v_whole[r.seg]));
