@@ -56,7 +56,7 @@ class Guide(unittest.TestCase):
         report = self.enter(compare)
         print(report)
         for customer in JOBS:
-            self.assertRegex(report, rf"{customer}( +[\d.,]+){{6}}\n")
+            self.assertRegex(report, rf"{customer}( +[\d.,]+){{8}}\n")
 
         self.assertRegex(self.enter(switch), r"exports +any +limits")
         self.assertEqual(self.finished_jobs(), JOBS + JOBS)
