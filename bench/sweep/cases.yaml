@@ -438,6 +438,16 @@ cases:
     before: [*small]
     after: [*drop]
   - request: POST /api/v1/timers/declare {"owner":"shop","timers":[{"queue":"main","timerKey":"timer"}],"queues":["main"],"removeAfterMs":300000}
+  - {request: GET /api/v1/resources/conditions, linear: *tenant}
+  - {request: GET /api/v1/resources/queues/main/limits, linear: [partitions]}
+  - {request: &override 'PUT /api/v1/resources/queues/small/limits/a {"running":1}', before: [*jobs], after: [*drop]}
+  - {request: DELETE /api/v1/resources/queues/small/limits/a, before: [*jobs, *override], after: [*drop]}
+  - {request: POST /api/v1/resources/queues/small/unthrottle, before: [*jobs], after: [*drop]}
+  - {request: POST /api/v1/resources/queues/small/notices, before: [*jobs], after: [*drop]}
+  - request: POST /api/v1/workers {"id":"w","queues":[{"name":"work","tasks":["t"]}]}
+  - request: POST /api/v1/schedules/small/pause/daily
+    before: [*jobs, 'POST /api/v1/timers [{"op":"schedule","queue":"small","timerKey":"daily","everyMs":86400000,"txn":"t","payload":"MQ=="}]']
+    after: [DELETE /api/v1/timers/small/daily, *drop]
   - {request: GET /api/v1/resources/tenant/freeze, linear: &frozen [queues, partitions, groups, waiting, drained]}
   - {request: &freeze POST /api/v1/resources/tenant/freeze, after: [&thaw DELETE /api/v1/resources/tenant/freeze], linear: *frozen}
   - {request: *thaw, before: [*freeze], linear: *frozen}

@@ -110,7 +110,7 @@ TEST_F(Refusal, AnOlderMajor) {
 }
 
 TEST_F(Refusal, ANewerMinor) {
-    EXPECT_EQ(refusal_of("bad_minor"), "needs plugin ABI 1.13 or newer, but this broker has 1.5");
+    EXPECT_EQ(refusal_of("bad_minor"), "needs plugin ABI 1.14 or newer, but this broker has 1.5");
     EXPECT_FALSE(ran());
 }
 

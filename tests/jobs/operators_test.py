@@ -93,7 +93,7 @@ class Conditions(Case):
             self.assertFalse(queue.lags())
             broker.sql("update queen.queue_stats set waits_oldest = waits_oldest - interval '1 h' "
                        f"where queue_id = {queue.id}")
-            self.assertFalse(broker.get("/search/queues", queue=queue.name)["rows"][0]["lagSeconds"])
+            self.assertFalse(broker.get("/resources/search/queues", queue=queue.name)["rows"][0]["lagSeconds"])
             queue.push(None)
             self.assertTrue(queue.lags())
 

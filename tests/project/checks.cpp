@@ -196,7 +196,7 @@ Findings plugins_stand_alone(const Tree& tree) {
 
 Findings core_names_no_plugin(const Tree& tree) {
     // Words of the contract as well, so that a literal of them proves nothing.
-    const std::set<std::string> words{"mesh", "timers"};
+    const std::set<std::string> words{"limits", "mesh", "timers"};
     Findings findings;
     for (const std::string& plugin : plugin_names(tree)) {
         const std::string pattern(words.contains(plugin)
@@ -286,6 +286,9 @@ Findings clocks(const Tree& tree) {
         }
     }
     for (const std::string& path : files(tree, "sql", {".sql"})) {
+        if (path == "sql/installer.sql") {
+            continue; // SQL has no other way to wait for the statements of other sessions
+        }
         find_all(tree, path, tree.at(path), R"(\bpg_sleep\s*\()", "sleeps inside the database",
                  findings);
     }

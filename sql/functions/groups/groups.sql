@@ -2,7 +2,7 @@
 -- changes, seeks, and the offset change events that notify other brokers.
 --
 -- A report only reads, from one snapshot. It defines done, lag and the start of a registered group
--- without a cursor as queues/resources.sql does. The time lag is the age of the segment that holds
+-- without a cursor as queues/figures.sql does. The time lag is the age of the segment that holds
 -- the first message above the cursor, which is one primary key lookup.
 --
 -- Functions that move cursors take locks in this order:

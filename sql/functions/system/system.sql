@@ -1,6 +1,6 @@
 -- State that brokers share: switches, statistics and counters.
 --
--- Statistics cache the counts of queues/resources.sql. Counting 100,000 partitions takes seconds,
+-- Statistics cache the counts of queues/figures.sql. Counting 100,000 partitions takes seconds,
 -- and reading the result of a refresh takes milliseconds. Successive refreshes also yield rates. A
 -- refresh visits all queues in id order, a limited number per transaction, and writes only the rows
 -- that changed. Sizes need no separate task and are never estimated, because each partition's row

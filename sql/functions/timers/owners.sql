@@ -34,5 +34,5 @@ BEGIN
           LATERAL (SELECT l.timer_key FROM queen.log_timers l
                    WHERE l.tenant_id = p_tenant AND l.queue = q.name AND l.timer_key >= 'schedule:'
                      AND l.timer_key < 'schedule;' AND l.recurrence IS NOT NULL AND l.owner IS NULL OFFSET 0) l
-     LIMIT 1000);
+     ORDER BY 2, l.timer_key LIMIT 1000);
 END $$;

@@ -40,7 +40,8 @@ TEST(DeliveryCommands, JobWaitsUntilTheJobHasFinished) {
 
 TEST(DeliveryCommands, CancelsAndRetriesJobsAndRunsRetries) {
     const ScriptedServer server(
-        in_order({reply(R"({"state":"cancelled"})"), reply(R"({"state":"waiting"})"),
+        in_order({reply(R"({"state":"cancelled"})"), reply(R"({"state":"dead"})"),
+                  reply(R"({"state":"waiting"})"),
                   reply(R"({"messages":[{"offset":7,"jobId":"a","lastError":"no route"}]})"),
                   reply(R"({"messages":2})")}));
     EXPECT_THAT(at(server, {"job-cancel", "q", "a"}).out, HasSubstr("cancelled"));
@@ -49,8 +50,8 @@ TEST(DeliveryCommands, CancelsAndRetriesJobsAndRunsRetries) {
     EXPECT_EQ(at(server, {"retrying", "q", "--run"}).out, "messages that are due now: 2\n");
     const auto seen = server.seen();
     EXPECT_EQ(seen.at(0).method + " " + seen.at(0).target, "DELETE /api/v1/jobs/q/a");
-    EXPECT_EQ(seen.at(1).target, "/api/v1/jobs/q/a/retry");
-    EXPECT_EQ(seen.at(3).target, "/api/v1/resources/queues/q/retrying/run");
+    EXPECT_EQ(seen.at(2).target, "/api/v1/jobs/q/a/retry");
+    EXPECT_EQ(seen.at(4).target, "/api/v1/resources/queues/q/retrying/run");
 }
 
 TEST(DeliveryCommands, LeaseReportsEachMessage) {
