@@ -91,11 +91,13 @@ void add_row(std::optional<ClaimResult>& result, const ConsumedRow& consumed,
                          .waiting_priority = row.waiting_priority.value_or(0),
                          .running = load.running};
     // Sources forget a partition that cannot deliver, and SharedPartitions offers it again.
+    // They would forget its priority too, so they keep one that has any.
+    const bool forgotten = state.waiting_priority == 0;
     const auto held = result->held.find(row.partition_id);
     if (held != result->held.end()) {
         state.left = held->second;
     }
-    if (state.backlog && (held != result->held.end() || row.verdict == "hidden")) {
+    if (forgotten && state.backlog && (held != result->held.end() || row.verdict == "hidden")) {
         state.backlog->messages = 0;
     }
     if (row.verdict == "leased") {
@@ -106,7 +108,7 @@ void add_row(std::optional<ClaimResult>& result, const ConsumedRow& consumed,
             result->states.pop_back();
         }
         add_run(result->partitions, row, segments, auto_ack);
-        result->partitions.back().drained |= held != result->held.end();
+        result->partitions.back().drained |= forgotten && held != result->held.end();
         if (consumed.follows_expiry) {
             auto& expired = result->partitions.back().expired;
             expired.insert(expired.end(), row.offsets.ranges.begin(), row.offsets.ranges.end());

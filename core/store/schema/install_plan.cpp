@@ -124,7 +124,8 @@ std::vector<InstallStep> plan_installation(std::span<const SqlFile> files, std::
         }
     }
     if (!plan.empty() || !after_functions.empty()) {
-        plan.push_back({"select queen._drop_retired_functions(interval '5 s')", "retired functions"});
+        plan.push_back(
+            {"select queen._drop_retired_functions(interval '5 s')", "retired functions"});
         plan.insert(plan.end(), after_functions.begin(), after_functions.end());
         plan.insert(plan.begin(),
                     {std::string(text_of(files, "installer.sql")), "sql/installer.sql"});

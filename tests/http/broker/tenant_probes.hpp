@@ -13,7 +13,7 @@ struct Probe {
     std::string body{};
     std::string own{};
     std::string ack_mode = "cumulative"; ///< of the queue
-    std::string after{}; ///< the route whose probe the owner sends first
+    std::string after{};                 ///< the route whose probe the owner sends first
 };
 
 inline const std::map<std::string, Probe>& probes() {
@@ -57,14 +57,18 @@ inline const std::map<std::string, Probe>& probes() {
          {"", R"({"owner":"o","timers":[{"queue":"$queue","timerKey":"k"}]})", R"("missing":[])"}},
         {"GET /api/v1/schedules", {.query = "queue=$queue", .after = "POST /api/v1/timers"}},
         {"POST /api/v1/schedules/:queue/:action/*timerKey", {.after = "POST /api/v1/timers"}},
-        {"POST /api/v1/workers", {"", R"({"id":"$queue","host":"sesame","queues":[{"name":"$queue"}]})"}},
+        {"POST /api/v1/workers",
+         {"", R"({"id":"$queue","host":"sesame","queues":[{"name":"$queue"}]})"}},
         {"GET /api/v1/workers", {.query = "queue=$queue", .after = "POST /api/v1/workers"}},
         {"POST /api/v1/resources/queues/:queue/notices", {.ack_mode = "individual"}},
         {"GET /api/v1/resources/queues/:queue/limits", {}},
-        {"PUT /api/v1/resources/queues/:queue/limits/*key", {.body = R"({"running":1})", .ack_mode = "individual"}},
-        {"DELETE /api/v1/resources/queues/:queue/limits/*key", {.ack_mode = "individual", .after = "PUT /api/v1/resources/queues/:queue/limits/*key"}},
+        {"PUT /api/v1/resources/queues/:queue/limits/*key",
+         {.body = R"({"running":1})", .ack_mode = "individual"}},
+        {"DELETE /api/v1/resources/queues/:queue/limits/*key",
+         {.ack_mode = "individual", .after = "PUT /api/v1/resources/queues/:queue/limits/*key"}},
         {"POST /api/v1/resources/queues/:queue/unthrottle", {}},
-        {"GET /api/v1/resources/conditions", {.after = "POST /api/v1/resources/queues/:queue/pause"}},
+        {"GET /api/v1/resources/conditions",
+         {.after = "POST /api/v1/resources/queues/:queue/pause"}},
         {"POST /api/v1/dlq/delete", {"", R"({"queue":"$queue"})"}},
         {"GET /api/v1/resources/tenant/freeze", {.own = R"("frozen": true)"}},
         {"POST /api/v1/resources/tenant/freeze", {}},

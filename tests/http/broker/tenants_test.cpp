@@ -34,8 +34,8 @@ bool is_of_the_broker(const http::Route& route) {
     return path.starts_with("/api/v1/system/") || path.starts_with("/internal/") ||
            path.starts_with("/auth/") || path.starts_with("/health") || path == "/status" ||
            path.starts_with("/metrics") || path == "/api/v1/stats/refresh" ||
-           path == "/api/v1/status/buffers" || path == "/openapi.json" || path == "/api/v1/capabilities" || path == "/" ||
-           path.starts_with("/console/");
+           path == "/api/v1/status/buffers" || path == "/openapi.json" ||
+           path == "/api/v1/capabilities" || path == "/" || path.starts_with("/console/");
 }
 
 std::string filled(std::string text, const Learnt& learnt) {
@@ -71,7 +71,7 @@ std::string path_of(const http::Route& route, const Learnt& learnt) {
                                                          {"*key", "k"},
                                                          {"*timerKey", "k"},
                                                          {":view", "queue-lag"},
-{":action", "pause"},
+                                                         {":action", "pause"},
                                                          {":name", "n"}};
     std::string path;
     std::string_view rest = route.pattern;
@@ -103,7 +103,8 @@ std::string rows_of(SqlSession& sql, const std::string& tenant) {
                    {tenant});
     out += sql.one("select array_agg(k order by version) from queen.kv k where tenant_id = $1",
                    {tenant});
-    out += sql.one("select array_agg(w order by id) from queen.workers w where tenant_id = $1", {tenant});
+    out += sql.one("select array_agg(w order by id) from queen.workers w where tenant_id = $1",
+                   {tenant});
     for (const std::string table :
          {"log_segments", "log_consumers", "log_runs", "log_txns", "stream_state"}) {
         out += sql.one("select coalesce(string_agg(t::text, E'\\n' order by t::text), '') from "
@@ -389,8 +390,7 @@ protected:
             if (route.level != auth::Level::open && name != "GET /health" &&
                 name != "GET /status") {
                 const Probe probe = is_of_the_broker(route) ? Probe{} : probes().at(name);
-                check(route, name, probe,
-                      learn_for(probe, "sweep.n" + std::to_string(++step)));
+                check(route, name, probe, learn_for(probe, "sweep.n" + std::to_string(++step)));
             }
         }
     }

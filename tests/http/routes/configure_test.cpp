@@ -133,7 +133,8 @@ TEST_F(ConfigureRoute, EveryOptionIsTypedAndBounded) {
         if (option.type == QueueOption::Type::integer) {
             const std::string bound = std::to_string(option.max);
             const std::string name(option.name);
-            EXPECT_EQ(stored(R"({"queue":"q","options":{"ackMode":"individual",")" + name + "\":" + bound + "}}",
+            EXPECT_EQ(stored(R"({"queue":"q","options":{"ackMode":"individual",")" + name +
+                                 "\":" + bound + "}}",
                              "options." + name),
                       bound);
         }

@@ -37,7 +37,8 @@ TEST_F(UpgradeFromSchema7, ASignalAndTheLastChildResumeTheirJobs) {
     EXPECT_THAT(next_job(api, "flows"), HasSubstr(R"("jobId":"waits")"));
     api.http.get("/api/v1/pop/queue/children?autoAck=true&wait=true&timeout=30000");
     EXPECT_THAT(next_job(api, "flows"), HasSubstr(R"("jobId":"joins")"));
-    EXPECT_THAT(api.http.get("/api/v1/jobs/flows/joins/steps").body, HasSubstr(R"("completed": 2)"));
+    EXPECT_THAT(api.http.get("/api/v1/jobs/flows/joins/steps").body,
+                HasSubstr(R"("completed": 2)"));
 }
 
 // A running broker has prepared its calls, and fails if their result type changes.

@@ -65,7 +65,7 @@ TEST_F(RetentionTaskTest, RunsEachPhaseToItsEndAndCountsWhatItDeleted) {
     EXPECT_EQ(stats.hash_rows, 3);
     EXPECT_EQ(stats.partitions, 4);
     EXPECT_EQ(stats.records, 10);
-    EXPECT_EQ(stats.steps, 7u);
+    EXPECT_EQ(stats.steps, 8u);
     EXPECT_THAT(stats.due, ElementsAre(1u, 1u, 1u));
 }
 
