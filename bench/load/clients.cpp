@@ -2,6 +2,7 @@
 
 #include "load/sqs_messages.hpp"
 
+#include <algorithm>
 #include <stdexcept>
 
 namespace queen::bench {

@@ -14,8 +14,10 @@ LANGUAGE sql IMMUTABLE AS $$
     SELECT p_wanted IS NULL OR p_wanted = p_state OR p_wanted = 'scheduled' AND p_state = 'suspended'
 $$;
 
--- What _job_status reads for one job, for all jobs of some partitions, or with null of a queue.
-CREATE OR REPLACE FUNCTION queen._live_offsets(p_qid uuid, p_pids uuid[]) RETURNS queen.live_offsets[]
+-- What _job_status reads for one job, for all jobs of some partitions, or with null of a queue. It is complete only
+-- for the offsets from p_first to p_last.
+CREATE OR REPLACE FUNCTION queen._live_offsets(p_qid uuid, p_pids uuid[], p_first bigint, p_last bigint)
+RETURNS queen.live_offsets[]
 LANGUAGE plpgsql STABLE SET enable_seqscan = off SET enable_nestloop = on SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
     v_now timestamptz := queen._clock();
@@ -31,7 +33,7 @@ BEGIN
         LEFT JOIN LATERAL (
             SELECT range_agg(r.offsets) FILTER (WHERE queen._run_is_leased(r, v_now)) AS running,
                    range_agg(r.offsets) FILTER (WHERE r.attempts > 0) AS retrying, range_agg(r.offsets) AS waiting
-            FROM queen._runs_between(c.whole, 0, p.last_offset) r) r ON true
+            FROM queen._runs_between(c.whole, least(p_first, p.last_offset), least(p_last, p.last_offset)) r) r ON true
         WHERE p.jobs_to >= greatest(p.log_start, c.committed + 1));
 END $$;
 
@@ -72,11 +74,11 @@ BEGIN
     RETURN (SELECT j.run_id FROM queen._find_job(p_tenant, p_queue, p_id) j);
 END $$;
 
--- The next jobs that a selection has to examine, newest first, with their partitions and the keys of the last. A rare
+-- The next jobs that a selection has to examine, newest first, with their states and the keys of the last. A rare
 -- prefix of ids is looked up, and spares the other jobs. o_last_at is null if no job follows them.
 CREATE OR REPLACE FUNCTION queen._next_jobs(
     p_qid uuid, s queen.selection, p_before_at timestamptz, p_before_id text, p_limit integer,
-    OUT o_rows tid[], OUT o_pids uuid[], OUT o_last_at timestamptz, OUT o_last_id text)
+    OUT o_rows tid[], OUT o_live queen.live_offsets[], OUT o_last_at timestamptz, OUT o_last_id text)
 LANGUAGE plpgsql STABLE SET enable_seqscan = off SET enable_bitmapscan = off SET enable_sort = off
 SET enable_incremental_sort = off SET enable_nestloop = on SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
@@ -100,8 +102,9 @@ BEGIN
         WHERE j.ctid = o_rows[p_limit] AND cardinality(o_rows) > p_limit;
         o_rows := o_rows[:p_limit];
     END IF;
-    o_pids := ARRAY(SELECT DISTINCT j.partition_id FROM queen.jobs j
-                    WHERE j.ctid = ANY (o_rows) AND j.partition_id IS NOT NULL);
+    SELECT queen._live_offsets(p_qid, coalesce(array_agg(DISTINCT j.partition_id), '{}'),
+                               coalesce(min(j."offset"), 0), max(j."offset"))
+    INTO o_live FROM queen.jobs j WHERE j.ctid = ANY (o_rows) AND j.partition_id IS NOT NULL;
 END $$;
 
 -- The ids of up to p_limit selected jobs after the cursor p_after. o_next is null after the last page.
@@ -125,7 +128,7 @@ BEGIN
     WHILE v_at IS NOT NULL AND v_budget > 0 LOOP
         v_next := queen._next_jobs(q.id, s, v_at, v_id, v_size);
         v_rows := v_next.o_rows;
-        v_live := queen._live_offsets(q.id, v_next.o_pids);
+        v_live := v_next.o_live;
         FOR v_job IN SELECT m.job_id, m.created_at FROM queen._matching_jobs(q, s, p_more, v_rows, v_live, v_now) m
                      WHERE queen._selects_state(s.state, m.state)
                      ORDER BY m.created_at DESC, m.job_id COLLATE "C" DESC LIMIT p_limit + 1
@@ -151,7 +154,7 @@ LANGUAGE plpgsql STABLE SET enable_seqscan = on SET enable_bitmapscan = on SET e
 SET enable_mergejoin = off SET plan_cache_mode = force_custom_plan SET work_mem = '64MB' AS $$
 DECLARE
     v_now  timestamptz := queen._clock();
-    v_live queen.live_offsets[] := queen._live_offsets(q.id, NULL);
+    v_live queen.live_offsets[] := queen._live_offsets(q.id, NULL, 0, NULL);
 BEGIN
     RETURN (SELECT coalesce(jsonb_object_agg(c.state, c.n), '{}')
             FROM (SELECT m.state, count(*) AS n FROM queen._matching_jobs(q, s, p_more, NULL, v_live, v_now) m

@@ -63,7 +63,7 @@ $$;
 -- The job or schedule that a timer stands for. Always returns one row.
 CREATE OR REPLACE FUNCTION queen.timer_job_v1(p_tenant uuid, p_queue text, p_key text)
 RETURNS TABLE (job_id text, task text, suspended boolean, owner text, paused boolean)
-LANGUAGE sql STABLE AS $$
+LANGUAGE sql STABLE ROWS 1 SET enable_seqscan = off AS $$
     SELECT queen._shown_job_id(t.job_id), t.task, j.waits_for IS NOT NULL, t.owner, t.paused IS TRUE
     FROM (SELECT) one
     LEFT JOIN LATERAL (SELECT * FROM queen.log_timers t
