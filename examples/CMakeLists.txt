@@ -4,3 +4,4 @@ add_subdirectory(package-history)
 # plugin_kit_test builds these as generated projects. This target gives clang-tidy their flags.
 add_library(example_plugins OBJECT EXCLUDE_FROM_ALL plugins/mesh.cpp plugins/timers.cpp)
 target_link_libraries(example_plugins PRIVATE queen::plugin_api queen_warnings)
+set_source_files_properties(plugins/timers.cpp PROPERTIES UNITY_GROUP timers)  # each defines the entry point
