@@ -26,10 +26,9 @@
 -- subquery a lookup by key; as a join planned without statistics, it can become quadratic.
 -- tests/sql/scaling_test.cpp checks every operation for that.
 --
--- Measured with 100,000 partitions of the queue beside 100,000 of another, two groups each, a tenth
--- leased, all behind and all written to in the last minutes, which is the worst (2026-11-29,
--- PostgreSQL 15, 2 busy cores, warm): depth of a group 0.37 s, of the queue 0.48 s, the same with a
--- delay 0.9 s, detail 0.8 s, sizes 0.03 s, list and labels 0.5 s, overview 1.5 s for each 100,000.
+-- A report is slowest when every partition is behind and was written to recently. For 100,000 such
+-- partitions with two groups, on two cores with a warm cache, depth and lists take about half a
+-- second, the detail or a depth with a delay nearly one, and the overview one and a half.
 -- Two of them at a time are the most that a broker asks for (broker/stats/figure_reads.hpp).
 
 -- The last offset in (p_low, p_high] that was stored at or before p_at, or p_low if there is none.
