@@ -80,37 +80,37 @@ export class App<Track extends boolean = false> {
     name: string,
     options: TaskOptions<Input> & { schema: Schema<Input, Output>; track: true },
     handler?: Handle<Output, Result>,
-  ): Task<Input, Tracked<Result>>;
+  ): Task<Input, Tracked<Result>, Output>;
   task<Input extends object, Output, Result = unknown>(
     name: string,
     options: TaskOptions<Input> & { schema: Schema<Input, Output>; track?: undefined },
     handler?: Handle<Output, Result>,
-  ): Task<Input, ByDefault<Track, Result>>;
+  ): Task<Input, ByDefault<Track, Result>, Output>;
   task<Input extends object, Output>(
     name: string,
     options: TaskOptions<Input> & { schema: Schema<Input, Output> },
     handler?: Handle<Output>,
-  ): Task<Input>;
+  ): Task<Input, Receipt, Output>;
   task<Args extends object, Result = unknown>(
     name: string,
     options: WithoutSchema<TaskOptions<Args>> & { track: true },
     handler?: Handle<Args, Result>,
-  ): Task<Checked<Args>, Tracked<Result>>;
+  ): Task<Checked<Args>, Tracked<Result>, Args>;
   task<Args extends object, Result = unknown>(
     name: string,
     options: WithoutSchema<TaskOptions<Args>> & { track?: undefined },
     handler?: Handle<Args, Result>,
-  ): Task<Checked<Args>, ByDefault<Track, Result>>;
+  ): Task<Checked<Args>, ByDefault<Track, Result>, Args>;
   task<Args extends object>(
     name: string,
     options: WithoutSchema<TaskOptions<Args>> & { track?: false },
     handler?: Handle<Args>,
-  ): Task<Checked<Args>>;
+  ): Task<Checked<Args>, Receipt, Args>;
   task<Args extends object>(
     name: string,
     options: WithoutSchema<TaskOptions<Args>>,
     handler?: Handle<Args>,
-  ): Task<Checked<Args>, Receipt | JobHandle>;
+  ): Task<Checked<Args>, Receipt | JobHandle, Args>;
   task(name: string, options: TaskOptionsWithSchema, handler?: Handle<never>): Task<object, unknown> {
     return this.#declare(name, { ...options, track: options.track ?? this.#track }, handler);
   }
@@ -123,12 +123,12 @@ export class App<Track extends boolean = false> {
     name: string,
     options: WorkflowOptions<Input> & { schema: Schema<Input, Output> },
     handler?: Handle<Output, Result>,
-  ): Task<Input, Tracked<Result>>;
+  ): Task<Input, Tracked<Result>, Output>;
   workflow<Args extends object, Result = unknown>(
     name: string,
     options: WithoutSchema<WorkflowOptions<Args>>,
     handler?: Handle<Args, Result>,
-  ): Task<Checked<Args>, Tracked<Result>>;
+  ): Task<Checked<Args>, Tracked<Result>, Args>;
   workflow(
     name: string,
     { errors = [], ...options }: WorkflowOptions<never>,

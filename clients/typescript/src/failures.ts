@@ -1,4 +1,5 @@
 // Failure hooks. The broker records a notice when a job dies or is cancelled, and the hooks run as that notice's job.
+import { convert, type Schema } from './arguments.js';
 import { toPolicy, type Handler, type Job, type Subscription } from './job.js';
 import type { Producer } from './producer.js';
 import { isEnvelope, type TaskQueue } from './task-queue.js';
@@ -10,7 +11,7 @@ export interface FailedJob<Args = Record<string, unknown>> {
   /** The task's current name. It is missing, and `args` is empty, if the message was not a task. */
   readonly task?: string;
   readonly queue: string;
-  /** As they were enqueued. No schema has checked them, because invalid ones may be why the job has failed. */
+  /** As the handler would get them or, if the task's schema rejects them, as JSON. */
   readonly args: Args;
   readonly headers: Readonly<Record<string, unknown>>;
   readonly state: 'dead' | 'cancelled';
@@ -64,23 +65,29 @@ export class Notices implements Subscription {
     const hooks = [...(task?.hooks ?? []), ...this.#appHooks];
     const run = async (job: Job) => {
       if (hooks.length === 0) return;
-      const failed = await this.#read(job.payload as Notice, task?.name ?? name);
+      const failed = await this.#read(job.payload as Notice, task?.name ?? name, task?.schema);
       for (const hook of hooks) await hook(failed, job);
     };
     return { run, policy: POLICY };
   }
 
-  async #read(notice: Notice, task?: string): Promise<FailedJob> {
+  async #read(notice: Notice, task?: string, schema?: Schema): Promise<FailedJob> {
     const { transactionId: id, jobId, uid, data, state, cause, attempts } = notice;
     const queue = this.noticesOf;
     const entries = jobId && uid ? await this.#producer().steps(queue, jobId, uid) : [];
     const saved = entries.filter(({ kind }) => kind !== 'failure' && kind !== 'abandoned');
+    let args = isEnvelope(data) ? data.args : {};
+    try {
+      if (schema) args = (await convert(task!, schema, structuredClone(args))) as typeof args;
+    } catch {
+      // Invalid arguments may be why the job has failed.
+    }
     return {
       id,
       jobId: jobId ?? undefined,
       task,
       queue,
-      args: isEnvelope(data) ? data.args : {},
+      args,
       headers: notice.headers ?? {},
       state,
       cause: notice.errorType === 'Expired' && state === 'dead' ? 'expired' : cause,

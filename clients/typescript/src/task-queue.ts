@@ -1,4 +1,5 @@
 // A task's message is {"task": NAME, "args": OBJECT} in every language.
+import type { Schema } from './arguments.js';
 import { PermanentError } from './errors.js';
 import type { FailureHook } from './failures.js';
 import type { Handler, Subscription } from './job.js';
@@ -17,6 +18,7 @@ export interface DeclaredTask {
   readonly aliases: readonly string[];
   /** Missing if another program runs the task. */
   readonly handler?: Handler;
+  readonly schema?: Schema;
   readonly hooks: FailureHook[];
 }
 
@@ -60,11 +62,11 @@ export class TaskQueue implements Subscription {
     }
   }
 
-  /** Returns the current name and the hooks of a task that this program runs, or has a hook for. */
-  find(name?: string): Pick<DeclaredTask, 'name' | 'hooks'> | undefined {
+  /** Returns the current name, the schema and the hooks of a task that this program runs, or has a hook for. */
+  find(name?: string): Pick<DeclaredTask, 'name' | 'schema' | 'hooks'> | undefined {
     const task = this.#byName.get(name);
     const hooks = this.#all.flatMap((each) => (each.name === task?.name ? each.hooks : []));
-    return task && (task.handler || hooks.length > 0) ? { name: task.name, hooks } : undefined;
+    return task && (task.handler || hooks.length > 0) ? { name: task.name, schema: task.schema, hooks } : undefined;
   }
 
   taskOf(payload: unknown): string {

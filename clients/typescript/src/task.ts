@@ -49,8 +49,11 @@ export interface EnqueueOptions extends PushOptions {
 
 export type CallOptions = Omit<EnqueueOptions, 'delayMs' | 'at' | 'debounce' | 'connection'>;
 
-/** A named function that runs in a worker. `Enqueued` is a `JobHandle` if the task is tracked. */
-export class Task<Args extends object, Enqueued = Receipt> {
+/**
+ * A named function that runs in a worker. `Enqueued` is a `JobHandle` if the task is tracked, and `Received` is what
+ * the handler gets for `Args`.
+ */
+export class Task<Args extends object, Enqueued = Receipt, Received = unknown> {
   readonly queue: string;
   readonly #options: TaskOptionsWithSchema;
   readonly #registry: Registry;
@@ -77,7 +80,8 @@ export class Task<Args extends object, Enqueued = Receipt> {
     this.#queues = [...new Set([queue, ...otherQueues, ...formerQueues])];
     const workflow = errors && { errors: [...errors, ...(retryOn ?? []), ...(noRetryOn ?? [])] };
     const handler = handle && toHandler(name, handle, options, workflow);
-    registry.addTask({ name, aliases, handler, hooks: this.#hooks }, this.#queues, key ? [queue, ...otherQueues] : []);
+    const declared = { name, aliases, handler, schema: options.schema, hooks: this.#hooks };
+    registry.addTask(declared, this.#queues, key ? [queue, ...otherQueues] : []);
   }
 
   /** Resolves when the broker has stored the job. */
@@ -116,7 +120,7 @@ export class Task<Args extends object, Enqueued = Receipt> {
   }
 
   /** Adds a function that a worker runs at least once for each job of this task that ends as dead or cancelled. */
-  onFailure(hook: FailureHook<Args>): void {
+  onFailure(hook: FailureHook<Received>): void {
     this.#registry.addHook(hook as FailureHook, this.#hooks, this.#queues);
   }
 

@@ -34,6 +34,9 @@ tag.schedule({ inner: { tags: new Set() } }, { everyMs: 1000 });
 const schema = z.object({ due: z.coerce.date<Date>() });
 const invoice = app.task('invoice', { schema, track: true }, ({ due }) => due.getFullYear());
 export const handle: Promise<JobHandle<number>> = invoice.enqueue({ due: new Date() });
+app
+  .task('parsed', { schema: z.object({ ids: z.string().transform((text) => text.split(',')) }) })
+  .onFailure(({ args }) => args.ids.join());
 // @ts-expect-error: the schema has no such field
 void invoice.enqueue({ other: 1 });
 
