@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { execSync } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { connect } from 'node:net';
@@ -111,9 +112,16 @@ export default function () {
   });
 
   it('waits for many results over a bounded number of connections', async (t) => {
-    const proxy = await createProxy(t);
+    // A connection that times out is replaced, and the proxy may see its end late. So this counts the client's open ones.
+    const sockets = [];
+    const add = ({ socket }) => sockets.push(socket);
+    subscribe('net.client.socket', add);
+    t.after(() => unsubscribe('net.client.socket', add));
     let connections = 0;
-    proxy.server.on('connection', () => connections++);
+    const proxy = await createProxy(t, () => {
+      const open = sockets.filter((socket) => !socket.destroyed && socket.remotePort === proxy.port);
+      connections = Math.max(connections, open.length);
+    });
     const app = createApp(t, {}, proxy.url);
     t.after(() => app.close()); // after a failure, the waits would keep the process alive
     const task = app.task('step', { queue: await broker.queue(), track: true });
@@ -122,7 +130,7 @@ export default function () {
     await eventually(() => proxy.to('jobs').length >= jobs.length);
     await jobs.at(-1).cancel();
     assert.equal(await results.at(-1), 'cancelled');
-    assert.ok(connections <= 70, `${connections} connections`);
+    assert.ok(connections > 1 && connections <= 70, `${connections} connections`);
   });
 
   it('waits for a response that makes progress', async (t) => {
