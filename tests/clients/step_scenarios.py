@@ -3,8 +3,8 @@ import time
 
 from support.flows import RETRIES, FlowScenario, also
 from support.programs import (
-    DAY, HOUR, attempt, bug, children, choose, limit, loop, mark, nap, nest, progress, race, sleep,
-    step, together, version, wait,
+    DAY, HOUR, attempt, bug, children, choose, hold, limit, loop, mark, nap, nest, progress, race,
+    sleep, step, together, version, wait,
 )
 from support.scenario import only, slow
 
@@ -86,6 +86,18 @@ class Failures(FlowScenario):
         self.assertEqual(flow.result(), [["ok", [f"a#{RETRIES + 3}"]]])
         self.assertEqual(flow.find("caught"), [])
 
+    def test_a_step_is_postponed_without_ending_the_step_around_it(self):
+        inner = attempt([step("a", "postpone", "postpone")], [step("b")])
+        flow = self.submit(nest("outer", mark("effect"), inner))
+        self.assertEqual(flow.result(), [[None, ["ok", ["a#3"]]]])
+        self.assertEqual((len(flow.find("marked")), flow.find("caught")), (1, []))
+
+    def test_a_long_back_off_in_a_step_keeps_the_worker(self):
+        inner = step("a", "declined", retries=1, backoffMs=[1500] * 2)
+        for flow in [self.submit(nest("outer", mark("effect"), inner), task=task) for task in BOTH]:
+            self.assertEqual(flow.result(), [[None, "a#2"]])
+            self.assertEqual(len(flow.find("marked")), 1)
+
     def test_a_replay_that_leaves_the_branch_of_a_failure_runs_nothing_new(self):
         flow = self.submit(
             attempt([step("card", "declined")], [version([step("wallet")], [step("voucher")])]),
@@ -129,6 +141,14 @@ class Waits(FlowScenario):
             self.assertEqual(flow.effects(), ["charge", "ship", "tidy"])
             self.assertEqual(flow.find("caught"), [])
             self.assertEqual([each.get("error") for each in flow.find("ended")], [None, None])
+
+    def test_a_step_of_a_workflow_cannot_wait_and_nothing_catches_that_error(self):
+        for inner in (wait("w"), sleep("w", 0), wait("w", DAY, ["a", "b"]), children("w", 1)):
+            outer = nest("outer", mark("effect"), attempt([inner], [step("fallback")]))
+            flow = self.submit(attempt([outer], [step("refund")]))
+            self.assertIn("step outer cannot wait for w", flow.error())
+            self.assertEqual([len(flow.find(each)) for each in ("marked", "caught", "ran", "row")],
+                             [1, 0, 0, 0])
 
     def test_a_task_suspends_whatever_its_handler_catches_returns_or_raises(self):
         inner = attempt([wait("a")], [], "everything")
@@ -267,25 +287,50 @@ class Branches(FlowScenario):
         flow.result()
         self.assertEqual(flow.effects().count("flaky"), 2)
 
-    def test_a_step_beside_a_wait_is_saved_and_a_step_may_contain_a_wait(self):
+    def test_a_workflow_is_not_suspended_during_the_io_of_a_step(self):
+        io = [mark("effect"), hold("done")]
+        for body in ([together([wait("w")], io)], [race([wait("w")], [sleep("z", 0)]), *io]):
+            flow = self.submit(nest("outer", *body))
+            self.assertIn("step outer cannot wait for w", flow.error())
+            self.assertEqual(len(flow.find("began")), 1)
+            flow.open("done")
+
+    def test_a_wait_does_not_interrupt_a_step_that_has_steps(self):
         for task in BOTH:
-            flow = self.submit(together(
-                [step("a", delayMs=20)], [wait("w")], [nest("b", wait("in b"))],
-                [nest("c", wait("in c"))], [step("d", delayMs=1)]), task=task)
-            flow.suspended()
-            for name in ("w", "in b", "in c"):
-                flow.signal(name)
+            inner = step("a", "declined", retries=1, backoffMs=[20, 20], delayMs=20)
+            outer = nest("outer", mark("effect"), together([inner], [hold("b")]))
+            flow = self.submit(together([outer], [hold("a"), step("b")], [nap()]), task=task)
+            flow.wake().result()
+            self.assertEqual(len(flow.find("marked")), 1)
+
+    def test_a_step_finishes_the_retries_of_its_steps_when_the_handler_fails(self):
+        for task in BOTH:
+            inner = step("a", "declined", retries=1, backoffMs=[20, 20], gate="failed")
+            flow = self.submit(together([nest("outer", mark("effect"), inner)],
+                                        [step("flaky", "declined", gate="a")]), task=task)
             flow.result()
-            self.assertEqual(flow.effects(), ["a", "d"])
+            self.assertEqual(len(flow.find("marked")), 1)
 
-    def test_a_step_may_end_while_a_step_in_it_still_waits(self):
-        flow = self.submit(nest("outer", race([nest("inner", nap())], [step("a")])))
-        self.assertEqual(flow.result(), [[[1, ["a#1"]]]])
+    def test_a_step_beside_a_wait_is_saved_and_the_step_of_a_task_may_wait(self):
+        flow = self.submit(together(
+            [step("a", delayMs=20)], [wait("w")], [nest("b", wait("in b"))],
+            [nest("c", wait("in c"))], [step("d", delayMs=1)]), task="task")
+        flow.suspended()
+        for name in ("w", "in b", "in c"):
+            flow.signal(name)
+        flow.result()
+        self.assertEqual(flow.effects(), ["a", "d"])
 
-    def test_a_step_that_waits_is_left_alone_when_the_handler_fails(self):
+    def test_the_step_of_a_task_may_end_while_a_step_in_it_still_waits(self):
+        flow = self.submit(nest("outer", race([nest("inner", nap())], [step("a")])), step("b"),
+                           task="task")
+        self.assertEqual(flow.result(), [[[1, ["a#1"]]], "b#1"])
+
+    def test_the_waiting_step_of_a_task_is_left_alone_when_the_handler_fails(self):
         flow = self.submit(together(
             [nest("first", attempt([nap()], always=[step("tidy")]))],
-            [nest("second", wait("go")), step("last")], [step("flaky", "declined", delayMs=20)]))
+            [nest("second", wait("go")), step("last")], [step("flaky", "declined", delayMs=20)]),
+            task="task")
         flow.suspended()
         self.assertEqual(flow.effects(), ["flaky", "flaky"])
         flow.signal("go")

@@ -136,10 +136,15 @@ class Interpreter {
   }
 
   async step(node, name, suffix) {
-    const work = () => (node.body ? this.block(node.body, suffix) : this.work(node, name));
+    const work = () => (node.body ? this.nest(node, name, suffix) : this.work(node, name));
     const value = await this.entry('step', name, work, node.options);
     if (value?.toJSON) return 'not the JSON form';
     return node.size ? value.length : value;
+  }
+
+  nest({ body }, name, suffix) {
+    this.report('entered', { name });
+    return this.block(body, suffix);
   }
 
   async work(node, name) {
@@ -248,7 +253,7 @@ class Interpreter {
   }
 
   version(node, _, suffix) {
-    return this.block(existsSync(counter(this.id, 'deployed')) ? node.new : node.old, suffix);
+    return this.block(existsSync(counter(this.id, node.gate)) ? node.new : node.old, suffix);
   }
 
   together({ branches }, _, suffix) {

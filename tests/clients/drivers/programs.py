@@ -172,13 +172,17 @@ class Interpreter:
 
     async def op_step(self, node, name, suffix):
         def function():
-            work = self.block(node["body"], suffix) if "body" in node else self.work(node, name)
+            work = self.nest(node, name, suffix) if "body" in node else self.work(node, name)
             return work if self.is_async else complete(work)
 
         value = await self.entry("step", name, function, **to_python(node.get("options", {})))
         if isinstance(value, tuple):
             return "not the JSON form"
         return len(value) if "size" in node else value
+
+    def nest(self, node, name, suffix):
+        self.report("entered", name=name)
+        return self.block(node["body"], suffix)
 
     async def work(self, node, name):
         n = count(self.id, name)
@@ -296,7 +300,7 @@ class Interpreter:
         return [value, await self.block(node["cases"].get(str(value[0]), []), suffix)]
 
     async def op_version(self, node, _, suffix):
-        is_new = counter(self.id, "deployed").exists()
+        is_new = counter(self.id, node["gate"]).exists()
         return await self.block(node["new" if is_new else "old"], suffix)
 
     def start(self, node, suffix):

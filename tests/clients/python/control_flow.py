@@ -2,6 +2,7 @@
 import asyncio
 import logging
 import threading
+import time
 import unittest
 import urllib.error
 from collections import Counter
@@ -340,6 +341,56 @@ class Cases:
             return future.result()
 
         self.assertEqual((self.result(flow), self.effects), ("a", ["a"]))
+
+    def test_a_wait_does_not_interrupt_the_steps_in_the_step_of_another_thread(self):
+        def flow():
+            job, started = current_job(), threading.Event()
+
+            def outer():
+                self.effects.append("outer")
+                started.set()
+                time.sleep(PAUSE)
+                return job.step("inner", self.effect("inner"))
+
+            future = ThreadPoolExecutor().submit(job.step, "outer", outer)
+            future.add_done_callback(lambda _: started.set())  # a replay does not run it
+            started.wait()
+            job.sleep("pause", PAUSE)
+            return future.result()
+
+        self.assertEqual((self.result(flow), self.effects), ("inner", ["outer", "inner"]))
+
+    def test_a_wait_in_a_thread_that_lacks_the_context_of_its_step_keeps_the_worker(self):
+        def flow():
+            job = current_job()
+
+            def ask():
+                self.effects.append("ask")
+                reply = ThreadPoolExecutor().submit(job.wait_for, "reply")
+                time.sleep(PAUSE)
+                self.client.job(job.queue, job.job_id).signal("reply", "yes")
+                return reply.result()
+
+            return job.step("ask", ask)
+
+        self.assertEqual((self.result(flow), self.effects), ("yes", ["ask"]))
+
+    def test_a_step_cannot_wait_in_a_task_or_a_thread_of_its_own(self):
+        async def in_gather(job):
+            await asyncio.gather(job.wait_for_async("w"), asyncio.sleep(NEVER))
+
+        async def in_wait(job):
+            await asyncio.wait([asyncio.create_task(job.wait_for_async("w"))], timeout=NEVER)
+
+        async def in_thread(job):
+            await asyncio.to_thread(job.wait_for, "w")
+
+        for function in (in_gather, in_wait, in_thread):
+            async def flow():
+                await current_job().step_async("outer", lambda: function(current_job()))
+
+            self.assertRaisesRegex(JobFailedError, "step outer cannot wait for w", self.result,
+                                   flow, name=function.__name__)
 
     def test_children_are_listed_once_and_can_be_repaired(self):
         def row():

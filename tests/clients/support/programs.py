@@ -109,6 +109,6 @@ def progress(count, awaited=None):
     return op("progress", count=count, awaited=awaited)
 
 
-def version(old, new):
-    """Code that changes when the test opens the gate `deployed`."""
-    return op("version", old=old, new=new)
+def version(old, new, gate="deployed"):
+    """Code that changes when the gate opens."""
+    return op("version", old=old, new=new, gate=gate)

@@ -4,6 +4,7 @@ import { spawnSync } from 'node:child_process';
 import { it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { capture } from 'queen-broker/testing';
+import { z } from 'zod';
 import { APPLICATION, broker, CLI, createApp, createFolder, eventually, LIBRARY } from './support.mjs';
 
 const UNSHARE = ['unshare', '--pid', '--fork', '--kill-child'];
@@ -77,25 +78,34 @@ export default function () {
     );
   });
 
-  it('does not suspend a step that has raced waits and awaits something else', async (t) => {
+  it('keeps a step running that awaits a wait of its handler', async (t) => {
     const app = createApp(t);
     const jobs = capture(app);
     let runs = 0;
-    const flow = app.workflow('flow', {}, (_, job) =>
-      job.step('outer', async () => {
-        const reply = job.waitFor('reply');
-        await Promise.race([reply, job.waitFor('late').then(() => 'late'), job.sleep('reminder', 0)]);
-        await sleep(20);
+    const flow = app.workflow('flow', {}, (_, job) => {
+      const reply = job.waitFor('reply');
+      return job.step('ask', async () => {
         runs++;
-        return runs === 1 ? await reply : 'resumed';
-      }),
-    );
-    const handle = await flow.enqueue({});
+        await sleep(20);
+        await app.job(job.queue, job.jobId).signal('reply', 'yes');
+        return reply;
+      });
+    });
+    await flow.enqueue({});
     await jobs.run();
-    assert.deepEqual([runs, jobs.enqueued[0].state], [1, 'scheduled']);
-    await handle.signal('reply');
-    assert.equal(await handle.result(), 'resumed');
-    assert.deepEqual(app.logged, []);
+    assert.deepEqual([runs, jobs.enqueued[0].result], [1, 'yes']);
+  });
+
+  it('gives a failure hook the arguments that the handler gets, or their JSON if they are invalid', async (t) => {
+    const app = createApp(t);
+    const jobs = capture(app);
+    const received = [];
+    const task = app.task('due', { schema: z.object({ due: z.coerce.date() }), retries: 0 }, () => assert.fail());
+    task.onFailure(({ args }) => received.push(args));
+    await task.enqueue({ due: new Date(0) });
+    await app.push(task.queue, { task: 'due', args: { due: 'never' } });
+    await jobs.run({ throwOnFailure: false });
+    assert.deepEqual(received, [{ due: new Date(0) }, { due: 'never' }]);
   });
 
   it('exits as the first process of a container if a handler blocks for ever', NEEDS_NAMESPACE, async (t) => {

@@ -11,11 +11,14 @@ NEVER = 30 * p.DAY
 @dataclass
 class Case:
     seed: int
+    task: str = "workflow"
     program: list = field(default_factory=list)
     early: list = field(default_factory=list)
     """The signals that are sent before the job starts, in this order."""
     late: dict = field(default_factory=dict)
     """By a wait's name, the signal that is sent after the job has reached it."""
+    patient: list = field(default_factory=list)
+    """The waits whose late signals are sent only between attempts."""
     repairs: dict = field(default_factory=dict)
     """By a wait's name, the signal that an operator sends if its timeout has killed the job."""
 
@@ -26,7 +29,7 @@ def generate(seed, *, branches, limits, halts, tick):
     `halts` allows steps that hang until their worker ends. A wait lasts 1 to 4 `tick`s.
     """
     generator = _Generator(seed, branches, limits, halts, tick)
-    generator.case.program = generator.block(_Place(), 2, 4) + generator.epilogue()
+    generator.case.program = generator.program()
     return generator.case
 
 
@@ -61,19 +64,66 @@ class _Generator:
     def block(self, place, least=1, most=2):
         return [self.node(place) for _ in range(self.random.randint(least, most))]
 
-    def epilogue(self):
-        """Most faults show in a replay, so most programs end with one."""
-        return [p.sleep("last", self.tick), p.step("end")] if self.chance(0.7) else []
+    def program(self):
+        """Most faults show in a replay, so most programs end with one. The seed chooses the rare
+        kinds of program, so that a short range of seeds has each."""
+        replay = [p.sleep("last", self.tick), p.step("end")]
+        rare = [self.long_back_off, self.wait_in_step, self.deploy, self.trip_of_task]
+        if (index := self.case.seed % 50) < len(rare):
+            return rare[index]() + replay
+        return self.block(_Place(), 2, 4) + (replay if self.chance(0.7) else [])
+
+    def line(self, least=0):
+        """Steps and waits in a row that succeed."""
+        return [self.sleep(_Place()) if self.chance(0.4) else p.step(self.name("s"))
+                for _ in range(self.random.randint(least, 2))]
+
+    def deploy(self):
+        """The step that follows a caught failure changes once it has run."""
+        old, new = self.name("s"), self.name("s")
+        changed = p.version([p.step(old)], [p.step(new, rejected=old)], gate=old)
+        return [*self.line(), p.attempt([p.step(self.name("s"), then="declined")], [changed]),
+                *self.line()]
+
+    def long_back_off(self):
+        """It ends only if the job suspends."""
+        if not self.branches:
+            return self.line(1)
+        name = self.name("w")
+        self.case.late[name] = name
+        self.case.patient.append(name)
+        resting = p.step(self.name("s"), "declined", retries=1, backoffMs=[p.HOUR] * 2)
+        return [*self.line(), p.race([resting], [p.wait(name, NEVER)])]
+
+    def wait_in_step(self):
+        name, outer = self.name("w"), self.name("n")
+        wait = self.random.choice([p.wait(name, NEVER), p.sleep(name, 0), p.children(name, 1)])
+        body = [{**wait, "rejected": f"step {outer} cannot wait for {name}"}]
+        io = [p.step(self.name("s"), delayMs=8)]
+        shapes = [body, [p.attempt(body)]]
+        if self.branches:
+            shapes += [[p.together(body, io)], [p.race(body, io)]]
+        return [*self.line(), p.nest(outer, *self.random.choice(shapes))]
+
+    def trip_of_task(self):
+        """A task raises a saved failure, and its steps may wait."""
+        if self.halts:  # a task can catch a shutdown
+            return self.line(1)
+        self.case.task = "task"
+        undo = [p.step(self.name("s"), undoes=True)]
+        return [p.nest(self.name("n"), *self.line(1)),
+                p.attempt([p.step(self.name("s"), "declined")], undo, rethrow=True)]
 
     def node(self, place):
-        kinds = {self.step: 6, self.sleep: 1, self.wait: 2, self.children: 0.5,
+        waits = 0 if place.in_step else 1
+        kinds = {self.step: 6, self.sleep: waits, self.wait: 2 * waits, self.children: waits / 2,
                  self.bug: 0 if place.in_step or place.in_branch else 1}
         if self.limits and not place.in_branch:
             kinds[self.limit] = 0.8
         if place.depth < 3 and self.budget > 0:
-            kinds |= {self.attempt: 4, self.nest: 1.2, self.loop: 0.6, self.any: 1}
+            kinds |= {self.attempt: 4, self.nest: 1.2, self.loop: 0.6, self.any: waits}
             if self.branches:
-                kinds |= {self.together: 2.5, self.race: 2.5, self.timers: 1}
+                kinds |= {self.together: 2.5, self.race: 2.5, self.timers: waits}
         return self.random.choices(list(kinds), list(kinds.values()))[0](place)
 
     def decoy(self, name, place):
@@ -86,7 +136,7 @@ class _Generator:
         self.decoy(name, place)
         if place.in_branch and self.chance(0.6):
             fields["delayMs"] = self.random.choice([0, 1, 3, 8, 20])
-        if self.chance(0.12):
+        if self.chance(0.25 if place.in_step else 0.12):
             first.append("halt" if self.halts and self.chance(0.7) else "postpone")
         elif not place.in_branch and self.chance(0.06):
             first.append("unstorable")
@@ -193,7 +243,7 @@ class _Generator:
     def race(self, place):
         cancel = self.chance(0.4)
         branches = self.fork(place, cancellable=place.cancellable or cancel)
-        if self.chance(0.3):
+        if self.chance(0.3) and not place.in_step:
             branches.insert(0, [p.wait(self.name("w"), NEVER)])
         cases = {n: [p.step(self.name("s"))] for n in range(len(branches))}
         return p.choose(p.race(*branches, cancel=cancel), cases)

@@ -38,6 +38,7 @@ class History:
                               and not self.find("failed", at=at))
             if (not ended or ended[0]["interruption"] or lost_its_lease
                     or self.find("left", at=at, outcome="unstorable")
+                    or self.rejected(at)
                     or (is_last_of_process and attempt["pid"] in stopped)):
                 self._interrupted.add(at)
 
@@ -48,6 +49,11 @@ class History:
 
     def first(self, event, after=None, before=None, **fields):
         return next(iter(self.find(event, after, before, **fields)), None)
+
+    def rejected(self, at):
+        """The step or wait of an attempt that the library must not start. It ends the job."""
+        nodes = (self.entries[each["name"]] for each in self.find("reached", at=at))
+        return next((node for node in nodes if "rejected" in node), None)
 
     def end_of_handler(self, at):
         return self.first("failed", at=at) or self.first("returned", at=at)
@@ -70,6 +76,7 @@ class History:
 
     def check(self, status):
         self.check_handlers()
+        self.check_enclosing_steps()
         runs = defaultdict(list)
         for run in self.find("ran"):
             runs[run["name"]].append(run)
@@ -81,7 +88,14 @@ class History:
         self.check_deaths()
         self.check_repairs()
         self.check_deadlines()
-        last_runs = sorted((each[-1] for each in runs.values()), key=lambda run: run["index"])
+        if node := self.rejected(self.find("began")[-1]["at"]):
+            name = node["name"]
+            require(not any(self.find(each, name=name) for each in ("ran", "row", "saw"))
+                    and status["state"] == "dead" and node["rejected"] in status["lastError"],
+                    f"the library has not rejected {name}")
+            return
+        last_runs = sorted((each[-1] for name, each in runs.items()
+                            if "undoes" not in self.entries[name]), key=lambda run: run["index"])
         if status["state"] == "completed":
             ending = "value", status["result"]
         else:
@@ -118,6 +132,17 @@ class History:
             require(left["at"] in self._interrupted or self.entries[left["name"]]["cancellable"],
                     f"the library has cancelled the step {left['name']}")
 
+    def check_enclosing_steps(self):
+        """The function of a step may have effects of its own, so a workflow does not suspend in it,
+        and does not call it again once it is saved."""
+        for entered in self.find("entered") if self.case.task == "workflow" else ():
+            name, at = entered["name"], entered["at"]
+            earlier = self.find("saw", None, entered, name=name)
+            require(all("error" in each for each in earlier), f"the step {name} has run again")
+            if self.has_suspended(at) and not self.entries[name]["cancellable"]:
+                require(self.find("saw", entered, name=name, at=at),
+                        f"the job has suspended in the step {name}")
+
     def may_repeat(self, run, again):
         name, at = run["name"], run["at"]
         left = self.first("left", name=name, n=run["n"])
@@ -131,6 +156,8 @@ class History:
         if left["outcome"] == "value":
             return not seen and (at in self._interrupted or self.entries[name]["cancellable"]
                                  and not self.has_survived(left))
+        if self.case.task == "task" and self.find("failed", left, again, at=at):
+            return True
         if not seen:
             return left["outcome"] == "declined" or not self.has_suspended(at)
         return all(each["at"] == at for each in seen) and not self.has_survived(seen[0])
@@ -171,7 +198,9 @@ class History:
                 continue
             failures += 1
             died = self.find("died", event, self.first("began", event))
-            if event["error"].startswith(("Declined", "Bug")):
+            if self.case.task == "task":
+                require(not died and failures == 1, f"a task has kept its failure {event['error']}")
+            elif event["error"].startswith(("Declined", "Bug")):
                 surely, possibly = self.is_saved(event)
                 require(died or not surely, f"a saved failure was retried: {event['error']}")
                 require(not died or possibly or failures > self.retries,

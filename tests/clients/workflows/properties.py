@@ -19,7 +19,7 @@ class Workflows(FlowScenario):
             self.fail("\n".join([*titles, "The shortest:", min(found, key=len)]))
 
     def test_random_workflows_do_what_their_code_says(self):
-        self.check(range((50 if self.captured else 12) // (2 if self.plain else 1)))
+        self.check(range(4 + (46 if self.captured else 12) // (2 if self.plain else 1)))
 
     @slow
     def test_many_more(self):

@@ -13,7 +13,7 @@ def entries(program, suffix="", within=(), cancellable=False):
             yield node["name"] + suffix, {
                 **node, "suffix": suffix, "within": within, "cancellable": cancellable}
         suffixes = [f"{suffix}.{n}" for n in range(node["times"])] if kind == "loop" else [suffix]
-        blocks = [node.get(key, ()) for key in ("body", "handler", "always")]
+        blocks = [node.get(key, ()) for key in ("body", "handler", "always", "old", "new")]
         blocks += [[node["on"]], *node["cases"].values()] if kind == "choose" else []
         step = (node["name"] + suffix,) if kind == "step" else ()
         for block in [*blocks, *node.get("branches", ())]:
@@ -88,6 +88,8 @@ class _Reference:
         if kind == "limit":
             race = "race", (self.block(node["body"], suffix), ("timer",))
             return "then", race, ("keep", ("value", "gave up"))
+        if kind == "version":
+            return self.block(node["old"], suffix)
         if kind == "loop":
             return self.repeat(self.key(node), suffix, (), None)
         return ("value", None) if kind == "bug" else ("ready", node["name"] + suffix)

@@ -49,7 +49,7 @@ class Run:
         kinds = {each["event"] for each in attempt}
         # Every other job gets its signals while its attempt may still run.
         due = [name for name in self._late if self.flow.find("reached", name=name)
-               and ("ended" in kinds or self.case.seed % 2)]
+               and ("ended" in kinds or self.case.seed % 2 and name not in self.case.patient)]
         for name in due:
             self.signal(self._late.pop(name))
         may_have_ended = kinds & {"returned", "failed"} or any(
@@ -94,13 +94,16 @@ class Run:
 
 def violations(app, seeds, **options):
     """Runs a workflow for each seed, and describes the first that have broken a rule."""
-    app.tasks["workflow"]["retries"] = RETRIES
+    app.tasks["workflow"]["retries"] = app.tasks["task"]["retries"] = RETRIES
     tick = HOUR if app.captured else 10
     cases = [generate(seed, halts=not app.captured, tick=tick, **options) for seed in seeds]
     size = 20 if app.captured else 100
     found = []
     for batch in (cases[first:first + size] for first in range(0, len(cases), size)):
-        runs = list(map(Run, batch, app.submit_all([case.program for case in batch])))
+        runs = []
+        for task in ("workflow", "task"):
+            if group := [case for case in batch if case.task == task]:
+                runs += map(Run, group, app.submit_all([case.program for case in group], task))
         stopped = (_in_the_test_mode if app.captured else _with_workers)(app, runs)
         found += filter(None, (run.violation(stopped) for run in runs))
         if found:

@@ -5,6 +5,9 @@ time that the handler can do nothing more. The handler thus sees one completion 
 stored order, and has reacted to a failure before anything else starts.
 
 Outside an event loop, the coroutines block instead of suspending, and each caller decides alone.
+
+A workflow never suspends while a step's function runs, because nothing shows what effects that
+function has had or has in flight. Only a task's step may wait, and its function then runs again.
 """
 import asyncio
 import itertools
@@ -74,8 +77,6 @@ class Operation:
     """Whether it was only waiting for its turn to start when the handler returned."""
     state: State = "running"
     resume: asyncio.Future[None] | None = None
-    inner: int = 0
-    """How many operations in its function have not returned."""
     wait: dict[str, Any] | None = None
     """For the broker's `await`."""
     may_finish: bool = False
@@ -120,9 +121,12 @@ class Replay:
 
     def stopped(self, operation: Operation) -> bool:
         """After the handler has ended, a running step may use steps until it is unwound."""
-        if self.halt or self.suspension or self._journal.interruption():
+        attempt = self._attempt
+        if self.halt or self._journal.interruption():
             return True
-        return self._attempt.has_ended and operation.task is not self._attempt.hooks_task and (
+        if self.suspension:  # another thread may have started a step meanwhile
+            return not (attempt.handler.is_workflow and operation.parent in self.operations)
+        return attempt.has_ended and operation.task is not attempt.hooks_task and (
             self.has_unwound or not (operation.parent or operation.is_owed))
 
     async def start(self, operation: Operation) -> None:
@@ -271,8 +275,9 @@ class Replay:
             return 0
         waits = [each for each in live if each.state == "waiting"]
         pause = min((each.due - now for each in live if each.state == "pausing"), default=None)
-        stays = bool(line.task) and any(
-            each.state == "running" and not each.inner for each in list(self.operations))
+        # The blocking wait of a task may be in a step, also in a thread that lacks its context.
+        may_stay = line.task or any(not self._suspends_in_steps(each) for each in live)
+        stays = bool(may_stay) and self._is_busy()
         stays |= pause is not None and (pause <= _MAX_PAUSE or not journal.may_suspend)
         polled = waits if journal.is_current else []
         if any(each.may_finish or (stays and each.due <= now) for each in polled):
@@ -284,6 +289,20 @@ class Replay:
         else:
             self._unwind(line, [] if self._attempt.has_ended else live, pause)
         return 0
+
+    def _suspends_in_steps(self, operation: Operation) -> bool:
+        return operation.state == "waiting" and not self._attempt.handler.is_workflow
+
+    def _is_busy(self) -> bool:
+        """Whether a step is running that can finish in this attempt."""
+        operations = list(self.operations)
+        running = {each for each in operations if each.state == "running"}
+        for each in operations:
+            if each.parent and each.state != "running" and (
+                    self.stopped(each) or self._suspends_in_steps(each)):
+                while each.parent:
+                    running.discard(each := each.parent)
+        return bool(running)
 
     async def _poll(self, line: _Line, waits: list[Operation]) -> None:
         entries, remaining = await self._journal.poll([each.wait for each in waits])

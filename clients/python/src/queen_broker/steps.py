@@ -105,7 +105,7 @@ class Steps:
         with self._operation(name, "wait") as operation:
             if not operation.entry:
                 wait = self._to_wait(name, signals, until)
-                await self._start(operation)
+                await self._start_wait(operation)
                 await self._await(operation, {**wait, "sleep": True} if is_sleep else wait)
             return await self._result(operation, None if is_sleep else (
                 f"the signal {' or '.join(signals)} has not arrived in time"))
@@ -124,7 +124,7 @@ class Steps:
 
         with self._operation(name, "fan-out") as operation:
             if not operation.entry:
-                await self._start(operation)
+                await self._start_wait(operation)
                 if name not in journal.pending:
                     started_at = monotonic()
                     await self._call(operation, lambda: create(operation), True)
@@ -155,8 +155,6 @@ class Steps:
     def _operation(self, name: str, sort: str) -> Iterator[Operation]:
         operation, replay = self._reach(name, sort), self.replay
         replay.operations.add(operation)
-        if parent := operation.parent:
-            parent.inner += 1
         try:
             if (task := operation.task) in self._too_late:
                 self._too_late.remove(task)
@@ -167,8 +165,8 @@ class Steps:
             if self._job.interruption:
                 replay.has_unwound, self._ended_at = True, name
             if replay.stopped(operation):
-                if parent:  # its function may catch this, and return a wrong value
-                    parent.is_spoiled = True
+                if operation.parent:  # its function may catch this, and return a wrong value
+                    operation.parent.is_spoiled = True
             elif not operation.is_stored and not (
                     replay.reacting and (sort == "wait" or operation.wait)):  # it has lost a race
                 elapsed = math.ceil((monotonic() - self._began_at) * 1000)
@@ -177,8 +175,6 @@ class Steps:
                 self.journal.note_seen(operation.entry)
             raise
         finally:
-            if parent:
-                parent.inner -= 1
             replay.operations.remove(operation)
             replay.changed()
 
@@ -219,6 +215,15 @@ class Steps:
         if failures and (error := self._left_branch(failures)):
             await self._halt(operation, error)
 
+    async def _start_wait(self, operation: Operation) -> None:
+        """No handler catches the error of a wait in a step, because it might take that for a
+        timeout. A wait that the job began as a task keeps the worker instead."""
+        if self._is_workflow and operation.parent and operation.name not in self.journal.pending:
+            await self._halt(operation, StepError(
+                f"step {operation.parent.name} cannot wait for {operation.name}, because its "
+                "function would run again; move the wait out of the step"))
+        await self._start(operation)
+
     async def _run(
         self, operation: Operation, function: Callable[[], Any], retries: int, backoff: Backoff
     ) -> None:
@@ -235,6 +240,10 @@ class Steps:
             value = await self._call(operation, function, bool(operation.task))
             if not (error := operation.error):
                 return await self._save(operation, value, started_at)
+            if isinstance(postponed := decisive(error), Postpone):  # in a step of a workflow
+                self._reset_inner(operation)
+                pause = postponed.delay * 1000
+                continue
             attempts += 1
             if (attempts > retries or isinstance(decisive(error), PermanentError)
                     or self._saved_causes(error)):
@@ -275,7 +284,8 @@ class Steps:
             if isinstance(decisive(operation.error), Postpone):
                 if not self._is_workflow:
                     raise operation.error
-                await self.replay.park(operation, "postponing")
+                if operation.parent not in self.replay.operations:  # or that would run again
+                    await self.replay.park(operation, "postponing")
         return value
 
     def _reset_inner(self, outer: Operation) -> None:

@@ -2,6 +2,9 @@
 //
 // The handler gets one completion in each turn of the event loop, in the stored order, so a replay sees what the
 // earlier attempts saw. Nothing new starts, and the job does not suspend, until the handler has had all of them.
+//
+// A workflow never suspends while a step's function runs, because nothing shows what effects that function has had or
+// has in flight. Only a task's step may wait, and its function then runs again.
 import { clearTimeout, setImmediate, setTimeout } from 'node:timers';
 import { QueenError, StepError, Suspended, type Hold } from '../errors.js';
 import { now } from '../time.js';
@@ -24,8 +27,6 @@ export class Operation {
   state: State = 'running';
   /** The open operations that this one's function has reached. */
   nested?: Set<Operation>;
-  /** Whether the enclosing step has raced this operation, and has gone on without it. */
-  hasLost?: () => boolean;
   closed = false;
   /** The attempt has halted inside this operation, so its outcome is not its own and must not be saved. */
   aborted = false;
@@ -46,6 +47,11 @@ export class Operation {
     readonly name: string,
     readonly parent?: Operation,
   ) {}
+
+  /** Whether it belongs to a step that has not ended. */
+  get isInStep(): boolean {
+    return this.parent?.closed === false;
+  }
 
   isWithin(other: Operation): boolean {
     return this.parent !== undefined && (this.parent === other || this.parent.isWithin(other));
@@ -106,7 +112,8 @@ export class Scheduler {
     if (!step.nested?.size) return;
     step.nested.clear();
     for (const each of this.#open) {
-      if ((each.state === 'waiting' || each.state === 'resting') && each.isWithin(step)) this.#open.delete(each);
+      const isLeft = each.parent === step && (each.state === 'waiting' || each.state === 'resting');
+      if (isLeft || (this.#suspendsInSteps(each) && each.isWithin(step))) this.#open.delete(each);
     }
   }
 
@@ -175,21 +182,29 @@ export class Scheduler {
     if (this.#ready.length > 0 && !(this.halted && this.#isWorkflow)) return this.#resume(this.#ready.shift()!);
 
     const open = [...this.#open];
-    // A step whose function has reached another operation is as busy as that one, unless that has lost a race.
-    const busy = open.some(
-      ({ state, nested = [] }) => state === 'running' && [...nested].every((each) => each.hasLost?.()),
-    );
+    const busy = open.some((each) => each.state === 'running' && !this.#cannotFinish(each));
     const paused = open.filter(({ state }) => state !== 'running' && state !== 'ready');
     if (interruption && paused.length > 0) this.halted ??= { error: this.#job.signal.reason };
     if (this.halted && !this.#isWorkflow && paused.length > 0) return paused.forEach((each) => this.#reject(each));
     if (!this.halted && !ended) return this.#advance(paused, busy);
 
     // The steps that were called before the handler returned still run, and a running step needs its nested ones.
-    const mayStart = ({ state, parent }: Operation) =>
-      state === 'held' && !this.halted && (ended === 'returned' || parent?.closed === false);
-    const starting = paused.filter(mayStart);
-    if (starting.length > 0) return this.#advance(starting, true);
+    const isNeeded = (each: Operation) =>
+      each.isInStep ? !this.#suspendsInSteps(each) : each.state === 'held' && ended === 'returned';
+    const needed = this.halted ? [] : paused.filter(isNeeded);
+    if (needed.length > 0) return this.#advance(needed, true);
     if (!busy || (ended === 'returned' && !this.#isWorkflow)) this.#stop();
+  }
+
+  #suspendsInSteps({ state }: Operation): boolean {
+    return state === 'waiting' && !this.#isWorkflow;
+  }
+
+  /** Whether a step's function has reached an operation that does not return in this attempt. */
+  #cannotFinish({ nested }: Operation): boolean {
+    const blocks = (each: Operation) =>
+      each.state === 'running' ? this.#cannotFinish(each) : this.halted !== undefined || this.#suspendsInSteps(each);
+    return nested !== undefined && [...nested].some(blocks);
   }
 
   #advance(paused: Operation[], busy: boolean): void {

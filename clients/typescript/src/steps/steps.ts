@@ -12,7 +12,6 @@ import { readOutcomes, sendChildren } from './children.js';
 import { Failures, isSaved, type Failure } from './failures.js';
 import { MAX_NAMES, MAX_SIGNALS_OF_WAIT, MAX_STEP_BYTES, MAX_WAIT_MS, members, RENEW } from './protocol.js';
 import type { Entry, Pending, StepRequest, StepResponse, Wait } from './protocol.js';
-import { watchRaces } from './races.js';
 import { rebuild, toSaved, type SavedError } from './saved-error.js';
 import { Scheduler, type Operation } from './scheduler.js';
 
@@ -110,9 +109,12 @@ export class Steps {
         try {
           value = await this.#call(operation, run);
         } catch (error) {
-          if (operation.aborted || this.#job.interruption || isPostpone(error) || isPermanent(error)) throw error;
-          if (++attempts > retries) throw error;
-          restMs = await this.#prepareRetry(operation, error, attempts, backoff(backoffMs, attempts - 1));
+          if (operation.aborted || this.#job.interruption) throw error;
+          // The end of the attempt would interrupt the enclosing step.
+          if (isPostpone(error) && this.#workflow && operation.isInStep) restMs = error.delayMs;
+          else if (isPostpone(error) || isPermanent(error) || ++attempts > retries) throw error;
+          else restMs = await this.#saveAttempt(operation, error, attempts, backoff(backoffMs, attempts - 1));
+          for (const [nested, each] of this.#reached) if (each.isWithin(operation)) this.#reached.delete(nested);
           continue;
         }
         return this.#save(operation, value);
@@ -177,7 +179,7 @@ export class Steps {
       const { oldBroker } = this.#job;
       const parent = oldBroker ? undefined : operation.parent?.name;
       if (!pending) {
-        await this.#admit(operation);
+        await this.#admitWait(operation);
         const list = [...(typeof calls === 'function' ? await this.#call(operation, calls) : calls)];
         const asList = !oldBroker && !this.#lists.includes(name);
         if (list.length === 0 && oldBroker) return this.#save(operation, NO_CHILDREN);
@@ -199,17 +201,11 @@ export class Steps {
     return { ...counts, failed: counts.total - counts.completed, outcomes: () => readOutcomes(read, name) };
   }
 
-  /** Must be called with the promise that the handler gets for an operation. */
-  watch(name: string, promise: Promise<unknown>): void {
-    const operation = this.#reached.get(name);
-    if (operation?.parent) operation.hasLost ??= watchRaces(promise);
-  }
-
   /** The first attempt fixes a deadline. A later one may compute a duration that is no longer valid. */
   #wait(name: string, describeWait: (isNew: boolean) => Partial<Wait>): Promise<Entry> {
     return this.#perform(name, 'wait', async (operation, pending) => {
       const wait = checked(() => describeWait(!pending));
-      if (!pending) await this.#admit(operation);
+      if (!pending) await this.#admitWait(operation);
       return this.#await(operation, wait);
     });
   }
@@ -328,6 +324,16 @@ export class Steps {
     if (scheduler.halted) await scheduler.abort(operation);
   }
 
+  /** No handler catches the error of a wait in a step, because it might take that for a timeout. */
+  #admitWait(operation: Operation): Promise<void> {
+    const { name, parent } = operation;
+    if (this.#workflow && operation.isInStep) {
+      const advice = 'because its function would run again; move the wait out of the step';
+      this.scheduler.halt(new StepError(`step ${parent!.name} cannot wait for ${name}, ${advice}`));
+    }
+    return this.#admit(operation);
+  }
+
   async #call<Value>(step: Operation, run: () => Value): Promise<Awaited<Value>> {
     const startedAt = now();
     try {
@@ -339,9 +345,8 @@ export class Steps {
     }
   }
 
-  /** Stores a failed attempt of a step, and frees the names of its nested steps. Returns how long it must rest. */
-  async #prepareRetry(step: Operation, error: unknown, attempts: number, timeoutMs: number): Promise<number> {
-    for (const [name, each] of this.#reached) if (each.isWithin(step)) this.#reached.delete(name);
+  /** Stores a failed attempt of a step. Returns how long it must rest. */
+  async #saveAttempt(step: Operation, error: unknown, attempts: number, timeoutMs: number): Promise<number> {
     if (this.#job.oldBroker) return timeoutMs;
     const response = await this.#write(step, { kind: 'attempt', attempts, timeoutMs }, JSON.stringify(toSaved(error)));
     return (response ?? (await this.scheduler.abort(step))).remainingMs ?? timeoutMs;

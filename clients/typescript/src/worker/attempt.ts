@@ -112,15 +112,15 @@ export class Attempt implements Job {
   }
 
   step<Value>(name: string, run: () => Value | PromiseLike<Value>, options?: StepOptions): Promise<Saved<Value>> {
-    return this.#withSteps(name, (steps) => steps.step(name, run, options) as Promise<Saved<Value>>);
+    return this.#withSteps((steps) => steps.step(name, run, options) as Promise<Saved<Value>>);
   }
 
   children(name: string, calls: Calls): Promise<Children> {
-    return this.#withSteps(name, (steps) => steps.children(name, calls));
+    return this.#withSteps((steps) => steps.children(name, calls));
   }
 
   progress(value: unknown): Promise<void> {
-    const written = this.#withSteps('', (steps) => steps.progress(value));
+    const written = this.#withSteps((steps) => steps.progress(value));
     // A handler need not await it.
     written.catch((error: unknown) => {
       if (this.interruption || this.#steps!.scheduler.halted) return;
@@ -130,25 +130,21 @@ export class Attempt implements Job {
   }
 
   waitFor<Value>(name: string, options?: WaitOptions): Promise<Value> {
-    return this.#withSteps(
-      name,
-      async (steps) => (await steps.waitForAny(name, [name], options?.timeoutMs)).value as Value,
-    );
+    return this.#withSteps(async (steps) => (await steps.waitForAny(name, [name], options?.timeoutMs)).value as Value);
   }
 
   waitForAny<Value, Name extends string>(name: string, signals: readonly Name[], options?: WaitOptions) {
     return this.#withSteps(
-      name,
       (steps) => steps.waitForAny(name, signals, options?.timeoutMs) as Promise<Signal<Name, Value>>,
     );
   }
 
   sleep(name: string, durationMs: number): Promise<void> {
-    return this.#withSteps(name, (steps) => steps.sleep(name, durationMs));
+    return this.#withSteps((steps) => steps.sleep(name, durationMs));
   }
 
   sleepUntil(name: string, time: Date): Promise<void> {
-    return this.#withSteps(name, (steps) => steps.sleepUntil(name, time));
+    return this.#withSteps((steps) => steps.sleepUntil(name, time));
   }
 
   interrupt(interruption: Interruption): void {
@@ -162,10 +158,9 @@ export class Attempt implements Job {
   }
 
   /** A handler may await an operation long after it has failed, or never. That must not end the process. */
-  #withSteps<Result>(name: string, operation: (steps: Steps) => Promise<Result>): Promise<Result> {
+  #withSteps<Result>(operation: (steps: Steps) => Promise<Result>): Promise<Result> {
     const result = operation((this.#steps ??= new Steps(this, this.#log)));
     result.catch(() => undefined);
-    this.#steps.watch(name, result);
     return result;
   }
 }
