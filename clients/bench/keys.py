@@ -9,22 +9,23 @@ from contextlib import ExitStack, contextmanager
 from dataclasses import asdict, dataclass
 from pathlib import Path
 from statistics import median
-from urllib.request import Request, urlopen
 
 import psycopg
 
 import servers
 from measure import Worker, cpu
 from report import alternate, print_table, verdict
-from servers import Failure, Server, process
-from systems import CONCURRENCY, NODE_WORKERS
+from servers import Broker, Failure, Server, process
+from systems import CONCURRENCY, NODE_WORKERS, call
 
 SYSTEMS = {"queen": "Queen", "pg-boss": "pg-boss", "dbos": "DBOS",
            "bullmq": "BullMQ, global limit"}
-WORKLOADS = ["few", "many", "use", "held"]
+WORKLOADS = ["few", "many", "use", "held", "rate"]
 MIN_USE = 0.9
 MAX_HELD_CPU = 0.03
 MAX_NEW_KEY_MS = 100
+RATE = 100  # a second
+MAX_RATE_ERROR = 0.02
 DBOS_DIVISOR = 5  # of its backlog, so that a run stays within the timeout
 
 
@@ -65,6 +66,8 @@ class Bench:
                 SYSTEMS[name], f"{seconds[name] * 1e6:,.0f} us",
                 f"{median(run.rate for run in runs):,.0f}", str(max(run.most for run in runs)),
                 verdict("Queen at most", seconds["queen"] <= seconds[name]) if compared else ""])
+        if "dbos" in systems:
+            print(f"DBOS runs only the first {max(workload.jobs // DBOS_DIVISOR, 1):,} jobs.")
         print_table([f"{workload.keys:,} keys, {workload.jobs:,} jobs", "Server CPU", "Jobs/s",
                      "Most of a key", "Target"], rows)
 
@@ -88,6 +91,9 @@ class Bench:
              str(seconds)], subprocess.PIPE,
         ) as child:
             worker = Worker("Queen", child)
+            worker.wait("filled")
+            self._execute("VACUUM ANALYZE")
+            os.kill(worker.pid, signal.SIGUSR2)
             began, before = worker.wait("warm")["time"], cpu(*pids)
             elapsed = worker.wait("done")["time"] - began
             share = (cpu(*pids) - before) / elapsed
@@ -98,14 +104,24 @@ class Bench:
             ["A new key waits, p50", f"{ms:.1f} ms",
              verdict(f"{MAX_NEW_KEY_MS} ms", ms < MAX_NEW_KEY_MS)]])
 
+    def report_rate(self, peer: Server, seconds: int) -> None:
+        with self._queue("queen") as queue, process(
+            ["node", str(NODE_WORKERS / "rate.mjs"), queue, str(RATE), str(seconds),
+             self._broker.url, peer.url], subprocess.PIPE,
+        ) as child:
+            starts = Worker("Queen", child).wait("done")["starts"]
+        rate = sum(starts) / seconds
+        print_table([f"Rate of {RATE}/s for {seconds} s", "Jobs/s", "On each broker", "Target"], [
+            ["Queen", f"{rate:.2f}", " and ".join(f"{count:,}" for count in starts),
+             verdict(f"{MAX_RATE_ERROR:.0%}", abs(rate / RATE - 1) <= MAX_RATE_ERROR)]])
+
     @contextmanager
     def _queue(self, system: str) -> Iterator[str]:
         queue = f"bench-{uuid.uuid4().hex}"
         yield queue
         self._execute("DROP SCHEMA IF EXISTS pgboss, dbos CASCADE")
         if system == "queen":
-            url = f"{self._broker.url}/api/v1/resources/queues/{queue}"
-            urlopen(Request(url, method="DELETE")).close()
+            call(self._broker, "DELETE", f"resources/queues/{queue}")
 
     def _execute(self, statement: str) -> None:
         with psycopg.connect(self._database.url, autocommit=True) as connection:
@@ -141,12 +157,12 @@ class Bench:
 
 
 def report(
-    broker: Server, database: Server, folder: Path, *, size: int, held: int,
+    broker: Broker, folder: Path, *, size: int, held: int,
     systems: Sequence[str], workloads: Sequence[str], seconds: int, rounds: int,
 ) -> None:
     with ExitStack() as stack:
         redis = stack.enter_context(servers.redis(folder)) if "bullmq" in systems else None
-        bench = Bench(broker, database, redis, rounds)
+        bench = Bench(broker.server, broker.database, redis, rounds)
         if "few" in workloads:
             bench.compare_cpu(systems, Workload(size, size // 30, perKey=2))
         if "many" in workloads:
@@ -155,3 +171,5 @@ def report(
             bench.compare_use(systems, 400 * seconds)
         if "held" in workloads and "queen" in systems:
             bench.report_held(held, seconds)
+        if "rate" in workloads and "queen" in systems:
+            bench.report_rate(stack.enter_context(broker.peer()), seconds)

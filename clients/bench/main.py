@@ -65,13 +65,14 @@ def parse_arguments() -> argparse.Namespace:
     limits.add_argument("--key-systems", nargs="+", choices=keys.SYSTEMS, default=[*keys.SYSTEMS],
                         help="default: all")
     limits.add_argument("--workloads", nargs="+", choices=keys.WORKLOADS, default=keys.WORKLOADS,
-                        help="N/30 keys, N keys, the use of a limit, or held keys (default: all)")
+                        help="N/30 keys, N keys, the use of a limit, held keys, or a rate on two "
+                             "brokers (default: all)")
     limits.add_argument("--held", type=int, default=10_000, metavar="N",
                         help="the number of held keys (default: %(default)s)")
     long = parser.add_argument_group("a long run of both libraries, with six broker restarts")
     long.add_argument("--soak", type=int, nargs="?", const=60, metavar="MINUTES",
                       help="run only this, for an even number of minutes (default: %(const)s)")
-    long.add_argument("--rate", type=int, default=250, metavar="N",
+    long.add_argument("--rate", type=int, default=100, metavar="N",
                       help="jobs a second for each library (default: %(default)s)")
     long.add_argument("--plot", type=Path, metavar="PATH", help="write charts to this SVG file")
     arguments = parser.parse_args()
@@ -171,7 +172,7 @@ def main() -> None:
             steps.report(broker, database, arguments.steps, arguments.absurd_schema,
                          arguments.rounds)
         elif arguments.keys:
-            keys.report(broker, database, folder, size=arguments.keys, held=arguments.held,
+            keys.report(queend, folder, size=arguments.keys, held=arguments.held,
                         systems=arguments.key_systems, workloads=arguments.workloads,
                         seconds=arguments.duration, rounds=arguments.rounds)
         elif arguments.light_load:

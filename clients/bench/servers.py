@@ -12,6 +12,7 @@ from pathlib import Path
 from urllib.parse import quote
 
 TIMEOUT = 120  # seconds; it can only fail a run
+_READY = r"ready on http://127\.0\.0\.1:"
 
 
 class Failure(Exception):
@@ -85,13 +86,22 @@ class Broker:
     def close(self) -> None:
         self._running.close()
 
+    @contextmanager
+    def peer(self) -> Iterator[Server]:
+        """Yields a second broker on the same database, without a mesh."""
+        config, port = self._folder / "peer.yaml", _free_port()
+        config.write_text(f'database: "{self.database.url}"\n')
+        command = [str(self._queend), "--config", str(config), "--data", str(self._folder / "peer"),
+                   "--port", port]
+        with _server(command, self._folder / "peer.log", _READY) as pid:
+            yield Server(pid, f"http://127.0.0.1:{port}")
+
     def _start(self) -> None:
         config, data = self._folder / "queen.yaml", self._folder / "data"
         config.write_text("{}\n")
         command = [str(self._queend), "--config", str(config), "--data", str(data),
                    "--port", self._port]
-        pid = self._running.enter_context(
-            _server(command, self._folder / "queend.log", r"ready on http://127\.0\.0\.1:"))
+        pid = self._running.enter_context(_server(command, self._folder / "queend.log", _READY))
         postmaster = int(next(data.glob("*/postmaster.pid")).read_text().split()[0])
         self.server = Server(pid, f"http://127.0.0.1:{self._port}")
         self.database = Server(

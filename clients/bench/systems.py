@@ -38,6 +38,16 @@ class Load:
         return json.dumps(asdict(self))
 
 
+def call(broker: Server, method: str, path: str, body: object = None) -> Any:
+    with closing(http.client.HTTPConnection(urlsplit(broker.url).netloc)) as connection:
+        connection.request(method, f"/api/v1/{path}", json.dumps(body) if body else None)
+        response = connection.getresponse()
+        text = response.read()
+    if response.status >= 300:
+        raise Failure(f"{method} {path} returned {response.status}: {text[:200]!r}")
+    return json.loads(text or "{}")
+
+
 class System(Protocol):
     name: str
     servers: list[Server]
@@ -58,7 +68,7 @@ class Queen:
         self.name = name
         self.servers = [broker, database]
         self._kind = kind
-        self._url = broker.url
+        self._broker = broker
         self._queue = ""
 
     @contextmanager
@@ -66,35 +76,26 @@ class Queen:
         self._queue = f"bench-{uuid.uuid4().hex}"
         if jobs:
             # The library creates the queue, so it has the settings that an application gets.
-            with closing(App(self._url)) as app:
+            with closing(App(self._broker.url)) as app:
                 app.task(queue=self._queue, name="empty", remote=True)(lambda n: None).enqueue(0)
         for first in range(1, jobs, 1000):
-            self._call("POST", "push", {"items": [
+            call(self._broker, "POST", "push", {"items": [
                 {"queue": self._queue, "transactionId": str(uuid.uuid4()),
                  "payload": {"task": "empty", "args": {"n": n}}}
                 for n in range(first, min(first + 1000, jobs))
             ]})
         yield
-        self._call("DELETE", f"resources/queues/{self._queue}")
+        call(self._broker, "DELETE", f"resources/queues/{self._queue}")
 
     def worker(self, mode: str, jobs: int) -> list[str]:
-        arguments = [mode, str(jobs), self._url, self._queue, CONCURRENCY]
+        arguments = [mode, str(jobs), self._broker.url, self._queue, CONCURRENCY]
         if self._kind == "node":
             return ["node", str(NODE_WORKERS / "queen.mjs"), *arguments]
         return [sys.executable, str(PYTHON_WORKERS / "queen.py"), *arguments, self._kind]
 
     def finished(self) -> bool:
-        depth = self._call("GET", f"resources/queues/{self._queue}/depth")
+        depth = call(self._broker, "GET", f"resources/queues/{self._queue}/depth")
         return not depth["pending"] and not depth["processing"]
-
-    def _call(self, method: str, path: str, body: object = None) -> Any:
-        with closing(http.client.HTTPConnection(urlsplit(self._url).netloc)) as connection:
-            connection.request(method, f"/api/v1/{path}", json.dumps(body) if body else None)
-            response = connection.getresponse()
-            text = response.read()
-        if response.status >= 300:
-            raise Failure(f"{method} {path} returned {response.status}: {text[:200]!r}")
-        return json.loads(text or "{}")
 
 
 class Graphile:

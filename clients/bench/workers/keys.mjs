@@ -1,6 +1,6 @@
 // keys.mjs SYSTEM WORKLOAD: gives one system a backlog under a limit, for keys.py.
 import { setImmediate, setTimeout } from 'node:timers/promises';
-import { emit, now } from './tally.mjs';
+import { emit, filled, now } from './tally.mjs';
 
 /** `perKey` or `overall` is the limit. The job `n` has the key `n % keys`, and takes `ms`. */
 const workload = JSON.parse(process.argv[3]);
@@ -25,17 +25,16 @@ async function run(n) {
   running[n % running.length]--;
   busySeconds += now() - startedAt;
   if (++ended === jobs) onEnd();
+  if (ended % 100 === 0) emit('progress'); // keys.py gives up on a silent worker
 }
 
 const system = await (await import(`./keys-${process.argv[2]}.mjs`)).prepare(workload, run);
 for (let first = 0; first < jobs; first += 1000) {
   const numbers = Array.from({ length: Math.min(1000, jobs - first) }, (_, index) => first + index);
   await system.enqueue(numbers.map((n) => ({ n, key: `key-${n % keys}` })));
+  emit('progress');
 }
-// keys.py analyzes the tables and reads the servers' CPU time before the worker starts.
-const alive = setInterval(() => undefined, 1000);
-await new Promise((resolve) => process.once('SIGUSR2', resolve) && emit('filled'));
-clearInterval(alive);
+await filled();
 await system.work();
 await allEnded;
 const seconds = now() - firstAt;

@@ -1,100 +1,212 @@
-"""soaking.py URL RATE SECONDS INTERVAL RETENTION: the same application as soaking.mjs."""
+"""soaking.py PLAN: the same application as soaking.mjs."""
 import asyncio
+import json
+import re
 import sys
 import threading
-from itertools import count
+from collections.abc import Callable
+from datetime import datetime, timedelta, timezone
 from time import monotonic, sleep
 from typing import Any
 
-from queen_broker import App, PermanentError, current_job
+from queen_broker import (
+    App,
+    BrokerError,
+    FailedJob,
+    Limit,
+    PermanentError,
+    Postpone,
+    Throttled,
+    current_job,
+)
 from tally import emit
 
-TICK = 0.05
-CHILDREN = 3
-QUEUE = "python"
+TICK = 0.1
+HOUR = 3600
 
-rate, seconds, interval, retention = map(int, sys.argv[2:])
-app = App(sys.argv[1], name="soak-python")
-app.queue(QUEUE, completed_retention_seconds=retention, job_retention_seconds=retention,
-          dead_letter_retention_seconds=retention, dedup_window_seconds=retention)
-
-lock = threading.Lock()  # guards the next three
-unfinished: set[int] = set()
-latencies: list[float] = []
-totals = dict.fromkeys(["finished", "repeated", "failed", "scheduled"], 0)
-began = monotonic()
+plan = json.loads(sys.argv[1])
+QUEUE, LIMITED, EXPIRING = (plan["queues"][kind] for kind in ("main", "limited", "expiring"))
+options = {re.sub("[A-Z]", r"_\g<0>", name).lower(): value
+           for name, value in plan["options"].items()}
 
 
-def finish(n: int) -> None:
-    with lock:
-        totals["finished" if n in unfinished else "repeated"] += 1
-        unfinished.discard(n)
+def limit(running: int, rate: int, burst: int) -> Limit:
+    return Limit(running=running, rate=f"{rate}/s", burst=burst)
 
 
-def run(n: int) -> int:
-    if current_job().failures == 0:
-        with lock:
-            latencies.append(monotonic() - began - n / rate)
-            if n % 200 in (1, 102):
-                totals["failed"] += 1
-                raise RuntimeError("the first attempt fails")
-    finish(n)
-    if n % 1000 == 1:
-        raise PermanentError("the second attempt fails for good")
-    return n
+app = App(plan["url"], name="soak-python", push_timeout=plan["timeout"])
+app.queue(QUEUE, **options)
+app.queue(EXPIRING, ttl=2, **options)
+app.queue(LIMITED, limit=limit(**plan["queueLimit"]), limit_per_key=limit(**plan["keyLimit"]),
+          **options)
+once: set[tuple[int, str]] = set()
+
+
+class Declined(Exception):
+    pass
+
+
+def effect(n: int, name: str) -> str:
+    emit("effect", n=n, name=name)
+    return name
+
+
+def fail_once(n: int, name: str, error: BaseException) -> None:
+    if (n, name) not in once:
+        once.add((n, name))
+        effect(n, name)
+        raise error
+    once.remove((n, name))
+
+
+def run(n: int) -> str:
+    return effect(n, "done")
 
 
 plain = app.task(queue=QUEUE, name="plain")(run)
 tracked = app.task(queue=QUEUE, name="tracked", track=True)(run)
+late = app.task(queue=QUEUE, name="late")(run)
+unwanted = app.task(queue=QUEUE, name="unwanted", track=True)(run)
+
+
+@app.task(queue=QUEUE)
+def flaky(n: int) -> None:
+    fail_once(n, "failed", RuntimeError("the first attempt fails"))
+    run(n)
 
 
 @app.task(queue=QUEUE, track=True)
-async def child() -> None:
-    pass
+def dying(n: int) -> None:
+    fail_once(n, "failed", RuntimeError("the first attempt fails"))
+    run(n)
+    raise PermanentError("the second attempt fails for good")
 
 
-@app.task(queue=QUEUE, track=True)
-def parent(n: int) -> None:
+@app.task(queue=EXPIRING)
+def stale(n: int) -> None:
+    raise Postpone(HOUR)
+
+
+@app.task(queue=QUEUE)
+async def part(n: int, index: int) -> None:
+    effect(n, f"part {index}")
+
+
+@app.task(queue=QUEUE)
+def approve(n: int) -> None:
+    effect(n, "approve")
+    try:
+        app.job(QUEUE, f"order-{n}").signal("review", "approved")
+    except BrokerError as error:
+        if error.status != 409:  # a resent signal can arrive after the order's end
+            raise
+
+
+@app.workflow(queue=QUEUE)
+def order(n: int) -> None:
+    def card() -> None:
+        effect(n, "card")
+        raise Declined()
+
+    def pack() -> None:
+        fail_once(n, "pack failed", RuntimeError("the step's first attempt fails"))
+        effect(n, "pack")
+
     job = current_job()
-    saved = job.step("save", lambda: n)
-    done = job.children("all", [child.call() for _ in range(CHILDREN)])
+    try:
+        job.step("card", card)
+    except Declined:
+        job.step("wallet", lambda: effect(n, "wallet"))
+    job.step("pack", pack, retries=1, backoff=(2, 2))
+    job.step("ask", lambda: approve.options(delay=n % 3).enqueue(n).id)
+    review = job.wait_for("review")
+    done = job.children("parts", lambda: [part.call(n, index) for index in range(plan["children"])])
     job.sleep("rest", 1)
-    if done.completed == CHILDREN:
-        finish(saved)
+    job.step("ship", lambda: effect(n, f"ship {done.completed} {review}"))
+
+
+@app.task(queue=QUEUE)
+def cancel(n: int) -> None:
+    effect(n, "cancel")
+    app.job(QUEUE, f"trip-{n}").cancel()
+
+
+@app.workflow(queue=QUEUE)
+def leg(n: int) -> None:
+    current_job().step("ask", lambda: cancel.options(delay=n % 3).enqueue(n).id)
+    current_job().wait_for("never")
+
+
+@app.workflow(queue=QUEUE)
+def trip(n: int) -> None:
+    current_job().step("reserve", lambda: effect(n, "reserve"))
+    current_job().children("legs", [leg.call(n)])
+
+
+@app.task(queue=LIMITED, key=lambda key, **_: key)
+def sync(n: int, index: int, key: str) -> None:
+    emit("start", n=n, index=index, key=key)
+    sleep(0.1)
+    emit("stop", key=key)
+    if index == plan["throttled"]:
+        fail_once(n, "throttled", Throttled(plan["throttleSeconds"]))
+    effect(n, f"sync {index}")
+    if index == plan["dying"]:
+        raise PermanentError("a dead letter keeps its key")
 
 
 @app.task(queue=QUEUE)
 def tick() -> None:
-    with lock:
-        totals["scheduled"] += 1
+    emit("tick")
 
 
-def sample() -> None:
-    for index in count(1):
-        sleep(max(0, began + index * interval - monotonic()))
-        with lock:
-            emit("sample", **totals, latencies=latencies)
-            latencies.clear()
+@app.on_failure
+def ended(job: FailedJob) -> None:
+    saved = ", reserved" if "reserve" in job.steps else ""
+    effect(job.args["n"], f"{job.task}: {job.state}, {job.cause}{saved}")
+
+
+async def enqueue_wave(n: int) -> None:
+    wave = n // (plan["rate"] * plan["waveSeconds"])
+    await asyncio.gather(*(
+        sync.enqueue_async(n, index, f"{key}-{wave % (plan['keyWaves'] + key) if key else wave}")
+        for index, key in enumerate(plan["waveKeys"])))
+
+
+async def enqueue_unwanted(n: int) -> None:
+    await (await unwanted.options(delay=HOUR).enqueue_async(n)).cancel_async()
+
+
+PRODUCERS: dict[str, Callable[[int], Any]] = {
+    "plain": lambda n: plain.options(priority=0 if n % 7 else n % 6).enqueue_async(n),
+    "tracked": lambda n: tracked.options(priority=0 if n % 7 else n % 6).enqueue_async(n),
+    "flaky": flaky.enqueue_async,
+    "dying": dying.enqueue_async,
+    "late": lambda n: late.options(
+        expires=datetime.now(timezone.utc) - timedelta(hours=1)).enqueue_async(n),
+    "stale": stale.enqueue_async,
+    "unwanted": enqueue_unwanted,
+    "order": lambda n: order.options(job_id=f"order-{n}").enqueue_async(n),
+    "trip": lambda n: trip.options(job_id=f"trip-{n}").enqueue_async(n),
+    "wave": enqueue_wave,
+}
 
 
 async def enqueue(n: int) -> None:
-    with lock:
-        unfinished.add(n)
-    task: Any = parent if n % 100 == 0 else tracked if n % 2 else plain
-    await task.options(priority=0 if n % 7 else n % 6).enqueue_async(n)
+    is_wave = n % (plan["rate"] * plan["waveSeconds"]) == 0
+    kind = "wave" if is_wave else plan["mix"][n % len(plan["mix"])]
+    emit("enqueue", n=n, kind=kind)
+    await PRODUCERS[kind](n)
 
 
 async def produce() -> None:
-    due = range(0)
-    while due.stop < rate * seconds or unfinished:
-        due = range(due.stop, int(rate * min(monotonic() - began, seconds)))
+    began, due = monotonic(), range(0)
+    while due.stop < plan["rate"] * plan["seconds"]:
+        due = range(due.stop, int(plan["rate"] * min(monotonic() - began, plan["seconds"])))
         await asyncio.gather(*map(enqueue, due))
         await asyncio.sleep(TICK)
-    with lock:
-        emit("done", **totals)
 
 
 tick.schedule(every=5)
-threading.Thread(target=sample, daemon=True).start()
 threading.Thread(target=asyncio.run, args=[produce()], daemon=True).start()
 app.work(concurrency=24)

@@ -11,6 +11,13 @@ export function emit(event, fields) {
   writeSync(1, `${JSON.stringify({ event, time: now(), ...fields })}\n`);
 }
 
+/** Waits while keys.py analyzes the tables and reads the servers' CPU time. */
+export async function filled() {
+  const alive = setInterval(() => undefined, 1000);
+  await new Promise((resolve) => process.once('SIGUSR2', resolve) && emit('filled'));
+  clearInterval(alive);
+}
+
 export class Tally {
   #runs;
   #total = 0;
