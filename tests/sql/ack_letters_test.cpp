@@ -23,24 +23,22 @@ protected:
     std::string call(const Items& items, const std::vector<std::int64_t>& letters,
                      const std::vector<std::string>& errors = {}, bool last = false,
                      const std::string& worker = "w", SqlSession* session = nullptr) {
-        std::vector<std::string> hashes, statuses;
-        for (const auto& [id, status] : items) {
-            hashes.push_back(hash(id));
-            statuses.push_back(status);
-        }
+        const std::string id = pid();
+        std::size_t n = 0;
+        const std::string acks = sql_array("queen.ack_v2", items, [&](const auto& item) {
+            const SqlArg error = n < errors.size() ? SqlArg(errors[n++]) : nullptr;
+            return sql_row("queen._new_ack", {kTenant, id, "g", worker, item.second, 1,
+                                              hash(item.first), nullptr, error});
+        });
         return (session != nullptr ? *session : sql)
-            .one("select tests.ack_by_hash($1, 'g', $2, $3, $4, $5, $6, l.at, l.ids, "
-                 "l.txns, l.traces, l.producers, l.payloads, l.encrypted, l.times, $8) from ("
-                 "select coalesce(array_agg(o), '{}') as at, "
-                 "array_agg(('00000000-0000-0000-0001-' || lpad(o::text, 12, '0'))::uuid) as ids, "
-                 "array_agg('m' || o) as txns, "
-                 "array_agg(('00000000-0000-0000-000' || (o % 2) || '-000000000000')::uuid) "
-                 "as traces, array_agg(case when o % 2 = 0 then '' else 'sub' end) as producers, "
-                 "array_agg(convert_to('{\"n\":' || o || '}', 'UTF8')) as payloads, "
-                 "array_agg(o % 2 = 1) as encrypted, "
-                 "array_agg(timestamptz '2029-12-31 00:00:00+00') as times "
-                 "from unnest($7::bigint[]) o) l",
-                 {pid(), worker, hashes, statuses, std::string(kTenant), errors, letters, last});
+            .one("select tests.ack_by_hash(" + acks + R"(, array(
+                select row($1, o, '00000000-0000-0000-0001-' || lpad(o::text, 12, '0'), 'm' || o,
+                           '00000000-0000-0000-000' || (o % 2) || '-000000000000',
+                           case when o % 2 = 0 then '' else 'sub' end,
+                           convert_to('{"n":' || o || '}', 'UTF8'), o % 2 = 1,
+                           '2029-12-31 00:00:00+00')::queen.failed_message
+                from unnest($2::bigint[]) o), $3))",
+                 {id, letters, last});
     }
     /// As a broker does: what is asked for is brought.
     std::string settle(const Items& items, const std::vector<std::string>& errors = {},
@@ -268,10 +266,9 @@ TEST_F(Letters, AQueueThatIsBeingDeletedIsWaitedForWithoutADeadlock) {
     deleter.script("begin");
     deleter.query("select 1 from queen.queues where name = 'q' for update");
     const std::string id = pid();
-    acker.send("select tests.ack_by_hash($1, 'g', 'w', array[$2]::bytea[], array['dlq'], "
-               "null, null, array[0], array[gen_random_uuid()], array['m0'], "
-               "array[gen_random_uuid()], array[''], array['x'::bytea], array[false], "
-               "array[now()])",
+    acker.send("select tests.ack_by_hash(array[queen._new_ack(null, $1, 'g', 'w', 'dlq', 1, $2)], "
+               "array[row($1, 0, gen_random_uuid(), 'm0', gen_random_uuid(), '', 'x', false, "
+               "now())::queen.failed_message])",
                {id, hash("m0")});
     sql.wait_for("exists (select from pg_locks where pid = $1 and not granted)",
                  {std::int64_t{acker.pid()}});

@@ -6,6 +6,7 @@
 #include "model/names.hpp"
 #include "sql/ack_model.hpp"
 #include "sql/property_session.hpp"
+#include "sql/sql_fixture.hpp"
 
 #include <gtest/gtest.h>
 #include <rapidcheck/gtest.h>
@@ -91,8 +92,9 @@ public:
             session().script("rollback");
             return result;
         };
-        const auto lean = effect("tests.complete(array[$1::uuid], array[$2::uuid], '{g}', "
-                                 "array[$3], array[$4::bigint], array[$5::bigint], $6)");
+        const auto lean =
+            effect("unnest(queen._complete(array[tests.completion($2, 'g', $3, $4, $5, "
+                   "$1)], $6, queen._clock()))");
         const bool holds = model_.held() && model_.worker == by && first > model_.committed &&
                            last <= model_.batch_end;
         RC_ASSERT(lean.empty() != holds);
@@ -160,18 +162,18 @@ private:
             return;
         }
         std::vector<std::pair<std::int64_t, Word>> items;
-        std::vector<std::string> hashes, statuses;
+        const auto by = worker(vector.who);
+        std::vector<std::string> acks;
         for (const auto& [at, word] : vector.items) {
             const auto offset = std::clamp<std::int64_t>(model_.committed + at, 0, model_.messages);
             items.emplace_back(offset, word);
-            hashes.push_back("\\x" +
-                             to_hex(hash_transaction_id("m" + std::to_string(offset)).view()));
-            statuses.emplace_back(text_of(word));
+            acks.push_back(
+                sql_row("queen._new_ack", {nullptr, partition_, "g", by.value_or(""), text_of(word),
+                                           1, hash("m" + std::to_string(offset))}));
         }
         const auto before = row();
-        const auto by = worker(vector.who);
         const auto want = model_.ack(items, by, vector.unbrought);
-        auto got = ack(by, hashes, statuses, {}, false);
+        auto got = ack(acks, {}, false);
         for (int rounds = 0; got.get(0, 1) != ""; ++rounds) {
             RC_ASSERT(rounds < 2);
             RC_ASSERT(row() == before); // asking changes nothing
@@ -186,7 +188,7 @@ private:
             } else {
                 RC_ASSERT(asked == want.letters);
             }
-            got = ack(by, hashes, statuses, asked, last);
+            got = ack(acks, asked, last);
         }
         RC_ASSERT(got.get(0, 0) == show(want));
     }
@@ -211,8 +213,7 @@ private:
                std::to_string(want.stale) + " " + std::to_string(want.unresolved);
     }
 
-    SqlRows ack(const std::optional<std::string>& by, const std::vector<std::string>& hashes,
-                const std::vector<std::string>& statuses, const Offsets& letters, bool last) {
+    SqlRows ack(const std::vector<std::string>& acks, const Offsets& letters, bool last) {
         return session().query(
             "select case when (a ->> 'ok')::bool then concat_ws(' ', a ->> 'acked', "
             "coalesce(a ->> 'off', '-'), a ->> 'dlq', a ->> 'dropped', a ->> 'leaseReleased', "
@@ -220,14 +221,12 @@ private:
             "jsonb_array_length(a -> 'noopHashes'), jsonb_array_length(a -> 'staleHashes'), "
             "jsonb_array_length(a -> 'unresolvedHashes')) else a ->> 'error' end, "
             "translate(a ->> 'letters', '[],', '') "
-            "from (select coalesce(array_agg(o), '{}') as at, array_agg(gen_random_uuid()) as ids, "
-            "array_agg('m' || o) as txns, array_agg(gen_random_uuid()) as traces, "
-            "array_agg(''::text) as producers, array_agg('1'::bytea) as payloads, "
-            "array_agg(false) as plain, array_agg(queen._clock()) as times "
-            "from unnest($5::bigint[]) o) l, "
-            "tests.ack_by_hash($1, 'g', $2, $3, $4, null, null, l.at, l.ids, l.txns, "
-            "l.traces, l.producers, l.payloads, l.plain, l.times, $6) a",
-            {partition_, by ? SqlArg(*by) : SqlArg(nullptr), hashes, statuses, letters, last});
+            "from tests.ack_by_hash(" +
+                sql_array("queen.ack_v2", acks) +
+                ", array(select row($1, o, gen_random_uuid(), 'm' || o, gen_random_uuid(), '', "
+                "'1', false, queen._clock())::queen.failed_message from unnest($2::bigint[]) o), "
+                "$3) a",
+            {partition_, letters, last});
     }
 
     /// The words of a text that ends in a blank, or "", in the order of the database.

@@ -98,8 +98,8 @@ TEST_F(AckByHash, EitherFlagWantsDeadLetters) {
         configure(flag, R"({"mode": "merge", ")" + flag + R"(": true})");
         push(flag, "p", {"a"});
         pop({.queue = flag});
-        EXPECT_EQ(sql.one("select tests.ack_by_hash($1, 'g', 'w', array[$2]::bytea[], "
-                          "array['failed']) ->> 'dlq'",
+        EXPECT_EQ(sql.one("select tests.ack_by_hash(array[queen._new_ack(null, $1, 'g', 'w', "
+                          "'failed', 1, $2)]) ->> 'dlq'",
                           {pid("p", flag), hash("a")}),
                   "true");
     }
@@ -220,8 +220,8 @@ TEST_F(AckByHash, RefusalsAreTold) {
     push("q", "p", {"a"});
     EXPECT_EQ(member(ack({{"a", "completed"}}), "error"), "consumer not found");
     lease();
-    const std::string call = "select tests.ack_by_hash($1, 'g', 'w', array[$2]::bytea[], "
-                             "array['completed'], $3)";
+    const std::string call =
+        "select tests.ack_by_hash(array[queen._new_ack($3, $1, 'g', 'w', 'completed', 1, $2)])";
     EXPECT_EQ(
         member(sql.one(call, {pid(), hash("a"), "00000000-0000-0000-0000-000000000002"}), "error"),
         "partition not owned by tenant");

@@ -10,44 +10,42 @@ class Batch : public SqlTest {
 protected:
     Batch() : SqlTest(Database::own) {
         sql.script(R"(
-            create function tenants(n integer) returns uuid[] language sql
-                return array_fill('00000000-0000-0000-0000-000000000001'::uuid, array[n]);
             create function ids(first integer, last integer) returns bytea language sql
                 return (select string_agg(decode(md5(i::text), 'hex'), '')
                         from generate_series(first, last) i);
-            create function fill(q text, first integer, last integer) returns bigint language sql
-                return (select count(*)
-                        from (select count(*)::int n, array_agg(q) qs, array_agg('p' || i) ps,
-                                     array_agg(ids(i, i)) hs
-                              from generate_series(first, last) i) a,
-                             tests.append(tenants(n), qs, ps, hs, hs)))");
+            create function fill(q text, first integer, last integer) returns integer language sql
+                return cardinality(queen.log_append_v3(
+                    array(select tests.segment(q, 'p' || i, ids(i, i), ids(i, i))
+                          from generate_series(first, last) i), true, null)))");
     }
 
     /// Appends one new message to each partition of q without waiting.
     std::string append(const std::vector<std::string>& partitions, const SqlArg& cached = nullptr) {
         return sql
             .query(R"(
-            select n || '=' || status from cardinality($1::text[]) c, tests.append(
-                tenants(c), array_fill('q'::text, array[c]), $1, array_fill(ids($2, $2), array[c]),
-                array_fill('x'::bytea, array[c]), null, array[$3::uuid], p_wait => false,
-                p_lock_timeout => '20ms'))",
+            select n || '=' || status from unnest(queen.log_append_v3(
+                array(select tests.segment('q', p, ids($2, $2), p_range_partition => $3)
+                      from unnest($1::text[]) p), false, '20ms')))",
                    {partitions, ++last_id_, cached})
             .column(0);
     }
 
-    /// Pop i takes one partition of q for the worker w<i>, in the group groups[i].
-    std::string claim(const std::vector<std::string>& candidates, const std::string& ends,
-                      const std::vector<std::string>& groups, std::int64_t bytes = 1 << 30) {
+    struct Pop {
+        std::string group;
+        std::vector<std::string> partitions = {"p"};
+    };
+    /// Pop i takes one partition of q for the worker w<i>.
+    std::string claim(const std::vector<Pop>& pops, int bytes = 1 << 30) {
+        std::vector<BatchedPop> batch;
+        batch.reserve(pops.size());
+        for (const Pop& pop : pops) {
+            batch.push_back(
+                {"w" + std::to_string(batch.size() + 1), pop.partitions, 100, 1, bytes, pop.group});
+        }
         return sql
-            .query(R"(
-            select concat_ws(':', (claim).pop, (claim).partition, (claim).verdict, (claim).messages)
-            from cardinality($3::text[]) c, tests.claim_many(
-                array_fill('q'::text, array[cardinality($1::text[])]), $1, $2, tenants(c), $3,
-                array(select 'w' || generate_series(1, c)), array_fill(100, array[c]),
-                array_fill(1, array[c]), array_fill($4::bigint, array[c]), null,
-                array_fill(false, array[c]), null, null, null, array_fill(false, array[c]))
-            order by (claim).candidate)",
-                   {candidates, ends, groups, bytes})
+            .query("select concat_ws(':', (claim).pop, (claim).partition, (claim).verdict, "
+                   "(claim).messages) from tests.claim_results(tests.claims(" +
+                   pops_and_candidates(batch) + ")) order by (claim).candidate")
             .column(0);
     }
 
@@ -87,11 +85,11 @@ TEST_F(Batch, AnAppendSkipsACachedIdOfADeletedPartition) {
 }
 
 TEST_F(Batch, AColdCacheGetsOnePageOfALargeWindowInsteadOfAComparison) {
-    sql.script("select tests.append(tenants(1), '{q}', '{p}', array[ids(i + 1, i + 10000)], "
-               "'{x}', p_verified => '{1000000}') from generate_series(0, 190000, 10000) i");
+    sql.script("select tests.push(array[tests.segment('q', 'p', ids(i + 1, i + 10000), "
+               "p_verified => 1000000)]) from generate_series(0, 190000, 10000) i");
     EXPECT_EQ(sql.one("select concat_ws(' ', status, tip, below = ids(68929, 200000)) from "
-                      "tests.append(tenants(1), '{q}', '{p}', array[ids(1, 1)], '{x}', "
-                      "p_suspects => array['{}'], p_wait => false)"),
+                      "unnest(queen.log_append_v3(array[tests.segment('q', 'p', ids(1, 1), "
+                      "p_suspects => '{}')], false, null))"),
               "deferred 199999 t");
 }
 
@@ -102,11 +100,11 @@ TEST_F(Batch, CreatingPartitionsFindingDuplicatesAndAckingByHashAreLinear) {
             "select tests.push_one('d" + n + "', 'p', " + n + ", ids(1, " + n + "), -1, 'x')";
         sql.script(segment);
         pop({.queue = "d" + n, .budget = size});
-        return std::vector{pages("select fill('q" + n + "', 1, " + n + ")"), pages(segment),
-                           pages("select tests.ack_by_hash('" + pid("p", "d" + n) +
-                                 "', 'g', 'w', array_agg(ids(i, i)), array_agg('completed'::text)) "
-                                 "from generate_series(1, " +
-                                 n + ") i")};
+        return std::vector{
+            pages("select fill('q" + n + "', 1, " + n + ")"), pages(segment),
+            pages("select tests.ack_by_hash(array_agg(queen._new_ack(null, '" + pid("p", "d" + n) +
+                  "', 'g', 'w', 'completed', 1, ids(i, i)))) from generate_series(1, " + n +
+                  ") i")};
     };
     cost(1); // the plans are made while the tables are empty
     const auto small = cost(500);
@@ -118,7 +116,7 @@ TEST_F(Batch, CreatingPartitionsFindingDuplicatesAndAckingByHashAreLinear) {
 
 TEST_F(Batch, EachPopVisitsItsOwnCandidatesAndGetsItsOwnLease) {
     sql.script("select fill('q', 1, 3)");
-    EXPECT_EQ(claim({"none", "p1", "p3", "p2", "p1"}, "{3,4,5}", {"g", "g", "h"}),
+    EXPECT_EQ(claim({{"g", {"none", "p1", "p3"}}, {"g", {"p2"}}, {"h", {"p1"}}}),
               "1:none:empty 1:p1:took:1 2:p2:took:1 3:p1:took:1");
     EXPECT_EQ(cursor("worker_id", "p1") + cursor("worker_id", "p2") +
                   cursor("worker_id", "p1", "h"),
@@ -128,7 +126,7 @@ TEST_F(Batch, EachPopVisitsItsOwnCandidatesAndGetsItsOwnLease) {
 TEST_F(Batch, TwoPopsInOneBatchNeverGetTheSamePartition) {
     append({"p"});
     for (int attempt = 1; attempt <= 2; ++attempt) { // with a new cursor, then with an existing one
-        EXPECT_EQ(claim({"p", "p"}, "{1,2}", {"g", "g"}), "1:p:took:1");
+        EXPECT_EQ(claim({{"g"}, {"g"}}), "1:p:took:1");
         EXPECT_EQ(cursor("worker_id || ' ' || attempt_count"), "w1 " + std::to_string(attempt));
         clock(100);
     }
@@ -146,15 +144,15 @@ TEST_F(Batch, APopIsBoundedByUncompressedBytes) {
     for (int i = 0; i < 4; ++i) {
         store_compressed("p", 10, 20'000);
     }
-    EXPECT_EQ(claim({"p"}, "{1}", {"a"}, 64'000), "1:p:took:30");
-    EXPECT_EQ(claim({"p"}, "{1}", {"b"}, 10'000), "1:p:took:5");
-    EXPECT_EQ(claim({"p"}, "{1}", {"c"}, 1), "1:p:took:1");
+    EXPECT_EQ(claim({{"a"}}, 64'000), "1:p:took:30");
+    EXPECT_EQ(claim({{"b"}}, 10'000), "1:p:took:5");
+    EXPECT_EQ(claim({{"c"}}, 1), "1:p:took:1");
 }
 
 TEST_F(Batch, PopsThatWouldMakeTheResultTooLargeAreLeftForTheNextBatch) {
     store_compressed("p", 1, 10u << 20);
-    EXPECT_EQ(claim({"p", "p", "p"}, "{1,2,3}", {"a", "b", "c"}), "1:p:took:1 2:p:took:1");
-    EXPECT_EQ(claim({"p"}, "{1}", {"c"}), "1:p:took:1");
+    EXPECT_EQ(claim({{"a"}, {"b"}, {"c"}}), "1:p:took:1 2:p:took:1");
+    EXPECT_EQ(claim({{"c"}}), "1:p:took:1");
 }
 
 TEST_F(Batch, AnAckCompletesOnlyOpenRunsOfLiveBatchesAndSkipsLockedCursors) {
@@ -170,9 +168,9 @@ TEST_F(Batch, AnAckCompletesOnlyOpenRunsOfLiveBatchesAndSkipsLockedCursors) {
     other.script("begin; select from queen.log_consumers where partition_id = '" + pid("2-locked") +
                  "' for update");
     EXPECT_EQ(sql.query(R"(
-        select n || '=' || completed from tests.complete(
-            tenants(6), array(select id from queen.log_partitions order by name), '{g,g,g,g,g,g}',
-            '{w,w,w,w,w,w}', '{0,0,0,0,0,0}', '{1,1,1,1,1,1}'))")
+        select (ack).n || '=' || (ack).completed from queen.log_consume_v3(
+            array(select tests.completion(id, 'g', 'w', 0, 1) from queen.log_partitions order by name),
+            '{}', '{}', false, null))")
                   .column(0),
               "1=2 6=2");
 }

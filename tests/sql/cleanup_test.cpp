@@ -154,8 +154,8 @@ TEST_F(Cleanup, APushThatWaitedForACleanupFailsLoudlyOnce) {
     SqlSession pusher = connect();
     cleaner.script("begin");
     EXPECT_EQ(cleanup(30 * kDay, 100, &cleaner), 1);
-    const std::string call = "select tests.push_many(array['q'], array['p'], array[1], "
-                             "array[$1::bytea], array[-1], array['x'::bytea])";
+    const std::string call =
+        "select base_offset from tests.push(array[tests.segment('q', 'p', $1)])";
     pusher.send(call, {hash("b")});
     await_lock(pusher);
     cleaner.script("commit");
@@ -165,8 +165,7 @@ TEST_F(Cleanup, APushThatWaitedForACleanupFailsLoudlyOnce) {
     } catch (const SqlError& error) {
         EXPECT_EQ(error.state(), "40001");
     }
-    EXPECT_EQ(sql.one("select a.r -> 0 ->> 'baseOffset' from (" + call + ") a (r)", {hash("b")}),
-              "0");
+    EXPECT_EQ(sql.one(call, {hash("b")}), "0");
 }
 
 TEST_F(Cleanup, APartitionInUseIsSkipped) {

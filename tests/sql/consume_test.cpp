@@ -14,71 +14,44 @@ protected:
         std::string partition_id, worker;
         std::int64_t first, last;
     };
-    struct Pop {
-        std::string worker;
-        Strings partitions = {"p"};
-        int messages = 1;
-        int max_partitions = 1;
-        int bytes = 1 << 20;
-    };
     struct Request {
         std::vector<Run> runs;
-        std::vector<Pop> pops;
+        std::vector<BatchedPop> pops;
         bool shared = false;
+        bool whole_hint = true; ///< given whenever it can be true
     };
 
-    template <class T, class Field>
-    static std::string array(const std::vector<T>& items, Field field, const char* type) {
-        std::string text;
-        for (const T& item : items) {
-            text += text.empty() ? "" : ",";
-            if constexpr (std::is_integral_v<std::decay_t<std::invoke_result_t<Field, T>>>) {
-                text += std::to_string(std::invoke(field, item));
-            } else {
-                text += std::invoke(field, item);
-            }
-        }
-        return "'{" + text + "}'::" + type + "[]";
-    }
-    template <class T>
-    static std::string same(const std::vector<T>& items, std::string_view value, const char* type) {
-        return array(
-            items, [value](const T&) { return value; }, type);
-    }
-
-    static std::string claim_arguments(const std::vector<Pop>& pops) {
-        Strings names;
-        std::vector<std::size_t> ends;
-        for (const Pop& one : pops) {
-            names.insert(names.end(), one.partitions.begin(), one.partitions.end());
-            ends.push_back(names.size());
-        }
-        return same(names, "q", "text") + "," + array(names, std::identity(), "text") + "," +
-               array(ends, std::identity(), "int") + "," + same(pops, kTenant, "uuid") + "," +
-               same(pops, "g", "text") + "," + array(pops, &Pop::worker, "text") + "," +
-               array(pops, &Pop::messages, "int") + "," + array(pops, &Pop::max_partitions, "int") +
-               "," + array(pops, &Pop::bytes, "bigint") + "," + same(pops, "0", "int") + "," +
-               same(pops, "f", "bool") + "," + same(pops, "all", "text") + "," +
-               same(pops, R"("")", "text") + "," + same(pops, "NULL", "bool") + "," +
-               same(pops, "f", "bool");
+    Consume() {
+        sql.script(R"(
+            create temporary table result (ack queen.ack_result, claim queen.claimed_v2);
+            create temporary view acks as select (ack).* from result where (ack).n > 0;
+            create temporary view claims as select (claim).*, bases, ends, times
+                from tests.claim_results(array(select claim from result where (claim).pop > 0)))");
     }
 
     /// Runs the statement, and leaves its rows in the table `result`.
     void consume(const Request& request) {
-        const auto& runs = request.runs;
-        sql.script("create temporary table if not exists result of tests.consume_result; "
-                   "delete from result; insert into result select * from tests.consume(" +
-                   same(runs, kTenant, "uuid") + "," + array(runs, &Run::partition_id, "uuid") +
-                   "," + same(runs, "g", "text") + "," + array(runs, &Run::worker, "text") + "," +
-                   array(runs, &Run::first, "bigint") + "," + array(runs, &Run::last, "bigint") +
-                   "," + claim_arguments(request.pops) + (request.shared ? ",true," : ",false,") +
-                   "null)");
+        Strings workers;
+        const auto completions = sql_array("queen.completion", request.runs, [&](const Run& run) {
+            workers.push_back(run.worker);
+            return sql_row("tests.completion",
+                           {run.partition_id, "g", run.worker, run.first, run.last});
+        });
+        sql.script("delete from result");
+        sql.query("insert into result select ack, claim from queen.log_consume_v3(" + completions +
+                      ", " + pops_and_candidates(request.pops) +
+                      ", $1, null, $1, $2 and not exists (select from queen.log_runs where lease = "
+                      "any ($3::text[]) group by lease, partition_id having count(*) > 1))",
+                  {request.shared, request.whole_hint, workers});
     }
     /// "pop:verdict" for a run, and "pop:verdict first-last" for a pop.
     std::string summary() {
         return sql
-            .query("select pop || ':' || verdict || coalesce(' ' || batch_start || '-' || "
-                   "batch_end, '') from result order by candidate, pop")
+            .query(R"(
+            select n || case when released then ':released' else ':acked' end, 0, n from acks
+            union all
+            select pop || ':' || verdict || coalesce(' ' || batch_start || '-' || batch_end, ''),
+                   candidate, pop from claims order by 2, 3)")
             .column(0);
     }
     /// Until the rollback, a statement that needs the general claim fails.
@@ -101,9 +74,7 @@ TEST_F(Consume, AnAckFreesItsPartitionForAPopOfTheSameStatement) {
     consume({.runs = {{pid(), "first", 0, 0}}, .pops = {{"second", {"p"}, 5}}});
     EXPECT_EQ(summary(), "1:released 1:took 1-2");
     EXPECT_EQ(cursor("worker_id"), "second");
-    EXPECT_EQ(sql.one("select renewed from tests.renew_leases($1, '{second}', '{9}', true)",
-                      {Strings{std::string(kTenant)}}),
-              "1");
+    EXPECT_EQ(sql.one("select tests.renew_lease('second', 9) ->> 'renewed'"), "1");
 }
 
 TEST_F(Consume, OnlyOneOfTwoPopsGetsAnOrderedPartition) {
@@ -149,9 +120,11 @@ TEST_F(Consume, AcksAndFirstDeliveriesUpdateAnUnorderedCursorOnce) {
     const char* const updates =
         "select pg_stat_get_xact_tuples_updated('queen.log_consumers'::regclass)";
     begin_without_general_claim();
-    sql.script("set local tests.without_whole_hint = on");
     const auto before = sql.integer(updates);
-    consume({.runs = {{pid(), "a", 0, 0}}, .pops = {{"c"}, {"d"}}, .shared = true});
+    consume({.runs = {{pid(), "a", 0, 0}},
+             .pops = {{"c"}, {"d"}},
+             .shared = true,
+             .whole_hint = false});
     EXPECT_EQ(sql.integer(updates) - before, 1);
     EXPECT_EQ(unfinished(), "1 2 3");
 }
@@ -203,9 +176,8 @@ protected:
     }
 
     Request random_request() {
-        sql.script(below(3) == 0 ? "set tests.without_whole_hint = on"
-                                 : "set tests.without_whole_hint = off");
-        Request request{.shared = below(10) == 0 ? !shared_ : shared_};
+        const bool whole_hint = below(3) != 0;
+        Request request{.shared = below(10) == 0 ? !shared_ : shared_, .whole_hint = whole_hint};
         for (int i = below(4); i > 0 && !held_.empty(); --i) {
             const auto place = held_.end() - 1 - below(std::min<std::size_t>(held_.size(), 4));
             Run run = *place;
@@ -220,8 +192,8 @@ protected:
         std::ranges::shuffle(names, random_);
         const int pops = below(4);
         for (int i = 0; i < pops; ++i) {
-            Pop one{"w" + std::to_string(++workers_), names, below(2) == 0 ? 1 : 1 + below(8),
-                    below(3), below(8) == 0 ? 3 : 1 << 20};
+            BatchedPop one{"w" + std::to_string(++workers_), names,
+                           below(2) == 0 ? 1 : 1 + below(8), below(3), below(8) == 0 ? 3 : 1 << 20};
             if (pops > 1) { // which of two pops gets an ordered partition is not defined
                 one.partitions = {names.at(shared_ ? 0 : static_cast<std::size_t>(i))};
             }
@@ -236,7 +208,7 @@ protected:
             (select string_agg((pop, candidate, partition, verdict, lease_ms, batch_start, batch_end,
                                 registered, conflates, conflict, delay_s, window_s, min_wait_ms, attempt,
                                 bases, ends, times)::text, e'\n' order by candidate, batch_start)
-             from result where attempt is not null),
+             from claims where attempt is not null),
             (select string_agg((to_jsonb(c) - '{created_at,claims}'::text[] - case when shared
                                 then '{lease_expires_at}'::text[] else '{}' end)::text,
                                e'\n' order by partition_id) from queen.log_consumers c),
@@ -245,37 +217,30 @@ protected:
     }
 
     void ack_in_general(const Run& run, const std::string& expected) {
-        EXPECT_EQ(sql.one(R"(select concat_ws(' ', error, completed, conflated) from
-            cast($4::int - $3::int + 1 as int) size, tests.ack(
-                array[$5::uuid], array[$1::uuid], '{g}', array[$2], array[size],
-                array_fill(null::bytea, array[size]), array(select generate_series($3::bigint, $4)),
-                array_fill('completed'::text, array[size]), array_fill(''::text, array[size]),
-                array_fill(null::int, array[size]), true))",
-                          {run.partition_id, run.worker, run.first, run.last, kTenant}),
-                  expected);
+        EXPECT_EQ(
+            sql.one(R"(select concat_ws(' ', error, completed, conflated) from queen.log_ack_v3(
+            array(select queen._new_ack($5, $1, 'g', $2, 'completed', p_offset => o, p_error => '')
+                  from generate_series($3::bigint, $4) o), true, '{}', false))",
+                    {run.partition_id, run.worker, run.first, run.last, kTenant}),
+            expected);
     }
 
     void compare(const Request& request) {
         sql.script("begin");
         consume(request);
         const std::string actual = outcome();
-        const auto acked = sql.query(
-            "select pop, completed || ' ' || conflated from result where completed is not null");
+        const auto acked = sql.query("select n, completed || ' ' || conflated from acks");
         sql.script("rollback; delete from result");
 
         for (std::size_t i = 0; i < acked.size(); ++i) {
             ack_in_general(request.runs.at(static_cast<std::size_t>(acked.integer(i, 0)) - 1),
                            acked.get(i, 1));
         }
-        sql.script("insert into result select (claim).pop, (claim).candidate, null, "
-                   "(claim).partition, (claim).partition_id, (claim).verdict, (claim).lease_ms, "
-                   "null, (claim).batch_start, (claim).batch_end, (claim).registered, "
-                   "(claim).conflates, (claim).conflict, (claim).delay_s, (claim).window_s, "
-                   "(claim).min_wait_ms, attempt, bases, ends, times from tests.claim_many(" +
-                   claim_arguments(request.pops) + ")");
+        sql.script("insert into result (claim) select c from unnest(tests.claims(" +
+                   pops_and_candidates(request.pops) + ")) c");
         ASSERT_EQ(actual, outcome());
 
-        const auto taken = sql.query("select partition_id, pop, batch_start, batch_end from result "
+        const auto taken = sql.query("select partition_id, pop, batch_start, batch_end from claims "
                                      "where attempt is not null order by candidate, batch_start");
         for (std::size_t i = 0; i < taken.size(); ++i) {
             held_.push_back(

@@ -13,14 +13,12 @@ protected:
     static std::string call(std::int64_t first, std::int64_t count, const std::string& suspects,
                             const std::string& verified, bool wait) {
         return "select status || coalesce(' ' || offsets::text, ''), probed from "
-               "tests.append('{" +
-               std::string(kTenant) +
-               "}', '{q}', '{p}', "
-               "array(select string_agg(decode(md5(i::text), 'hex'), '' order by i) "
+               "unnest(queen.log_append_v3(array[tests.segment('q', 'p', "
+               "(select string_agg(decode(md5(i::text), 'hex'), '' order by i) "
                "from generate_series(" +
                std::to_string(first) + ", " + std::to_string(first + count - 1) +
-               ") i), '{x}', p_suspects => array['" + suspects + "'], p_verified => '{" + verified +
-               "}', p_wait => " + (wait ? "true" : "false") + ")";
+               ") i), p_suspects => '" + suspects + "', p_verified => " + verified + ")], " +
+               (wait ? "true" : "false") + ", null))";
     }
     std::string append(std::int64_t first, std::int64_t count, bool wait = true) {
         return sql.one(call(first, count, kFullCache, "-1", wait));

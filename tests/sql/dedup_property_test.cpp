@@ -51,12 +51,11 @@ public:
                    encode(coalesce(above, ''), 'hex'), encode(coalesce(below, ''), 'hex'),
                    (select coalesce(string_agg(i || ' ' || o, ' '), '')
                     from unnest(frames, offsets) d (i, o))
-            from tests.append(
-                array[$1::uuid], '{q}', '{p}', array[$2::bytea], '{x}', '{f}', array[$3::uuid],
-                array[$4::bigint], array[$5::bigint],
-                array[timestamptz 'epoch' + $6::bigint * interval '1 microsecond'],
-                array(select coalesce(range_agg(int8range(nullif(s, -1), s + 1)), '{}')::text
-                      from unnest($7::bigint[]) s), $8, null, array[$9::bigint]))",
+            from unnest(queen.log_append_v3(array[tests.segment(
+                'q', 'p', $2, 'x', false, $1, $9, $3, $4, $5,
+                timestamptz 'epoch' + $6::bigint * interval '1 microsecond',
+                (select coalesce(range_agg(int8range(nullif(s, -1), s + 1)), '{}')::text
+                 from unnest($7::bigint[]) s))], $8, null)))",
                             {segment.tenant, "\\x" + to_hex(segment.hashes),
                              to_string(range.partition_id), range.from.value(), range.upto.value(),
                              std::int64_t{range.at.time_since_epoch().count()}, suspects,

@@ -24,19 +24,14 @@ protected:
     };
 
     static constexpr const char* kClaim = R"(tests.claims(
-        array_fill('q'::text, array[cardinality($1::text[]) * cardinality($2::text[])]),
-        array(select p from unnest($1::text[]) w, unnest($2::text[]) with ordinality u (p, n)
-              order by w, n),
-        array(select i * cardinality($2::text[]) from generate_subscripts($1::text[], 1) i),
-        array(select $3::uuid from unnest($1)), array(select $4::text from unnest($1)), $1,
-        array(select $5::int from unnest($1)), array(select 0 from unnest($1)),
-        array(select $6::bigint from unnest($1)), array(select $7::int from unnest($1)),
-        array(select $8::boolean from unnest($1)), array(select 'all'::text from unnest($1)),
-        array(select ''::text from unnest($1)), null, array(select false from unnest($1))))";
+        array(select tests.pop($3, ($1::text[])[i], $4, 0, $6, $7, $5, (i - 1) * size + 1, i * size)
+              from generate_subscripts($1::text[], 1) i, cardinality($2::text[]) size),
+        array(select ('q', p)::queen.candidate
+              from unnest($1::text[]) w, unnest($2::text[]) with ordinality u (p, n) order by w, n)))";
 
     static std::vector<SqlArg> arguments(const Pops& pops) {
-        return {pops.workers,  pops.partitions, kTenant,    pops.group,
-                pops.messages, pops.bytes,      pops.lease, pops.auto_ack};
+        return {pops.workers, pops.partitions, pops.group,   pops.messages,
+                pops.bytes,   pops.lease,      pops.auto_ack};
     }
 
     /// The messages of the claim, each as a row of queen.claimed_v2 with the offset `o`.
@@ -85,29 +80,21 @@ protected:
 
     /// Sends the acks of several consumers of one partition in one statement.
     Strings settle_together(const std::vector<Ack>& acks) {
-        Strings workers;
-        Strings hashes;
-        Strings statuses;
+        const std::string id = pid();
         std::vector<std::int64_t> offsets;
-        std::vector<std::int64_t> given;
-        std::vector<std::int64_t> delays;
-        for (const Ack& one : acks) {
-            workers.push_back(one.worker);
-            hashes.push_back(hash("m" + std::to_string(one.offset)));
-            statuses.push_back(one.status);
+        const std::string array = sql_array("queen.ack_v2", acks, [&](const Ack& one) {
             offsets.push_back(one.offset);
-            given.push_back(one.by_id ? -1 : one.offset);
-            delays.push_back(one.delay);
-        }
-        const auto rows = sql.query(
-            R"(select coalesce(error, outcomes[1]) from cardinality($3::text[]) size, tests.ack(
-                 array_fill($1::uuid, array[size]), array_fill($2::uuid, array[size]),
-                 array_fill('g'::text, array[size]), $3, array(select generate_series(1, size)), $4,
-                 array_replace($5::bigint[], -1::bigint, null), $6, array_fill('oops'::text, array[size]),
-                 array_replace($7::int[], -1, null), true,
-                 array(select distinct row($2, o, $2, 'm' || o, $2, '', 'x', false, now())::queen.failed_message
-                       from unnest($8::bigint[]) o), true) order by n)",
-            {kTenant, pid(), workers, hashes, given, statuses, delays, offsets});
+            return sql_row("queen._new_ack",
+                           {kTenant, id, "g", one.worker, one.status, offsets.size(),
+                            hash("m" + std::to_string(one.offset)),
+                            one.by_id ? nullptr : SqlArg(one.offset), "oops",
+                            one.delay == -1 ? nullptr : SqlArg(one.delay)});
+        });
+        const auto rows = sql.query("select coalesce(error, outcomes[1]) from queen.log_ack_v3(" +
+                                        array + R"(, true,
+                 array(select distinct row($1, o, $1, 'm' || o, $1, '', 'x', false, now())::queen.failed_message
+                       from unnest($2::bigint[]) o), true) order by n)",
+                                    {id, offsets});
         Strings outcomes;
         for (std::size_t i = 0; i < rows.size(); ++i) {
             outcomes.push_back(rows.get(i, 0));

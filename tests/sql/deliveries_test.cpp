@@ -21,11 +21,8 @@ protected:
                            {pid(), std::to_string(before) + " s"});
     }
     std::string transaction(const std::string& own_lease, const Strings& required) {
-        return sql.one(R"(select tests.transaction($1, '{}', '{}', '{}', '{}', '{}', '{}',
-            '{}', '{}', '{}', '{}', p_leases => $2,
-            p_ack_pids => array[$3::uuid], p_ack_groups => '{g}', p_ack_workers => array[$4],
-            p_ack_hashes => array[$5::bytea], p_ack_statuses => '{completed}', p_ack_errors => '{""}')
-            #>> '{acks,0,completed}')",
+        return sql.one(R"(select (acks[1]).result.completed from queen.log_transaction_v3($1, '{}',
+            array[queen._new_ack($1, $3, 'g', $4, 'completed', 0, $5)], $2, '{}', false, '{}', '{}'))",
                        {kTenant, required, pid(), own_lease, hash("m1")});
     }
 };
@@ -163,9 +160,9 @@ TEST_F(Unordered, ATransactionAcknowledgesAMessageOnce) {
 TEST_F(Unordered, AnotherTenantChangesNothing) {
     fill(0, 1);
     take({});
-    EXPECT_EQ(sql.query(R"(select error from gen_random_uuid() t, tests.ack(array[t, t],
-                               array[$1::uuid, $1], '{g,g}', '{w,w}', '{1,2}', '{null,null}', '{0,0}',
-                               '{completed,completed}', null, null, false))",
+    EXPECT_EQ(sql.query(R"(select error from gen_random_uuid() t, queen.log_ack_v3(
+                               array(select queen._new_ack(t, $1, 'g', 'w', 'completed', n, p_offset => 0)
+                                     from generate_series(1, 2) n), false, '{}', false))",
                         {pid()})
                   .column(0),
               "partition not owned by tenant partition not owned by tenant");
@@ -245,9 +242,9 @@ TEST_F(Unordered, AnOldSnapshotDoesNotMakeLaterPopsDearer) {
     buffers(1);
     for (int round = 1; round <= 5; ++round) {
         take({.messages = 500, .lease = 1});
-        sql.query(R"(select count(*) from (select array_agg(null::bytea) h, array_agg("offset") o,
-            array_agg('completed'::text) s from tests.deliveries() where lease = 'w') a,
-            tests.ack(array[$1::uuid], array[$2::uuid], '{g}', '{w}', '{500}', h, o, s, null, null, true))",
+        sql.query(R"(select count(*) from queen.log_ack_v3(
+            array(select queen._new_ack($1, $2, 'g', 'w', 'completed', p_offset => "offset")
+                  from tests.deliveries() where lease = 'w'), true, '{}', false))",
                   {kTenant, pid()});
         clock(2.0 * round);
     }

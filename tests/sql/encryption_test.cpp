@@ -11,7 +11,7 @@ using testing::HasSubstr;
 class EncryptionSql : public SqlTest {
 protected:
     using SqlTest::SqlTest;
-    /// One segment of one message. @param encrypted SQL text: true, false or null
+    /// One segment of one message. @param encrypted SQL text: true or false
     std::string one(const std::string& id, const std::string& encrypted,
                     const std::string& queue = "q") {
         const auto answer =
@@ -22,24 +22,16 @@ protected:
         return word(answer);
     }
     /// Segments of one message each to partitions of their own, in one statement.
-    std::string multi(const std::string& id, const std::string& queues,
-                      const std::string& encrypted) {
-        const auto answers =
-            sql.one("select tests.push_many(p_queues => " + queues +
-                        ", p_partitions => array_fill('p'::text, array[cardinality(" + queues +
-                        ")]), p_counts => array_fill(1, array[cardinality(" + queues +
-                        ")]), p_hashes => array_fill($1::bytea, array[cardinality(" + queues +
-                        ")]), p_verified => array_fill(-1::bigint, array[cardinality(" + queues +
-                        ")]), p_blobs => array_fill('x'::bytea, array[cardinality(" + queues +
-                        ")]), p_encrypted => " + encrypted + ")",
-                    {hash(id)});
-        const SqlRows rows =
-            sql.query("select value::text from jsonb_array_elements($1)", {answers});
-        std::string out;
-        for (std::size_t i = 0; i < rows.size(); ++i) {
-            out += (i == 0 ? "" : " ") + word(rows.get(i, 0));
-        }
-        return out;
+    std::string multi(const std::string& id,
+                      const std::vector<std::pair<std::string, bool>>& queues) {
+        const auto segments = sql_array("queen.segment_v2", queues, [&](const auto& queue) {
+            return sql_row("tests.segment", {queue.first, "p", hash(id), "x", queue.second});
+        });
+        return sql
+            .query("select case status when 'form' then 'form:' || encrypted else status end "
+                   "from tests.push(" +
+                   segments + ") order by n")
+            .column(0);
     }
     std::string word(const std::string& answer) {
         const auto status = member(answer, "status");
@@ -69,9 +61,9 @@ TEST_F(EncryptionSql, ENC5_TheFormIsCheckedForAPartitionNamedByIdToo) {
     encrypt("q", true);
     const auto by_id = [&](const std::string& encrypted) {
         return sql.one(
-            "select status || ':' || encrypted from tests.append(array[$1::uuid], '{q}', "
-            "'{p}', array[$2::bytea], '{x}', array[$3::boolean], array[$4::uuid], p_wait => false)",
-            {kTenant, hash("b"), encrypted, pid()});
+            "select status || ':' || encrypted from unnest(queen.log_append_v3(array[tests.segment("
+            "'q', 'p', $1, 'x', $2, p_range_partition => $3)], false, null))",
+            {hash("b"), encrypted, pid()});
     };
     EXPECT_EQ(by_id("false"), "form:true");
     EXPECT_EQ(by_id("true"), "queued:true");
@@ -79,10 +71,9 @@ TEST_F(EncryptionSql, ENC5_TheFormIsCheckedForAPartitionNamedByIdToo) {
 
 TEST_F(EncryptionSql, ENC5_ASegmentInTheWrongFormLeavesItsNeighboursAlone) {
     encrypt("b", true);
-    EXPECT_EQ(multi("x", "array['a','b','c']", "array[false,false,true]"),
-              "queued form:true form:false");
+    EXPECT_EQ(multi("x", {{"a", false}, {"b", false}, {"c", true}}), "queued form:true form:false");
     EXPECT_EQ(segments(), 1);
-    EXPECT_EQ(multi("y", "array['a','b','c']", "array[false,true,false]"), "queued queued queued");
+    EXPECT_EQ(multi("y", {{"a", false}, {"b", true}, {"c", false}}), "queued queued queued");
     EXPECT_EQ(segments(), 4);
     EXPECT_EQ(sql.integer("select count(*) from tests.hash_rows()"), 4);
 }
@@ -102,15 +93,13 @@ TEST_F(EncryptionSql,
     auto other = connect();
     other.query("begin");
     other.query("select 1 from queen.log_partitions where id = $1 for no key update", {pid()});
-    sql.send("select tests.push_many(array['q'], array['p'], array[1], array[$1::bytea], "
-             "array[-1::bigint], array['x'::bytea], p_encrypted => array[false])",
+    sql.send("select status from tests.push(array[tests.segment('q', 'p', $1, 'x', false)])",
              {hash("b")});
     auto third = connect();
     third.wait_for("cardinality(pg_blocking_pids($1)) > 0", {sql.pid()});
     third.query("select queen.configure_queue_v1('q', '{\"encryptionEnabled\": true}')");
     other.query("commit");
-    const std::string answer = sql.finish().get(0, 0);
-    EXPECT_THAT(answer, HasSubstr("\"form\""));
+    EXPECT_EQ(sql.finish().get(0, 0), "form");
     EXPECT_EQ(third.one("select count(*) from queen.log_segments"), "1");
 }
 
@@ -155,16 +144,17 @@ TEST_F(EncryptionMoves, ENC5_ATransactionThatHasOneSegmentInAnotherFormIsRolledB
     push("in", "p", {"a"});
     pop({.queue = "in"});
     encrypt("vault", true);
-    TransactionText what{
-        .pushes = {{"new", "p", {"n1"}}, {"vault", "p", {"n2"}}, {"other", "p", {"n3"}}},
-        .acks = {{.pid = pid("p", "in"), .group = "g", .worker = "w", .id = "a"}},
-        .forms = "{f,f,t}"};
+    TransactionText what{.pushes = {{"new", "p", {"n1"}, false},
+                                    {"vault", "p", {"n2"}, false},
+                                    {"other", "p", {"n3"}, true}},
+                         .acks = {{.pid = pid("p", "in"), .group = "g", .worker = "w", .id = "a"}}};
     const auto refused = refusal(what);
     EXPECT_THAT(refused, HasSubstr("QFRM0"));
     EXPECT_THAT(refused, HasSubstr("QFORM: 2 segments"));
     EXPECT_THAT(refused,
                 HasSubstr(R"([{"s": 1, "encrypted": true}, {"s": 2, "encrypted": false}])"));
-    what.forms = "{f,t,f}";
+    what.pushes[1].encrypted = true;
+    what.pushes[2].encrypted = false;
     EXPECT_EQ(verdict(sql, what), "ok");
     EXPECT_EQ(segments(), 4);
     EXPECT_EQ(cursor("committed", "p", "g", "in"), "0");
@@ -173,9 +163,9 @@ TEST_F(EncryptionMoves, ENC5_ATransactionThatHasOneSegmentInAnotherFormIsRolledB
 TEST_F(EncryptionMoves, ENC5_TheFormOfATransactionsSegmentIsJudgedBeforeItsDuplicates) {
     push("q", "p", {"a"});
     encrypt("q", true);
-    TransactionText what{.pushes = {{"q", "p", {"a"}}}, .forms = "{f}"};
+    TransactionText what{.pushes = {{"q", "p", {"a"}, false}}};
     EXPECT_THAT(refusal(what), HasSubstr("QFORM"));
-    what.forms = "{t}";
+    what.pushes[0].encrypted = true;
     EXPECT_THAT(refusal(what), HasSubstr("QDUP"));
 }
 
@@ -214,7 +204,7 @@ protected:
 TEST_F(EncryptionBroken, ATransactionThatPassesOverAFormLosesWhatItSaysItStored) {
     mutate({"_require_stored", "IF v_forms IS NOT NULL", "IF false"});
     encrypt("vault", true);
-    EXPECT_EQ(verdict(sql, {.pushes = {{"vault", "p", {"a"}}}, .forms = "{f}"}), "ok");
+    EXPECT_EQ(verdict(sql, {.pushes = {{"vault", "p", {"a"}, false}}}), "ok");
     EXPECT_EQ(segments(), 0);
 }
 

@@ -98,8 +98,9 @@ TEST_F(GroupsRace, AnAckThatWaitedForASeekIsRefused) {
     mover.script("begin");
     mover.query(kSeekStart);
     SqlSession acker = connect();
-    acker.send("select tests.ack_by_hash($1, 'g', 'old', $2, $3)",
-               {pid(), std::vector<std::string>{hash("a")}, std::vector<std::string>{"completed"}});
+    acker.send(
+        "select tests.ack_by_hash(array[queen._new_ack(null, $1, 'g', 'old', 'completed', 1, $2)])",
+        {pid(), hash("a")});
     await_lock(acker);
     mover.script("commit");
     EXPECT_EQ(member(acker.finish().get(0, 0), "error"), "invalid or expired lease");
@@ -214,9 +215,9 @@ TEST_F(GroupsRace, MovesAmongPopsAcksAndDeletesEnd) {
         "select count(*) from tests.claim_queue('q', 'g', 100, 1, 'w', false, 50)",
         "select count(*) from tests.claim_queue('q', 'g', 100, 1, 'w', true, 50)",
         "select count(*) from tests.claim('q', 'g', '{p9,p3,p7}', 9, 1, 'w')",
-        "select tests.complete(array_agg(tests.tenant()), array_agg(c.partition_id), "
-        "array_agg(c.consumer_group), array_agg(c.worker_id), array_agg(c.committed + 1), "
-        "array_agg(c.batch_end)) from queen.log_consumers c where c.worker_id is not null"};
+        "select queen.log_consume_v3(array(select tests.completion(partition_id, consumer_group, "
+        "worker_id, committed + 1, batch_end) from queen.log_consumers where worker_id is not "
+        "null), '{}', '{}', false, null)"};
     for (int round = 0; round < 60; ++round) {
         for (int i = 0; i < kSessions; ++i) {
             sessions[static_cast<std::size_t>(i)].send(

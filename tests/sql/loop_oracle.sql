@@ -1,7 +1,7 @@
 -- loop_oracle.sql: the claim as a loop over candidates, kept as the oracle of the set form.
 --
 -- One candidate after the other: its row is locked, its segments are read one by one, its lease is
--- written. Slower than tests.claim_many and easier to believe; pop_property_test.cpp holds the two
+-- written. Slower than tests.claim_list and easier to believe; pop_property_test.cpp holds the two
 -- against each other. Not part of the product, and not to be made faster.
 CREATE SCHEMA IF NOT EXISTS oracle;
 

@@ -143,9 +143,8 @@ TEST_F(PopRace, NoInsertIsTriedForACursorThatExists) {
 // lists of names they come with, while all their transactions are open.
 TEST_F(PopRace, AHundredOpenListPopsHoldDisjointPartitionsAndNoOtherLocks) {
     constexpr int kPartitions = 1000;
-    sql.query("select tests.push_many(array_agg('q'::text), array_agg('p' || i), "
-              "array_agg(1), array_agg(decode(md5(i::text), 'hex')), array_agg(-1::bigint), "
-              "array_agg(convert_to(i::text, 'UTF8'))) from generate_series(1, $1::int) i",
+    sql.query("select tests.push(array_agg(tests.segment('q', 'p' || i, decode(md5(i::text), "
+              "'hex'), convert_to(i::text, 'UTF8')))) from generate_series(1, $1::int) i",
               {kPartitions});
     sql.script("insert into queen.log_consumers (partition_id, consumer_group) select id, 'g' from "
                "queen.log_partitions");
@@ -204,9 +203,8 @@ TEST_F(PopRace, AHundredFirstPopsNeverWaitForEachOther) {
     run_clock();
     constexpr std::size_t kPartitions = 1000;
     constexpr std::size_t kConsumers = 100;
-    sql.query("select tests.push_many(array_agg('q'::text), array_agg('p' || i), "
-              "array_agg(1), array_agg(decode(md5(i::text), 'hex')), array_agg(-1::bigint), "
-              "array_agg(convert_to(i::text, 'UTF8'))) from generate_series(1, $1::int) i",
+    sql.query("select tests.push(array_agg(tests.segment('q', 'p' || i, decode(md5(i::text), "
+              "'hex'), convert_to(i::text, 'UTF8')))) from generate_series(1, $1::int) i",
               {kPartitions});
     std::vector<SqlSession> consumers;
     for (std::size_t i = 0; i < kConsumers; ++i) {
@@ -274,18 +272,16 @@ TEST_F(PopRace, AStormOfMixedOrdersHasNoDeadlock) {
         return names;
     };
     const auto send_push = [&](SqlSession& session) {
-        session.send("select tests.push_many(array_agg('q'::text), array_agg(n order by "
-                     "o), array_agg(1), array_agg(decode(md5(random()::text), 'hex')), "
-                     "array_agg(-1::bigint), array_agg('x'::bytea)) from unnest($1::text[]) with "
-                     "ordinality t (n, o)",
+        session.send("select tests.push(array(select tests.segment('q', p, "
+                     "decode(md5(random()::text), 'hex')) from unnest($1::text[]) p))",
                      {shuffled()});
     };
     const auto send_pop = [&](SqlSession& session, int i) {
         // Leased and acked at once, in one transaction, in the list's order.
-        session.send("select tests.complete(array_agg(tests.tenant()), "
-                     "array_agg((claim).partition_id), array_agg($1), array_agg($2), "
-                     "array_agg((claim).batch_start), array_agg((claim).batch_end)) from "
-                     "tests.claim('q', $1, $3, 50, 0, $2) where (claim).verdict = 'took'",
+        session.send("select queen.log_consume_v3(array(select tests.completion("
+                     "(claim).partition_id, $1, $2, (claim).batch_start, (claim).batch_end) from "
+                     "tests.claim('q', $1, $3, 50, 0, $2) where (claim).verdict = 'took'), "
+                     "'{}', '{}', false, null)",
                      {"g" + std::to_string(i % 2), "w" + std::to_string(i), shuffled()});
     };
     std::vector<SqlSession> sessions;

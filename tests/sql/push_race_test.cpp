@@ -14,26 +14,18 @@ protected:
     /// Ids m0, m1 ... spread over partitions p0, p1 ..., one segment a partition, in either order.
     void send(SqlSession& session, const std::string& queue, int partitions, int ids,
               bool descending) {
-        std::vector<std::string> queues, names, hashes, blobs;
-        std::vector<std::int64_t> counts, verified;
+        std::vector<std::string> segments;
         for (int n = 0; n < partitions; ++n) {
             const int p = descending ? partitions - 1 - n : n;
             std::string bytes = "\\x";
-            int count = 0;
             for (int i = p; i < ids; i += partitions) {
                 bytes += hash_hex("m" + std::to_string(i));
-                ++count;
             }
-            queues.push_back(queue);
-            names.push_back("p" + std::to_string(p));
-            hashes.push_back(bytes);
-            blobs.push_back("\\x00");
-            counts.push_back(count);
-            verified.push_back(-1);
+            segments.push_back(
+                sql_row("tests.segment", {queue, "p" + std::to_string(p), bytes, "\\x00"}));
         }
-        session.send("select string_agg(r ->> 'status', ' ') from jsonb_array_elements("
-                     "tests.push_many($1, $2, $3, $4, $5, $6)) r",
-                     {queues, names, counts, hashes, verified, blobs});
+        session.send("select string_agg(status, ' ') from tests.push(" +
+                     sql_array("queen.segment_v2", segments) + ")");
     }
 };
 
@@ -129,12 +121,9 @@ TEST_F(PushRace, ARowThatStaysLockedEndsThePushWithItsOwnState) {
     SqlSession holder = connect();
     holder.script("begin; select 1 from queen.log_partitions where name = 'locked' for update");
     const auto push_to = [&](const std::vector<std::string>& partitions) {
-        const auto n = partitions.size();
-        return sql.one("select tests.push_many($1, $2, $3, array_fill($4::bytea, "
-                       "array[$5::int]), array_fill(-1::bigint, array[$5::int]), "
-                       "array_fill('x'::bytea, array[$5::int]))",
-                       {std::vector<std::string>(n, "q"), partitions,
-                        std::vector<std::int64_t>(n, 1), hash("b"), n});
+        return sql.one("select status from tests.push(array(select tests.segment('q', p, $2) "
+                       "from unnest($1::text[]) p))",
+                       {partitions, hash("b")});
     };
     try {
         push_to({"free", "locked"});
@@ -152,8 +141,8 @@ TEST_F(PushRace, ARowThatStaysLockedEndsThePushWithItsOwnState) {
 // of order behind it; the push begins again.
 TEST_F(PushRace, AQueueMadeAnewMeanwhileIsPushedToInTheNextTry) {
     const auto push_both = [&](SqlSession& session) {
-        session.send("select tests.push_many('{q,q}', '{a,b}', '{1,1}', array_fill($1::bytea, "
-                     "array[2]), '{-1,-1}', array_fill('x'::bytea, array[2]))",
+        session.send("select string_agg(status, ' ') from tests.push(array["
+                     "tests.segment('q', 'a', $1), tests.segment('q', 'b', $1)])",
                      {hash("m")});
     };
     push("q", "a", {"x"});

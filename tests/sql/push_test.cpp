@@ -212,33 +212,25 @@ protected:
         std::string id;
         std::string tenant = std::string(kTenant);
     };
-    /// "queued 0" or "duplicate" each, in input order.
-    std::string push_many(const std::vector<Segment>& segments, SqlSession* session = nullptr) {
-        std::vector<std::string> queues, partitions, hashes, blobs, tenants;
-        std::vector<std::int64_t> counts, verified;
-        for (const Segment& s : segments) {
-            queues.push_back(s.queue);
-            partitions.push_back(s.partition);
-            hashes.push_back(hash(s.id));
-            blobs.push_back("\\x" + to_hex(s.id));
-            tenants.push_back(s.tenant);
-            counts.push_back(1);
-            verified.push_back(-1);
-        }
-        return (session != nullptr ? *session : sql)
-            .query("select (r ->> 'status') || coalesce('@' || (r ->> 'baseOffset'), '') from "
-                   "jsonb_array_elements(tests.push_many($1, $2, $3, $4, $5, $6, $7)) "
-                   "with ordinality t (r, n) order by n",
-                   {queues, partitions, counts, hashes, verified, blobs, tenants})
+    /// "queued@0" or "duplicate" each, in input order.
+    std::string push_many(const std::vector<Segment>& segments) {
+        const auto rows = sql_array("queen.segment_v2", segments, [](const Segment& s) {
+            return sql_row("tests.segment",
+                           {s.queue, s.partition, hash(s.id), s.id, false, s.tenant});
+        });
+        return sql
+            .query("select status || case status when 'queued' then '@' || base_offset else '' "
+                   "end from tests.push(" +
+                   rows + ") order by n")
             .column(0);
     }
 };
 
 TEST_F(PushMany, AnswersInInputOrderAndKeepsTheOrderInsideAPartition) {
-    EXPECT_EQ(
-        push_many(
-            {{"q", "b", "1"}, {"q", "a", "2"}, {"q", "b", "3"}, {"r", "b", "4"}, {"q", "b", "1"}}),
-        "queued@0 queued@0 queued@1 queued@0 duplicate");
+    EXPECT_EQ(push_many({{"q", "b", "1"}, {"q", "a", "2"}}), "queued@0 queued@0");
+    EXPECT_EQ(push_many({{"r", "b", "4"}, {"q", "b", "3"}, {"q", "a", "2"}}),
+              "queued@0 queued@1 duplicate");
+    EXPECT_EQ(push_many({{"q", "b", "1"}}), "duplicate");
     EXPECT_EQ(sql.query("select blob from queen.log_segments where partition_id = $1 "
                         "order by base_offset",
                         {pid("b")})
@@ -247,7 +239,7 @@ TEST_F(PushMany, AnswersInInputOrderAndKeepsTheOrderInsideAPartition) {
 }
 
 TEST_F(PushMany, NothingToDoIsAnEmptyArray) {
-    EXPECT_EQ(sql.one("select tests.push_many('{}', '{}', '{}', '{}', '{}', '{}')"), "[]");
+    EXPECT_EQ(sql.one("select queen.log_append_v3('{}', true, null)"), "{}");
 }
 
 TEST_F(PushMany, SegmentsOfTwoTenantsDoNotMeet) {
@@ -258,17 +250,12 @@ TEST_F(PushMany, SegmentsOfTwoTenantsDoNotMeet) {
 }
 
 TEST_F(PushMany, ABadSegmentFailsTheWholeCall) {
-    const auto attempt = [&](const std::string& call) -> std::string {
-        try {
-            sql.query("select tests.push_many(" + call + ")", {hash("a"), hash("b")});
-        } catch (const SqlError& error) {
-            return error.state();
-        }
-        return "ok";
-    };
-    EXPECT_EQ(attempt("array['q', ''], array['p', 'p'], array[1, 1], array[$1, $2]::bytea[], "
-                      "array[-1, -1], array['x', 'x']::bytea[]"),
-              "22023");
+    try {
+        push_many({{"q", "p", "a"}, {"", "p", "b"}});
+        FAIL() << "a queue without a name was accepted";
+    } catch (const SqlError& error) {
+        EXPECT_EQ(error.state(), "22023");
+    }
     EXPECT_EQ(sql.integer("select count(*) from queen.log_partitions"), 0);
 }
 

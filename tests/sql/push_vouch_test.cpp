@@ -156,23 +156,18 @@ TEST_F(PushVouch, AWindowOfZeroAsksForNoVouch) {
 TEST_F(PushVouch, EachSegmentOfACallHasItsOwn) {
     push("q", "p", {"a"});
     push("q", "p2", {"a"});
-    const auto call = [&](const std::string& tail) {
+    const auto call = [&](const SqlArg& first, const SqlArg& second) {
         return sql
-            .query("select r ->> 'status' from jsonb_array_elements(tests.push_many("
-                   "array['q', 'q'], array['p2', 'p'], array[1, 1], array[$1, $1]::bytea[], "
-                   "array[-1, -1], array['x', 'x']::bytea[], null, " +
-                       tail + ")) with ordinality t (r, n) order by n",
-                   {hash("a")})
+            .query(R"(select status from tests.push(array(
+                select tests.segment('q', name, $1, p_range_partition => id, p_range_from => -1,
+                                     p_range_upto => 0, p_range_at => $2)
+                from (values ('p2', $3::uuid), ('p', $4)) s (name, id))) order by n)",
+                   {hash("a"), stamp(0), first, second})
             .column(0);
     };
-    const auto vouches = [&](const std::string& first, const std::string& second) {
-        return "array[" + first + ", '" + second +
-               "']::uuid[], array[-1, -1], array[0, 0], array['" + stamp(0) + "', '" + stamp(0) +
-               "']::timestamptz[]";
-    };
-    EXPECT_EQ(call(vouches("null", "00000000-0000-0000-0000-000000000000")), "duplicate duplicate");
-    EXPECT_EQ(call(vouches("'" + pid("p") + "'", pid("p2"))), "duplicate duplicate");
-    EXPECT_EQ(call(vouches("null", pid("p"))), "duplicate queued");
+    EXPECT_EQ(call(nullptr, "00000000-0000-0000-0000-000000000000"), "duplicate duplicate");
+    EXPECT_EQ(call(pid("p"), pid("p2")), "duplicate duplicate");
+    EXPECT_EQ(call(nullptr, pid("p")), "duplicate queued");
 }
 
 } // namespace

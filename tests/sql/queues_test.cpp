@@ -145,8 +145,8 @@ TEST_F(Queues, AQueueMadeAgainKnowsNothingOfTheOldOne) {
     EXPECT_TRUE(remove());
     EXPECT_EQ(push("q", "p", {"a"}), "queued 0");
     EXPECT_NE(pid(), old);
-    EXPECT_EQ(member(sql.one("select tests.ack_by_hash($1, 'g', 'w', array[$2]::bytea[], "
-                             "array['completed'])",
+    EXPECT_EQ(member(sql.one("select tests.ack_by_hash(array[queen._new_ack(null, $1, 'g', 'w', "
+                             "'completed', 1, $2)])",
                              {old, hash("a")}),
                      "error"),
               "partition not found");

@@ -11,11 +11,10 @@ protected:
     std::string flush(const std::vector<std::string>& queues) {
         return sql
             .query(R"(
-            select n from cardinality($1::text[]) c, tests.append(
-                array_fill($2::uuid, array[c]), $1, array_fill('new'::text, array[c]),
-                array_fill($3::bytea, array[c]), array_fill('x'::bytea, array[c]),
-                p_wait => false) order by n)",
-                   {queues, kTenant, hash("m")})
+            select n from unnest(queen.log_append_v3(
+                array(select tests.segment(q, 'new', $2) from unnest($1::text[]) q), false, null))
+            order by n)",
+                   {queues, hash("m")})
             .column(0);
     }
 

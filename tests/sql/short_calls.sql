@@ -1,5 +1,6 @@
--- The schema `tests`, second part. Each function calls what the broker calls, usually for one consumer of the default
--- tenant, and has defaults for the arguments that most tests leave alone.
+-- The schema `tests`. Its functions build the rows that the broker sends, call what the broker calls, or flatten a
+-- result. They have defaults for the arguments that most tests leave alone.
+CREATE SCHEMA tests;
 
 CREATE FUNCTION tests.tenant() RETURNS uuid
 LANGUAGE sql IMMUTABLE AS $$ SELECT '00000000-0000-0000-0000-000000000001'::uuid $$;
@@ -19,102 +20,105 @@ CREATE FUNCTION tests.separate_hashes(p_upto bigint = NULL) RETURNS void LANGUAG
     UPDATE queen.log_segments SET hashes = NULL WHERE (base_offset > p_upto) IS NOT TRUE;
 $$;
 
--- The general claim, for pops that are given as parallel arrays.
-CREATE FUNCTION tests.claims(
-    p_queues text[], p_partitions text[], p_ends integer[], p_tenants uuid[], p_groups text[],
-    p_workers text[], p_messages integer[], p_max_partitions integer[], p_bytes bigint[],
-    p_lease_s integer[], p_auto_ack boolean[], p_sub_modes text[], p_sub_from text[],
-    p_conflate boolean[], p_skip_window boolean[])
-RETURNS queen.claimed_v2[] LANGUAGE sql  -- with the settings that the claim inherits from log_consume_v3
-SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off
-SET enable_hashjoin = off SET enable_mergejoin = off SET enable_memoize = off SET work_mem = '256MB' AS $$
-    SELECT queen._claim_among(
-        tests.pops_of(p_ends, p_tenants, p_groups, p_workers, p_messages, p_max_partitions, p_bytes, p_lease_s,
-                       p_auto_ack, p_sub_modes, p_sub_from, p_conflate, p_skip_window),
-        ARRAY(SELECT c::queen.candidate FROM unnest(p_queues, p_partitions) c),
-        ARRAY(SELECT generate_subscripts(p_ends, 1)))
+CREATE FUNCTION tests.segment(
+    p_queue text, p_partition text, p_hashes bytea, p_blob bytea = 'x', p_encrypted boolean = false,
+    p_tenant uuid = tests.tenant(), p_verified bigint = -1, p_range_partition uuid = NULL, p_range_from bigint = NULL,
+    p_range_upto bigint = NULL, p_range_at timestamptz = NULL, p_suspects text = NULL)
+RETURNS queen.segment_v2 LANGUAGE sql IMMUTABLE AS $$
+    SELECT ROW(p_tenant, p_queue, p_partition, p_hashes, p_blob, p_encrypted, p_verified, p_range_partition,
+               p_range_from, p_range_upto, p_range_at, NULL, p_suspects, NULL)::queen.segment_v2
 $$;
 
--- The same with a row for each stretch of messages, which has its segments.
-CREATE FUNCTION tests.claim_many(
-    p_queues text[], p_partitions text[], p_ends integer[], p_tenants uuid[], p_groups text[],
-    p_workers text[], p_messages integer[], p_max_partitions integer[], p_bytes bigint[],
-    p_lease_s integer[], p_auto_ack boolean[], p_sub_modes text[], p_sub_from text[],
-    p_conflate boolean[], p_skip_window boolean[])
-RETURNS SETOF tests.claim_result LANGUAGE sql AS $$
-    SELECT * FROM tests.claim_results(tests.claims(
-        p_queues, p_partitions, p_ends, p_tenants, p_groups, p_workers, p_messages, p_max_partitions, p_bytes,
-        p_lease_s, p_auto_ack, p_sub_modes, p_sub_from, p_conflate, p_skip_window))
+CREATE FUNCTION tests.pop(
+    p_group text, p_worker text, p_messages integer, p_max_partitions integer, p_lease_s integer,
+    p_auto_ack boolean, p_bytes bigint = 67108864, p_first_candidate integer = 0, p_last_candidate integer = 0,
+    p_mode text = 'all', p_from text = '', p_conflate boolean = NULL, p_skip_window boolean = false,
+    p_tenant uuid = tests.tenant())
+RETURNS queen.pop LANGUAGE sql IMMUTABLE AS $$
+    SELECT ROW(p_tenant, p_group, p_worker, p_messages, p_max_partitions, p_bytes, p_lease_s, p_auto_ack, p_mode,
+               p_from, p_conflate, p_skip_window, p_first_candidate, p_last_candidate)::queen.pop
 $$;
 
--- Appends segments and returns the results as JSON. Those of one partition are stored in input order.
-CREATE FUNCTION tests.push_many(
-    p_queues text[], p_partitions text[], p_counts integer[], p_hashes bytea[],
-    p_verified bigint[], p_blobs bytea[], p_tenants uuid[] DEFAULT NULL,
-    p_vouch_pids uuid[] DEFAULT NULL, p_vouch_from bigint[] DEFAULT NULL,
-    p_vouch_upto bigint[] DEFAULT NULL, p_vouch_at timestamptz[] DEFAULT NULL,
-    p_encrypted boolean[] DEFAULT NULL, p_suspects text[] DEFAULT NULL)
-RETURNS jsonb
-LANGUAGE plpgsql SET plan_cache_mode = force_generic_plan SET jit = off AS $$
+CREATE FUNCTION tests.completion(
+    p_pid uuid, p_group text, p_worker text, p_first bigint, p_last bigint, p_tenant uuid = tests.tenant())
+RETURNS queen.completion LANGUAGE sql STABLE AS $$
+    SELECT ROW(p_tenant, p_pid, p_group, p_worker, queen._span(p_first, p_last),
+               EXISTS (SELECT FROM queen._cursor(p_pid, p_group) c WHERE c.delivered_to IS NOT NULL))::queen.completion
+$$;
+
+CREATE FUNCTION tests.timer_operation(
+    p_kind text, p_queue text, p_key text, p_txn text, p_partition text, p_delay_us bigint, p_id uuid,
+    p_payload bytea, p_zstd boolean, p_encrypted boolean, p_producer text)
+RETURNS queen.timer_operation_v2 LANGUAGE sql IMMUTABLE AS $$
+    SELECT ROW(p_kind, p_queue, p_key, p_txn, p_partition, p_delay_us, NULL, NULL, p_id, p_payload, p_zstd,
+               p_encrypted, p_producer, NULL, NULL, NULL, NULL, NULL)::queen.timer_operation_v2
+$$;
+
+-- Appends segments of distinct partitions, and waits for locks as long as a push does.
+CREATE FUNCTION tests.push(p_segments queen.segment_v2[]) RETURNS SETOF queen.append_result LANGUAGE sql AS $$
+    SELECT * FROM unnest(queen.log_append_v3(p_segments, true, queen._push_lock_timeout()))
+$$;
+
+-- The same for one segment, with the result as JSON.
+CREATE FUNCTION tests.push_one(
+    p_queue text, p_partition text, p_count integer, p_hashes bytea, p_verified bigint, p_blob bytea,
+    p_tenant uuid = tests.tenant(), p_vouch_pid uuid = NULL, p_vouch_from bigint = NULL, p_vouch_upto bigint = NULL,
+    p_vouch_at timestamptz = NULL, p_encrypted boolean = false)
+RETURNS jsonb LANGUAGE plpgsql SET plan_cache_mode = force_generic_plan SET jit = off AS $$
 DECLARE
-    v_n       integer := coalesce(cardinality(p_queues), 0);
-    v_results jsonb[] := array_fill(NULL::jsonb, ARRAY[v_n]);
-    v_row     record;
+    r queen.append_result := tests.push(ARRAY[tests.segment(
+        p_queue, p_partition, p_hashes, p_blob, p_encrypted, p_tenant, p_verified, p_vouch_pid, p_vouch_from,
+        p_vouch_upto, p_vouch_at)]);
 BEGIN
-    p_tenants := coalesce(p_tenants,
-                          array_fill('00000000-0000-0000-0000-000000000001'::uuid, ARRAY[v_n]));
-    -- One append takes the first segment of every partition, the next one the second, and so on.
-    FOR v_row IN
-        SELECT r.places[a.n] AS i, a.*
-        FROM (SELECT array_agg(i) AS places, array_agg(p_tenants[i]) AS tenants,
-                     array_agg(p_queues[i]) AS queues, array_agg(p_partitions[i]) AS partitions,
-                     array_agg(p_hashes[i]) AS hashes, array_agg(p_blobs[i]) AS blobs,
-                     array_agg(coalesce(p_encrypted[i], false)) AS encrypted,
-                     array_agg(p_vouch_pids[i]) AS pids, array_agg(p_vouch_from[i]) AS froms,
-                     array_agg(p_vouch_upto[i]) AS uptos, array_agg(p_vouch_at[i]) AS ats,
-                     array_agg(p_suspects[i]) AS suspects, array_agg(p_verified[i]) AS verified
-              FROM (SELECT i, row_number() OVER (PARTITION BY p_tenants[i], p_queues[i],
-                                                              p_partitions[i] ORDER BY i) AS round
-                    FROM generate_series(1, v_n) i) s
-              GROUP BY s.round ORDER BY s.round) r,
-             tests.append(r.tenants, r.queues, r.partitions, r.hashes, r.blobs, r.encrypted,
-                                 r.pids, r.froms, r.uptos, r.ats, r.suspects, true,
-                                 queen._push_lock_timeout(), r.verified) a
-    LOOP
-        IF v_row.status = 'form' THEN
-            v_results[v_row.i] := jsonb_build_object('status', 'form', 'encrypted', v_row.encrypted);
-        ELSIF v_row.status = 'duplicate' THEN
-            v_results[v_row.i] := jsonb_build_object(
-                'status', 'duplicate', 'partitionId', v_row.partition_id,
-                'window', v_row.dedup_window, 'probed', v_row.probed,
-                'dups', (SELECT jsonb_agg(d) FROM unnest(v_row.frames, v_row.offsets) d (i, off)));
-        ELSE
-            v_results[v_row.i] := jsonb_build_object(
-                'status', 'queued', 'partitionId', v_row.partition_id,
-                'baseOffset', v_row.base_offset, 'createdAt', queen._iso(v_row.created_at),
-                'window', v_row.dedup_window, 'probed', coalesce(v_row.probed, 0),
-                'after', CASE WHEN v_row.dedup_window > 0 THEN queen._iso(v_row.tip_at) END)
-                || CASE WHEN p_suspects IS NULL THEN '{}' ELSE jsonb_build_object(
-                       'trusted', v_row.trusted, 'tip', v_row.tip,
-                       'above', encode(v_row.above, 'hex'), 'below', encode(v_row.below, 'hex')) END;
-        END IF;
-    END LOOP;
-    RETURN to_jsonb(v_results);
+    RETURN jsonb_build_object('status', r.status, 'encrypted', r.encrypted, 'partitionId', r.partition_id,
+                              'window', r.dedup_window, 'probed', coalesce(r.probed, 0))
+        || CASE r.status
+           WHEN 'queued' THEN jsonb_build_object('baseOffset', r.base_offset, 'createdAt', queen._iso(r.created_at),
+                                                 'after', CASE WHEN r.dedup_window > 0 THEN queen._iso(r.tip_at) END)
+           ELSE jsonb_build_object('dups', ARRAY(SELECT d FROM unnest(r.frames, r.offsets) d (i, off))) END;
 END $$;
 
-CREATE FUNCTION tests.push_one(
-    p_queue text, p_partition text, p_count integer, p_hashes bytea, p_verified bigint,
-    p_blob bytea, p_tenant uuid DEFAULT '00000000-0000-0000-0000-000000000001',
-    p_vouch_pid uuid DEFAULT NULL, p_vouch_from bigint DEFAULT NULL,
-    p_vouch_upto bigint DEFAULT NULL, p_vouch_at timestamptz DEFAULT NULL,
-    p_encrypted boolean DEFAULT NULL)
-RETURNS jsonb
+-- The general claim, with the settings that it inherits from log_consume_v3.
+CREATE FUNCTION tests.claims(p_pops queen.pop[], p_candidates queen.candidate[])
+RETURNS queen.claimed_v2[] LANGUAGE sql
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off
+SET enable_hashjoin = off SET enable_mergejoin = off SET enable_memoize = off SET work_mem = '256MB' AS $$
+    SELECT queen._claim_among(p_pops, p_candidates, ARRAY(SELECT generate_subscripts(p_pops, 1)))
+$$;
+
+CREATE TYPE tests.claim_result AS (
+    claim queen.claimed_v2, attempt integer, bases bigint[], ends bigint[], times timestamptz[], blobs bytea[]);
+
+-- Flattens claims to a row for each stretch of consecutive messages, with its segments.
+CREATE FUNCTION tests.claim_results(p_claims queen.claimed_v2[]) RETURNS SETOF tests.claim_result
+LANGUAGE plpgsql SET enable_seqscan = off SET work_mem = '256MB' AS $$
+BEGIN
+    RETURN QUERY
+    SELECT jsonb_populate_record(c, jsonb_build_object(
+               'verdict', CASE c.verdict WHEN 'last' THEN 'individual' WHEN 'last_shared' THEN 'shared'
+                                         WHEN 'locked' THEN 'hidden' ELSE c.verdict END,
+               'batch_start', b.first, 'batch_end', b.last, 'messages', b.last - b.first + 1)),
+           c.attempt, s.*
+    FROM unnest(p_claims) c
+    LEFT JOIN LATERAL unnest(c.offsets) r ON true
+    CROSS JOIN LATERAL (SELECT coalesce(lower(r), c.batch_start) AS first,
+                               coalesce(upper(r) - 1, c.batch_end) AS last) b
+    CROSS JOIN LATERAL (
+        SELECT array_agg(g.base_offset), array_agg(g.end_offset), array_agg(g.created_at), array_agg(g.blob)
+        FROM (SELECT * FROM queen.log_segments g
+              WHERE c.attempt IS NOT NULL AND g.partition_id = c.partition_id AND g.base_offset <= b.last
+                AND g.base_offset >= (SELECT f.base_offset FROM queen._next_segment(c.partition_id, b.first) f)
+              ORDER BY g.base_offset) g) s;
+END $$;
+
+-- The general claim for one pop of the named partitions.
+CREATE FUNCTION tests.claim_list(p_queue text, p_names text[], p_pop queen.pop) RETURNS SETOF tests.claim_result
 LANGUAGE plpgsql AS $$
 BEGIN
-    RETURN tests.push_many(
-        ARRAY[p_queue], ARRAY[p_partition], ARRAY[p_count], ARRAY[p_hashes], ARRAY[p_verified],
-        ARRAY[p_blob], ARRAY[p_tenant], ARRAY[p_vouch_pid], ARRAY[p_vouch_from],
-        ARRAY[p_vouch_upto], ARRAY[p_vouch_at], ARRAY[p_encrypted]) -> 0;
+    p_pop.first_candidate := 1;
+    p_pop.last_candidate := cardinality(p_names);
+    RETURN QUERY SELECT * FROM tests.claim_results(tests.claims(
+        ARRAY[p_pop], ARRAY(SELECT (p_queue, n)::queen.candidate FROM unnest(p_names) n)));
 END $$;
 
 -- The default limit of a response.
@@ -133,7 +137,7 @@ DECLARE
 BEGIN
     blobs := '{}';
     FOR v_row IN
-        SELECT (r.claim).*, r.attempt, r.bases, r.ends, r.times, r.blobs
+        SELECT (r.claim).*, r.bases, r.ends, r.times, r.blobs
         FROM unnest(p_rows) r ORDER BY candidate
     LOOP
         meta := coalesce(meta, jsonb_build_object(
@@ -180,82 +184,56 @@ BEGIN
     PERFORM queen._subscription(p_sub_mode, p_sub_from);
     p_names := ARRAY(SELECT u.name FROM unnest(p_names) WITH ORDINALITY AS u (name, i)
                      GROUP BY u.name ORDER BY min(u.i));
-    SELECT * INTO meta, blobs, states FROM tests.pop_json(ARRAY(SELECT r FROM tests.claim_many(
-        array_fill(p_queue, ARRAY[cardinality(p_names)]), p_names, ARRAY[cardinality(p_names)],
-        ARRAY[p_tenant], ARRAY[p_group], ARRAY[p_worker], ARRAY[p_budget], ARRAY[p_max_partitions],
-        ARRAY[tests.pop_bytes()], ARRAY[p_lease_s], ARRAY[p_auto_ack], ARRAY[p_sub_mode],
-        ARRAY[p_sub_from], ARRAY[p_conflate], ARRAY[p_skip_window]) r), p_auto_ack, false);
+    SELECT * INTO meta, blobs, states FROM tests.pop_json(ARRAY(SELECT r FROM tests.claim_list(
+        p_queue, p_names,
+        tests.pop(p_group, p_worker, p_budget, p_max_partitions, p_lease_s, p_auto_ack, tests.pop_bytes(), 0, 0,
+                  p_sub_mode, p_sub_from, p_conflate, p_skip_window, p_tenant)) r), p_auto_ack, false);
 END $$;
 
 -- The positions of an outcome, counted from 0.
-CREATE FUNCTION tests.items_with(p_outcomes text[], p_outcome text) RETURNS integer[]
-LANGUAGE plpgsql IMMUTABLE AS $$
-BEGIN
-    IF p_outcome = ANY (p_outcomes) THEN
-        RETURN ARRAY(SELECT n - 1 FROM unnest(array_positions(p_outcomes, p_outcome)) n);
-    END IF;
-    RETURN '{}';
-END $$;
+CREATE FUNCTION tests.items_with(p_outcomes text[], p_outcome text) RETURNS integer[] LANGUAGE sql IMMUTABLE AS $$
+    SELECT ARRAY(SELECT n - 1 FROM unnest(array_positions(p_outcomes, p_outcome)) n)
+$$;
 
-CREATE FUNCTION tests.hashes_with(p_outcomes text[], p_outcome text, p_hashes bytea[])
-RETURNS text[]
-LANGUAGE plpgsql IMMUTABLE AS $$
-BEGIN
-    IF p_outcome = ANY (p_outcomes) THEN
-        RETURN ARRAY(SELECT encode(a.hash, 'hex') FROM unnest(p_outcomes, p_hashes) AS a (outcome, hash)
-                     WHERE a.outcome = p_outcome);
-    END IF;
-    RETURN '{}';
-END $$;
+CREATE FUNCTION tests.hashes_at(p_acks queen.ack_v2[], p_items integer[]) RETURNS text[] LANGUAGE sql IMMUTABLE AS $$
+    SELECT ARRAY(SELECT encode((p_acks[i + 1]).hash, 'hex') FROM unnest(p_items) i)
+$$;
 
--- Applies one set of acks, and describes its effect as JSON. The p_letter_* arrays are the messages for dead
--- letters. A caller that cannot read any more of them passes p_last, or null for p_letter_offsets. `acked` is how
--- far the cursor moved, `off` the lowest nack, and `letters` the messages that the broker would have to read.
+-- Applies the acks of one cursor and lease, and describes their effect as JSON. p_messages are for dead letters. A
+-- caller that cannot read any more of them passes p_last, or null for p_messages. `acked` is how far the cursor moved,
+-- `off` the lowest nack, and `letters` the messages that the broker would have to read.
 CREATE FUNCTION tests.ack_by_hash(
-    p_pid uuid, p_group text, p_worker text, p_hashes bytea[], p_statuses text[],
-    p_tenant uuid DEFAULT NULL, p_errors text[] DEFAULT NULL,
-    p_letter_offsets bigint[] DEFAULT NULL, p_letter_ids uuid[] DEFAULT NULL,
-    p_letter_txns text[] DEFAULT NULL, p_letter_traces uuid[] DEFAULT NULL,
-    p_letter_producers text[] DEFAULT NULL, p_letter_payloads bytea[] DEFAULT NULL,
-    p_letter_encrypted boolean[] DEFAULT NULL, p_letter_times timestamptz[] DEFAULT NULL,
-    p_last boolean DEFAULT false, p_offsets bigint[] DEFAULT NULL, p_once boolean DEFAULT false)
+    p_acks queen.ack_v2[], p_messages queen.failed_message[] = NULL, p_last boolean = false)
 RETURNS jsonb
 LANGUAGE plpgsql SET plan_cache_mode = force_generic_plan SET jit = off SET enable_seqscan = off AS $$
 DECLARE
-    v_acks queen.ack_v2[] := ARRAY(
-        SELECT queen._new_ack(p_tenant, p_pid, p_group, coalesce(p_worker, ''), a.status, 1, a.hash, a.pos, a.error)
-        FROM unnest(tests.given(p_hashes), tests.given(p_offsets), p_statuses, p_errors)
-             AS a (hash, pos, status, error));
-    v_at   record := queen._lock_for_ack(p_tenant, p_pid, p_group, cardinality(p_letter_offsets) > 0);
-    v_pos  bigint[];
-    v_ack  queen.ack_result;
-    v_done text[];
+    v_pid   uuid := (p_acks[1]).partition_id;
+    v_group text := (p_acks[1]).consumer_group;
+    v_at    record := queen._lock_for_ack((p_acks[1]).tenant, v_pid, v_group, cardinality(p_messages) > 0);
+    v_nacks integer[] := ARRAY(SELECT a.ordinality FROM unnest(p_acks) WITH ORDINALITY a WHERE a.status <> 'completed');
+    v_pos   bigint[];
+    v_ack   queen.ack_result;
+    v_done  text[];
 BEGIN
-    IF v_at.error IS NULL AND 'completed' <> ANY (p_statuses) THEN
-        v_pos := (queen._screen_acks(v_at.cursor, v_at.log_start, v_at.last_offset, v_acks,
-                                     queen._is_leased(v_at.cursor, queen._clock()), p_once)).offsets;
+    IF v_at.error IS NULL AND v_nacks <> '{}' THEN
+        v_pos := (queen._screen_acks(v_at.cursor, v_at.log_start, v_at.last_offset, p_acks,
+                                     queen._is_leased(v_at.cursor, queen._clock()), false)).offsets;
     END IF;
-    SELECT * INTO v_ack FROM queen._ack(
-        v_acks,
-        tests.failed_messages(
-            array_fill(p_pid, ARRAY[coalesce(cardinality(p_letter_offsets), 0)]), p_letter_offsets,
-            p_letter_ids, p_letter_txns, p_letter_traces, p_letter_producers, p_letter_payloads,
-            p_letter_encrypted, p_letter_times),
-        p_last OR p_letter_offsets IS NULL, p_once);
+    SELECT * INTO v_ack FROM queen._ack(p_acks, coalesce(p_messages, '{}'), p_last OR p_messages IS NULL, false);
     v_done := CASE WHEN v_ack.error IS NULL AND v_ack.wanted IS NULL THEN v_ack.outcomes ELSE '{}' END;
     RETURN jsonb_build_object(
         'ok', v_ack.error IS NULL, 'outcomes', v_done, 'letters', v_ack.wanted,
-        'off', (SELECT min(a.pos) FROM unnest(v_pos, p_statuses) AS a (pos, status) WHERE a.status <> 'completed'),
-        'acked', coalesce((SELECT c.committed FROM queen._cursor(p_pid, p_group) c) - (v_at.cursor).committed, 0),
+        'off', (SELECT min(v_pos[i]) FROM unnest(v_nacks) i),
+        'acked', coalesce((SELECT c.committed FROM queen._cursor(v_pid, v_group) c) - (v_at.cursor).committed, 0),
         'completed', v_ack.completed, 'leaseReleased', v_ack.released, 'freed', v_ack.freed, 'covered', v_ack.covered,
         'filed', ARRAY(SELECT DISTINCT v_pos[i] FROM unnest(array_positions(v_done, 'filed')) i ORDER BY 1),
         'dlq', v_ack.wanted IS NOT NULL OR v_done && '{filed,rejected}',
         'dropped', 'dropped' = ANY (v_done),
         'filedItems', tests.items_with(v_done, 'filed'),
         'rejectedItems', tests.items_with(v_done, 'rejected'),
-        'noopHashes', tests.hashes_with(v_done, 'noop', p_hashes),
-        'staleHashes', tests.hashes_with(v_done, 'stale', p_hashes),
-        'unresolvedHashes', tests.hashes_with(v_done, 'unresolved', p_hashes))
+        'noopHashes', tests.hashes_at(p_acks, tests.items_with(v_done, 'noop')),
+        'staleHashes', tests.hashes_at(p_acks, tests.items_with(v_done, 'stale')),
+        'unresolvedHashes', tests.hashes_at(p_acks, tests.items_with(v_done, 'unresolved')))
         || jsonb_strip_nulls(jsonb_build_object(
             'error', v_ack.error, 'queue', nullif(v_ack.queue, ''), 'partition', nullif(v_ack.partition, ''),
             'repeated', nullif(v_ack.repeated AND v_ack.error IS NULL, false),
@@ -290,11 +268,8 @@ CREATE FUNCTION tests.claim(
     p_worker text, p_auto_ack boolean = false, p_max_partitions integer = NULL,
     p_conflate boolean = NULL)
 RETURNS SETOF tests.claim_result LANGUAGE sql AS $$
-    SELECT * FROM tests.claim_many(
-        array_fill(p_queue, ARRAY[cardinality(p_names)]), p_names, ARRAY[cardinality(p_names)],
-        ARRAY[tests.tenant()], ARRAY[p_group], ARRAY[p_worker], ARRAY[p_messages],
-        ARRAY[p_max_partitions], '{67108864}', ARRAY[p_lease_s], ARRAY[p_auto_ack], '{all}', '{""}',
-        ARRAY[p_conflate], '{false}')
+    SELECT * FROM tests.claim_list(p_queue, p_names, tests.pop(
+        p_group, p_worker, p_messages, p_max_partitions, p_lease_s, p_auto_ack, p_conflate => p_conflate))
 $$;
 
 CREATE FUNCTION tests.claim_queue(
@@ -302,9 +277,9 @@ CREATE FUNCTION tests.claim_queue(
     p_auto_ack boolean = false, p_max_partitions integer = NULL, p_mode text = 'all',
     p_conflate boolean = NULL)
 RETURNS SETOF tests.claim_result LANGUAGE sql AS $$
-    SELECT * FROM tests.scan_queue(
-        p_queue, tests.tenant(), p_group, p_worker, p_messages, p_max_partitions, 67108864,
-        p_lease_s, p_auto_ack, p_mode, '', p_conflate)
+    SELECT * FROM tests.claim_results(queen.log_claim_queue_v3(p_queue, tests.pop(
+        p_group, p_worker, p_messages, p_max_partitions, p_lease_s, p_auto_ack, p_mode => p_mode,
+        p_conflate => p_conflate), 'full', true))
 $$;
 
 CREATE FUNCTION tests.claim_labels(
@@ -312,18 +287,18 @@ CREATE FUNCTION tests.claim_labels(
     p_worker text, p_auto_ack boolean = false, p_max_partitions integer = NULL,
     p_mode text = 'all', p_conflate boolean = NULL)
 RETURNS SETOF tests.claim_result LANGUAGE sql AS $$
-    SELECT * FROM tests.scan_labels(
-        p_namespace, p_task, tests.tenant(), p_group, p_worker, p_messages, p_max_partitions,
-        67108864, p_lease_s, p_auto_ack, p_mode, '', p_conflate)
+    SELECT * FROM tests.claim_results(queen.log_claim_labels_v3(p_namespace, p_task, tests.pop(
+        p_group, p_worker, p_messages, p_max_partitions, p_lease_s, p_auto_ack, p_mode => p_mode,
+        p_conflate => p_conflate), 'full'))
 $$;
 
 -- Completes the whole leased batch that ends at p_last. Returns no row if there is no such batch.
 CREATE FUNCTION tests.ack_batch(p_pid uuid, p_group text, p_worker text, p_last bigint)
 RETURNS TABLE (acked bigint, conflated bigint) LANGUAGE sql AS $$
-    SELECT a.completed + a.conflated, a.conflated
+    SELECT (r.ack).completed + (r.ack).conflated, (r.ack).conflated
     FROM queen.log_consumers c,
-         tests.complete(ARRAY[tests.tenant()], ARRAY[c.partition_id], ARRAY[p_group],
-                               ARRAY[p_worker], ARRAY[c.batch_end], ARRAY[p_last]) a
+         queen.log_consume_v3(ARRAY[tests.completion(c.partition_id, p_group, p_worker, c.batch_end, p_last)], '{}',
+                              '{}', false, NULL) r
     WHERE c.partition_id = p_pid AND c.consumer_group = p_group AND c.batch_end = p_last
 $$;
 
@@ -332,7 +307,7 @@ CREATE FUNCTION tests.ack_offset(
     p_queue text, p_partition text, p_group text, p_worker text, p_offset bigint,
     p_status text = 'completed')
 RETURNS jsonb LANGUAGE sql AS $$
-    SELECT tests.ack_by_hash(p.id, p_group, p_worker, ARRAY[h.hash], ARRAY[p_status])
+    SELECT tests.ack_by_hash(ARRAY[queen._new_ack(NULL, p.id, p_group, p_worker, p_status, p_hash => h.hash)])
     FROM queen.queues q JOIN queen.log_partitions p ON p.queue_id = q.id,
          queen._hashes_between(p.id, p_offset, p_offset) h
     WHERE q.tenant_id = tests.tenant() AND q.name = p_queue AND p.name = p_partition

@@ -7,8 +7,10 @@
 
 #include <cstring>
 #include <fstream>
+#include <iomanip>
 #include <sstream>
 #include <stdexcept>
+#include <utility>
 
 namespace queen::test {
 namespace {
@@ -57,8 +59,6 @@ std::string shared_database() {
     return name;
 }
 
-constexpr int kResponseBytes = 64 << 20;
-
 // Each segment of a claimed batch as "base+start*take".
 constexpr const char* kSlice =
     "base || '+' || start - base || '*' || least(last, (claim).batch_end) - start + 1";
@@ -70,15 +70,11 @@ std::string claim(SqlSession& session, const std::string& column, const std::str
                   const std::vector<std::string>& names, const PopCall& what, int partitions) {
     return session
         .query("select " + column +
-                   " from tests.claim_many(array_fill($1::text, array[$3::int]), $2, "
-                   "array[$3::int], "
-                   "array[$4::uuid], array[$5], array[$6], array[$7::int], array[$8::int], "
-                   "array[$9::bigint], array[$10::int], array[$11::boolean], array[$12], "
-                   "array[$13], '{NULL}', array[$14::boolean]) " +
+                   " from tests.claim_list($1, $2, tests.pop($3, $4, $5, $6, $7, $8, p_mode => $9, "
+                   "p_from => $10, p_skip_window => $11)) " +
                    tail,
-               {what.queue, names, names.size(), kTenant, what.group, what.worker, what.budget,
-                partitions, kResponseBytes, what.lease, what.auto_ack, what.mode, what.from,
-                what.skip_window})
+               {what.queue, names, what.group, what.worker, what.budget, partitions, what.lease,
+                what.auto_ack, what.mode, what.from, what.skip_window})
         .column(0);
 }
 
@@ -86,8 +82,7 @@ std::string claim(SqlSession& session, const std::string& column, const std::str
 
 void install_short_calls(SqlSession& session) {
     std::ostringstream text;
-    text << std::ifstream(QUEEN_SQL_TEST_DIR "/array_calls.sql").rdbuf()
-         << std::ifstream(QUEEN_SQL_TEST_DIR "/short_calls.sql").rdbuf();
+    text << std::ifstream(QUEEN_SQL_TEST_DIR "/short_calls.sql").rdbuf();
     session.script(text.str());
 }
 
@@ -97,6 +92,33 @@ std::string hash_hex(std::string_view id) {
 
 std::string hash(std::string_view id) {
     return "\\x" + hash_hex(id);
+}
+
+std::string sql_row(std::string_view constructor, const std::vector<SqlArg>& args) {
+    std::ostringstream text;
+    text << constructor << '(';
+    for (const char* separator = ""; const SqlArg& arg : args) {
+        text << std::exchange(separator, ", ");
+        if (arg.text()) {
+            text << std::quoted(*arg.text(), '\'', '\'');
+        } else {
+            text << "null";
+        }
+    }
+    return text.str() + ")";
+}
+
+std::string pops_and_candidates(const std::vector<BatchedPop>& pops) {
+    std::vector<std::string> candidates;
+    const std::string rows = sql_array("queen.pop", pops, [&](const BatchedPop& pop) {
+        const std::size_t first = candidates.size() + 1;
+        for (const std::string& partition : pop.partitions) {
+            candidates.push_back(sql_row("row", {"q", partition}));
+        }
+        return sql_row("tests.pop", {pop.group, pop.worker, pop.messages, pop.max_partitions, 0,
+                                     false, pop.bytes, first, candidates.size()});
+    });
+    return rows + ", " + sql_array("queen.candidate", candidates);
 }
 
 SqlTest::SqlTest(Database database)
@@ -148,11 +170,11 @@ std::string SqlTest::pop(const PopCall& what, SqlSession* session) {
 std::string SqlTest::wildcard(const WildcardCall& what, SqlSession* session) {
     return (session != nullptr ? *session : sql)
         .query("select (claim).partition || ':' || " + std::string(kSlice) +
-                   " from tests.scan_queue($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, "
-                   "null) " +
+                   " from tests.claim_results(queen.log_claim_queue_v3($1, tests.pop($2, $3, $4, "
+                   "$5, $6, $7, p_mode => $8, p_from => $9), 'full', true)) " +
                    kSlices + " order by 1",
-               {what.queue, kTenant, what.group, what.worker, what.budget, what.partitions,
-                kResponseBytes, what.lease, what.auto_ack, what.mode, what.from})
+               {what.queue, what.group, what.worker, what.budget, what.partitions, what.lease,
+                what.auto_ack, what.mode, what.from})
         .column(0);
 }
 
@@ -182,14 +204,12 @@ std::string SqlTest::cursor(const std::string& column, const std::string& partit
 std::string SqlTest::ack(const std::vector<std::pair<std::string, std::string>>& items,
                          const std::string& worker, const std::string& partition,
                          const std::string& group) {
-    std::vector<std::string> hashes;
-    std::vector<std::string> statuses;
-    for (const auto& [id, status] : items) {
-        hashes.push_back(hash(id));
-        statuses.push_back(status);
-    }
-    return sql.one("select tests.ack_by_hash($1, $2, $3, $4, $5)",
-                   {pid(partition), group, worker, hashes, statuses});
+    const std::string id = pid(partition);
+    const std::string acks = sql_array("queen.ack_v2", items, [&](const auto& item) {
+        return sql_row("queen._new_ack",
+                       {nullptr, id, group, worker, item.second, 1, hash(item.first)});
+    });
+    return sql.one("select tests.ack_by_hash(" + acks + ")");
 }
 
 std::string SqlTest::mutate(const Mutation& mutation) {

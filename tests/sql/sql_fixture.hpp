@@ -12,13 +12,39 @@ namespace queen::test {
 
 inline constexpr std::string_view kTenant = "00000000-0000-0000-0000-000000000001";
 
-/// Creates the functions of array_calls.sql and short_calls.sql.
+/// Creates the functions of short_calls.sql.
 void install_short_calls(SqlSession& session);
 
 /// A hash argument: the text form of bytea.
 std::string hash(std::string_view id);
 /// As procedures report it.
 std::string hash_hex(std::string_view id);
+
+/// The SQL text of a call that builds a row, with the arguments as literals.
+std::string sql_row(std::string_view constructor, const std::vector<SqlArg>& args);
+
+/// The SQL text of an array of `type`. `to_row` returns the text of an item's row.
+template <class Item, class ToRow = std::identity>
+std::string sql_array(std::string_view type, const std::vector<Item>& items, ToRow to_row = {}) {
+    std::string rows;
+    for (const Item& item : items) {
+        rows += (rows.empty() ? "" : ", ") + to_row(item);
+    }
+    return "array[" + rows + "]::" + std::string(type) + "[]";
+}
+
+/// One of several pops of queue "q" in a statement.
+struct BatchedPop {
+    std::string worker;
+    std::vector<std::string> partitions = {"p"};
+    int messages = 1;
+    int max_partitions = 1;
+    int bytes = 1 << 20;
+    std::string group = "g";
+};
+
+/// The SQL text of two arguments: the pops, and their candidates.
+std::string pops_and_candidates(const std::vector<BatchedPop>& pops);
 
 /// A pop of named partitions.
 struct PopCall {

@@ -46,43 +46,24 @@ inline std::string timer_id(std::int64_t serial) {
     return "00000000-0000-7000-8000-" + std::string(12 - digits.size(), '0') + digits;
 }
 
-/// The ten arrays of operations, from $first on.
-inline std::string timer_arrays(int first) {
-    std::string text;
-    for (const char* type : {"text", "text", "text", "text", "text", "bigint", "uuid", "bytea",
-                             "boolean", "boolean"}) {
-        text += (text.empty() ? "$" : ", $") + std::to_string(first++) + "::" + type + "[]";
-    }
-    return text;
-}
-inline std::vector<SqlArg> timer_args(const std::vector<TimerText>& ops) {
+/// The SQL text of an array of operations. Each has a new message id.
+inline std::string timer_operations(const std::vector<TimerText>& ops, const SqlArg& producer) {
     static std::int64_t serial = 0;
-    std::vector<std::string> kinds, queues, keys, txns, partitions, ids, payloads, zstd, encrypted;
-    std::vector<std::int64_t> delays;
-    for (const auto& op : ops) {
-        kinds.push_back(op.kind);
-        queues.push_back(op.queue);
-        keys.push_back(op.key);
-        txns.push_back(op.txn.empty() ? "t-" + op.key : op.txn);
-        partitions.push_back(op.partition);
-        delays.push_back(op.delay * 1000);
-        ids.push_back(timer_id(++serial));
-        payloads.push_back("\\x" + to_hex(op.payload));
-        zstd.emplace_back(op.zstd ? "t" : "f");
-        encrypted.emplace_back(op.encrypted ? "t" : "f");
-    }
-    return {kinds, queues, keys, txns, partitions, delays, ids, payloads, zstd, encrypted};
+    return sql_array("queen.timer_operation_v2", ops, [&](const TimerText& op) {
+        return sql_row("tests.timer_operation",
+                       {op.kind, op.queue, op.key, op.txn.empty() ? "t-" + op.key : op.txn,
+                        op.partition, op.delay * 1000, timer_id(++serial),
+                        "\\x" + to_hex(op.payload), op.zstd, op.encrypted, producer});
+    });
 }
 
 /// Rows: status, txn, message_id, deliver_at, left_us.
 inline SqlCall apply_call(const std::vector<TimerText>& ops,
                           const std::string& tenant = std::string(kTenant),
                           const std::string& producer = "") {
-    SqlCall call{"select * from tests.apply_timers($11, " + timer_arrays(1) + ", $12)",
-                 timer_args(ops)};
-    call.args.emplace_back(tenant);
-    call.args.emplace_back(producer);
-    return call;
+    return {"select * from unnest(queen.log_timers_apply_v3($1, " +
+                timer_operations(ops, producer) + "))",
+            {tenant}};
 }
 inline TimerText cancel_of(const std::string& key, const std::string& queue = "q") {
     return {.key = key, .kind = "cancel", .queue = queue, .txn = "mine"};
@@ -92,29 +73,10 @@ inline TimerText cancel_of(const std::string& key, const std::string& queue = "q
 /// timers.
 inline SqlCall ride_call(const std::vector<TimerText>& timers,
                          const std::vector<TransactionText::Push>& pushes) {
-    std::vector<std::string> queues, partitions, hashes, blobs;
-    std::vector<std::int64_t> counts, verified;
-    for (const auto& push : pushes) {
-        queues.push_back(push.queue);
-        partitions.push_back(push.partition);
-        hashes.push_back(hash(push.ids.at(0)));
-        blobs.emplace_back("\\x78");
-        counts.push_back(1);
-        verified.push_back(-1);
-    }
-    SqlCall call{"select string_agg(t ->> 'status', ' ' order by n) from "
-                 "tests.transaction($11, $12, $13, $14, $15, $16, $17, null, null, null, "
-                 "null, '{}', '{}', '{}', '{}', '{}', '{}', '{}', p_timer_kinds => $1, "
-                 "p_timer_queues => $2, p_timer_keys => $3, p_timer_txns => $4, "
-                 "p_timer_partitions => $5, p_timer_delays => $6, p_timer_ids => $7, "
-                 "p_timer_payloads => $8, p_timer_zstd => $9, p_timer_encrypted => $10) r, "
-                 "jsonb_array_elements(r -> 'timers') with ordinality as e (t, n)",
-                 timer_args(timers)};
-    for (const SqlArg& arg : std::vector<SqlArg>{std::string(kTenant), queues, partitions, counts,
-                                                 hashes, verified, blobs}) {
-        call.args.push_back(arg);
-    }
-    return call;
+    return {"select string_agg(status, ' ' order by ordinality) from " +
+                transaction_call({.pushes = pushes}, timer_operations(timers, nullptr)) +
+                " t, unnest(t.timers) with ordinality",
+            {}};
 }
 
 /// A row in hand.

@@ -113,18 +113,18 @@ TEST_F(Timers, OneBadOperationRefusesAllOfThem) {
         EXPECT_EQ(apply(ops), "22023") << ops.back().key;
         EXPECT_EQ(waiting(), 0);
     }
-    auto call = apply_call({good});
-    for (std::size_t i = 0; i < 10; ++i) {
-        auto shorter = call;
-        shorter.args[i] = std::vector<std::string>{};
-        if (i == 0) {
-            shorter.args[0] = std::vector<std::string>{"cancel", "cancel"};
-        }
-        EXPECT_EQ(shorter.words(sql), "22023") << i;
-        auto null = call;
-        null.args[i] = "{NULL}";
-        EXPECT_EQ(null.words(sql), "22023") << i;
+    const auto without = [&](const TimerText& op, const char* field) {
+        return SqlCall{"select queen.log_timers_apply_v3($1, array(select jsonb_populate_record(o, "
+                       "jsonb_build_object($2::text, null)) from unnest(" +
+                           timer_operations({op}, "") + ") o))",
+                       {kTenant, field}}
+            .words(sql);
+    };
+    for (const char* field : {"kind", "queue", "key", "transaction_id", "partition", "delay_us",
+                              "message_id", "payload", "payload_zstd", "encrypted"}) {
+        EXPECT_EQ(without(good, field), "22023") << field;
     }
+    EXPECT_EQ(without(cancel_of("a"), "key"), "22023");
     EXPECT_EQ(waiting(), 0);
     EXPECT_EQ(apply({{.key = "a"}, {.key = "a", .queue = "r"}}), "scheduled scheduled")
         << "another timer";
@@ -231,7 +231,7 @@ TEST_F(Timers, TheRiderOfATransaction) {
         ride({{.key = "c", .delay = 5}, cancel_of("b"), cancel_of("x")}, {{"out", "p", {"m"}}}),
         "scheduled cancelled absent");
     EXPECT_EQ(timer("c"), "t-c");
-    EXPECT_EQ(stored("out"), "x") << "and the message";
+    EXPECT_EQ(stored("out"), "m") << "and the message";
 
     // A duplicate takes the timers back, a bad timer the messages.
     EXPECT_EQ(ride({{.key = "d"}, cancel_of("c")}, {{"out", "p", {"m"}}}), "23505");

@@ -13,6 +13,7 @@ struct TransactionText {
     struct Push {
         std::string queue, partition;
         std::vector<std::string> ids;
+        SqlArg encrypted = nullptr; ///< null skips the check against the queue
     };
     struct Ack {
         std::string pid, group, worker, id, status = "completed", error{};
@@ -24,58 +25,40 @@ struct TransactionText {
     /// Messages brought as dead letters; their content is made up from pid and offset.
     std::vector<std::pair<std::string, std::int64_t>> letters{};
     bool last = false;
-    std::string forms{}; ///< by segment, as {t,f}: whether it is encrypted; empty: not said
 };
 
-inline std::vector<SqlArg> arguments(const TransactionText& what) {
-    std::vector<std::string> queues, partitions, hashes, blobs, pids, groups, workers, ids, words,
-        errors, letter_pids;
-    std::vector<std::int64_t> counts, verified, offsets;
-    for (const auto& push : what.pushes) {
-        queues.push_back(push.queue);
-        partitions.push_back(push.partition);
-        counts.push_back(static_cast<std::int64_t>(push.ids.size()));
-        std::string bytes = "\\x";
+/// The SQL text of the call. `timers` is that of an array of timer operations.
+inline std::string transaction_call(const TransactionText& what,
+                                    const std::string& timers = "'{}'") {
+    const auto segments = sql_array("queen.segment_v2", what.pushes, [&](const auto& push) {
+        std::string hashes = "\\x";
         for (const auto& id : push.ids) {
-            bytes += hash_hex(id);
+            hashes += hash_hex(id);
         }
-        hashes.push_back(bytes);
-        blobs.push_back("\\x" + to_hex(push.ids.empty() ? "" : push.ids.front()));
-        verified.push_back(-1);
-    }
-    for (const auto& ack : what.acks) {
-        pids.push_back(ack.pid);
-        groups.push_back(ack.group);
-        workers.push_back(ack.worker);
-        ids.push_back(hash(ack.id));
-        words.push_back(ack.status);
-        errors.push_back(ack.error);
-    }
-    for (const auto& [pid, offset] : what.letters) {
-        letter_pids.push_back(pid);
-        offsets.push_back(offset);
-    }
-    return {what.tenant, queues,      partitions,  counts,  hashes,    verified,
-            blobs,       pids,        groups,      workers, ids,       words,
-            errors,      what.leases, letter_pids, offsets, what.last, what.forms};
+        const auto blob = "\\x" + to_hex(push.ids.empty() ? "" : push.ids.front());
+        return sql_row("tests.segment",
+                       {push.queue, push.partition, hashes, blob, push.encrypted, what.tenant});
+    });
+    const auto acks = sql_array("queen.ack_v2", what.acks, [&](const auto& ack) {
+        return sql_row("queen._new_ack", {what.tenant, ack.pid, ack.group, ack.worker, ack.status,
+                                          0, hash(ack.id), nullptr, ack.error});
+    });
+    const auto leases =
+        sql_array("text", what.leases, [](const auto& lease) { return "'" + lease + "'"; });
+    const auto letters = sql_array("queen.failed_message", what.letters, [](const auto& letter) {
+        const auto offset = std::to_string(letter.second);
+        const auto id = "00000000-0000-0000-0001-" + std::string(12 - offset.size(), '0') + offset;
+        return sql_row("row", {letter.first, offset, id, "m" + offset,
+                               "00000000-0000-0000-0000-000000000000", "", offset, false,
+                               "2029-12-31 00:00:00+00"});
+    });
+    return "queen.log_transaction_v3('" + what.tenant + "', " + segments + ", " + acks + ", " +
+           leases + ", " + letters + (what.last ? ", true, " : ", false, ") + timers + ", '{}')";
 }
-
-inline constexpr const char* kTransactionCall =
-    "tests.transaction($1, $2, $3, $4, $5, $6, $7, null, null, null, null, $8, $9, $10, "
-    "$11, $12, $13, $14, l.pids, l.offsets, l.ids, l.txns, l.traces, l.producers, l.payloads, "
-    "l.encrypted, l.times, $17, nullif($18, '')::boolean[]) from (select coalesce(array_agg(p), "
-    "'{}') as pids, "
-    "coalesce(array_agg(o), '{}') as offsets, "
-    "array_agg(('00000000-0000-0000-0001-' || lpad(o::text, 12, '0'))::uuid) as ids, "
-    "array_agg('m' || o) as txns, "
-    "array_agg('00000000-0000-0000-0000-000000000000'::uuid) as traces, "
-    "array_agg(''::text) as producers, array_agg(convert_to(o::text, 'UTF8')) as payloads, "
-    "array_agg(false) as encrypted, array_agg(timestamptz '2029-12-31 00:00:00+00') as times "
-    "from unnest($15::uuid[], $16::bigint[]) as u (p, o)) l";
 
 /// The answer as JSON text. Throws SqlError.
 inline std::string transact(SqlSession& session, const TransactionText& what) {
-    return session.one(std::string("select ") + kTransactionCall, arguments(what));
+    return session.one("select to_jsonb(t) from " + transaction_call(what) + " t");
 }
 
 /// "ok", or what it was refused with: state and message.

@@ -408,10 +408,9 @@ private:
         }
     }
 
-    /// The arguments of tests.transactions.
+    /// The rows for log_transactions_v3, as SQL text.
     struct Units {
-        std::vector<std::int64_t> run_units, firsts, lasts, segment_units;
-        std::vector<std::string> pids, groups, workers, queues, partitions, hashes;
+        std::vector<std::string> completions, segments;
     };
 
     /// Adds a run on one cursor. @return whether its lease holds it
@@ -427,12 +426,9 @@ private:
             script.acks.push_back(
                 {lane, group, lease, messages[static_cast<std::size_t>(at)], "completed"});
         }
-        units.run_units.push_back(unit);
-        units.pids.push_back(pid(lane));
-        units.groups.push_back(group);
-        units.workers.push_back(lease);
-        units.firsts.push_back(first);
-        units.lasts.push_back(last);
+        units.completions.push_back(
+            "row(" + std::to_string(unit) + ", " +
+            sql_row("tests.completion", {pid(lane), group, lease, first, last}) + ", false)");
         return model_.held(cursor) && cursor.worker == lease && first > cursor.committed &&
                last <= cursor.batch_end;
     }
@@ -442,10 +438,9 @@ private:
         const auto id =
             !known.empty() && pick(5) == 0 ? known.back() : "m" + std::to_string(serial_++);
         script.pushes.push_back({lane, {id}});
-        units.segment_units.push_back(unit);
-        units.queues.emplace_back(kQueues[lane]);
-        units.partitions.emplace_back(kPartitions[lane]);
-        units.hashes.push_back(hash(id));
+        units.segments.push_back(
+            "row(" + std::to_string(unit) + ", " +
+            sql_row("tests.segment", {kQueues[lane], kPartitions[lane], hash(id), hash(id)}) + ")");
     }
 
     /// Three units in one call. Each applies as it would alone, or changes nothing.
@@ -470,17 +465,11 @@ private:
         std::string failed;
         try {
             failed = session().one(
-                "select array_to_string(array(select distinct unnest(o_failed) order by 1), '') "
-                "from tests.transactions($1, array_fill(tests.tenant(), "
-                "array[cardinality($1::int[])]), $2, $3, $4, $5, $6, array_fill(false, "
-                "array[cardinality($1)]), $7, array_fill(tests.tenant(), "
-                "array[cardinality($7::int[])]), $8, $9, $10, null, $10, "
-                "array_fill('00000000-0000-0000-0000-000000000000'::uuid, array[cardinality($7)]), "
-                "null, null, null, null, null, '{}', '{}', '{}', '{}', '{}', '{}', '{}', '{}', "
-                "$11)",
-                {units.run_units, units.pids, units.groups, units.workers, units.firsts,
-                 units.lasts, units.segment_units, units.queues, units.partitions, units.hashes,
-                 pick(2) == 0});
+                "select array_to_string(array(select distinct unnest(failed) order by 1), '') "
+                "from queen.log_transactions_v3(" +
+                    sql_array("queen.unit_completion", units.completions) + ", " +
+                    sql_array("queen.unit_segment_v2", units.segments) + ", '{}', $1)",
+                {pick(2) == 0});
         } catch (const SqlError& error) {
             RC_ASSERT(std::string(error.what()).find("stored in part") != std::string::npos);
             RC_ASSERT(tables() == before);

@@ -14,7 +14,7 @@ protected:
     TransactionRace() : SqlTest(Database::own) {}
 
     void send(SqlSession& session, const TransactionText& what) {
-        session.send(std::string("select ") + kTransactionCall, arguments(what));
+        session.send("select " + transaction_call(what));
     }
     std::string name(int i) { return "p" + std::to_string(i); }
 };
@@ -135,8 +135,8 @@ TEST_F(TransactionRace, ALeaseLostWhileItWaitedIsRefused) {
     ASSERT_NE(pop({.queue = "in", .partition = "p", .budget = 1, .worker = "w"}), "");
     SqlSession other = connect(), session = connect();
     other.script("begin");
-    ASSERT_EQ(other.one("select tests.ack_by_hash($1, 'g', 'w', array[$2::bytea], "
-                        "array['retry']) ->> 'ok'",
+    ASSERT_EQ(other.one("select tests.ack_by_hash(array[queen._new_ack(null, $1, 'g', 'w', "
+                        "'retry', 1, $2)]) ->> 'ok'",
                         {pid("p", "in"), hash("a")}),
               "true");
     send(session, {.pushes = {{"out", "z", {"n"}}},

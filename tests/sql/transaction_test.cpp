@@ -49,22 +49,25 @@ TEST_F(Transaction, StoresAndSettlesAtOnceAndAnswersByPlace) {
     lease("w");
     const auto answer = transact(sql, {.pushes = {{"out", "z", {"n1"}}, {"out", "y", {"n2", "n3"}}},
                                        .acks = {done("b", "w"), done("a", "w")}});
-    EXPECT_EQ(sql.one("select string_agg((p ->> 'status') || (p ->> 'baseOffset'), ' ' order by n) "
-                      "from jsonb_array_elements($1::jsonb -> 'pushes') with ordinality t (p, n)",
-                      {answer}),
-              "queued0 queued1");
-    EXPECT_EQ(sql.one("select $1::jsonb #- '{acks,0,partitionId}' -> 'acks' @> "
-                      "'[{\"group\": \"g\", \"queue\": \"in\", \"partition\": \"p\", \"items\": "
-                      "[0, 1], \"leaseReleased\": true, \"covered\": true, \"filed\": []}]'",
-                      {answer}),
-              "t")
+    EXPECT_EQ(
+        sql.one("select string_agg((p ->> 'status') || (p ->> 'base_offset'), ' ' order by n) "
+                "from jsonb_array_elements($1::jsonb -> 'pushes') with ordinality t (p, n)",
+                {answer}),
+        "queued0 queued1");
+    EXPECT_EQ(
+        sql.one(R"(select $1::jsonb -> 'acks' @> '[{"consumer_group": "g", "positions": [0, 1],
+                          "result": {"queue": "in", "partition": "p", "released": true,
+                                     "covered": true, "outcomes": ["applied"]}}]')",
+                {answer}),
+        "t")
         << answer;
     EXPECT_EQ(committed(), "1");
     EXPECT_EQ(sql.one("select last_offset from queen.log_partitions where name = 'z'"), "0");
 }
 
 TEST_F(Transaction, NothingAtAllIsFine) {
-    EXPECT_EQ(transact(sql, {}), R"({"acks": [], "pushes": []})");
+    EXPECT_EQ(transact(sql, {}),
+              R"({"acks": null, "moved": null, "pushes": null, "timers": null})");
 }
 
 // TX-3: unlike a push, which leaves the other segments alone.
@@ -228,10 +231,11 @@ TEST_F(Transaction, DeadLettersAreAskedForAndThenFiledWithTheRest) {
     expect_refusal(what, R"("offsets": [0])"); // one is still missing: nothing is done
     what.letters.emplace_back(pid("q", "in"), 0);
     const auto answer = transact(sql, what);
-    EXPECT_EQ(sql.one("select string_agg(a ->> 'filed', ' ' order by a ->> 'filed') from "
-                      "jsonb_array_elements($1::jsonb -> 'acks') a",
-                      {answer}),
-              "[1, 2] [3]")
+    EXPECT_EQ(
+        sql.one("select string_agg((a ->> 'positions') || (a #>> '{result,outcomes}'), ' ' "
+                "order by a ->> 'positions') from jsonb_array_elements($1::jsonb -> 'acks') a",
+                {answer}),
+        R"([0, 1, 2]["applied", "filed", "filed"] [3]["filed"])")
         << answer;
     EXPECT_EQ(sql.one("select string_agg(concat_ws(':', p.name, d.\"offset\", "
                       "convert_from(d.payload, 'UTF8'), d.error), ' ' order by p.name, "
