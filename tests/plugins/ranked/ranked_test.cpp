@@ -114,6 +114,26 @@ TEST_F(RankedTest, APriorityGoesBeforeOtherSharesAndCostsItsShareNoTurn) {
     }
 }
 
+TEST_F(RankedTest, OverlappingPopsShareThePartitionWithTheFewestRunningJobs) {
+    start({.order = "running"});
+    push("slow", 10);
+    push("fast", 10);
+    const auto set_running = [&](std::uint64_t slow, std::uint64_t fast) {
+        const std::array running{Running{id_of("slow"), slow}, Running{id_of("fast"), fast}};
+        source_->report_running(kScope, running);
+    };
+    set_running(4, 2);
+    const Taken first = take();
+    Taken second = take();
+    EXPECT_EQ(first.names, Strings{"fast"});
+    EXPECT_EQ(second.names, Strings{"fast"});
+    EXPECT_EQ(second.selection.pick, Pick::names);
+    source_->settle(kScope, std::move(second.selection.cookie), {});
+
+    set_running(4, 3); // the first claim evens them
+    EXPECT_EQ(pop(), "slow");
+}
+
 TEST_F(RankedTest, WaitsForTheFirstReseedAndThenServesTheOldest) {
     create();
     EXPECT_TRUE(take().selection.loading);

@@ -79,7 +79,7 @@ public:
             return selection;
         }
         claim->offers = tracked.partitions.take(take, out, now);
-        if (!claim->offers.list.empty()) {
+        if (!claim->offers.list.empty() || claim->offers.joins) {
             selection.pick = Pick::names;
             selection.max_messages = claim->offers.max_messages;
             selection.cookie = std::move(claim);

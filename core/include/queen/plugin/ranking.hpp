@@ -43,7 +43,8 @@ public:
     /// only order the partitions within a share. The result must not change.
     virtual bool priorities_span_shares() const noexcept { return true; }
     /// Whether a pop leaves out a partition that has so many more jobs running than its first one
-    /// that the whole pop would not close the gap. The result must not change.
+    /// that the whole pop would not close the gap. It then also prefers a partition that another
+    /// pop is claiming. The result must not change.
     virtual bool evens_running_jobs() const noexcept { return false; }
 };
 

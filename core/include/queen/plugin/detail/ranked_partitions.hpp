@@ -47,6 +47,7 @@ public:
         std::vector<Offer> list;
         std::string consumer;
         std::uint64_t max_messages = 0; ///< see Selection
+        bool joins = false;             ///< the pop shares the candidate of another
     };
 
     /// @param withholding null if the source withholds nothing
@@ -76,6 +77,11 @@ public:
         reserved_.polled(take.consumer, now);
         unblock(now);
         Offers offers{.list = {}, .consumer = std::string(take.consumer)};
+        if (const Entry* claimed = claim_to_join(take)) {
+            out.add(claimed->name, 0);
+            offers.joins = true;
+            return offers;
+        }
         const Account* metered = nullptr;
         std::uint64_t messages = take.messages;
         std::uint32_t partitions = take.partitions;
@@ -112,12 +118,17 @@ public:
         }
         if (offers.list.empty()) {
             reserved_.remind(now);
+        } else if (ranking_.evens_running_jobs() && withholding_ == nullptr) {
+            first_offers_.push_back(offers.list.front());
         }
         reserved_.polled(take.consumer, now); // the taken partitions no longer wait for it
         return offers;
     }
 
     void settle(const Offers& offers, std::span<const Verdict> verdicts, SteadyTime now) {
+        std::erase_if(first_offers_, [&](const Offer& offer) {
+            return !offers.list.empty() && offer.entry == offers.list.front().entry;
+        });
         std::vector<Verdict> by_offer(offers.list.size()); // requeue by default
         for (const Verdict& verdict : verdicts) {
             if (verdict.token >= 1 && verdict.token <= by_offer.size()) {
@@ -345,6 +356,21 @@ private:
             entry.id = id;
             by_id_[id] = &entry;
         }
+    }
+
+    /// A partition that another pop is claiming, if it has fewer running jobs than the best ready
+    /// one even after that claim. Short jobs keep their partition in claims for much of the time,
+    /// and it would lose a worker to the long jobs whenever two pops overlap.
+    const Entry* claim_to_join(const Take& take) {
+        if (first_offers_.empty() || order_.empty() || take.round > 0) {
+            return nullptr;
+        }
+        const Entry& ready = order_.front();
+        const auto found = std::ranges::find_if(first_offers_, [&](const Offer& offer) {
+            return offer.backlog.messages > 1 && offer.waiting_priority >= ready.waiting_priority &&
+                   offer.entry->running + take.partitions < ready.running;
+        });
+        return found == first_offers_.end() ? nullptr : found->entry;
     }
 
     /// The partition to offer next, or null.
@@ -591,6 +617,7 @@ private:
     Reservations<Entry> reserved_;
     std::set<Entry*, ByReadyTime> rechecks_; ///< leased entries that count against a limit
     std::set<Entry*, ByReadyTime> blocked_;
+    std::vector<Offer> first_offers_; ///< of the claims in progress that other pops may join
     std::uint64_t ready_partitions_ = 0;
     std::uint64_t ready_messages_ = 0;
     std::uint64_t overdue_pops_ = 0;
