@@ -98,6 +98,11 @@ public:
         for (ConsumedRow& row : rows) {
             if (row.ack) {
                 const std::size_t index = row.ack->n - 1;
+                // An ack that covers its lease has freed room only in the queue's own limit.
+                if (row.ack->freed && row.ack->covered &&
+                    is_full(completions_.at(index), *row.ack)) {
+                    row.ack->freed = false;
+                }
                 effects_.at(index) = std::move(row.ack);
             }
         }
@@ -130,6 +135,21 @@ private:
     void read(const ConsumedRow& row, const Load& load) {
         const std::size_t index = row.claim.value().pop - 1;
         add_row(results_.at(index), row, segments_, pops_.at(index).auto_ack, load);
+    }
+
+    /// Whether a pop of this statement, which came after the acks, has left their queue at its
+    /// limit. Waking other pops would then only make them compete with the next ack.
+    bool is_full(const Completion& completion, const AckEffect& effect) const {
+        for (std::size_t i = 0; i < pops_.size(); ++i) {
+            const ClaimTerms& pop = pops_[i];
+            if (results_[i] && results_[i]->full_for && results_[i]->exhausted.empty() &&
+                pop.tenant.text == completion.tenant.text &&
+                pop.consumer_group == completion.consumer_group &&
+                candidates_.at(pop.first_candidate - 1).queue == effect.queue) {
+                return true;
+            }
+        }
+        return false;
     }
 
     Outcomes outcomes() {

@@ -1,5 +1,6 @@
 #pragma once
 #include "base/clock.hpp"
+#include "broker/cache_pruner.hpp"
 
 #include <algorithm>
 #include <atomic>
@@ -7,6 +8,7 @@
 #include <mutex>
 #include <optional>
 #include <string>
+#include <unordered_map>
 
 namespace queen::broker {
 
@@ -29,16 +31,12 @@ public:
                          std::uint64_t version, SteadyTime now, Nanoseconds left) {
         const std::lock_guard lock(mutex_);
         in_use_ = true;
-        const auto [found, added] = queues_.try_emplace(queue_key);
-        Queue& queue = found->second;
+        pruner_.prune(queues_, [now](const Queue& old) { return old.noted_at + kUnused < now; });
+        Queue& queue = queues_[queue_key];
         const SteadyTime until = now + std::min<Nanoseconds>(left, kLongest);
         queue.noted_at = now;
         if (queue.freed_at <= version) {
             queue.until[group] = until;
-        }
-        if (added) {
-            std::erase_if(queues_,
-                          [now](const auto& old) { return old.second.noted_at + kUnused < now; });
         }
         return until;
     }
@@ -80,7 +78,8 @@ private:
     std::atomic<bool> in_use_{false}; ///< spares the lock on a broker without limits
     std::atomic<std::uint64_t> version_{0};
     mutable std::mutex mutex_;
-    std::map<std::string, Queue> queues_;
+    std::unordered_map<std::string, Queue> queues_;
+    CachePruner pruner_;
 };
 
 } // namespace queen::broker
