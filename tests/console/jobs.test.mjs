@@ -9,7 +9,8 @@ import { Api, HOUR_MS, MARKUP, path, payloads, range } from './support.mjs';
 describe('jobs in the console', () => {
   let api, browser, page, tab;
   before(async () => {
-    api = new Api(await Broker.start({ config: 'analytics: {interval: 200ms}\nstatistics: {interval: 1s}' }));
+    const config = `analytics: {interval: 200ms}\nstatistics: {interval: 1s}\nencryption: {key: ${'a'.repeat(64)}}`;
+    api = new Api(await Broker.start({ config }));
     browser = await launch();
     page = await browser.newPage();
     await rejectGarbage(page);
@@ -56,6 +57,14 @@ describe('jobs in the console', () => {
     await tab.act('Run now');
     const [{ priority, jobId }] = await api.pop(queue);
     assert.deepEqual([priority, jobId], [2, 'report']);
+  });
+
+  it('shows the arguments of a scheduled job in an encrypted queue', async () => {
+    const queue = 'sealed';
+    await api.unordered(queue, { encryptionEnabled: true });
+    await api.push(queue, ['confidential'], { jobId: 'later', delayMs: HOUR_MS });
+    await tab.open('job', { queue, jobId: 'later' });
+    await tab.sees(/confidential/, tab.card('Arguments'));
   });
 
   it('finds a job, and follows it through its retries to its result', async () => {

@@ -103,14 +103,16 @@ export interface TimerContent {
   payload: string;
   payloadZstd: boolean;
   encrypted: boolean;
+  /** The payload of an encrypted timer, if the broker has its key. */
+  data?: unknown;
   headers?: object;
 }
 
 /** `show` selects the part of the payload to show. */
 export function TimerPayload({ timer, show }: { timer: TimerContent; show?: (data: unknown) => unknown }) {
-  if (timer.encrypted || timer.payloadZstd)
+  if (!('data' in timer) && (timer.encrypted || timer.payloadZstd))
     return <Empty>The payload is {timer.encrypted ? 'encrypted' : 'compressed'}.</Empty>;
-  const data = parseExact(fromBase64(timer.payload));
+  const data = 'data' in timer ? timer.data : parseExact(fromBase64(timer.payload));
   return <Json value={show ? show(data) : data} />;
 }
 
