@@ -10,12 +10,7 @@ namespace queen::http {
 namespace {
 
 Result<std::string> read_override(std::string_view body) {
-    std::string unknown;
-    BodyObject root(BodyValue::parse(body), {"running", "rate", "burst"},
-                    [&](std::string_view name, BodyValue) { unknown = name; });
-    if (!unknown.empty()) {
-        root.reject("unknown member " + json::quoted(unknown) + "; allowed: running, rate, burst");
-    }
+    BodyObject root(body, {"running", "rate", "burst"});
     std::string values;
     json::Writer out(values);
     out.begin_object();
