@@ -473,6 +473,16 @@ CREATE TYPE watched_queue AS (
     since timestamp with time zone
 );
 
+CREATE TYPE worker_report AS (
+    tenant uuid,
+    id text,
+    tag text,
+    stopped boolean,
+    queues text[],
+    report jsonb,
+    any_queue boolean
+);
+
 CREATE TABLE broker_minutes (
     minute timestamp with time zone NOT NULL,
     process uuid NOT NULL,

@@ -48,6 +48,7 @@
 #include "broker/timers/firing_metrics.hpp"
 #include "broker/timers/timers.hpp"
 #include "broker/transactions/transaction.hpp"
+#include "broker/workers/reports.hpp"
 #include "http/routing/router.hpp"
 #include "http/server/front.hpp"
 #include "metrics/activity.hpp"

@@ -63,6 +63,7 @@ class Statistics;
 class Switches;
 class Timers;
 class Transactions;
+class WorkerReports;
 } // namespace queen::broker
 namespace queen::http {
 class Front;
@@ -184,6 +185,7 @@ struct BrokerApp::Parts {
     BackgroundJob cluster_counts_job;
     std::unique_ptr<broker::EventReporter> event_reporter;
     BackgroundJob event_job;
+    std::unique_ptr<broker::WorkerReports> worker_reports;
     BackgroundJob checks_job;
     std::unique_ptr<broker::PeerWrites> peer_writes;
     BackgroundJob peer_writes_job;

@@ -22,6 +22,7 @@
 #include "broker/stats/event_reporter.hpp"
 #include "broker/timers/active_driver.hpp"
 #include "broker/transactions/transaction.hpp"
+#include "broker/workers/reports.hpp"
 #include "console_files.hpp"
 #include "http/routing/router.hpp"
 #include "http/server/front.hpp"
@@ -121,6 +122,8 @@ void BrokerApp::Parts::make_routes() {
     event_reporter = std::make_unique<broker::EventReporter>(broker::EventReporter::Dependencies{
         *database, activity->events, activity->tasks, pop->consumers(), *ticker, *executor, clock,
         [](const std::string& line) { Poco::Logger::get("queend").warning(line); }});
+    worker_reports = std::make_unique<broker::WorkerReports>(*database, *executor, *ticker, clock,
+                                                             stopping.get_token());
     engine = std::make_unique<broker::Engine>(broker::Engine{
         .database = *database,
         .reads = reads,
@@ -153,6 +156,7 @@ void BrokerApp::Parts::make_routes() {
         .readiness = *readiness,
         .statistics = *statistics,
         .events = *event_reporter,
+        .worker_reports = *worker_reports,
         .switches = *switches,
     });
     routes = std::make_unique<http::Routes>(http::Services{

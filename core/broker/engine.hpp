@@ -34,6 +34,7 @@ class Statistics;
 class Switches;
 class Timers;
 class Transactions;
+class WorkerReports;
 
 /// What the broker offers to its protocols. A feature with state is a member; a feature without
 /// state is a set of functions that take the engine. Callers include the headers of what they use.
@@ -69,6 +70,7 @@ struct Engine {
     Readiness& readiness;
     Statistics& statistics;
     EventReporter& events;
+    WorkerReports& worker_reports;
     Switches& switches;
 };
 

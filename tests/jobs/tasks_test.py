@@ -213,6 +213,15 @@ class Names(Case):
         broker.post("/transaction", operations=[{"type": "ack", **fence(message), "taskName": "t"}])
         self.assert_has(broker.get("/tasks", queue=queue.name)["tasks"][0], completed=2, failed=1)
 
+    def test_a_resent_batch_confirms_its_completions_beside_a_nack(self):
+        queue = Queue(broker)
+        broker.push(queue.name, 3)
+        acks = [{**fence(message), "status": status}
+                for message, status in zip(queue.pop(batch=3), ("completed", "failed", "completed"))]
+        first, again = (broker.post("/ack/batch", acknowledgments=acks) for _ in range(2))
+        self.assertEqual([result["error"] for result in first], [None] * 3)
+        self.assertEqual([result["error"] for result in again], [None, "invalid or expired lease", None])
+
     def test_the_number_of_names_is_bounded(self):
         for field, count in ("taskName", 250), ("errorType", 50):
             queue = Queue(broker, retryDelay=HOUR)

@@ -148,6 +148,20 @@ TEST_F(ChangedPartitions, AnIdlePartitionIsNotRead) {
     EXPECT_EQ(examined(), 0);
 }
 
+TEST_F(ChangedPartitions, ACountSkipsDrainedPartitionsThatAwaitRetention) {
+    for (int i = 0; i < 20; ++i) {
+        push("q", "p" + std::to_string(i), {"a"});
+    }
+    sql.script("update queen.queues set retention_enabled = true, completed_retention_seconds = 1");
+    consume("__QUEUE_MODE__");
+    wait(130);
+    refresh();
+    push("q", "p3", {"b"});
+    EXPECT_EQ(sql.one("select waiting || ' in ' || examined from queen.count_messages_v1($1, 'q')",
+                      {kTenant}),
+              "1 in 1");
+}
+
 TEST_F(ChangedPartitions, AQuietQueueIsCountedAgainOnlyAfterAChange) {
     push("q", "p", {"a", "b"});
     wait(130);

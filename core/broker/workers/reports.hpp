@@ -5,7 +5,9 @@
 #include "broker/shared_reads.hpp"
 
 #include <chrono>
+#include <memory>
 #include <optional>
+#include <stop_token>
 #include <string>
 #include <vector>
 
@@ -21,9 +23,21 @@ struct WorkerReport {
     std::string json; ///< as it is listed
 };
 
-/// @param any_queue the caller may also replace a report that names other queues
-Task<Result<void>> report_worker(Engine& engine, std::string_view tenant,
-                                 const WorkerReport& report, bool any_queue);
+/// Stores reports. When many workers report, a few statements a second store them all.
+/// @thread any
+class WorkerReports {
+public:
+    WorkerReports(store::Database& database, Workers& workers, Ticker& ticker, const Clock& clock,
+                  std::stop_token stopping);
+    ~WorkerReports();
+
+    /// @param any_queue the caller may also replace a report that names other queues
+    Task<Result<void>> add(std::string_view tenant, const WorkerReport& report, bool any_queue);
+
+private:
+    class Batches;
+    const std::unique_ptr<Batches> batches_;
+};
 
 Task<Report> list_workers(Engine& engine, std::string_view tenant,
                           const std::optional<std::string>& queue, std::int32_t limit,

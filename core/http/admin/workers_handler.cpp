@@ -80,8 +80,7 @@ Result<broker::WorkerReport> read_worker_report(std::string_view body) {
 Response post_worker(Call& call) {
     QUEEN_TRY(const auto report, bad_body(read_worker_report(call.request().body)));
     QUEEN_CHECK(check_queues(call, report.queues));
-    QUEEN_CHECK(
-        broker::report_worker(call.engine(), call.tenant(), report, !call.queues().limited()));
+    QUEEN_CHECK(call.engine().worker_reports.add(call.tenant(), report, !call.queues().limited()));
     co_return json_reply(R"({"intervalMs":)" +
                          std::to_string(broker::kWorkerReportInterval.count()) + "}");
 }

@@ -44,7 +44,7 @@ END $$;
 -- Key of the lock on a group of a queue.
 CREATE OR REPLACE FUNCTION queen._group_lock(p_qid uuid, p_group text) RETURNS bigint
 LANGUAGE sql IMMUTABLE PARALLEL SAFE AS $$
-    SELECT hashtextextended(p_qid || '/' || p_group, 43)
+    SELECT hashtextextended(p_qid::text || '/' || p_group, 43)
 $$;
 
 -- Takes up to 1,000 distinct group locks exclusively. A tenant's calls that take many run one at a

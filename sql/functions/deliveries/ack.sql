@@ -232,19 +232,22 @@ BEGIN
         SELECT a.n, array_agg(a.outcome ORDER BY a.i) AS outcomes,
                bool_or(a.outcome IN ('applied', 'filed', 'dropped', 'rejected')) AND v_done.o_wanted IS NULL AS applied,
                bool_or(a.outcome IN ('applied', 'filed', 'dropped', 'rejected')) AS valid,
-               bool_and(a.outcome IN ('noop', 'ended') AND a.status = 'completed') AS resent,
+               bool_or(a.resent) AS resent,
+               array_agg(CASE WHEN a.resent THEN a.outcome ELSE 'lost' END ORDER BY a.i) AS resent_outcomes,
                count(*) FILTER (WHERE a.outcome = 'applied' AND a.status = 'completed') AS completed,
                a.lease <> '' AND (SELECT true
                                   FROM queen._runs_of(a.lease, p_cursor.partition_id, p_cursor.consumer_group) r
                                   WHERE p_cursor.shared OR queen._run_is_leased(r, v_now) LIMIT 1) IS NULL AS ended
-        FROM (SELECT a.n, a.lease, a.status, a.ordinality AS i, v_done.o_outcomes[a.ordinality] AS outcome
+        FROM (SELECT a.n, a.lease, a.status, a.ordinality AS i, v_done.o_outcomes[a.ordinality] AS outcome,
+                     v_done.o_outcomes[a.ordinality] IN ('noop', 'ended') AND a.status = 'completed' AS resent
               FROM unnest(p_acks) WITH ORDINALITY a) a
         GROUP BY a.n, a.lease
     LOOP
         v_result.n := v_set.n;
-        v_result.outcomes := CASE WHEN p_once THEN v_set.outcomes
-                                  ELSE array_replace(v_set.outcomes, 'undelivered', 'applied') END;
         v_result.repeated := v_set.ended AND NOT v_set.valid;
+        v_result.outcomes := CASE WHEN v_result.repeated AND v_set.resent THEN v_set.resent_outcomes
+                                  WHEN p_once THEN v_set.outcomes
+                                  ELSE array_replace(v_set.outcomes, 'undelivered', 'applied') END;
         v_result.error := CASE WHEN v_result.repeated AND NOT v_set.resent THEN 'invalid or expired lease' END;
         v_result.completed := CASE WHEN v_set.applied THEN v_set.completed ELSE 0 END;
         v_result.released := v_set.applied AND v_set.ended;

@@ -62,7 +62,6 @@ LANGUAGE plpgsql AS $$
 DECLARE
     v_wanted bigint := 0;
     v_runs   queen.log_runs[];
-    v_jobs   queen.claimed_job_v2[];
     v_chosen record;
     v_found  record;
     v_n      integer;
@@ -99,24 +98,22 @@ BEGIN
     END IF;
     v_runs := queen._next_runs(p_cursor, p_queue, p_base.last_offset, v_wanted, v_due, p_now);
     v_chosen := queen._pieces(v_runs, v_wanted, queen._older(p_now, p_queue.delayed_processing));
-    -- The cursor may be newer than p_jobs_to, which was read before its lock.
-    IF (p_jobs_to > p_cursor.committed OR p_cursor.delivered_to > p_base.last_offset)
-       AND p_cursor.consumer_group = '__QUEUE_MODE__' THEN
-        v_found := queen._chosen_jobs(p_cursor.partition_id, v_chosen.o_pieces);
-        IF v_found.o_cancelled IS NOT NULL THEN
-            o_cursor := queen._open_cursor(queen._drop_cancelled(p_cursor, p_queue, v_found.o_cancelled, p_now),
-                                           p_queue, NULL, p_now);
-            RETURN;
-        END IF;
-        v_jobs := v_found.o_jobs;
-    END IF;
     o_claims := queen._share(
         p_base, p_queue, p_cursor.shared, v_runs, v_chosen.o_pieces,
         CASE WHEN v_chosen.o_unchecked THEN queen._repeated_ids(p_cursor.partition_id, v_chosen.o_pieces)
              ELSE '{}' END,
         p_pops, p_order, p_started, p_room);
-    IF v_jobs IS NOT NULL THEN
-        o_claims := queen._claims_with_jobs(o_claims, v_jobs, p_pops);
+    -- The cursor may be newer than p_jobs_to, which was read before its lock.
+    IF (p_jobs_to > p_cursor.committed OR p_cursor.delivered_to > p_base.last_offset)
+       AND p_cursor.consumer_group = '__QUEUE_MODE__' THEN
+        v_found := queen._claims_with_jobs(o_claims, p_pops);
+        IF v_found.o_cancelled IS NOT NULL THEN
+            o_claims := '{}';
+            o_cursor := queen._open_cursor(queen._drop_cancelled(p_cursor, p_queue, v_found.o_cancelled, p_now),
+                                           p_queue, NULL, p_now);
+            RETURN;
+        END IF;
+        o_claims := v_found.p_claims;
     END IF;
     IF p_cursor.top_priority IS NOT NULL OR v_due THEN
         o_claims := queen._with_waiting_priority(o_claims, v_runs);

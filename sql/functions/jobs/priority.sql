@@ -50,6 +50,10 @@ DECLARE
     v_block record;
     v_rest  int8multirange;
 BEGIN
+    PERFORM FROM queen.log_priorities r WHERE r.partition_id = v_pid ORDER BY r.priority LIMIT 1;
+    IF NOT FOUND THEN  -- its jobs are only tracked
+        RETURN p_cursor;
+    END IF;
     SELECT least(p_last, min(r.end_offset)) INTO p_last FROM generate_series(1, 5) p,
          LATERAL (SELECT * FROM queen._priorities_after(v_pid, p, v_next - 1) OFFSET c_rows LIMIT 1) r;
     FOR v_block IN

@@ -5,7 +5,7 @@
 -- which of them are still live. That reads no index entries of other leases, however old a snapshot keeps them.
 
 CREATE OR REPLACE FUNCTION queen._limit_lock(p_qid uuid, p_group text) RETURNS bigint
-LANGUAGE sql IMMUTABLE AS $$ SELECT hashtextextended(p_qid || '/' || p_group, 49) $$;
+LANGUAGE sql IMMUTABLE AS $$ SELECT hashtextextended(p_qid::text || '/' || p_group, 49) $$;
 
 -- Waits briefly for the limits of some queues. The arrays are parallel.
 CREATE OR REPLACE FUNCTION queen._await_limits(p_qids uuid[], p_groups text[]) RETURNS void
@@ -147,7 +147,7 @@ DECLARE
     v_queue queen.queues := (SELECT q FROM queen.queues q WHERE q.id = p_qid);
     v_found record;
 BEGIN
-    IF v_queue.max_running = 0 AND v_queue.rate_gap IS NULL AND v_queue.throttled_until IS NULL THEN
+    IF NOT queen._limits_groups(v_queue, '-infinity') THEN
         RETURN NULL;
     END IF;
     v_found := queen._queue_room(v_queue, queen._group_limit(v_queue, p_group), false, p_now);

@@ -55,7 +55,7 @@ $$;
 -- partitions that it read.
 CREATE OR REPLACE FUNCTION queen.count_messages_v1(p_tenant uuid, p_name text)
 RETURNS TABLE (waiting bigint, leased bigint, delayed bigint, examined bigint)
-LANGUAGE plpgsql STABLE SET enable_seqscan = off AS $$
+LANGUAGE plpgsql STABLE SET enable_seqscan = off SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
     v_now   timestamptz := queen._clock();
     v_qid   uuid;

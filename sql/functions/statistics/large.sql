@@ -25,18 +25,19 @@ LANGUAGE sql IMMUTABLE AS $$ SELECT greatest(interval '5 minutes', p_partitions 
 
 -- A hash that changes with the queue's options, groups, deleted partitions and offset change events.
 CREATE OR REPLACE FUNCTION queen._large_queue_fingerprint(p_qid uuid) RETURNS bigint
-LANGUAGE sql STABLE AS $$
-    SELECT bit_xor(r.hash)
-    FROM queen.queues q,
-         LATERAL (SELECT hash_record_extended(ROW(q.ctid, q.xmin), 1) AS hash
-                  UNION ALL
-                  SELECT hash_record_extended(ROW(m.ctid, m.xmin), 2)
-                  FROM queen.consumer_groups_metadata m WHERE m.queue_id = q.id
-                  UNION ALL
-                  SELECT hash_record_extended(ROW(e.consumer_group, e.repair_at), 3)
-                  FROM queen.hotlist_repairs e WHERE e.tenant_id = q.tenant_id AND e.queue_name = q.name) r
-    WHERE q.id = p_qid
-$$;
+LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    RETURN (SELECT bit_xor(r.hash)
+            FROM queen.queues q,
+                 LATERAL (SELECT hash_record_extended(ROW(q.ctid, q.xmin), 1) AS hash
+                          UNION ALL
+                          SELECT hash_record_extended(ROW(m.ctid, m.xmin), 2)
+                          FROM queen.consumer_groups_metadata m WHERE m.queue_id = q.id
+                          UNION ALL
+                          SELECT hash_record_extended(ROW(e.consumer_group, e.repair_at), 3)
+                          FROM queen.hotlist_repairs e WHERE e.tenant_id = q.tenant_id AND e.queue_name = q.name) r
+            WHERE q.id = p_qid);
+END $$;
 
 -- Whether nobody has written or polled a queue since shortly before p_since, and retention has removed nothing.
 CREATE OR REPLACE FUNCTION queen._is_quiet(p_qid uuid, p_since timestamptz) RETURNS boolean
@@ -87,13 +88,15 @@ BEGIN
     RETURN true;
 END $$;
 
--- The partitions that are active, or may have changed since the scan at p_since. The ORDER BY leaves
--- the planner only the index on last_write_at.
+-- The partitions that are active, were written since the scan at p_since, or whose retention is due by p_now. Each
+-- ORDER BY leaves the planner only one index.
 CREATE OR REPLACE FUNCTION queen._changed_partitions(p_qid uuid, p_since timestamptz, p_now timestamptz)
 RETURNS uuid[]
-LANGUAGE sql STABLE SET enable_sort = off SET enable_incremental_sort = off AS $$
-    SELECT ARRAY(SELECT s.partition_id FROM queen.partition_stats s
-                 WHERE s.queue_id = p_qid AND s.due_at <= p_now
+LANGUAGE plpgsql STABLE SET enable_sort = off SET enable_incremental_sort = off
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
+BEGIN
+    RETURN ARRAY((SELECT s.partition_id FROM queen.partition_stats s
+                  WHERE s.queue_id = p_qid AND s.due_at <= p_now ORDER BY s.due_at)
                  UNION
                  (SELECT p.id FROM queen.log_partitions p
                   WHERE (p.queue_id, p.last_write_at) >= (p_qid, p_since - queen._write_lag())
@@ -101,18 +104,19 @@ LANGUAGE sql STABLE SET enable_sort = off SET enable_incremental_sort = off AS $
                   ORDER BY p.queue_id, p.last_write_at)
                  UNION
                  SELECT d.partition_id FROM queen.log_dlq d
-                 WHERE d.queue_id = p_qid AND d.failed_at >= p_since - queen._write_lag())
-$$;
+                 WHERE d.queue_id = p_qid AND d.failed_at >= p_since - queen._write_lag());
+END $$;
 
 -- The partitions of a large queue in which a known group can have a backlog. Null means all: the queue is not
 -- large, its last scan no longer applies, or the list would not be much shorter.
 CREATE OR REPLACE FUNCTION queen._partitions_with_backlog(p_qid uuid, p_now timestamptz) RETURNS uuid[]
-LANGUAGE sql STABLE AS $$
-    SELECT queen._changed_partitions(p_qid, l.scanned_at, p_now)
-    FROM queen.large_queue_stats l JOIN queen.queue_stats s USING (queue_id)
-    WHERE l.queue_id = p_qid AND s.behind < s.partitions / 4 AND l.scanned_at <= p_now
-      AND l.fingerprint = queen._large_queue_fingerprint(p_qid)
-$$;
+LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    RETURN (SELECT queen._changed_partitions(p_qid, l.scanned_at, '-infinity')
+            FROM queen.large_queue_stats l JOIN queen.queue_stats s USING (queue_id)
+            WHERE l.queue_id = p_qid AND s.behind < s.partitions / 4 AND l.scanned_at <= p_now
+              AND l.fingerprint = queen._large_queue_fingerprint(p_qid));
+END $$;
 
 -- Updates partition_stats and its sums for the partitions p_pids, or for all if that is null. Returns
 -- the active ones, and the queue's groups: p_groups, and those that are registered or have a cursor.

@@ -8,9 +8,8 @@
 --
 -- Lock order: counts are added by name, in a transaction of their own. All tables here are leaves.
 --
--- Measured with 10,000 queues of 10 partitions, two groups each, on 2 cores that others kept busy, so
--- in CPU time of the server: a refresh 3.9 s when nobody is behind, 4.6 s when all are; list and
--- overview 0.7 s and 0.15 s from the statistics, 1.7 s and 2.3 s live (2026-11-30, PostgreSQL 15).
+-- With 10,000 queues of 10 partitions and two groups each, a refresh takes 4 to 5 s of CPU. The list
+-- and the overview take 0.7 s and 0.15 s from the statistics, and 1.7 s and 2.3 s live.
 
 -- Whether pushes and pops are in maintenance, and whether timers are accepted and fired. Only an
 -- explicit true starts maintenance, and only an explicit false stops timers.

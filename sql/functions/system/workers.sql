@@ -8,28 +8,32 @@ LANGUAGE sql STABLE AS $$
                 WHEN w.seen_at > p_now - interval '1 hour' THEN 'lost' END
 $$;
 
--- Stores a report. A tenant keeps at most p_most workers, and a new one displaces those that have been silent longest.
--- p_allowed says whether the caller may replace a report that names other queues.
-CREATE OR REPLACE FUNCTION queen.report_worker_v1(
-    p_tenant uuid, p_id text, p_tag text, p_stopped boolean, p_queues text[], p_report jsonb, p_allowed boolean,
-    p_most integer)
+-- Stores reports, in the order of their keys. A tenant keeps at most p_most workers, and a new one displaces those that
+-- have been silent longest.
+CREATE OR REPLACE FUNCTION queen.store_worker_reports_v1(p_reports queen.worker_report[], p_most integer)
 RETURNS void
 LANGUAGE plpgsql SET enable_seqscan = off SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
     v_now timestamptz := queen._clock();
+    v_new record;
 BEGIN
-    UPDATE queen.workers w SET seen_at = v_now, stopped = p_stopped, queues = p_queues, report = p_report
-    WHERE w.tenant_id = p_tenant AND w.id = p_id COLLATE "C" AND (p_allowed OR w.queues <@ p_queues);
-    IF NOT FOUND THEN
+    FOR v_new IN SELECT * FROM unnest(p_reports) WITH ORDINALITY r ORDER BY r.tenant, r.id COLLATE "C", r.ordinality
+    LOOP
+        UPDATE queen.workers w SET
+            seen_at = v_now, stopped = v_new.stopped, queues = v_new.queues, report = v_new.report
+        WHERE w.tenant_id = v_new.tenant AND w.id = v_new.id COLLATE "C"
+          AND (v_new.any_queue OR w.queues <@ v_new.queues);
+        CONTINUE WHEN FOUND;
         DELETE FROM queen.workers w WHERE w.ctid = ANY (ARRAY(
             SELECT l.ctid FROM queen.workers l WHERE l.ctid = ANY (ARRAY(
                 SELECT o.tid FROM (SELECT o.ctid AS tid, queen._worker_state(o, v_now) AS state,
                                           row_number() OVER (ORDER BY o.seen_at DESC) AS place
-                                   FROM queen.workers o WHERE o.tenant_id = p_tenant) o
+                                   FROM queen.workers o WHERE o.tenant_id = v_new.tenant) o
                 WHERE o.state IS NULL OR o.place >= p_most)) FOR UPDATE SKIP LOCKED));
-        INSERT INTO queen.workers VALUES (p_tenant, p_id, p_tag, v_now, p_stopped, p_queues, p_report)
-            ON CONFLICT DO NOTHING;
-    END IF;
+        INSERT INTO queen.workers
+        VALUES (v_new.tenant, v_new.id, v_new.tag, v_now, v_new.stopped, v_new.queues, v_new.report)
+        ON CONFLICT DO NOTHING;
+    END LOOP;
 END $$;
 
 -- {total, counts, workers}: a page of the workers of a tenant, or of one of its queues. Lost ones come first.
