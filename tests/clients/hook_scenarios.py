@@ -58,7 +58,7 @@ class Hooks(HookScenario):
         self.send(worker, "late", options={"expiresAtMs": 1})
         self.send(worker, "large", result="x", repeat=70_000)
         self.assert_hook("slow", errorType="Timeout")
-        self.assert_hook("late", errorType="Expired")
+        self.assert_hook("late", errorType="Expired", cause="expired")
         self.assert_hook("large", errorType="InvalidResult")
 
     def test_a_hook_that_fails_is_retried(self):

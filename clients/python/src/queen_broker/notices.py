@@ -89,6 +89,7 @@ def _to_job(notice: Any, name: str | None, task: Handler | None, steps: Any) -> 
     with suppress(ArgumentError, ValidationError):
         args = task.decode(args) if task else args
     get = notice.get
+    has_expired = get("errorType") == "Expired" and get("state") == "dead"
     return FailedJob(get("transactionId"), get("jobId"), task.task if task else name, get("queue"),
-                     args, get("state"), get("cause"), get("error"), get("errorType"),
-                     get("attempts") or 0, get("failedStep"), steps)
+                     args, get("state"), "expired" if has_expired else get("cause"), get("error"),
+                     get("errorType"), get("attempts") or 0, get("failedStep"), steps)
