@@ -90,7 +90,7 @@ export class Task<Args extends object, Enqueued = Receipt, Received = unknown> {
     const mayWait = track || options.jobId !== undefined || options.delayMs || options.at || options.debounce;
     const { queue, payload, partition, checked } = this.#wrap(args, options, mayWait ? Date.now() : undefined);
     if (checked) await checked;
-    const receipt = await this.#producer.push(queue, payload, { ...options, partition }, this.name, track);
+    const receipt = await this.#producer.push(queue, payload, withPartition(options, partition), this.name, track);
     return (track ? new JobHandle(this.#producer, queue, receipt.jobId!, receipt) : receipt) as Enqueued;
   }
 
@@ -104,7 +104,7 @@ export class Task<Args extends object, Enqueued = Receipt, Received = unknown> {
       encode: async (isEncrypted) => {
         const { queue, payload, partition, checked } = this.#wrap(args, options, Date.now());
         if (checked) await checked;
-        return this.#producer.encodeChild(queue, payload, { ...options, partition }, this.name, isEncrypted);
+        return this.#producer.encodeChild(queue, payload, withPartition(options, partition), this.name, isEncrypted);
       },
     };
   }
@@ -143,6 +143,11 @@ export class Task<Args extends object, Enqueued = Receipt, Received = unknown> {
     if (expiresAt !== undefined) payload.expiresAt = expiresAt;
     return { queue, payload, checked, partition: options.partition ?? toKey(name, key?.(args as never)) };
   }
+}
+
+/** A spread that is followed by a new property is slow. */
+function withPartition(options: PushOptions, partition: PushOptions['partition']): PushOptions {
+  return Object.assign({}, options, { partition });
 }
 
 function toKey(task: string, key?: string | number | null): string | undefined {

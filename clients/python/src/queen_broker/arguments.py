@@ -22,7 +22,7 @@ from .errors import ArgumentError, ValidationError
 Decoder = Callable[[Any, str], Any]
 """Takes a JSON value, and the name of its field for an error."""
 
-_MAX_STORED_BYTES = 64 * 1024  # the broker's limit
+MAX_STORED = 64 * 1024  # bytes; the broker's limit
 _MASK = '"**********"'
 _MISMATCHES = ("missing", "extra_forbidden", "value_error.missing", "value_error.extra")  # Pydantic
 _JSON_TYPES = (str, int, float, bool, type(None), list, dict)
@@ -53,7 +53,7 @@ def to_json(value: object) -> str:
     return _encode(_plain(value))
 
 
-def to_stored(value: object, limit: int = _MAX_STORED_BYTES) -> str:
+def to_stored(value: object, limit: int = MAX_STORED) -> str:
     """Encodes a result, the value of a step or that of a signal."""
     text = to_json(value)
     if (size := len(text.encode())) > limit:

@@ -75,12 +75,18 @@ class Journal:
             entry["value"]["after"] = self._seen
             self.unsaved.append(entry)
 
-    def send_save(self, fields: dict[str, Any], value: str) -> Future[Any]:
-        if not self.is_current:
-            fields = {"name": fields["name"]}
-        elif self._handler.is_workflow and fields["kind"] != "attempt":  # or retries never end
-            fields["renew"] = True
-        return self.send("write", f'{{"op":"save","value":{value},{to_json(fields)[1:]}')
+    def send_save(
+        self, value: str, name: str, kind: str, parent: str | None = None, **numbers: int
+    ) -> Future[Any]:
+        """The JSON encoder would cost a tenth of a step."""
+        fields = ""
+        if self.is_current:
+            fields = f',"kind":"{kind}"' + (f',"parent":{to_json(parent)}' if parent else "")
+            for key in numbers:
+                fields += f',"{key}":{numbers[key]}'
+            if self._handler.is_workflow and kind != "attempt":  # or retries never end
+                fields += ',"renew":true'
+        return self.send("write", f'{{"op":"save","value":{value},"name":{to_json(name)}{fields}}}')
 
     async def saved(self, request: Future[Any], kind: str, value: str) -> Any:
         """Returns the entry, with the value as every attempt gets it."""
@@ -100,7 +106,7 @@ class Journal:
             if entry.get("parent") == following.get("parent"):
                 value["next"] = following["name"]
             fields = {key: each for key, each in entry.items() if key not in ("value", "seq")}
-            requests.append(self.send_save(fields, to_json(value)))
+            requests.append(self.send_save(to_json(value), **fields))
         try:
             for request in requests:
                 await self.saved(request, "failure", "null")

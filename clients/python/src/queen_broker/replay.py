@@ -173,7 +173,7 @@ class Replay:
 
     def changed(self) -> None:
         """Any thread may call this."""
-        for line in list(self._lines.values()):
+        for line in list(self._lines.values()) if self._lines else ():
             if wake := line.wake:
                 line.wake = None
                 wake()

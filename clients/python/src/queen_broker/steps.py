@@ -17,7 +17,7 @@ from typing import Any
 from urllib.parse import urlencode
 
 from . import children
-from .arguments import as_annotated, to_json, to_stored
+from .arguments import MAX_STORED, as_annotated, to_json, to_stored
 from .background import running_loop
 from .durations import MAX_WAIT, Backoff, Duration, milliseconds, retry_delay
 from .errors import (
@@ -253,9 +253,9 @@ class Steps:
             self._reset_inner(operation)
             pause = retry_delay(backoff, attempts - 1)
             if self.journal.is_current:
-                fields = _fields(operation, "attempt", started_at)
-                request = self.journal.send_save(dict(fields, attempts=attempts, timeoutMs=pause),
-                                                 to_json(to_failure(error)))
+                request = self.journal.send_save(
+                    to_json(to_failure(error)), **_fields(operation, "attempt", started_at),
+                    attempts=attempts, timeoutMs=pause)
                 try:
                     pause = (await self.journal.response(request)).get("remainingMs", pause)
                 except QueenError as failure:
@@ -298,14 +298,14 @@ class Steps:
         self._failed = [each for each in self._failed if each.parent is not outer]
 
     async def _save(self, operation: Operation, value: object, started_at: float) -> None:
-        journal = self.journal
+        journal, name, parent = self.journal, operation.name, operation.parent
         try:
-            limit = {"limit": _MAX_VALUE} if journal.is_current else {}
-            text = _encode(f"step {operation.name}", value, **limit)
-            request = journal.send_save(_fields(operation, "step", started_at), text)
+            text = _encode(f"step {name}", value, _MAX_VALUE if journal.is_current else MAX_STORED)
+            request = journal.send_save(text, name, "step", parent.name if parent else None,
+                                        durationMs=_since(started_at))
             operation.is_stored = True
             operation.entry = await self._despite_timers(
-                operation, lambda: journal.saved(request, "step", text))
+                operation, journal.saved, request, "step", text)
         except QueenError as error:
             await self._halt(operation, error)
 
@@ -364,7 +364,7 @@ class Steps:
                 entry["kind"] == "failure" and operation.is_stored):
             await self.replay.finish(operation)
         elif not operation.is_seen:
-            await self._despite_timers(operation, lambda: self.replay.finish(operation))
+            await self._despite_timers(operation, self.replay.finish, operation)
         if entry["kind"] == "failure":
             operation.error = operation.error or rebuild(entry["value"])
             self._failed.append(operation)
@@ -377,11 +377,13 @@ class Steps:
         operation.entry = None
         return entry
 
-    async def _despite_timers(self, operation: Operation, run: Callable[[], Awaitable[Any]]) -> Any:
+    async def _despite_timers(
+        self, operation: Operation, run: Callable[..., Awaitable[Any]], *arguments: object
+    ) -> Any:
         """A step that has run must not seem to have timed out, because a replay would differ."""
         while True:
             try:
-                return await run()
+                return await run(*arguments)
             except asyncio.CancelledError:
                 if self.replay.reacting or self.replay.stopped(operation):
                     raise
@@ -443,11 +445,15 @@ def _is_saved(operation: Operation) -> bool:
 
 
 def _fields(operation: Operation, kind: str, started_at: float) -> dict[str, Any]:
-    return {**operation.names, "kind": kind, "durationMs": round((monotonic() - started_at) * 1000)}
+    return {**operation.names, "kind": kind, "durationMs": _since(started_at)}
 
 
-def _encode(subject: str, value: object, **options: int) -> str:
+def _since(started_at: float) -> int:
+    return round((monotonic() - started_at) * 1000)
+
+
+def _encode(subject: str, value: object, limit: int = MAX_STORED) -> str:
     try:
-        return to_stored(value, **options)
+        return to_stored(value, limit)
     except Exception as error:
         raise StepError(f"the value of {subject} cannot be stored: {describe(error)}") from None
