@@ -18,7 +18,7 @@ class Case:
     late: dict = field(default_factory=dict)
     """By a wait's name, the signal that is sent after the job has reached it."""
     patient: list = field(default_factory=list)
-    """The waits whose late signals are sent only between attempts."""
+    """The waits whose late signals are sent only after a suspension."""
     repairs: dict = field(default_factory=dict)
     """By a wait's name, the signal that an operator sends if its timeout has killed the job."""
 
@@ -97,7 +97,8 @@ class _Generator:
 
     def wait_in_step(self):
         name, outer = self.name("w"), self.name("n")
-        wait = self.random.choice([p.wait(name, NEVER), p.sleep(name, 0), p.children(name, 1)])
+        wait = self.random.choice(
+            [p.wait(name, NEVER), p.sleep(name, 0), p.children(name, 1, lazy=False, dead=[])])
         body = [{**wait, "rejected": f"step {outer} cannot wait for {name}"}]
         io = [p.step(self.name("s"), delayMs=8)]
         shapes = [body, [p.attempt(body)]]

@@ -38,7 +38,7 @@ class History:
                               and not self.find("failed", at=at))
             if (not ended or ended[0]["interruption"] or lost_its_lease
                     or self.find("left", at=at, outcome="unstorable")
-                    or self.rejected(at)
+                    or self.rejected(at=at)
                     or (is_last_of_process and attempt["pid"] in stopped)):
                 self._interrupted.add(at)
 
@@ -50,9 +50,9 @@ class History:
     def first(self, event, after=None, before=None, **fields):
         return next(iter(self.find(event, after, before, **fields)), None)
 
-    def rejected(self, at):
-        """The step or wait of an attempt that the library must not start. It ends the job."""
-        nodes = (self.entries[each["name"]] for each in self.find("reached", at=at))
+    def rejected(self, **fields):
+        """A step or wait that was reached, and that the library must not start. It ends the job."""
+        nodes = (self.entries[each["name"]] for each in self.find("reached", **fields))
         return next((node for node in nodes if "rejected" in node), None)
 
     def end_of_handler(self, at):
@@ -88,7 +88,7 @@ class History:
         self.check_deaths()
         self.check_repairs()
         self.check_deadlines()
-        if node := self.rejected(self.find("began")[-1]["at"]):
+        if node := self.rejected():
             name = node["name"]
             require(not any(self.find(each, name=name) for each in ("ran", "row", "saw"))
                     and status["state"] == "dead" and node["rejected"] in status["lastError"],

@@ -47,9 +47,10 @@ class Run:
         """Sends the signals that are due, and notices the job's end. Returns whether it acted."""
         attempt = self.attempt()
         kinds = {each["event"] for each in attempt}
+        rests = any(each["event"] == "ended" and not each["interruption"] for each in attempt)
         # Every other job gets its signals while its attempt may still run.
         due = [name for name in self._late if self.flow.find("reached", name=name)
-               and ("ended" in kinds or self.case.seed % 2 and name not in self.case.patient)]
+               and (rests if name in self.case.patient else "ended" in kinds or self.case.seed % 2)]
         for name in due:
             self.signal(self._late.pop(name))
         may_have_ended = kinds & {"returned", "failed"} or any(
