@@ -48,6 +48,16 @@ class Interruptions(FlowScenario):
         self.assertEqual(flow.effects(), ["first", "first"])
 
 
+class Timeouts(FlowScenario):
+    def test_a_failed_handler_waits_for_its_running_steps_only_until_the_timeout(self):
+        self.own_app().tasks["workflow"] |= {"timeoutMs": 1000, "retries": 100}
+        self.app.work(graceMs=0)
+        flow = self.submit(together([step("hangs", "halt")],
+                                    [step("flaky", "declined", gate="hangs")]))
+        flow.result()
+        self.assertEqual(flow.find("ended")[0]["interruption"], "timeout")
+
+
 class Requests(FlowScenario):
     def test_writes_share_requests_and_only_a_later_attempt_reads_the_steps(self):
         self.own_app().work(proxy := self.app.proxy())

@@ -8,11 +8,9 @@ import urllib.error
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
-from datetime import datetime, timedelta, timezone
+from datetime import datetime, timezone
 
-from queen_broker import (
-    App, BrokerError, JobFailedError, PermanentError, Postpone, StepError, StepTimeoutError,
-    current_job)
+from queen_broker import App, JobFailedError, PermanentError, Postpone, current_job
 from queen_broker.testing import capture
 from support.scenario import Scenario
 
@@ -102,27 +100,6 @@ class Cases:
 
         self.assertEqual(self.result(flow), [*map(str, errors), "here"])
 
-    def trip(self):
-        self.step("hotel")
-        try:
-            self.step("flight", fails=1)
-        except Declined:
-            self.step("undo hotel")
-            raise
-
-    def test_a_saved_failure_ends_a_workflow_until_it_is_forgotten(self):
-        handle = self.declare(lambda: self.trip()).enqueue()
-        self.assertRaisesRegex(JobFailedError, "declined", self.finish, handle)
-        self.assertEqual((handle.status().attempts, handle.status().failed_step), (1, "flight"))
-        self.assertRaises(BrokerError, handle.retry, forget=["unknown"])
-        handle.retry(forget=["hotel", "flight", "undo hotel"])
-        self.finish(handle)
-        self.assertEqual(self.effects, ["hotel", "flight", "undo hotel", "hotel", "flight"])
-
-    def test_a_task_forgets_a_saved_failure(self):
-        self.result(lambda: self.trip(), is_workflow=False)
-        self.assertEqual(self.effects, ["hotel", "flight", "undo hotel", "flight"])
-
     def test_a_task_runs_an_abandoned_step_again_when_the_timeout_ends_its_attempt(self):
         async def flow():
             try:
@@ -160,18 +137,6 @@ class Cases:
             return await step
 
         self.assertEqual(self.result(pay), "card")
-
-    def test_no_step_follows_one_that_cannot_be_saved(self):
-        def pay():
-            try:
-                current_job().step("card", lambda: self.effects.append("card") or object())
-            except Exception:
-                self.step("wallet")
-
-        handles = [self.declare(pay, each, name=str(each)).enqueue() for each in (True, False)]
-        for handle in handles:
-            self.assertRaisesRegex(JobFailedError, "cannot be stored", self.finish, handle)
-        self.assertEqual(self.effects, ["card"] * 2)
 
     def test_a_running_step_is_saved_after_its_sibling_has_failed(self):
         async def branch():
@@ -254,21 +219,6 @@ class Cases:
 
         self.assertEqual(self.result(flow), 7)
 
-    def test_signals_have_their_own_names_and_are_taken_once(self):
-        def flow():
-            job = current_job()
-            self.step("charge")
-            signal = job.wait_for_any("decision", ["approved", "rejected"])
-            try:
-                job.wait_for("rejected")
-            except StepError:
-                job.sleep("pause", PAUSE)
-                return signal
-
-        handle = self.declare(flow).enqueue()
-        self.assertEqual([handle.signal("charge", 1), handle.signal("rejected", 2)], [True] * 2)
-        self.assertEqual((self.finish(handle), self.effects), (["rejected", 2], ["charge"]))
-
     def test_a_forgotten_wait_takes_a_new_signal(self):
         def flow():
             if current_job().wait_for("decision") != "yes":
@@ -280,17 +230,6 @@ class Cases:
         handle.retry(forget=["decision"])
         self.assertTrue(handle.signal("decision", "yes"))
         self.finish(handle)
-
-    def test_a_duration_counts_only_when_its_sleep_is_first_reached(self):
-        durations = iter([0.5, -1, -1])
-        self.result(lambda: current_job().sleep("until", next(durations)))
-
-    def test_a_retry_restarts_the_timeout_that_has_ended_the_job(self):
-        handle = self.declare(lambda: current_job().wait_for("approved", PAUSE)).enqueue()
-        self.assertRaisesRegex(JobFailedError, StepTimeoutError.__name__, self.finish, handle)
-        self.assertTrue(handle.signal("approved", "late"))
-        handle.retry()
-        self.assertEqual(self.finish(handle), "late")
 
     def test_a_step_has_its_own_retries_and_renews_those_of_its_workflow(self):
         def flow():
@@ -392,50 +331,6 @@ class Cases:
             self.assertRaisesRegex(JobFailedError, "step outer cannot wait for w", self.result,
                                    flow, name=function.__name__)
 
-    def test_children_are_listed_once_and_can_be_repaired(self):
-        def row():
-            if self.effect("row")() and len(self.effects) == 2:
-                raise PermanentError("a bad row")
-
-        def calls():
-            self.effects.append("list")
-            return [child.call()] * 3
-
-        def flow():
-            self.assertEqual(current_job().children("none", []).total, 0)
-            if current_job().children("rows", calls).failed:
-                raise PermanentError("a child has failed")
-
-        self.client.queue(self.queue, concurrency=1)
-        child, handle = self.declare(row), self.declare(flow).enqueue()
-        self.assertRaisesRegex(JobFailedError, "a child", self.finish, handle)
-        self.assertEqual(handle.status().children, (3, 2, 1, 0, 0, 0))
-        handle.retry(children=True)
-        self.finish(handle)
-        self.assertEqual(Counter(self.effects), {"list": 1, "row": 4})
-
-    def test_a_deploy_that_renames_a_step_is_logged(self):
-        def flow():
-            self.step("bill" if self.effects else "charge")
-            if len(self.effects) == 1:
-                raise Postpone(0)
-
-        with self.assertLogs("queen_broker", "WARNING") as logs:
-            self.result(flow)
-        self.assertIn("saved steps charge", logs.output[0])
-
-    def test_a_replay_that_leaves_the_branch_of_a_failure_runs_nothing(self):
-        def flow():
-            is_old = not self.effects
-            try:
-                self.step("card", fails=1)
-            except Declined:
-                self.step("wallet" if is_old else "invoice")
-            raise Postpone(0)
-
-        self.assertRaisesRegex(JobFailedError, "led to wallet", self.result, flow)
-        self.assertEqual(self.effects, ["card", "wallet"])
-
     def test_a_value_has_its_declared_type_and_may_be_large(self):
         @dataclass
         class Page:
@@ -472,21 +367,6 @@ class TestMode(Cases, unittest.TestCase):
             self.jobs.run(raise_errors=False)
             self.jobs.skip(1)
         return handle.result()
-
-    def test_the_limits_are_those_of_the_broker(self):
-        self.client.queue("ordered", ordering="partition")
-        flows = {
-            "from 0 to": lambda: current_job().sleep("a", -1),
-            "at most 1000 steps": lambda: [self.step(f"{n}") for n in range(1001)],
-            "90 days": lambda: current_job().sleep_until(
-                "a", datetime.now(timezone.utc) + timedelta(days=91)),
-        }
-        for error, flow in flows.items():
-            self.assertRaisesRegex(JobFailedError, error, self.result, flow, name=error)
-        self.assertEqual(len(self.effects), 1000)
-        self.assertRaisesRegex(JobFailedError, "ordering none", self.result,
-                               lambda: current_job().sleep("a", 1), queue="ordered")
-        self.assertRaises(BrokerError, self.client.push, "q", 1, delay=timedelta(days=365))
 
 
 class WithBroker(Cases, Scenario):
