@@ -25,13 +25,14 @@ function(queen_test_program name)
 endfunction()
 
 # queen_suite(<name> PROGRAM <program> LABELS ... [SOURCES ...] [EACH_SOURCE [SLOW_SOURCE name]]
-#             [TIMEOUT s] [ARGUMENTS ...] [ENVIRONMENT ...])
+#             [FIRST_START] [TIMEOUT s] [ARGUMENTS ...] [ENVIRONMENT ...])
 # One ctest entry. It adds SOURCES to the program and runs their tests in one process, so that they
 # share a server. Without SOURCES it runs the whole program. EACH_SOURCE makes one entry for each
 # of hotlist and sqlscan, named in QUEEN_TEST_SOURCE. The entry for SLOW_SOURCE, which is sqlscan by
-# default, has the label slow.
+# default, has the label slow. Brokers start on a copy of an installed database, unless the suite
+# tests their FIRST_START.
 function(queen_suite name)
-  cmake_parse_arguments(ARG "EACH_SOURCE" "PROGRAM;SLOW_SOURCE;TIMEOUT" "LABELS;SOURCES;ARGUMENTS;ENVIRONMENT" ${ARGN})
+  cmake_parse_arguments(ARG "EACH_SOURCE;FIRST_START" "PROGRAM;SLOW_SOURCE;TIMEOUT" "LABELS;SOURCES;ARGUMENTS;ENVIRONMENT" ${ARGN})
   if(ARG_SOURCES)
     set(files "")
     foreach(source IN LISTS ARG_SOURCES)
@@ -51,6 +52,9 @@ function(queen_suite name)
   endif()
   if(NOT ARG_TIMEOUT)
     set(ARG_TIMEOUT 300)
+  endif()
+  if(NOT ARG_FIRST_START)
+    list(APPEND ARG_ENVIRONMENT "QUEEN_TEST_DATA_FOLDER=${PROJECT_SOURCE_DIR}/tests/support/data-folder")
   endif()
   set(entries ${name})
   if(ARG_EACH_SOURCE)

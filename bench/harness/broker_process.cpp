@@ -62,12 +62,33 @@ int exit_status(int status) {
     return WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
 }
 
+/// QUEEN_TEST_DATA_FOLDER names a program that copies an installed database. It is for a broker
+/// that would otherwise create its embedded one.
+void prepare_data_folder(const BrokerOptions& options) {
+    const char* program = std::getenv("QUEEN_TEST_DATA_FOLDER");
+    if (program == nullptr || !options.program.empty() || options.data_directory.empty() ||
+        options.config.find("url:") != std::string::npos ||
+        std::filesystem::exists(options.data_directory + "/postgres")) {
+        return;
+    }
+    app::Command command{.arguments = {program, options.data_directory},
+                         .output = STDERR_FILENO,
+                         .environment = environment({})};
+    command.environment.push_back("QUEEND=" + default_program());
+    const auto pid = app::spawn(command);
+    int status = 0;
+    if (!pid || waitpid(*pid, &status, 0) != *pid || exit_status(status) != 0) {
+        throw std::runtime_error(std::string(program) + " failed");
+    }
+}
+
 } // namespace
 
 BrokerProcess::BrokerProcess(BrokerOptions options, Unready) : options_(std::move(options)) {
     if (!options_.data_directory.empty()) { // the broker works in /
         options_.data_directory = std::filesystem::weakly_canonical(options_.data_directory);
     }
+    prepare_data_folder(options_);
     app::Command command;
     command.arguments.push_back(options_.program.empty() ? default_program() : options_.program);
     if (!options_.config.empty()) {

@@ -1,6 +1,6 @@
 // Brokers for the tests: the built queend on an embedded database of its own, and others that use
 // the same database. Everything is stopped by process id when the tests end.
-import { spawn } from 'node:child_process';
+import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { chmodSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer, connect } from 'node:net';
@@ -21,6 +21,7 @@ export class Broker {
     chmodSync(broker.folder, 0o755); // a database of root's broker runs as another user
     broker.data = join(broker.folder, 'data');
     const database = beside ? `database: {url: "host=${beside.data}/run dbname=queen user=queen"}\n` : '';
+    if (!beside) execFileSync(process.env.QUEEN_TEST_DATA_FOLDER, [broker.data]);
     broker.file = join(broker.folder, 'queen.yaml');
     writeFileSync(broker.file, `listen: 127.0.0.1:0\n${database}${config}`);
     await broker.run();

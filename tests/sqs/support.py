@@ -57,6 +57,8 @@ class Broker:
             assert not beside.guest or beside.guest.process.poll() is not None, "a third broker on one database"
             beside.guest = self
             config += f'\ndatabase: {{url: "{self.database}"}}'
+        elif "url:" not in config:
+            subprocess.run([Path(__file__).parents[1] / "support/data-folder", self.folder / "data"], check=True)
         (self.folder / "queen.yaml").write_text(config)
         log = self.folder / "log"
         with log.open("w") as output:

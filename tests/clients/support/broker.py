@@ -13,6 +13,7 @@ from pathlib import Path
 from urllib.parse import quote
 
 RUN = Path(__file__).parent.parent / "run"
+DATA_FOLDER = Path(__file__).parents[2] / "support/data-folder"
 TIMEOUT = float(os.environ.get("QUEEN_CLIENTS_TIMEOUT", 90))  # seconds, for anything to happen
 # Without it, a broker learns late of the messages that another one has stored.
 MESH = "extra_plugins: [{name: mesh, path: meshpg.so}]\n"
@@ -55,8 +56,8 @@ class Broker:
         if beside:
             self.database = beside.database
             config += f'\ndatabase: {{url: "{self.conninfo}"}}'
-        elif work := os.environ.get("QUEEN_CLIENTS_WORK"):
-            subprocess.run([RUN, work, "data", self.folder / "data"], check=True)
+        else:
+            subprocess.run([DATA_FOLDER, self.folder / "data"], check=True)
         (self.folder / "queen.yaml").write_text(MESH + config)
         self._reservation = reserve_port()
         self.port = self._reservation.getsockname()[1]

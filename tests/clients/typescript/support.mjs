@@ -104,7 +104,7 @@ export class Broker {
     chmodSync(broker.folder, 0o755); // the database of root's broker runs as another user
     broker.database = beside?.database ?? `postgresql://queen@/queen?host=${broker.folder}/data/run`;
     writeFileSync(`${broker.folder}/queen.yaml`, `${config}\n${beside ? `database: {url: "${broker.database}"}` : ''}`);
-    if (!beside) await promisify(execFile)(`${ROOT}/tests/clients/run`, [WORK, 'data', `${broker.folder}/data`]);
+    if (!beside) await promisify(execFile)(`${ROOT}/tests/support/data-folder`, [`${broker.folder}/data`]);
     await broker.launch();
     return broker;
   }
