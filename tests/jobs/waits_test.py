@@ -94,6 +94,74 @@ class Lists(Case):
         self.assertEqual(column(listing(queue)["steps"], "name"), ["kept", "all"])
 
 
+class DeadAndCancelledJobs(Case):
+    def parent_of(self, items):
+        queue = Queue(broker)
+        message = queue.start()
+        send_list(message, items)
+        return queue, message
+
+    def test_a_dead_letter_keeps_its_steps_while_its_id_is_used_again(self):
+        queue = Queue(broker)
+        message = queue.start()
+        broker.save(message, "charge")
+        broker.ack(message, "dlq")
+        broker.ack(queue.start())
+        queue.replay()
+        self.assertEqual(broker.save(queue.take(), "charge")["status"], "exists")
+
+    def test_a_dead_job_that_a_seek_brings_back_can_wait_and_keeps_its_steps(self):
+        queue = Queue(broker)
+        message = queue.start()
+        broker.save(message, "charge")
+        broker.ack(message, "dlq")
+        queue.seek(timestamp="2001-01-01T00:00:00Z")
+        self.assertEqual(wait(queue.take(), signal("go"))["status"], "suspended")
+        self.assert_has(queue.job(), state="scheduled", waitsFor="go")
+        queue.signal("go")
+        self.assertEqual(broker.save(queue.take(), "charge")["status"], "exists")
+
+    def test_cancelling_a_dead_or_purged_parent_reaches_its_children(self):
+        for end in lambda _, message: broker.ack(message, "dlq"), lambda queue, _: queue.purge():
+            children = Queue(broker)
+            queue, message = self.parent_of([children.item()])
+            end(queue, message)
+            queue.cancel()
+            children.await_state("cancelled")
+
+    def test_a_join_waits_for_a_cancelled_child_that_still_runs(self):
+        children = Queue(broker)
+        queue, message = self.parent_of([children.item()])
+        child = children.take()
+        children.cancel()
+        self.assertEqual(wait(message, JOIN)["status"], "suspended")
+        broker.ack(child)
+        self.assert_has(wait(queue.take(), JOIN)["steps"][0]["value"], completed=1, cancelled=0)
+
+    def test_children_start_as_max_pending_allows_and_a_cancellation_reaches_the_others(self):
+        children = Queue(broker, maxPending=5)
+        queue, message = self.parent_of([children.item(f"c{n}") for n in range(30)])
+        wait(message, JOIN)
+        for _ in range(12):
+            child = children.take()
+            self.assertLessEqual(children.pending(), 5)
+            broker.ack(child)
+        queue.cancel()
+        eventually(lambda: queue.job()["children"]["unfinished"] == 0)
+        self.assert_has(queue.job()["children"], completed=12, cancelled=18)
+
+    def test_a_token_reads_no_result_or_error_of_a_child_in_a_forbidden_queue(self):
+        children = Queue(broker)
+        queue, message = self.parent_of([children.item("a"), children.item("b")])
+        wait(message, JOIN)
+        broker.ack(children.take(), result="secret")
+        broker.ack(children.take(), "dlq", error="secret")
+        wait(queue.take(), JOIN)
+        path = queue.job_path() + "/children"
+        self.assertEqual(str(broker.get(path, name="all")).count("secret"), 2)
+        self.assertNotIn("secret", str(broker.using(queues=[queue.name]).get(path, name="all")))
+
+
 class Debounce(Case):
     def test_the_newest_arguments_replace_a_retry(self):
         for job in "j", None:

@@ -219,8 +219,8 @@ $$;
 
 -- Does checks that are due, for a short time. `more` says that others may be.
 --
--- Checks take locks in no common order, so they wait only briefly. After a timeout, the whole call is undone, and the
--- check that has waited is put off.
+-- Checks take locks in no common order, so they wait only briefly. A timeout undoes the checks of its class, and the
+-- one that has waited is put off. Clean-up therefore never undoes a wake.
 CREATE OR REPLACE FUNCTION queen.check_children_v1(OUT woken boolean, OUT more boolean)
 LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off SET plan_cache_mode = force_generic_plan
 SET lock_timeout = '100ms' AS $$
@@ -236,9 +236,9 @@ BEGIN
     IF NOT pg_try_advisory_xact_lock(778120051) THEN
         RETURN;
     END IF;
-    BEGIN
-        FOREACH v_cleanup IN ARRAY ARRAY[false, true] LOOP
-            v_until := clock_timestamp() + CASE WHEN v_cleanup THEN interval '15 ms' ELSE interval '50 ms' END;
+    FOREACH v_cleanup IN ARRAY ARRAY[false, true] LOOP
+        v_until := clock_timestamp() + CASE WHEN v_cleanup THEN interval '15 ms' ELSE interval '50 ms' END;
+        BEGIN
             FOR v_check IN SELECT * FROM queen._due_checks(v_cleanup, v_now, CASE WHEN v_cleanup THEN 50 ELSE 500 END)
             LOOP
                 v_tids := v_check.tids;
@@ -246,12 +246,10 @@ BEGIN
                 woken := queen._do_check(v_check.whole) OR woken;
                 EXIT WHEN clock_timestamp() > v_until;
             END LOOP;
-        END LOOP;
-    EXCEPTION WHEN lock_not_available OR deadlock_detected THEN
-        woken := false;
-        UPDATE queen.job_checks k SET at = v_now + interval '250 ms' * (1 + random())
-        WHERE k.ctid = v_tids[1];
-        DELETE FROM queen.job_checks k WHERE k.ctid = ANY (v_tids[2:]);
-    END;
+        EXCEPTION WHEN lock_not_available OR deadlock_detected THEN
+            UPDATE queen.job_checks k SET at = v_now + interval '250 ms' * (1 + random()) WHERE k.ctid = v_tids[1];
+            DELETE FROM queen.job_checks k WHERE k.ctid = ANY (v_tids[2:]);
+        END;
+    END LOOP;
     more := EXISTS (SELECT FROM queen.job_checks k WHERE k.at <= v_now);
 END $$;

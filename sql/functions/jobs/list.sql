@@ -65,7 +65,10 @@ LANGUAGE sql STABLE AS $$
       -- _job_json hides the others.
       AND ((j.finished_at < (SELECT p_now - make_interval(secs => q.job_retention_seconds))) IS NOT TRUE
            OR l.waiting @> j."offset" AND j.outcome <> 'cancelled'
-           OR j.outcome = 'dead' AND queen._dead_letter_of(j) IS NOT NULL)
+           -- _dead_letter_of, for which every row would be copied.
+           OR j.outcome = 'dead' AND EXISTS (
+                  SELECT FROM queen.log_dlq d WHERE d.partition_id = j.partition_id AND d."offset" = j."offset"
+                    AND d.consumer_group = '__QUEUE_MODE__' OFFSET 0))
 $$;
 
 CREATE OR REPLACE FUNCTION queen._job_uid(p_tenant uuid, p_queue text, p_id text) RETURNS uuid
@@ -74,33 +77,78 @@ BEGIN
     RETURN (SELECT j.run_id FROM queen._find_job(p_tenant, p_queue, p_id) j);
 END $$;
 
--- The next jobs that a selection has to examine, newest first, with their states and the keys of the last. A rare
--- prefix of ids is looked up, and spares the other jobs. o_last_at is null if no job follows them.
+-- The rows of some jobs that include all selected ones, if an index shows that these are few. Otherwise null.
+CREATE OR REPLACE FUNCTION queen._rare_jobs(q queen.queues, s queen.selection, p_more jsonb) RETURNS tid[]
+LANGUAGE plpgsql STABLE SET enable_seqscan = off SET enable_bitmapscan = off SET enable_sort = off
+SET enable_nestloop = on SET enable_hashjoin = off SET plan_cache_mode = force_generic_plan AS $$
+DECLARE
+    c_rare CONSTANT integer := 10000;
+    v_rows tid[];
+    v_ids  text[];
+    v_pids uuid[];
+BEGIN
+    IF s.id_prefix IS NOT NULL THEN
+        v_rows := ARRAY(SELECT j.ctid FROM queen.jobs j
+                        WHERE j.queue_id = q.id
+                          AND j.job_id BETWEEN s.id_prefix AND s.id_prefix || repeat(chr(1114111), 64)
+                        ORDER BY j.job_id LIMIT c_rare);
+    ELSIF p_more ->> 'parentId' IS NOT NULL THEN
+        v_ids := ARRAY(SELECT c.job_id FROM queen.job_children c
+                       WHERE c.run_id = queen._job_uid(q.tenant_id, p_more ->> 'parentQueue', p_more ->> 'parentId')
+                       LIMIT c_rare);
+    ELSIF s.state IN ('scheduled', 'suspended') OR p_more ->> 'waitsFor' IS NOT NULL THEN
+        v_ids := ARRAY(SELECT t.job_id FROM queen.log_timers t
+                       WHERE t.tenant_id = q.tenant_id AND t.queue = q.name COLLATE "C"
+                       ORDER BY t.timer_key LIMIT c_rare);
+    ELSIF s.state IN ('waiting', 'running', 'retrying') THEN
+        v_pids := ARRAY(SELECT p.id FROM queen._partitions_of(q.id, NULL) p LIMIT c_rare / 5);
+        IF cardinality(v_pids) < c_rare / 5 AND c_rare > (
+               SELECT coalesce(sum(coalesce((c.whole).unfinished, 0) + CASE WHEN s.state = 'waiting'
+                          THEN p.last_offset - coalesce(c.delivered_to, c.committed, -1) ELSE 0 END), 0)
+               FROM queen._partitions_of(q.id, v_pids) p LEFT JOIN queen._cursor(p.id, '__QUEUE_MODE__') c ON true) THEN
+            RETURN ARRAY(SELECT j.tid FROM unnest(queen._live_offsets(q.id, v_pids, 0, NULL)) l,
+                              queen._jobs_among(l.partition_id, CASE s.state WHEN 'waiting' THEN l.waiting
+                                                WHEN 'running' THEN l.running ELSE l.retrying END) j);
+        END IF;
+    END IF;
+    RETURN CASE WHEN cardinality(v_rows) < c_rare THEN v_rows
+                WHEN cardinality(v_ids) < c_rare THEN ARRAY(SELECT r.tid FROM queen._job_rows(q, v_ids) r) END;
+END $$;
+
+-- Reads the next p_limit jobs of a queue, newest first, or all of p_rare. Returns those that their own columns do not
+-- rule out, with their states, and the keys of the last one read. o_last_at is null if no job follows that.
 CREATE OR REPLACE FUNCTION queen._next_jobs(
-    p_qid uuid, s queen.selection, p_before_at timestamptz, p_before_id text, p_limit integer,
+    p_qid uuid, s queen.selection, p_rare tid[], p_before_at timestamptz, p_before_id text, p_limit integer,
     OUT o_rows tid[], OUT o_live queen.live_offsets[], OUT o_last_at timestamptz, OUT o_last_id text)
 LANGUAGE plpgsql STABLE SET enable_seqscan = off SET enable_bitmapscan = off SET enable_sort = off
 SET enable_incremental_sort = off SET enable_nestloop = on SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
-    c_rare CONSTANT integer := 10000;
+    v_from    timestamptz := coalesce(s.from_at, '-infinity');
+    v_outcome text := CASE WHEN s.state IN ('completed', 'dead', 'cancelled') THEN s.state END;
+    v_timed   boolean := s.state IN ('scheduled', 'suspended');
+    v_task    text := s.task;
+    v_type    text := s.error_type;
 BEGIN
-    o_rows := ARRAY(SELECT j.ctid FROM queen.jobs j
-                    WHERE j.queue_id = p_qid AND s.id_prefix IS NOT NULL
-                      AND j.job_id BETWEEN s.id_prefix AND s.id_prefix || repeat(chr(1114111), 64)
-                    ORDER BY j.job_id LIMIT c_rare);
-    IF s.id_prefix IS NOT NULL AND cardinality(o_rows) < c_rare THEN
+    IF p_rare IS NOT NULL THEN
         o_rows := ARRAY(SELECT j.ctid FROM queen.jobs j
-                        WHERE j.ctid = ANY (o_rows)
+                        WHERE j.ctid = ANY (p_rare)
                           AND ((j.created_at, j.job_id) < (p_before_at, p_before_id)) IS TRUE);
     ELSE
-        o_rows := ARRAY(SELECT j.ctid FROM queen.jobs j
-                        WHERE (j.queue_id, j.created_at, j.job_id) < (p_qid, p_before_at, p_before_id)
-                          AND (j.queue_id, j.created_at) >= (p_qid, coalesce(s.from_at, '-infinity'))
-                          AND j.created_at > '-infinity'
-                        ORDER BY j.queue_id DESC, j.created_at DESC, j.job_id DESC LIMIT p_limit + 1);
-        SELECT j.created_at, j.job_id INTO o_last_at, o_last_id FROM queen.jobs j
-        WHERE j.ctid = o_rows[p_limit] AND cardinality(o_rows) > p_limit;
-        o_rows := o_rows[:p_limit];
+        SELECT (array_agg(j.created_at))[1], (array_agg(j.job_id))[1] INTO o_last_at, o_last_id
+        FROM (SELECT j.created_at, j.job_id FROM queen.jobs j
+              WHERE (j.queue_id, j.created_at, j.job_id) < (p_qid, p_before_at, p_before_id)
+                AND (j.queue_id, j.created_at) >= (p_qid, v_from) AND j.created_at > '-infinity'
+              ORDER BY j.queue_id DESC, j.created_at DESC, j.job_id DESC OFFSET p_limit - 1 LIMIT 2) j
+        HAVING count(*) = 2;
+        o_rows := ARRAY(
+            SELECT j.tid
+            FROM (SELECT j.ctid AS tid, j.outcome, j.partition_id, j.task, j.error_type FROM queen.jobs j
+                  WHERE (j.queue_id, j.created_at, j.job_id) < (p_qid, p_before_at, p_before_id)
+                    AND (j.queue_id, j.created_at) >= (p_qid, v_from) AND j.created_at > '-infinity'
+                  ORDER BY j.queue_id DESC, j.created_at DESC, j.job_id DESC LIMIT p_limit) j
+            WHERE (v_outcome IS NULL OR j.outcome = v_outcome) AND (v_timed IS NOT TRUE OR j.partition_id IS NULL)
+              AND (v_task IS NULL OR v_task = coalesce(j.task, ''))
+              AND (v_type IS NULL OR v_type = coalesce(j.error_type, '')));
     END IF;
     SELECT queen._live_offsets(p_qid, coalesce(array_agg(DISTINCT j.partition_id), '{}'),
                                coalesce(min(j."offset"), 0), max(j."offset"))
@@ -119,6 +167,7 @@ DECLARE
     v_now    timestamptz := queen._clock();
     v_budget integer := 10 * queen._page_budget(s);
     v_size   integer := p_limit + 1;
+    v_rare   tid[] := queen._rare_jobs(q, s, p_more);
     v_next   record;
     v_rows   tid[];
     v_live   queen.live_offsets[];
@@ -126,7 +175,7 @@ DECLARE
 BEGIN
     o_ids := '{}';
     WHILE v_at IS NOT NULL AND v_budget > 0 LOOP
-        v_next := queen._next_jobs(q.id, s, v_at, v_id, v_size);
+        v_next := queen._next_jobs(q.id, s, v_rare, v_at, v_id, v_size);
         v_rows := v_next.o_rows;
         v_live := v_next.o_live;
         FOR v_job IN SELECT m.job_id, m.created_at FROM queen._matching_jobs(q, s, p_more, v_rows, v_live, v_now) m
@@ -141,8 +190,8 @@ BEGIN
         END LOOP;
         v_at := v_next.o_last_at;
         v_id := v_next.o_last_id;
-        v_budget := v_budget - v_size;
-        v_size := least(v_size * 8, v_budget);
+        v_budget := v_budget - v_size - 4 * cardinality(v_rows);  -- the full check costs that much more
+        v_size := least(v_size * 8, v_budget, queen._page_budget(s));
         EXIT WHEN cardinality(o_ids) = p_limit;
     END LOOP;
     o_next := CASE WHEN v_at IS NOT NULL THEN queen._page_cursor(queen._iso(v_at), v_id) END;
