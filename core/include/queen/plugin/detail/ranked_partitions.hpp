@@ -1,6 +1,7 @@
 // Part of RankedSource, and not a stable interface.
 #pragma once
 #include <queen/plugin/detail/fair_queue.hpp>
+#include <queen/plugin/detail/ranked_entry.hpp>
 #include <queen/plugin/detail/reservations.hpp>
 
 #include <atomic>
@@ -30,8 +31,9 @@ struct RankedCounters {
 /// `blocked_`, and a claiming one belongs to exactly one Offer. An entry is detached before its
 /// keys change.
 class RankedPartitions {
-    struct Entry;
-    using Account = FairQueue<Entry>::Account;
+    using Entry = RankedEntry;
+    using State = Entry::State;
+    using Account = Entry::Account;
 
 public:
     /// A candidate between take() and settle(). Its token is its index plus 1.
@@ -281,45 +283,6 @@ private:
     static constexpr std::uint64_t kOverduePeriod = 8;
     /// Keeps one take() within its CPU budget.
     static constexpr int kMaxUnblocked = 64;
-
-    enum class State { added, ready, claiming, blocked };
-
-    struct Entry {
-        std::string name;
-        Uuid id;
-        Account* account = nullptr;
-        Reservations<Entry>::Consumer* consumer = nullptr; ///< while it is in `reserved_`
-        State state = State::added;
-        Backlog backlog; ///< without `batch`; while claiming, only the marks since take()
-        Backlog batch;   ///< leased through this source
-        std::uint64_t running = 0;
-        double rank = 0;
-        std::int32_t waiting_priority = 0; ///< while claiming, only what was reported since take()
-        int level = 0;                     ///< in `order_`; kept while it is claimed
-        SteadyTime ready_at;               ///< when it became claimable, or will
-        SteadyTime not_before = SteadyTime::min();
-        std::uint64_t sequence = 0; ///< orders entries with the same due()
-        SteadyTime marked_at = SteadyTime::min();
-        SteadyTime settled_at = SteadyTime::min();
-        int misses = 0;          ///< consecutive claims that delivered nothing
-        bool leased = false;     ///< as far as this source knows
-        bool released = false;   ///< a lease ended during the claim
-        bool unverified = false; ///< only another claim can show that the partition is empty
-        bool in_flight = false;  ///< counted by its account
-
-        auto key() const {
-            return std::tuple(-waiting_priority, rank, backlog.oldest, std::string_view(name));
-        }
-        SteadyTime due() const { return std::max(ready_at, not_before); }
-        const Account* metered() const {
-            return account->throttle.limits_rate() ? account : nullptr;
-        }
-    };
-    struct ByReadyTime {
-        bool operator()(const Entry* a, const Entry* b) const {
-            return std::pair(a->due(), a->sequence) < std::pair(b->due(), b->sequence);
-        }
-    };
 
     static Backlog sum(const Backlog& a, const Backlog& b) {
         if (a.messages == 0 || b.messages == 0) {

@@ -1,0 +1,53 @@
+// Part of RankedSource, and not a stable interface.
+#pragma once
+#include <queen/plugin/detail/fair_queue.hpp>
+#include <queen/plugin/detail/reservations.hpp>
+
+#include <algorithm>
+#include <string>
+#include <tuple>
+#include <utility>
+
+namespace queen::plugin::detail {
+
+/// What RankedPartitions knows about one partition.
+struct RankedEntry {
+    enum class State { added, ready, claiming, blocked };
+    using Account = FairQueue<RankedEntry>::Account;
+
+    std::string name;
+    Uuid id;
+    Account* account = nullptr;
+    Reservations<RankedEntry>::Consumer* consumer = nullptr; ///< while it is in `reserved_`
+    State state = State::added;
+    Backlog backlog; ///< without `batch`; while claiming, only the marks since take()
+    Backlog batch;   ///< leased through this source
+    std::uint64_t running = 0;
+    double rank = 0;
+    std::int32_t waiting_priority = 0; ///< while claiming, only what was reported since take()
+    int level = 0;                     ///< in `order_`; kept while it is claimed
+    SteadyTime ready_at;               ///< when it became claimable, or will
+    SteadyTime not_before = SteadyTime::min();
+    std::uint64_t sequence = 0; ///< orders entries with the same due()
+    SteadyTime marked_at = SteadyTime::min();
+    SteadyTime settled_at = SteadyTime::min();
+    int misses = 0;          ///< consecutive claims that delivered nothing
+    bool leased = false;     ///< as far as this source knows
+    bool released = false;   ///< a lease ended during the claim
+    bool unverified = false; ///< only another claim can show that the partition is empty
+    bool in_flight = false;  ///< counted by its account
+
+    auto key() const {
+        return std::tuple(-waiting_priority, rank, backlog.oldest, std::string_view(name));
+    }
+    SteadyTime due() const { return std::max(ready_at, not_before); }
+    const Account* metered() const { return account->throttle.limits_rate() ? account : nullptr; }
+};
+
+struct ByReadyTime {
+    bool operator()(const RankedEntry* a, const RankedEntry* b) const {
+        return std::pair(a->due(), a->sequence) < std::pair(b->due(), b->sequence);
+    }
+};
+
+} // namespace queen::plugin::detail
