@@ -146,6 +146,7 @@ class Saving(Case):
         broker.save(message, "a", "secret")
         broker.step(message, "progress", value="secret")
         queue.signal("s", "secret")
+        broker.step(queue.start("other"), "save", name="f", kind="failure", value={"message": "secret"})
         broker.post("/steps/children", **fence(message), name="c",
                     items=[{"queue": queue.name + "-new", "payload": "secret"}])
         broker.ack(broker.take(queue.name + "-new"), result="secret")

@@ -2,6 +2,7 @@
 import uuid
 from concurrent.futures import ThreadPoolExecutor
 
+import native
 from harness import DAY, HOUR, Broker, Case, Queue, column, fence
 from support import eventually
 
@@ -74,6 +75,19 @@ class Lists(Case):
         self.assert_has(wait(queue.take(), JOIN)["steps"][0]["value"], total=2, completed=2)
         self.assertEqual([broker.status("GET", children.job_path(job)) for job in ("a", "old", "late")],
                          [200, 404, 404])
+
+    def test_the_children_start_after_the_broker_that_stored_them_has_crashed(self):
+        children, other = Queue(broker, maxPending=2), native.Broker(beside=broker)
+        other.native("POST", "/steps/children", {
+            **fence(Queue(broker).start()), "name": "all", "list": str(uuid.uuid4()), "first": 0, "last": True,
+            "items": [children.item(f"c{n}") for n in range(6)]})
+        other.process.kill()
+        started = []
+        for _ in range(6):
+            child = eventually(lambda: children.pop(batch=1))[0]
+            started.append(child["jobId"])
+            broker.ack(child)
+        self.assertCountEqual(started, [f"c{n}" for n in range(6)])
 
     def test_a_retry_forgets_steps_and_revives_the_dead_children(self):
         queue, children = Queue(broker), Queue(broker)
