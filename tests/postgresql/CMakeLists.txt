@@ -9,7 +9,7 @@ queen_unit(cluster_test deployments postgresql)
 add_test(NAME sql_on_postgresql_18
   COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/on-version" 18
     "${CMAKE_CTEST_COMMAND}" --test-dir "${PROJECT_BINARY_DIR}/tests/sql" --output-on-failure
-    --no-tests=error -L "^sql$" -E plpgsql_check)
+    --no-tests=error -L "^(sql|slow)$" -E plpgsql_check)
 set_tests_properties(sql_on_postgresql_18 PROPERTIES LABELS slow SKIP_RETURN_CODE 77 TIMEOUT 3600)
 add_dependencies(tests_slow tests_sql)
 

@@ -33,8 +33,8 @@ add_test(NAME project.version COMMAND /usr/bin/python3 -B -m unittest -v version
   WORKING_DIRECTORY "${CMAKE_CURRENT_SOURCE_DIR}")
 set_tests_properties(project.python_lint project.version PROPERTIES LABELS unit TIMEOUT 300)
 
-# CI runs a part of each: clang-tidy on whole units, and the sanitizers on the unit tests.
+# CI runs clang-tidy only on the units that have changed since the last release.
 add_test(NAME project.tidy_finds_nothing COMMAND "${PROJECT_SOURCE_DIR}/tools/tidy")
-add_test(NAME project.properties_under_sanitizers COMMAND "${PROJECT_SOURCE_DIR}/test" --preset asan property)
-set_tests_properties(project.tidy_finds_nothing project.properties_under_sanitizers PROPERTIES
+add_test(NAME project.under_sanitizers COMMAND "${PROJECT_SOURCE_DIR}/test" --preset asan unit property)
+set_tests_properties(project.tidy_finds_nothing project.under_sanitizers PROPERTIES
   LABELS slow RUN_SERIAL ON TIMEOUT 3600)

@@ -17,7 +17,7 @@ endforeach()
 
 # One entry: all tests share one cluster, and the races want the machine to themselves.
 set(mutation_checks "*.EveryBrokenVariantIsFalsified:*/Broken*.IsCaught/*")
-queen_test(sql_test WHOLE LABELS sql TIMEOUT 1500 ENVIRONMENT "GTEST_FILTER=-${mutation_checks}"
+queen_test(sql_test WHOLE LABELS sql TIMEOUT 1500 ENVIRONMENT "GTEST_FILTER=-${mutation_checks}:*Plan.*"
   SOURCES
     ack_letters_test.cpp
     ack_test.cpp
@@ -81,6 +81,8 @@ target_compile_definitions(sql_test PRIVATE
   QUEEN_LOOP_ORACLE="${CMAKE_CURRENT_SOURCE_DIR}/loop_oracle.sql")
 queen_unit(sql_test second ack_test.cpp conflation_property_test.cpp dlq_test.cpp)
 queen_unit(sql_test third groups_property_test.cpp resources_property_test.cpp)
+
+queen_suite(sql_test.plans PROGRAM sql_test LABELS slow TIMEOUT 1500 ENVIRONMENT "GTEST_FILTER=*Plan.*")
 
 if(QUEEN_BUILD_MUTATIONS)
   queen_label_program(sql_test mutation)
