@@ -179,6 +179,27 @@ TEST_F(ChangedPartitions, AQuietQueueIsCountedAgainOnlyAfterAChange) {
     EXPECT_EQ(refresh(), recount());
 }
 
+TEST_F(ChangedPartitions, KeysAtTheirLimitAreNotCountedAgainWhileWorkersPoll) {
+    sql.script(R"(select queen.configure_queue_v1('q', '{"ordering": "none", "maxInFlight": 1}'))");
+    push("q", "p", {"a", "b"});
+    wildcard({.lease = 900});
+    const auto poll_and_refresh = [&](int seconds) {
+        wait(seconds);
+        sql.script("select queen._note_event(id, 'polled', 'g') from queen.queues");
+        return refresh();
+    };
+    poll_and_refresh(130);
+    poll_and_refresh(60);
+    const std::string held = poll_and_refresh(60);
+    sql.script("begin");
+    mutate({"_scan_large_queue", "BEGIN", "BEGIN RAISE 'counted again';"});
+    EXPECT_EQ(poll_and_refresh(60), held);
+    sql.script("rollback");
+
+    EXPECT_NE(poll_and_refresh(900), held); // the lease has expired
+    EXPECT_EQ(refresh(), recount());
+}
+
 TEST_F(ChangedPartitions, DeletingTheQueueDeletesTheStatisticsOfItsPartitions) {
     push("q", "p", {"a"});
     push("other", "p", {"a"});

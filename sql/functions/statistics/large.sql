@@ -39,13 +39,16 @@ BEGIN
             WHERE q.id = p_qid);
 END $$;
 
--- Whether nobody has written or polled a queue since shortly before p_since, and retention has removed nothing.
+-- Whether nobody has written a queue since shortly before p_since, and retention has removed nothing. Nobody may have
+-- polled it either, unless its last two counts show that nothing is consumed.
 CREATE OR REPLACE FUNCTION queen._is_quiet(p_qid uuid, p_since timestamptz) RETURNS boolean
 LANGUAGE sql STABLE SET enable_sort = off AS $$
     SELECT (SELECT p.last_write_at FROM queen.log_partitions p WHERE p.queue_id = p_qid
             ORDER BY p.last_write_at DESC LIMIT 1) < p_since - interval '2 s'
-       AND NOT EXISTS (SELECT FROM queen.queue_events e
-                       WHERE e.queue_id = p_qid AND e.at > p_since - interval '1 minute')
+       AND (NOT EXISTS (SELECT FROM queen.queue_events e
+                        WHERE e.queue_id = p_qid AND e.at > p_since - interval '1 minute')
+            OR EXISTS (SELECT FROM queen.queue_stats s
+                       WHERE s.queue_id = p_qid AND s.sampled_consumed[1] = s.consumed AND s.sampled_at[1] > 'epoch'))
        AND NOT EXISTS (SELECT FROM queen.retention_history h
                        WHERE h.executed_at >= date_trunc('minute', p_since) AND h.queue_id = p_qid)
 $$;

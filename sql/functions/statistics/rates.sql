@@ -11,10 +11,12 @@ LANGUAGE sql STABLE AS $$
           SELECT p.queue_id, hash_record_extended(
                      ROW(p.ctid, p.xmin, c.ctid, c.xmin, queen._is_live(c.lease_expires_at, p_now),
                          queen._is_live(c.limited_until, p_now),
-                         -- The leases of single messages expire without a trace in the cursor.
-                         CASE WHEN c.unfinished > 0 THEN p_now END), 1)
+                         -- The leases of single messages expire without a trace in the cursor. Those of a key at its
+                         -- limit last until both of these times.
+                         CASE WHEN c.full_until > p_now AND c.lease_expires_at > p_now THEN NULL
+                              WHEN c.unfinished > 0 THEN p_now END), 1)
           FROM queen.log_partitions p
-          LEFT JOIN LATERAL (SELECT c.ctid, c.xmin, c.lease_expires_at, c.unfinished, c.limited_until
+          LEFT JOIN LATERAL (SELECT c.ctid, c.xmin, c.lease_expires_at, c.unfinished, c.limited_until, c.full_until
                              FROM queen.log_consumers c
                              WHERE c.partition_id = p.id OFFSET 0) c ON true
           WHERE p.queue_id BETWEEN p_low AND p_high
