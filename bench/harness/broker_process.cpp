@@ -72,13 +72,12 @@ void prepare_data_folder(const BrokerOptions& options) {
         return;
     }
     app::Command command{.arguments = {program, options.data_directory},
-                         .output = STDERR_FILENO,
                          .environment = environment({})};
     command.environment.push_back("QUEEND=" + default_program());
-    const auto pid = app::spawn(command);
-    int status = 0;
-    if (!pid || waitpid(*pid, &status, 0) != *pid || exit_status(status) != 0) {
-        throw std::runtime_error(std::string(program) + " failed");
+    const auto finished = app::run(command);
+    if (!finished || !finished->succeeded()) {
+        throw std::runtime_error(std::string(program) + " failed: " +
+                                 (finished ? finished->output : finished.error().message));
     }
 }
 
