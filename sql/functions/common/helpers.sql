@@ -88,12 +88,15 @@ EXCEPTION WHEN data_exception THEN
     RAISE EXCEPTION 'after must be the next value of a previous response' USING ERRCODE = 'QARG0';
 END $$;
 
+-- A null filter selects every name, and an empty one selects a missing name.
+CREATE OR REPLACE FUNCTION queen._selects_name(p_wanted text, p_name text) RETURNS boolean
+LANGUAGE sql IMMUTABLE AS $$ SELECT p_wanted IS NULL OR p_wanted = coalesce(p_name, '') $$;
+
 -- Whether the last failure of a message is among those selected.
 CREATE OR REPLACE FUNCTION queen._selects_failure(s queen.selection, p_task text, p_error_type text, p_error text)
 RETURNS boolean
 LANGUAGE sql IMMUTABLE AS $$
-    SELECT (s.task IS NULL OR s.task = coalesce(p_task, ''))
-           AND (s.error_type IS NULL OR s.error_type = coalesce(p_error_type, ''))
+    SELECT queen._selects_name(s.task, p_task) AND queen._selects_name(s.error_type, p_error_type)
            AND (s.error IS NULL OR strpos(coalesce(p_error, ''), s.error) > 0)
 $$;
 

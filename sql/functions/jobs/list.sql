@@ -65,10 +65,7 @@ LANGUAGE sql STABLE AS $$
       -- _job_json hides the others.
       AND ((j.finished_at < (SELECT p_now - make_interval(secs => q.job_retention_seconds))) IS NOT TRUE
            OR l.waiting @> j."offset" AND j.outcome <> 'cancelled'
-           -- _dead_letter_of, for which every row would be copied.
-           OR j.outcome = 'dead' AND EXISTS (
-                  SELECT FROM queen.log_dlq d WHERE d.partition_id = j.partition_id AND d."offset" = j."offset"
-                    AND d.consumer_group = '__QUEUE_MODE__' OFFSET 0))
+           OR j.outcome = 'dead' AND EXISTS (SELECT FROM queen._dead_letters_at(j.partition_id, j."offset") OFFSET 0))
 $$;
 
 CREATE OR REPLACE FUNCTION queen._job_uid(p_tenant uuid, p_queue text, p_id text) RETURNS uuid
@@ -147,8 +144,7 @@ BEGIN
                     AND (j.queue_id, j.created_at) >= (p_qid, v_from) AND j.created_at > '-infinity'
                   ORDER BY j.queue_id DESC, j.created_at DESC, j.job_id DESC LIMIT p_limit) j
             WHERE (v_outcome IS NULL OR j.outcome = v_outcome) AND (v_timed IS NOT TRUE OR j.partition_id IS NULL)
-              AND (v_task IS NULL OR v_task = coalesce(j.task, ''))
-              AND (v_type IS NULL OR v_type = coalesce(j.error_type, '')));
+              AND queen._selects_name(v_task, j.task) AND queen._selects_name(v_type, j.error_type));
     END IF;
     SELECT queen._live_offsets(p_qid, coalesce(array_agg(DISTINCT j.partition_id), '{}'),
                                coalesce(min(j."offset"), 0), max(j."offset"))

@@ -97,12 +97,17 @@ LANGUAGE sql STABLE AS $$
       AND j.job_id = p_id COLLATE "C"
 $$;
 
+-- The planner inlines this. A scan of many jobs calls it, because _dead_letter_of would copy each row.
+CREATE OR REPLACE FUNCTION queen._dead_letters_at(p_pid uuid, p_offset bigint) RETURNS TABLE (id uuid)
+LANGUAGE sql STABLE AS $$
+    SELECT l.id FROM queen.log_dlq l
+    WHERE l.partition_id = p_pid AND l."offset" = p_offset AND l.consumer_group = '__QUEUE_MODE__'
+$$;
+
 CREATE OR REPLACE FUNCTION queen._dead_letter_of(j queen.jobs) RETURNS uuid
 LANGUAGE plpgsql STABLE AS $$
 BEGIN
-    RETURN (SELECT l.id FROM queen.log_dlq l
-            WHERE l.partition_id = j.partition_id AND l."offset" = j."offset" AND l.consumer_group = '__QUEUE_MODE__'
-              AND j.outcome = 'dead' LIMIT 1);
+    RETURN (SELECT l.id FROM queen._dead_letters_at(j.partition_id, j."offset") l WHERE j.outcome = 'dead' LIMIT 1);
 END $$;
 
 -- A job as the API shows it, apart from its result. The other arguments come from _job_status. Null if the job has

@@ -13,7 +13,8 @@ LANGUAGE sql STABLE AS $$
                          queen._is_live(c.limited_until, p_now),
                          -- The leases of single messages expire without a trace in the cursor. Those of a key at its
                          -- limit last until both of these times.
-                         CASE WHEN c.full_until > p_now AND c.lease_expires_at > p_now THEN NULL
+                         CASE WHEN queen._is_live(c.full_until, p_now) AND queen._is_live(c.lease_expires_at, p_now)
+                              THEN NULL
                               WHEN c.unfinished > 0 THEN p_now END), 1)
           FROM queen.log_partitions p
           LEFT JOIN LATERAL (SELECT c.ctid, c.xmin, c.lease_expires_at, c.unfinished, c.limited_until, c.full_until

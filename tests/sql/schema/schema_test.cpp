@@ -81,7 +81,7 @@ TEST_F(Schema, ThePlannerInlinesPredicatesAndConstructors) {
           "_run_is_delayed(r, at)", "_fate(q, s, n, n, n)", "_new_ack(id, id, s, s, s)",
           "_new_claim(s, s, id, s, n, n, true, true, n)", "_new_ack_result(n, s, s)",
           "_new_settlement(id, s, n)", "_new_run(c, '{}')", "_group_lock(id, s)",
-          "_limit_lock(id, s)"}) {
+          "_limit_lock(id, s)", "_selects_name(s, s)"}) {
         EXPECT_EQ(sql.one("explain (verbose, format json) select queen." + call + " from t")
                       .find("queen._"),
                   std::string::npos)
