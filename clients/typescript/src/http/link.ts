@@ -44,10 +44,9 @@ export class Link {
     const url = new URL(broker.url);
     const tunnel = url.protocol === 'https:' ? proxy : undefined;
     const forwarder = tunnel ? undefined : proxy;
-    const { protocol, hostname, port } = urlToHttpOptions(new URL((forwarder ?? broker).url));
     this.url = broker.url;
     this.#broker = broker;
-    this.#target = { protocol, hostname, port };
+    this.#target = targetOf(forwarder ?? broker);
     this.#prefix = forwarder ? broker.url : broker.url.slice(url.origin.length);
     this.#headers = {
       ...(basic && { authorization: basic }),
@@ -58,7 +57,8 @@ export class Link {
     const options = { keepAlive: true, maxSockets, timeout: IDLE_TIMEOUT_MS, lookup: rememberingLookup() };
     const createAgent = () => {
       if (tunnel) return new TunnelAgent(tunnel, { ...options, ...settings.tls });
-      return protocol === 'https:' ? new https.Agent({ ...options, ...settings.tls }) : new http.Agent(options);
+      if (this.#target.protocol === 'https:') return new https.Agent({ ...options, ...settings.tls });
+      return new http.Agent(options);
     };
     this.#agents = [createAgent(), createAgent()];
   }
@@ -111,6 +111,12 @@ export class Link {
   }
 }
 
+/** Omits the other parts of the URL, because Node.js 18 lets them replace a request's path. */
+function targetOf({ url }: Address): http.RequestOptions {
+  const { protocol, hostname, port } = urlToHttpOptions(new URL(url));
+  return { protocol, hostname, port };
+}
+
 function clientFor({ protocol }: http.RequestOptions): Pick<typeof http, 'request'> {
   return protocol === 'https:' ? https : http;
 }
@@ -128,7 +134,7 @@ class TunnelAgent extends https.Agent {
     const host = options.host!;
     const path = `${isIP(host) === 6 ? `[${host}]` : host}:${options.port}`;
     const { url, basic } = this.#proxy;
-    const proxy = urlToHttpOptions(new URL(url));
+    const proxy = targetOf(this.#proxy);
     const headers = { host: path, ...(basic && { 'proxy-authorization': basic }) };
     const request = clientFor(proxy).request({ ...proxy, method: 'CONNECT', path, headers, agent: false });
     const timer = setTimeout(() => request.destroy(new Error(`proxy ${url} did not connect`)), CONNECT_TIMEOUT_MS);
