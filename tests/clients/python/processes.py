@@ -87,8 +87,9 @@ class Processes(WorkerCase):
         self.assertEqual(self.events.find("caught"), [])
 
     def test_a_child_is_replaced_between_jobs(self):
+        # A job leaks 60 MB, so two exceed 120 MB however small the interpreter is.
         for task, options in (("plain", ["--max-jobs", 2]),
-                              ("leaks", ["--recycle-memory", 150, "--max-memory", 240])):
+                              ("leaks", ["--recycle-memory", 120, "--max-memory", 240])):
             for n in range(5):
                 self.enqueue(task, n=n)
             self.assertEqual(self.start("--processes", 1, "--drain", *options).wait(60), 0)

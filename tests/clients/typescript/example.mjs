@@ -43,7 +43,8 @@ async function startShop(t) {
     request: (path, body, method = body ? 'POST' : 'GET') =>
       fetch(url + path, {
         method,
-        headers: body && { 'content-type': 'application/json' },
+        // On Node.js 18, an idle connection delays the server's exit.
+        headers: { connection: 'close', ...(body && { 'content-type': 'application/json' }) },
         body: JSON.stringify(body),
       }),
     /** Returns the path of a new report when the broker has its job. */
