@@ -18,7 +18,7 @@
 #   expect            text that "STATUS BODY" must contain; a leading status permits an error
 #   linear            the dimensions in which the request's own work grows
 #   max_items         the most ${items} it accepts; such a case may be linear in `items`
-#   once              it destroys the data, so it runs once and belongs at the end
+#   once              it destroys the data, so it belongs at the end; a further run rebuilds the data
 
 config:
   tenancy: {header: true, trusted_proxy: true}

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <ctime>
+#include <iterator>
 #include <ostream>
 
 namespace queen::bench::sweep {
@@ -13,6 +14,7 @@ namespace {
 /// ${items} while another dimension grows.
 constexpr std::int64_t kUsualItems = 10;
 constexpr int kMostRuns = 10;
+constexpr int kMostRebuilds = 2;
 
 /// Unlike /proc, these clocks are exact enough for a single request.
 double cpu_ms(const std::vector<pid_t>& processes) {
@@ -26,6 +28,10 @@ double cpu_ms(const std::vector<pid_t>& processes) {
         }
     }
     return total;
+}
+
+Cost lower(const Cost& a, const Cost& b) {
+    return {std::min(a.buffers, b.buffers), std::min(a.cpu_ms, b.cpu_ms)};
 }
 
 /// One size of one dimension, stored as a tenant of its own.
@@ -50,15 +56,15 @@ public:
 
     /// Fills in the row's cost at this size with the lowest of several runs, which leaves out cold
     /// caches and the broker's background work. A cost that looks too high gets more runs.
-    void measure(const Case& one, Growth& row) {
+    /// With `again`, the row's present cost counts as one of them.
+    void measure(const Case& one, Growth& row, bool again) {
         const std::int64_t items = std::min(size_, one.max_items / kFactor * factor_);
         script_.variables.set("items", grows_items_ ? items : kUsualItems);
         Cost& lowest = factor_ == 1 ? row.small : row.large;
-        lowest = measure_once(one);
+        lowest = again ? lower(lowest, measure_once(one)) : measure_once(one);
         const int usual_runs = quick_ ? 2 : 5;
         for (int run = 1; !one.once && run < (row.too_fast() ? kMostRuns : usual_runs); ++run) {
-            const Cost cost = measure_once(one);
-            lowest = {std::min(lowest.buffers, cost.buffers), std::min(lowest.cpu_ms, cost.cpu_ms)};
+            lowest = lower(lowest, measure_once(one));
         }
     }
 
@@ -91,6 +97,50 @@ private:
     std::int64_t runs_ = 0;
 };
 
+struct Measurement {
+    const Case* one;
+    Growth row;
+};
+
+std::vector<Growth> measure_dimension(Deployment& deployment, const Plan& plan,
+                                      const Dimension& dimension, bool quick) {
+    std::vector<Measurement> all;
+    for (const Case& one : plan.cases) {
+        if (dimension.name != kItems || one.max_items > 0) {
+            const bool linear = dimension.name == kItems || one.linear.contains(dimension.name);
+            all.push_back(
+                {&one, {one.name, dimension.name, linear, {}, {}, one.request.idle_seconds()}});
+        }
+    }
+    for (int rebuilds = 0; rebuilds <= kMostRebuilds; ++rebuilds) {
+        // A case that destroys the data needs new data for each further run.
+        std::vector<Measurement*> due;
+        for (Measurement& each : all) {
+            if (rebuilds == 0 || (each.one->once && each.row.too_fast())) {
+                due.push_back(&each);
+            }
+        }
+        if (due.empty()) {
+            break;
+        }
+        deployment.reset();
+        for (const std::int64_t factor : {std::int64_t{1}, kFactor}) {
+            Dataset dataset(deployment, plan, dimension, quick, factor);
+            for (Measurement* each : due) {
+                try {
+                    dataset.measure(*each->one, each->row, rebuilds > 0);
+                } catch (const std::runtime_error& error) {
+                    throw std::runtime_error(each->row.name + ", " + dimension.name + ": " +
+                                             error.what());
+                }
+            }
+        }
+    }
+    std::vector<Growth> rows;
+    std::ranges::transform(all, std::back_inserter(rows), &Measurement::row);
+    return rows;
+}
+
 } // namespace
 
 Report run(const Plan& plan, const RunOptions& options, std::ostream& progress) {
@@ -103,31 +153,7 @@ Report run(const Plan& plan, const RunOptions& options, std::ostream& progress) 
     Report report;
     for (const Dimension& dimension : plan.dimensions) {
         progress << dimension.name << "\n";
-        std::vector<const Case*> cases;
-        std::vector<Growth> rows;
-        for (const Case& one : plan.cases) {
-            if (dimension.name != kItems || one.max_items > 0) {
-                cases.push_back(&one);
-                rows.push_back({one.name,
-                                dimension.name,
-                                dimension.name == kItems || one.linear.contains(dimension.name),
-                                {},
-                                {},
-                                one.request.idle_seconds()});
-            }
-        }
-        deployment.reset();
-        for (const std::int64_t factor : {std::int64_t{1}, kFactor}) {
-            Dataset dataset(deployment, plan, dimension, options.quick, factor);
-            for (std::size_t i = 0; i < cases.size(); ++i) {
-                try {
-                    dataset.measure(*cases[i], rows[i]);
-                } catch (const std::runtime_error& error) {
-                    throw std::runtime_error(rows[i].name + ", " + dimension.name + ": " +
-                                             error.what());
-                }
-            }
-        }
+        const auto rows = measure_dimension(deployment, plan, dimension, options.quick);
         report.rows.insert(report.rows.end(), rows.begin(), rows.end());
     }
     deployment.stop_brokers();

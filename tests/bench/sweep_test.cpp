@@ -41,10 +41,12 @@ dimensions:
     setup: ['POST /api/v1/push {"items":[<${n}:{"queue":"${i}","payload":1}>]}']
 cases:
   - {request: GET /api/v1/resources/queues, linear: [queues]}
-  - {request: GET /api/v1/resources/overview})");
+  - {request: GET /api/v1/resources/overview}
+  - {request: DELETE /api/v1/resources/tenant, once: true})");
     EXPECT_FALSE(finished.succeeded());
     EXPECT_THAT(finished.output, HasSubstr("resources/overview should be flat in queues"));
-    EXPECT_THAT(finished.output, HasSubstr("1 of 2 measurements"));
+    EXPECT_THAT(finished.output, HasSubstr("resources/tenant should be flat in queues"));
+    EXPECT_THAT(finished.output, HasSubstr("2 of 3 measurements"));
 }
 
 TEST(Sweep, DoesNotMeasureARequestThatFails) {
