@@ -48,6 +48,8 @@ class Run:
         attempt = self.attempt()
         kinds = {each["event"] for each in attempt}
         rests = any(each["event"] == "ended" and not each["interruption"] for each in attempt)
+        # A shutdown can interrupt an attempt whose suspension is already on its way.
+        rests = rests or read_status and self.flow.status().get("suspended")
         # Every other job gets its signals while its attempt may still run.
         due = [name for name in self._late if self.flow.find("reached", name=name)
                and (rests if name in self.case.patient else "ended" in kinds or self.case.seed % 2)]
