@@ -1,6 +1,7 @@
 #include "broker/jobs/notices.hpp"
 
 #include "base/json/json.hpp"
+#include "base/text/text.hpp"
 #include "broker/push/encryption.hpp"
 #include "broker/timers/timer_arguments.hpp"
 #include "broker/timers/timers.hpp"

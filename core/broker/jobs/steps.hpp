@@ -1,5 +1,6 @@
 // The steps, waits and signals of tracked jobs. sql/functions/steps has the rules.
 #pragma once
+#include "base/clock.hpp"
 #include "base/sql_row.hpp"
 #include "broker/jobs/jobs.hpp"
 

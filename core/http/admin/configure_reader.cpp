@@ -3,6 +3,7 @@
 #include "http/parsing/body_object.hpp"
 #include "http/parsing/query.hpp"
 #include "http/parsing/request_names.hpp"
+#include "model/names.hpp"
 
 #include <algorithm>
 
