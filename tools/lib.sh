@@ -14,13 +14,13 @@ QUEEN_TEST_PACKAGES=(
     libgtest-dev libgmock-dev librapidcheck-dev
     clang libclang-rt-dev clang-tidy
     chromium
-    curl jq libfaketime openssl pgbouncer
+    curl git jq libfaketime openssl pgbouncer
     mypy flake8 python3-psycopg python3-aiohttp python3-django python3-psycopg2 python3-pydantic gunicorn
     haproxy nginx libnss-wrapper
     python3-boto3 python3-celery python3-pycurl
 )
 QUEEN_SLOW_TEST_PACKAGES=(
-    patroni etcd-server python3-etcd buildah mmdebstrap dpkg-dev file git iproute2
+    patroni etcd-server python3-etcd buildah mmdebstrap dpkg-dev file iproute2
     python3-build python3-pip python3-venv python3-setuptools python3-wheel
     python3-gevent python3-sqlalchemy python3-asyncpg
 )
