@@ -5,7 +5,7 @@ import unittest
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
-COMMIT = "e983ab5a0a5f7ba38e9cab6f105807bc30711f70"  # 0.1.0
+COMMIT = "f71ee0b85435c080d47be55e8b89ce2c1cb1049d"  # 0.2.0
 
 
 def export(folder, *paths):

@@ -1,2 +1,2 @@
 """The version of the library. tools/version writes it."""
-__version__ = "0.2.0"
+__version__ = "0.3.0"
