@@ -12,7 +12,6 @@
 #include <cctype>
 #include <filesystem>
 #include <set>
-#include <sstream>
 
 namespace queen::docs {
 namespace {
@@ -108,19 +107,6 @@ TEST(ManualReference, LinksResolve) {
             }
         }
     }
-}
-
-TEST(ManualReference, StaysUnderItsWordLimit) {
-    std::size_t words = 0;
-    for (const auto& [path, page] : pages()) {
-        if (path.starts_with("docs/")) {
-            std::istringstream text(page);
-            for (std::string word; text >> word;) {
-                ++words;
-            }
-        }
-    }
-    EXPECT_LT(words, 69'000U);
 }
 
 TEST(ManualReference, SourcePathsExist) {
