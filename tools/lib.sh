@@ -1,4 +1,5 @@
 # What ./run, ./test and .ci/run share. Sourced, not run. Sets QUEEN_ROOT.
+# shellcheck shell=bash disable=SC2034 # the scripts that source this file use its variables
 set -euo pipefail
 
 QUEEN_ROOT=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
@@ -15,7 +16,8 @@ QUEEN_TEST_PACKAGES=(
     clang libclang-rt-dev clang-tidy
     chromium
     curl git jq libfaketime openssl pgbouncer
-    mypy flake8 python3-psycopg python3-aiohttp python3-django python3-psycopg2 python3-pydantic gunicorn
+    flake8 mypy shellcheck
+    python3-psycopg python3-aiohttp python3-django python3-psycopg2 python3-pydantic gunicorn
     haproxy nginx libnss-wrapper
     python3-boto3 python3-celery python3-pycurl
 )

@@ -12,27 +12,13 @@ import sys
 from collections import defaultdict
 from pathlib import Path
 
-INCLUDE = re.compile(r'^#include "(.+)"', re.MULTILINE)
-
-
-def included_headers(files: list[Path]) -> set[Path]:
-    """The headers under tests/ and bench/ that the files include."""
-    headers = set()
-    for file in files:
-        for name in INCLUDE.findall(file.read_text()):
-            places = (folder / name for folder in (file.parent, Path("tests"), Path("bench")))
-            header = next((place for place in places if place.is_file()), None)
-            if header:
-                headers.add(header.resolve())
-    return headers
-
 
 def main(units: Path, folder: Path, files: list[Path]) -> None:
     database = folder / "compile_commands.json"
     entries = json.loads(database.read_text())
     lines = (line.split(" ", 1) for line in units.read_text().splitlines())
     unit_of = {(unit.rpartition(".")[0], source): unit for unit, source in lines}
-    remaining = set(files) - included_headers(files)
+    remaining = set(files)
 
     # A file with flags of its own gets a group of its own.
     groups: dict[tuple[str, ...], list[Path]] = defaultdict(list)

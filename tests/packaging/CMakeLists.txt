@@ -22,9 +22,6 @@ add_test(NAME packaging.procedures COMMAND /usr/bin/python3 -B -W ignore::Resour
 set_tests_properties(packaging.procedures PROPERTIES LABELS slow RUN_SERIAL ON TIMEOUT 2400 ENVIRONMENT
   "QUEEND=$<TARGET_FILE:queend>;QUEENCTL=$<TARGET_FILE:queenctl>;PYTHONPATH=${PROJECT_SOURCE_DIR}/tests/sqs:${PROJECT_SOURCE_DIR}/clients/python/src")
 
-add_test(NAME packaging.lint COMMAND /usr/bin/python3 -m flake8 --max-line-length 100 "${CMAKE_CURRENT_SOURCE_DIR}")
-set_tests_properties(packaging.lint PROPERTIES LABELS unit TIMEOUT 60)
-
 if(NOT QUEEN_SANITIZE)
   add_test(NAME packaging.release COMMAND /usr/bin/python3 -B -W ignore::ResourceWarning -m unittest -v release_test
     WORKING_DIRECTORY "${CMAKE_CURRENT_SOURCE_DIR}")

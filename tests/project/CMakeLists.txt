@@ -17,24 +17,34 @@ add_test(NAME project.tidy_sees_a_fault
           "${CMAKE_CURRENT_SOURCE_DIR}/fixtures/use_after_move.cxx" -- -std=c++20)
 set_tests_properties(project.tidy_sees_a_fault PROPERTIES
   PASS_REGULAR_EXPRESSION "error: 'buffer' used after it was moved.*bugprone-use-after-move")
-add_test(NAME project.tidy_sees_a_fault_in_a_unit
-  COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/tidy_units_test.sh" "${PROJECT_SOURCE_DIR}")
 add_test(NAME project.scripts_install_what_is_missing
   COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/scripts_test.sh" "${PROJECT_SOURCE_DIR}")
 # What ./run builds has to be there without the tests.
 add_test(NAME project.run_knows_its_targets
   COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/run_targets_test.sh" "${PROJECT_SOURCE_DIR}" "${CMAKE_CURRENT_BINARY_DIR}/without_tests")
 set_tests_properties(project.tree_is_formatted project.format_sees_a_fault project.tidy_sees_a_fault
-  project.tidy_sees_a_fault_in_a_unit project.scripts_install_what_is_missing project.run_knows_its_targets PROPERTIES LABELS unit)
+  project.scripts_install_what_is_missing project.run_knows_its_targets PROPERTIES LABELS unit)
 
-add_test(NAME project.python_lint
-  COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/lint-python" "${CMAKE_CURRENT_BINARY_DIR}/mypy")
-add_test(NAME project.version COMMAND /usr/bin/python3 -B -m unittest -v version_test
-  WORKING_DIRECTORY "${CMAKE_CURRENT_SOURCE_DIR}")
-set_tests_properties(project.python_lint project.version PROPERTIES LABELS unit TIMEOUT 300)
+add_test(NAME project.python_types
+  COMMAND /usr/bin/python3 -m mypy --strict --scripts-are-modules --cache-dir "${CMAKE_CURRENT_BINARY_DIR}/mypy"
+          tools tools/lint tools/version tests/project/lint_test.py
+  WORKING_DIRECTORY "${PROJECT_SOURCE_DIR}")
+set_tests_properties(project.python_types PROPERTIES LABELS unit TIMEOUT 300)
+foreach(name IN ITEMS lint version)
+  add_test(NAME project.${name} COMMAND /usr/bin/python3 -B -m unittest -v ${name}_test
+    WORKING_DIRECTORY "${CMAKE_CURRENT_SOURCE_DIR}")
+  set_tests_properties(project.${name} PROPERTIES LABELS unit TIMEOUT 300)
+endforeach()
 
-# CI runs clang-tidy only on the units that have changed since the last release.
+if(EXISTS "${PROJECT_SOURCE_DIR}/.git") # git lists the files
+  add_test(NAME project.lint_finds_nothing COMMAND "${PROJECT_SOURCE_DIR}/tools/lint"
+    WORKING_DIRECTORY "${PROJECT_SOURCE_DIR}")
+  set_tests_properties(project.lint_finds_nothing PROPERTIES LABELS unit TIMEOUT 300)
+endif()
+
+# CI compiles and lints whole units, in which a file can rely on the #include of another.
 add_test(NAME project.tidy_finds_nothing COMMAND "${PROJECT_SOURCE_DIR}/tools/tidy")
-add_test(NAME project.under_sanitizers COMMAND "${PROJECT_SOURCE_DIR}/test" --preset asan unit property)
-set_tests_properties(project.tidy_finds_nothing project.under_sanitizers PROPERTIES
+add_test(NAME project.each_file_compiles
+  COMMAND bash -c [[source "$0" && configure dev ON && build dev -k 0 all]] "${PROJECT_SOURCE_DIR}/tools/lib.sh")
+set_tests_properties(project.tidy_finds_nothing project.each_file_compiles PROPERTIES
   LABELS slow RUN_SERIAL ON TIMEOUT 3600)

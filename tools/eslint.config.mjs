@@ -1,0 +1,13 @@
+// The rules of tools/lint, for every file. The console and the TypeScript library add those that need type information.
+import js from '@eslint/js';
+import { defineConfig } from 'eslint/config';
+import globals from 'globals';
+import typescript from 'typescript-eslint';
+
+export default defineConfig(
+  js.configs.recommended,
+  { languageOptions: { globals: globals.node }, rules: { eqeqeq: ['error', 'smart'], 'max-lines': ['error', 600] } },
+  { files: ['**/*.{ts,tsx,mts,cts}'], extends: [typescript.configs.recommended] },
+  // These tests also contain functions that run in the page.
+  { files: ['tests/console/**'], languageOptions: { globals: globals.browser } },
+);
