@@ -24,15 +24,14 @@ function(queen_test_program name)
   set_target_properties(${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${CMAKE_BINARY_DIR}/tests")
 endfunction()
 
-# queen_suite(<name> PROGRAM <program> LABELS ... [SOURCES ...] [EACH_SOURCE [SLOW_SOURCE name]]
+# queen_suite(<name> PROGRAM <program> LABELS ... [SOURCES ...] [EACH_SOURCE]
 #             [FIRST_START] [TIMEOUT s] [ARGUMENTS ...] [ENVIRONMENT ...])
 # One ctest entry. It adds SOURCES to the program and runs their tests in one process, so that they
 # share a server. Without SOURCES it runs the whole program. EACH_SOURCE makes one entry for each
-# of hotlist and sqlscan, named in QUEEN_TEST_SOURCE. The entry for SLOW_SOURCE, which is sqlscan by
-# default, has the label slow. Brokers start on a copy of an installed database, unless the suite
-# tests their FIRST_START.
+# of hotlist and sqlscan, named in QUEEN_TEST_SOURCE. The entry for sqlscan has the label slow.
+# Brokers start on a copy of an installed database, unless the suite tests their FIRST_START.
 function(queen_suite name)
-  cmake_parse_arguments(ARG "EACH_SOURCE;FIRST_START" "PROGRAM;SLOW_SOURCE;TIMEOUT" "LABELS;SOURCES;ARGUMENTS;ENVIRONMENT" ${ARGN})
+  cmake_parse_arguments(ARG "EACH_SOURCE;FIRST_START" "PROGRAM;TIMEOUT" "LABELS;SOURCES;ARGUMENTS;ENVIRONMENT" ${ARGN})
   if(ARG_SOURCES)
     set(files "")
     foreach(source IN LISTS ARG_SOURCES)
@@ -46,9 +45,6 @@ function(queen_suite name)
     endforeach()
     list(JOIN files "," files)
     list(APPEND ARG_ARGUMENTS --sources=${files})
-  endif()
-  if(NOT ARG_SLOW_SOURCE)
-    set(ARG_SLOW_SOURCE sqlscan)
   endif()
   if(NOT ARG_TIMEOUT)
     set(ARG_TIMEOUT 300)
@@ -65,7 +61,7 @@ function(queen_suite name)
     set(labels ${ARG_LABELS})
     if(entry MATCHES "\\.(hotlist|sqlscan)$" AND ARG_EACH_SOURCE)
       list(APPEND environment QUEEN_TEST_SOURCE=${CMAKE_MATCH_1})
-      if(CMAKE_MATCH_1 STREQUAL ARG_SLOW_SOURCE)
+      if(CMAKE_MATCH_1 STREQUAL "sqlscan")
         set(labels slow)
       endif()
     endif()
@@ -91,6 +87,9 @@ function(queen_test name)
   if(ARG_WHOLE)
     queen_suite(${name} PROGRAM ${name} LABELS ${ARG_LABELS} TIMEOUT ${ARG_TIMEOUT} ENVIRONMENT ${ARG_ENVIRONMENT})
     return()
+  endif()
+  if(ARG_LABELS MATCHES ";") # gtest_discover_tests would drop the other labels, and the timeout
+    message(FATAL_ERROR "queen_test: ${name} needs WHOLE to have several labels")
   endif()
   queen_label_program(${name} ${ARG_LABELS})
   include(GoogleTest)

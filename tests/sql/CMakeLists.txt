@@ -82,7 +82,7 @@ target_compile_definitions(sql_test PRIVATE
 queen_unit(sql_test second ack_test.cpp conflation_property_test.cpp dlq_test.cpp)
 queen_unit(sql_test third groups_property_test.cpp resources_property_test.cpp)
 
-queen_suite(sql_test.plans PROGRAM sql_test LABELS slow TIMEOUT 1500 ENVIRONMENT "GTEST_FILTER=*Plan.*")
+queen_suite(sql_test.plans PROGRAM sql_test LABELS sql TIMEOUT 1500 ENVIRONMENT "GTEST_FILTER=*Plan.*")
 
 if(QUEEN_BUILD_MUTATIONS)
   queen_label_program(sql_test mutation)

@@ -1,6 +1,6 @@
 # The front over real sockets, and its parts without any.
 queen_test(http_front_parts_test
-  LABELS http unit
+  LABELS unit
   SOURCES
     chunked_test.cpp
     codec_test.cpp
