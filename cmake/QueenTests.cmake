@@ -68,7 +68,7 @@ function(queen_suite name)
     queen_label_program(${ARG_PROGRAM} ${labels})
     add_test(NAME ${entry} COMMAND ${ARG_PROGRAM} ${ARG_ARGUMENTS})
     # COST starts the suites before the short tests, so that no core is idle at the end.
-    set_tests_properties(${entry} PROPERTIES
+    set_tests_properties(${entry} PROPERTIES QUEEN_PROGRAM ${ARG_PROGRAM}
       LABELS "${labels}" TIMEOUT ${ARG_TIMEOUT} COST ${ARG_TIMEOUT} ENVIRONMENT "${environment}")
   endforeach()
 endfunction()
@@ -95,4 +95,15 @@ function(queen_test name)
   include(GoogleTest)
   gtest_discover_tests(${name} DISCOVERY_MODE PRE_TEST DISCOVERY_TIMEOUT 60
     PROPERTIES LABELS "${ARG_LABELS}" TIMEOUT ${ARG_TIMEOUT} ENVIRONMENT "${ARG_ENVIRONMENT}")
+endfunction()
+
+# queen_quick(<entry>...): adds entries of the current folder to `./test quick`.
+function(queen_quick)
+  set_property(TEST ${ARGN} APPEND PROPERTY LABELS quick)
+  foreach(entry IN LISTS ARGN)
+    get_test_property(${entry} QUEEN_PROGRAM program)
+    if(program)
+      queen_label_program(${program} quick)
+    endif()
+  endforeach()
 endfunction()

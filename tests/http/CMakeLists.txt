@@ -29,3 +29,4 @@ queen_suite(http_resends_test PROGRAM http_test LABELS http
   SOURCES resends/resends_property_test.cpp resends/resends_test.cpp)
 queen_suite(http_streams_test PROGRAM http_test LABELS http crash SOURCES streams/streams_test.cpp)
 queen_unit(http_test second analytics resends streams tenants_test.cpp)
+queen_quick(http_retry_delay_test)

@@ -4,3 +4,4 @@ foreach(name IN ITEMS states queues tasks steps waits children freeze options li
   set_tests_properties(jobs.${name} PROPERTIES LABELS http TIMEOUT 300 ENVIRONMENT
     "QUEEND=$<TARGET_FILE:queend>;QUEENCTL=$<TARGET_FILE:queenctl>;PYTHONPATH=${PROJECT_SOURCE_DIR}/tests/sqs:${PROJECT_SOURCE_DIR}/tests/neighbours")
 endforeach()
+queen_quick(jobs.states jobs.steps jobs.limits)

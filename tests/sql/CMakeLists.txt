@@ -93,6 +93,7 @@ endif()
 queen_test_program(sql_schema_test PATHS SOURCES schema/schema_test.cpp DEPENDS queen_sql_test_support)
 queen_suite(sql_schema_test PROGRAM sql_schema_test LABELS sql ARGUMENTS --gtest_filter=-*.PlpgsqlCheck*)
 queen_suite(sql_plpgsql_check PROGRAM sql_schema_test LABELS sql ARGUMENTS --gtest_filter=*.PlpgsqlCheck*)
+queen_quick(sql_schema_test sql_plpgsql_check)
 
 queen_test(sql_scaling_test WHOLE LABELS sql TIMEOUT 300
   SOURCES scaling_test.cpp DEPENDS queen_sql_test_support)
