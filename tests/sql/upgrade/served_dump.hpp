@@ -38,6 +38,10 @@ protected:
         return api.pop(queue, "batch=100&consumerGroup=" + group).ids();
     }
 
+    static std::string next_job(Api& api, const std::string& queue) {
+        return api.http.get("/api/v1/pop/queue/" + queue + "?batch=1&wait=true&timeout=30000").body;
+    }
+
 private:
     TempDirectory folder_;
     std::optional<BrokerProcess> broker_;

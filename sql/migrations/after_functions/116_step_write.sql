@@ -1,0 +1,2 @@
+-- Only the wrappers for brokers of schema 7 used this.
+DROP TYPE queen.step_write;

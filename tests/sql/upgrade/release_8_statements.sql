@@ -1,0 +1,100 @@
+-- Pushes, pops, extends and acknowledges in every delivery mode with the calls of a schema 8 broker, and describes
+-- the results. Its plans stay cached in the session, as that broker's prepared statements do.
+CREATE FUNCTION pg_temp.segment(p_queue text, p_partition text, p_hashes text) RETURNS queen.segment_v2 LANGUAGE sql AS $$
+    SELECT ROW('00000000-0000-0000-0000-000000000001', p_queue, p_partition, decode(p_hashes, 'hex'), 'x', false, -1,
+               '00000000-0000-0000-0000-000000000000', -1, -1, 'epoch', NULL, '{}',
+               ARRAY[ROW(0, 0, p_partition, 'a', 't')::queen.job_frame_v2])::queen.segment_v2
+$$;
+
+CREATE FUNCTION pg_temp.request(
+    p_claim queen.claimed_v2, p_lease text, p_kind text, p_name text, p_waits queen.step_wait[])
+RETURNS queen.step_request LANGUAGE sql AS $$
+    SELECT ROW(p_claim.partition_id, 0, p_lease, p_kind, p_name, NULL, '1', false, 1, NULL, NULL, false, NULL, p_waits,
+               gen_random_uuid(), '')::queen.step_request
+$$;
+
+-- Claims the jobs of one key of the queue `keys`. The lease has the name of the key.
+CREATE FUNCTION pg_temp.claim(p_key text) RETURNS queen.claimed_v2 LANGUAGE sql AS $$
+    SELECT claim FROM queen.log_consume_v3(
+        '{}', ARRAY[ROW('00000000-0000-0000-0000-000000000001', '__QUEUE_MODE__', p_key, 3, 1, 1000, 0, false, 'all',
+                        '', NULL, false, 1, 1)::queen.pop],
+        ARRAY[ROW('keys', p_key)::queen.candidate], false, '', true, false)
+    WHERE (claim).candidate > 0
+$$;
+
+-- Fills the limits of a keyed queue, holds a key, and suspends, signals and cancels a job.
+CREATE FUNCTION pg_temp.limits_and_workflows() RETURNS text[] LANGUAGE plpgsql AS $$
+DECLARE
+    c_tenant CONSTANT uuid := '00000000-0000-0000-0000-000000000001';
+    v_said   text[];
+    v_gold   queen.claimed_v2;
+BEGIN
+    PERFORM queen.declare_queue_v1(c_tenant, 'keys', '{"ordering": "none"}',
+                                   '{"keyed": true, "maxRunning": 3, "maxInFlight": 1, "rate": "1/h", "rateBurst": 9}');
+    PERFORM queen.change_limits_v1(c_tenant, 'keys', 'set', 'gold', '{"running": 2}');
+    PERFORM queen.subscribe_notices_v1(c_tenant, 'keys');
+    PERFORM queen.log_append_v3(ARRAY[pg_temp.segment('keys', k, md5('a') || md5('b') || md5('c'))], true, '100ms')
+    FROM unnest('{gold,a,b}'::text[]) k;
+    v_gold := pg_temp.claim('gold');
+    v_said := v_gold.messages::text
+              || ARRAY(SELECT coalesce((pg_temp.claim(k)).messages, 0)::text FROM unnest('{a,b}'::text[]) k);
+    PERFORM queen.log_throttle_v1(c_tenant, v_gold.partition_id, '__QUEUE_MODE__', 'gold', 3600000, false);
+    v_said := v_said || ARRAY(SELECT w.status FROM queen.write_steps_v2(c_tenant, ARRAY[
+        pg_temp.request(v_gold, 'gold', 'failure', 'card', '{}'),
+        pg_temp.request(v_gold, 'gold', 'suspend', '',
+                        ARRAY[ROW('go', 'wait', NULL, '{go}', 3600000, NULL)::queen.step_wait])]) w);
+    v_said := v_said || ARRAY(SELECT coalesce((pg_temp.claim(k)).messages, 0)::text FROM unnest('{gold,b}'::text[]) k);
+    v_said := v_said || (queen.queue_limits_v1(c_tenant, 'keys', '__QUEUE_MODE__', 10) ->> 'running')
+                     || (SELECT s.stored::text FROM queen.signal_job_v1(c_tenant, 'keys', 'gold', 'go', '1', false) s);
+    PERFORM queen.cancel_job_v1(c_tenant, 'keys', 'gold');
+    RETURN v_said || ARRAY(SELECT concat_ws(' ', n.facts ->> 'jobId', n.facts ->> 'state', n.payload)
+                           FROM queen.take_notices_v1(10) n WHERE n.queue = 'keys$failures');
+END $$;
+
+CREATE FUNCTION pg_temp.work() RETURNS text LANGUAGE plpgsql AS $$
+DECLARE
+    c_tenant CONSTANT uuid := '00000000-0000-0000-0000-000000000001';
+    c_group  CONSTANT text := '__QUEUE_MODE__';
+    v_said   text[];
+    v_queue  text;
+    v_pop    queen.pop;
+    v_write  queen.step_request;
+    v_claim  queen.claimed_v2;
+    v_ack    queen.ack_v2;
+BEGIN
+    PERFORM queen.configure_queue_v1('fifo', '{"ackMode": "individual"}'),
+            queen.configure_queue_v1('tasks', '{"ordering": "none", "maxInFlight": 5}');
+    FOREACH v_queue IN ARRAY '{log,fifo,tasks}'::text[] LOOP
+        v_said := v_said || (queen.log_append_v3(
+            ARRAY[pg_temp.segment(v_queue, 'new', md5('a') || md5('b') || md5('c'))], true, '100ms'))[1].status;
+        v_pop := ROW(c_tenant, c_group, v_queue, 3, 1, 1000, 0, false, 'all', '', NULL, false, 1, 1);
+        SELECT (claim).* INTO v_claim
+        FROM queen.log_consume_v3('{}', ARRAY[v_pop], ARRAY[ROW(v_queue, 'new')::queen.candidate], false, '',
+                                  v_queue = 'tasks', false)
+        WHERE (claim).candidate > 0;
+        v_said := v_said || concat_ws(' ', v_claim.verdict, v_claim.batch_start, v_claim.batch_end, v_claim.attempt,
+                                      (v_claim.jobs[1]).id)
+            || (SELECT renewed::text
+                FROM queen.log_renew_leases_v2(ARRAY[ROW(c_tenant, v_queue, 99)::queen.lease_extension], true));
+        v_write := pg_temp.request(v_claim, v_queue, 'step', 'a', '{}');
+        v_said := v_said || ARRAY(SELECT concat_ws(' ', w.status, (w.records[1]).kind, (w.records[1]).value)
+                                  FROM queen.write_steps_v2(c_tenant, ARRAY[v_write, v_write]) w);
+        v_said := v_said || ARRAY(SELECT concat_ws(' ', s.name, s.kind, s.value)
+                                  FROM queen.job_steps_v2(c_tenant, v_queue, 'new', NULL) j, unnest(j.records) s);
+        v_ack := ROW(1, c_tenant, v_claim.partition_id, c_group, v_queue, decode(md5('a'), 'hex'), NULL, 'completed', '',
+                     NULL, NULL, false, false, NULL, NULL, NULL);
+        v_said := v_said || (SELECT concat_ws(' ', completed, released, error, outcomes)
+                             FROM queen.log_ack_v3(ARRAY[v_ack], true, '{}', false));
+        v_ack.hash := decode(md5('b'), 'hex');
+        v_said := v_said || (
+            SELECT concat_ws(' ', ((t.acks[1]).result).completed, (t.pushes[1]).status, (t.timers[1]).status)
+            FROM queen.log_transaction_v3(
+                c_tenant, ARRAY[pg_temp.segment(v_queue, 'out', md5('d'))], ARRAY[v_ack], '{}', '{}', false,
+                ARRAY[ROW('schedule', v_queue, 'key', 'txn', 'new', 1000000, NULL, NULL, c_tenant, '1', false, false, '',
+                          0, 'timed', true, 't', NULL)::queen.timer_operation_v2], '{}') t);
+        PERFORM queen.cancel_job_v1(c_tenant, v_queue, 'timed');
+        v_said := v_said || ARRAY(SELECT j.job ->> 'state' FROM unnest('{new,out,timed}'::text[]) id,
+                                                                queen.job_v2(c_tenant, v_queue, id) j);
+    END LOOP;
+    RETURN array_to_string(v_said || pg_temp.limits_and_workflows(), e'\n');
+END $$;
