@@ -30,6 +30,30 @@ def listed(queue, job="j", **query):
     return broker.get(queue.job_path(job) + "/children", **{"name": "rows", **query})
 
 
+class NewQueues(Case):
+    def created_by(self, parent: Queue) -> dict[str, object]:
+        """Returns the options that apply to a queue which a child of `parent` has created."""
+        children = Queue(broker, unique())
+        create(parent.start(), [children.item()])
+        return self.options_of(children)
+
+    def options_of(self, queue: Queue) -> dict[str, object]:
+        found = broker.get(queue.path + "/options")
+        return {name: value for name, value in found["options"].items() if name not in found["unsetOptions"]}
+
+    def test_the_lease_retries_and_retention_are_inherited(self) -> None:
+        parent = Queue(broker, leaseTime=900, retryLimit=20, retryDelay=5, retryBackoff=2, retryDelayMax=50,
+                       maxDeliveries=30, deadLetterQueue=False, dlqAfterMaxRetries=False, retentionEnabled=True,
+                       retentionSeconds=9000, completedRetentionSeconds=800, jobRetentionSeconds=700,
+                       deadLetterRetentionSeconds=600, dedupWindowSeconds=500)
+        self.assertEqual(self.created_by(parent), self.options_of(parent))
+
+    def test_expiry_limits_and_a_lack_of_retries_are_not(self) -> None:
+        parent = Queue(broker, ttl=600, maxWaitTimeSeconds=600, retryLimit=0, maxPending=5, maxInFlight=1, maxRunning=1,
+                       rate="1/h", rateBurst=2, partitionRate="1/h", partitionRateBurst=2, keyed=True)
+        self.assertEqual(self.created_by(parent), self.options_of(Queue(broker)))
+
+
 class Children(Case):
     def assert_wakes(self, parent, **counts):
         self.assertEqual(parent.take()["jobId"], "j")
@@ -123,7 +147,7 @@ class Children(Case):
         children, lost = Queue(broker, unique()), parent.start()
         items = [children.item(None, payload=n, partition=str(n % 2)) for n in range(5)]
         self.assertEqual(create(lost, items[:2]), {"status": "saved", "created": 2})
-        self.assert_has(broker.get(children.path + "/options")["options"], ordering="none", retryLimit=3, maxInFlight=0)
+        self.assert_has(broker.get(children.path + "/options")["options"], ordering="none", retryLimit=7, maxInFlight=0)
         broker.end_lease(lost)
         message = parent.take()
         self.assertEqual((message["hasSteps"], create(lost, items[2:], first=2)), (True, {"status": "lost"}))

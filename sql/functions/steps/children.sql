@@ -7,8 +7,20 @@
 CREATE OR REPLACE FUNCTION queen._discarded_list() RETURNS uuid
 LANGUAGE sql IMMUTABLE AS $$ SELECT '00000000-0000-0000-0000-000000000000'::uuid $$;
 
--- Creates the missing ones among the queues of some children. They are encrypted if the parent's queue is, whose
--- partition is p_pid. Returns whether each is encrypted; null for one that cannot track jobs.
+-- The options of a queue that a child creates, given the queue of its parent. It inherits the lease, retries, retention
+-- and encryption. Expiry, delays and limits are sized for the parents, and so is a retry limit of 0.
+CREATE OR REPLACE FUNCTION queen._child_queue_options(p_parent queen.queues) RETURNS jsonb
+LANGUAGE sql STABLE AS $$
+    SELECT jsonb_object_agg(o.key, o.value) || '{"ordering": "none"}'
+    FROM jsonb_each(queen._options_of(p_parent) - queen._unset_options(p_parent)) o
+    WHERE o.key IN ('leaseTime', 'retryDelay', 'retryBackoff', 'retryDelayMax', 'maxDeliveries', 'deadLetterQueue',
+                    'dlqAfterMaxRetries', 'retentionEnabled', 'retentionSeconds', 'completedRetentionSeconds',
+                    'jobRetentionSeconds', 'deadLetterRetentionSeconds', 'dedupWindowSeconds', 'encryptionEnabled')
+       OR o.key = 'retryLimit' AND p_parent.retry_limit > 0
+$$;
+
+-- Creates the missing ones among the queues of some children, whose parent is in the partition p_pid. Returns whether
+-- each is encrypted; null for one that cannot track jobs.
 CREATE OR REPLACE FUNCTION queen.open_child_queues_v1(p_tenant uuid, p_pid uuid, p_queues text[]) RETURNS boolean[]
 LANGUAGE plpgsql SET enable_seqscan = off AS $$
 DECLARE
@@ -16,8 +28,7 @@ DECLARE
                               WHERE k.tenant_id = p_tenant);
 BEGIN
     PERFORM queen._reject_frozen(ARRAY[p_tenant]);
-    PERFORM queen.declare_queue_v1(
-        p_tenant, n, jsonb_build_object('ordering', 'none', 'encryptionEnabled', v_parent.encryption_enabled), NULL)
+    PERFORM queen.declare_queue_v1(p_tenant, n, queen._child_queue_options(v_parent), NULL)
     FROM (SELECT DISTINCT unnest(p_queues) ORDER BY 1) AS u (n)
     WHERE v_parent.id IS NOT NULL AND (queen._queue(p_tenant, n)).id IS NULL;
     RETURN ARRAY(SELECT CASE WHEN q.ack_mode = 'individual' THEN q.encryption_enabled END
