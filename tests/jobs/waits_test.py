@@ -1,4 +1,5 @@
 """Saved failures, several waits at once, lists of children, and repairs."""
+import itertools
 import uuid
 from concurrent.futures import ThreadPoolExecutor
 
@@ -41,6 +42,18 @@ class Waits(Case):
         result = wait(queue.take(), signal("a", timeoutMs=DAY), signal("b"))
         self.assertEqual([(step["name"], step["value"]) for step in result["steps"]], [("b", 2)])
         self.assertLessEqual(result["pending"][0]["remainingMs"], HOUR)
+
+    def test_a_signal_that_is_stored_after_the_deadline_ends_its_wait(self) -> None:
+        for name, suspend in itertools.product(("go", "review"), (True, False)):
+            with self.subTest(name=name, suspend=suspend):
+                queue, awaited = Queue(broker), {"name": name, "signals": ["go"], "timeoutMs": HOUR}
+                message = queue.start()
+                wait(message, awaited, suspend=suspend)
+                broker.sql("update queen.job_steps set deadline = now() where run_id = "
+                           f"(select run_id from queen.jobs where queue_id = {queue.id})")
+                self.assertEqual(queue.signal("go", 7), (200, {"stored": True}))
+                [step] = wait(queue.take() if suspend else message, awaited)["steps"]
+                self.assert_has(step, kind="signal", value=7)
 
     def test_a_job_counts_once_and_reaches_a_named_group_once(self):
         queue = Queue(broker)

@@ -51,6 +51,9 @@ END $$;
 
 -- Turns into entries those of the named waits that have their signal or their children, or whose deadline is not after
 -- p_until. They are numbered in the order of those events.
+--
+-- A signal counts even if it came after the deadline: the wait had not timed out yet, so its sender was told that it is
+-- stored.
 CREATE OR REPLACE FUNCTION queen._finish_waits(p_uid uuid, p_names text[], p_until timestamptz) RETURNS void
 LANGUAGE plpgsql AS $$
 DECLARE
@@ -65,7 +68,7 @@ BEGIN
         LEFT JOIN LATERAL (SELECT n AS signal, g.at, g.value, g.encrypted
                            FROM unnest(s.signals) n,
                                 LATERAL (SELECT * FROM queen._step(p_uid, queen._signal_key(n)) OFFSET 0) g
-                           WHERE g.at <= s.deadline ORDER BY g.at LIMIT 1) g ON true
+                           ORDER BY g.at LIMIT 1) g ON true
         CROSS JOIN LATERAL (SELECT CASE WHEN s.kind = 'join' THEN queen._join_value(p_uid, s.name) END AS counts
                             OFFSET 0) c
         WHERE g.signal IS NOT NULL OR c.counts IS NOT NULL OR s.deadline <= p_until
