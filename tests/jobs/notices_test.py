@@ -1,5 +1,6 @@
 """Failure notices for every ending."""
 import uuid
+from concurrent.futures import ThreadPoolExecutor
 
 from harness import DAY, HOUR, Broker, Case, Queue, column
 from support import eventually
@@ -101,6 +102,48 @@ class Endings(Case):
         broker.post("/push", items=[queue.item(f"j{n}", payload=n) for n in range(500)])
         self.assertEqual(broker.ctl("jobs", queue.name, "--cancel").returncode, 0)
         self.assertEqual(sorted(column(all_notices(queue, notices), "data")), list(range(500)))
+
+
+class CompletionAfterCancellation(Case):
+    def setUp(self) -> None:
+        self.queue, self.notices = subscribed()
+        self.message = self.queue.start()
+        self.queue.cancel()
+
+    def set_due(self, time: str) -> str:
+        return f"update queen.notices set due_at = '{time}' where queue_id = {self.queue.id};"
+
+    def test_the_job_completes_while_its_notice_is_taken(self) -> None:
+        def waiting() -> int:
+            return int(broker.sql("select count(*) from pg_locks where not granted"))
+
+        # Only this transaction sees the lookup that pauses after it has read the job.
+        take = f"""begin; {self.set_due('epoch')}
+            create or replace function queen._job_at(p_pid uuid, p_offset bigint) returns setof queen.jobs
+            language plpgsql stable as $$ begin
+                return query select * from queen.jobs where partition_id = p_pid and "offset" = p_offset;
+                perform pg_advisory_xact_lock(1);
+            end $$;
+            select count(*) from queen.take_notices_v1(1); rollback"""
+        with ThreadPoolExecutor(2) as pool, broker.session("select pg_advisory_lock(1);"):
+            taken = pool.submit(broker.sql, take)
+            eventually(waiting)
+            acked = pool.submit(broker.ack, self.message)
+            eventually(lambda: acked.done() or waiting() > 1)
+        self.assertEqual((taken.result(), acked.result()["success"], self.queue.state()), ("0", True, "completed"))
+        self.assertEqual(all_notices(self.queue, self.notices), [])
+
+    def test_the_id_is_used_again_before_the_notice_is_taken(self) -> None:
+        broker.sql(self.set_due("infinity"))
+        broker.ack(self.message)
+        self.queue.push()
+        broker.sql(self.set_due("epoch"))
+        self.assertEqual(all_notices(self.queue, self.notices), [])
+
+    def test_an_expired_lease_cannot_complete_the_job_after_its_notice(self) -> None:
+        broker.end_lease(self.message)
+        self.assertEqual(len(all_notices(self.queue, self.notices)), 1)
+        self.assertEqual((broker.ack(self.message)["success"], self.queue.state()), (False, "cancelled"))
 
 
 class Retries(Case):

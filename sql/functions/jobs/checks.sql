@@ -64,6 +64,8 @@ BEGIN
     END IF;
     IF OLD.outcome = 'cancelled' AND v_outcome = 'completed' THEN
         DELETE FROM queen.log_withdrawn w WHERE w.partition_id = OLD.partition_id AND w."offset" = OLD."offset";
+        -- The job's row may be gone by the time that a broker takes the notice.
+        PERFORM queen._revoke_notice(queen._ending(OLD.partition_id, OLD."offset", NULL, NULL));
     END IF;
     IF OLD.blocks IS NOT NULL THEN
         PERFORM queen._make_due(OLD.queue_id, k) FROM unnest(OLD.blocks) k;

@@ -131,6 +131,14 @@ BEGIN
     RETURN queen._skip(p_cursor, 0, p_last, true);
 END $$;
 
+-- Deletes the notice of an ending, unless it has been sent.
+CREATE OR REPLACE FUNCTION queen._revoke_notice(p_ending text) RETURNS void
+LANGUAGE plpgsql AS $$
+BEGIN
+    PERFORM queen._delete_notices(array_agg(n.id)) FROM queen.notices n WHERE n.ending = p_ending COLLATE "C"
+    HAVING count(*) > 0;
+END $$;
+
 -- Drops the notices of dead letters that are being replayed, unless their hooks have started. It waits for no timer or
 -- cursor, which come earlier in the lock order.
 CREATE OR REPLACE FUNCTION queen._drop_notices(p_letters uuid[]) RETURNS void
@@ -147,10 +155,11 @@ BEGIN
                      LATERAL (SELECT * FROM queen.queues q WHERE q.id = l.queue_id OFFSET 0) q
                 WHERE q.notices_until IS NOT NULL AND l.consumer_group IN ('__QUEUE_MODE__', '__timer__') ORDER BY 3
     LOOP
-        PERFORM queen._delete_notices(ARRAY(SELECT n.id FROM queen.notices n WHERE n.ending = v_at.ending COLLATE "C"));
-        v_job := (SELECT j FROM queen._find_job(v_at.tenant_id, v_at.queue, v_at.ending) j);
-        CONTINUE WHEN v_job.job_id IS NULL OR (queen._job_status(v_job)).state NOT IN ('scheduled', 'waiting')
-                      OR v_job.started_at IS NOT NULL;
+        PERFORM queen._revoke_notice(v_at.ending);
+        -- In one statement: with two snapshots, a notice whose timer fires between them would look removed.
+        v_job := (SELECT j FROM queen._find_job(v_at.tenant_id, v_at.queue, v_at.ending) j, queen._job_status(j) s
+                  WHERE j.started_at IS NULL AND s.state IN ('scheduled', 'waiting'));
+        CONTINUE WHEN v_job.job_id IS NULL;
         DELETE FROM queen.log_timers t WHERE t.ctid = (
             SELECT l.ctid FROM queen.log_timers l
             WHERE l.tenant_id = v_at.tenant_id AND l.queue = v_at.queue COLLATE "C" AND l.timer_key = v_job.timer_key
@@ -232,6 +241,30 @@ BEGIN
         FOR UPDATE SKIP LOCKED));
 END $$;
 
+-- Makes the cancellation of a message's job final if it can, without waiting for a lock. Returns the job's outcome,
+-- `held` while a worker may still complete it, or null if there is no such job.
+CREATE OR REPLACE FUNCTION queen._confirm_cancellation(p_pid uuid, p_offset bigint) RETURNS text
+LANGUAGE plpgsql AS $$
+DECLARE
+    v_at record;
+BEGIN
+    FOR v_try IN 1..2 LOOP
+        -- In one statement: with two snapshots, a job that completes between them would look cancelled and released.
+        SELECT j.outcome, s.run INTO v_at FROM queen._job_at(p_pid, p_offset) j, queen._job_status(j) s;
+        IF v_at.outcome IS DISTINCT FROM 'cancelled' OR (v_at.run).state IS NULL THEN
+            RETURN v_at.outcome;
+        END IF;
+        EXIT WHEN v_try = 2 OR queen._run_is_leased(v_at.run, queen._clock());
+        -- An expired lease can still complete a message that has not left its cursor.
+        EXIT WHEN NOT queen._lock_cursor_now(p_pid, '__QUEUE_MODE__');
+        PERFORM FROM queen.jobs j WHERE j.partition_id = p_pid AND j."offset" = p_offset FOR UPDATE SKIP LOCKED;
+        EXIT WHEN NOT FOUND;
+        PERFORM queen._skip_runs(c, queen._span(p_offset, p_offset), true)
+        FROM queen._locked_cursor(p_pid, '__QUEUE_MODE__') c;
+    END LOOP;
+    RETURN 'held';
+END $$;
+
 -- Reserves up to p_rows due notices for ten seconds, within a bound on their size. A row with a base_offset but neither
 -- payload nor blob shares the blob of the row before it.
 --
@@ -248,7 +281,7 @@ DECLARE
     v_dropped bigint[] := '{}';
     v_at      record;
     v_queue   queen.queues;
-    v_job     queen.jobs;
+    v_outcome text;
     v_held    boolean;
     v_segment text;
 BEGIN
@@ -258,14 +291,13 @@ BEGIN
         IF v_queue.id IS DISTINCT FROM v_at.queue_id THEN
             v_queue := (SELECT q FROM queen.queues q WHERE q.id = v_at.queue_id);
         END IF;
-        v_job := (SELECT j FROM queen._job_at(v_at.partition_id, v_at."offset") j
-                  WHERE v_at.facts ->> 'state' = 'cancelled');
-        IF v_queue.id IS NULL OR v_job.outcome = 'completed' THEN
+        v_outcome := CASE WHEN v_at.facts ->> 'state' = 'cancelled'
+                          THEN queen._confirm_cancellation(v_at.partition_id, v_at."offset") END;
+        IF v_queue.id IS NULL OR v_outcome = 'completed' THEN
             v_dropped := array_append(v_dropped, v_at.id);
             CONTINUE;
         END IF;
-        v_held := CASE WHEN v_job.job_id IS NULL THEN false
-                       ELSE queen._run_is_leased((queen._job_status(v_job)).run, v_now) END;
+        v_held := v_outcome IS NOT DISTINCT FROM 'held';
         UPDATE queen.notices n SET due_at = v_now + CASE WHEN v_held THEN interval '500 ms' ELSE interval '10 s' END
         WHERE n.id = v_at.id;
         CONTINUE WHEN v_held OR v_queue.frozen;

@@ -6,7 +6,8 @@
 --
 -- Lock order: timers, partitions, cursors, jobs.
 
--- run_at is when a job that waits for a time is due.
+-- run_at is when a job that waits for a time is due. The caller must have locked p_job, or read it in the same
+-- statement. An older row could have an outcome that contradicts the lease.
 CREATE OR REPLACE FUNCTION queen._job_status(
     p_job queen.jobs, OUT state text, OUT run queen.log_runs, OUT run_at timestamptz)
 LANGUAGE plpgsql STABLE AS $$
