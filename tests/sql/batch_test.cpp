@@ -66,6 +66,25 @@ private:
     int last_id_ = 1'000'000;
 };
 
+TEST_F(Batch, TheFirstPopOfANamespaceIsLinearInItsQueues) {
+    const auto pages_per_queue = [&](int queues) {
+        const std::string name = "n" + std::to_string(queues);
+        sql.query("insert into queen.queues (name, namespace, task) select $1::text || '.' || i, "
+                  "$1::text, i from generate_series(1, $2::int) i",
+                  {name, queues});
+        std::int64_t total = 0;
+        for (int left = queues; left > 0; left -= 128) { // what one call registers
+            total += pages("select tests.claim_labels('" + name + "', '', 'g', 1, 0, 'w')");
+        }
+        EXPECT_TRUE(sql.yes("select bool_and((claim).registered) is true from "
+                            "tests.claim_labels($1, '', 'g', 1, 0, 'w')",
+                            {name}));
+        return total / queues;
+    };
+    const auto few = pages_per_queue(1'000);
+    EXPECT_LT(pages_per_queue(6'000), few * 5 / 4);
+}
+
 TEST_F(Batch, AnAppendSkipsAPartitionThatIsLockedOrBeingCreated) {
     sql.script("select fill('q', 1, 3)");
     SqlSession other = connect();

@@ -203,6 +203,15 @@ BEGIN
     END IF;
 END $$;
 
+-- A group's subscription to a namespace and task. The planner inlines this.
+CREATE OR REPLACE FUNCTION queen._label_subscription(p_tenant uuid, p_namespace text, p_task text, p_group text)
+RETURNS SETOF queen.consumer_groups_metadata
+LANGUAGE sql STABLE AS $$
+    SELECT * FROM queen.consumer_groups_metadata m
+    WHERE m.tenant_id = p_tenant AND m.consumer_group = p_group AND m.queue_id IS NULL
+      AND m.partition_name = '' AND m.namespace = p_namespace AND m.task = p_task
+$$;
+
 -- Registers a group with a namespace and task, and returns its stored subscription. The result is
 -- null while another transaction is registering it.
 CREATE OR REPLACE FUNCTION queen._join_labels(
@@ -217,9 +226,7 @@ BEGIN
     END IF;
     FOR v_try IN 1..2 LOOP
         SELECT m.subscription_mode, m.subscription_timestamp, m.conflation INTO mode, at, conflates
-        FROM queen.consumer_groups_metadata m
-        WHERE m.tenant_id = p_tenant AND m.consumer_group = p_group AND m.queue_id IS NULL
-          AND m.partition_name = '' AND m.namespace = p_namespace AND m.task = p_task;
+        FROM queen._label_subscription(p_tenant, p_namespace, p_task, p_group) m;
         EXIT WHEN FOUND OR v_try = 2 OR NOT pg_try_advisory_xact_lock(hashtextextended(
             p_tenant || '/' || p_namespace || '/' || p_task || '/' || p_group, 45));
         IF v_asked.mode = 'new' THEN
@@ -237,6 +244,47 @@ BEGIN
                 queen._conflates(p_group, p_conflate))
         ON CONFLICT DO NOTHING;
     END LOOP;
+END $$;
+
+-- Records the queue at which the registration of a subscription to labels has stopped, or null at its end. That is only
+-- a hint, because a pop checks every queue before it claims. A locked row is therefore skipped.
+CREATE OR REPLACE FUNCTION queen._note_registration(p_id uuid, p_queue text) RETURNS void
+LANGUAGE plpgsql AS $$
+BEGIN
+    UPDATE queen.consumer_groups_metadata m SET registered_to = p_queue
+    WHERE m.id = (SELECT l.id FROM queen.consumer_groups_metadata l WHERE l.id = p_id FOR NO KEY UPDATE SKIP LOCKED);
+END $$;
+
+-- The first queue after p_sub.registered_to that has the labels and lacks the group. A sort would read them all.
+CREATE OR REPLACE FUNCTION queen._next_unregistered(
+    p_sub queen.consumer_groups_metadata, OUT o_id uuid, OUT o_name text)
+LANGUAGE plpgsql STABLE SET enable_sort = off SET plan_cache_mode = force_generic_plan AS $$
+BEGIN
+    SELECT q.id, q.name INTO o_id, o_name FROM queen.queues q
+    WHERE q.tenant_id = p_sub.tenant_id AND q.name > p_sub.registered_to
+      AND p_sub.namespace IN ('', q.namespace) AND p_sub.task IN ('', q.task)
+      AND NOT EXISTS (SELECT FROM queen.consumer_groups_metadata m
+                      WHERE m.queue_id = q.id AND m.consumer_group = p_sub.consumer_group OFFSET 0)
+    ORDER BY q.name LIMIT 1;
+END $$;
+
+-- Continues a registration that has stopped, as far as one transaction may. Returns whether it has registered a queue.
+CREATE OR REPLACE FUNCTION queen._continue_registration(p_sub queen.consumer_groups_metadata) RETURNS boolean
+LANGUAGE plpgsql AS $$
+DECLARE
+    v_joined integer := 0;
+    v_qid    uuid;
+BEGIN
+    WHILE v_joined < queen._max_advisory_locks() LOOP
+        SELECT n.o_id, n.o_name INTO v_qid, p_sub.registered_to FROM queen._next_unregistered(p_sub) n;
+        EXIT WHEN v_qid IS NULL;
+        IF queen._register_group(p_sub.tenant_id, v_qid, p_sub.consumer_group, p_sub.subscription_mode,
+                                 p_sub.subscription_timestamp, p_sub.conflation) IS NOT NULL THEN
+            v_joined := v_joined + 1;
+        END IF;
+    END LOOP;
+    PERFORM queen._note_registration(p_sub.id, p_sub.registered_to);
+    RETURN v_joined > 0;
 END $$;
 
 -- Records where a group starts, for a pop that cannot claim: pops are paused, or it names a

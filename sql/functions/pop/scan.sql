@@ -274,7 +274,7 @@ $$;
 -- group joined earlier keeps its own conflation setting.
 --
 -- One call registers a limited number of queues. If more are left it returns nothing, and the caller
--- calls again in a new transaction.
+-- calls again in a new transaction. That call continues where this one has stopped.
 CREATE OR REPLACE FUNCTION queen.log_claim_labels_v3(p_namespace text, p_task text, p_pop queen.pop, p_scan text)
 RETURNS queen.claimed_v2[]
 LANGUAGE plpgsql SET enable_seqscan = off AS $$
@@ -286,19 +286,27 @@ DECLARE
     v_complete boolean := v_sub.mode IS NOT NULL;
     v_conflict boolean := v_is <> p_pop.conflate;
     v_joined   integer := 0;
+    v_last     text;
     v_qids     uuid[] := '{}';
     v_queue    record;
     v_header   queen.claimed_v2;
+    v_stored   queen.consumer_groups_metadata := (
+        SELECT m FROM queen._label_subscription(p_pop.tenant, p_namespace, p_task, v_group) m);
 BEGIN
+    IF (CASE WHEN v_stored.registered_to IS NOT NULL THEN queen._continue_registration(v_stored) END) THEN
+        RETURN '{}';
+    END IF;
     FOR v_queue IN
-        SELECT q.id, (SELECT m.conflation FROM queen.consumer_groups_metadata m
-                      WHERE m.queue_id = q.id AND m.consumer_group = v_group LIMIT 1)
+        SELECT q.id, q.name,
+               (SELECT m.conflation FROM queen.consumer_groups_metadata m
+                WHERE m.queue_id = q.id AND m.consumer_group = v_group LIMIT 1)
         FROM queen._labelled_queues(p_pop.tenant, p_namespace, p_task) q
         WHERE v_sub.mode IS NOT NULL
         ORDER BY q.name
     LOOP
         IF v_queue.conflation IS NULL THEN
             IF v_joined = queen._max_advisory_locks() THEN
+                PERFORM queen._note_registration(v_stored.id, v_last);
                 RETURN '{}';
             END IF;
             v_queue.conflation := queen._register_group(p_pop.tenant, v_queue.id, v_group, v_sub.mode,
@@ -308,6 +316,7 @@ BEGIN
                 CONTINUE;
             END IF;
             v_joined := v_joined + 1;
+            v_last := v_queue.name;
         END IF;
         v_qids := array_append(v_qids, v_queue.id);
         v_conflict := v_conflict OR v_queue.conflation <> p_pop.conflate;

@@ -244,22 +244,12 @@ TEST_F(SafetyTest, ANewGroupPopsANamespaceOfTenThousandQueues) {
                "generate_series(1, 10000) i; insert into queen.log_partitions (queue_id, name) "
                "select id, 'p' from queen.queues");
     api.push_ids("ns.9999", "p", {"old"});
-    // A group's first pop registers it with every queue. On a busy machine that outlasts the
-    // request's deadline, and the next request continues it.
-    const auto pop_as = [&](const std::string& mode) {
-        const std::string target =
-            "/api/v1/pop?namespace=ns&consumerGroup=" + mode + "&subscriptionMode=" + mode;
-        HttpClient http(broker.port(), std::chrono::minutes(2));
-        HttpResponse response = http.get(target);
-        for (int retries = 0; response.status == 503 && retries < 3; ++retries) {
-            response = http.get(target);
-        }
-        return Api::read_pop(response);
-    };
-    EXPECT_THAT(pop_as("all").ids(), ElementsAre("old"));
-    EXPECT_EQ(pop_as("new").status, 204);
-    Api(broker.port()).push_ids("ns.5000", "p", {"new"}); // `api` may have been idle too long
-    EXPECT_THAT(pop_as("new").ids(), ElementsAre("new"));
+    EXPECT_THAT(pop("?namespace=ns&consumerGroup=all&subscriptionMode=all").ids(),
+                ElementsAre("old"));
+    const std::string request = "?namespace=ns&consumerGroup=new&subscriptionMode=new";
+    EXPECT_EQ(pop(request).status, 204);
+    api.push_ids("ns.5000", "p", {"new"});
+    EXPECT_THAT(pop(request).ids(), ElementsAre("new"));
 }
 
 TEST_F(SafetyTest, AFailingWaitingPopIsLogged) {
