@@ -30,6 +30,7 @@ add_library(queen_ctl STATIC
   operations/compact_command.cpp
   operations/database_checks.cpp
   operations/doctor_command.cpp
+  operations/encrypted_data.cpp
   operations/host_checks.cpp
   operations/key_check.cpp
   operations/installation.cpp

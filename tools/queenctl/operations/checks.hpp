@@ -1,5 +1,6 @@
 // The checks of `queenctl doctor`. They change nothing and need no special database privileges.
 #pragma once
+#include "queenctl/operations/encrypted_data.hpp"
 #include "queenctl/operations/installation.hpp"
 
 #include <chrono>
@@ -23,8 +24,9 @@ struct Finding {
 std::vector<Finding> check_database(const Database& database, std::size_t pool_size,
                                     std::chrono::seconds max_age);
 
-/// Tries the keys on the oldest encrypted messages, dead letters and timers of each queue.
-Finding check_keys(const Database& database, const settings::EncryptionSettings& keys);
+/// Tries the keys on the encrypted data of the database and the spool. It reports that a key is not
+/// needed only if it has read everything.
+Finding check_keys(const Database& database, const settings::Settings& settings, Coverage wanted);
 
 /// @param reserve bytes that may be written to `directory` at short notice
 Finding check_disk(const std::string& name, std::filesystem::path directory,

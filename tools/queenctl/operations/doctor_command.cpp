@@ -15,7 +15,10 @@ namespace {
 using Status = Finding::Status;
 
 constexpr std::array kDoctor{
-    kConfigFlag, kDataFlag, kDatabaseFlag,
+    kConfigFlag,
+    kDataFlag,
+    kDatabaseFlag,
+    Flag{"full", "", "Try the encryption keys on all stored data, not on a sample."},
     Flag{"pid", "N", "Process id of the broker (default: the owner of the embedded database)."},
     Flag{"snapshot-age", "TIME", "Report transactions that are at least this old (default: 1m)."}};
 
@@ -25,7 +28,7 @@ const char* name_of(Status status) {
 }
 
 std::vector<Finding> examine(const settings::Settings& settings, pid_t broker,
-                             std::chrono::seconds max_age) {
+                             std::chrono::seconds max_age, Coverage coverage) {
     std::vector<Finding> findings;
     if (const auto database = Database::open(settings, Embedded::attach)) {
         findings = check_database(*database, app::session_count(settings), max_age);
@@ -33,7 +36,7 @@ std::vector<Finding> examine(const settings::Settings& settings, pid_t broker,
                         {"database", Status::ok,
                          "PostgreSQL " + std::to_string(database->major()) + ", " +
                              store::describe_conninfo(database->conninfo)});
-        findings.push_back(check_keys(*database, settings.encryption));
+        findings.push_back(check_keys(*database, settings, coverage));
         if (broker == 0 && settings.database.embedded) {
             std::ifstream(settings.data_directory + "/queend.lock") >> broker;
         }
@@ -90,7 +93,8 @@ Result<Exit> doctor(Session& session) {
     }
     const auto findings =
         examine(*settings, static_cast<pid_t>(*pid),
-                std::chrono::ceil<std::chrono::seconds>(age->value_or(std::chrono::minutes(1))));
+                std::chrono::ceil<std::chrono::seconds>(age->value_or(std::chrono::minutes(1))),
+                session.arguments.has("full") ? Coverage::everything : Coverage::sample);
     (session.json() ? print_json : print_table)(session.terminal.out, findings);
     return std::ranges::count(findings, Status::error, &Finding::status) > 0 ? Exit::failed
                                                                              : Exit::ok;
