@@ -81,8 +81,9 @@ void stop_and_wait(std::chrono::milliseconds grace, Stop stop) {
 
 } // namespace
 
-BrokerApp::Parts::Parts(const settings::Loaded& loaded, ReloadRequests& requests)
-    : settings(loaded.settings), effective(loaded.effective), reloads(requests) {}
+BrokerApp::Parts::Parts(const settings::Loaded& loaded, ReloadRequests& requests, Timing timing)
+    : settings(loaded.settings), effective(loaded.effective), reloads(requests),
+      clock(timing.clock), ticker(std::move(timing.ticker)) {}
 
 BrokerApp::Parts::~Parts() = default;
 
@@ -142,8 +143,9 @@ BrokerApp::~BrokerApp() {
 
 Result<std::unique_ptr<BrokerApp>> BrokerApp::start(const settings::Loaded& loaded,
                                                     ReloadRequests& reloads,
-                                                    const std::stop_token& stop) {
-    std::unique_ptr<BrokerApp> app(new BrokerApp(std::make_unique<Parts>(loaded, reloads)));
+                                                    const std::stop_token& stop, Timing timing) {
+    std::unique_ptr<BrokerApp> app(
+        new BrokerApp(std::make_unique<Parts>(loaded, reloads, std::move(timing))));
     auto& parts = *app->parts_;
     for (const auto step :
          {&Parts::validate_plugins, &Parts::prepare_security, &Parts::open_database,
@@ -161,6 +163,14 @@ Result<std::unique_ptr<BrokerApp>> BrokerApp::start(const settings::Loaded& load
 
 std::uint16_t BrokerApp::port() const noexcept {
     return parts_->front->port();
+}
+
+http::Handler& BrokerApp::handler() const noexcept {
+    return *parts_->routes;
+}
+
+std::uint64_t BrokerApp::wait_until_idle() const {
+    return parts_->executor->wait_until_idle();
 }
 
 Result<std::string> BrokerApp::reload(const Configuration& loaded) {

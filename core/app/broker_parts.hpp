@@ -93,7 +93,7 @@ class PluginServices;
 /// In the order in which they are made; stop() takes them down in the order that shutdown
 /// needs.
 struct BrokerApp::Parts {
-    Parts(const settings::Loaded& loaded, ReloadRequests& requests);
+    Parts(const settings::Loaded& loaded, ReloadRequests& requests, Timing timing);
     ~Parts();
 
     Result<void> validate_plugins(const std::stop_token& stop);
@@ -130,7 +130,7 @@ struct BrokerApp::Parts {
     const settings::Settings settings;          ///< as of startup
     std::vector<settings::Effective> effective; ///< as of the last reload; main thread only
     ReloadRequests& reloads;
-    const SystemClock& clock = SystemClock::instance();
+    const Clock& clock;
     ResponseBudget responses{settings.limits.responses_in_flight_bytes};
     std::unique_ptr<EmbeddedPostgres> postgres;
     std::unique_ptr<DiskKeeper> disk_keeper; ///< null with an external database
@@ -144,7 +144,7 @@ struct BrokerApp::Parts {
     std::unique_ptr<broker::Segments> segments;
     std::unique_ptr<broker::SegmentCache> segment_cache;
     std::unique_ptr<broker::ConsumerBatches> consumer_batches;
-    std::unique_ptr<TickerThread> ticker;
+    std::unique_ptr<Ticker> ticker;
     std::unique_ptr<broker::Parking> parking;
     broker::ReadReseedPage read_reseed_page;
     std::unique_ptr<broker::ClusterShares> cluster_shares;

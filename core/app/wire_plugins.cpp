@@ -44,7 +44,6 @@ Result<void> BrokerApp::Parts::validate_plugins(const std::stop_token&) {
 }
 
 Result<void> BrokerApp::Parts::load_plugins(const std::stop_token&) {
-    ticker = std::make_unique<TickerThread>(clock);
     parking = std::make_unique<broker::Parking>(*ticker, clock, backoff(settings.pop));
     read_reseed_page = broker::reseed_page_reader(*database, *executor, clock,
                                                   settings.database.statement_timeout);

@@ -296,6 +296,12 @@ void Executor::wake() {
     threads_.wake_all();
 }
 
+std::uint64_t Executor::wait_until_idle() {
+    Lock lock(mutex_);
+    threads_.wait_until_idle(lock);
+    return dequeued_;
+}
+
 Executor::Statistics Executor::statistics() const {
     const std::lock_guard lock(mutex_);
     Statistics all = counts_;

@@ -87,6 +87,10 @@ public:
 
     /// Checks the deadlines again, for tests whose clock has jumped.
     void wake();
+    /// Waits until no task or statement runs or can start.
+    /// @return the number of tasks and statements so far
+    /// @thread any, not a worker
+    std::uint64_t wait_until_idle();
 
 private:
     using Lock = WorkerThreads::Lock;

@@ -59,6 +59,7 @@ void WorkerThreads::work(std::size_t thread) {
             monitor_.notify_one();
             return;
         }
+        out_of_work_.notify_all();
         sleepers_.wait(lock, thread);
     }
 }

@@ -65,6 +65,9 @@ public:
     bool exited() const { return exited_; }
     bool any_asleep() const { return !sleepers_.empty(); }
 
+    void wait_until_idle(Lock& lock) {
+        out_of_work_.wait(lock, [this] { return busy_ == 0 && !source_.has_work(); });
+    }
     void unlock_after_adding_work(Lock& lock);
     void wake_all() { sleepers_.wake_all(); }
     /// Makes the monitor call Source::has_due_work() at `when`, or earlier.
@@ -91,7 +94,7 @@ private:
     const std::size_t count_, cores_;
     const std::chrono::milliseconds stall_;
     IdleWorkers sleepers_;
-    std::condition_variable monitor_;
+    std::condition_variable monitor_, out_of_work_;
     SteadyTime alarm_ = SteadyTime::max(); ///< when the monitor next checks for due work
     bool backlog_ = false;                 ///< work was left queued, so the monitor watches it
     std::size_t busy_ = 0;                 ///< threads inside unlocked()
