@@ -22,6 +22,7 @@ enum class Errc {
     shutting_down = 14,   ///< the broker stops
     bad_body = 15,        ///< like invalid_argument, for the content of a request body
     forbidden = 16,       ///< the caller's token or key does not allow it
+    undecryptable = 17,   ///< no configured key decrypts a stored value
 };
 
 } // namespace queen

@@ -151,16 +151,17 @@ Result<std::string> Cipher::open(std::string_view envelope) const {
     return payload;
 }
 
-RenderedPayload render_payload(std::string_view stored, bool encrypted, const Cipher* cipher,
-                               std::string& scratch) {
-    constexpr std::string_view kNothing = "null";
-    if (encrypted && cipher != nullptr) {
-        if (auto opened = cipher->open(stored)) {
-            scratch = std::move(*opened);
-            return {scratch.empty() ? kNothing : std::string_view(scratch), false};
+Result<std::string_view> decrypt(std::string_view stored, bool encrypted, const Cipher* cipher,
+                                 std::string& scratch) {
+    if (encrypted && !stored.empty()) {
+        auto opened = cipher != nullptr ? cipher->open(stored) : fail(Errc::corrupt, {});
+        if (!opened) {
+            return fail(Errc::undecryptable, "no configured key decrypts a stored value; add its "
+                                             "key to encryption.decryption_keys");
         }
+        stored = scratch = std::move(*opened);
     }
-    return {stored.empty() ? kNothing : stored, encrypted};
+    return stored.empty() ? "null" : stored;
 }
 
 } // namespace queen

@@ -50,19 +50,13 @@ private:
     std::vector<Key> keys_;
 };
 
-/// What a reader shows of a stored payload.
-struct RenderedPayload {
-    std::string_view json; ///< into the stored bytes, or into `scratch`
-    bool sealed = false;   ///< still an envelope: no key here opens it
-};
-
-/// Returns a stored payload as clients see it. Every reader uses this function. It decrypts a
-/// payload only if it is flagged as encrypted, and returns the envelope unchanged if the key is
-/// missing or wrong. An empty payload is returned as `null`.
+/// Returns a stored payload or value as clients see it. Every reader uses this function. It
+/// decrypts only what is flagged as encrypted, and returns an empty payload as `null`.
 /// @param encrypted the flag of the frame, or of the database column
 /// @param cipher null if no key is configured
 /// @param scratch holds the decrypted payload; each call reuses it
-RenderedPayload render_payload(std::string_view stored, bool encrypted, const Cipher* cipher,
-                               std::string& scratch);
+/// @errors undecryptable. A caller may pass the envelope on only if it flags it as such.
+[[nodiscard]] Result<std::string_view> decrypt(std::string_view stored, bool encrypted,
+                                               const Cipher* cipher, std::string& scratch);
 
 } // namespace queen

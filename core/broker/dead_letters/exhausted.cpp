@@ -55,9 +55,10 @@ std::vector<AckItem> acks_of(const Exhausted& messages, AckStatus status,
             item.redriven = status == AckStatus::completed;
             item.error_type = last_error.empty() ? "MaxDeliveriesReached" : "";
             if (const Frame* frame = decoded ? (*decoded)->at(segment.start + i) : nullptr) {
-                const auto payload =
-                    render_payload(frame->payload, frame->encrypted, cipher, decrypted);
-                item.task = JobFields::of_members(detach_headers(payload.json).options).task;
+                if (const auto payload =
+                        decrypt(frame->payload, frame->encrypted, cipher, decrypted)) {
+                    item.task = JobFields::of_members(detach_headers(*payload).options).task;
+                }
             }
             if (status == AckStatus::dlq) {
                 item.error = "maxDeliveries reached after " + std::to_string(segment.attempt) +
@@ -95,12 +96,12 @@ std::optional<TransactionRequest> redrive_of(const Exhausted& messages, const st
         const auto& frames = storage.segments.emplace_back(*decoded)->frames;
         for (std::uint32_t i = segment.start; i < segment.start + segment.take; ++i) {
             const Frame& frame = frames[i];
-            const auto payload = render_payload(frame.payload, frame.encrypted, cipher,
-                                                storage.strings.emplace_back());
-            if (payload.sealed) {
+            const auto payload =
+                decrypt(frame.payload, frame.encrypted, cipher, storage.strings.emplace_back());
+            if (!payload) {
                 return std::nullopt;
             }
-            const Content content = detach_headers(payload.json);
+            const Content content = detach_headers(*payload);
             const auto earlier = origin_in(content.headers).value_or(RedriveOrigin{}).deliveries;
             const auto headers =
                 with_origin(content.headers, {batch.queue, earlier + segment.attempt,

@@ -82,14 +82,14 @@ Result<void> convert_payload(DeadLetter& letter, bool encrypt, const Cipher* cip
         letter.payload = cipher->seal(letter.payload);
     } else if (!encrypt && letter.encrypted) {
         std::string scratch;
-        const auto opened = render_payload(letter.payload, true, cipher, scratch);
-        if (opened.sealed) {
+        const auto opened = decrypt(letter.payload, true, cipher, scratch);
+        if (!opened) {
             return fail(Errc::conflict,
                         "this dead letter is encrypted, queue " + queue +
                             " is not, and the letter cannot be opened: this broker has no "
                             "encryption key, or another one");
         }
-        letter.payload = opened.json;
+        letter.payload = *opened;
     }
     letter.encrypted = encrypt;
     return {};

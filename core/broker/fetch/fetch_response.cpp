@@ -52,8 +52,9 @@ Written write_records(json::Writer& out, const LogSlice& slice, std::int64_t fro
         for (auto i = static_cast<std::size_t>(written.next - segment.base); i < frames.size();
              ++i) {
             const Frame& frame = frames[i];
-            const auto rendered = render_payload(frame.payload, frame.encrypted, cipher, scratch);
-            const auto [payload, headers, options, wrapped] = detach_headers(rendered.json);
+            const auto rendered = decrypt(frame.payload, frame.encrypted, cipher, scratch);
+            const auto [payload, headers, options, wrapped] =
+                detach_headers(rendered.value_or(frame.payload));
             const auto size = std::ssize(payload) + std::ssize(headers) +
                               std::ssize(frame.transaction_id) + kRecordOverhead;
             if (written.bytes > 0 && written.bytes + size > max_bytes) {
@@ -65,7 +66,7 @@ Written write_records(json::Writer& out, const LogSlice& slice, std::int64_t fro
                 out.key("priority").integer(at->second);
             }
             out.key("transactionId").string(frame.transaction_id);
-            if (rendered.sealed) {
+            if (!rendered) {
                 out.key("undecryptable").boolean(true);
                 written.undecryptable = true;
             }

@@ -44,11 +44,18 @@ const Query<CreatedRow(Tenant, StepArgument, std::optional<Uuid> list, std::int3
                     "select * from queen.create_children_v2($1, $2, $3, $4, $5, $6, $7, $8, "
                     "$9)" QUEEN_REPLICATED,
                     {.lane = Lane::push, .growth = Growth::data}};
-const Query<std::vector<Child>(Tenant, Text queue, Text id, Text step,
-                               std::optional<std::string> outcome, std::int32_t after,
-                               std::int32_t limit)>
+struct ChildRow {
+    std::int64_t page_bytes;
+    Child child;
+};
+const Query<std::vector<ChildRow>(Tenant, Text queue, Text id, Text step,
+                                  std::optional<std::string> outcome, std::int32_t after,
+                                  std::int32_t limit, std::int64_t max_bytes)>
     kReadChildren{"job_children",
-                  "select * from queen.job_children_v2($1, $2, $3, $4, $5, $6, $7)",
+                  R"sql(
+select bytes, n, queue, job_id, outcome, state, error, case when bytes <= $8 then result end, encrypted
+from (select *, coalesce(sum(octet_length(result)) over (), 0) as bytes
+      from queen.job_children_v2($1, $2, $3, $4, $5, $6, $7)) c)sql",
                   {.lane = Lane::pop, .repeat = Repeat::once}};
 
 /// Children on their way into the database: as segments if they start at once, or else as timers.
@@ -181,18 +188,23 @@ Task<Result<CreatedChildren>> create_children(Engine& engine, const ChildrenPart
     co_return created;
 }
 
-Task<Result<std::vector<Child>>> read_children(Engine& engine, JobName job,
-                                               const ChildrenPage& page) {
-    QUEEN_TRY(auto children,
+Task<Result<Sized<std::vector<Child>>>>
+read_children(Engine& engine, JobName job, const ChildrenPage& page, std::int64_t max_bytes) {
+    QUEEN_TRY(auto rows,
               engine.database.run(kReadChildren(job.tenant, job.queue, job.id, page.step,
-                                                page.outcome, page.after, page.limit)
+                                                page.outcome, page.after, page.limit, max_bytes)
                                       .owned_by(job.tenant)));
-    if (!children.empty() && children.front().index < 0) {
+    if (!rows.empty() && rows.front().child.index < 0) {
         co_return no_such_job();
     }
-    for (Child& child : children) {
-        if (child.result) {
-            decrypt_value(*child.result, child.encrypted, engine.encryption.cipher());
+    Sized<std::vector<Child>> children{rows.empty() ? 0 : rows.front().page_bytes};
+    if (children.bytes <= max_bytes) {
+        children.value.emplace();
+        for (ChildRow& row : rows) {
+            Child& child = children.value->emplace_back(std::move(row.child));
+            if (child.result) {
+                QUEEN_CHECK(decrypt_value(engine, job, *child.result, child.encrypted));
+            }
         }
     }
     co_return std::move(children);

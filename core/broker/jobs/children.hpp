@@ -40,8 +40,8 @@ struct ChildrenPage {
     std::int32_t limit;
 };
 
-/// @errors not_found
-Task<Result<std::vector<Child>>> read_children(Engine& engine, JobName job,
-                                               const ChildrenPage& page);
+/// @errors not_found, undecryptable
+Task<Result<Sized<std::vector<Child>>>>
+read_children(Engine& engine, JobName job, const ChildrenPage& page, std::int64_t max_bytes);
 
 } // namespace queen::broker

@@ -19,6 +19,10 @@ using namespace store;
 /// A waiting read polls, because any broker may finish the job. The pause grows with the wait.
 constexpr std::chrono::milliseconds kFirstJobPause{5}, kLongestJobPause{500};
 
+struct StoredValue {
+    std::optional<std::string> bytes;
+    bool encrypted = false;
+};
 struct JobRow {
     bool finished;
     std::string json;
@@ -54,6 +58,24 @@ const Query<std::vector<CancelledJob>(Tenant, std::span<const std::string> lease
     {.lane = Lane::pop, .repeat = Repeat::once}};
 const Query<bool()> kForgetStep{"forget_step", "select queen.forget_step_v1()"};
 
+/// A client would take a missing result for null, so only the progress may be left out.
+Result<std::string> with_values(Engine& engine, JobName job, JobRow row) {
+    const auto add = [&row](std::string_view name, const std::string& value) {
+        row.json.insert(row.json.size() - 1, ", \"" + std::string(name) + "\": " + value);
+    };
+    if (auto& [bytes, encrypted] = row.result; bytes) {
+        if (const auto clear = decrypt_value(engine, job, *bytes, encrypted); !clear) {
+            return fail(clear.error());
+        }
+        add("result", *bytes);
+    }
+    if (auto& [bytes, encrypted] = row.progress;
+        bytes && decrypt_value(engine, job, *bytes, encrypted)) {
+        add("progress", *bytes);
+    }
+    return std::move(row.json);
+}
+
 void announce_freed(Engine& engine, JobName job, const FreedPartition& partition) {
     if (partition.name) {
         engine.announcer.freed(job.tenant, job.queue, *partition.name, partition.id,
@@ -84,9 +106,7 @@ Task<Result<std::string>> read_job(Engine& engine, JobName job, std::chrono::mil
             co_return no_such_job();
         }
         if (row->finished || !waits) {
-            row->result.add_to(row->json, "result", engine.encryption.cipher());
-            row->progress.add_to(row->json, "progress", engine.encryption.cipher());
-            co_return std::move(row->json);
+            co_return with_values(engine, job, std::move(*row));
         }
         const SteadyTime now = engine.clock.now();
         const auto pause =

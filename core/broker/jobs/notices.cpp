@@ -2,6 +2,7 @@
 
 #include "base/json/json.hpp"
 #include "base/text/text.hpp"
+#include "broker/jobs/stored_value.hpp"
 #include "broker/push/encryption.hpp"
 #include "broker/timers/timer_arguments.hpp"
 #include "broker/timers/timers.hpp"
@@ -63,17 +64,17 @@ FailedPayload payload_of(const Notice& notice, const std::optional<Decoded>& seg
     return {std::string(frame->payload), frame->encrypted, std::string(frame->transaction_id)};
 }
 
-/// @return nullopt if the broker lacks the key
-std::optional<TimerOp> notice_timer(const Notice& notice, const FailedPayload& failed,
-                                    const Cipher* cipher) {
-    std::string scratch;
-    const RenderedPayload clear = render_payload(failed.stored, failed.encrypted, cipher, scratch);
+/// @return nullopt if the broker lacks a key; the notice then waits for a broker that has it
+std::optional<TimerOp> notice_timer(Engine& engine, const Notice& notice, FailedPayload failed) {
+    const Cipher* cipher = engine.encryption.cipher();
     const bool encrypts = failed.encrypted || notice.encrypts;
     const auto facts = json::Document::parse(notice.facts);
-    if (encrypts && cipher == nullptr) {
+    const JobName job{notice.tenant, facts ? facts->root()["queue"].string() : "", {}};
+    if (!decrypt_value(engine, job, failed.stored, failed.encrypted) ||
+        (encrypts && cipher == nullptr)) {
         return std::nullopt;
     }
-    const Content content = detach_headers(clear.json);
+    const Content content = detach_headers(failed.stored);
     const std::string task = JobFields::of_members(content.options).task;
 
     TimerOp op;
@@ -131,8 +132,7 @@ Task<Result<void>> relay_notices(Engine& engine) {
         if (notice.blob) {
             segment = decode_segment(*notice.blob);
         }
-        if (auto op =
-                notice_timer(notice, payload_of(notice, segment), engine.encryption.cipher())) {
+        if (auto op = notice_timer(engine, notice, payload_of(notice, segment))) {
             by_tenant[notice.tenant].first.push_back(notice.id);
             by_tenant[notice.tenant].second.push_back(std::move(*op));
         } else {

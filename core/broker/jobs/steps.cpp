@@ -21,6 +21,13 @@ struct StepRow {
     StepResult result;
     std::optional<AckEffect> ack;
 };
+/// A row for each record, because a connection keeps a buffer of the size of its largest row.
+struct RecordRow {
+    std::int64_t bytes;
+    std::optional<std::string> waits_for, failed_step;
+    std::vector<FanOut> fan_outs; ///< in the first row
+    std::optional<StepRecord> record;
+};
 struct Signalled {
     bool stored;
     std::optional<std::string> error;
@@ -34,15 +41,23 @@ const Query<std::optional<Signalled>(Tenant, Text queue, Text id, Text name, Byt
     kSignalJob{"job_signal",
                "select * from queen.signal_job_v1($1, $2, $3, $4, $5, $6)" QUEEN_REPLICATED,
                {.lane = Lane::ack, .growth = Growth::data}};
-const Query<std::optional<JobSteps>(Tenant, Text queue, Text id, std::optional<Uuid> uid)>
+const Query<std::vector<RecordRow>(Tenant, Text queue, Text id, std::optional<Uuid> uid,
+                                   std::int64_t max_bytes)>
     kReadSteps{"job_steps",
-               "select * from queen.job_steps_v2($1, $2, $3, $4)",
+               R"sql(
+select bytes, j.waits_for, j.failed_step, case when coalesce(r.n, 1) = 1 then j.fan_outs end, r.record
+from queen.job_step_bytes_v1($1, $2, $3, $4) bytes
+left join lateral (select * from queen.job_steps_v2($1, $2, $3, $4) where bytes <= $5 offset 0) j on true
+left join lateral (select generate_subscripts(j.records, 1), unnest(j.records)) r (n, record) on true)sql",
                {.lane = Lane::pop, .repeat = Repeat::once}};
 
-void decrypt_records(std::vector<StepRecord>& records, const Cipher* cipher) {
+Result<void> decrypt_records(Engine& engine, JobName job, std::vector<StepRecord>& records) {
     for (StepRecord& record : records) {
-        decrypt_value(record.value, record.encrypted, cipher);
+        if (auto clear = decrypt_value(engine, job, record.value, record.encrypted); !clear) {
+            return clear;
+        }
     }
+    return {};
 }
 
 /// One call of write_steps().
@@ -103,8 +118,9 @@ private:
                 due = std::min(due, std::chrono::milliseconds(wait.remaining_ms));
             }
             engine_.timers.notify_driver_in(due);
+        } else if (const auto clear = decrypt_records(engine_, {}, row.result.records); !clear) {
+            row.result = {std::string(kUndecryptableStep), clear.error().message};
         }
-        decrypt_records(row.result.records, engine_.encryption.cipher());
         results_[i] = std::move(row.result);
     }
 
@@ -140,14 +156,26 @@ Task<Result<bool>> signal_job(Engine& engine, JobName job, std::string_view name
     co_return signalled->stored;
 }
 
-Task<Result<JobSteps>> read_steps(Engine& engine, JobName job, std::optional<Uuid> uid) {
-    QUEEN_TRY(auto steps, engine.database.run(
-                              kReadSteps(job.tenant, job.queue, job.id, uid).owned_by(job.tenant)));
-    if (!steps) {
+Task<Result<Sized<JobSteps>>> read_steps(Engine& engine, JobName job, std::optional<Uuid> uid,
+                                         std::int64_t max_bytes) {
+    QUEEN_TRY(auto rows,
+              engine.database.run(
+                  kReadSteps(job.tenant, job.queue, job.id, uid, max_bytes).owned_by(job.tenant)));
+    if (rows.empty()) {
         co_return no_such_job();
     }
-    decrypt_records(steps->records, engine.encryption.cipher());
-    co_return std::move(*steps);
+    RecordRow& first = rows.front();
+    Sized<JobSteps> steps{first.bytes};
+    if (steps.bytes <= max_bytes) {
+        steps.value = {first.waits_for, first.failed_step, {}, std::move(first.fan_outs)};
+        for (RecordRow& row : rows) {
+            if (row.record) {
+                steps.value->records.push_back(std::move(*row.record));
+            }
+        }
+        QUEEN_CHECK(decrypt_records(engine, job, steps.value->records));
+    }
+    co_return std::move(steps);
 }
 
 } // namespace queen::broker

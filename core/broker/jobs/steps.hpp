@@ -40,7 +40,7 @@ struct StepRecord {
     std::string name, kind;
     std::optional<std::string> parent;
     std::optional<std::int64_t> seq;
-    std::string value; ///< JSON; its envelope if this broker cannot decrypt it
+    std::string value; ///< JSON
     bool encrypted;
     std::int64_t bytes;
     std::optional<WallTime> started_at;
@@ -65,6 +65,16 @@ struct StepResult {
     std::vector<StepRecord> records{};
 };
 
+/// The status of a request whose result has a value that no key decrypts.
+inline constexpr std::string_view kUndecryptableStep = "undecryptable";
+
+/// The result of a read that the caller limits to a number of stored bytes.
+template <class T>
+struct Sized {
+    std::int64_t bytes = 0;
+    std::optional<T> value{}; ///< absent if `bytes` exceeds the limit
+};
+
 struct FanOut {
     std::string name;
     std::int64_t created, finished;
@@ -85,7 +95,8 @@ Task<Result<std::vector<StepResult>>> write_steps(Engine& engine, std::string_vi
 Task<Result<bool>> signal_job(Engine& engine, JobName job, std::string_view name,
                               std::string_view value);
 /// @param uid names the job in place of its id, which a new job may have taken
-/// @errors not_found
-Task<Result<JobSteps>> read_steps(Engine& engine, JobName job, std::optional<Uuid> uid = {});
+/// @errors not_found, undecryptable
+Task<Result<Sized<JobSteps>>> read_steps(Engine& engine, JobName job, std::optional<Uuid> uid,
+                                         std::int64_t max_bytes);
 
 } // namespace queen::broker

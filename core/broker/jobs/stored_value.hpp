@@ -1,34 +1,25 @@
 #pragma once
+#include "broker/jobs/jobs.hpp"
+#include "broker/push/encryption.hpp"
+#include "broker/stats/event_reporter.hpp"
 #include "model/encryption.hpp"
 
-#include <optional>
 #include <string>
 
 namespace queen::broker {
 
-/// @param cipher null: an encrypted value stays its envelope
-inline void decrypt_value(std::string& value, bool encrypted, const Cipher* cipher) {
-    if (encrypted) {
-        std::string decrypted;
-        value = std::string(render_payload(value, true, cipher, decrypted).json);
+/// Decrypts a stored value of a job in place. A failure becomes a condition of the job's queue, if
+/// `job` names one.
+/// @errors undecryptable
+[[nodiscard]] inline Result<void> decrypt_value(Engine& engine, JobName job, std::string& value,
+                                                bool encrypted) {
+    std::string scratch;
+    const auto clear = decrypt(value, encrypted, engine.encryption.cipher(), scratch);
+    if (!clear && !job.queue.empty()) {
+        engine.events.add({std::string(job.tenant), std::string(job.queue),
+                           metrics::QueueEvent::Kind::undecryptable});
     }
+    return clear.map([&value](std::string_view json) { value = json; });
 }
-
-/// A result or a progress as the database returns it.
-struct StoredValue {
-    std::optional<std::string> bytes;
-    bool encrypted = false;
-
-    /// Adds it to a JSON object that has members, unless it is absent.
-    /// @param cipher null: an encrypted value is shown as its envelope
-    void add_to(std::string& object, std::string_view name, const Cipher* cipher) const {
-        if (bytes) {
-            std::string decrypted;
-            object.pop_back();
-            object.append(", \"").append(name).append("\": ");
-            object.append(render_payload(*bytes, encrypted, cipher, decrypted).json) += '}';
-        }
-    }
-};
 
 } // namespace queen::broker

@@ -33,8 +33,11 @@ void write_origin(json::Writer& out, const Frame& frame) {
 /// The stored bytes are spliced in unchanged unless they are encrypted.
 void write_payload(json::Writer& out, const Frame& frame, bool available, const Cipher* cipher) {
     std::string scratch;
-    const auto [json, headers, options, wrapped] = detach_headers(
-        available ? render_payload(frame.payload, frame.encrypted, cipher, scratch).json : "null");
+    const auto payload = decrypt(available ? frame.payload : "", frame.encrypted, cipher, scratch);
+    const auto [json, headers, options, wrapped] = detach_headers(payload.value_or(frame.payload));
+    if (!payload) {
+        out.key("undecryptable").boolean(true);
+    }
     out.key("data").raw(json).key("payload").raw(json);
     if (!headers.empty()) {
         out.key("headers").raw(headers);

@@ -23,10 +23,20 @@ Task<Result<void>> visit_message(Engine& engine, Uuid partition_id, Offset offse
     }
     const Frame& frame = frames[index];
     std::string decrypted;
-    const Content content = detach_headers(
-        render_payload(frame.payload, frame.encrypted, engine.encryption.cipher(), decrypted).json);
-    visit({frame.message_id, frame.trace_id, frame.transaction_id, frame.producer_sub,
-           content.payload, content.headers, offset, segment->created_at, 0});
+    const auto payload =
+        decrypt(frame.payload, frame.encrypted, engine.encryption.cipher(), decrypted);
+    const Content content = detach_headers(payload.value_or(frame.payload));
+    DeliveredMessage message{frame.message_id,
+                             frame.trace_id,
+                             frame.transaction_id,
+                             frame.producer_sub,
+                             content.payload,
+                             content.headers,
+                             offset,
+                             segment->created_at,
+                             0};
+    message.undecryptable = !payload;
+    visit(message);
     co_return {};
 }
 

@@ -172,10 +172,9 @@ std::vector<std::string> Delivery::read(std::size_t index,
     CarriedOptions carried;
     for (const ClaimedSegment& segment : batch.segments) {
         const auto done = read_frames(segment, [&](const Frame& frame, Offset offset) {
-            const auto payload =
-                render_payload(frame.payload, frame.encrypted, options.cipher, decrypted);
-            const auto content = detach_headers(payload.json);
-            sealed = sealed || payload.sealed;
+            const auto payload = decrypt(frame.payload, frame.encrypted, options.cipher, decrypted);
+            const auto content = detach_headers(payload.value_or(frame.payload));
+            sealed = sealed || !payload;
             carried.read(content.options);
             if (!carried.task().empty() && has_expired_before(batch, offset)) {
                 pop_->context.activity->tasks.add(
@@ -188,8 +187,7 @@ std::vector<std::string> Delivery::read(std::size_t index,
             visit({frame.message_id, frame.trace_id, frame.transaction_id, frame.producer_sub,
                    content.payload, content.headers, offset, segment.created_at,
                    segment.attempt + job.attempts, batch.last_delivery, segment.priority, job.id,
-                   payload.sealed, segment.failures + job.failures, job.has_steps,
-                   carried.members()});
+                   !payload, segment.failures + job.failures, job.has_steps, carried.members()});
             if (!auto_ack && options.registry != nullptr) {
                 hashes_[index].push_back(hash_transaction_id(frame.transaction_id));
             }

@@ -48,13 +48,13 @@ FileReplay::FileReplay(std::string file, const Cipher* cipher)
     for (const Message& message : contents_.messages) {
         const auto partition = hash_partition(message.tenant, message.queue, message.partition);
         const auto payload =
-            render_payload(message.frame.payload, message.frame.encrypted, cipher, scratch);
-        if (payload.sealed) {
+            decrypt(message.frame.payload, message.frame.encrypted, cipher, scratch);
+        if (!payload) {
             reject(message, partition, "the payload cannot be decrypted");
             continue;
         }
         const auto offset = payloads_->size();
-        Content content = detach_headers(payload.json);
+        Content content = detach_headers(*payload);
         JobFields job = take_spooled_options(content);
         payloads_->append(message.frame.producer_sub).append(content.payload);
         pending_.push_back({&message, partition, offset, payloads_->size() - offset,

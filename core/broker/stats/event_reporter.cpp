@@ -22,7 +22,7 @@ constexpr std::array<EventText, 7> kEventTexts{{
     {"polled"},
     {"throttled"},
     {"rejected", "pushes were rejected because the queue has reached maxPending"},
-    {"undecryptable", "messages were delivered as ciphertext because no key decrypts them"},
+    {"undecryptable", "no configured key decrypts some messages, steps or results"},
     {"corrupt", "a pop found a damaged segment"},
     {"dropped", "messages were given up without a dead letter"},
     {"unknown_task"},

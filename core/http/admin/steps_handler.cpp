@@ -8,8 +8,24 @@
 #include "http/routing/error_map.hpp"
 #include "http/routing/queue_checks.hpp"
 
+#include <limits>
+
 namespace queen::http {
 namespace {
+
+/// Responds with stored values, whose size only the database knows.
+/// @param read takes a limit in bytes, and returns a task with a broker::Sized
+template <class Read, class Render>
+Response read_within_budget(Call& call, Read read, Render render) {
+    constexpr std::int64_t kSmallRead = 256 << 10;
+    Call::LargeRead room;
+    QUEEN_TRY(auto found, read(kSmallRead));
+    if (!found.value) {
+        QUEEN_TRY(room, call.admit_large_read(found.bytes));
+        QUEEN_TRY(found, read(std::numeric_limits<std::int64_t>::max()));
+    }
+    co_return json_reply(render(std::move(found.value).value()));
+}
 
 Response post_steps(Call& call) {
     QUEEN_TRY(const auto requests, bad_body(read_step_requests(call.request().body)));
@@ -48,8 +64,11 @@ Response get_steps(Call& call) {
     if (named) {
         QUEEN_TRY(uid, read_id("uid", *named));
     }
-    QUEEN_TRY(const auto steps, broker::read_steps(call.engine(), job, uid));
-    co_return json_reply(render_steps(steps, version));
+    const auto read = std::bind_front(broker::read_steps, std::ref(call.engine()), job, uid);
+    const auto render = [&](broker::JobSteps steps) {
+        return render_steps(std::move(steps), version);
+    };
+    QUEEN_RETURN(read_within_budget(call, read, render));
 }
 
 Response get_children(Call& call) {
@@ -67,8 +86,12 @@ Response get_children(Call& call) {
             not_allowed("outcome", "completed, dead, cancelled, removed or unfinished", *outcome));
     }
     const broker::ChildrenPage page{*name, outcome, after, limit + 1};
-    QUEEN_TRY(const auto children, broker::read_children(call.engine(), job, page));
-    co_return json_reply(render_children(children, static_cast<std::size_t>(limit), call.queues()));
+    const auto read =
+        std::bind_front(broker::read_children, std::ref(call.engine()), job, std::cref(page));
+    const auto render = [&](std::span<const broker::Child> children) {
+        return render_children(children, static_cast<std::size_t>(limit), call.queues());
+    };
+    QUEEN_RETURN(read_within_budget(call, read, render));
 }
 
 constexpr Route kStepRoutes[] = {

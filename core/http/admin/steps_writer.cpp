@@ -91,7 +91,11 @@ std::string render_step_results(std::span<const broker::StepRequest> requests,
     out.begin_object().key("results").begin_array();
     for (std::size_t i = 0; i < results.size(); ++i) {
         const auto& [status, error, name, records] = results[i];
-        out.begin_object().key("status").string(status);
+        if (status == broker::kUndecryptableStep) { // every library stops the attempt on `lost`
+            out.begin_object().key("status").string("lost").key("code").string(status);
+        } else {
+            out.begin_object().key("status").string(status);
+        }
         if (error) {
             out.key("error").string(*error);
         }
@@ -128,8 +132,14 @@ std::string render_created_children(const broker::CreatedChildren& created) {
     return body;
 }
 
-std::string render_steps(const broker::JobSteps& steps, std::int32_t version) {
+std::string render_steps(broker::JobSteps steps, std::int32_t version) {
+    constexpr std::size_t kRecordOverhead = 1'024;
+    std::size_t size = kRecordOverhead;
+    for (const StepRecord& record : steps.records) {
+        size += record.value.size() + kRecordOverhead;
+    }
     std::string body;
+    body.reserve(size); // growing would need three times as much
     json::Writer out(body);
     write_optional(out.begin_object(), "waitsFor", steps.waits_for);
     out.key("children").begin_array();
@@ -139,7 +149,7 @@ std::string render_steps(const broker::JobSteps& steps, std::int32_t version) {
     }
     out.end_array();
     if (version == 1) {
-        write_first_version(out, steps.records);
+        write_first_version(out, std::move(steps.records));
     } else {
         write_optional(out, "failedStep", steps.failed_step);
         write_records(out, "steps", steps.records, &StepRecord::is_entry);

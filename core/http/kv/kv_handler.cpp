@@ -22,7 +22,7 @@ Reply kv_failure(int status, std::string_view error, std::string_view reason,
     Reply reply = json_reply({}, status);
     json::Writer writer(reply.body);
     writer.begin_object().key("error").string(error).key("reason").string(reason);
-    writer.key("detail").string(detail).end_object();
+    writer.key("detail").string(detail).key("code").string(error).end_object();
     if (status == 503) {
         reply.headers.emplace_back("Retry-After", "1");
     }

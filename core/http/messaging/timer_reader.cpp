@@ -290,6 +290,7 @@ TimerRefusal timer_refusal(const Error& error) {
                                       : unavailable(error.message, {});
     case Errc::overloaded:
     case Errc::shutting_down:
+    case Errc::undecryptable:
         return unavailable(error.message, {});
     case Errc::conflict:
         if (error.sqlstate.empty()) { // from Timers::stage()

@@ -151,8 +151,10 @@ void write_decrypted(json::Writer& writer, const broker::WaitingTimer& timer,
         return;
     }
     std::string scratch;
-    const RenderedPayload clear = render_payload(timer.payload, true, cipher, scratch);
-    if (const auto data = detach_headers(clear.json).payload; !clear.sealed && json::check(data)) {
+    const auto clear = decrypt(timer.payload, true, cipher, scratch);
+    if (!clear) {
+        writer.key("undecryptable").boolean(true);
+    } else if (const auto data = detach_headers(*clear).payload; json::check(data)) {
         writer.key("data").raw(data);
     }
 }

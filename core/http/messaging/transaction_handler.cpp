@@ -25,6 +25,9 @@ Reply failure(int status, const Uuid& id, std::string_view reason, std::string_v
     json::Writer out(body);
     out.begin_object().key("transactionId").string(to_string(id));
     out.key("success").boolean(false).key("reason").string(reason);
+    if (status != 200) {
+        out.key("code").string(reason);
+    }
     out.key("error").string(text).key("results").begin_array().end_array().end_object();
     return json_reply(std::move(body), status);
 }
@@ -52,12 +55,10 @@ Reply database_failure(const TransactionResult& result) {
     if (result.error.code == Errc::unavailable || result.error.code == Errc::shutting_down) {
         return retry; // nothing was tried
     }
-    Reply reply = failure(200, result.id, "db_error", result.error.message);
-    if (retry.status != 503) {
-        return reply;
-    }
-    retry.body = std::move(reply.body);
-    return retry;
+    Reply reply =
+        failure(retry.status == 503 ? 503 : 200, result.id, "db_error", result.error.message);
+    reply.headers = std::move(retry.headers);
+    return reply;
 }
 
 Reply kv_conflict(std::size_t first, const TransactionResult& result) {

@@ -62,6 +62,19 @@ Result<void> Call::admit_large_response() const {
     return {};
 }
 
+Task<Result<Call::LargeRead>> Call::admit_large_read(std::int64_t bytes) const {
+    constexpr std::int64_t kCopies = 2; // the rows and the values, and then those and the response
+    LargeRead room;
+    QUEEN_AWAIT(room.turn, services_.large_reads->lock());
+    if (ResponseBudget* budget = services_.responses) {
+        room.charge = budget->try_charge(kCopies * bytes);
+        if (!room.charge) {
+            co_return fail(budget_exceeded());
+        }
+    }
+    co_return std::move(room);
+}
+
 void Call::add_warnings(Reply& reply) const {
     if (check_.warnings().empty()) {
         return;

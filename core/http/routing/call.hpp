@@ -1,4 +1,5 @@
 #pragma once
+#include "base/async_mutex.hpp"
 #include "base/json/json.hpp"
 #include "base/log_throttle.hpp"
 #include "base/workers.hpp"
@@ -51,6 +52,7 @@ struct Services {
     const auth::Verifier* verifier = nullptr;
     ResponseBudget* responses = nullptr; ///< null: no limit
     std::function<bool()> disk_full{};   ///< whether the database's disk is full; null: never
+    std::shared_ptr<AsyncMutex> large_reads = std::make_shared<AsyncMutex>(workers);
 };
 
 /// Status 200 with the report, or not_found with `missing` if its subject does not exist.
@@ -95,6 +97,14 @@ public:
     /// Call it before work that is not repeatable and may have a large response.
     /// @errors overloaded: the response budget is exceeded
     Result<void> admit_large_response() const;
+    /// Keep it until the response is written.
+    struct LargeRead {
+        AsyncMutex::Guard turn;
+        std::shared_ptr<void> charge;
+    };
+    /// Call it before reading `bytes` that cannot be split into pages. Such reads take turns.
+    /// @errors overloaded: the response budget has no room for them
+    Task<Result<LargeRead>> admit_large_read(std::int64_t bytes) const;
 
     /// Responds with a report, or with status 404 and `missing`. The read goes through SharedReads,
     /// where identical requests share one.

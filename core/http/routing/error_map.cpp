@@ -69,6 +69,8 @@ ErrorRule rule_for(Errc code) noexcept {
         return {413, "too_large"};
     case Errc::shutting_down:
         return {503, "shutting_down", seconds{1}};
+    case Errc::undecryptable:
+        return {503, "undecryptable", seconds{1}};
     }
     return {500, "internal"}; // a number outside the enum
 }
@@ -107,15 +109,15 @@ Reply procedure_reply(std::string json) {
         return error_reply({Errc::internal, "the database returned invalid JSON", {}});
     }
     const json::Value error = document->root()["error"];
-    int status = 200;
-    if (!error.is(json::Kind::missing) && !error.is(json::Kind::null)) {
-        if (!document->root()["invalid"].is(json::Kind::missing)) {
-            status = 400;
-        } else {
-            status = says_not_found(error.string()) ? 404 : 500;
-        }
+    if (error.is(json::Kind::missing) || error.is(json::Kind::null)) {
+        return json_reply(std::move(json));
     }
-    return json_reply(std::move(json), status);
+    const bool invalid = !document->root()["invalid"].is(json::Kind::missing);
+    const ErrorRule rule = rule_for(invalid                          ? Errc::invalid_argument
+                                    : says_not_found(error.string()) ? Errc::not_found
+                                                                     : Errc::store_failed);
+    json.insert(json.rfind('}'), R"(,"code":)" + json::quoted(rule.code));
+    return json_reply(std::move(json), rule.status);
 }
 
 } // namespace queen::http

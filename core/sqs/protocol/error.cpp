@@ -23,6 +23,7 @@ const ErrorType& type_of(Errc code) noexcept {
     case Errc::timeout:
     case Errc::transient:
     case Errc::shutting_down:
+    case Errc::undecryptable:
         return kServiceUnavailable;
     case Errc::store_failed:
     case Errc::corrupt:

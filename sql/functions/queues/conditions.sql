@@ -59,7 +59,7 @@ LANGUAGE sql IMMUTABLE AS $$
      'Check push maintenance, enqueue.poll_interval and the log.'),
     (12, 'rejected', true, '5 minutes', 'Pushes were rejected because the queue had reached maxPending.',
      'Add consumers, or raise maxPending.'),
-    (13, 'undecryptable', true, '5 minutes', 'Messages were delivered as ciphertext.',
+    (13, 'undecryptable', true, '5 minutes', 'Messages, steps or results cannot be decrypted.',
      'Add the key that encrypted them to encryption.decryption_keys.'),
     (14, 'corrupt', true, '5 minutes', 'A stored segment is damaged. The errors in the pop response name it.',
      'Restore the segment from a backup, or skip it.'),

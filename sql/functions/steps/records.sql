@@ -59,6 +59,25 @@ LANGUAGE sql IMMUTABLE AS $$
                greatest(ceil(extract(epoch FROM s.deadline - p_now) * 1000), 0))::queen.step_record
 $$;
 
+-- The job with a uid or, without one, with an id.
+CREATE OR REPLACE FUNCTION queen._named_job(p_tenant uuid, p_queue text, p_id text, p_uid uuid)
+RETURNS SETOF queen.jobs
+LANGUAGE sql STABLE AS $$
+    SELECT * FROM queen._find_job(p_tenant, p_queue, p_id) WHERE p_uid IS NULL
+    UNION ALL
+    SELECT * FROM queen.jobs j WHERE j.run_id = p_uid AND j.queue_id = (queen._queue(p_tenant, p_queue)).id
+$$;
+
+-- The size of a job's records, which it does not read. There is no row for an unknown job.
+CREATE OR REPLACE FUNCTION queen.job_step_bytes_v1(p_tenant uuid, p_queue text, p_id text, p_uid uuid)
+RETURNS SETOF bigint
+LANGUAGE plpgsql STABLE ROWS 1 SET enable_seqscan = off SET plan_cache_mode = force_generic_plan AS $$
+BEGIN
+    RETURN QUERY SELECT (SELECT coalesce(sum(octet_length(s.value)), 0) FROM queen.job_steps s
+                         WHERE s.run_id = j.run_id AND s.name > '')
+                 FROM queen._named_job(p_tenant, p_queue, p_id, p_uid) j;
+END $$;
+
 -- The records of a job in the order of completion, and its steps that have children. There is no row for an unknown
 -- job.
 CREATE OR REPLACE FUNCTION queen.job_steps_v2(p_tenant uuid, p_queue text, p_id text, p_uid uuid)
@@ -73,10 +92,7 @@ BEGIN
                  WHERE s.run_id = j.run_id AND s.name > '' AND s.kind <> 'list'
                  ORDER BY coalesce(s.seq, 0), s.at, s.name),
            queen._fan_outs(j.run_id)
-    FROM (SELECT j FROM queen._find_job(p_tenant, p_queue, p_id) j WHERE p_uid IS NULL
-          UNION ALL
-          SELECT j FROM queen.jobs j WHERE j.run_id = p_uid AND j.queue_id = (queen._queue(p_tenant, p_queue)).id) f,
-         LATERAL unnest(ARRAY[f.j]) j;
+    FROM queen._named_job(p_tenant, p_queue, p_id, p_uid) j;
 END $$;
 
 -- The step at which the latest failed attempt has failed, if its worker named one.

@@ -146,38 +146,32 @@ TEST(Encryption, AKeyHas64HexDigitsAndIsNeverRepeatedInAFault) {
     }
 }
 
-TEST(RenderPayload, ENC3_OnlyWhatIsMarkedAsEncryptedIsOpened) {
+TEST(Decrypt, OnlyWhatIsMarkedAsEncryptedIsOpened) {
     const Cipher with = cipher();
     const std::string sealed = with.seal("{\"n\":4}");
     std::string scratch;
-    auto shown = render_payload(sealed, true, &with, scratch);
-    EXPECT_EQ(shown.json, "{\"n\":4}");
-    EXPECT_FALSE(shown.sealed);
+    EXPECT_EQ(decrypt(sealed, true, &with, scratch).value(), "{\"n\":4}");
     // A producer's own payload, or an envelope that somebody copied: not for us to open.
-    shown = render_payload(sealed, false, &with, scratch);
-    EXPECT_EQ(shown.json, sealed);
-    EXPECT_FALSE(shown.sealed);
+    EXPECT_EQ(decrypt(sealed, false, &with, scratch).value(), sealed);
 }
 
-TEST(RenderPayload, ENC3_WithoutTheRightKeyTheEnvelopeIsDeliveredUnchanged) {
-    const Cipher with = cipher();
+TEST(Decrypt, FailsWithoutTheRightKey) {
     const Cipher other = cipher(std::string(64, 'f'));
-    const std::string sealed = with.seal("{\"n\":4}");
+    const std::string sealed = cipher().seal("false");
     std::string scratch;
     for (const Cipher* key : {static_cast<const Cipher*>(nullptr), &other}) {
-        const auto shown = render_payload(sealed, true, key, scratch);
-        EXPECT_EQ(shown.json, sealed);
-        EXPECT_EQ(shown.json.data(), sealed.data()) << "not even copied";
-        EXPECT_TRUE(shown.sealed);
+        const auto shown = decrypt(sealed, true, key, scratch);
+        ASSERT_FALSE(shown);
+        EXPECT_EQ(shown.error().code, Errc::undecryptable);
     }
 }
 
-TEST(RenderPayload, NothingIsNull) {
+TEST(Decrypt, NothingIsNull) {
     const Cipher with = cipher();
     std::string scratch;
-    EXPECT_EQ(render_payload("", false, &with, scratch).json, "null");
-    EXPECT_EQ(render_payload("", true, &with, scratch).json, "null");
-    EXPECT_EQ(render_payload(with.seal(""), true, &with, scratch).json, "null");
+    EXPECT_EQ(decrypt("", false, &with, scratch).value(), "null");
+    EXPECT_EQ(decrypt("", true, &with, scratch).value(), "null");
+    EXPECT_EQ(decrypt(with.seal(""), true, &with, scratch).value(), "null");
 }
 
 } // namespace

@@ -34,6 +34,7 @@ constexpr Mapped kMap[] = {
     {Errc::shutting_down, 503, "shutting_down", 1},
     {Errc::bad_body, 400, "bad_body", 0},
     {Errc::forbidden, 403, "forbidden", 0},
+    {Errc::undecryptable, 503, "undecryptable", 1},
 };
 
 TEST(ErrorMap, EveryErrcHasItsStatusCodeAndRetryAfter) {
@@ -50,7 +51,7 @@ TEST(ErrorMap, EveryErrcHasItsStatusCodeAndRetryAfter) {
         EXPECT_EQ(header(reply, "Retry-After"), mapped.retry_after == 0 ? "" : "1");
     }
     // The last number of the enum: a new one must get a line above.
-    EXPECT_EQ(std::size(kMap), static_cast<std::size_t>(Errc::forbidden));
+    EXPECT_EQ(std::size(kMap), static_cast<std::size_t>(Errc::undecryptable));
 }
 
 TEST(ErrorMap, AMissingSessionIsTheContractsPool) {
@@ -78,6 +79,8 @@ TEST(ErrorMap, AProceduresOwnErrorIsPassedOnWithItsStatus) {
     EXPECT_EQ(procedure_reply(R"({"error":"Queue Not Found"})").status, 404);
     EXPECT_EQ(procedure_reply(R"({"error":"disk full"})").status, 500);
     EXPECT_EQ(procedure_reply(R"({"error":"too small","invalid":["leaseTime"]})").status, 400);
+    EXPECT_EQ(procedure_reply(R"({"error":"no","invalid":[]})").body,
+              R"({"error":"no","invalid":[],"code":"bad_request"})");
     EXPECT_EQ(procedure_reply("nonsense").status, 500);
 }
 
