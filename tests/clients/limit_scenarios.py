@@ -132,6 +132,19 @@ class Limits(Keyed):
         self.broker.enqueue(self.queue, [{"n": 0}])
         self.assert_each_ran_once([0])
 
+    def test_a_worker_exits_with_the_reason_when_its_declaration_is_rejected(self) -> None:
+        older = self.proxy()
+        older.inject("configure", [(400, {}, {"error": "it has no code", "invalid": ["rate"]})])
+        ordered = {"ordering": "partition", "ackMode": "cumulative"}
+        limited = {"queues": {self.queue: {**ordered, "limit": {"running": 2}}}}
+        for reason, settings in {
+            "it has no code (status 400)": {**limited, "via": older},
+            "partitionRate need ackMode": limited,
+            "failure notices need ackMode": {"queues": {self.queue: ordered}, "onFailure": True},
+        }.items():
+            self.assertEqual(self.worker(stderr=subprocess.DEVNULL, **settings).exit_status(), 1)
+            self.events.wait_for_log(reason)
+
 
 class Throttling(Keyed):
     def test_throttled_holds_its_key_and_uses_no_attempt(self):

@@ -201,6 +201,8 @@ def _to_error(status: int, body: Any, text: str, retry_after: str) -> BrokerErro
     if status >= 400 and _has(body, "error") and isinstance(body.get("code"), str):
         reason = ": ".join(str(body[key]) for key in ("error", "detail") if body.get(key))
         return BrokerError(f"{reason} (status {status})", status, body["code"], seconds)
+    if status == 400 and _has(body, "error") and "invalid" in body:  # it has no code before 0.3.0
+        return BrokerError(f"{body['error']} (status {status})", status, "bad_request")
     if status >= 400 and _has(body, None) and "index" in body[0]:  # a result for each item
         return BrokerError(f"{body[0].get('error')} (status {status})", status, None, seconds)
     return _ForeignResponse(f"the response is not the broker's: {text[:200]!r} (status {status})",

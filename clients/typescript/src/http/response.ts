@@ -38,10 +38,14 @@ export function parse(response: Response, expect: Shape): unknown {
   const retryAfter = headers['retry-after'] ?? '';
   const retryAfterMs = Math.max(Number(retryAfter) * 1000 || Date.parse(retryAfter) - Date.now() || 0, 0);
   if (status >= 400) {
-    const { error, code, detail } = Object(body) as Record<string, unknown>;
+    const { error, code, detail, invalid } = Object(body) as Record<string, unknown>;
     if (typeof error === 'string' && typeof code === 'string') {
       const reason = typeof detail === 'string' && detail ? `${error}: ${detail}` : error;
       throw new BrokerError(`${reason} (status ${status})`, status, code, retryAfterMs);
+    }
+    // Before 0.3.0, this error has no code.
+    if (status === 400 && typeof error === 'string' && invalid !== undefined) {
+      throw new BrokerError(`${error} (status ${status})`, status, 'bad_request');
     }
     // The database has failed to store some items of a batch.
     if (Array.isArray(body) && expect(body)) {
