@@ -163,3 +163,13 @@ class Producing(Scenario):
         [start] = self.events.wait("start")
         self.assertEqual((start["n"], start["id"], start["headers"], start["attempt"]),
                          (text, result["id"], {"a": "b"}, 1))
+
+
+class TaskNames(Scenario):
+    def test_an_untracked_job_names_its_task_unless_the_broker_would_reject_the_name(self) -> None:
+        too_long = "x" * 256
+        driver = self.driver(declare={too_long: {"queue": self.queue}})
+        for route in ({}, {"database": self.broker.database, "commit": True}):
+            for task, stored in (("step", "step"), (too_long, None)):
+                driver.send([{"task": task, "args": {"n": 1}}], **route)
+                self.assertEqual(self.broker.take(self.queue)[0].get("taskName"), stored)

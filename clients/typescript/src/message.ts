@@ -66,9 +66,13 @@ export function checkPriority(priority = 0): void {
   checkInteger('priority', priority, 0, 5);
 }
 
+function isName(name: unknown, maxBytes = 255): boolean {
+  return typeof name === 'string' && /^(?!\.\.?$)[^\p{Cc}\p{Cs}]+$/u.test(name) && Buffer.byteLength(name) <= maxBytes;
+}
+
 /** The broker would ignore an invalid job id, and a name must be usable in a path. */
 export function checkName(subject: string, name: string, maxBytes = 255): void {
-  if (typeof name !== 'string' || !/^(?!\.\.?$)[^\p{Cc}\p{Cs}]+$/u.test(name) || Buffer.byteLength(name) > maxBytes) {
+  if (!isName(name, maxBytes)) {
     throw new RangeError(
       `${subject} must have 1 to ${maxBytes} bytes and no control characters, and cannot be . or ..: ${name}`,
     );
@@ -141,7 +145,7 @@ export function encode({ queue, task, payload, options }: OutgoingJob, track: bo
     headers: Object.keys(headers).length > 0 ? headers : undefined,
     delayMs: Math.ceil(delayMs) || undefined,
     deduplicate: delayMs > 0 || undefined,
-    taskName: jobId !== undefined || delayMs > 0 || debounce ? task : undefined, // the broker stores it only with these
+    taskName: isName(task) ? task : undefined, // an invalid one would abort the caller's transaction
     ...debounce,
   });
   return { queue, id, jobId, json };

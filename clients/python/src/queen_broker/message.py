@@ -102,9 +102,13 @@ def check_priority(priority: int) -> None:
         raise ValueError(f"priority must be an integer from 0 to 5, not {priority!r}")
 
 
+def _is_name(name: object, max_bytes: int = 255) -> bool:
+    return isinstance(name, str) and bool(_NAME.fullmatch(name)) and len(name.encode()) <= max_bytes
+
+
 def check_name(subject: str, name: str, max_bytes: int = 255) -> None:
     """The broker would ignore an invalid job id, and a name must be usable in a path."""
-    if not isinstance(name, str) or not _NAME.fullmatch(name) or len(name.encode()) > max_bytes:
+    if not _is_name(name, max_bytes):
         raise ValueError(f"{subject} must have 1 to {max_bytes} bytes and no control characters, "
                          f"and cannot be . or ..: {name!r}")
 
@@ -128,7 +132,7 @@ def encode(job: NewJob) -> Message:
         item.update(delayMs=milliseconds("delay", job.delay), deduplicate=True)
     # The calls that replace each other share an id, so each handle follows the job that runs.
     job_id = (key or message_id) if job.track and job.job_id is None else job.job_id
-    if job.task and (job_id or "delayMs" in item):  # the broker stores it only with these
+    if _is_name(job.task):  # an invalid one would abort the caller's transaction
         item["taskName"] = job.task
     if job_id is not None:
         check_name("a job id", job_id)

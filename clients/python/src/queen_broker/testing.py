@@ -305,7 +305,7 @@ class Recorder:
                         {**item, "transactionId": None}):
                     raise StepError(f"the job id {item['jobId']} is in use")
             job.children[chunk["name"]] = [
-                self._add(item, item["taskName"], None, job._depth + 1) for item in job._list]
+                self._add(item, item.get("taskName"), None, job._depth + 1) for item in job._list]
             job._steps.add_wait({"name": chunk["name"], "join": True}, self._now)
         return {"status": "saved", "created": len(job._list)}
 
