@@ -158,3 +158,11 @@ class EnqueueOptions(Scenario):
         self.assertEqual(dead["error"], "JobFailedError")
         driver.capture("run")
         self.assertEqual(self.events.numbers("end"), [0, 1])
+
+
+class QueuesInTheTestMode(Scenario):
+    def test_no_method_of_a_queue_reaches_the_broker(self) -> None:
+        driver = self.driver(via=(proxy := self.proxy()), capture=True)
+        for method in ("pause", "resume", "purge", "counts", "jobs", "retryFailed"):
+            self.assertIn("test mode", driver.call(queueObject=self.queue, method=method)["text"])
+        self.assertEqual(proxy.paths, [])

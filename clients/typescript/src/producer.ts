@@ -3,7 +3,7 @@ import { setMaxListeners } from 'node:events';
 import { BufferFullError, describe, hasStatus, isUnknownRoute, QueenError } from './errors.js';
 import type { JobAction, JobReport, JobRequest } from './handle.js';
 import { objectWith } from './http/response.js';
-import { MAX_CONNECTIONS, type RequestOptions, type Transport } from './http/transport.js';
+import { MAX_CONNECTIONS, type Request, type RequestOptions, type Transport } from './http/transport.js';
 import type { Logger } from './logger.js';
 import { encode, jobPath, toName, type Message, type OutgoingJob, type PushOptions, type Receipt } from './message.js';
 import { Outbox } from './outbox.js';
@@ -73,6 +73,12 @@ export class Producer {
     return { deadline: now() + this.#timeoutMs, signal: this.closed };
   }
 
+  /** Every request about a job or a queue passes here. */
+  async request<Body>(path: string, request: Request): Promise<Body> {
+    if (this.interceptor) throw new QueenError('this call needs a broker, which the test mode does not use');
+    return this.transport.request(path, request);
+  }
+
   async push(queue: string, payload: unknown, options: PushOptions, task?: string, track = false): Promise<Receipt> {
     const job = toOutgoing(queue, payload, options, task);
     return this.#registry.aroundEnqueue.call(job, () => {
@@ -109,7 +115,7 @@ export class Producer {
     if (this.interceptor) return this.interceptor.steps(queue, uid);
     const path = `${jobPath(queue, jobId)}/steps?version=2&uid=${encodeURIComponent(uid)}`;
     const request = { ...this.requestOptions(), expect: objectWith('steps') };
-    return (await this.transport.request<{ steps: Entry[] }>(path, request).catch(ignoreUnknownJob))?.steps ?? [];
+    return (await this.request<{ steps: Entry[] }>(path, request).catch(ignoreUnknownJob))?.steps ?? [];
   }
 
   /** Returns whether the broker has stored the signal, or `undefined` if the broker does not know the job. */
@@ -123,7 +129,7 @@ export class Producer {
     if (this.interceptor) return this.interceptor.signal(queue, jobId, name, json);
     const path = `${jobPath(queue, jobId)}/signals/${encodeURIComponent(name)}`;
     const request = { ...options, body: `{"value":${json}}`, expect: objectWith('stored') };
-    return (await this.transport.request<{ stored: boolean }>(path, request).catch(ignoreUnknownJob))?.stored;
+    return (await this.request<{ stored: boolean }>(path, request).catch(ignoreUnknownJob))?.stored;
   }
 
   /** Reads or changes a tracked job. Returns `undefined` if the broker does not know it. */
@@ -139,7 +145,7 @@ export class Producer {
     const suffix = action === 'retry' ? '/retry' : waitMs > 0 ? `?wait=true&timeout=${waitMs}` : '';
     const path = jobPath(queue, jobId) + suffix;
     try {
-      return await this.transport.request(path, { ...options, waitMs, method, body, expect: objectWith('state') });
+      return await this.request(path, { ...options, waitMs, method, body, expect: objectWith('state') });
     } catch (error) {
       return ignoreUnknownJob(error);
     } finally {

@@ -1,4 +1,4 @@
-import { checkInteger, QueenError } from './errors.js';
+import { checkInteger } from './errors.js';
 import { toStatus, type JobReport, type JobState, type JobStatus } from './handle.js';
 import { objectWith } from './http/response.js';
 import type { Producer } from './producer.js';
@@ -97,7 +97,6 @@ export class Queue {
 
   #request<Body>(path: string, field: string, more = {}): Promise<Body> {
     const producer = this.#producer;
-    if (producer.interceptor) throw new QueenError('a queue cannot be controlled while a test captures the jobs');
-    return producer.transport.request(path, { ...producer.requestOptions(), ...more, expect: objectWith(field) });
+    return producer.request(path, { ...producer.requestOptions(), ...more, expect: objectWith(field) });
   }
 }

@@ -11,6 +11,7 @@ from email.utils import formatdate
 from unittest import mock
 
 from queen_broker import App, QueenError, UnavailableError
+from queen_broker.testing import capture
 from support.broker import eventually
 from support.proxy import TRICKLE
 from support.scenario import slow
@@ -187,3 +188,19 @@ class Embedding(WorkerCase):
         app.on_stop(lambda: 1 / 0)
         self.assertRaises(ZeroDivisionError, app.work, drain=True)
         self.assertEqual(stopped, [True])
+
+    def test_no_worker_or_earlier_handle_reaches_the_broker_in_the_test_mode(self) -> None:
+        app = self.app(proxy := self.proxy())
+        app.task(queue=self.queue)(lambda: None)
+        handle = app.job(self.queue, "real")
+
+        async def serve() -> None:
+            async with app.running() as worker:
+                self.assertTrue(worker.healthy)
+
+        with capture(app), self.assertLogs("queen_broker", "WARNING") as logs:
+            self.assertRaisesRegex(QueenError, "test mode", handle.cancel)
+            app.work(drain=True)
+            asyncio.run(serve())
+        self.assertIn("takes no jobs", logs.output[0])
+        self.assertEqual(proxy.paths, [])

@@ -306,7 +306,7 @@ class App:
         self._producer.close()
 
     def _worker(self, options: WorkerOptions) -> Worker:
-        return Worker(self._brokers, self._registry, options)
+        return Worker(self._brokers, self._registry, options, lambda: bool(self._producer.recorder))
 
     def _handle(self, *arguments: Any) -> JobHandle[Any]:
         if recorder := self._producer.recorder:

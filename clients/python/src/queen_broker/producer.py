@@ -49,7 +49,9 @@ class Producer:
         self, brokers: Brokers, registry: Registry, timeout: float, max_bytes: int
     ) -> None:
         self.timeout = timeout
-        self.recorder: Recorder | None = None
+        self.captured_by: Recorder | None = None
+        self.default_recorder: Callable[[], Recorder | None] = lambda: None
+        """A framework replaces this, so that its test runner implies the test mode."""
         self._brokers = brokers
         self._registry = registry
         self._max_bytes = max_bytes
@@ -58,6 +60,11 @@ class Producer:
         self._senders: dict[int, Sender] = {}
         self._lock = Lock()
         self._overdue: Future[Any] = resolved(None)
+
+    @property
+    def recorder(self) -> Recorder | None:
+        """None outside the test mode."""
+        return self.captured_by or self.default_recorder()
 
     async def push(self, job: NewJob, is_async: bool) -> Receipt:
         receipt = None
@@ -161,6 +168,9 @@ class Producer:
         return self._sender().send(message, self.timeout)
 
     def _sender(self) -> Sender:
+        """Every request of the application's own calls passes here."""
+        if self.recorder:
+            raise QueenError("this call needs a broker, which the test mode does not use")
         pid = os.getpid()
         if pid not in self._senders:
             with self._lock:

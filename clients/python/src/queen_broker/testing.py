@@ -141,12 +141,12 @@ def capture(app: App, *, eager: bool = False) -> Iterator["Recorder"]:
     eager: An enqueue runs its job, unless that has a delay or a connection. It raises
         JobFailedError if the job dies.
     """
-    previous = app._producer.recorder
-    recorder = app._producer.recorder = Recorder(app, eager)
+    previous = app._producer.captured_by
+    recorder = app._producer.captured_by = Recorder(app, eager)
     try:
         yield recorder
     finally:
-        app._producer.recorder = previous
+        app._producer.captured_by = previous
 
 
 class Recorder:

@@ -2,7 +2,7 @@
 import inspect
 import sys
 from collections.abc import Callable, Iterator
-from functools import partial
+from functools import cache, partial
 from typing import Any
 
 from django.conf import settings
@@ -11,8 +11,8 @@ from django.db import DEFAULT_DB_ALIAS, connections
 from django.db.models.signals import post_migrate
 
 from ..app import App
-from ..handle import JobHandle
 from ..message import NewJob
+from ..testing import Recorder
 
 # It reads only the catalogue, because an error would abort the caller's transaction.
 _CAN_ENQUEUE = """
@@ -27,32 +27,32 @@ _test_mode: bool | None = _options.pop("test_mode", None)
 if _unknown := _options.keys() - inspect.signature(App).parameters.keys():
     raise ImproperlyConfigured(f"the setting QUEEN has an unknown key: {min(_unknown).upper()}")
 
-
-class _ProjectApp(App):
-    def job(self, queue: str, job_id: str) -> JobHandle[Any]:
-        _follow_test_runner()
-        return super().job(queue, job_id)
-
-
-app = _ProjectApp(**_options)
+app = App(**_options)
 app._registry.local_zone = None if settings.TIME_ZONE in ("UTC", "Etc/UTC") else settings.TIME_ZONE
 
 
-def _follow_test_runner() -> None:
+def _follow_test_runner() -> Recorder | None:
     # Django's runner and pytest-django both call `setup_test_environment`, which saves this. Its
     # `mail.outbox` proves nothing, because the locmem backend also creates that outside tests.
     state = getattr(sys.modules.get("django.test.utils"), "_TestState", None)
     is_test = hasattr(state, "saved_data") if _test_mode is None else _test_mode
-    if is_test and not app._producer.recorder:
-        from ..testing import Recorder
-        recorder = app._producer.recorder = Recorder(app)
-        # A TransactionTestCase sends this signal when it empties the tables after each test.
-        post_migrate.connect(lambda **_: recorder.clear(), weak=False)
+    # A thread or an exit hook of the tests may outlive the runner.
+    return _test_recorder() if is_test or _test_recorder.cache_info().currsize else None
+
+
+@cache
+def _test_recorder() -> Recorder:
+    recorder = Recorder(app)
+    # A TransactionTestCase sends this signal when it empties the tables after each test.
+    post_migrate.connect(lambda **_: recorder.clear(), weak=False)
+    return recorder
+
+
+app._producer.default_recorder = _follow_test_runner
 
 
 @app.around_enqueue
 def _follow_django(job: NewJob) -> Iterator[None]:
-    _follow_test_runner()
     if job.connection is None and (connection := connections[_alias]).in_atomic_block:
         if not app._producer.recorder and _shares_database(connection):
             job.connection = connection

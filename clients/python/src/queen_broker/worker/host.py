@@ -4,7 +4,7 @@ import logging
 import os
 import sys
 import threading
-from collections.abc import Coroutine
+from collections.abc import Callable, Coroutine
 from concurrent.futures import Future
 from contextlib import AsyncExitStack, nullcontext, suppress
 from dataclasses import replace
@@ -30,7 +30,11 @@ log = logging.getLogger(__name__)
 class Worker:
     """A worker. It runs during an `async with`, whose end raises the error that stopped it."""
 
-    def __init__(self, brokers: Brokers, registry: Registry, options: WorkerOptions) -> None:
+    def __init__(
+        self, brokers: Brokers, registry: Registry, options: WorkerOptions,
+        in_test_mode: Callable[[], bool] = lambda: False,
+    ) -> None:
+        self._in_test_mode = in_test_mode
         self._brokers = brokers
         self._registry = registry
         self._options = options
@@ -103,7 +107,7 @@ class Worker:
                 log.error("the worker cannot start: %s", describe(error))
                 raise
             self._registry.workers += 1
-            control = self._control(subscriptions, runner)
+            control = self._control(subscriptions, runner, self._in_test_mode())
             self._ended = asyncio.run_coroutine_threadsafe(control, loop)
             self._cleanup = stack.pop_all()
         return self
@@ -121,13 +125,18 @@ class Worker:
         ended.add_done_callback(lambda _: ended.cancelled() or ended.exception())
         await asyncio.wait([ended])
 
-    async def _control(self, subscriptions: list[Subscription], runner: Runner | None) -> None:
+    async def _control(
+        self, subscriptions: list[Subscription], runner: Runner | None, in_test_mode: bool
+    ) -> None:
         self._state = state = WorkerState(Transport(self._brokers), self._options)
         state.steps = StepRequests(state)
         if self._stop_requested:
             state.stop()
         async with AsyncExitStack() as stack:
             stack.push_async_callback(state.close)
+            if in_test_mode:  # the test of a web server also starts its embedded worker
+                log.warning("the worker takes no jobs, because it has started in the test mode")
+                return await state.until(lambda: state.stopped or state.options.drain)
             runner = runner or await stack.enter_async_context(ProcessRunner(state, self._registry))
             assert runner
             await Control(state, self._registry, subscriptions, runner).run()

@@ -14,7 +14,7 @@ from django.test.utils import setup_test_environment
 from django.utils import timezone
 from report import emit, wait_for
 
-from queen_broker import JobNotFoundError
+from queen_broker import JobNotFoundError, QueenError
 
 
 def transactions():
@@ -35,6 +35,8 @@ def before_and_during_tests() -> None:
     mail.get_connection("django.core.mail.backends.locmem.EmailBackend")
     query.options(job_id="real").enqueue("real")
     setup_test_environment()
+    with suppress(QueenError):
+        app.queues[query.queue].purge()
     with suppress(JobNotFoundError):
         app.job(query.queue, "real").cancel()
     query.enqueue("recorded")
