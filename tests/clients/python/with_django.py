@@ -48,10 +48,25 @@ class Django(WorkerCase):
 
     def test_other_callbacks_of_a_commit_run_while_the_broker_is_down(self):
         url = f"http://127.0.0.1:{self.enterContext(reserve_port()).getsockname()[1]}"
-        self.run_django("blog.scripts", "commit_without_a_broker",
-                        queen={"SHARED_DATABASE": False, "URL": url, "PUSH_TIMEOUT": 0.1})
-        self.events.wait("committed")
+        self.assertEqual(self.errors_of_commit(URL=url, PUSH_TIMEOUT=0.1), [])
+
+    def test_an_option_raises_an_outage_after_the_other_callbacks(self) -> None:
+        url = f"http://127.0.0.1:{self.enterContext(reserve_port()).getsockname()[1]}"
+        self.assertEqual(self.errors_of_commit(URL=url, PUSH_TIMEOUT=2.5, RAISE_ON_OUTAGE=True),
+                         ["UnavailableError"])
+
+    def test_a_rejected_job_raises_after_the_other_callbacks(self) -> None:
+        proxy = self.proxy()
+        proxy.inject("resources", [(401, {}, {"error": "expired", "code": "unauthorized"})])
+        self.assertEqual(self.errors_of_commit(URL=proxy.url), ["BrokerError"])
+
+    def errors_of_commit(self, **queen: object) -> list[str]:
+        self.run_django("blog.scripts", "commit_with_a_failing_send",
+                        queen={"SHARED_DATABASE": False, **queen})
+        self.events.wait("end")
+        self.assertEqual(len(self.events.find("committed")), 3)
         self.events.wait_for_log("was not enqueued after its transaction")
+        return [each["error"] for each in self.events.find("raised")]
 
     def test_a_child_process_knows_the_tasks_that_only_the_urls_import(self):
         self.enqueue("export")

@@ -149,8 +149,9 @@ class Producer:
             for _, message, receipt in batch:
                 receipt.set_result(message.staged(staged_at))
 
-    def _send_after_commit(self, message: Message) -> None:
-        """An error would skip the transaction's other callbacks, and a long wait delay them."""
+    def _send_after_commit(self, message: Message) -> Future[Receipt]:
+        """Leaves an error in the result, because raising it would skip the transaction's other
+        callbacks. A long wait would delay them."""
         def report(error: BaseException | None) -> None:
             if error:
                 log.error("job %s of queue %s was not enqueued after its transaction: %s",
@@ -159,10 +160,12 @@ class Producer:
         try:
             receipt = self._send(message)
         except BufferFullError as error:
-            return report(error)
+            receipt = Future()
+            receipt.set_exception(error)
         receipt.add_done_callback(lambda _: report(receipt.exception()))
         if self._overdue.done() and wait([receipt], _AFTER_COMMIT_WAIT).not_done:
             self._overdue = receipt
+        return receipt
 
     def _send(self, message: Message) -> Future[Receipt]:
         return self._sender().send(message, self.timeout)

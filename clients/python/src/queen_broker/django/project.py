@@ -1,7 +1,7 @@
 """The project's App, whose jobs follow Django's transactions and its test runner."""
 import inspect
 import sys
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from functools import cache, partial
 from typing import Any
 
@@ -13,6 +13,7 @@ from django.db.models.signals import post_migrate
 from ..app import App
 from ..message import NewJob
 from ..testing import Recorder
+from .commits import on_commit
 
 # It reads only the catalogue, because an error would abort the caller's transaction.
 _CAN_ENQUEUE = """
@@ -24,6 +25,7 @@ _options = {name.lower(): value for name, value in getattr(settings, "QUEEN", {}
 _alias: str = _options.pop("database", DEFAULT_DB_ALIAS)
 _is_shared: bool | None = _options.pop("shared_database", None)
 _test_mode: bool | None = _options.pop("test_mode", None)
+_raises_outages: bool = _options.pop("raise_on_outage", False)
 if _unknown := _options.keys() - inspect.signature(App).parameters.keys():
     raise ImproperlyConfigured(f"the setting QUEEN has an unknown key: {min(_unknown).upper()}")
 
@@ -57,7 +59,7 @@ def _follow_django(job: NewJob) -> Iterator[None]:
         if not app._producer.recorder and _shares_database(connection):
             job.connection = connection
         else:
-            job.after_commit = partial(_on_commit, connection)
+            job.after_commit = partial(on_commit, connection, _raises_outages)
     yield
 
 
@@ -68,8 +70,3 @@ def _shares_database(connection: Any) -> bool:
             cursor.execute(_CAN_ENQUEUE)
             _is_shared = cursor.fetchone()[0] > 0
     return bool(_is_shared)
-
-
-def _on_commit(connection: Any, send: Callable[[], object]) -> Callable[[], bool]:
-    connection.on_commit(send)
-    return lambda: any(entry[1] is send for entry in connection.run_on_commit)

@@ -12,7 +12,7 @@ from django.db import connection, transaction
 from django.test import TransactionTestCase
 from django.test.utils import setup_test_environment
 from django.utils import timezone
-from report import emit, wait_for
+from report import SETTINGS, emit, wait_for
 
 from queen_broker import JobNotFoundError, QueenError
 
@@ -42,11 +42,24 @@ def before_and_during_tests() -> None:
     query.enqueue("recorded")
 
 
-def commit_without_a_broker():
-    from .tasks import query
-    with transaction.atomic():
-        query.enqueue("lost")
-        transaction.on_commit(lambda: emit("committed"))
+def commit_with_a_failing_send() -> None:
+    from .tasks import app
+
+    @transaction.atomic  # the error must not come from this transaction
+    def callback() -> None:
+        emit("committed")
+
+    try:
+        with transaction.atomic():
+            app.push(SETTINGS["queue"], "lost")
+            with suppress(KeyError), transaction.atomic():
+                raise KeyError
+            transaction.on_commit(callback)
+            transaction.on_commit(callback)
+    except QueenError as error:
+        emit("raised", error=type(error).__name__)
+    callback()
+    emit("end")
 
 
 def two_tests():
