@@ -57,13 +57,20 @@ class Steps:
         self._reached: dict[str, Operation] = {}
         self._failed: list[Operation] = []
         """Those whose error the handler has received."""
+        self._raised: BaseException | None = None
         self._ended_at: str | None = None
         """The wait that has timed out, unless a step has followed; or the interrupted step."""
         self._too_late: set[object] = set()
         """The tasks whose cancellation came after their step had run."""
 
+    @property
+    def errors(self) -> list[BaseException | None]:
+        """Those of the handler and of its operations."""
+        return [self._raised, *(each.error for each in list(self._reached.values()))]
+
     async def end(self, error: BaseException | None) -> BaseException | None:
         """Follows the handler. Returns the error with which the attempt ends."""
+        self._raised = error
         replay, journal = self.replay, self.journal
         if error:  # a step that still runs may have survived a failure in its function
             running = {each.name for each in list(replay.operations)}

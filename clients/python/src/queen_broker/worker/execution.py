@@ -6,6 +6,7 @@ from time import monotonic
 from typing import Any, Protocol
 
 from ..background import complete, running_loop
+from ..errors import causes
 from ..job import CURRENT_JOB, Handler, Interruption, Job
 from ..journal import Link
 from ..middleware import RunHooks, around
@@ -61,6 +62,17 @@ class Execution:
                 is_final = job._steps is not None and job._steps.is_final
                 return RELEASED if job.interruption else raised(job, self.handler, error, is_final)
             return self._completed(result)
+
+    def drop_tracebacks(self) -> None:
+        """Frees the handler's local variables, once its failure has been logged.
+
+        An error and the frames that refer to it form a cycle, and the garbage collector is
+        triggered by the number of objects and not by their size.
+        """
+        steps = self.job._steps
+        for error in (self.error, *(steps.errors if steps else ())):
+            for each in () if error is None else causes(error, implicit=True):
+                BaseException.with_traceback(each, None)
 
     async def _call(self, wait: Wait | None, watch: Callable[[Any], Any] = lambda it: it) -> Any:
         returned = self.handler.run(self.job)
