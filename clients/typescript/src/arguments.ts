@@ -1,5 +1,6 @@
 // A task's arguments travel as JSON. A schema converts and checks them; without one, the compiler does.
 import { ArgumentError } from './errors.js';
+import type { Warn } from './logger.js';
 
 interface Issue {
   /** The members with which Zod, Valibot and ArkType report unknown fields. */
@@ -71,14 +72,17 @@ function problemsOf({ path = [], code, keys, expected }: Issue, args: unknown): 
   return [{ field, kind: value === undefined ? 'missing' : undefined }];
 }
 
-/** Rejects the numbers that `JSON.stringify` would turn into `null`. A replacer is slow, so it runs only if needed. */
-export function toJson(value: unknown): string {
+/** Warns of the first number that becomes `null`. A replacer is slow, so it runs only if needed. */
+export function toJson(value: unknown, queue: string, warn: Warn): string {
   const json = JSON.stringify(value);
   if (!json.includes('null')) return json;
-  return JSON.stringify(value, (key, each: unknown) => {
-    if (typeof each !== 'number' || Number.isFinite(each)) return each;
-    throw new TypeError(`the field ${key} is ${each}, which is not a JSON value`);
+  let problem: string | undefined;
+  JSON.stringify(value, (key, each: unknown) => {
+    if (typeof each === 'number' && !Number.isFinite(each)) problem ??= `the field ${key} is ${each}`;
+    return each;
   });
+  if (problem) warn(`in a job of queue ${queue}, ${problem}, which JSON turns into null`);
+  return json;
 }
 
 /** Returns the schema's output, without a promise if the schema needs none. */

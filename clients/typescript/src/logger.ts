@@ -11,3 +11,19 @@ export const defaultLogger: Logger = {
   warn: (message) => console.warn(`queen-broker: ${message}`),
   error: (message) => console.error(`queen-broker: ${message}`),
 };
+
+/** How many warnings are remembered. A guess. */
+const MAX_WARNINGS = 100;
+
+export type Warn = (message: string) => void;
+
+/** Returns a function that logs each warning once. */
+export function warnOnce(log: Logger): Warn {
+  const logged = new Set<string>();
+  return (message) => {
+    if (logged.has(message)) return;
+    if (logged.size === MAX_WARNINGS) logged.clear();
+    logged.add(message);
+    log.warn(message);
+  };
+}

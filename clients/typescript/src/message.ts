@@ -1,5 +1,6 @@
 import { toJson } from './arguments.js';
 import { checkInteger, checkRange } from './errors.js';
+import type { Warn } from './logger.js';
 import type { SqlConnection } from './sql.js';
 
 const MAX_STORED_BYTES = 64 * 1024; // the broker's limit
@@ -79,10 +80,13 @@ export function checkName(subject: string, name: string, maxBytes = 255): void {
   }
 }
 
-/** Converts an id or a partition. */
-export function toName(subject: string, value: string | number): string {
+/** Converts an id or a partition. With `warn`, it also takes an object whose JSON is a string, such as an ObjectId. */
+export function toName(subject: string, value: string | number, warn?: Warn): string {
   if (typeof value === 'string' || Number.isSafeInteger(value)) return `${value}`;
-  throw new TypeError(`${subject} must be a string or an integer`);
+  const json = (Object(value) as { toJSON?: () => unknown }).toJSON?.();
+  if (!warn || typeof json !== 'string') throw new TypeError(`${subject} must be a string or an integer`);
+  warn(`${subject} should be a string or an integer; the result of its toJSON is used`);
+  return json;
 }
 
 /** Returns milliseconds since the epoch. */
@@ -120,7 +124,7 @@ function debounceFields({ key, delayMs, maxWaitMs }: Debounce, task?: string) {
 }
 
 /** Serializes a message at once, so that a bad payload fails its own call and later changes to it have no effect. */
-export function encode({ queue, task, payload, options }: OutgoingJob, track: boolean): Message {
+export function encode({ queue, task, payload, options }: OutgoingJob, track: boolean, warn: Warn): Message {
   const debounce = options.debounce && debounceFields(options.debounce, task);
   // The calls that replace each other share a job id, so each handle follows the job that runs.
   const {
@@ -135,7 +139,7 @@ export function encode({ queue, task, payload, options }: OutgoingJob, track: bo
   checkRange('delayMs', delayMs, 0, Number.MAX_SAFE_INTEGER);
   checkPriority(priority);
   if (jobId !== undefined) checkJobId(jobId);
-  const json = toJson({
+  const item = {
     queue,
     partition,
     transactionId: id,
@@ -147,6 +151,6 @@ export function encode({ queue, task, payload, options }: OutgoingJob, track: bo
     deduplicate: delayMs > 0 || undefined,
     taskName: isName(task) ? task : undefined, // an invalid one would abort the caller's transaction
     ...debounce,
-  });
-  return { queue, id, jobId, json };
+  };
+  return { queue, id, jobId, json: toJson(item, queue, warn) };
 }

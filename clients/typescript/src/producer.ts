@@ -4,7 +4,7 @@ import { BufferFullError, describe, hasStatus, isUnknownRoute, QueenError } from
 import type { JobAction, JobReport, JobRequest } from './handle.js';
 import { objectWith } from './http/response.js';
 import { MAX_CONNECTIONS, type Request, type RequestOptions, type Transport } from './http/transport.js';
-import type { Logger } from './logger.js';
+import { warnOnce, type Logger, type Warn } from './logger.js';
 import { encode, jobPath, toName, type Message, type OutgoingJob, type PushOptions, type Receipt } from './message.js';
 import { Outbox } from './outbox.js';
 import { Queues } from './queues.js';
@@ -36,6 +36,7 @@ export interface Interceptor {
 export class Producer {
   interceptor?: Interceptor;
   readonly queues: Queues;
+  readonly warn: Warn;
   readonly #registry: Registry;
   readonly #log: Logger;
   readonly #timeoutMs: number;
@@ -57,6 +58,7 @@ export class Producer {
     this.queues = new Queues(transport, log);
     this.#registry = registry;
     this.#log = log;
+    this.warn = warnOnce(log);
     this.#timeoutMs = options.pushTimeoutMs ?? 30_000;
     this.#maxBytes = options.maxBufferBytes ?? 64 * 2 ** 20;
     this.#tenant = new Tenant(transport);
@@ -80,9 +82,9 @@ export class Producer {
   }
 
   async push(queue: string, payload: unknown, options: PushOptions, task?: string, track = false): Promise<Receipt> {
-    const job = toOutgoing(queue, payload, options, task);
+    const job = toOutgoing(queue, payload, options, this.warn, task);
     return this.#registry.aroundEnqueue.call(job, () => {
-      const message = encode(job, track);
+      const message = encode(job, track, this.warn);
       const { connection } = job.options;
       if (connection) return this.#stage(connection, message, job);
       return this.interceptor ? this.interceptor.store(message, job) : this.#send(message);
@@ -97,10 +99,10 @@ export class Producer {
     task: string,
     isEncrypted?: () => Promise<boolean>,
   ): Promise<Message> {
-    const job = toOutgoing(queue, payload, options, task);
+    const job = toOutgoing(queue, payload, options, this.warn, task);
     let message: Message | undefined;
     await this.#registry.aroundEnqueue.call(job, () => {
-      const { id, jobId } = (message = encode(job, true));
+      const { id, jobId } = (message = encode(job, true, this.warn));
       return { id, jobId, duplicate: false };
     });
     if (!message) throw new QueenError('middleware has not passed a child on');
@@ -206,7 +208,7 @@ export class Producer {
   }
 
   async #stage(connection: SqlConnection, message: Message, job: OutgoingJob): Promise<Receipt> {
-    checkTransactional(connection, message);
+    checkTransactional(connection, message, this.warn);
     if (this.interceptor) return this.interceptor.store(message, job);
     const run = toFunction(connection);
     const tenant = await this.#tenant.get();
@@ -222,13 +224,13 @@ export class Producer {
   }
 }
 
-function toOutgoing(queue: string, payload: unknown, options: PushOptions, task?: string): OutgoingJob {
+function toOutgoing(queue: string, payload: unknown, options: PushOptions, warn: Warn, task?: string): OutgoingJob {
   if (options.debounce && (options.id !== undefined || options.delayMs || options.at)) {
     throw new TypeError('a debounced job cannot have an id or another delay');
   }
   if (options.at && options.delayMs !== undefined) throw new TypeError('a job cannot have both a time and a delay');
-  const id = toName('id', options.id ?? randomUUID());
-  const partition = options.partition == null ? undefined : toName('partition', options.partition);
+  const id = toName('id', options.id ?? randomUUID(), warn);
+  const partition = options.partition == null ? undefined : toName('partition', options.partition, warn);
   // A spread that is followed by new properties would triple the cost of encoding a job.
   const copy = Object.assign({}, options, { id, partition, headers: { ...options.headers } });
   return { queue, task, payload, options: copy };

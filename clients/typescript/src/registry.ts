@@ -52,7 +52,7 @@ export class Registry {
   addTask(task: DeclaredTask, queues: readonly string[], keyed: readonly string[]): void {
     for (const queue of queues) {
       const tasks = this.#taskQueues.get(queue) ?? new TaskQueue(queue);
-      if (task.handler && !tasks.hasHandlers) this.#checkNotWorking(`the first task of queue ${queue}`, queue);
+      if (task.handler && !tasks.hasHandlers) this.#warnIfWorking(`task ${task.name}`, queue);
       tasks.add(task);
       tasks.keyed ||= keyed.includes(queue);
       this.#taskQueues.set(queue, tasks);
@@ -60,7 +60,7 @@ export class Registry {
   }
 
   addConsumer(consumer: Subscription): void {
-    this.#checkNotWorking(`the consumer of queue ${consumer.queue}`, consumer.queue);
+    this.#warnIfWorking('a consumer', consumer.queue);
     this.#consumers.push(consumer);
   }
 
@@ -124,8 +124,18 @@ export class Registry {
   }
 
   /** With `queue`, a worker that is restricted to other queues does not count. */
+  #isWorking(queue?: string): boolean {
+    return [...this.workers].some(({ queues }) => queue === undefined || !queues || queues.includes(queue));
+  }
+
   #checkNotWorking(what: string, queue?: string): void {
-    const isAffected = ({ queues }: RunningWorker) => queue === undefined || !queues || queues.includes(queue);
-    if ([...this.workers].some(isAffected)) throw new Error(`declare ${what} before the worker starts`);
+    if (this.#isWorking(queue)) throw new Error(`declare ${what} before the worker starts`);
+  }
+
+  #warnIfWorking(what: string, queue: string): void {
+    if (!this.#isWorking(queue)) return;
+    this.#producer().warn(
+      `${what} of queue ${queue} is declared after the worker has started, so that worker does not run it`,
+    );
   }
 }

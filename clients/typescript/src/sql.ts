@@ -1,4 +1,5 @@
 // Enqueues through the application's database driver. Drivers are recognized by their methods, so none is a dependency.
+import type { Warn } from './logger.js';
 import type { Message } from './message.js';
 
 /** Runs a statement with the placeholders `$1` and `$2` in an open transaction. */
@@ -24,6 +25,8 @@ interface Adapter {
   readonly method: Method;
   /** Whether a statement could run on any connection, and so outside the caller's transaction. */
   isPool(driver: Driver): boolean;
+  /** The same, for the pools that released programs may pass. They cause only a warning. */
+  isToleratedPool?(driver: Driver): boolean;
   run(driver: Driver, sql: string, params: string[]): PromiseLike<unknown>;
 }
 
@@ -55,8 +58,9 @@ const DRIZZLE: Adapter = {
 };
 const NODE_POSTGRES: Adapter = {
   method: 'query',
-  // The pools of node-postgres and pg-promise, and TypeORM's DataSource and its default manager.
-  isPool: (pg) => 'idleCount' in pg || '$pool' in pg || ('getRepository' in pg && !pg.queryRunner),
+  isPool: (pg) => 'idleCount' in pg,
+  // pg-promise's database, and TypeORM's DataSource and its default manager.
+  isToleratedPool: (pg) => '$pool' in pg || ('getRepository' in pg && !pg.queryRunner),
   run: (pg, sql, params) => pg.query(sql, params),
 };
 
@@ -72,10 +76,11 @@ function isPool(driver: Driver): boolean {
 }
 
 /** @throws TypeError if the message cannot be part of the connection's transaction */
-export function checkTransactional(connection: SqlConnection, { json }: Message): void {
-  if (isPool(connection as Driver)) {
-    throw new TypeError('connection is a pool, so the job would not roll back with your data: pass the transaction');
-  }
+export function checkTransactional(connection: SqlConnection, { json }: Message, warn: Warn): void {
+  const driver = connection as Driver;
+  const problem = 'connection is a pool, so the job would not roll back with your data: pass the transaction';
+  if (isPool(driver)) throw new TypeError(problem);
+  if (adapterOf(driver)?.isToleratedPool?.(driver)) warn(problem);
   // PostgreSQL's error for these would abort the caller's transaction.
   if (/(?<!\\)(\\\\)*\\u(0000|d[89a-f])/.test(json)) {
     throw new TypeError('a job in a transaction cannot contain a NUL character or a lone surrogate');

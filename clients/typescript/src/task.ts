@@ -133,7 +133,7 @@ export class Task<Args extends object, Enqueued = Receipt, Received = unknown> {
     if (queue !== this.queue && !otherQueues?.includes(queue)) {
       throw new RangeError(`queue ${queue} is not among the otherQueues of task ${name}`);
     }
-    const json = schema && toJson(args);
+    const json = schema && toJson(args, queue, this.#producer.warn);
     const output = json && convert(name, schema, JSON.parse(json));
     const checked = output instanceof Promise ? output : undefined;
     checked?.catch(() => undefined); // a schedule awaits it only when a worker starts

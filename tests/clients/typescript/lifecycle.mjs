@@ -44,7 +44,7 @@ export default function () {
     await broker.depthIs(queue, 0, 0);
   });
 
-  it('rejects what a running worker would never run', async (t) => {
+  it('reports what a running worker would never run', async (t) => {
     const app = createApp(t);
     const [queue, other] = [await broker.queue(), await broker.queue()];
     const task = app.task('first', { queue }, () => undefined);
@@ -53,21 +53,40 @@ export default function () {
     app.serve({ queues: [other] });
     assert.throws(() => task.onFailure(() => undefined), /before the worker starts/);
     app.serve();
-    assert.throws(() => app.task('late', { queue: 'new' }, () => undefined), /before the worker starts/);
-    assert.throws(() => app.consumer('new', {}, () => undefined), /before the worker starts/);
+    assert.ok(!app.logged.some((line) => line.includes('is declared after')));
+    const added = await broker.queue();
+    const job = await app.task('late', { queue: added, track: true }, () => 6).enqueue({});
+    app.consumer(await broker.queue(), {}, () => undefined);
+    await app.logs(/^warn: task late .* after the worker has started/);
+    await app.logs(/^warn: a consumer .* after the worker has started/);
+    app.serve({ queues: [added] });
+    assert.equal(await job.result(), 6);
     assert.equal(await (await app.task('late', { queue, track: true }, () => 7).enqueue({})).result(), 7);
   });
 
-  it('rejects NaN, fractions as ids, and the pools of TypeORM and pg-promise', async (t) => {
+  const query = () => Promise.resolve([]);
+  for (const [what, args, options, warning, stored] of [
+    ['NaN', { price: NaN, most: Infinity }, {}, /price is NaN/, { args: { price: null, most: null } }],
+    ['an object as a partition', {}, { partition: { toJSON: () => 'p' } }, /toJSON/, { partition: 'p' }],
+    ["TypeORM's pool", {}, { connection: { query, getRepository() {} } }, /is a pool/, { inTransaction: true }],
+    ["pg-promise's pool", {}, { connection: { query, $pool: {} } }, /is a pool/, { inTransaction: true }],
+  ]) {
+    it(`accepts ${what} with one warning`, async (t) => {
+      const app = createApp(t);
+      const jobs = capture(app);
+      await app.task('plain', {}).enqueue(args, options);
+      await app.task('checked', { schema: z.any() }).enqueue(args, options);
+      assert.deepEqual([jobs.enqueued.length, app.logged.length], [2, 1]);
+      assert.match(app.logged[0], warning);
+      for (const job of jobs.enqueued) assert.deepEqual(job, { ...job, ...stored });
+    });
+  }
+
+  it('takes integers as ids but no fractions, and a transaction of TypeORM', async (t) => {
     const app = createApp(t);
     const jobs = capture(app);
     const task = app.task('task', {});
-    await assert.rejects(task.enqueue({ price: NaN }), /price is NaN/);
     await assert.rejects(task.enqueue({}, { id: 1.5 }), /integer/);
-    const query = () => Promise.resolve([]);
-    for (const pool of [{ getRepository() {} }, { $pool: {} }]) {
-      await assert.rejects(task.enqueue({}, { connection: { query, ...pool } }), /is a pool/);
-    }
     await task.enqueue(
       { none: null },
       { id: 1, partition: 2, connection: { query, getRepository() {}, queryRunner: {} } },
@@ -76,6 +95,7 @@ export default function () {
       jobs.enqueued.map(({ id, partition }) => [id, partition]),
       [['1', '2']],
     );
+    assert.deepEqual(app.logged, []);
   });
 
   it('keeps a step running that awaits a wait of its handler', async (t) => {

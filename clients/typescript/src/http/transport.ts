@@ -1,7 +1,7 @@
 // Sends requests to the brokers. Every request of this library is safe to repeat, so a network error, a temporary
 // status or a response that is not a broker's leads to another attempt, on the next broker if there are several.
 import { BrokerError, describe, QueenError, UnavailableError } from '../errors.js';
-import type { Logger } from '../logger.js';
+import { warnOnce, type Logger, type Warn } from '../logger.js';
 import { now, pause } from '../time.js';
 import { Link, type Response } from './link.js';
 import { ForeignResponse, parse, type Shape } from './response.js';
@@ -15,8 +15,6 @@ const FIRST_PAUSE_MS = 50;
 const MAX_PAUSE_MS = 2000;
 const MAX_RETRY_AFTER_MS = 60_000;
 const MAX_URGENT_PAUSE_MS = 1000;
-/** How many of the broker's warnings are remembered, so that each is logged once. */
-const MAX_WARNINGS = 100;
 
 /** The limit for each broker, once for the requests that wait and once for the others. A guess. */
 export const MAX_CONNECTIONS = 64;
@@ -50,7 +48,7 @@ export class Transport {
   readonly #log: Logger;
   #current = 0;
   #failing = false;
-  readonly #warnings = new Set<string>();
+  readonly #warn: Warn;
 
   constructor(
     readonly settings: TransportSettings,
@@ -60,6 +58,7 @@ export class Transport {
   ) {
     this.#links = settings.brokers.map((broker) => new Link(broker, settings, maxConnections));
     this.#log = log;
+    this.#warn = warnOnce(log);
   }
 
   /**
@@ -139,9 +138,6 @@ export class Transport {
     this.#failing = false;
     // For example, the queue's mode does not allow a priority or a job id.
     const warning = headers['x-queen-warning']?.toString();
-    if (!warning || this.#warnings.has(warning)) return;
-    if (this.#warnings.size === MAX_WARNINGS) this.#warnings.clear();
-    this.#warnings.add(warning);
-    this.#log.warn(`the broker reports: ${warning}`);
+    if (warning) this.#warn(`the broker reports: ${warning}`);
   }
 }
