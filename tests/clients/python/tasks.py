@@ -120,6 +120,19 @@ class Arguments(Case):
         self.assertEqual(self.arrives(Login, Login()), Login())
         self.assertRaisesRegex(TypeError, "secret", self.arrives, Login, Login(password=SECRET))
 
+    @unittest.skipUnless(hasattr(pydantic, "AliasPath"), "this needs Pydantic 2")
+    def test_a_field_whose_alias_has_a_list_index_travels_under_another_name(self) -> None:
+        first = pydantic.AliasPath("names", 0)
+
+        class ByName(pydantic.BaseModel, populate_by_name=True):
+            name: str = pydantic.Field(validation_alias=first)
+
+        class ByChoice(pydantic.BaseModel):
+            name: str = pydantic.Field(validation_alias=pydantic.AliasChoices(first, "name"))
+
+        for model in (ByName, ByChoice):
+            self.assertEqual(self.arrives(model, model(names=["ada"])).name, "ada")
+
     def test_the_wire_is_plain_json(self):
         self.arrives(Line, Line(Decimal("1.50")))
         self.assertEqual(self.jobs.enqueued[0].args, {"value": {"price": "1.50", "parts": []}})

@@ -11,7 +11,7 @@ from collections.abc import Callable
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
 from enum import Enum, EnumMeta
-from functools import cached_property, partial, reduce
+from functools import cached_property, partial
 from pathlib import PurePath
 from typing import Any
 from uuid import UUID
@@ -101,16 +101,27 @@ def _with_input_names(value: Any, plain: Any) -> Any:
             return list(map(_with_input_names, value, plain))
     if not isinstance(plain, dict) or not hasattr(type(value), "model_fields"):
         return plain
-    moved = [(spec.validation_alias or name, _with_input_names(getattr(value, name), plain.pop(at)))
+    moved = [(name, _with_input_names(getattr(value, name), plain.pop(at)))
              for name, spec in type(value).model_fields.items()
              if (at := spec.serialization_alias or name) in plain]
-    for alias, each in moved:
-        alias = getattr(alias, "choices", [alias])[0]
-        *path, last = getattr(alias, "path", [alias])
-        if any(isinstance(key, int) for key in (*path, last)):
-            raise TypeError(f"{type(value).__name__} has a validation alias with a list index")
-        reduce(lambda inner, key: inner.setdefault(key, {}), path, plain)[last] = each
+    for name, each in moved:
+        *path, last = _input_path(type(value), name)
+        inner = plain
+        for key in path:
+            inner = inner.setdefault(key, {})
+        inner[last] = each
     return plain
+
+
+def _input_path(model: Any, name: str) -> list[str]:
+    """The first path without a list index at which the model reads a field."""
+    alias, config = model.model_fields[name].validation_alias or name, model.model_config
+    by_name = [name] if config.get("populate_by_name") or config.get("validate_by_name") else []
+    for choice in (*getattr(alias, "choices", [alias]), *by_name):
+        path: list[Any] = getattr(choice, "path", [choice])
+        if all(isinstance(key, str) for key in path):
+            return path
+    raise TypeError(f"{model.__name__} has a validation alias with a list index")
 
 
 class Signature:
