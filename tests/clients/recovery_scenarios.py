@@ -26,6 +26,14 @@ class Interruptions(FlowScenario):
         flow.signal("go", 7)
         self.assertEqual(flow.result(), ["first#1", None, [2, 1, 1], None, "second#1", 7, None])
 
+    def test_a_task_suspends_although_it_reaches_a_step_long_after_its_wait(self) -> None:
+        flow = self.submit(attempt([wait("go")], [hold("later"), step("a")], "everything"),
+                           task="task")
+        flow.wait("held")
+        flow.open("later")
+        flow.suspended("go")
+        self.assertEqual(flow.effects(), [])
+
     def test_a_shutdown_is_not_saved_as_a_failure(self):
         flow = self.own_app().submit(attempt([step("card", "halt")], [step("wallet")]))
         worker = self.app.work(graceMs=0)

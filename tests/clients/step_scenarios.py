@@ -163,6 +163,11 @@ class Waits(FlowScenario):
         self.assertEqual([each.get("error") for each in flow.find("ended")], [None] * 4)
         self.assertEqual({each["failures"] for each in flow.find("began")}, {0})
 
+    def test_a_task_may_repeat_an_invalid_sleep_with_another_duration(self) -> None:
+        flow = self.submit(attempt([sleep("nap", -1)], [nap()]), step("a"), task="task")
+        self.assertEqual(flow.wake().result()[1], "a#1")
+        self.assertRegex(flow.find("caught")[0]["error"], "^StepError")
+
     def test_the_first_of_several_signals_ends_a_wait_and_cannot_be_taken_again(self):
         flow = self.submit(wait("verdict", DAY, ["approved", "rejected"]), wait("rejected"))
         flow.suspended("verdict")

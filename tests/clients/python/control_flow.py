@@ -10,7 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from datetime import datetime, timezone
 
-from queen_broker import App, JobFailedError, PermanentError, Postpone, current_job
+from queen_broker import App, JobFailedError, PermanentError, Postpone, StepError, current_job
 from queen_broker.testing import capture
 from support.scenario import Scenario
 
@@ -111,6 +111,14 @@ class Cases:
 
         self.result(flow, is_workflow=False)
         self.assertEqual(self.effects, ["log", "card"])
+
+    def test_a_negative_sleep_is_a_value_error_and_a_step_error(self) -> None:
+        def flow() -> bool:
+            with self.assertRaises(ValueError) as raised:
+                current_job().sleep("until due", -1)
+            return isinstance(raised.exception, StepError)
+
+        self.assertTrue(self.result(flow, is_workflow=False))
 
     def test_an_abandoned_step_does_not_run_again(self):
         async def card():

@@ -43,6 +43,8 @@ _MAX_SIGNALS = 100  # of a wait; the broker's limit
 _MARGIN = 2  # seconds by which a replay may be late in cancelling an abandoned step; a guess
 _KINDS = {"step": ("step",), "wait": ("signal", "timeout"), "fan-out": ("children", "timeout")}
 _ENCLOSING: ContextVar[Operation | None] = ContextVar("queen_broker.step", default=None)
+# Handlers catch it as either class. Its name is the job's error type, which hooks and metrics show.
+_InvalidWait = type("StepError", (StepError, ValueError), {})
 
 
 class Steps:
@@ -351,7 +353,9 @@ class Steps:
             if name not in self.journal.pending:  # or else its deadline is fixed
                 wait["timeoutMs"] = milliseconds("a wait", until, MAX_WAIT)
         except ValueError as error:
-            raise StepError(str(error)) from None
+            if not self._is_workflow:  # it may try again with another duration
+                del self._reached[name]
+            raise _InvalidWait(str(error)) from None
         return wait
 
     async def _await(self, operation: Operation, wait: dict[str, Any]) -> None:

@@ -193,7 +193,8 @@ export class Scheduler {
       each.isInStep ? !this.#suspendsInSteps(each) : each.state === 'held' && ended === 'returned';
     const needed = this.halted ? [] : paused.filter(isNeeded);
     if (needed.length > 0) return this.#advance(needed, true);
-    if (!busy || (ended === 'returned' && !this.#isWorkflow)) this.#stop();
+    // A task's handler may catch the halt, and its later operations must be rejected too.
+    if (this.#isWorkflow ? !busy : ended === 'returned' || (ended && !busy)) this.#stop();
   }
 
   #suspendsInSteps({ state }: Operation): boolean {

@@ -204,7 +204,17 @@ export class Steps {
   /** The first attempt fixes a deadline. A later one may compute a duration that is no longer valid. */
   #wait(name: string, describeWait: (isNew: boolean) => Partial<Wait>): Promise<Entry> {
     return this.#perform(name, 'wait', async (operation, pending) => {
-      const wait = checked(() => describeWait(!pending));
+      let wait: Partial<Wait>;
+      try {
+        wait = describeWait(!pending);
+      } catch (error) {
+        // A task may try again with another duration, so it keeps neither the name nor the failure.
+        if (!this.#workflow) {
+          this.#reached.delete(name);
+          operation.aborted = true;
+        }
+        throw new StepError(describe(error));
+      }
       if (!pending) await this.#admitWait(operation);
       return this.#await(operation, wait);
     });
