@@ -5,7 +5,7 @@ import subprocess
 
 from support.flows import Flow, FlowScenario, also
 from support.programs import (
-    attempt, bug, children, hold, progress, sleep, step, together, wait,
+    attempt, bug, children, collect, hold, progress, sleep, step, together, wait,
 )
 from support.scenario import only, released_libraries
 
@@ -33,6 +33,18 @@ class Interruptions(FlowScenario):
         flow.open("later")
         flow.suspended("go")
         self.assertEqual(flow.effects(), [])
+
+    def test_a_task_that_no_longer_saves_failures_repeats_those_that_it_has_saved(self) -> None:
+        task = {**self.own_app().tasks["task"], "retries": 0}
+        flow = self.submit(collect(step("a", "declined"), step("b", "declined"), step("c")),
+                           task="task")
+        worker = self.app.work(declare={"task": task})
+        flow.error()
+        worker.stop()
+        self.app.work(declare={"task": {**task, "saveFailures": False}})
+        flow.call("retry")
+        flow.result()
+        self.assertEqual(flow.effects(), [*"abcab"])
 
     def test_a_shutdown_is_not_saved_as_a_failure(self):
         flow = self.own_app().submit(attempt([step("card", "halt")], [step("wallet")]))

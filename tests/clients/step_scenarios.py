@@ -3,8 +3,8 @@ import time
 
 from support.flows import RETRIES, FlowScenario, also
 from support.programs import (
-    DAY, HOUR, attempt, bug, children, choose, hold, limit, loop, mark, nap, nest, progress, race,
-    sleep, step, together, version, wait,
+    DAY, HOUR, attempt, bug, children, choose, collect, hold, limit, loop, mark, nap, nest,
+    progress, race, sleep, step, together, version, wait,
 )
 from support.scenario import only, slow
 
@@ -58,6 +58,23 @@ class Failures(FlowScenario):
         flow = self.trip(task="task")
         flow.result()
         self.assertEqual(flow.effects(), ["hotel", "flight", "undo hotel", "flight"])
+
+    def test_an_option_repeats_all_caught_failures_and_the_error_without_it_names_it(self) -> None:
+        notify = collect(*(step(name, "declined") for name in "abcde"), step("f"))
+        self.assertRegex(self.submit(notify, task="task").error(),
+                         "(?s)some failed.*(save_failures=False|saveFailures: false)")
+        flow = self.submit(notify, task="repeating")
+        flow.result()
+        self.assertEqual(("".join(flow.effects()), len(flow.find("began"))), ("abcdefabcde", 2))
+
+    def test_a_task_forgets_all_the_failures_that_its_error_wraps_and_no_other(self) -> None:
+        pay = attempt([step("card", "declined")], [step("wallet")])
+        for wraps in ("group", "data"):
+            notify = collect(*(step(name, "declined") for name in "abc"), step("d"), wraps=wraps)
+            flow = self.submit(pay, notify, task="task")
+            flow.result()
+            self.assertEqual(flow.effects(), ["card", "wallet", *"abcdabc"])
+            self.assertEqual(len(flow.find("began")), 2)
 
     def test_a_new_step_renews_the_retries_of_a_workflow_and_not_those_of_a_task(self):
         six = loop(6, step("flaky", "declined"))

@@ -203,6 +203,11 @@ export function typeOf(error: unknown): string {
 const MAX_CAUSES = 5;
 const MAX_REPORT_LENGTH = 4000; // the broker keeps 4,096 characters
 
+/** Adds a line to the result of `report`. */
+export function withAdvice(text: string, advice: string): string {
+  return Buffer.from(`${shorten(text, MAX_REPORT_LENGTH - advice.length)}\n${advice}`).toString();
+}
+
 /** An error and its causes, nearest first. */
 export function chainOf(error: unknown, maxCauses = 1000): Set<unknown> {
   const chain = new Set([error]);
@@ -212,6 +217,22 @@ export function chainOf(error: unknown, maxCauses = 1000): Set<unknown> {
     for (const next of causes) if (next !== undefined && chain.size <= maxCauses) chain.add(next);
   }
   return chain;
+}
+
+/** Like `chainOf`, with the errors in any of its properties, also within collections and plain objects. */
+export function wrappedBy(error: unknown): Set<unknown> {
+  const found = chainOf(error);
+  for (const each of found) {
+    for (const value of contentsOf(each)) if (typeof value === 'object') found.add(value);
+  }
+  return found;
+}
+
+/** It calls no getter of a property, and does not enter other objects, such as the socket of a failed request. */
+function contentsOf(value: unknown): Iterable<unknown> {
+  if (Array.isArray(value) || value instanceof Map || value instanceof Set) return value.values();
+  if (!hasStack(value) && value?.constructor !== Object) return [];
+  return Object.values(Object.getOwnPropertyDescriptors(value)).map((property): unknown => property.value);
 }
 
 /** The message and stack of an error and its causes. Other properties can hold secrets, such as a request's headers. */

@@ -64,6 +64,8 @@ export interface Handler {
   readonly policy: Policy;
   readonly storesResult?: boolean;
   readonly workflow?: Workflow;
+  /** Whether a step that has failed runs again in every attempt, because its failure is not saved. */
+  readonly repeatsFailures?: boolean;
   /** Whether the task's options allow a retry after this error. */
   readonly retries?: (error: unknown) => boolean;
 }

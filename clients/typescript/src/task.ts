@@ -16,6 +16,8 @@ export interface TaskOptions<Args = object> extends HandlerOptions {
   queue?: string;
   /** Enqueueing returns a `JobHandle`, and the broker stores the handler's return value. */
   track?: boolean;
+  /** If false, a step whose failure the handler has caught runs again after each retry or wait. The default is true. */
+  saveFailures?: boolean;
   /** Returns the job's partition, to which the queue's `limitPerKey` and `Throttled` apply. */
   key?: (args: Args) => string | number | null | undefined;
   /** Earlier names. Their jobs run as this task. */
@@ -30,7 +32,7 @@ export interface TaskOptions<Args = object> extends HandlerOptions {
   noRetryOn?: readonly ErrorClass[];
 }
 
-export interface WorkflowOptions<Args = object> extends Omit<TaskOptions<Args>, 'track'> {
+export interface WorkflowOptions<Args = object> extends Omit<TaskOptions<Args>, 'track' | 'saveFailures'> {
   /** The classes for which `instanceof` works on a step's error, apart from the built-in ones and the library's. */
   errors?: readonly ErrorClass[];
 }
@@ -184,5 +186,6 @@ function toHandler(
     const matches = (each: ErrorClass) => error instanceof each;
     return !noRetryOn?.some(matches) && (retryOn?.some(matches) ?? true);
   };
-  return { run, policy: toPolicy(options), storesResult: track, workflow, retries };
+  const repeatsFailures = !workflow && options.saveFailures === false;
+  return { run, policy: toPolicy(options), storesResult: track, workflow, repeatsFailures, retries };
 }

@@ -228,6 +228,14 @@ class Interpreter {
     }
   }
 
+  async collect({ body, wraps }, _, suffix) {
+    const failed = [];
+    for (const node of body) await this.node(node, suffix).catch((error) => failed.push({ name: node.name, error }));
+    if (failed.length === 0) return;
+    if (wraps === 'group') throw new AggregateError(failed.map(({ error }) => error));
+    throw new Error('some failed', wraps && { cause: failed });
+  }
+
   bug({ times, fatal }, name) {
     if (count(this.id, name) <= times) throw bug(name, fatal);
   }

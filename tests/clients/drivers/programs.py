@@ -281,6 +281,17 @@ class Interpreter:
             if "always" in node and not is_bug:
                 await self.block(node["always"], suffix)
 
+    async def op_collect(self, node: dict, _: str, suffix: str) -> None:
+        errors = {}
+        for each in node["body"]:
+            try:
+                await self.node(each, suffix)
+            except Declined as error:
+                errors[each["name"]] = error
+        if errors:
+            raise {"group": ExceptionGroup("some failed", list(errors.values())),
+                   "data": Bug("some failed", errors), None: Bug("some failed")}[node.get("wraps")]
+
     async def op_bug(self, node, name, _):
         if count(self.id, name) <= node["times"]:
             raise (FatalBug if node.get("fatal") else Bug)(name)

@@ -173,6 +173,7 @@ def _shared(plain, captured):
     atexit.register(app.close)
     ordered = app.queue + "-ordered"
     app.tasks["ordered"] = {**app.tasks["workflow"], "queue": ordered}
+    app.tasks["repeating"] = {**app.tasks["task"], "saveFailures": False}
     app.settings["queues"] = {ordered: {"ordering": "partition", "ackMode": "individual"}}
     app.start() if captured else app.work()
     return app

@@ -65,6 +65,12 @@ def attempt(body, handler=(), catches="errors", **fields):
     return op("attempt", body=body, handler=handler, catches=catches, **fields)
 
 
+def collect(*body: object, wraps: str | None = None) -> dict[str, object]:
+    """Runs every operation, and then fails if any has. Its error `wraps` theirs as a `group`, as
+    `data`, or not at all."""
+    return op("collect", body=body, wraps=wraps)
+
+
 def together(*branches):
     return op("together", branches=branches)
 

@@ -71,7 +71,7 @@ class App:
         retries: int | None = ..., backoff: Backoff | None = ..., expires: Duration | None = ...,
         key: Key | None = ..., aliases: Names = ..., former_queues: Names = ...,
         other_queues: Names = ..., retry_on: Errors = ..., no_retry_on: Errors = ...,
-        remote: bool = ..., track: Literal[False] = ...,
+        remote: bool = ..., track: Literal[False] = ..., save_failures: bool = ...,
     ) -> Callable[[Callable[P, R]], Task[P, R, Receipt]]: ...
 
     @overload
@@ -80,7 +80,7 @@ class App:
         retries: int | None = ..., backoff: Backoff | None = ..., expires: Duration | None = ...,
         key: Key | None = ..., aliases: Names = ..., former_queues: Names = ...,
         other_queues: Names = ..., retry_on: Errors = ..., no_retry_on: Errors = ...,
-        remote: bool = ..., track: Literal[True],
+        remote: bool = ..., track: Literal[True], save_failures: bool = ...,
     ) -> Callable[[Callable[P, R]], Task[P, R, JobHandle[R]]]: ...
 
     def task(
@@ -89,7 +89,7 @@ class App:
         backoff: Backoff | None = None, expires: Duration | None = None, remote: bool = False,
         key: Key | None = None, aliases: Names = (), former_queues: Names = (),
         other_queues: Names = (), retry_on: Errors = BaseException, no_retry_on: Errors = (),
-        track: bool | None = None,
+        track: bool | None = None, save_failures: bool = True,
     ) -> Any:
         """Declares a plain or async function as a task.
 
@@ -105,10 +105,12 @@ class App:
         other_queues: The queues that `options(queue=...)` can choose besides `queue`.
         retry_on, no_retry_on: The exception classes after which a job is retried, and is not.
         track: Enqueueing returns a JobHandle, and the broker stores the function's return value.
+        save_failures: If False, a step whose failure the handler has caught runs again after each
+            retry or wait, instead of raising the same error.
         """
         declare = self._declarer(queue, name, timeout, retries, backoff, expires, remote, key,
                                  aliases, former_queues, other_queues, retry_on, no_retry_on,
-                                 self._track if track is None else track)
+                                 self._track if track is None else track, save_failures)
         return declare if function is None else declare(function)
 
     @overload
@@ -144,7 +146,7 @@ class App:
         self, queue: str, name: str | None, timeout: Duration, retries: int | None,
         backoff: Backoff | None, expires: Duration | None, remote: bool, key: Key | None,
         aliases: Names, former_queues: Names, other_queues: Names, retry_on: Errors,
-        no_retry_on: Errors, track: bool, is_workflow: bool = False,
+        no_retry_on: Errors, track: bool, save_failures: bool = True, is_workflow: bool = False,
     ) -> Callable[[Callable[P, R]], Task[P, R, Any]]:
         check_retries(None, backoff)
         if any(isinstance(each, str) for each in (aliases, former_queues, other_queues)):
@@ -165,7 +167,7 @@ class App:
                 inspect.iscoroutinefunction(function), limit("timeout", timeout), task_name, track,
                 retries, backoff, None if expires is None else limit("expires", expires),
                 is_workflow=is_workflow, decode=signature.arguments, retry_on=retried,
-                no_retry_on=fatal)
+                no_retry_on=fatal, saves_failures=save_failures)
             queues = [queue, *other_queues]
             task = Task(task_name, queues, function, signature, handler, key, self._registry,
                         self._producer, enqueued)

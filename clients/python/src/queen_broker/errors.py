@@ -149,6 +149,23 @@ def causes(error: BaseException, implicit: bool) -> list[BaseException]:
     return found
 
 
+def wrapped(error: BaseException) -> list[BaseException]:
+    """Like `causes`, with the errors in its arguments and attributes, also within collections."""
+    found: dict[int, object] = {}
+    values: list[object] = [error]
+    while values:
+        if id(value := values.pop()) in found:
+            continue
+        if isinstance(value, BaseException):
+            values += [value.__cause__, *members(value), *value.args, *vars(value).values()]
+        elif isinstance(value, (dict, list, tuple, set)):
+            values += value.values() if isinstance(value, dict) else value
+        else:
+            continue
+        found[id(value)] = value
+    return [each for each in found.values() if isinstance(each, BaseException)]
+
+
 def leaves(error: BaseException) -> list[BaseException]:
     return [leaf for each in members(error) for leaf in leaves(each)] or [error]
 

@@ -237,6 +237,7 @@ class Handler:
     expires: float | None = None
     group: str | None = None
     is_workflow: bool = False
+    saves_failures: bool = True
     is_hook: bool = False
     decode: Callable[[Any], Any] = dict
     """Converts a task's arguments."""

@@ -55,6 +55,10 @@ class Journal:
         listing = await self.request("read", "steps?version=2" if self.is_current else "steps")
         self.is_current = "pending" in listing
         self.unreached = {each["name"]: each for each in listing["steps"]}
+        for each in () if self._handler.saves_failures else listing["steps"]:
+            if each["kind"] in FAILURES:  # it was saved before the task had that option
+                await self.report_failure(each["name"], forget=True)
+                del self.unreached[each["name"]]
         self.pending = {each["name"]: each for each in listing.get("pending", ())}
         self.signals = {*(each["name"] for each in listing.get("signals", ())),
                         *(each.get("signal") for each in listing["steps"])}
@@ -71,7 +75,7 @@ class Journal:
     def note_seen(self, entry: Any) -> None:
         if entry["kind"] not in FAILURES:
             self._seen = max(self._seen, entry.get("seq") or 0)
-        elif "seq" not in entry and self.is_current:
+        elif "seq" not in entry and self.is_current and self._handler.saves_failures:
             entry["value"]["after"] = self._seen
             self.unsaved.append(entry)
 
@@ -113,6 +117,9 @@ class Journal:
         finally:
             for request in requests:
                 request.add_done_callback(self._answered)
+
+    async def report_failure(self, name: str, forget: bool) -> None:
+        await self.request("write", to_json({"op": "fail", "name": name, "forget": forget}))
 
     async def poll(self, waits: list[Any]) -> tuple[dict[str, Any], dict[str, float]]:
         """Returns the entries of the finished waits, and the milliseconds that the others have."""

@@ -30,9 +30,10 @@ from .errors import (
     causes,
     decisive,
     describe,
+    wrapped,
 )
 from .failures import rebuild, to_failure
-from .journal import MAX_NAMES, Journal
+from .journal import FAILURES, MAX_NAMES, Journal
 from .message import check_name
 from .replay import Attempt, Operation, Replay
 
@@ -53,6 +54,8 @@ class Steps:
         self.replay = Replay(self.journal, attempt)
         self.is_final = False
         """Whether a retry would fail in the same way, because its cause is saved."""
+        self.advice = ""
+        """Follows the job's error."""
         self._job = job
         self._is_workflow = attempt.handler.is_workflow
         self._began_at = attempt.began_at
@@ -421,15 +424,21 @@ class Steps:
 
     async def _record_failure(self, error: BaseException) -> None:
         """Names the step at which the attempt has failed, and forgets what a task must repeat."""
-        direct = set(map(id, causes(error, False)))
+        direct = set(map(id, causes(error, False) if self._is_workflow else wrapped(error)))
         failed = [each for each in self._failed if id(each.error) in direct]
-        saved = self._saved_causes(error, implicit=not failed and not self._is_workflow)
+        saved = (list(filter(_is_saved, failed)) if failed or self._is_workflow
+                 else self._saved_causes(error, implicit=True))
         self.is_final = self._is_workflow and bool(saved)
         names = {} if self._is_workflow else {each.name: True for each in saved}
         if not self._is_workflow and (saved or not failed and any(
                 isinstance(each, asyncio.TimeoutError) for each in causes(error, True))):
             names |= {name: True for name, each in self._reached.items()
                       if each.entry and each.entry["kind"] == "abandoned"}
+        kept = [name for name, each in self._reached.items()
+                if _is_saved(each) and each.entry["kind"] in FAILURES and name not in names]
+        if kept and not self._is_workflow:
+            self.advice = (f" (the failure of step {kept[0]} is saved; with save_failures=False, "
+                           "a retry runs every failed step again)")
         # The broker shows the last name.
         last: list[str | None] = [each.name for each in failed] or [self._ended_at]
         for name in () if isinstance(decisive(error), Postpone) else filter(None, last):
@@ -441,7 +450,7 @@ class Steps:
 
     async def _send_failure(self, name: str, forget: bool) -> None:
         with suppress(QueenError, Unwind):  # the job's own error says more
-            await self.journal.request("write", to_json(dict(op="fail", name=name, forget=forget)))
+            await self.journal.report_failure(name, forget)
 
     def _warn_of_unreached(self) -> None:
         records = {**self.journal.pending, **self.journal.unreached}

@@ -37,6 +37,10 @@ export class Failures {
     return this.#unfollowed;
   }
 
+  get saved(): Failure[] {
+    return this.#all.filter(isSaved);
+  }
+
   get last(): Failure | undefined {
     return this.#all.at(-1);
   }
@@ -67,10 +71,10 @@ export class Failures {
   }
 
   /** Returns the failures that are `error` or its causes. If several steps have thrown one value, the last counts. */
-  originsOf(error: unknown): Failure[] {
+  originsOf(error: unknown, causesOf: (error: unknown) => Set<unknown> = chainOf): Failure[] {
     const byError = new Map(this.#all.map((failure) => [failure.error, failure]));
     try {
-      const direct = [...chainOf(error)].flatMap((each) => byError.get(each) ?? []);
+      const direct = [...causesOf(error)].flatMap((each) => byError.get(each) ?? []);
       return [...new Set(direct.flatMap((failure) => [...failure.origins, failure]))];
     } catch {
       return []; // a getter of the error has thrown

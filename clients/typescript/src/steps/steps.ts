@@ -1,7 +1,8 @@
 // The steps and waits of one attempt. Each returns its stored entry if there is one, and otherwise runs and is saved.
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { checkRange, describe, isPermanent, isPostpone, QueenError, StepError, StepTimeoutError } from '../errors.js';
-import { toPolicy, type Workflow } from '../job.js';
+import { chainOf, withAdvice, wrappedBy } from '../errors.js';
+import { toPolicy, type Handler, type Workflow } from '../job.js';
 import type { Logger } from '../logger.js';
 import { checkName, toStored } from '../message.js';
 import { now } from '../time.js';
@@ -32,6 +33,7 @@ export class Steps {
   readonly scheduler: Scheduler;
   readonly #job: Attempt;
   readonly #workflow?: Workflow;
+  readonly #repeatsFailures: boolean;
   readonly #log: Logger;
   readonly #failures = new Failures((failure) => this.#saveFailure(failure));
   readonly #reached = new Map<string, Operation>();
@@ -53,9 +55,10 @@ export class Steps {
   /** Resolves when the last progress has been written. A handler need not await it. */
   #reported?: Promise<unknown>;
 
-  constructor(job: Attempt, log: Logger, workflow?: Workflow) {
+  constructor(job: Attempt, log: Logger, { workflow, repeatsFailures = false }: Handler) {
     this.#job = job;
     this.#workflow = workflow;
+    this.#repeatsFailures = repeatsFailures;
     this.#log = log;
     this.scheduler = new Scheduler(job, workflow !== undefined, this.#failures);
   }
@@ -316,7 +319,11 @@ export class Steps {
     if (listing.status === 'rejected') return scheduler.halt(new StepError(listing.error));
     job.oldBroker = listing.pending === undefined; // the brokers may have changed since the worker asked
     if (job.oldBroker && this.#workflow) return scheduler.halt(new QueenError('the broker is too old for workflows'));
-    for (const entry of listing.steps!) this.#entries.set(entry.name, entry);
+    for (const entry of listing.steps!) {
+      // A failure may have been saved before the task had its option.
+      const repeats = this.#repeatsFailures && entry.kind === 'failure';
+      if (!repeats || !(await this.#reportFailure(entry.name, true))) this.#entries.set(entry.name, entry);
+    }
     for (const pending of listing.pending ?? []) this.#pending.set(pending.name, pending);
     for (const name of [...this.#entries.keys(), ...this.#pending.keys()]) this.#names.add(name);
     this.#lists = (listing.children as { name: string }[]).map(({ name }) => name);
@@ -418,7 +425,13 @@ export class Steps {
     value.after = this.#seen;
     const isFinal = this.#job.oldBroker || (scheduler.ended && !operation.parent) || operation.parent?.closed;
     const error = workflow ? rebuild(value, workflow.errors) : cause;
-    return this.#throw({ operation, value, error, origins, state: isFinal ? 'dropped' : 'unsaved' });
+    return this.#throw({
+      operation,
+      value,
+      error,
+      origins,
+      state: isFinal || this.#repeatsFailures ? 'dropped' : 'unsaved',
+    });
   }
 
   #throw(failure: Failure): never {
@@ -433,7 +446,8 @@ export class Steps {
 
   /** Reports the steps at which the attempt has failed, and applies the rules for a saved failure. */
   async #failAt(ending: Outcome, error: unknown): Promise<Outcome> {
-    const origins = this.#failures.originsOf(error);
+    const origins = this.#failures.originsOf(error, this.#workflow ? chainOf : wrappedBy);
+    const kept = this.#failures.saved.find((failure) => !origins.includes(failure));
     const { last } = this.#failures;
     // A task that turns a failure into a `Postpone`, or again and again into its own error, wants the step to run again.
     const repeats = last && (ending.status === 'postponed' ? isSaved(last) : last.state === 'stored');
@@ -442,6 +456,13 @@ export class Steps {
       await this.#reportFailure(failure.operation.name, !this.#workflow && isSaved(failure));
     if (ending.status === 'postponed') return ending;
     if (this.#timedOut !== undefined) await this.#reportFailure(this.#timedOut, false);
+    if (kept && !this.#workflow && ending.status === 'failed') {
+      const advice = 'with saveFailures: false, a retry runs every failed step again';
+      return {
+        ...ending,
+        error: withAdvice(ending.error!, `The failure of step ${kept.operation.name} was saved; ${advice}`),
+      };
+    }
     // Compensation may have run, and a retry would replay the same failure.
     const isFinal = this.#workflow && origins.some(isSaved);
     return isFinal ? { status: 'dlq', error: ending.error, errorType: ending.errorType } : ending;

@@ -1,6 +1,6 @@
 import type { Saved } from '../arguments.js';
 import { describe } from '../errors.js';
-import { Interrupted, type Interruption, type Job, type Workflow } from '../job.js';
+import { Interrupted, type Handler, type Interruption, type Job } from '../job.js';
 import type { Logger } from '../logger.js';
 import type { Calls, Children, JobSteps, Signal, StepOptions, WaitOptions } from '../steps/api.js';
 import { RENEW, type StepLink, type StepRequest, type StepResponse } from '../steps/protocol.js';
@@ -58,6 +58,7 @@ export class Attempt implements Job {
   traceId?: string;
   readonly #link: StepLink;
   #log!: Logger;
+  #handler!: Handler;
   #steps?: Steps;
   /** Created on first use, because it costs more than the rest of an empty job. */
   #controller?: AbortController;
@@ -94,9 +95,10 @@ export class Attempt implements Job {
   }
 
   /** Must be called in the handler's process before the handler is. */
-  prepare(log: Logger, workflow?: Workflow): void {
+  prepare(log: Logger, handler: Handler): void {
     this.#log = log;
-    if (workflow || this.hasSteps) this.#steps = new Steps(this, log, workflow);
+    this.#handler = handler;
+    if (handler.workflow || this.hasSteps) this.#steps = new Steps(this, log, handler);
   }
 
   /** Makes a request for this job's steps, and applies what the response says about the job. */
@@ -159,7 +161,7 @@ export class Attempt implements Job {
 
   /** A handler may await an operation long after it has failed, or never. That must not end the process. */
   #withSteps<Result>(operation: (steps: Steps) => Promise<Result>): Promise<Result> {
-    const result = operation((this.#steps ??= new Steps(this, this.#log)));
+    const result = operation((this.#steps ??= new Steps(this, this.#log, this.#handler)));
     result.catch(() => undefined);
     return result;
   }

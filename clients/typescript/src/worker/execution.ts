@@ -90,7 +90,7 @@ export type Done = (outcome: Outcome, error?: unknown) => void;
 /** Calls a handler through the middleware. A callback reports the end one microtask sooner than a promise would. */
 export function execute({ registry: { aroundRun }, log }: Internals, job: Attempt, handler: Handler, done: Done): void {
   const { workflow } = handler;
-  job.prepare(log, workflow);
+  job.prepare(log, handler);
   const end: Done = (ending, error) => {
     if (job.steps) void job.steps.finish(ending, error).then((outcome) => done(outcome, error));
     else done(ending, error);

@@ -59,8 +59,7 @@ class Execution:
             except BaseException as error:
                 self.error = error
                 # A handler that stops because it is interrupted has not failed.
-                is_final = job._steps is not None and job._steps.is_final
-                return RELEASED if job.interruption else raised(job, self.handler, error, is_final)
+                return RELEASED if job.interruption else raised(job, self.handler, error)
             return self._completed(result)
 
     def drop_tracebacks(self) -> None:

@@ -46,16 +46,19 @@ def invalid_result(job: Job, error: Exception) -> Outcome:
                   permanent=True)
 
 
-def raised(job: Job, handler: Handler, error: BaseException, is_final: bool) -> Outcome:
+def raised(job: Job, handler: Handler, error: BaseException) -> Outcome:
     cause = decisive(error)
     if isinstance(cause, Postpone):
         outcome: Outcome = {"status": "postponed", "delayMs": math.ceil(cause.delay * 1000)}
         if isinstance(cause, Throttled) and job._settings.has_limits:
             outcome["hold"] = "queue" if cause.queue else "partition"
         return outcome
+    is_final = job._steps is not None and job._steps.is_final
     permanent = is_final or isinstance(cause, PermanentError) or not handler.may_retry(cause)
     origin = cause.__cause__ or cause if isinstance(cause, Retry) else cause
     outcome = failed(job, error, type(origin).__name__, permanent=permanent)
+    if job._steps and not permanent:
+        outcome["error"] += job._steps.advice
     if isinstance(cause, Retry) and not permanent:
         outcome["delayMs"] = math.ceil(cause.delay * 1000)
     return outcome
