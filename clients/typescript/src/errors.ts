@@ -148,6 +148,18 @@ export class Suspended extends Error {
   }
 }
 
+/** Ends a handler or a hook whose job needs a value that the broker cannot decrypt. */
+export class WaitsForKey extends Suspended {
+  constructor() {
+    super('the job waits for a decryption key');
+  }
+}
+
+/** Whether an error or a response says that the broker lacks a key, which only an operator can change. */
+export function lacksKey(result: unknown): boolean {
+  return (Object(result) as { code?: unknown }).code === 'undecryptable';
+}
+
 /** Whether `error` only means that a task's job suspends. A `catch` block should then rethrow it and do nothing else. */
 export function isSuspension(error: unknown): boolean {
   const errors: unknown[] = error instanceof AggregateError ? error.errors : [error];

@@ -1,5 +1,6 @@
 // Failure hooks. The broker records a notice when a job dies or is cancelled, and the hooks run as that notice's job.
 import { convert, type Schema } from './arguments.js';
+import { lacksKey, WaitsForKey } from './errors.js';
 import { toPolicy, type Handler, type Job, type Subscription } from './job.js';
 import type { Producer } from './producer.js';
 import { isEnvelope, type TaskQueue } from './task-queue.js';
@@ -42,6 +43,10 @@ export function failedTaskOf(notice: unknown): string | undefined {
   return isEnvelope(data) ? data.task : undefined;
 }
 
+function waitForKey(error: unknown): never {
+  throw lacksKey(error) ? new WaitsForKey() : error;
+}
+
 /** The notices of one queue. */
 export class Notices implements Subscription {
   readonly queue: string;
@@ -74,7 +79,7 @@ export class Notices implements Subscription {
   async #read(notice: Notice, task?: string, schema?: Schema): Promise<FailedJob> {
     const { transactionId: id, jobId, uid, data, state, cause, attempts } = notice;
     const queue = this.noticesOf;
-    const entries = jobId && uid ? await this.#producer().steps(queue, jobId, uid) : [];
+    const entries = jobId && uid ? await this.#producer().steps(queue, jobId, uid).catch(waitForKey) : [];
     const saved = entries.filter(({ kind }) => kind !== 'failure' && kind !== 'abandoned');
     let args = isEnvelope(data) ? data.args : {};
     try {

@@ -122,6 +122,11 @@ def is_invalid(error: Exception) -> bool:
     return isinstance(error, BrokerError) and error.status in (400, 413)
 
 
+def is_undecryptable(error: Exception) -> bool:
+    """Whether the broker lacks the key for a stored value, which only an operator can change."""
+    return isinstance(error, BrokerError) and error.code == "undecryptable"
+
+
 def decisive(error: BaseException) -> BaseException:
     """Finds the PermanentError, Retry or Postpone in an exception group, which a TaskGroup raises.
 

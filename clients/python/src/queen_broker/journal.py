@@ -4,7 +4,7 @@ import json
 import math
 from collections.abc import Callable
 from concurrent.futures import Future
-from typing import Any
+from typing import Any, NoReturn
 
 from .arguments import to_json
 from .background import Mailbox, running_loop
@@ -26,6 +26,8 @@ class Journal:
     def __init__(self, job: Any, link: Link, handler: Any) -> None:
         self.is_current: bool = job._settings.has_workflows
         """Whether the broker has the feature `workflows`."""
+        self.is_undecryptable = False
+        """Whether the broker lacks a key. The job then waits, whatever its handler does."""
         self.unreached: dict[str, Any] = {}
         """The entries that the handler has not reached, by name."""
         self.pending: dict[str, Any] = {}
@@ -162,6 +164,8 @@ class Journal:
             request.add_done_callback(self._answered)
             raise
         self._answered(request)
+        if lacks_key(response):
+            self.wait_for_key()
         status = response.get("status")
         if status in ("lost", "unavailable", "cancelled"):
             self._job._interrupt("cancelled" if status == "cancelled" else "lease_lost")
@@ -170,9 +174,18 @@ class Journal:
             raise (StepError if status == "rejected" else QueenError)(response["error"])
         return response
 
+    def wait_for_key(self) -> NoReturn:
+        self.is_undecryptable = True
+        raise Unwind(f"{self._job} waits for a decryption key")
+
     def _answered(self, request: Future[Any]) -> None:
         self.requests.discard(request)
         self.on_response()
+
+
+def lacks_key(response: Any) -> bool:
+    """Whether the response would hold a value that the broker cannot decrypt."""
+    return bool(response.get("code") == "undecryptable")
 
 
 def _wake(waiter: asyncio.Future[None]) -> None:

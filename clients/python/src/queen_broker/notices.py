@@ -8,7 +8,7 @@ from typing import Any, Literal
 from .background import complete, result_of
 from .errors import ArgumentError, QueenError, UnknownTask, ValidationError
 from .job import DEFAULT_TIMEOUT, Handler, Job, task_name
-from .journal import FAILURES
+from .journal import FAILURES, lacks_key
 
 SUFFIX = "$failures"
 """Of the queue that has another's notices."""
@@ -78,6 +78,8 @@ async def _read_steps(job: Job, is_async: bool) -> dict[str, Any]:
     if not (job.payload.get("uid") and job._attempt):
         return {}
     listing = await result_of(job._attempt.link(job, "notice", ""), is_async)
+    if lacks_key(listing):
+        job._tracked().journal.wait_for_key()
     if "steps" not in listing and not listing.get("notFound"):
         raise QueenError(f"cannot read the job's steps: {listing.get('error', listing['status'])}")
     return {each["name"]: each["value"] for each in listing.get("steps", ())

@@ -122,7 +122,7 @@ class Replay:
     def stopped(self, operation: Operation) -> bool:
         """After the handler has ended, a running step may use steps until it is unwound."""
         attempt = self._attempt
-        if self.halt or self._journal.interruption():
+        if self.halt or self._journal.interruption() or self._journal.is_undecryptable:
             return True
         if self.suspension:  # another thread may have started a step meanwhile
             return not (attempt.handler.is_workflow and operation.parent in self.operations)

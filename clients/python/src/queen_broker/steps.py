@@ -92,7 +92,7 @@ class Steps:
                 await replay.abort()
         if self._is_workflow and isinstance(replay.halt, StepError):  # of a step that was running
             halt = replay.halt
-        if replay.suspension and not halt:
+        if journal.is_undecryptable or (replay.suspension and not halt):
             return None
         if self._job.interruption:
             if self._job.interruption == "timeout" and self._ended_at and journal.is_current:

@@ -21,7 +21,7 @@ from typing import Any
 import aiohttp
 
 from .brokers import Address, Brokers, check_token
-from .errors import BrokerError, UnavailableError, describe
+from .errors import BrokerError, UnavailableError, describe, is_undecryptable
 
 log = logging.getLogger(__name__)
 
@@ -94,7 +94,7 @@ class Transport:
                 break
             except Exception as error:
                 rejection = error if isinstance(error, BrokerError) else None
-                if rejection and not rejection.temporary:
+                if rejection and (not rejection.temporary or is_undecryptable(rejection)):
                     raise
                 cause = _describe(error)
                 if not self.failing:

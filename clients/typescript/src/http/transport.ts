@@ -1,6 +1,6 @@
 // Sends requests to the brokers. Every request of this library is safe to repeat, so a network error, a temporary
 // status or a response that is not a broker's leads to another attempt, on the next broker if there are several.
-import { BrokerError, describe, QueenError, UnavailableError } from '../errors.js';
+import { BrokerError, describe, lacksKey, QueenError, UnavailableError } from '../errors.js';
 import { warnOnce, type Logger, type Warn } from '../logger.js';
 import { now, pause } from '../time.js';
 import { Link, type Response } from './link.js';
@@ -86,7 +86,7 @@ export class Transport {
       } catch (error) {
         signal?.throwIfAborted();
         const rejection = error instanceof BrokerError ? error : undefined;
-        if (error instanceof QueenError && !rejection?.temporary) throw error;
+        if (error instanceof QueenError && (!rejection?.temporary || lacksKey(error))) throw error;
         const problem = `${link.url}: ${describe(error)}`;
         untrusted = CERTIFICATE_ERROR.test(`${(Object(error) as NodeJS.ErrnoException).code}`) ? untrusted + 1 : 0;
         if (untrusted === count) throw new QueenError(`TLS failed with ${problem}`, { cause: error });

@@ -47,6 +47,8 @@ export interface StepResponse extends Partial<Entry> {
   /** `failed` is a request that may succeed in a later attempt. */
   status?: 'saved' | 'exists' | 'suspended' | 'ready' | 'lost' | 'cancelled' | 'rejected' | 'failed';
   error?: string;
+  /** The broker's error code. */
+  code?: string;
   /** The request was rejected for its size, so smaller ones may pass. */
   tooLarge?: boolean;
   results?: StepResponse[];

@@ -6,10 +6,10 @@
 // A workflow never suspends while a step's function runs, because nothing shows what effects that function has had or
 // has in flight. Only a task's step may wait, and its function then runs again.
 import { clearTimeout, setImmediate, setTimeout } from 'node:timers';
-import { QueenError, StepError, Suspended, type Hold } from '../errors.js';
+import { lacksKey, QueenError, StepError, Suspended, WaitsForKey, type Hold } from '../errors.js';
 import { now } from '../time.js';
 import type { Attempt } from '../worker/attempt.js';
-import type { Outcome } from '../worker/outcome.js';
+import { UNDECRYPTABLE, type Outcome } from '../worker/outcome.js';
 import type { Failure, Failures } from './failures.js';
 import { members, type Entry, type StepRequest, type StepResponse, type Suspension, type Wait } from './protocol.js';
 
@@ -158,7 +158,8 @@ export class Scheduler {
     const response = await this.#job.link(...request);
     if (isWrite) this.#writes--;
     const { status, error } = response;
-    if (status === 'lost' || status === 'cancelled') this.halt(this.#job.signal.reason);
+    if (lacksKey(response)) this.halt(new WaitsForKey(), UNDECRYPTABLE);
+    else if (status === 'lost' || status === 'cancelled') this.halt(this.#job.signal.reason);
     else if (status === 'failed') this.halt(new QueenError(error));
     else return response;
     return undefined;

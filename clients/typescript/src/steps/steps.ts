@@ -44,7 +44,6 @@ export class Steps {
   readonly #names = new Set<string>();
   /** The lists of children that the broker has, in whole or in part. */
   #lists: string[] = [];
-  #loading?: Promise<void>;
   #inHandler = false;
   /** The highest `seq` that the handler has seen. */
   #seen = 0;
@@ -61,6 +60,13 @@ export class Steps {
     this.#repeatsFailures = repeatsFailures;
     this.#log = log;
     this.scheduler = new Scheduler(job, workflow !== undefined, this.#failures);
+  }
+
+  /** Reads the stored steps before the handler starts, which could take an error here for the failure of a step. */
+  async load(): Promise<void> {
+    await this.#read();
+    if (this.scheduler.halted) throw this.scheduler.halted.error;
+    if (this.#job.interruption) this.#job.signal.throwIfAborted();
   }
 
   /** Calls a workflow's handler. Resolves without it if the job suspends, and waits for the running steps. */
@@ -98,7 +104,7 @@ export class Steps {
     const [left] = this.#workflow ? [] : this.#failures.unfollowed;
     if (left && (await this.#reportFailure(left.operation.name, true))) return RELEASED;
     const outcome = ending.status === 'completed' ? ending : await this.#failAt(ending, error);
-    if (outcome.status === 'completed' || outcome.status === 'dlq') await this.#warnOfUnreached();
+    if (outcome.status === 'completed' || outcome.status === 'dlq') this.#warnOfUnreached();
     return outcome;
   }
 
@@ -238,7 +244,7 @@ export class Steps {
     const operation = this.#reach(name, sort);
     if (!operation) return new Promise(() => undefined);
     try {
-      if (this.#job.hasSteps) await (this.#loading ??= this.#load());
+      if (this.#job.hasSteps) await Promise.resolve(); // lets the handler reach this operation's siblings
       if (scheduler.halted || this.#job.interruption) await scheduler.abort(operation);
       const stored = this.#entries.get(name);
       const pending = this.#pending.get(name);
@@ -311,7 +317,7 @@ export class Steps {
     return scope?.steps === this ? scope.step : undefined;
   }
 
-  async #load(): Promise<void> {
+  async #read(): Promise<void> {
     const job = this.#job;
     const { scheduler } = this;
     const listing = await scheduler.send('read', job.oldBroker ? '/steps' : '/steps?version=2');
@@ -472,9 +478,8 @@ export class Steps {
     return (await this.#job.link('write', members({ op: 'fail', name, forget }))).status === 'saved';
   }
 
-  async #warnOfUnreached(): Promise<void> {
+  #warnOfUnreached(): void {
     if (!this.#job.hasSteps) return;
-    await (this.#loading ??= this.#load());
     const isSkipped = ({ name, parent }: Pending | Entry) => !this.#reached.has(name) && !this.#names.has(parent!);
     const names = [...this.#entries.values(), ...this.#pending.values()].filter(isSkipped).map(({ name }) => name);
     if (names.length === 0 || this.#job.oldBroker) return;

@@ -1,5 +1,5 @@
 import type { Saved } from '../arguments.js';
-import { describe } from '../errors.js';
+import { describe, lacksKey } from '../errors.js';
 import { Interrupted, type Handler, type Interruption, type Job } from '../job.js';
 import type { Logger } from '../logger.js';
 import type { Calls, Children, JobSteps, Signal, StepOptions, WaitOptions } from '../steps/api.js';
@@ -21,6 +21,8 @@ export interface PoppedMessage {
   deliveryAttempt: number;
   failures?: number;
   lastDelivery?: true;
+  /** `data` is still encrypted. */
+  undecryptable?: true;
   jobId?: string;
   hasSteps?: true;
   priority?: number;
@@ -104,6 +106,7 @@ export class Attempt implements Job {
   /** Makes a request for this job's steps, and applies what the response says about the job. */
   async link(...request: StepRequest): Promise<StepResponse> {
     const response = await this.#link(...request);
+    if (lacksKey(response)) return response; // its status is `lost` for older libraries, but the lease is live
     const { status } = response;
     if (status === 'lost' || status === 'cancelled') this.interrupt(status === 'lost' ? 'lease_lost' : status);
     if ((status === 'saved' || status === 'exists') && request[1].endsWith(RENEW)) {

@@ -8,7 +8,7 @@ import type { StepLink } from '../steps/protocol.js';
 import type { Envelope } from '../task-queue.js';
 import { within } from '../time.js';
 import { Attempt, INTERRUPT_MS, isFirstStart, type PoppedMessage } from './attempt.js';
-import { COMPLETED, completedWith, outcomeOf, RELEASED, type Outcome } from './outcome.js';
+import { COMPLETED, completedWith, outcomeOf, RELEASED, UNDECRYPTABLE, type Outcome } from './outcome.js';
 
 /** The `errorType` of a job that is postponed because a newer worker may know its task. */
 export const UNKNOWN_TASK = 'UnknownTask';
@@ -61,6 +61,7 @@ export function admit(
     oldBroker: !hasWorkflows,
   };
   const job = new Attempt(data, link);
+  if (message.undecryptable) return { job, outcome: UNDECRYPTABLE };
   if (!handler) return { job, outcome: outcome ?? unknownTask(subscription, message) };
   if (!isFirstStart(message)) return { job, handler };
   if (expiresMs !== undefined && Date.now() - Date.parse(message.createdAt) > expiresMs) {
@@ -108,8 +109,9 @@ export function execute({ registry: { aroundRun }, log }: Internals, job: Attemp
       return undefined;
     }
   };
+  const start = () => (aroundRun.isEmpty && !workflow ? handler.run(job) : aroundRun.call(job, run));
   try {
-    Promise.resolve(aroundRun.isEmpty && !workflow ? handler.run(job) : aroundRun.call(job, run)).then(succeed, fail);
+    Promise.resolve(job.hasSteps ? job.steps!.load().then(start) : start()).then(succeed, fail);
   } catch (error) {
     fail(error);
   }

@@ -1,4 +1,14 @@
-import { describe, isPermanent, isPostpone, isRetry, report, typeOf, type Hold } from '../errors.js';
+import {
+  describe,
+  isPermanent,
+  isPostpone,
+  isRetry,
+  lacksKey,
+  report,
+  typeOf,
+  WaitsForKey,
+  type Hold,
+} from '../errors.js';
 import type { Handler, Policy } from '../job.js';
 import { toStored } from '../message.js';
 import type { StepResponse, Suspension } from '../steps/protocol.js';
@@ -21,6 +31,8 @@ export interface Outcome {
 export const COMPLETED: Outcome = { status: 'completed' };
 /** The worker gives the job up, and another can take it at once. */
 export const RELEASED: Outcome = { status: 'postponed' };
+/** The job waits until the broker has its key. The delay is a guess. */
+export const UNDECRYPTABLE: Outcome = { status: 'postponed', delayMs: 30_000, errorType: 'Undecryptable' };
 
 export function completedWith(value: unknown): Outcome {
   if (value == null) return COMPLETED;
@@ -37,10 +49,9 @@ export function invalidResult(error: unknown): Outcome {
 }
 
 /** Returns the ack that a job needs if its suspension has not taken effect. */
-export function afterSuspension(
-  { wait, delayMs }: Outcome,
-  { status, name, error }: StepResponse,
-): Outcome | undefined {
+export function afterSuspension({ wait, delayMs }: Outcome, response: StepResponse): Outcome | undefined {
+  if (lacksKey(response)) return UNDECRYPTABLE;
+  const { status, name, error } = response;
   // A wait has finished meanwhile, or has become an error. The next attempt finds that.
   if (status === 'saved' || status === 'cancelled' || (status === 'rejected' && name)) return RELEASED;
   if (status !== 'rejected' && status !== 'failed') return undefined;
@@ -72,6 +83,7 @@ export function timedOut(policy: Policy, failures: number): Outcome {
 
 export function outcomeOf(error: unknown, { policy, retries }: Handler, failures: number): Outcome {
   try {
+    if (error instanceof WaitsForKey) return UNDECRYPTABLE;
     // Promise.any wraps the errors of its branches.
     const errors: unknown[] = error instanceof AggregateError && error.errors.length > 0 ? error.errors : [error];
     if (errors.every(isPostpone)) {

@@ -214,7 +214,7 @@ export class Pool {
       if (outcome.errorType === UNKNOWN_TASK) this.#logUnknownTask(job);
       else if (outcome === COMPLETED)
         state.log.warn(`dropped ${job.toString()}: no worker has known its task for a day`);
-      else this.#logFailure(job, outcome);
+      else if (outcome.error !== undefined) this.#logFailure(job, outcome);
     }
   }
 

@@ -14,14 +14,16 @@ from typing import Any
 
 from ..arguments import to_json
 from ..errors import QueenError, is_invalid
+from ..journal import lacks_key
 from ..outbox import take
 from .delivery import Delivery
-from .outcome import COMPLETED, RELEASED, Outcome, failed, invalid_result
+from .outcome import COMPLETED, RELEASED, UNDECRYPTABLE, Outcome, failed, invalid_result
 from .state import LEASE_PAUSE, WorkerState
 
 log = logging.getLogger(__name__)
 
 _MAX_CHARACTERS = 2**19  # a guess, far below the broker's limit
+_WARNING_INTERVAL = 60  # seconds; a guess
 _quoted = lru_cache(maxsize=1024)(to_json)
 
 Ack = tuple[Delivery, Outcome]
@@ -39,12 +41,17 @@ class Acks:
         self._state = state
         self._group = group
         self._unsent: deque[Ack] = deque()
+        self._next_warning = monotonic()
 
     def add(self, job: Delivery, outcome: Outcome) -> None:
         self.pending += 1
         if "wait" in outcome:
             self._state.spawn(self._suspend(job, *outcome["wait"]))
             return
+        if outcome == UNDECRYPTABLE and monotonic() >= self._next_warning:
+            self._next_warning = monotonic() + _WARNING_INTERVAL
+            log.warning("the broker cannot decrypt the data of %s; such jobs wait until their key "
+                        "is in encryption.decryption_keys", job)
         self._unsent.append((job, outcome))
         if not self.sending:
             self.sending = True
@@ -69,7 +76,9 @@ class Acks:
     async def _suspend(self, job: Delivery, name: str, write: dict[str, Any]) -> None:
         """A wait is the job's ack, unless it has finished meanwhile or is rejected."""
         response = await asyncio.wrap_future(self._state.steps.link(job, "write", to_json(write)))
-        if (status := response["status"]) in ("suspended", "ready", "lost"):
+        if lacks_key(response):
+            self.add(job, UNDECRYPTABLE)
+        elif (status := response["status"]) in ("suspended", "ready", "lost"):
             job.lease.finish_one()
         elif "error" in response:
             self.add(job, failed(job, f"the job cannot wait for {name}: {response['error']}",

@@ -26,6 +26,7 @@ class Delivery(Job):
         self.partition_id: str = message["partitionId"]
         self.offset: int = message["offset"]
         self.last_delivery: bool = message.get("lastDelivery", False)
+        self.undecryptable: bool = message.get("undecryptable", False)
         self.lease = lease
         self.measurements = ""
         """The fields of the ack for the task's metrics, each after a comma."""

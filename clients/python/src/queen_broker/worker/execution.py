@@ -11,7 +11,7 @@ from ..job import CURRENT_JOB, Handler, Interruption, Job
 from ..journal import Link
 from ..middleware import RunHooks, around
 from ..replay import ATTEMPT, Attempt
-from .outcome import COMPLETED, RELEASED, Outcome, completed_with, raised
+from .outcome import COMPLETED, RELEASED, UNDECRYPTABLE, Outcome, completed_with, raised
 
 CLEANUP_TIME = 3
 """Seconds for an interrupted handler to return, before it is left behind or killed. A guess."""
@@ -58,9 +58,11 @@ class Execution:
                                     else self._call(wait))
             except BaseException as error:
                 self.error = error
+                if self._lacks_key():
+                    return UNDECRYPTABLE
                 # A handler that stops because it is interrupted has not failed.
                 return RELEASED if job.interruption else raised(job, self.handler, error)
-            return self._completed(result)
+            return UNDECRYPTABLE if attempt and self._lacks_key() else self._completed(result)
 
     def drop_tracebacks(self) -> None:
         """Frees the handler's local variables, once its failure has been logged.
@@ -94,6 +96,9 @@ class Execution:
         if error:
             raise error
         return result
+
+    def _lacks_key(self) -> bool:
+        return self.job._steps is not None and self.job._steps.journal.is_undecryptable
 
     def _completed(self, result: object) -> Outcome:
         if self.job._steps and (suspension := self.job._steps.replay.suspension):

@@ -31,6 +31,8 @@ class Outcome(TypedDict, total=False):
 COMPLETED: Outcome = {"status": "completed"}
 RELEASED: Outcome = {"status": "postponed"}
 """The worker gives the job up, and another can take it at once."""
+UNDECRYPTABLE: Outcome = {"status": "postponed", "delayMs": 30_000, "errorType": "Undecryptable"}
+"""The job waits until the broker has its key. The delay is a guess."""
 
 
 def completed_with(job: Job, result: object) -> Outcome:

@@ -23,7 +23,7 @@ from .acks import Acks
 from .delivery import Delivery
 from .execution import Execution, Runner
 from .lease import Lease
-from .outcome import COMPLETED, RELEASED, Outcome, failed, with_retry_policy
+from .outcome import COMPLETED, RELEASED, UNDECRYPTABLE, Outcome, failed, with_retry_policy
 from .prefetch import MAX_PREFETCH, Prefetch
 from .state import WorkerState
 
@@ -177,6 +177,8 @@ class Pool:
         job = sequence.pop()
         if not job.may_start:
             return _Refusal(job, RELEASED, sequence)
+        if job.undecryptable:
+            return _Refusal(job, UNDECRYPTABLE, sequence)
         try:
             handler = self.subscription.route(job.payload)
         except PermanentError as error:

@@ -12,7 +12,7 @@ from urllib.parse import quote
 from ..background import Mailbox
 from ..errors import BrokerError, UnavailableError, is_invalid
 from ..job import Job
-from ..journal import new_response
+from ..journal import lacks_key, new_response
 from ..message import job_path
 from ..outbox import take
 from .delivery import Delivery
@@ -80,7 +80,8 @@ class StepRequests:
     async def _write(self, batch: list[_Write]) -> None:
         body = '{"items":[' + ",".join(item for _, item, _ in batch) + "]}"
         response = await self._request(batch[-1][0], "steps", body, "results")
-        if len(batch) > 1 and response.get("status") == "rejected":  # one item fails a request
+        # One item can fail a request.
+        if len(batch) > 1 and (response.get("status") == "rejected" or lacks_key(response)):
             await self._write(batch[:len(batch) // 2])
             await self._write(batch[len(batch) // 2:])
             return
@@ -99,4 +100,5 @@ class StepRequests:
             if error.unknown_route:
                 return {"status": "failed", "error": f"the broker is too old for steps: {error}"}
             return {"status": "rejected" if is_invalid(error) else "failed", "error": str(error),
-                    "tooLarge": error.status == 413, "notFound": error.status == 404}
+                    "code": error.code, "tooLarge": error.status == 413,
+                    "notFound": error.status == 404}

@@ -7,11 +7,12 @@ import { describe, hasStatus } from '../../errors.js';
 import { listOf, objectWith } from '../../http/response.js';
 import { members } from '../../steps/protocol.js';
 import { now, pause } from '../../time.js';
-import { afterSuspension, invalidResult, type Outcome } from '../outcome.js';
+import { afterSuspension, invalidResult, UNDECRYPTABLE, type Outcome } from '../outcome.js';
 import type { Context, Lease } from './lease.js';
 import type { PopBody, PopRequest } from './protocol.js';
 
 const RETRY_MS = 1000; // a guess
+const WARNING_INTERVAL_MS = 60_000; // a guess
 
 export interface Ack {
   readonly lease: Lease;
@@ -27,6 +28,7 @@ export class Acks {
   readonly #group?: string;
   readonly #unsent: Ack[] = [];
   #pending = 0;
+  #warnedAt = -Infinity;
 
   constructor(context: Context, queue: string, group?: string) {
     this.#context = context;
@@ -50,6 +52,7 @@ export class Acks {
       const batch = takeBatch(this.#unsent, ({ outcome }) => (outcome.result ?? outcome.error)?.length ?? 0);
       const waits = batch.some(({ outcome }) => outcome.wait);
       const acks = waits ? (await Promise.all(batch.map((ack) => this.#suspend(ack)))).flat() : batch;
+      this.#warnOfMissingKey(acks);
       if (acks.length > 0) await this.#send(acks);
       for (const { lease, next } of batch) {
         lease.unacknowledged--;
@@ -58,6 +61,14 @@ export class Acks {
       this.#pending -= batch.length;
       this.#context.state.notify();
     }
+  }
+
+  #warnOfMissingKey(acks: Ack[]): void {
+    const ack = acks.find(({ outcome }) => outcome.errorType === UNDECRYPTABLE.errorType && !outcome.error);
+    if (!ack || now() < this.#warnedAt + WARNING_INTERVAL_MS) return;
+    this.#warnedAt = now();
+    const advice = 'such jobs wait until their key is in encryption.decryption_keys';
+    this.#context.state.log.warn(`the broker cannot decrypt the data of ${this.#describe(ack)}; ${advice}`);
   }
 
   /** A wait is its job's ack. Returns the ack that the job needs instead, if the broker has written nothing. */

@@ -2,7 +2,7 @@
 // request share the next one.
 import { setImmediate } from 'node:timers/promises';
 import { sendHalves, takeBatch } from '../../batch.js';
-import { describe, hasStatus, isUnknownRoute, UnavailableError } from '../../errors.js';
+import { BrokerError, describe, hasStatus, isUnknownRoute, lacksKey, UnavailableError } from '../../errors.js';
 import { objectWith } from '../../http/response.js';
 import { jobPath } from '../../message.js';
 import type { StepRequest, StepResponse } from '../../steps/protocol.js';
@@ -54,7 +54,8 @@ export class StepRequests {
   async #write(batch: Write[]): Promise<void> {
     const body = `{"items":[${batch.map(({ item }) => item).join()}]}`;
     const response = await this.#request(batch.at(-1)!.lease, 'steps', 'results', body);
-    if (response.status === 'rejected' && batch.length > 1) return sendHalves(batch, (half) => this.#write(half));
+    const isCausedByAnItem = response.status === 'rejected' || lacksKey(response);
+    if (isCausedByAnItem && batch.length > 1) return sendHalves(batch, (half) => this.#write(half));
     batch.forEach((write, index) => write.resolve(response.results?.[index] ?? response));
   }
 
@@ -71,6 +72,7 @@ export class StepRequests {
       return {
         status: hasStatus(error, 400, 413) ? 'rejected' : 'failed',
         error: cause,
+        code: error instanceof BrokerError ? error.code : undefined,
         tooLarge: hasStatus(error, 413),
       };
     }
