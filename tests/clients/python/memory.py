@@ -13,6 +13,9 @@ from .case import WorkerCase
 class Image:
     alive: "weakref.WeakSet[Image]" = weakref.WeakSet()
 
+    def __init__(self) -> None:
+        self.task = current_job().task
+
 
 def fail() -> None:
     image = Image()
@@ -65,4 +68,4 @@ class Memory(WorkerCase):
             app.work(drain=True)
         logs.records.clear()  # they have the tracebacks
         self.assertEqual([", in fail\n" in each for each in self.errors()], [True] * 11)
-        self.assertEqual(len(Image.alive), 0)
+        self.assertEqual([each.task for each in Image.alive], [])

@@ -175,6 +175,11 @@ def leaves(error: BaseException) -> list[BaseException]:
     return [leaf for each in members(error) for leaf in leaves(each)] or [error]
 
 
+def drop_tracebacks(error: BaseException | None) -> None:
+    for each in () if error is None else causes(error, implicit=True):
+        BaseException.with_traceback(each, None)
+
+
 def describe(error: BaseException, default: str | None = None) -> str:
     """Returns a one-line description. A timeout has no message of its own."""
     default = type(error).__name__ if default is None else default

@@ -30,6 +30,7 @@ from .errors import (
     causes,
     decisive,
     describe,
+    drop_tracebacks,
     wrapped,
 )
 from .failures import rebuild, to_failure
@@ -68,10 +69,13 @@ class Steps:
         self._too_late: set[object] = set()
         """The tasks whose cancellation came after their step had run."""
 
-    @property
-    def errors(self) -> list[BaseException | None]:
-        """Those of the handler and of its operations."""
-        return [self._raised, *(each.error for each in list(self._reached.values()))]
+    def free_frames(self) -> None:
+        """Follows the attempt. An asyncio task has its own reference to its error's traceback."""
+        drop_tracebacks(self._raised)
+        for operation in list(self._reached.values()):
+            drop_tracebacks(operation.error)
+            if operation not in self.replay.operations:
+                operation.task = None
 
     async def end(self, error: BaseException | None) -> BaseException | None:
         """Follows the handler. Returns the error with which the attempt ends."""

@@ -6,7 +6,7 @@ from time import monotonic
 from typing import Any, Protocol
 
 from ..background import complete, running_loop
-from ..errors import causes
+from ..errors import drop_tracebacks
 from ..job import CURRENT_JOB, Handler, Interruption, Job
 from ..journal import Link
 from ..middleware import RunHooks, around
@@ -64,16 +64,15 @@ class Execution:
                 return RELEASED if job.interruption else raised(job, self.handler, error)
             return UNDECRYPTABLE if attempt and self._lacks_key() else self._completed(result)
 
-    def drop_tracebacks(self) -> None:
+    def free_frames(self) -> None:
         """Frees the handler's local variables, once its failure has been logged.
 
         An error and the frames that refer to it form a cycle, and the garbage collector is
         triggered by the number of objects and not by their size.
         """
-        steps = self.job._steps
-        for error in (self.error, *(steps.errors if steps else ())):
-            for each in () if error is None else causes(error, implicit=True):
-                BaseException.with_traceback(each, None)
+        drop_tracebacks(self.error)
+        if self.job._steps:
+            self.job._steps.free_frames()
 
     async def _call(self, wait: Wait | None, watch: Callable[[Any], Any] = lambda it: it) -> Any:
         returned = self.handler.run(self.job)

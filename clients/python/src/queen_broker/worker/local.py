@@ -60,7 +60,7 @@ class LocalRunner:
 
     def _report(self, ended: Execution, outcome: Outcome, on_return: OnReturn) -> Execution | None:
         """Returns a successor of the same kind, plain or async, and starts any other itself."""
-        ended.drop_tracebacks()
+        ended.free_frames()
         successor = ended.follow(outcome)
         self._to_control.post(on_return, ended, outcome, urgent=successor is None)
         if successor and successor.handler.is_async != ended.handler.is_async:
