@@ -71,8 +71,9 @@ void BrokerApp::Parts::make_peer_hints() {
         broker::PeerHints::Options{.tenants = settings.tenancy.header || settings.auth.enabled});
     plugin_services->hear(*peer_hints);
     peer_writes = std::make_unique<broker::PeerWrites>(
-        broker::PeerWrites::Dependencies{*database, *parking, *announcer, *ticker, *executor, clock,
-                                         [this] { return meshes && meshes->listened(); }},
+        broker::PeerWrites::Dependencies{
+            *database, pop->consumers(), *announcer, *ticker, *executor, clock,
+            [this] { return meshes && meshes->listened(); }, read_repairs},
         settings.pop.peer_poll_interval);
 }
 

@@ -96,6 +96,8 @@ void add_row(std::optional<ClaimResult>& result, const ConsumedRow& consumed,
     const auto held = result->held.find(row.partition_id);
     if (held != result->held.end()) {
         state.left = held->second;
+    } else if (shared && row.attempt) { // other messages may be visible before this lease ends
+        state.left = std::min<milliseconds>(state.left, seconds{1});
     }
     if (forgotten && state.backlog && (held != result->held.end() || row.verdict == "hidden")) {
         state.backlog->messages = 0;

@@ -13,6 +13,8 @@ struct PeerWrites::Written {
     std::vector<std::string> names;
     std::vector<Uuid> ids;
     std::vector<Offset> last_offsets;
+    std::vector<std::int32_t> priorities; ///< empty for a queue with ordering
+    std::optional<WallTime> repaired_at;
 };
 
 namespace {
@@ -20,8 +22,9 @@ namespace {
 using namespace store;
 
 constexpr std::chrono::seconds kHeartbeatInterval{20};
-/// A queue stays watched while its consumers work between two pops.
-constexpr std::chrono::seconds kWatchTime{30};
+/// A queue stays watched while its consumers work between two pops. By the end of this time, a
+/// source has dropped what it knew of the queue, or scans it at the next pop.
+constexpr std::chrono::minutes kWatchTime{5};
 constexpr std::int32_t kMaxWrittenPartitions = 10'000; ///< of one queue; a guess
 
 struct WatchArgument {
@@ -35,7 +38,7 @@ const Query<void(Uuid process)> kHeartbeat{
     "heartbeat", "select queen.broker_heartbeat_v1($1)", {.repeat = Repeat::once}};
 const Query<std::vector<PeerWrites::Written>(Uuid process, std::vector<WatchArgument>,
                                              std::int32_t)>
-    kRecentWrites{"recent_writes", "select * from queen.recent_writes_v1($1, $2, $3)", kRead};
+    kRecentWrites{"recent_writes", "select * from queen.recent_writes_v2($1, $2, $3)", kRead};
 
 struct FreedArgument {
     Tenant tenant;
@@ -81,9 +84,11 @@ Task<SteadyTime> PeerWrites::run_round() {
     std::erase_if(watches_,
                   [&](const auto& entry) { return has_mesh || entry.second.until < now; });
     if (!has_mesh) {
-        for (const auto& parked : with_.parking.parked_by_gate()) {
-            watches_[parked.first].until = now + kWatchTime;
-        }
+        with_.consumers.visit_active(std::exchange(last_round_, now),
+                                     [&](std::string_view tenant, const Consumer& consumer) {
+                                         watches_[queue_key(tenant, consumer.queue)].until =
+                                             now + kWatchTime;
+                                     });
     }
     others_running_ = others_running_ && !watches_.empty();
     if (!watches_.empty()) {
@@ -106,6 +111,10 @@ Task<> PeerWrites::poll() {
     QUEEN_AWAIT(const auto rows,
                 with_.database.run(kRecentWrites(process_, arguments, kMaxWrittenPartitions)));
     others_running_ = rows && !rows->empty();
+    if (others_running_ &&
+        std::exchange(repaired_at_, rows->front().repaired_at) != rows->front().repaired_at) {
+        with_.cursors_changed();
+    }
     for (std::size_t i = 0; rows && i < rows->size(); ++i) {
         auto& [key, watch] = *entries.at((*rows)[i].position - 1);
         announce(key, watch, (*rows)[i]);
@@ -145,7 +154,10 @@ void PeerWrites::announce(const std::string& key, Watch& watch, const Written& w
         seen.emplace(written.ids[i], written.last_offsets.at(i));
         if (const auto known = watch.seen.find(written.ids[i]);
             known == watch.seen.end() || known->second != written.last_offsets[i]) {
-            arrivals.push_back({written.names.at(i), written.ids[i]});
+            arrivals.push_back(
+                {.partition = written.names.at(i),
+                 .partition_id = written.ids[i],
+                 .priority = written.priorities.empty() ? 0 : written.priorities.at(i)});
         }
     }
     watch.seen = std::move(seen);

@@ -3,6 +3,7 @@
 #include "base/workers.hpp"
 #include "broker/cluster/announce.hpp"
 #include "broker/engine.hpp"
+#include "broker/pop/consumers.hpp"
 #include "model/uuid7.hpp"
 
 #include <functional>
@@ -11,19 +12,20 @@
 namespace queen::broker {
 
 /// Finds the messages that other brokers have stored, when no mesh reports them. One statement for
-/// each interval lists the recently written partitions of all queues at which pops wait. Another
+/// each interval lists the recently written partitions of all queues that have consumers. Another
 /// exchanges the partitions that acks have freed.
 /// @thread run() on a worker
 class PeerWrites {
 public:
     struct Dependencies {
         store::Database& database;
-        const Parking& parking;
+        const Consumers& consumers;
         Announcer& announcer;
         Ticker& ticker;
         Workers& workers;
         const Clock& clock;
         std::function<bool()> has_mesh; ///< with a peer
+        std::function<void()> cursors_changed;
     };
 
     /// @param interval zero: it only tells the other brokers that this one is running
@@ -50,6 +52,8 @@ private:
     const Nanoseconds interval_;
     const Uuid process_ = Uuid7().next();
     SteadyTime next_heartbeat_ = SteadyTime::min();
+    SteadyTime last_round_ = SteadyTime::min();
+    std::optional<WallTime> repaired_at_;
     std::map<std::string, Watch> watches_; ///< by queue_key()
     bool others_running_ = false;          ///< as far as the last poll has shown
     std::optional<WallTime> freed_since_;

@@ -219,9 +219,8 @@ DECLARE
     v_earlier boolean := (v_after.lease_expires_at < p_cursor.lease_expires_at) IS TRUE
                          OR NOT v_shared AND queen._is_live(p_cursor.lease_expires_at, v_now)
                             AND NOT queen._is_live(v_after.lease_expires_at, v_now)
-                         -- A deadline that has passed is only a lower bound, so it shows no change.
-                         OR v_shared AND NOT queen._is_live(p_cursor.lease_expires_at, v_now)
-                            AND EXISTS (SELECT FROM unnest(p_acks) a WHERE a.status <> 'completed')
+                         -- A shared cursor's deadline is only a lower bound, so it need not show a nack.
+                         OR v_shared AND EXISTS (SELECT FROM unnest(p_acks) a WHERE a.status <> 'completed')
                          OR p_cursor.full_until IS NOT NULL;
     v_set     record;
     v_result  queen.ack_result;

@@ -13,9 +13,11 @@ $$;
 -- The partitions of some queues that may have been written since the given times; null looks back a minute.
 -- `since` is the time to pass next. It overlaps, because last_write_at moves once a second and is set before the
 -- commit. A slower commit, or more than p_limit partitions, are left to the sources' own scans.
+-- `repaired_at` changes when a broker has moved or resumed a cursor of any queue.
 -- There are no rows unless another broker is running.
-CREATE OR REPLACE FUNCTION queen.recent_writes_v1(p_process uuid, p_queues queen.watched_queue[], p_limit integer)
-RETURNS TABLE (n bigint, since timestamptz, names text[], ids uuid[], last_offsets bigint[])
+CREATE OR REPLACE FUNCTION queen.recent_writes_v2(p_process uuid, p_queues queen.watched_queue[], p_limit integer)
+RETURNS TABLE (n bigint, since timestamptz, names text[], ids uuid[], last_offsets bigint[], priorities integer[],
+               repaired_at timestamptz)
 LANGUAGE plpgsql STABLE SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_sort = off
 SET enable_bitmapscan = off AS $$
 DECLARE
@@ -25,10 +27,12 @@ BEGIN
         RETURN;
     END IF;
     RETURN QUERY
-    SELECT w.ordinality, v_now - interval '3 s', found.*
+    SELECT w.ordinality, v_now - interval '3 s', found.*,
+           queen.log_waiting_priorities_v1(q.id, found.ids, '__QUEUE_MODE__'),
+           (SELECT max(r.repair_at) FROM queen.hotlist_repairs r)
     FROM unnest(p_queues) WITH ORDINALITY w,
          LATERAL (SELECT q.id FROM queen.queues q WHERE q.tenant_id = w.tenant AND q.name = w.queue LIMIT 1) q,
-         LATERAL (SELECT array_agg(p.name::text), array_agg(p.id), array_agg(p.last_offset)
+         LATERAL (SELECT array_agg(p.name::text), array_agg(p.id) AS ids, array_agg(p.last_offset)
                   FROM (SELECT p.name, p.id, p.last_offset FROM queen.log_partitions p
                         WHERE (p.queue_id, p.last_write_at) >= (q.id, coalesce(w.since, v_now - interval '1 minute'))
                           AND p.queue_id <= q.id
