@@ -90,6 +90,45 @@ class AfterARotation(KeyScenario):
         self.app.settings.update(onFailure=True, middleware=False)
         self.check_hook(self.submit(), steps={})
 
+    def test_a_job_waits_for_the_key_of_its_steps_and_signals(self) -> None:
+        self.prepare()
+        flows = [self.submit(attempt([step("check")], [], "everything"), wait("go"), task=task)
+                 for task in ("workflow", "task")]
+        self.work_until_suspended(*flows)
+        flows.append(self.submit(wait("go")))
+        for flow in flows:
+            flow.signal("go", False)
+        self.work_without_key(3)
+        self.work_with_key()
+        self.assertEqual([flow.result() for flow in flows],
+                         [[["ok", ["check#1"]], False]] * 2 + [[False]])
+        for flow in flows:
+            self.assertEqual(flow.find("caught"), [])
+            self.assert_no_attempt_was_used(flow)
+
+    def test_a_hook_waits_for_the_key_of_the_steps_of_its_job(self) -> None:
+        self.prepare()
+        self.app.settings.update(onFailure=True, middleware=False)
+        flow = self.submit(step("charge"), wait("go"))
+        self.work_until_suspended(flow)
+        self.check_hook(flow, steps={"charge": "charge#1"})
+
+    def test_a_handle_raises_instead_of_waiting_for_the_key_of_a_result(self) -> None:
+        self.prepare()
+        self.app.work()
+        flow = self.submit(step("a"))
+        flow.result()
+        self.lose_key()
+        outcome = self.app.start(self.proxy).job("result", flow.id, queue=flow.queue)
+        self.assertEqual((outcome.get("error"), outcome.get("status")), ("BrokerError", 503))
+        self.assertIn("decrypt", outcome["text"])
+
+    def work_until_suspended(self, *flows: Flow) -> None:
+        worker = self.app.work()
+        for flow in flows:
+            flow.suspended()
+        worker.stop()
+
     def check_hook(self, flow: Flow, steps: dict[str, str]) -> None:
         flow.call("cancel")
         eventually(lambda: self.app.broker.depth(flow.queue + "$failures") == (1, 0))
