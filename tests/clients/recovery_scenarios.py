@@ -26,14 +26,6 @@ class Interruptions(FlowScenario):
         flow.signal("go", 7)
         self.assertEqual(flow.result(), ["first#1", None, [2, 1, 1], None, "second#1", 7, None])
 
-    def test_a_task_suspends_although_it_reaches_a_step_long_after_its_wait(self) -> None:
-        flow = self.submit(attempt([wait("go")], [hold("later"), step("a")], "everything"),
-                           task="task")
-        flow.wait("held")
-        flow.open("later")
-        flow.suspended("go")
-        self.assertEqual(flow.effects(), [])
-
     def test_a_task_that_no_longer_saves_failures_repeats_those_that_it_has_saved(self) -> None:
         task = {**self.own_app().tasks["task"], "retries": 0}
         flow = self.submit(collect(step("a", "declined"), step("b", "declined"), step("c")),

@@ -71,7 +71,7 @@ class Policies(WorkerCase):
         with psycopg.connect(self.broker.conninfo) as connection:
             fails.options(job_id="a", delay=3600, connection=connection).enqueue()
         self.assertEqual([body["items"][0].get("taskName") for body in proxy.bodies("push")],
-                         [None, "fails"])
+                         ["fails", "fails"])
         eventually(lambda: self.broker.call(f"jobs/{self.escaped_queue}?taskName=fails")["jobs"])
         self.start(via=proxy)
         eventually(self.errors)

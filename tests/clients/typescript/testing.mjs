@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { createRequire } from 'node:module';
 import { it } from 'node:test';
+import { setImmediate } from 'node:timers/promises';
 import pg from 'pg';
 import { PermanentError, Postpone } from 'queen-broker';
 import { capture } from 'queen-broker/testing';
@@ -63,6 +64,19 @@ export default function () {
       jobs.enqueued.map(({ state }) => state),
       ['completed', 'completed', 'waiting'],
     );
+  });
+
+  it('suspends a task that catches its wait, and reaches a step several turns later', async (t) => {
+    const app = createApp(t);
+    const task = app.task('task', { track: true, retries: 0, timeoutMs: 20_000 }, async (_, job) => {
+      await job.waitFor('go').catch(() => undefined);
+      for (let turn = 0; turn < 5; turn++) await setImmediate();
+      await job.step('next', assert.fail);
+    });
+    const jobs = capture(app);
+    await task.enqueue({});
+    await jobs.run();
+    assert.equal(jobs.enqueued[0].waitsFor, 'go');
   });
 
   it('ends each job as a worker would', async (t) => {
