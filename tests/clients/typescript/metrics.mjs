@@ -6,14 +6,14 @@ import { broker, createApp, createProxy } from './support.mjs';
 class MailError extends Error {}
 
 export default function () {
-  it('names the task of each job that the broker stores it with', async (t) => {
+  it('names the task of each job', async (t) => {
     const proxy = await createProxy(t);
     const app = createApp(t, {}, proxy.url);
     const task = app.task('mail', { queue: await broker.queue() });
     for (const options of [{}, { jobId: 'a' }, { delayMs: 60_000 }]) await task.enqueue({}, options);
     assert.deepEqual(
       proxy.to('push').map(({ body }) => JSON.parse(body).items[0].taskName),
-      [undefined, 'mail', 'mail'],
+      ['mail', 'mail', 'mail'],
     );
     assert.equal((await broker.call(`jobs/${task.queue}/a`)).taskName, 'mail');
   });
