@@ -379,19 +379,6 @@ CREATE TYPE step_wait AS (
     until timestamp with time zone
 );
 
-CREATE TYPE step_write AS (
-    partition_id uuid,
-    "offset" bigint,
-    lease text,
-    kind text,
-    name text,
-    value bytea,
-    encrypted boolean,
-    wait_ms bigint,
-    message_id uuid,
-    producer text
-);
-
 CREATE TYPE stream_cycle AS (
     tenant uuid,
     query_id uuid,
@@ -529,6 +516,7 @@ CREATE TABLE consumer_groups_metadata (
     subscription_timestamp timestamp with time zone NOT NULL,
     created_at timestamp with time zone NOT NULL DEFAULT now(),
     conflation boolean NOT NULL DEFAULT false,
+    registered_to text,
     FOREIGN KEY (queue_id) REFERENCES queues(id) ON DELETE CASCADE,
     PRIMARY KEY (id),
     UNIQUE NULLS NOT DISTINCT (tenant_id, consumer_group, queue_id, partition_name, namespace, task)
