@@ -48,7 +48,7 @@ class Undecryptable(Case):
         message = queue.start()
         queue.signal("go", False)
         toggle_key(queue, "job_steps", "value")
-        result = broker.step(message, "await", waits=[{"name": "go", "kind": "wait"}], suspend=False)
+        result = broker.step(message, "await", waits=[{"name": "go", "signals": ["go"]}], suspend=False)
         self.assert_has(result, status="lost", code="undecryptable", steps=None)
 
     def test_a_status_leaves_out_the_progress_but_not_the_result(self):
