@@ -7,6 +7,10 @@ CREATE OR REPLACE FUNCTION queen._charged(
 LANGUAGE plpgsql STABLE AS $$
 BEGIN
     p_cursor.full_until := p_full_until;
+    IF queen._is_on_hold(l) THEN
+        p_cursor.limited_until := greatest(p_cursor.limited_until, queen._hold_deadline(p_cursor.partition_id, p_now));
+        RETURN;
+    END IF;
     p_cursor.rate_at := queen._spent(p_cursor.rate_at, l.gap, l.burst, p_count, p_now);
     IF queen._tokens(p_cursor.rate_at, l.gap, l.burst, p_now) <= 0 THEN
         p_cursor.limited_until := queen._next_token(p_cursor.rate_at, l.gap, l.burst);
@@ -19,6 +23,17 @@ BEGIN
     UPDATE queen.log_consumers c SET
         throttled_until = greatest(c.throttled_until, p_until), limited_until = greatest(c.limited_until, p_until)
     WHERE c.ctid = (SELECT k.tid FROM queen._cursor(p_cursor.partition_id, p_cursor.consumer_group) k);
+END $$;
+
+-- Stops the cursors of a key that an operator holds. It waits for none: the next claim stops one that is locked.
+CREATE OR REPLACE FUNCTION queen._hold_cursors(p_pid uuid) RETURNS void
+LANGUAGE plpgsql STRICT AS $$
+DECLARE
+    v_until timestamptz := queen._hold_deadline(p_pid, queen._clock());
+    v_rows  tid[] := ARRAY(SELECT c.ctid FROM queen.log_consumers c
+                           WHERE c.partition_id = p_pid FOR UPDATE SKIP LOCKED);
+BEGIN
+    UPDATE queen.log_consumers c SET limited_until = greatest(c.limited_until, v_until) WHERE c.ctid = ANY (v_rows);
 END $$;
 
 -- Locks the limited cursors of some partitions, and ends the holds that a claim would work out again. Returns their

@@ -38,7 +38,9 @@ RETURNS timestamptz
 LANGUAGE sql STABLE AS $$ SELECT p_full_at - (p_burst - 1) * p_gap $$;
 
 CREATE OR REPLACE FUNCTION queen._limits_keys(q queen.queues) RETURNS boolean
-LANGUAGE sql IMMUTABLE AS $$ SELECT q.max_in_flight > 0 OR q.partition_rate_gap IS NOT NULL OR q.has_overrides $$;
+LANGUAGE sql IMMUTABLE AS $$
+    SELECT q.max_in_flight > 0 OR q.partition_rate_gap IS NOT NULL OR q.has_overrides OR q.has_holds
+$$;
 
 CREATE OR REPLACE FUNCTION queen._limits_groups(q queen.queues, p_now timestamptz) RETURNS boolean
 LANGUAGE sql IMMUTABLE AS $$
@@ -66,20 +68,24 @@ BEGIN
                queen._burst(v_gap, coalesce(v_row.burst, q.partition_rate_burst)));
 END $$;
 
--- The limits of one key. A field is null if it has no such limit.
+-- The limits of one key. A field is null if it has no such limit. A key that an operator holds has a burst of 0.
 CREATE OR REPLACE FUNCTION queen._key_limits(q queen.queues, p_key text) RETURNS queen.key_limits
 LANGUAGE sql STABLE AS $$
-    SELECT CASE WHEN q.has_overrides THEN queen._overridden_limits(q, p_key)
+    SELECT CASE WHEN q.has_holds AND queen._has_hold(q.id, p_key) THEN ROW(NULL, NULL, 0)::queen.key_limits
+                WHEN q.has_overrides THEN queen._overridden_limits(q, p_key)
                 ELSE ROW(nullif(q.max_in_flight, 0), q.partition_rate_gap,
                          queen._burst(q.partition_rate_gap, q.partition_rate_burst))::queen.key_limits END
 $$;
+
+CREATE OR REPLACE FUNCTION queen._is_on_hold(l queen.key_limits) RETURNS boolean
+LANGUAGE sql IMMUTABLE AS $$ SELECT (l.burst = 0) IS TRUE $$;
 
 -- How many more messages a key's limits let it deliver while p_running are leased; null if there is no bound.
 CREATE OR REPLACE FUNCTION queen._key_room(
     c queen.log_consumers, l queen.key_limits, p_running bigint, p_now timestamptz)
 RETURNS bigint
 LANGUAGE sql STABLE AS $$
-    SELECT CASE WHEN queen._is_live(c.limited_until, p_now) OR p_running >= l.running THEN 0
+    SELECT CASE WHEN queen._is_live(c.limited_until, p_now) OR p_running >= l.running OR queen._is_on_hold(l) THEN 0
                 ELSE least(l.running - p_running, queen._tokens(c.rate_at, l.gap, l.burst, p_now)) END
 $$;
 
