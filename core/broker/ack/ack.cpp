@@ -31,12 +31,12 @@ std::string_view tenant_of(const Extension& extension) {
 }
 
 using AckRows = std::vector<ForItem<AckEffect>>;
-using AckQuery =
-    Query<AckRows(std::vector<AckArgument>, bool wait, std::span<const FailedMessage>, bool final)>;
+using AckQuery = Query<AckRows(std::vector<AckArgument>, bool wait, std::span<const FailedMessage>,
+                               bool final, std::span<const std::int64_t> unstarted)>;
 using AckBatcher = RowBatcher<const CursorAcks*, AckEffect>;
 
 constexpr const char* kAckText =
-    "select r.n, r from queen.log_ack_v3($1, $2, $3, $4) r" QUEEN_REPLICATED;
+    "select r.n, r from queen.log_ack_v3($1, $2, $3, $4, $5) r" QUEEN_REPLICATED;
 const AckQuery kAck{"ack_by_hash", kAckText, {.lane = Lane::ack}};
 const AckQuery kAckDeadLetters{
     "ack_letters", kAckText, {.lane = Lane::ack, .growth = Growth::dead_letters}};
@@ -52,13 +52,18 @@ const Query<void(Tenant, Uuid partition, Text group, Text lease, std::int64_t ms
 Bound<AckRows> bind_acks(std::span<const CursorAcks* const> sets, bool wait,
                          const FailedMessages& failed = {}) {
     std::vector<AckArgument> acks;
+    std::vector<std::int64_t> unstarted; // positions in `acks`, from 1
     for (std::size_t n = 0; n < sets.size(); ++n) {
         const CursorAcks& set = *sets[n];
         for (std::size_t i = 0; i < set.items.size(); ++i) {
             acks.push_back(ack_argument(n + 1, set.cursor, *set.items[i], set.hashes[i]));
+            if (!set.items[i]->started) {
+                unstarted.push_back(std::ssize(acks));
+            }
         }
     }
-    return (failed.needed() ? kAckDeadLetters : kAck)(acks, wait, failed.messages(), failed.final())
+    const AckQuery& query = failed.needed() ? kAckDeadLetters : kAck;
+    return query(acks, wait, failed.messages(), failed.final(), unstarted)
         .owned_by(wait ? sets.front()->cursor.tenant.text : "");
 }
 

@@ -28,7 +28,8 @@ std::optional<LocatedCompletion> CursorAcks::locate(AckRegistry* registry) const
     }
     std::vector<Offset> offsets;
     for (const AckItem* item : items) {
-        if (item->status != AckStatus::completed || !item->result.empty() || item->redriven) {
+        if (item->status != AckStatus::completed || !item->result.empty() || item->redriven ||
+            !item->started) {
             return std::nullopt;
         }
         if (item->offset) {

@@ -45,7 +45,7 @@ Result<void> add_item(BodyValue value, broker::AckRequest& request) {
     }
     BodyObject ack(value, {"transactionId", "partitionId", "leaseId", "status", "offset", "error",
                            "delayMs", "result", "retryLimit", "taskName", "errorType", "durationMs",
-                           "waitMs", "hold"});
+                           "waitMs", "hold", "started"});
     broker::AckItem& item = request.items.emplace_back();
     item.transaction_id = read_text(ack, "transactionId");
     item.partition_id = read_text(ack, "partitionId");
@@ -57,6 +57,7 @@ Result<void> add_item(BodyValue value, broker::AckRequest& request) {
     read_ack_result(ack, item);
     read_ack_attempt(ack, item);
     read_hold(ack, item);
+    item.started = ack["started"].boolean().value_or(true);
     return ack.finish();
 }
 

@@ -113,12 +113,14 @@ BEGIN
     RETURN v_results;
 END $$;
 
--- Calls _ack for each cursor, in the lock order. p_messages and p_final are for dead letters.
+-- Calls _ack for each cursor, in the lock order. p_messages and p_final are for dead letters. p_unstarted has the
+-- positions of the acks whose jobs never started.
 --
 -- Without p_wait, it also skips acks by id without a lease on a cursor that nobody holds, because the search
 -- for their messages is not bounded.
 CREATE OR REPLACE FUNCTION queen.log_ack_v3(
-    p_acks queen.ack_v2[], p_wait boolean, p_messages queen.failed_message[], p_final boolean)
+    p_acks queen.ack_v2[], p_wait boolean, p_messages queen.failed_message[], p_final boolean,
+    p_unstarted bigint[] DEFAULT '{}')
 RETURNS SETOF queen.ack_result
 LANGUAGE plpgsql SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
 DECLARE
@@ -127,6 +129,7 @@ BEGIN
     FOR v_at IN
         SELECT (p_acks[i]).partition_id AS pid, (p_acks[i]).consumer_group AS grp, (p_acks[i]).tenant,
                array_agg(p_acks[i] ORDER BY i) AS acks,
+               array_agg(p_acks[i]) FILTER (WHERE i = ANY (p_unstarted)) AS unstarted,
                bool_or((p_acks[i]).lease = '' AND (p_acks[i])."offset" IS NULL) AS searches
         FROM generate_subscripts(p_acks, 1) i GROUP BY 1, 2, 3 ORDER BY 1, 2, 3
     LOOP
@@ -140,6 +143,10 @@ BEGIN
                                   WHERE CASE WHEN p.tenant_id = v_at.tenant
                                              THEN NOT queen._lock_cursor_now(v_at.pid, v_at.grp) END);
         END IF;
-        RETURN QUERY SELECT * FROM queen._ack(v_at.acks, p_messages, p_final, false);
+        IF v_at.unstarted IS NULL THEN
+            RETURN QUERY SELECT * FROM queen._ack(v_at.acks, p_messages, p_final, false);
+        ELSE
+            RETURN QUERY SELECT * FROM queen._ack_with_refunds(v_at.acks, v_at.unstarted, p_messages, p_final);
+        END IF;
     END LOOP;
 END $$;

@@ -1,20 +1,39 @@
--- Holds cursors for their limits. An ack clears full_until. Only time or an operator ends limited_until.
+-- Holds cursors for their limits. An ack clears full_until. Only time, a refund or an operator ends limited_until.
 
 -- An open cursor after it has delivered p_count messages under the limits l. p_full_until is when a lease ends, if it
 -- has no room for another running message and has one that waits.
 CREATE OR REPLACE FUNCTION queen._charged(
     INOUT p_cursor queen.log_consumers, l queen.key_limits, p_count bigint, p_full_until timestamptz, p_now timestamptz)
 LANGUAGE plpgsql STABLE AS $$
+DECLARE
+    v_rate queen.rate_state;
 BEGIN
     p_cursor.full_until := p_full_until;
     IF queen._is_on_hold(l) THEN
         p_cursor.limited_until := greatest(p_cursor.limited_until, queen._hold_deadline(p_cursor.partition_id, p_now));
         RETURN;
     END IF;
-    p_cursor.rate_at := queen._spent(p_cursor.rate_at, l.gap, l.burst, p_count, p_now);
-    IF queen._tokens(p_cursor.rate_at, l.gap, l.burst, p_now) <= 0 THEN
-        p_cursor.limited_until := queen._next_token(p_cursor.rate_at, l.gap, l.burst);
-    END IF;
+    v_rate := queen._rate_charged(ROW(p_cursor.rate_at, p_cursor.charges), l, p_count, p_now);
+    p_cursor.rate_at := v_rate.full_at;
+    p_cursor.charges := v_rate.charges;
+    p_cursor.limited_until := coalesce(queen._next_start(v_rate, l, p_now), p_cursor.limited_until);
+END $$;
+
+-- Applies _rate_refunded to a locked cursor, and shortens its wait for the rate.
+CREATE OR REPLACE FUNCTION queen._refund_key(
+    p_cursor queen.log_consumers, l queen.key_limits, p_refunds queen.charge[], p_changed_at timestamptz,
+    p_now timestamptz)
+RETURNS void
+LANGUAGE plpgsql AS $$
+DECLARE
+    v_rate  queen.rate_state := queen._rate_refunded(ROW(p_cursor.rate_at, p_cursor.charges), l, p_refunds,
+                                                     p_changed_at, p_now);
+    v_until timestamptz := greatest(p_now, p_cursor.throttled_until, queen._next_start(v_rate, l, p_now));
+BEGIN
+    UPDATE queen.log_consumers c SET
+        rate_at = v_rate.full_at, charges = v_rate.charges,
+        limited_until = CASE WHEN c.limited_until > v_until THEN v_until ELSE c.limited_until END
+    WHERE c.ctid = (SELECT k.tid FROM queen._cursor(p_cursor.partition_id, p_cursor.consumer_group) k);
 END $$;
 
 CREATE OR REPLACE FUNCTION queen._throttle(p_cursor queen.log_consumers, p_until timestamptz) RETURNS void

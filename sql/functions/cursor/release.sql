@@ -6,6 +6,7 @@ LANGUAGE plpgsql IMMUTABLE AS $$
 BEGIN
     p_run.state := 'released';
     p_run.lease := NULL;
+    p_run.charged_at := NULL;
     p_run.error_type := nullif(p_run.error_type, 'LeaseExpired');
     p_run.visible_at := p_at;
     p_run.attempts := greatest(p_run.attempts - p_refund::integer, 0);
@@ -23,6 +24,12 @@ DECLARE
     v_runs     queen.log_runs[] := '{}';
     v_earliest timestamptz;
 BEGIN
+    IF p_until IS NULL THEN
+        PERFORM queen._credit_endings(q.id, ARRAY(SELECT r FROM queen._runs_of(p_lease, p_pid, p_group) r), '{}')
+        FROM queen.queues q
+        WHERE q.id = (SELECT k.queue_id FROM queen.log_partition_keys k WHERE k.id = p_pid)
+          AND queen._counts_endings(q.max_running);
+    END IF;
     FOR v_run IN SELECT * FROM queen._runs_of(p_lease, p_pid, p_group) r WHERE queen._run_is_leased(r, v_now) LOOP
         IF p_until IS NULL THEN
             v_run := queen._released(v_run, v_now, true);

@@ -154,10 +154,11 @@ BEGIN
         WHEN MATCHED THEN UPDATE SET
             visible_at = n.visible_at, first_at = n.first_at, attempts = n.attempts, failures = n.failures,
             expiries = n.expiries, state = n.state, lease = n.lease, offsets = n.offsets, error = n.error,
-            excused = n.excused, task = n.task, error_type = n.error_type
+            excused = n.excused, task = n.task, error_type = n.error_type, charged_at = n.charged_at
         WHEN NOT MATCHED THEN INSERT VALUES (
             n.partition_id, n.last_offset, n.visible_at, n.first_at, n.attempts, n.failures, n.expiries,
-            n.priority, n.consumer_group, n.state, n.lease, n.offsets, n.error, n.excused, n.task, n.error_type);
+            n.priority, n.consumer_group, n.state, n.lease, n.offsets, n.error, n.excused, n.task, n.error_type,
+            n.charged_at);
     END IF;
     UPDATE queen.log_consumers k SET
         committed = coalesce(c.first - 1, c.delivered_to),
@@ -167,12 +168,12 @@ BEGIN
         top_priority = CASE WHEN c.first IS NOT NULL THEN c.top_priority END,
         tracks = CASE WHEN c.first IS NOT NULL THEN c.tracks END,
         claims = c.claims, full_until = c.full_until, total_consumed = c.total_consumed, lease_expires_at = c.due,
-        rate_at = c.rate_at, limited_until = c.limited_until,
+        rate_at = c.rate_at, charges = c.charges, limited_until = c.limited_until,
         -- What a cumulative lease may have left behind.
         batch_end = NULL, worker_id = NULL, lease_acquired_at = NULL, attempt_offset = NULL, attempt_count = 0,
         batch_retry_count = 0, retry_offset = NULL, expired_to = NULL, last_error = NULL
     FROM (SELECT c.delivered_to, c.unfinished, c.shared, c.top_priority, c.claims, c.full_until,
-                 c.rate_at, c.limited_until, c.tracks, c.total_consumed, s.tid, o.first,
+                 c.rate_at, c.charges, c.limited_until, c.tracks, c.total_consumed, s.tid, o.first,
                  CASE WHEN o.first IS NULL OR NOT c.shared THEN o.visible_at
                       WHEN queen._is_live(c.lease_expires_at, p_now) THEN c.lease_expires_at
                       -- A busy cursor looks ahead by a second, which bounds the deleted rows that it scans.

@@ -137,6 +137,7 @@ DECLARE
                                   WHERE m.partition_id = p_cursor.partition_id);
     v_after     queen.log_consumers := p_cursor;
     v_rows      queen.log_runs[] := '{}';
+    v_replaced  queen.log_runs[] := '{}';  -- by those
     v_row       queen.log_runs;
     v_ack       queen.ack_v2;
     v_jobs      queen.jobs[];      -- of each ack
@@ -164,6 +165,9 @@ BEGIN
         FOREACH v_row IN ARRAY v_done.o_rows LOOP
             v_rows := array_append(v_rows, v_row);
         END LOOP;
+        IF v_done.o_rows <> '{}' THEN
+            v_replaced := array_append(v_replaced, v_at.run);
+        END IF;
         v_after := queen._finished(v_after, v_done.o_finished);
         FOR i IN 1..cardinality(v_at.items) LOOP
             o_outcomes[v_at.items[i]] := v_done.o_outcomes[i];
@@ -188,6 +192,9 @@ BEGIN
         RETURN;
     END IF;
     o_cursor := queen._store_runs(v_after, v_rows, v_now);
+    IF queen._counts_endings(p_queue.max_running) THEN
+        PERFORM queen._credit_endings(p_queue.id, v_replaced, v_rows);
+    END IF;
     IF p_cursor.tracks THEN
         PERFORM queen._record_job_acks(p_queue, p_acks, v_offsets, o_outcomes, v_runs);
         -- A newer call may replace a job that has failed.

@@ -1,8 +1,7 @@
 -- The limit of a whole queue, which each group has for itself in group_limits.
 --
 -- An advisory lock guards that row. Claims only try to take it, whoever waits for it does so before any cursor, and
--- acks never need it. The row counts nothing. It lists the leases that claims have granted, and each claim looks up
--- which of them are still live. That reads no index entries of other leases, however old a snapshot keeps them.
+-- acks never need it. running.sql counts its running messages, and credits.sql returns room to it.
 
 CREATE OR REPLACE FUNCTION queen._limit_lock(p_qid uuid, p_group text) RETURNS bigint
 LANGUAGE sql IMMUTABLE AS $$ SELECT hashtextextended(p_qid::text || '/' || p_group, 49) $$;
@@ -32,6 +31,7 @@ BEGIN
         v_row.leases := NULL;
         v_row.partitions := NULL;
     ELSIF v_row.leases IS NULL THEN
+        v_row.page_room := 0;  -- the next claim counts, and replaces the pages
         SELECT coalesce(array_agg(r.lease), '{}'), coalesce(array_agg(r.partition_id), '{}')
         INTO v_row.leases, v_row.partitions
         FROM (SELECT DISTINCT r.lease, r.partition_id FROM queen.log_runs r
@@ -41,21 +41,11 @@ BEGIN
     RETURN v_row;
 END $$;
 
--- Whether a lease that looks expired may still be live, because its renewal had not committed. A renewal reads the
--- clock under the cursor's lock, so none can succeed once this has returned false.
-CREATE OR REPLACE FUNCTION queen._may_be_renewed(r queen.log_runs, p_now timestamptz) RETURNS boolean
-LANGUAGE plpgsql AS $$
-BEGIN
-    IF NOT queen._lock_cursor_now(r.partition_id, r.consumer_group) THEN
-        RETURN true;
-    END IF;
-    RETURN EXISTS (SELECT FROM queen._runs_of(r.lease, r.partition_id, r.consumer_group) n
-                   WHERE queen._run_is_leased(n, p_now));
-END $$;
-
--- What a group's limit allows now. With p_exact, which a claim needs, it locks the cursors of expired leases.
+-- What a group's limit allows now. A claim, which has locked the limit, passes p_exact. The call then locks the cursors
+-- of expired leases, and may store the limit. Otherwise it changes nothing.
 --
---   p_limit    lists only the live leases afterwards
+--   p_limit    is up to date afterwards
+--   o_running  with p_exact, it may be an upper bound
 --   o_room     how many messages may be delivered; null if there is no bound
 --   o_held_by  running, rate or throttled, if there is no room
 --   o_until    when there is room again, unless an ack comes first
@@ -64,27 +54,39 @@ CREATE OR REPLACE FUNCTION queen._queue_room(
     OUT o_running bigint, OUT o_room bigint, OUT o_held_by text, OUT o_until timestamptz)
 LANGUAGE plpgsql AS $$
 DECLARE
-    v_burst  integer := queen._burst(q.rate_gap, q.rate_burst);
-    v_tokens bigint := queen._tokens(p_limit.rate_at, q.rate_gap, v_burst, p_now);
+    v_limits  queen.key_limits := queen._queue_limits(q);
+    v_credits record := queen._credited(q, p_limit, p_now);
+    v_stores  boolean := p_exact AND v_credits.o_applied IS NOT NULL;
+    v_count   record;
+    v_rate    queen.rate_state;
+    v_starts  bigint;
 BEGIN
-    IF q.max_running > 0 THEN
-        SELECT coalesce(array_agg(h.lease), '{}'), coalesce(array_agg(h.pid), '{}'), coalesce(sum(h.messages), 0),
-               min(h.until)
-        INTO p_limit.leases, p_limit.partitions, o_running, o_until
-        FROM (SELECT u.lease, u.pid, n.*
-              FROM unnest(p_limit.leases, p_limit.partitions) AS u (lease, pid),
-                   LATERAL (SELECT sum(queen._size(r.offsets)) AS messages, min(r.visible_at) AS until
-                            FROM queen._runs_of(u.lease, u.pid, p_limit.consumer_group) r
-                            WHERE CASE WHEN queen._run_is_leased(r, p_now) THEN true
-                                       WHEN p_exact THEN queen._may_be_renewed(r, p_now) END) n) h
-        WHERE h.messages > 0;
+    p_limit := v_credits.p_limit;
+    IF v_stores THEN
+        DELETE FROM queen.limit_credits c WHERE c.ctid = ANY (v_credits.o_applied);
     END IF;
-    p_limit.rate_at := queen._spent(p_limit.rate_at, q.rate_gap, v_burst, 0, p_now);
+    IF q.max_running > 0 AND NOT p_exact THEN
+        SELECT l.o_running, l.o_until INTO o_running, o_until FROM queen._live_leases(p_limit, false, p_now) l;
+    ELSIF q.max_running > 0 AND queen._needs_count(p_limit, q.max_running, p_now) THEN
+        v_count := queen._recount(p_limit, p_now);
+        v_stores := v_stores OR coalesce(p_limit.first_page, (v_count.p_limit).first_page) IS NOT NULL;
+        p_limit := v_count.p_limit;
+        o_running := v_count.o_running;
+        o_until := v_count.o_until;
+    ELSIF q.max_running > 0 THEN
+        o_running := p_limit.most_running;
+        o_until := queen._next_count(p_limit);
+    END IF;
+    v_rate := queen._rate_charged(ROW(p_limit.rate_at, p_limit.charges), v_limits, 0, p_now);
+    v_starts := queen._rate_room(v_rate, v_limits, p_now);
+    IF v_stores THEN
+        PERFORM queen._store_limit(p_limit);
+    END IF;
     o_held_by := CASE WHEN queen._is_live(p_limit.throttled_until, p_now) THEN 'throttled'
-                      WHEN v_tokens <= 0 THEN 'rate' WHEN o_running >= q.max_running THEN 'running' END;
-    o_room := CASE WHEN o_held_by IS NULL THEN least(q.max_running - o_running, v_tokens) ELSE 0 END;
+                      WHEN v_starts <= 0 THEN 'rate' WHEN o_running >= q.max_running THEN 'running' END;
+    o_room := CASE WHEN o_held_by IS NULL THEN least(q.max_running - o_running, v_starts) ELSE 0 END;
     o_until := CASE o_held_by WHEN 'throttled' THEN p_limit.throttled_until WHEN 'running' THEN o_until
-                              WHEN 'rate' THEN queen._next_token(p_limit.rate_at, q.rate_gap, v_burst) END;
+                              WHEN 'rate' THEN queen._next_start(v_rate, v_limits, p_now) END;
 END $$;
 
 CREATE OR REPLACE FUNCTION queen._store_limit(l queen.group_limits) RETURNS void
@@ -92,7 +94,9 @@ LANGUAGE plpgsql AS $$
 BEGIN
     UPDATE queen.group_limits s SET
         rate_at = l.rate_at, throttled_until = l.throttled_until, limited_at = l.limited_at, leases = l.leases,
-        partitions = l.partitions
+        partitions = l.partitions, charges = l.charges, most_running = l.most_running, counted_at = l.counted_at,
+        first_page = l.first_page, next_page = l.next_page, page_room = l.page_room, credits_from = l.credits_from,
+        credits_of = l.credits_of
     WHERE s.ctid = (SELECT o.ctid FROM queen.group_limits o
                     WHERE o.queue_id = l.queue_id AND o.consumer_group BETWEEN l.consumer_group AND l.consumer_group
                     ORDER BY o.consumer_group DESC LIMIT 1);
@@ -110,7 +114,9 @@ CREATE OR REPLACE FUNCTION queen._spend_limit(
 RETURNS timestamptz
 LANGUAGE plpgsql AS $$
 DECLARE
-    v_burst integer := queen._burst(q.rate_gap, q.rate_burst);
+    v_rules queen.key_limits := queen._queue_limits(q);
+    v_rate  queen.rate_state;
+    v_spent bigint := 0;
     v_taken bigint := 0;
     v_claim queen.claimed_v2;
 BEGIN
@@ -118,24 +124,30 @@ BEGIN
         CONTINUE WHEN v_claim.messages IS NULL;
         v_taken := v_taken + v_claim.messages;
         IF v_claim.verdict <> 'exhausted' THEN
-            p_limit.rate_at := p_limit.rate_at + v_claim.messages * q.rate_gap;
+            v_spent := v_spent + v_claim.messages;
         END IF;
         CONTINUE WHEN q.max_running = 0;
+        IF v_claim.verdict = 'exhausted' OR NOT (p_pops[v_claim.pop]).auto_ack THEN
+            p_limit.most_running := p_limit.most_running + v_claim.messages;
+        END IF;
         IF (SELECT true FROM unnest(array_positions(p_limit.partitions, v_claim.partition_id)) i
             WHERE p_limit.leases[i] = (p_pops[v_claim.pop]).lease LIMIT 1) IS NULL THEN
             p_limit.leases := array_append(p_limit.leases, (p_pops[v_claim.pop]).lease);
             p_limit.partitions := array_append(p_limit.partitions, v_claim.partition_id);
         END IF;
     END LOOP;
+    v_rate := queen._rate_charged(ROW(p_limit.rate_at, p_limit.charges), v_rules, v_spent, p_now);
+    p_limit.rate_at := v_rate.full_at;
+    p_limit.charges := v_rate.charges;
     IF v_taken > 0 AND v_taken >= p_room THEN
-        p_until := CASE WHEN queen._tokens(p_limit.rate_at, q.rate_gap, v_burst, p_now) <= 0
-                        THEN queen._next_token(p_limit.rate_at, q.rate_gap, v_burst)
+        p_until := CASE WHEN queen._rate_room(v_rate, v_rules, p_now) <= 0
+                        THEN queen._next_start(v_rate, v_rules, p_now)
                         WHEN q.max_running > 0 AND NOT (p_pops[v_claim.pop]).auto_ack
                         THEN p_now + interval '1 s' END;  -- no lease is shorter
     END IF;
     IF v_taken > 0 OR p_until IS NOT NULL AND NOT queen._is_live(p_limit.limited_at + interval '1 s', p_now) THEN
         p_limit.limited_at := CASE WHEN p_until IS NULL THEN p_limit.limited_at ELSE p_now END;
-        PERFORM queen._store_limit(p_limit);
+        PERFORM queen._store_limit(queen._spill_leases(p_limit));
     END IF;
     RETURN p_until;
 END $$;

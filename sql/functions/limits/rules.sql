@@ -1,41 +1,5 @@
 -- What limits a queue and its keys. docs/internals/deliveries.md explains the design. The planner inlines the SQL
 -- functions.
---
--- A rate is a token bucket, stored as the time at which it is full again. Null is a full bucket.
-
--- The time between two tokens of a rate such as 100/m or 5/10s; null if the text is none.
-CREATE OR REPLACE FUNCTION queen._rate_gap(p_rate text) RETURNS interval
-LANGUAGE sql IMMUTABLE AS $$
-    SELECT CASE WHEN r.count BETWEEN 1 AND 1000000 AND r.seconds BETWEEN 1 AND 30 * 86400
-                THEN ceil(r.seconds * 1000000 / r.count) * interval '1 microsecond' END
-    FROM regexp_match(p_rate, '^([0-9]{1,7})/([0-9]{0,7})([smhd])$') m,
-         LATERAL (SELECT m[1]::numeric, coalesce(nullif(m[2], ''), '1')::numeric
-                         * ('{1,60,3600,86400}'::integer[])[position(m[3] IN 'smhd')]) r (count, seconds)
-$$;
-
--- The size of a bucket. The default makes up for the time that a pop needs to wake.
-CREATE OR REPLACE FUNCTION queen._burst(p_gap interval, p_given integer) RETURNS integer
-LANGUAGE sql IMMUTABLE AS $$
-    SELECT CASE WHEN p_given > 0 THEN p_given ELSE ceil(0.2 / date_part('epoch', p_gap))::integer END
-$$;
-
--- A bucket after p_count tokens were taken. One that an earlier, lower rate has overdrawn is merely empty.
-CREATE OR REPLACE FUNCTION queen._spent(
-    p_full_at timestamptz, p_gap interval, p_burst integer, p_count bigint, p_now timestamptz)
-RETURNS timestamptz
-LANGUAGE sql STABLE AS $$ SELECT least(greatest(p_full_at, p_now), p_now + p_burst * p_gap) + p_count * p_gap $$;
-
--- The whole tokens in a bucket; null without a rate.
-CREATE OR REPLACE FUNCTION queen._tokens(p_full_at timestamptz, p_gap interval, p_burst integer, p_now timestamptz)
-RETURNS bigint
-LANGUAGE sql STABLE AS $$
-    SELECT floor(p_burst + 1e-9 - date_part('epoch', queen._spent(p_full_at, p_gap, p_burst, 0, p_now) - p_now)
-                                  / date_part('epoch', p_gap))::bigint
-$$;
-
-CREATE OR REPLACE FUNCTION queen._next_token(p_full_at timestamptz, p_gap interval, p_burst integer)
-RETURNS timestamptz
-LANGUAGE sql STABLE AS $$ SELECT p_full_at - (p_burst - 1) * p_gap $$;
 
 CREATE OR REPLACE FUNCTION queen._limits_keys(q queen.queues) RETURNS boolean
 LANGUAGE sql IMMUTABLE AS $$
@@ -64,17 +28,23 @@ DECLARE
                           ORDER BY o.key DESC LIMIT 1)) m LIMIT 1);
     v_gap interval := CASE WHEN v_row.rate IS NULL THEN q.partition_rate_gap ELSE v_row.rate_gap END;
 BEGIN
-    RETURN ROW(nullif(coalesce(v_row.running, q.max_in_flight), 0), v_gap,
-               queen._burst(v_gap, coalesce(v_row.burst, q.partition_rate_burst)));
+    RETURN queen._new_limits(coalesce(v_row.running, q.max_in_flight), coalesce(v_row.rate, q.partition_rate), v_gap,
+                             coalesce(v_row.burst, q.partition_rate_burst), q.partition_rate_sliding);
 END $$;
 
 -- The limits of one key. A field is null if it has no such limit. A key that an operator holds has a burst of 0.
 CREATE OR REPLACE FUNCTION queen._key_limits(q queen.queues, p_key text) RETURNS queen.key_limits
 LANGUAGE sql STABLE AS $$
-    SELECT CASE WHEN q.has_holds AND queen._has_hold(q.id, p_key) THEN ROW(NULL, NULL, 0)::queen.key_limits
+    SELECT CASE WHEN q.has_holds AND queen._has_hold(q.id, p_key) THEN ROW(NULL, NULL, 0, NULL)::queen.key_limits
                 WHEN q.has_overrides THEN queen._overridden_limits(q, p_key)
-                ELSE ROW(nullif(q.max_in_flight, 0), q.partition_rate_gap,
-                         queen._burst(q.partition_rate_gap, q.partition_rate_burst))::queen.key_limits END
+                ELSE queen._new_limits(q.max_in_flight, q.partition_rate, q.partition_rate_gap, q.partition_rate_burst,
+                                       q.partition_rate_sliding) END
+$$;
+
+-- The limits of a whole queue, in the same form.
+CREATE OR REPLACE FUNCTION queen._queue_limits(q queen.queues) RETURNS queen.key_limits
+LANGUAGE sql IMMUTABLE AS $$
+    SELECT queen._new_limits(q.max_running, q.rate, q.rate_gap, q.rate_burst, q.rate_sliding)
 $$;
 
 CREATE OR REPLACE FUNCTION queen._is_on_hold(l queen.key_limits) RETURNS boolean
@@ -86,7 +56,7 @@ CREATE OR REPLACE FUNCTION queen._key_room(
 RETURNS bigint
 LANGUAGE sql STABLE AS $$
     SELECT CASE WHEN queen._is_live(c.limited_until, p_now) OR p_running >= l.running OR queen._is_on_hold(l) THEN 0
-                ELSE least(l.running - p_running, queen._tokens(c.rate_at, l.gap, l.burst, p_now)) END
+                ELSE least(l.running - p_running, queen._rate_room(ROW(c.rate_at, c.charges), l, p_now)) END
 $$;
 
 -- How many messages of a shared cursor are leased, and when the first of these leases ends.

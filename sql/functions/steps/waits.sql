@@ -114,6 +114,9 @@ BEGIN
         earlier_failures = coalesce(k.earlier_failures, 0) + p_run.failures
     WHERE k.queue_id = j.queue_id AND k.job_id = j.job_id;
     PERFORM queen._leave_message(p_cursor, j."offset");
+    IF queen._counts_endings(q.max_running) AND queen._run_is_leased(p_run, v_now) THEN
+        PERFORM queen._add_credit(q.id, p_cursor.consumer_group, 1, '{}');
+    END IF;
     -- The last child may be finishing now, and its check would find the job still running.
     PERFORM queen._ask_for_check(j.queue_id, j.run_id, false) FROM unnest(p_waits) s WHERE s.kind = 'join' LIMIT 1;
 END $$;

@@ -1,0 +1,126 @@
+-- How acks return room to the limits.
+--
+-- An ack holds its cursor, so it changes its key's rate itself. It never takes the lock of the queue's limit. It
+-- inserts a row of limit_credits instead, which the next claim applies and deletes.
+
+CREATE OR REPLACE FUNCTION queen._add_credit(p_qid uuid, p_group text, p_ended bigint, p_refunds queen.charge[])
+RETURNS void
+LANGUAGE plpgsql AS $$
+BEGIN
+    -- The queue comes before cursors in the lock order. Only its deletion can make this skip it.
+    INSERT INTO queen.limit_credits (queue_id, consumer_group, ended, refunds)
+    SELECT q.id, p_group, p_ended, p_refunds FROM queen.queues q WHERE q.id = p_qid FOR KEY SHARE SKIP LOCKED;
+END $$;
+
+-- Whether a running limit is so large that its claims rely on credits.
+CREATE OR REPLACE FUNCTION queen._counts_endings(p_max_running integer) RETURNS boolean
+LANGUAGE sql IMMUTABLE AS $$ SELECT p_max_running > queen._few_leases() $$;
+
+-- Credits the messages that stop running when the runs p_before become p_after. The caller has locked their cursors.
+--
+-- A claim may have stopped counting an expired lease just before that lock, so this reads the clock again. An ending
+-- without a credit is safe: its place stays taken until the next count.
+CREATE OR REPLACE FUNCTION queen._credit_endings(p_qid uuid, p_before queen.log_runs[], p_after queen.log_runs[])
+RETURNS void
+LANGUAGE plpgsql AS $$
+DECLARE
+    v_now   timestamptz := queen._clock();
+    v_ended bigint := queen._leased_among(p_before, v_now) - queen._leased_among(p_after, v_now);
+BEGIN
+    IF v_ended > 0 THEN
+        PERFORM queen._add_credit(p_qid, (p_before[1]).consumer_group, v_ended, '{}');
+    END IF;
+END $$;
+
+CREATE OR REPLACE FUNCTION queen._leased_among(p_runs queen.log_runs[], p_now timestamptz) RETURNS bigint
+LANGUAGE plpgsql IMMUTABLE AS $$
+BEGIN
+    RETURN (SELECT coalesce(sum(queen._size(r.offsets)), 0) FROM unnest(p_runs) r WHERE queen._run_is_leased(r, p_now));
+END $$;
+
+-- The credits that a limit has not applied. Searching by writer passes over the deleted ones that an old snapshot
+-- keeps. A restore into another cluster may set transaction ids back, and the search then starts again.
+CREATE OR REPLACE FUNCTION queen._new_credits(l queen.group_limits)
+RETURNS TABLE (tid tid, ended bigint, refunds queen.charge[])
+LANGUAGE sql STABLE AS $$
+    SELECT c.*
+    FROM (SELECT CASE WHEN l.credits_from <= pg_snapshot_xmax(pg_current_snapshot()) THEN l.credits_from ELSE '0' END
+          OFFSET 0) s (first),
+         LATERAL (SELECT s.first, '9223372036854775807'::xid8
+                  UNION ALL
+                  SELECT x, x FROM unnest(l.credits_of) x WHERE x < s.first) w (first, last),
+         LATERAL (SELECT c.ctid, c.ended, c.refunds FROM queen.limit_credits c
+                  WHERE c.queue_id = l.queue_id AND c.consumer_group = l.consumer_group
+                    AND c.writer BETWEEN w.first AND w.last
+                  OFFSET 0) c
+$$;
+
+-- A limit after its new credits. Whoever stores it must delete the rows o_applied, which is null without any.
+CREATE OR REPLACE FUNCTION queen._credited(
+    q queen.queues, INOUT p_limit queen.group_limits, p_now timestamptz, OUT o_applied tid[])
+LANGUAGE plpgsql STABLE AS $$
+DECLARE
+    v_rate   queen.rate_state := ROW(p_limit.rate_at, p_limit.charges);
+    v_credit record;
+BEGIN
+    FOR v_credit IN SELECT *, pg_current_snapshot() AS snapshot FROM queen._new_credits(p_limit) LOOP
+        o_applied := array_append(o_applied, v_credit.tid);
+        p_limit.most_running := p_limit.most_running - v_credit.ended;
+        IF v_credit.refunds <> '{}' THEN
+            v_rate := queen._rate_refunded(v_rate, queen._queue_limits(q), v_credit.refunds, q.rates_changed_at, p_now);
+        END IF;
+    END LOOP;
+    IF FOUND THEN
+        p_limit.rate_at := v_rate.full_at;
+        p_limit.charges := v_rate.charges;
+        p_limit.credits_from := pg_snapshot_xmax(v_credit.snapshot);
+        -- A snapshot does not list its own transaction, which may add more credits.
+        p_limit.credits_of := ARRAY(SELECT pg_snapshot_xip(v_credit.snapshot)
+                                    UNION
+                                    SELECT x FROM pg_current_xact_id_if_assigned() x WHERE x < p_limit.credits_from);
+    END IF;
+END $$;
+
+-- _ack for acks among which p_unstarted say that their jobs never started. Such an ack gets a refund if it ends its
+-- message's live lease, so a resent one gets none.
+CREATE OR REPLACE FUNCTION queen._ack_with_refunds(
+    p_acks queen.ack_v2[], p_unstarted queen.ack_v2[], p_messages queen.failed_message[], p_final boolean)
+RETURNS SETOF queen.ack_result
+LANGUAGE plpgsql AS $$
+DECLARE
+    v_at      record := queen._lock_for_ack((p_acks[1]).tenant, (p_acks[1]).partition_id, (p_acks[1]).consumer_group,
+                                            cardinality(p_messages) > 0);
+    v_queue   queen.queues := v_at.settings;
+    v_limits  queen.key_limits := queen._key_limits(v_queue, v_at.partition);
+    v_now     timestamptz := queen._clock();
+    v_offsets bigint[];
+    v_times   timestamptz[];  -- of their charges
+    v_refunds queen.charge[];
+    v_results queen.ack_result[];
+    v_result  queen.ack_result;
+BEGIN
+    IF (v_at.cursor).unfinished > 0 AND coalesce(v_queue.rate_gap, v_limits.gap) IS NOT NULL THEN
+        SELECT array_agg(a.pos), array_agg(r.charged_at) INTO v_offsets, v_times
+        FROM unnest(queen._run_offsets(v_at.cursor, v_queue, p_unstarted)) WITH ORDINALITY AS a (pos, n),
+             queen._run_at(v_at.cursor, a.pos) r
+        WHERE r.lease = (p_unstarted[a.n]).lease AND queen._run_is_leased(r, v_now) AND r.charged_at IS NOT NULL;
+    END IF;
+    v_results := ARRAY(SELECT r FROM queen._ack(p_acks, p_messages, p_final, false) r);
+    v_refunds := ARRAY(SELECT ROW(m.at, count(DISTINCT m.pos))::queen.charge
+                       FROM unnest(v_offsets, v_times) AS m (pos, at)
+                       WHERE (SELECT r.lease FROM queen._run_at(v_at.cursor, m.pos) r) IS NULL
+                       GROUP BY m.at ORDER BY m.at DESC);
+    IF v_refunds <> '{}' AND v_queue.rate_gap IS NOT NULL THEN
+        PERFORM queen._add_credit(v_queue.id, (v_at.cursor).consumer_group, 0, v_refunds);
+    END IF;
+    IF v_refunds <> '{}' AND v_limits.gap IS NOT NULL THEN
+        PERFORM queen._refund_key(v_at.cursor, v_limits, v_refunds, v_queue.rates_changed_at, v_now);
+    END IF;
+    FOREACH v_result IN ARRAY v_results LOOP
+        IF v_refunds <> '{}' THEN  -- pops that wait for a rate would sleep until its next token
+            v_result.freed := true;
+            v_result.covered := false;
+        END IF;
+        RETURN NEXT v_result;
+    END LOOP;
+END $$;
