@@ -442,6 +442,11 @@ cases:
   - {request: GET /api/v1/resources/queues/main/limits, linear: [partitions]}
   - {request: &override 'PUT /api/v1/resources/queues/small/limits/a {"running":1}', before: [*jobs], after: [*drop]}
   - {request: DELETE /api/v1/resources/queues/small/limits/a, before: [*jobs, *override], after: [*drop]}
+  - {request: &weight 'PUT /api/v1/resources/queues/small/weights/a {"weight":2}', before: [*jobs], after: [*drop]}
+  - {request: DELETE /api/v1/resources/queues/small/weights/a, before: [*jobs, *weight], after: [*drop]}
+  - {request: &hold_key PUT /api/v1/resources/queues/small/holds/a, before: [*jobs], after: [*drop]}
+  - {request: DELETE /api/v1/resources/queues/small/holds/a, before: [*jobs, *hold_key], after: [*drop]}
+  - {request: 'POST /api/v1/resources/queues/small/purge-key {"key":"Default"}', before: [*small], after: [*drop]}
   - {request: POST /api/v1/resources/queues/small/unthrottle, before: [*jobs], after: [*drop]}
   - {request: POST /api/v1/resources/queues/small/notices, before: [*jobs], after: [*drop]}
   - request: POST /api/v1/workers {"id":"w","queues":[{"name":"work","tasks":["t"]}]}

@@ -17,6 +17,7 @@ std::string_view needs_retention(json::Value age, json::Value options) {
 
 constexpr std::array<std::string_view, 2> kAckModes{"cumulative", "individual"};
 constexpr std::array<std::string_view, 2> kOrderings{"partition", "none"};
+constexpr std::array<std::string_view, 2> kRateWindows{"bucket", "sliding"};
 constexpr std::string_view kOnlyStored = "it is only stored";
 
 // A new option needs a row here, its column in sql/functions/queues/configure.sql, and entries in
@@ -89,6 +90,9 @@ constexpr auto kOptions = std::to_array<QueueOption>({
     {.name = "partitionRate", .type = text, .max = 255, .kept_by_replace = true},
     {.name = "partitionRateBurst", .max = 10'000, .kept_by_replace = true},
     {.name = "keyed", .type = boolean, .kept_by_replace = true},
+    {.name = "rateWindow", .type = text, .choices = kRateWindows, .kept_by_replace = true},
+    {.name = "partitionRateWindow", .type = text, .choices = kRateWindows, .kept_by_replace = true},
+    {.name = "weights", .type = weights, .max = 1'000, .kept_by_replace = true},
 });
 // clang-format on
 
@@ -124,6 +128,8 @@ std::string default_text(const QueueOption& option) {
         return std::to_string(option.fallback);
     case boolean:
         return option.fallback != 0 ? "true" : "false";
+    case weights:
+        return "{}";
     case text:
         break;
     }
@@ -136,6 +142,8 @@ bool is_default(const QueueOption& option, json::Value value) {
         return !value.is(json::Kind::number) || value.integer() == option.fallback;
     case boolean:
         return !value.is(json::Kind::boolean) || value.boolean() == (option.fallback != 0);
+    case weights:
+        return value.size() == 0;
     case text:
         break;
     }

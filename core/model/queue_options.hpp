@@ -12,14 +12,14 @@ namespace queen {
 
 /// One option of POST /api/v1/configure. Validation, warnings and queenctl follow its declaration.
 struct QueueOption {
-    enum class Type { integer, boolean, text };
+    enum class Type { integer, boolean, text, weights };
 
     std::string_view name;
     Type type = Type::integer;
     std::string_view unit{};   ///< "s", "ms" or empty
     std::int64_t fallback = 0; ///< the default of an integer or a boolean (0 or 1)
     std::int64_t min = 0;
-    /// Inclusive; the length of a text. Integer columns have 32 bits.
+    /// Inclusive; the length of a text, or the number of weights. Integer columns have 32 bits.
     std::int64_t max = type == Type::boolean ? 1 : std::numeric_limits<std::int32_t>::max();
     /// The values of a text, with the default first. Without choices, the default is empty and the
     /// text may consist of A-Z a-z 0-9 . _ -

@@ -33,6 +33,10 @@ TEST(OpenApiReference, DescribesEveryQueueOptionAsItIsDeclared) {
         case Type::boolean:
             EXPECT_EQ(type, "boolean");
             break;
+        case Type::weights:
+            EXPECT_EQ(type, "object");
+            EXPECT_EQ(schema["maxProperties"].integer(), option.max);
+            break;
         case Type::text:
             EXPECT_EQ(type, "string");
             EXPECT_EQ(schema["maxLength"].integer().value_or(INT32_MAX), option.max);

@@ -31,6 +31,8 @@ std::string other_value(const QueueOption& option) {
         return std::to_string(option.fallback + 1);
     case QueueOption::Type::boolean:
         return option.fallback != 0 ? "false" : "true";
+    case QueueOption::Type::weights:
+        return R"({"gold-*": 4})";
     case QueueOption::Type::text:
         break;
     }

@@ -104,9 +104,9 @@ protected:
     }
     /// The repairs are read with the queue and the partition that they name.
     void expect_repairs() {
-        sql.script("delete from queen.hotlist_repairs"); // else it merges into the whole queue's
+        sql.script("delete from queen.hotlist_repairs"); // only the next event counts
         seek_partition_end("p7");
-        const auto told = plans("select * from queen.log_hotlist_repairs_v1()");
+        const auto told = plans("select * from queen.log_hotlist_repairs_v2()");
         EXPECT_EQ(forbidden(told), "");
         EXPECT_LE(visited(told, "log_partitions"), 2);
     }

@@ -239,7 +239,7 @@ TEST_F(Seek, ARepairTellsThePartitionAndWhetherItsQueueWaits) {
     const auto told = [&] {
         return sql
             .query("select concat_ws(' ', queue_name, consumer_group, partition_name, "
-                   "partition_id is not null, waits) from queen.log_hotlist_repairs_v1()")
+                   "partition_id is not null, waits) from queen.log_hotlist_repairs_v2()")
             .column(0);
     };
     seek_partition_end("p");

@@ -114,7 +114,7 @@ CREATE VIEW operations (linear, call) AS VALUES
     (false, $$update_consumer_group_subscription_v1('g1', 'epoch')$$),
     (true,  $$log_delete_consumer_group_v1('g')$$),
     (false, $$log_delete_consumer_group_v1('g', true, tenant(), 'q1')$$),
-    (true,  $$log_hotlist_repairs_v1()$$),
+    (true,  $$log_hotlist_repairs_v2()$$),
     (false, $$log_ack_v3(ARRAY[queen._new_ack(tenant(), id('q1/p1'), 'g', '', 'completed', 1, uuid_send(id('m0')))],
                          true, '{}', false)$$),
     (false, $$log_partition_has_pending_v1('wide', 'p2', 'g')$$),

@@ -98,6 +98,9 @@ Result<Exit> schedule_resume(Session& session);
 Result<Exit> limits(Session& session);
 Result<Exit> limits_set(Session& session);
 Result<Exit> limits_unset(Session& session);
+Result<Exit> limits_hold(Session& session);
+Result<Exit> limits_release(Session& session);
+Result<Exit> limits_purge(Session& session);
 Result<Exit> limits_unthrottle(Session& session);
 Result<Exit> configure(Session& session);
 Result<Exit> delete_queue(Session& session);
@@ -118,7 +121,7 @@ Result<Exit> plugin_inspect(Session& session);
 Result<Exit> plugin_list(Session& session);
 
 extern const std::span<const Flag> kBackupFlags, kRestoreFlags, kDoctorFlags, kCompactFlags,
-    kLimitsFlags, kLimitsSetFlags;
+    kLimitsFlags, kLimitsSetFlags, kLimitsUnsetFlags;
 extern const std::span<const Flag> kLeaseFlags, kDlqAddFlags, kJobFlags, kJobRetryFlags, kJobsFlags,
     kRetryingFlags, kTaskStatsFlags, kFreezeFlags, kDlqReplayAllFlags;
 extern const std::span<const Flag> kPushFlags, kPopFlags, kAckFlags, kConfigureFlags, kPageFlags,

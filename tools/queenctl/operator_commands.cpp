@@ -11,7 +11,9 @@ namespace {
 constexpr std::array kLimitOptions{
     Flag{"running", "N", "How many jobs of the key may run at once; 0 lifts the limit."},
     Flag{"rate", "RATE", "How many may start, such as 100/m; none lifts the limit."},
-    Flag{"burst", "N", "How many of those may start together."}};
+    Flag{"burst", "N", "How many of those may start together."},
+    Flag{"weight", "N", "The key's share of the workers, from 1 to 1000."}};
+constexpr std::array kUnsetOptions{Flag{"weight", "", "Remove the weight instead of the limits."}};
 constexpr std::array kLimitsOptions{Flag{"group", "NAME", "Consumer group (default: queue mode)."}};
 
 /// Prints all pages of a list, for the queue that the command line may name.
@@ -46,25 +48,49 @@ Result<Exit> print_list(Session& session, const std::string& name,
     return Exit::ok;
 }
 
-std::vector<std::string> limit_cells(std::string level, json::Value limit) {
+std::vector<std::string> limit_cells(std::string level, json::Value limit, json::Value window) {
     std::vector<std::string> cells{std::move(level)};
     for (const char* name : {"running", "rate", "burst"}) {
         const std::string text = to_plain(limit[name]);
         const bool none = text.empty() || text == "0";
         cells.push_back(limit[name].is(json::Kind::null) ? "(as each key)" : none ? "-" : text);
     }
+    cells.emplace_back(window.string() == "sliding" ? "sliding" : "");
     return cells;
 }
 
+void print_weights_and_holds(std::ostream& out, json::Value root) {
+    TextTable weights({{"WEIGHT FOR"}, {"WEIGHT", true}, {"SET BY"}});
+    for (std::size_t i = 0; i < root["weights"].size(); ++i) {
+        weights.add(cells_of(root["weights"].at(i), {"key", "weight", "setBy"}));
+    }
+    TextTable holds({{"HELD UNTIL RELEASED"}, {"SINCE"}});
+    for (std::size_t i = 0; i < root["holds"].size(); ++i) {
+        holds.add(cells_of(root["holds"].at(i), {"key", "since"}));
+    }
+    for (const TextTable* table : {&weights, &holds}) {
+        if (!table->empty()) {
+            table->print(out << "\n");
+        }
+    }
+}
+
 void print_limits(std::ostream& out, json::Value root) {
-    TextTable limits({{"LIMIT FOR"}, {"RUNNING"}, {"RATE"}, {"BURST"}});
-    limits.add(limit_cells("the queue", root["limit"]));
-    limits.add(limit_cells("each key", root["limitPerKey"]));
+    TextTable limits(
+        {{"LIMIT FOR"}, {"RUNNING"}, {"RATE"}, {"BURST"}, TextTable::if_used("WINDOW")});
+    limits.add(limit_cells("the queue", root["limit"], root["window"]));
+    limits.add(limit_cells("each key", root["limitPerKey"], root["windowPerKey"]));
     for (std::size_t i = 0; i < root["overrides"].size(); ++i) {
         limits.add(limit_cells("key " + to_plain(root["overrides"].at(i)["key"]),
-                               root["overrides"].at(i)));
+                               root["overrides"].at(i), root["windowPerKey"]));
     }
     limits.print(out);
+    print_weights_and_holds(out, root);
+    if (root["partial"].boolean() == true) {
+        out << "\nto see all held keys, run: queenctl limits " << printable(to_plain(root["queue"]))
+            << "\n";
+        return;
+    }
     const std::string held_by = printable(to_plain(root["heldBy"]));
     out << "\nrunning: " << printable(to_plain(root["running"]))
         << "; held keys: " << printable(to_plain(root["heldKeyCount"]))
@@ -79,6 +105,10 @@ void print_limits(std::ostream& out, json::Value root) {
     }
 }
 
+std::string limited_queue_path(const Session& session) {
+    return "/api/v1/resources/queues" + segment(session.arguments.words()[0]);
+}
+
 /// Every route for limits returns them all.
 Result<Exit> call_limits(Session& session, const std::string& method, const std::string& rest,
                          const std::string& body = {}) {
@@ -86,15 +116,20 @@ Result<Exit> call_limits(Session& session, const std::string& method, const std:
     if (session.arguments.has("group")) {
         query.emplace_back("group", session.arguments.text("group"));
     }
-    return ask(session, method,
-               "/api/v1/resources/queues" + segment(session.arguments.words()[0]) + rest, query,
-               body)
+    return ask(session, method, limited_queue_path(session) + rest, query, body)
         .map([&](const Reply& reply) {
             if (!session.json()) {
                 print_limits(session.terminal.out, reply.document.root());
             }
             return Exit::ok;
         });
+}
+
+Result<Exit> call_for_key(Session& session, const std::string& method, const std::string& route,
+                          const std::string& body = {}) {
+    return session.arguments.expect(2, 2, "QUEUE and KEY").and_then([&] {
+        return call_limits(session, method, route + segment(session.arguments.words()[1]), body);
+    });
 }
 
 Result<Exit> change_schedule(Session& session, const std::string& action, std::string_view done) {
@@ -116,6 +151,7 @@ Result<Exit> change_schedule(Session& session, const std::string& action, std::s
 
 constinit const std::span<const Flag> kLimitsFlags = kLimitsOptions;
 constinit const std::span<const Flag> kLimitsSetFlags = kLimitOptions;
+constinit const std::span<const Flag> kLimitsUnsetFlags = kUnsetOptions;
 
 Result<Exit> workers(Session& session) {
     return print_list(
@@ -190,7 +226,8 @@ Result<Exit> limits_set(Session& session) {
     const auto words = arguments.expect(2, 2, "QUEUE and KEY");
     const auto running = arguments.whole("running", 0, 0, INT32_MAX);
     const auto burst = arguments.whole("burst", 0, 0, INT32_MAX);
-    if (const Error* error = first_error(words, running, burst)) {
+    const auto weight = arguments.whole("weight", 1, 1, 1'000);
+    if (const Error* error = first_error(words, running, burst, weight)) {
         return fail(*error);
     }
     std::string body;
@@ -205,16 +242,52 @@ Result<Exit> limits_set(Session& session) {
         out.key("rate").string(rate == "none" ? "" : rate);
     }
     out.end_object();
-    if (body == "{}") {
-        return fail(Errc::invalid_argument, "specify --running, --rate or --burst");
+    if (!arguments.has("weight")) {
+        if (body == "{}") {
+            return fail(Errc::invalid_argument, "specify --running, --rate, --burst or --weight");
+        }
+        return call_for_key(session, "PUT", "/limits", body);
     }
-    return call_limits(session, "PUT", "/limits" + segment(arguments.words()[1]), body);
+    if (body != "{}") {
+        const std::string path =
+            limited_queue_path(session) + "/limits" + segment(arguments.words()[1]);
+        if (const auto stored = ask_quietly(session, "PUT", path, {}, body); !stored) {
+            return fail(stored.error());
+        }
+    }
+    return call_for_key(session, "PUT", "/weights",
+                        R"({"weight":)" + std::to_string(*weight) + "}");
 }
 
 Result<Exit> limits_unset(Session& session) {
-    return session.arguments.expect(2, 2, "QUEUE and KEY").and_then([&] {
-        return call_limits(session, "DELETE", "/limits" + segment(session.arguments.words()[1]));
-    });
+    return call_for_key(session, "DELETE",
+                        session.arguments.has("weight") ? "/weights" : "/limits");
+}
+
+Result<Exit> limits_hold(Session& session) {
+    return call_for_key(session, "PUT", "/holds");
+}
+
+Result<Exit> limits_release(Session& session) {
+    return call_for_key(session, "DELETE", "/holds");
+}
+
+Result<Exit> limits_purge(Session& session) {
+    if (const auto words = session.arguments.expect(2, 2, "QUEUE and KEY"); !words) {
+        return fail(words.error());
+    }
+    const std::string& key = session.arguments.words()[1];
+    const auto reply = ask(session, "POST", limited_queue_path(session) + "/purge-key", {},
+                           R"({"key":)" + json::quoted(key) + "}");
+    if (!reply) {
+        return fail(reply.error());
+    }
+    if (!session.json()) {
+        session.terminal.out << printable(key + " is purged; messages deleted: " +
+                                          to_plain(reply->document.root()["purged"]))
+                             << "\n";
+    }
+    return Exit::ok;
 }
 
 Result<Exit> limits_unthrottle(Session& session) {

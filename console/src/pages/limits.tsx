@@ -16,7 +16,12 @@ interface Limit {
   burst?: number | null;
 }
 
-const REASONS = { running: 'Running limit', rate: 'Rate limit', throttled: 'Throttled by a job' };
+const REASONS = {
+  running: 'Running limit',
+  rate: 'Rate limit',
+  throttled: 'Throttled by a job',
+  operator: 'Held by an operator',
+};
 
 type Override = Limit & { key: string };
 type HeldKey = { key: string; reason: keyof typeof REASONS; until: string | null; running: number; waiting: number };

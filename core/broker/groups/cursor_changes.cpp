@@ -19,7 +19,7 @@ struct ChangeRow {
 
 const Query<std::vector<ChangeRow>()> kChanges{"repairs", R"sql(
 select tenant_id::text, queue_name, consumer_group, partition_name, partition_id, waits, repair_at
-from queen.log_hotlist_repairs_v1())sql",
+from queen.log_hotlist_repairs_v2())sql",
                                                kRead};
 
 } // namespace
@@ -45,6 +45,16 @@ void announce_cursor_change(Pop& pop, Announcer& announcer, const CursorChange& 
          .queue = change.queue,
          .partition = change.partition ? std::string_view(*change.partition) : std::string_view(),
          .group = change.group});
+}
+
+void announce_resumed(Engine& engine, std::string_view tenant, std::string_view queue,
+                      const std::optional<std::string>& partition, const ResumedCursors& resumed) {
+    for (const std::string& group : resumed.groups) {
+        announce_cursor_change(engine.pop, engine.announcer,
+                               {std::string(tenant), std::string(queue), group, partition,
+                                resumed.partition_id, resumed.delayed});
+    }
+    engine.announcer.wake(tenant, queue, {}, {}); // the queue's own limit may have room
 }
 
 Task<> CursorWatcher::run(std::stop_token stop) {
@@ -74,19 +84,18 @@ Task<> CursorWatcher::poll() {
     if (!rows) {
         co_return;
     }
-    std::map<Key, Version> applied;
+    std::map<Key, WallTime> applied;
     for (const ChangeRow& row : *rows) {
-        Key key{row.change.tenant, row.change.queue, row.change.group};
-        Version version{row.at, row.change.partition};
+        Key key{row.change.tenant, row.change.queue, row.change.group, row.change.partition};
         if (const auto known = applied_.find(key);
-            known == applied_.end() || known->second != version) {
+            known == applied_.end() || known->second != row.at) {
             try {
                 options_.apply(row.change);
             } catch (const std::exception&) {
                 continue; // one failure must not hold back the other changes
             }
         }
-        applied.emplace(std::move(key), std::move(version));
+        applied.emplace(std::move(key), row.at);
     }
     applied_ = std::move(applied);
 }

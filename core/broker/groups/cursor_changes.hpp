@@ -33,6 +33,17 @@ void apply_cursor_change(Pop& pop, Announcer& announcer, const CursorChange& cha
 /// Applies a change that this broker made, and notifies its peers. @thread worker
 void announce_cursor_change(Pop& pop, Announcer& announcer, const CursorChange& change);
 
+/// The groups that may have more to deliver, followed by a row of changed_partition_v1.
+struct ResumedCursors {
+    std::vector<std::string> groups;
+    Uuid partition_id;
+    bool delayed;
+};
+
+/// Announces a change of one partition, or with nullopt of all, for each group. @thread worker
+void announce_resumed(Engine& engine, std::string_view tenant, std::string_view queue,
+                      const std::optional<std::string>& partition, const ResumedCursors& resumed);
+
 /// Polls the cursor changes of the last hour and applies the new ones. It needs no mesh; a hint
 /// from a mesh only brings the next poll forward.
 ///
@@ -61,8 +72,8 @@ public:
     void poll_soon();
 
 private:
-    using Key = std::tuple<std::string, std::string, std::string>;   ///< tenant, queue, group
-    using Version = std::pair<WallTime, std::optional<std::string>>; ///< time, partition
+    /// Tenant, queue, group and partition.
+    using Key = std::tuple<std::string, std::string, std::string, std::optional<std::string>>;
 
     Task<> poll();
     std::stop_token begin_round();
@@ -72,7 +83,7 @@ private:
     Workers& workers_;
     const Clock& clock_;
     const Options options_;
-    std::map<Key, Version> applied_; ///< used only by run()
+    std::map<Key, WallTime> applied_; ///< used only by run()
 
     std::mutex mutex_;
     std::stop_source wake_; ///< ends the pause after the current poll

@@ -1,6 +1,5 @@
 #include "broker/queues/limits.hpp"
 
-#include "broker/cluster/announce.hpp"
 #include "broker/groups/cursor_changes.hpp"
 #include "store/database.hpp"
 
@@ -11,15 +10,23 @@ using namespace store;
 
 struct ChangedLimits {
     std::optional<std::string> error;
-    std::vector<std::string> groups;
+    ResumedCursors resumed;
 };
 
 const Query<std::optional<ChangedLimits>(Tenant, Text queue, Text action,
                                          std::optional<std::string> key, Jsonb)>
-    kChangeLimits{"change_limits",
-                  "select * from queen.change_limits_v1($1, $2, $3, $4, $5)" QUEEN_REPLICATED};
-const Query<std::optional<std::string>(Tenant, Text queue, Text group, std::int32_t keys)>
-    kReadLimits{"queue_limits", "select queen.queue_limits_v1($1, $2, $3, $4)", kRead};
+    kChangeLimits{"change_limits", "select * from queen.change_limits_v1($1, $2, $3, $4, $5) c, "
+                                   "queen.changed_partition_v1($1, $2, $4) p" QUEEN_REPLICATED};
+const Query<std::optional<std::string>(Tenant, Text queue, Text group, std::int32_t keys,
+                                       std::optional<std::int32_t> scanned)>
+    kReadLimits{"queue_limits", "select queen.queue_limits_v1($1, $2, $3, $4, $5)", kRead};
+
+const char* not_found_message(std::string_view action) {
+    return action == "delete"          ? "Queue or override not found"
+           : action == "delete_weight" ? "Queue or operator's weight not found"
+           : action == "release"       ? "Queue or hold not found"
+                                       : "Queue not found";
+}
 
 } // namespace
 
@@ -28,23 +35,20 @@ Task<Result<void>> change_limits(Engine& engine, std::string_view tenant, std::s
     QUEEN_TRY(const auto changed, engine.database.run(kChangeLimits(tenant, queue, change.action,
                                                                     change.key, change.values)));
     if (!changed) {
-        co_return fail(Errc::not_found, change.action == "delete" ? "Queue or override not found"
-                                                                  : "Queue not found");
+        co_return fail(Errc::not_found, not_found_message(change.action));
     }
     if (changed->error) {
         co_return fail(Errc::invalid_argument, *changed->error);
     }
-    for (const std::string& group : changed->groups) {
-        announce_cursor_change(engine.pop, engine.announcer,
-                               {std::string(tenant), std::string(queue), group});
-    }
-    engine.announcer.wake(tenant, queue, {}, {});
+    const bool one_key = change.key && !change.key->ends_with('*');
+    announce_resumed(engine, tenant, queue, one_key ? change.key : std::nullopt, changed->resumed);
     co_return {};
 }
 
 Task<Report> read_limits(Engine& engine, std::string_view tenant, std::string_view queue,
-                         std::string_view group, std::int32_t keys) {
-    return engine.database.run(kReadLimits(tenant, queue, group, keys));
+                         std::string_view group, std::int32_t keys,
+                         std::optional<std::int32_t> scanned) {
+    return engine.database.run(kReadLimits(tenant, queue, group, keys, scanned));
 }
 
 } // namespace queen::broker

@@ -1,4 +1,4 @@
-// Reads a queue's limits, and changes them for single keys.
+// Reads a queue's limits, and changes the limits, weights and holds of single keys.
 #pragma once
 #include "base/task.hpp"
 #include "broker/engine.hpp"
@@ -10,17 +10,19 @@
 namespace queen::broker {
 
 struct LimitChange {
-    std::string_view action;        ///< set, delete or unthrottle
+    std::string_view action;        ///< one of those of change_limits_v1
     std::optional<std::string> key; ///< a prefix ends with `*`; only `unthrottle` needs none
-    std::string values = "{}";      ///< for `set`: running, rate and burst, as JSON
+    std::string values = "{}";      ///< for `set` and `set_weight`, as JSON
 };
 
-/// @errors not_found: the queue, or the override to delete; invalid_argument
+/// @errors not_found: the queue, or the entry to remove; invalid_argument
 Task<Result<void>> change_limits(Engine& engine, std::string_view tenant, std::string_view queue,
                                  const LimitChange& change);
 
 /// @param keys how many of the held keys are listed
+/// @param scanned how many keys are read; nullopt: all
 Task<Report> read_limits(Engine& engine, std::string_view tenant, std::string_view queue,
-                         std::string_view group, std::int32_t keys);
+                         std::string_view group, std::int32_t keys,
+                         std::optional<std::int32_t> scanned);
 
 } // namespace queen::broker

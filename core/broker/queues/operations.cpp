@@ -21,14 +21,18 @@ struct PurgePosition {
 struct PurgeStep {
     std::int64_t messages;
     PurgePosition position;
+    ResumedCursors resumed;
 };
 
 const Query<std::optional<Resumed>(Tenant, Text queue, bool paused)> kPause{
     "pause_queue", "select groups from queen.pause_queue_v1($1, $2, $3)" QUEEN_REPLICATED};
-const Query<std::optional<PurgeStep>(Tenant, Text queue, PurgePosition)> kPurgeQueue{
-    "purge_queue",
-    "select * from queen.purge_queue_step_v1($1, $2, $3, $4)" QUEEN_REPLICATED,
-    {.limit = StatementClass::maintenance}};
+const Query<std::optional<PurgeStep>(Tenant, Text queue, PurgePosition,
+                                     std::optional<std::string> key)>
+    kPurgeQueue{"purge_queue",
+                "select s.*, queen.resumed_groups_v1($1, $2), p.* "
+                "from queen.purge_queue_step_v1($1, $2, $3, $4, p_key => $5) s, "
+                "queen.changed_partition_v1($1, $2, $5) p" QUEEN_REPLICATED,
+                {.limit = StatementClass::maintenance}};
 
 auto no_such_queue() {
     return fail(Errc::not_found, "Queue not found");
@@ -54,19 +58,24 @@ Task<Result<void>> set_queue_paused(Engine& engine, std::string_view tenant, std
 }
 
 Task<Result<std::int64_t>> purge_queue(Engine& engine, std::string_view tenant,
-                                       std::string_view queue) {
+                                       std::string_view queue, std::optional<std::string> key) {
     std::int64_t messages = 0;
     PurgePosition position;
     do {
-        QUEEN_TRY(const auto step, engine.database.run(kPurgeQueue(tenant, queue, position)));
+        QUEEN_TRY(const auto step, engine.database.run(kPurgeQueue(tenant, queue, position, key)));
         if (!step) {
             co_return no_such_queue();
         }
         messages += step->messages;
         position = step->position;
+        if (key) {
+            announce_resumed(engine, tenant, queue, key, step->resumed);
+        }
     } while (position.next);
     // Otherwise the sources would hold new messages back for leases that have ended.
-    engine.announcer.forget(tenant, queue, {});
+    if (!key) {
+        engine.announcer.forget(tenant, queue, {});
+    }
     co_return messages;
 }
 

@@ -4,6 +4,8 @@
 #include "broker/engine.hpp"
 
 #include <cstdint>
+#include <optional>
+#include <string>
 #include <string_view>
 
 namespace queen::broker {
@@ -15,9 +17,10 @@ Task<Result<void>> set_queue_paused(Engine& engine, std::string_view tenant, std
 
 /// Deletes the stored messages of a queue, leased or not. It takes as many transactions as it
 /// needs, so an error may leave some messages.
+/// @param key the only partition to purge
 /// @return the number of deleted messages
 /// @errors not_found
 Task<Result<std::int64_t>> purge_queue(Engine& engine, std::string_view tenant,
-                                       std::string_view queue);
+                                       std::string_view queue, std::optional<std::string> key);
 
 } // namespace queen::broker

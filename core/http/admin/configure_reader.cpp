@@ -94,6 +94,28 @@ Result<std::string> read_choice(const QueueOption& option, BodyValue value) {
     return fail(not_allowed(option.name, allowed, shown(value)));
 }
 
+/// The database checks the range and the number of the weights.
+Result<std::string> read_weights(const QueueOption& option, BodyValue value) {
+    if (!value.is(Kind::object)) {
+        return fail(not_allowed(option.name, R"(an object such as {"gold-*":4})", shown(value)));
+    }
+    std::string weights;
+    json::Writer out(weights);
+    out.begin_object();
+    for (const auto& member : value) {
+        if (const auto valid = check_name("a key of weights", member.name); !valid) {
+            return fail(valid.error());
+        }
+        const auto weight = member.value.integer();
+        if (!weight) {
+            return fail(not_allowed(option.name, "integers from 1 to 1000", shown(member.value)));
+        }
+        out.key(member.name).integer(*weight);
+    }
+    out.end_object();
+    return weights;
+}
+
 /// Every name must be known, and options are either all at the top level or all in `options`.
 Checked check_names(BodyValue root, BodyValue nested) {
     for (const auto& member : root) {
@@ -182,6 +204,8 @@ Result<std::string> read_queue_option(const QueueOption& option, BodyValue value
         return read_number(option, value);
     case Type::boolean:
         return read_flag(option, value, has_key);
+    case Type::weights:
+        return read_weights(option, value);
     case Type::text:
         break;
     }

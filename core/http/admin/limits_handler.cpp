@@ -1,4 +1,4 @@
-// A queue's limits, and an operator's overrides.
+// A queue's limits, and an operator's overrides, weights and holds.
 #include "broker/queues/limits.hpp"
 #include "http/parsing/body_object.hpp"
 #include "http/parsing/page_reader.hpp"
@@ -33,22 +33,40 @@ Result<std::optional<std::string>> read_throttled_key(std::string_view body) {
     return root.finish(root["key"].given() ? std::optional(root.required("key")) : std::nullopt);
 }
 
-Response get_limits(Call& call) {
+Result<std::string> read_weight(std::string_view body) {
+    BodyObject root(body, {"weight"});
+    std::string values;
+    json::Writer(values)
+        .begin_object()
+        .key("weight")
+        .number(root.number("weight").value_or(0))
+        .end_object();
+    return root.finish(std::move(values));
+}
+
+Response report_limits(Call& call, std::optional<std::int32_t> scanned) {
     QUEEN_TRY(const auto named, call.query().text("group"));
     QUEEN_TRY(const auto group, read_group(named.value_or("")));
     QUEEN_TRY(const auto keys, read_number(call.query(), "limit", 100, 1, 1'000));
     QUEEN_AWAIT(auto limits, broker::read_limits(call.engine(), call.tenant(),
-                                                 call.parameter("queue"), group, keys));
+                                                 call.parameter("queue"), group, keys, scanned));
     co_return report_reply(std::move(limits));
 }
 
+Response get_limits(Call& call) {
+    return report_limits(call, std::nullopt);
+}
+
 Response change_and_report(Call& call, broker::LimitChange change) {
+    constexpr std::int32_t kScannedKeys = 250; // bounds the cost of changing one key; a guess
+    std::optional<std::int32_t> scanned;
     if (change.key) {
+        scanned = kScannedKeys;
         QUEEN_TRY(change.key, check_name("key", *change.key).map([&] { return change.key; }));
     }
     QUEEN_CHECK(
         broker::change_limits(call.engine(), call.tenant(), call.parameter("queue"), change));
-    QUEEN_RETURN(get_limits(call));
+    QUEEN_RETURN(report_limits(call, scanned));
 }
 
 Response put_override(Call& call) {
@@ -61,6 +79,24 @@ Response delete_override(Call& call) {
     return change_and_report(call, {"delete", std::string(call.parameter("key"))});
 }
 
+Response put_weight(Call& call) {
+    QUEEN_TRY(auto values, bad_body(read_weight(call.request().body)));
+    broker::LimitChange change{"set_weight", std::string(call.parameter("key")), std::move(values)};
+    QUEEN_RETURN(change_and_report(call, std::move(change)));
+}
+
+Response delete_weight(Call& call) {
+    return change_and_report(call, {"delete_weight", std::string(call.parameter("key"))});
+}
+
+Response put_hold(Call& call) {
+    return change_and_report(call, {"hold", std::string(call.parameter("key"))});
+}
+
+Response delete_hold(Call& call) {
+    return change_and_report(call, {"release", std::string(call.parameter("key"))});
+}
+
 Response post_unthrottle(Call& call) {
     QUEEN_TRY(auto key, bad_body(read_throttled_key(call.request().body)));
     broker::LimitChange change{"unthrottle", std::move(key)};
@@ -71,6 +107,10 @@ constexpr Route kLimitRoutes[] = {
     {"GET", "/api/v1/resources/queues/:queue/limits", Level::read_only, get_limits},
     {"PUT", "/api/v1/resources/queues/:queue/limits/*key", Level::read_write, put_override},
     {"DELETE", "/api/v1/resources/queues/:queue/limits/*key", Level::read_write, delete_override},
+    {"PUT", "/api/v1/resources/queues/:queue/weights/*key", Level::read_write, put_weight},
+    {"DELETE", "/api/v1/resources/queues/:queue/weights/*key", Level::read_write, delete_weight},
+    {"PUT", "/api/v1/resources/queues/:queue/holds/*key", Level::read_write, put_hold},
+    {"DELETE", "/api/v1/resources/queues/:queue/holds/*key", Level::read_write, delete_hold},
     {"POST", "/api/v1/resources/queues/:queue/unthrottle", Level::read_write, post_unthrottle},
 };
 

@@ -6,6 +6,7 @@
 #include "broker/stats/event_reporter.hpp"
 #include "broker/stats/statistics.hpp"
 #include "http/admin/configure_reader.hpp"
+#include "http/parsing/body_object.hpp"
 #include "http/parsing/page_reader.hpp"
 #include "http/parsing/request_names.hpp"
 #include "http/routing/call.hpp"
@@ -149,13 +150,30 @@ Response post_resume(Call& call) {
     return set_paused(call, false);
 }
 
-Response post_purge(Call& call) {
+Response purge_and_report(Call& call, std::optional<std::string> key) {
     QUEEN_TRY(const auto queue, read_queue(call.parameter("queue")));
-    QUEEN_TRY(const auto purged, broker::purge_queue(call.engine(), call.tenant(), queue));
+    QUEEN_TRY(const auto purged, broker::purge_queue(call.engine(), call.tenant(), queue, key));
     std::string body;
     json::Writer out(body);
     out.begin_object().key("queue").string(queue).key("purged").integer(purged).end_object();
     co_return json_reply(std::move(body));
+}
+
+Response post_purge(Call& call) {
+    return purge_and_report(call, std::nullopt);
+}
+
+Result<std::string> read_purged_key(std::string_view body) {
+    BodyObject root(body, {"key"});
+    std::string key = root.required("key");
+    root.check(check_name("key", key));
+    return root.finish(std::move(key));
+}
+
+/// It has its own route, so that a request that loses its key cannot purge the whole queue.
+Response post_purge_key(Call& call) {
+    QUEEN_TRY(auto key, bad_body(read_purged_key(call.request().body)));
+    QUEEN_RETURN(purge_and_report(call, std::move(key)));
 }
 
 /// Whether the client asks for the statistics of the last refresh instead of a live count.
@@ -255,6 +273,8 @@ constexpr Route kResourceRoutes[] = {
     {"POST", "/api/v1/resources/queues/:queue/resume", Level::read_write, post_resume,
      "resume failed"},
     {"POST", "/api/v1/resources/queues/:queue/purge", Level::admin, post_purge, "purge failed"},
+    {"POST", "/api/v1/resources/queues/:queue/purge-key", Level::admin, post_purge_key,
+     "purge failed"},
     {"GET", "/api/v1/resources/queues/:queue/options", Level::follow, get_options},
     {"GET", "/api/v1/resources/queues/:queue/depth", Level::read_only, get_depth, "depth failed"},
     {"GET", "/api/v1/resources/queues/:queue/conditions", Level::read_only, get_conditions},

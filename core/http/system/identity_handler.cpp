@@ -77,7 +77,8 @@ Response auth_logout(Call& /*call*/) {
 
 Response get_capabilities(Call& call) {
     co_return json_reply(R"({"version":)" + json::quoted(call.services().version) +
-                         R"(,"features":["workflows","limits","notices","workers"]})");
+                         R"(,"features":["workflows","limits","notices","workers",)"
+                         R"("weights","slidingWindows","refunds"]})");
 }
 
 constexpr Route kIdentityRoutes[] = {

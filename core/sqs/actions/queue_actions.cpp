@@ -268,7 +268,7 @@ Response purge_queue(Call& call) {
                                                   std::to_string(call.cooldown.count()) +
                                                   " seconds.");
     }
-    QUEEN_CHECK(broker::purge_queue(call.engine, call.tenant, call.queue->name));
+    QUEEN_CHECK(broker::purge_queue(call.engine, call.tenant, call.queue->name, std::nullopt));
     const auto change = [now](Queue& queue) {
         queue.purged_at = std::max(now, queue.purged_at + 1); // it makes deduplication ids new
         return ApiResult<void>();

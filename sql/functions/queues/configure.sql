@@ -9,7 +9,7 @@
 CREATE OR REPLACE FUNCTION queen._queue_options()
 RETURNS TABLE (option text, kind text, fallback jsonb, low bigint, high bigint, clamped boolean,
                ord integer)
-LANGUAGE sql IMMUTABLE ROWS 37 AS $$
+LANGUAGE sql IMMUTABLE ROWS 40 AS $$
     VALUES
     ('namespace', 'text', '""'::jsonb, 0::bigint, 255::bigint, false, 1),
     ('task', 'text', '""', 0, 255, false, 2),
@@ -47,13 +47,19 @@ LANGUAGE sql IMMUTABLE ROWS 37 AS $$
     ('rateBurst', 'integer', '0', 0, 10000, false, 34),
     ('partitionRate', 'text', '""', 0, 255, false, 35),
     ('partitionRateBurst', 'integer', '0', 0, 10000, false, 36),
-    ('keyed', 'boolean', 'false', NULL, NULL, false, 37)
+    ('keyed', 'boolean', 'false', NULL, NULL, false, 37),
+    ('rateWindow', 'text', '"bucket"', 0, 255, false, 38),
+    ('partitionRateWindow', 'text', '"bucket"', 0, 255, false, 39),
+    ('weights', 'weights', '{}', 0, 1000, false, 40)
 $$;
 
 -- Released clients know the options up to this position. A call that does not name a later one keeps
 -- its value, in either mode.
 CREATE OR REPLACE FUNCTION queen._last_replaced_option() RETURNS integer
 LANGUAGE sql IMMUTABLE AS $$ SELECT 21 $$;
+
+CREATE OR REPLACE FUNCTION queen._window_name(p_sliding boolean) RETURNS text
+LANGUAGE sql IMMUTABLE AS $$ SELECT CASE WHEN p_sliding THEN 'sliding' ELSE 'bucket' END $$;
 
 -- The settings of a queue as options, labels included; every option has a value.
 CREATE OR REPLACE FUNCTION queen._options_of(p_queue queen.queues) RETURNS jsonb
@@ -83,7 +89,9 @@ LANGUAGE sql STABLE AS $$
         'deadLetterRetentionSeconds', p_queue.dead_letter_retention_seconds,
         'maxRunning', p_queue.max_running, 'rate', p_queue.rate, 'rateBurst', p_queue.rate_burst,
         'partitionRate', p_queue.partition_rate, 'partitionRateBurst', p_queue.partition_rate_burst,
-        'keyed', p_queue.keyed)
+        'keyed', p_queue.keyed, 'rateWindow', queen._window_name(p_queue.rate_sliding),
+        'partitionRateWindow', queen._window_name(p_queue.partition_rate_sliding),
+        'weights', CASE WHEN p_queue.has_weights THEN queen._declared_weights(p_queue.id) ELSE '{}' END)
 $$;
 
 -- The options whose reported default does not apply, because nobody has set them.
@@ -113,6 +121,8 @@ BEGIN
                        FROM queen._queue_options() o));
     ELSIF jsonb_typeof(p_value) = 'null' THEN
         RETURN NULL;
+    ELSIF v_opt.kind = 'weights' THEN
+        RETURN queen._weights_error(p_value, v_opt.high);
     ELSIF v_opt.kind = 'boolean' THEN
         RETURN CASE WHEN jsonb_typeof(p_value) <> 'boolean'
                     THEN format('%s must be a boolean', p_option) END;
@@ -134,6 +144,8 @@ BEGIN
     ELSIF p_option IN ('rate', 'partitionRate') AND v_text <> '' AND queen._rate_gap(v_text) IS NULL THEN
         RETURN format('%s must be like "100/m" or "5/10s": up to 1000000 in up to 30 days, with the unit s, m, h or d',
                       p_option);
+    ELSIF p_option IN ('rateWindow', 'partitionRateWindow') AND v_text NOT IN ('bucket', 'sliding') THEN
+        RETURN format('%s must be "bucket" or "sliding"', p_option);
     ELSIF p_option = 'ackMode' AND v_text NOT IN ('cumulative', 'individual') THEN
         RETURN 'ackMode must be "cumulative" or "individual"';
     ELSIF p_option = 'ordering' AND v_text NOT IN ('partition', 'none') THEN
@@ -260,8 +272,14 @@ BEGIN
        AND queen._has_unfinished_jobs(v_queue.id) THEN
         RETURN jsonb_build_object('error', 'ackMode cannot become "cumulative" while tracked jobs are unfinished',
                                   'invalid', '["ackMode"]'::jsonb);
+    ELSIF v_queue.has_holds AND v_opt ->> 'ackMode' = 'cumulative' AND v_opt ->> 'ordering' <> 'none' THEN
+        RETURN jsonb_build_object('error', 'ackMode cannot become "cumulative" while an operator holds a key',
+                                  'invalid', '["ackMode"]'::jsonb);
     END IF;
 
+    IF v_opt -> 'weights' <> coalesce(v_is -> 'weights', '{}') THEN
+        PERFORM queen._declare_weights(v_queue.id, v_opt -> 'weights');
+    END IF;
     UPDATE queen.queues q SET
         namespace = v_opt ->> 'namespace',
         task = v_opt ->> 'task',
@@ -306,16 +324,22 @@ BEGIN
         partition_rate = v_opt ->> 'partitionRate',
         partition_rate_gap = queen._rate_gap(v_opt ->> 'partitionRate'),
         partition_rate_burst = (v_opt ->> 'partitionRateBurst')::numeric,
-        keyed = (v_opt ->> 'keyed')::boolean
+        keyed = (v_opt ->> 'keyed')::boolean,
+        rate_sliding = v_opt ->> 'rateWindow' = 'sliding',
+        partition_rate_sliding = v_opt ->> 'partitionRateWindow' = 'sliding'
     WHERE q.id = v_queue.id
     RETURNING * INTO v_queue;
     v_opt := queen._options_of(v_queue);
-    IF EXISTS (SELECT FROM unnest('{maxRunning,maxInFlight,partitionRate,partitionRateBurst}'::text[]) o
+    IF EXISTS (SELECT
+               FROM unnest('{maxRunning,maxInFlight,partitionRate,partitionRateBurst,partitionRateWindow}'::text[]) o
                WHERE v_is -> o <> v_opt -> o) THEN
         PERFORM queen._review_limits(v_queue, NULL, false, false);
     END IF;
     IF v_is ->> 'ordering' = 'partition' AND v_queue.ordering = 'none' THEN
         PERFORM queen._unorder_cursors(v_queue);
+    END IF;
+    IF EXISTS (SELECT FROM unnest('{rate,rateBurst,rateWindow}'::text[]) o WHERE v_is -> o <> v_opt -> o) THEN
+        PERFORM queen._note_room(v_queue);
     END IF;
     RETURN jsonb_build_object(
         'configured', true, 'queueId', v_queue.id, 'partitionId', NULL, 'queue', v_queue.name,

@@ -19,11 +19,14 @@ END $$;
 -- A missing queue is created with p_defaults and p_options. Otherwise, the options whose declaration has changed are
 -- applied, and one that has left it returns to its default. A null p_options keeps the declaration.
 --
+-- The libraries of 0.2.0 cannot name the options in c_newer, so one of those leaves only if p_defaults names it.
+--
 -- Returns what configure_queue_v1 does, and in `applied` the names of the options that it has set.
 CREATE OR REPLACE FUNCTION queen.declare_queue_v1(p_tenant uuid, p_name text, p_defaults jsonb, p_options jsonb)
 RETURNS jsonb
 LANGUAGE plpgsql SET enable_seqscan = off AS $$
 DECLARE
+    c_newer   CONSTANT text[] := '{weights,rateWindow,partitionRateWindow}';
     v_before  jsonb;
     v_changes jsonb;
     v_result  jsonb;
@@ -31,7 +34,8 @@ BEGIN
     PERFORM pg_advisory_xact_lock(queen._queue_lock(p_tenant, p_name));
     v_before := coalesce((SELECT d.options FROM queen.queue_declarations d
                           WHERE d.tenant_id = p_tenant AND d.name = p_name), '{}');
-    p_options := coalesce(p_options, v_before);
+    p_options := (SELECT coalesce(jsonb_object_agg(b.key, b.value), '{}') FROM jsonb_each(v_before) b
+                  WHERE b.key = ANY (c_newer) AND NOT p_defaults ? b.key) || coalesce(p_options, v_before);
     IF (queen._queue(p_tenant, p_name)).id IS NULL THEN
         v_changes := p_defaults || p_options;
     ELSE

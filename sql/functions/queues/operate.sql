@@ -36,7 +36,8 @@ BEGIN
 END $$;
 
 -- Deletes up to p_limit of the delayed pushes and suspended jobs that a queue had at p_until. Returns their number.
-CREATE OR REPLACE FUNCTION queen._purge_timers(p_tenant uuid, p_queue text, p_until timestamptz, p_limit integer)
+CREATE OR REPLACE FUNCTION queen._purge_timers(
+    p_tenant uuid, p_queue text, p_key text, p_until timestamptz, p_limit integer)
 RETURNS bigint
 LANGUAGE plpgsql AS $$
 DECLARE
@@ -48,7 +49,8 @@ BEGIN
             SELECT l.ctid FROM queen._delayed_pushes(p_tenant, p_queue) d,
                  LATERAL (SELECT l.ctid FROM queen.log_timers l
                           WHERE l.tenant_id = p_tenant AND l.queue = p_queue AND l.timer_key = d.timer_key
-                            AND l.created_at <= p_until FOR UPDATE) l LIMIT p_limit))
+                            AND l.created_at <= p_until AND (p_key IS NULL OR l."partition" = p_key)
+                          FOR UPDATE) l LIMIT p_limit))
         RETURNING t.timer_key, t.job_id)
     SELECT count(*) INTO v_count  -- a push with the ids of a job that has not ended would continue it
     FROM gone g, queen._end_scheduled_job(p_tenant, p_queue, g.timer_key, g.job_id, 'removed');
@@ -100,8 +102,10 @@ END $$;
 -- last one returns a null `next`. There is no row if the queue does not exist and nothing was on its way to it.
 --
 -- A step deletes a bounded amount. Its partitions' cursors move past all purged messages at once.
+-- With p_key, it purges only that partition.
 CREATE OR REPLACE FUNCTION queen.purge_queue_step_v1(
-    p_tenant uuid, p_queue text, p_until timestamptz, p_from uuid, p_max_rows integer DEFAULT 2000)
+    p_tenant uuid, p_queue text, p_until timestamptz, p_from uuid, p_max_rows integer DEFAULT 2000,
+    p_key text DEFAULT NULL)
 RETURNS TABLE (messages bigint, until timestamptz, next uuid)
 LANGUAGE plpgsql SET enable_seqscan = off SET enable_sort = off AS $$
 DECLARE
@@ -117,11 +121,12 @@ BEGIN
     until := coalesce(p_until, queen._after_stored(ARRAY[(queen._queue(p_tenant, p_queue)).id], queen._clock()));
     messages := 0;
     IF coalesce(p_from, c_first) = c_first THEN
-        messages := queen._purge_timers(p_tenant, p_queue, until, c_timers);
+        messages := queen._purge_timers(p_tenant, p_queue, p_key, until, c_timers);
         next := CASE WHEN messages = c_timers THEN c_first END;
     END IF;
     IF p_until IS NULL THEN
         WITH gone AS (DELETE FROM queen.log_staged s WHERE s.id >= 0 AND s.tenant_id = p_tenant AND s.queue = p_queue
+                        AND (p_key IS NULL OR s.partition = p_key)
                       RETURNING 1)
         SELECT messages + count(*) INTO messages FROM gone;
     END IF;
@@ -131,10 +136,14 @@ BEGIN
         RETURN QUERY SELECT messages, until, next WHERE messages > 0 OR p_until IS NOT NULL;
         RETURN;
     END IF;
-    v_page := ARRAY(SELECT p.id FROM queen.log_partitions p
-                    WHERE (p.queue_id, p.id) >= (v_qid, coalesce(p_from, c_first))
-                      AND p.queue_id <= v_qid AND p.segment_count > 0
-                    ORDER BY p.queue_id, p.id LIMIT c_partitions + 1);
+    IF p_key IS NULL THEN
+        v_page := ARRAY(SELECT p.id FROM queen.log_partitions p
+                        WHERE (p.queue_id, p.id) >= (v_qid, coalesce(p_from, c_first))
+                          AND p.queue_id <= v_qid AND p.segment_count > 0
+                        ORDER BY p.queue_id, p.id LIMIT c_partitions + 1);
+    ELSE
+        v_page := ARRAY(SELECT p.id FROM queen._partition_by_name(v_qid, p_key) p);
+    END IF;
     next := v_page[c_partitions + 1];
     PERFORM FROM queen.log_partitions p WHERE p.id = ANY (v_page[:c_partitions]) ORDER BY p.id FOR UPDATE;
     IF p_max_rows >= 4 * c_partitions THEN
@@ -159,5 +168,10 @@ BEGIN
             EXIT;
         END IF;
     END LOOP;
+    IF p_key IS NOT NULL AND next IS NULL THEN  -- sources would wait for the leases that have ended
+        PERFORM queen._note_repair(p_tenant, p_queue, g, p_key, 'resumed')
+        FROM unnest(ARRAY(SELECT c.consumer_group FROM queen.log_consumers c WHERE c.partition_id = v_page[1]
+                          ORDER BY 1)) g;
+    END IF;
     RETURN NEXT;
 END $$;

@@ -88,8 +88,9 @@ std::string path_of(const http::Route& route, const Learnt& learnt) {
 /// Rows of a tenant, of every table that hangs on its queues, as one text.
 std::string rows_of(SqlSession& sql, const std::string& tenant) {
     std::string out;
-    for (const std::string table : {"log_partitions", "log_dlq", "consumer_groups_metadata",
-                                    "consumer_watermarks", "traces", "jobs", "limit_overrides"}) {
+    for (const std::string table :
+         {"log_partitions", "log_dlq", "consumer_groups_metadata", "consumer_watermarks", "traces",
+          "jobs", "limit_overrides", "key_weights", "key_holds"}) {
         out += sql.one("select coalesce(string_agg(t::text, E'\\n' order by t::text), '') from "
                        "queen." +
                            table +

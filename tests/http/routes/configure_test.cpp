@@ -96,7 +96,9 @@ TEST_F(ConfigureRoute, EveryOptionIsTypedAndBounded) {
             return R"({"queue":"q","options":{")" + name + "\":" + value + "}}";
         };
         EXPECT_EQ(at(refused(body("[1]")).body, "invalid"), name);
-        EXPECT_EQ(at(refused(body("{}")).body, "invalid"), name);
+        if (option.type != QueueOption::Type::weights) {
+            EXPECT_EQ(at(refused(body("{}")).body, "invalid"), name);
+        }
         EXPECT_EQ(at(refused(body(option.fractional ? "0.5" : "1.5")).body, "invalid"), name);
         switch (option.type) {
         case QueueOption::Type::integer:
@@ -113,6 +115,10 @@ TEST_F(ConfigureRoute, EveryOptionIsTypedAndBounded) {
         case QueueOption::Type::boolean:
             EXPECT_EQ(error(body("\"true\"")), name + " must be a boolean, got \"true\"");
             EXPECT_EQ(at(refused(body("1")).body, "invalid"), name);
+            break;
+        case QueueOption::Type::weights:
+            EXPECT_EQ(at(refused(body(R"({"a":1.5})")).body, "invalid"), name);
+            EXPECT_EQ(at(refused(body(R"({"":1})")).body, "invalid"), name);
             break;
         case QueueOption::Type::text:
             EXPECT_EQ(at(refused(body("7")).body, "invalid"), name);

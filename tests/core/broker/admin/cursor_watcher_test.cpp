@@ -74,6 +74,22 @@ TEST_F(CursorChanges, EachChangeIsAppliedOnceEvenIfItCommitsLate) {
     EXPECT_THAT(poll(), ElementsAre("g/*")) << "the same time, but another partition";
 }
 
+TEST_F(CursorChanges, PartitionsAreAppliedOneByOneUntilThereAreTooMany) {
+    const auto note = [&](const std::string& range) {
+        database_.sql("select queen._note_repair('00000000-0000-0000-0000-000000000001', 'q', 'g', "
+                      "'p' || n, 'resumed') from generate_series(" +
+                      range + ") n");
+    };
+    note("1, 1");
+    EXPECT_THAT(poll(), ElementsAre("g/p1"));
+    note("2, 3");
+    EXPECT_THAT(poll(), UnorderedElementsAre("g/p2", "g/p3"));
+    note("4, 65");
+    EXPECT_THAT(poll(), ElementsAre("g/*"));
+    note("1, 1");
+    EXPECT_THAT(poll(), ElementsAre("g/p1"));
+}
+
 TEST_F(CursorChanges, AFailedPollNeitherLosesNorRepeatsAChange) {
     record("g", 10);
     EXPECT_THAT(poll(), ElementsAre("g/*"));
