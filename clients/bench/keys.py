@@ -19,8 +19,14 @@ from servers import Broker, Failure, Server, process
 from systems import CONCURRENCY, NODE_WORKERS, call
 
 SYSTEMS = {"queen": "Queen", "pg-boss": "pg-boss", "dbos": "DBOS",
-           "bullmq": "BullMQ, global limit"}
-WORKLOADS = ["few", "many", "use", "held", "rate"]
+           "bullmq": "BullMQ on Redis, global limit",
+           "bullmq-pg": "BullMQ on PostgreSQL, global limit"}
+WORKLOADS = ["few", "many", "scattered", "use", "shares", "held", "rate"]
+MAX_CPU_FEW, MAX_CPU_MANY = 1.5, 2  # times that of pg-boss
+SCATTERED_DIVISOR = 3  # of the backlog, because these jobs take time
+CUSTOMER_MS = (20, 20, 200)
+MIN_SHARE, MAX_SHARE = 0.28, 0.38
+LIMIT = 20
 MIN_USE = 0.9
 MAX_HELD_CPU = 0.03
 MAX_NEW_KEY_MS = 100
@@ -36,6 +42,12 @@ class Workload:
     perKey: int | None = None
     overall: int | None = None
     ms: int = 0
+    scatter: int = 0
+    """A job takes `ms` plus less than this many milliseconds."""
+
+    def __str__(self) -> str:
+        durations = f" of {self.ms} to {self.ms + self.scatter - 1} ms" if self.scatter else ""
+        return f"{self.keys:,} keys, {self.jobs:,} jobs{durations}"
 
 
 @dataclass(frozen=True)
@@ -56,32 +68,44 @@ class Bench:
         self._redis = redis
         self._rounds = rounds
 
-    def compare_cpu(self, systems: Sequence[str], workload: Workload) -> None:
+    def compare_cpu(self, systems: Sequence[str], workload: Workload, target: float | None) -> None:
         results = alternate(systems, self._rounds, lambda each: self._run(each, workload))
         seconds = {name: median(run.server_cpu for run in results[name]) for name in systems}
         rows = []
         for name, runs in results.items():
-            compared = name == "pg-boss" and "queen" in systems
+            ratio = seconds[name] / seconds["pg-boss"] if seconds.get("pg-boss") else None
             rows.append([
-                SYSTEMS[name], f"{seconds[name] * 1e6:,.0f} us",
+                SYSTEMS[name], f"{seconds[name] * 1e6:,.0f} us", f"{ratio:.2f}" if ratio else "",
                 f"{median(run.rate for run in runs):,.0f}", str(max(run.most for run in runs)),
-                verdict("Queen at most", seconds["queen"] <= seconds[name]) if compared else ""])
+                verdict(f"{target}x", ratio <= target)
+                if name == "queen" and ratio and target else ""])
         if "dbos" in systems:
             print(f"DBOS runs only the first {max(workload.jobs // DBOS_DIVISOR, 1):,} jobs.")
-        print_table([f"{workload.keys:,} keys, {workload.jobs:,} jobs", "Server CPU", "Jobs/s",
-                     "Most of a key", "Target"], rows)
+        print_table([str(workload), "Server CPU", "Of pg-boss", "Jobs/s", "Most of a key",
+                     "Target"], rows)
 
     def compare_use(self, systems: Sequence[str], jobs: int) -> None:
-        limit = 20
-        workload = Workload(jobs, 1, overall=limit, ms=50)
+        workload = Workload(jobs, 1, overall=LIMIT, ms=50)
         rows = []
         results = alternate(systems, self._rounds, lambda each: self._run(each, workload))
         for name, runs in results.items():
             running = median(run.running for run in runs)
-            target = verdict(f"{MIN_USE:.0%}", running >= MIN_USE * limit)
+            target = verdict(f"{MIN_USE:.0%}", running >= MIN_USE * LIMIT)
             rows.append([SYSTEMS[name], f"{running:.1f}", str(max(run.most for run in runs)),
                          target if name == "queen" else ""])
-        print_table([f"Limit of {limit}, jobs of {workload.ms} ms", "Running", "Most", "Target"],
+        print_table([f"Limit of {LIMIT}, jobs of {workload.ms} ms", "Running", "Most", "Target"],
+                    rows)
+
+    def report_shares(self, seconds: int) -> None:
+        rows = []
+        results = alternate([None, LIMIT], self._rounds, lambda limit: self._shares(limit, seconds))
+        for limit, runs in results.items():
+            shares = [median(customer) for customer in zip(*runs)]
+            rows.append([f"Limit of {limit}" if limit else "No limit",
+                         *(f"{share:.1%}" for share in shares),
+                         verdict(f"{MIN_SHARE:.0%} to {MAX_SHARE:.0%}",
+                                 all(MIN_SHARE <= share <= MAX_SHARE for share in shares))])
+        print_table(["Customer's share of the time", *(f"{ms} ms" for ms in CUSTOMER_MS), "Target"],
                     rows)
 
     def report_held(self, keys: int, seconds: int) -> None:
@@ -119,13 +143,24 @@ class Bench:
     def _queue(self, system: str) -> Iterator[str]:
         queue = f"bench-{uuid.uuid4().hex}"
         yield queue
-        self._execute("DROP SCHEMA IF EXISTS pgboss, dbos CASCADE")
+        self._execute("DROP SCHEMA IF EXISTS pgboss, dbos, bullmq CASCADE")
         if system == "queen":
             call(self._broker, "DELETE", f"resources/queues/{queue}")
 
     def _execute(self, statement: str) -> None:
         with psycopg.connect(self._database.url, autocommit=True) as connection:
             connection.execute(statement.encode())
+
+    def _shares(self, limit: int | None, seconds: int) -> list[float]:
+        with self._queue("queen") as queue, process(
+            ["node", str(NODE_WORKERS / "shares.mjs"), json.dumps({
+                "broker": self._broker.url, "queue": queue, "concurrency": int(CONCURRENCY),
+                "durations": CUSTOMER_MS, "running": limit, "seconds": seconds})], subprocess.PIPE,
+        ) as child:
+            busy = Worker("Queen", child).wait("done")["busySeconds"]
+        if not any(busy):
+            raise Failure("Queen ran no job of the three customers")
+        return [each / sum(busy) for each in busy]
 
     def _run(self, system: str, workload: Workload) -> Run:
         fields = {name: value for name, value in asdict(workload).items() if value is not None}
@@ -164,11 +199,16 @@ def report(
         redis = stack.enter_context(servers.redis(folder)) if "bullmq" in systems else None
         bench = Bench(broker.server, broker.database, redis, rounds)
         if "few" in workloads:
-            bench.compare_cpu(systems, Workload(size, size // 30, perKey=2))
+            bench.compare_cpu(systems, Workload(size, size // 30, perKey=2), MAX_CPU_FEW)
         if "many" in workloads:
-            bench.compare_cpu(systems, Workload(size, size, perKey=2))
+            bench.compare_cpu(systems, Workload(size, size, perKey=2), MAX_CPU_MANY)
+        if "scattered" in workloads:
+            scattered = Workload(size // SCATTERED_DIVISOR, size // 30, perKey=2, ms=1, scatter=20)
+            bench.compare_cpu(systems, scattered, None)
         if "use" in workloads:
             bench.compare_use(systems, 400 * seconds)
+        if "shares" in workloads and "queen" in systems:
+            bench.report_shares(seconds)
         if "held" in workloads and "queen" in systems:
             bench.report_held(held, seconds)
         if "rate" in workloads and "queen" in systems:

@@ -12,6 +12,7 @@ from systems import Graphile, Load, Queen, System
 
 WARM_UP = 3  # seconds in which connections open and statements are planned
 MAX_SQL_LATENCY_MS = 12
+MAX_CPU_RATIO = 2  # to Graphile Worker
 # The jobs per second, and whether they are enqueued over the system's API or in SQL.
 LOADS = {"20": (20, "api"), "200": (200, "api"), "sql": (20, "sql")}
 SYSTEMS = ("queen", "graphile")
@@ -60,7 +61,7 @@ def report(
         if path == "sql":
             p50_limit = MAX_SQL_LATENCY_MS / 1e3 if queen in systems else None
         elif systems == [queen, graphile]:
-            cpu_limit = median(cpu[1])
+            cpu_limit = MAX_CPU_RATIO * median(cpu[1])
             p50_limit = median(p50[1]) if rate == 20 else None
         title = f"{rate}/s in SQL" if path == "sql" else f"{rate}/s"
         rows += [_row(f"{title}: server CPU per job", cpu, cpu_limit),

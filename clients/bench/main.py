@@ -21,6 +21,7 @@ from systems import ROOT, Celery, Graphile, Queen, System
 LATENCY_JOBS = 100  # in each round
 MAX_LATENCY_MS = 5
 MAX_DURATION = servers.TIMEOUT // 2
+MIN_TRACKED_RATIO = 0.55
 MEMORY_JOBS = 1_000_000
 MAX_GROWTH = 0.1  # of the peak memory, from the first half of the jobs to the second
 # The backlog of slower workers is divided by these, so that all runs take a few seconds.
@@ -42,6 +43,8 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--only", choices=["typescript", "python"], help="one language")
     parser.add_argument("--memory", action="store_true",
                         help=f"also measure memory over {MEMORY_JOBS:,} jobs")
+    parser.add_argument("--tracked", action="store_true",
+                        help="only compare a backlog of tracked jobs with one of untracked jobs")
     light = parser.add_argument_group("jobs that arrive one at a time")
     light.add_argument("--light-load", action="store_true", help="measure only these")
     light.add_argument("--systems", nargs="+", choices=light_load.SYSTEMS,
@@ -65,7 +68,8 @@ def parse_arguments() -> argparse.Namespace:
     limits.add_argument("--key-systems", nargs="+", choices=keys.SYSTEMS, default=[*keys.SYSTEMS],
                         help="default: all")
     limits.add_argument("--workloads", nargs="+", choices=keys.WORKLOADS, default=keys.WORKLOADS,
-                        help="N/30 keys, N keys, the use of a limit, held keys, or a rate on two "
+                        help="N/30 keys, N keys, scattered durations, the use of a limit, three "
+                             "customers' shares of the time, held keys, or a rate on two "
                              "brokers (default: all)")
     limits.add_argument("--held", type=int, default=10_000, metavar="N",
                         help="the number of held keys (default: %(default)s)")
@@ -99,7 +103,7 @@ def parse_arguments() -> argparse.Namespace:
     return arguments
 
 
-def compare(backlogs: dict[System, int], target: int, rounds: int) -> None:
+def compare(backlogs: dict[System, int], target: float, rounds: int) -> None:
     """The last system is the baseline, and the others should be `target` times as fast."""
     *ours, other = backlogs
     results = alternate([*backlogs], rounds, lambda each: measure.throughput(each, backlogs[each]))
@@ -175,6 +179,10 @@ def main() -> None:
             keys.report(queend, folder, size=arguments.keys, held=arguments.held,
                         systems=arguments.key_systems, workloads=arguments.workloads,
                         seconds=arguments.duration, rounds=arguments.rounds)
+        elif arguments.tracked:
+            both: list[System] = [Queen("Tracked", "node", broker, database, track=True),
+                                  Queen("Untracked", "node", broker, database)]
+            compare(dict.fromkeys(both, arguments.jobs), MIN_TRACKED_RATIO, arguments.rounds)
         elif arguments.light_load:
             light_load.report(broker, database, arguments.systems, arguments.loads,
                               arguments.duration, arguments.rounds)

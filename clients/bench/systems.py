@@ -63,11 +63,14 @@ class System(Protocol):
 
 
 class Queen:
-    def __init__(self, name: str, kind: str, broker: Server, database: Server) -> None:
+    def __init__(
+        self, name: str, kind: str, broker: Server, database: Server, track: bool = False
+    ) -> None:
         """`kind` is "node", or the kind of Python handler: "plain" or "async"."""
         self.name = name
         self.servers = [broker, database]
         self._kind = kind
+        self._options = {"track": True} if track else {}
         self._broker = broker
         self._queue = ""
 
@@ -80,7 +83,7 @@ class Queen:
                 app.task(queue=self._queue, name="empty", remote=True)(lambda n: None).enqueue(0)
         for first in range(1, jobs, 1000):
             call(self._broker, "POST", "push", {"items": [
-                {"queue": self._queue, "transactionId": str(uuid.uuid4()),
+                {"queue": self._queue, "transactionId": str(uuid.uuid4()), **self._options,
                  "payload": {"task": "empty", "args": {"n": n}}}
                 for n in range(first, min(first + 1000, jobs))
             ]})

@@ -2,9 +2,9 @@
 import { setImmediate, setTimeout } from 'node:timers/promises';
 import { emit, filled, now } from './tally.mjs';
 
-/** `perKey` or `overall` is the limit. The job `n` has the key `n % keys`, and takes `ms`. */
+/** `perKey` or `overall` is the limit. The job `n` has the key `n % keys`, and takes `ms` plus less than `scatter`. */
 const workload = JSON.parse(process.argv[3]);
-const { jobs, keys, ms, overall } = workload;
+const { jobs, keys, ms, scatter, overall } = workload;
 const runs = new Uint8ClampedArray(jobs);
 const running = new Uint32Array(overall ? 1 : keys);
 let most = 0;
@@ -21,7 +21,9 @@ async function run(n) {
   firstAt ||= startedAt;
   runs[n]++;
   most = Math.max(most, ++running[n % running.length]);
-  await (ms ? setTimeout(ms) : setImmediate());
+  // The golden ratio spreads the durations evenly, and gives every system the same ones.
+  const duration = ms + Math.floor(((n * 0.618_033_989) % 1) * scatter);
+  await (duration ? setTimeout(duration) : setImmediate());
   running[n % running.length]--;
   busySeconds += now() - startedAt;
   if (++ended === jobs) onEnd();
