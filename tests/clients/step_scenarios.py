@@ -223,6 +223,20 @@ class Waits(FlowScenario):
             flow.call("retry")
             self.assertEqual(flow.result(), ["ask#1", "late", "ship#1"])
 
+    def test_a_signal_after_the_deadline_ends_a_wait_unless_its_timeout_is_recorded(self) -> None:
+        if not self.captured:
+            self.skipTest("only the test mode can skip time")
+        suspended = self.submit(attempt([wait("a", HOUR)]))
+        dead = self.submit(together([wait("a", HOUR)], [nap(), bug("once", fatal=True)]))
+        suspended.suspended()
+        dead.signal("nap")
+        dead.error()  # nothing records the timeout of a dead job
+        self.app.client.capture("skip", ms=2 * HOUR)
+        self.assertEqual([each.signal("a", "late") for each in (suspended, dead)], [False, True])
+        dead.call("retry")
+        self.assertEqual(suspended.result(), [["caught", "StepTimeoutError", []]])
+        self.assertEqual(dead.result()[0][0], ["late"])
+
     def test_a_timeout_stands_once_a_step_has_been_saved_after_it(self):
         flow = self.submit(attempt([wait("approved", 1)], [step("refund")], rethrow=True),
                            step("ship"))

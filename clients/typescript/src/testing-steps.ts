@@ -188,9 +188,11 @@ export class CapturedSteps {
       waits.delete(wait);
       finished.push(this.#store({ name: wait.name, parent: wait.parent, ...entry }));
     };
+    // A signal counts even after the deadline, because its sender has been told so.
+    const hasSignal = ({ signals }: Wait) => signals?.some((name) => this.#signals.has(name) && !this.#isTaken(name));
     const expire = (isDue: (deadline: number) => boolean) => {
-      const due = [...waits].filter(({ deadline }) => isDue(deadline!)).sort((a, b) => a.deadline! - b.deadline!);
-      for (const wait of due) finish(wait, { kind: 'timeout', value: null });
+      const due = [...waits].filter((wait) => isDue(wait.deadline!) && !hasSignal(wait));
+      for (const wait of due.sort((a, b) => a.deadline! - b.deadline!)) finish(wait, { kind: 'timeout', value: null });
     };
     for (const [signal, { value, at }] of this.#signals) {
       expire((deadline) => deadline < at);

@@ -125,6 +125,7 @@ class Capture {
   skip(durationMs: number): void {
     checkRange('durationMs', durationMs, 0, Number.MAX_SAFE_INTEGER);
     this.#time += durationMs;
+    for (const job of this.enqueued) this.#steps.get(job)!.wake();
   }
 
   /** Forgets all jobs. */

@@ -118,7 +118,8 @@ class StoredSteps:
                   if (each := self.signals.get(name)) and name not in self._taken()]
         if counts := wait.get("join") and self._join(wait["name"]):
             events.append(((now, wait["event"]), wait, dict(kind="children", value=counts)))
-        if wait["deadline"] <= now:
+        # A signal counts even after the deadline, because its sender has been told so.
+        if not events and wait["deadline"] <= now:
             events.append((deadline, wait, dict(kind="timeout", value=None)))
         return events
 
