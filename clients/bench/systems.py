@@ -70,7 +70,7 @@ class Queen:
         self.name = name
         self.servers = [broker, database]
         self._kind = kind
-        self._options = {"track": True} if track else {}
+        self._options: dict[str, Any] = {"track": True} if track else {}
         self._broker = broker
         self._queue = ""
 

@@ -64,6 +64,7 @@ class QueueSettings:
     has_workflows: bool = False
     """Whether the broker has this feature. Only a worker asks."""
     has_limits: bool = False
+    has_refunds: bool = False
     keyed: bool = False
     has_notices: bool = False
     """Whether the queue is subscribed to failure notices."""

@@ -107,12 +107,14 @@ export class Fetcher {
   }
 
   #request(batch: number): PopRequest {
-    const { subscription, settings, limited } = this.#pool;
+    const { subscription, settings, limited, features } = this.#pool;
     return {
       queue: subscription.queue,
       group: subscription.group,
       ordered: settings.ordering !== 'none',
       reportsTasks: subscription.taskOf !== undefined && !settings.oldBroker,
+      reportsDurations: !settings.oldBroker,
+      refunds: features.includes('refunds'),
       aliases: subscription.aliases,
       batch,
       partitions: settings.keyed || limited ? batch : Math.min(batch, MAX_PARTITIONS),

@@ -42,8 +42,8 @@ interface Execution {
 
 export class Pool {
   settings = IMPLICIT_QUEUE;
-  /** Whether the broker has the feature `workflows`. */
-  hasWorkflows = false;
+  /** The broker's features. */
+  features: readonly string[] = [];
   /** Whether the pool takes no jobs, because one of them is to run alone. */
   isolating = false;
   /** Whether the queue has a limit. A prefetched job would count as running, so there are none. */
@@ -197,7 +197,7 @@ export class Pool {
       delivery.message,
       this.settings,
       keeper.linkOf(delivery),
-      this.hasWorkflows,
+      this.features.includes('workflows'),
     );
     if (state.stopped || !keeper.take(delivery, handler?.policy)) {
       keeper.release(sequence);

@@ -21,6 +21,8 @@ import { Supervisor } from './supervisor.js';
 const POP_LINGER_MS = 500;
 /** How often a worker asks whether an old broker has been upgraded. A guess. */
 const UPGRADE_CHECK_MS = 30_000;
+/** A worker checks for an upgrade of the broker until that has this feature. */
+const NEWEST_FEATURE = 'refunds';
 
 /** The workers that this process has created. */
 let created = 0;
@@ -154,23 +156,23 @@ export class Worker {
     const { signal } = state.stopping;
     const ask = async () => {
       this.#features = await this.#app.producer.queues.features({ signal });
-      const hasWorkflows = this.#features.includes('workflows');
-      for (const pool of this.#pools) pool.hasWorkflows = hasWorkflows;
-      return hasWorkflows;
+      for (const pool of this.#pools) pool.features = this.#features;
     };
-    const hasWorkflows = await ask();
+    await ask();
     const hooked = this.#pools.find(({ subscription }) => subscription.noticesOf)?.subscription.noticesOf;
     if (hooked !== undefined && !this.#features.includes('notices')) {
       throw new QueenError(`queue ${hooked} has a failure hook, and the broker is too old for failure hooks`);
     }
-    if (hasWorkflows) return;
     const queue = this.#pools.find(({ subscription }) => subscription.hasWorkflows)?.subscription.queue;
-    if (queue !== undefined)
+    if (queue !== undefined && !this.#features.includes('workflows'))
       throw new QueenError(`queue ${queue} has a workflow, and the broker is too old for workflows`);
     const awaitUpgrade = async () => {
-      do await pause(UPGRADE_CHECK_MS, signal);
-      while (!signal.aborted && !(await ask().catch(() => false)));
-      this.#describe();
+      while (!signal.aborted && !this.#features.includes(NEWEST_FEATURE)) {
+        const known = this.#features.length;
+        await pause(UPGRADE_CHECK_MS, signal);
+        await ask().catch(() => undefined);
+        if (this.#features.length > known) this.#describe();
+      }
     };
     void awaitUpgrade();
   }

@@ -1,6 +1,6 @@
 """Sends the acks of one subscription.
 
-A lone ack goes out at once, and those that arrive during a request share the next one. Only one
+A lone ack goes out at once, and those of jobs that end close together share a request. Only one
 request is in flight: in a cumulative queue, a nack that overtook the acks before it would redeliver
 their jobs.
 """
@@ -17,6 +17,7 @@ from ..errors import QueenError, is_invalid
 from ..journal import lacks_key
 from ..outbox import take
 from .delivery import Delivery
+from .gathering import Gathering
 from .outcome import COMPLETED, RELEASED, UNDECRYPTABLE, Outcome, failed, invalid_result
 from .state import LEASE_PAUSE, WorkerState
 
@@ -41,9 +42,22 @@ class Acks:
         self._state = state
         self._group = group
         self._unsent: deque[Ack] = deque()
+        self._gathering = Gathering()
         self._next_warning = monotonic()
 
+    def expect(self, jobs: int) -> None:
+        """Announces the jobs of a pop. Each of them must be added or released once."""
+        self._gathering.received(jobs)
+
     def add(self, job: Delivery, outcome: Outcome) -> None:
+        self._gathering.ended(urgent=outcome["status"] != "completed")
+        self._submit(job, outcome)
+
+    def release(self, jobs: Iterable[Delivery]) -> None:
+        for job in jobs:
+            self.add(job, RELEASED)
+
+    def _submit(self, job: Delivery, outcome: Outcome) -> None:
         self.pending += 1
         if "wait" in outcome:
             self._state.spawn(self._suspend(job, *outcome["wait"]))
@@ -57,12 +71,9 @@ class Acks:
             self.sending = True
             self._state.spawn(self._run())
 
-    def release(self, jobs: Iterable[Delivery]) -> None:
-        for job in jobs:
-            self.add(job, RELEASED)
-
     async def _run(self) -> None:
         while self._unsent:
+            await self._gathering.wait()
             batch = take(self._unsent, _size, _MAX_CHARACTERS)
             # A pop would take the released jobs again.
             releases = all(outcome == RELEASED for _, outcome in batch)
@@ -77,14 +88,14 @@ class Acks:
         """A wait is the job's ack, unless it has finished meanwhile or is rejected."""
         response = await asyncio.wrap_future(self._state.steps.link(job, "write", to_json(write)))
         if lacks_key(response):
-            self.add(job, UNDECRYPTABLE)
+            self._submit(job, UNDECRYPTABLE)
         elif (status := response["status"]) in ("suspended", "ready", "lost"):
             job.lease.finish_one()
         elif "error" in response:
-            self.add(job, failed(job, f"the job cannot wait for {name}: {response['error']}",
-                                 "StepError", permanent=status == "rejected"))
+            self._submit(job, failed(job, f"the job cannot wait for {name}: {response['error']}",
+                                     "StepError", permanent=status == "rejected"))
         else:
-            self.add(job, RELEASED)
+            self._submit(job, RELEASED)
         self.pending -= 1
         self._state.notify()
 
@@ -137,8 +148,8 @@ def _encode(job: Delivery, outcome: Outcome) -> str:
     if not job._settings.is_current:
         outcome = outcome.copy()
         outcome.pop("errorType", None)
-    elif job.task:
-        ack += f',"taskName":{_quoted(job.task)}{job.measurements}'
+    else:
+        ack += f',"taskName":{_quoted(job.task)}{job.run_fields}' if job.task else job.run_fields
     if outcome == COMPLETED:
         return ack + "}"
     if "result" in outcome:

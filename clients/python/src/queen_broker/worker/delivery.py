@@ -28,8 +28,8 @@ class Delivery(Job):
         self.last_delivery: bool = message.get("lastDelivery", False)
         self.undecryptable: bool = message.get("undecryptable", False)
         self.lease = lease
-        self.measurements = ""
-        """The fields of the ack for the task's metrics, each after a comma."""
+        self.run_fields = ',"started":false' if settings.has_refunds else ""
+        """The fields of the ack that say whether and how long the job ran, each after a comma."""
 
     @property
     def fence(self) -> str:
@@ -71,10 +71,10 @@ class Delivery(Job):
         return None
 
     def measure(self, started_at: float, ended_at: float) -> None:
-        self.measurements = f',"durationMs":{round((ended_at - started_at) * 1000)}'
-        if (age := self.age) >= 0:
+        self.run_fields = f',"durationMs":{round((ended_at - started_at) * 1000)}'
+        if self.task and (age := self.age) >= 0:
             wait = max(age - (monotonic() - started_at), 0)
-            self.measurements += f',"waitMs":{round(wait * 1000)}'
+            self.run_fields += f',"waitMs":{round(wait * 1000)}'
 
 
 @lru_cache(maxsize=64)  # the messages of one push have the same time

@@ -135,6 +135,7 @@ class Fetcher:
         if not settings.ordered:  # a pop groups its messages by partition
             messages.sort(key=lambda message: message.get("priority", 0), reverse=True)
         jobs = [Delivery(self._queue, message, lease, settings) for message in messages]
+        pool.acks.expect(len(jobs))
         suspect = next((job for job in jobs if job.last_delivery), None)
         if not pool.accepts_jobs:
             pool.acks.release(jobs)
@@ -157,7 +158,8 @@ class Fetcher:
         if source:
             settings = await load_settings(transport, Declaration(self._queue))
         known = await features(transport)
-        return replace(settings, has_workflows="workflows" in known, has_limits="limits" in known)
+        return replace(settings, has_workflows="workflows" in known, has_limits="limits" in known,
+                       has_refunds="refunds" in known)
 
     async def _watch_settings(self) -> None:
         """Notices above all when the queue becomes ordered, which a pop does not report.

@@ -330,7 +330,7 @@ class Pool:
     def _finish(self, slot: _Slot, outcome: Outcome) -> None:
         self.running.remove(slot)
         job = slot.job
-        if job.task and slot.started_at is not None:
+        if slot.started_at is not None:
             job.measure(slot.started_at, slot.ended_at or monotonic())
         if outcome["status"] == "failed":
             outcome = with_retry_policy(outcome, job, slot.handler)

@@ -1,5 +1,5 @@
-// Sends the acks of one subscription. A lone ack goes out at once, and those that arrive during a request
-// share the next one. Only one request is in flight: in a cumulative queue, a nack that overtook the acks
+// Sends the acks of one subscription. A lone ack goes out at once, and those of jobs that end close together
+// share a request. Only one request is in flight: in a cumulative queue, a nack that overtook the acks
 // before it would redeliver their jobs.
 import { setImmediate } from 'node:timers/promises';
 import { sendHalves, takeBatch } from '../../batch.js';
@@ -8,6 +8,7 @@ import { listOf, objectWith } from '../../http/response.js';
 import { members } from '../../steps/protocol.js';
 import { now, pause } from '../../time.js';
 import { afterSuspension, invalidResult, UNDECRYPTABLE, type Outcome } from '../outcome.js';
+import { Gathering } from './gathering.js';
 import type { Context, Lease } from './lease.js';
 import type { PopBody, PopRequest } from './protocol.js';
 
@@ -27,6 +28,7 @@ export class Acks {
   readonly #queue: string;
   readonly #group?: string;
   readonly #unsent: Ack[] = [];
+  readonly #gathering = new Gathering();
   #pending = 0;
   #warnedAt = -Infinity;
 
@@ -41,7 +43,13 @@ export class Acks {
     return this.#pending;
   }
 
+  /** Announces the jobs of a pop. Each of them must be added once. */
+  expect(jobs: number): void {
+    this.#gathering.received(jobs);
+  }
+
   add(ack: Ack): void {
+    this.#gathering.ended(ack.outcome.status !== 'completed');
     this.#unsent.push(ack);
     if (++this.#pending === 1) void this.#run();
   }
@@ -49,6 +57,7 @@ export class Acks {
   async #run(): Promise<void> {
     await setImmediate(); // collects the acks of this turn of the event loop
     while (this.#unsent.length > 0) {
+      await this.#gathering.wait();
       const batch = takeBatch(this.#unsent, ({ outcome }) => (outcome.result ?? outcome.error)?.length ?? 0);
       const waits = batch.some(({ outcome }) => outcome.wait);
       const acks = waits ? (await Promise.all(batch.map((ack) => this.#suspend(ack)))).flat() : batch;

@@ -98,8 +98,8 @@ export class KeeperClient {
     refill?: () => Refill,
   ): boolean {
     times[2 * index + 1] = durationMs;
-    const plain = outcome.status === 'completed' && outcome.result === undefined && !refill;
     const cell = cells[index]!;
+    const plain = cell !== ENDED && outcome.status === 'completed' && outcome.result === undefined && !refill;
     if (cell !== ENDED && (cell < 0 || Atomics.compareExchange(cells, index, cell, plain ? DONE : ENDED) !== cell)) {
       return false;
     }

@@ -87,6 +87,7 @@ export class Lease {
     this.#open = new Set(summary.offsets.keys());
     this.#expiresAt = grantedAt + this.lengthMs;
     this.#renewAt = grantedAt + this.lengthMs / 3;
+    acks.expect(this.#open.size);
   }
 
   /** Jobs that end soon never need these. */
@@ -130,13 +131,15 @@ export class Lease {
     return (JSON.parse(`{${this.ackMembers(index)}}`) as { taskName?: string }).taskName;
   }
 
-  /** The members of an ack that name the job and this lease, and describe its task. */
+  /** The members of an ack that name the job and this lease, and describe its run. */
   ackMembers(index: number): string {
     const { labels, labelIndexes, offsets, queuedAt } = this.#summary;
     const job = `${labels[labelIndexes[index]!]},"offset":${offsets[index]}`;
     const startedAt = this.times[2 * index];
-    if (!startedAt || !this.#request.reportsTasks) return job;
-    const wait = queuedAt[index] ? `,"waitMs":${Math.max(startedAt - queuedAt[index], 0)}` : '';
+    const { reportsTasks, reportsDurations, refunds } = this.#request;
+    if (!startedAt) return refunds ? `${job},"started":false` : job;
+    if (!reportsDurations) return job;
+    const wait = reportsTasks && queuedAt[index] ? `,"waitMs":${Math.max(startedAt - queuedAt[index], 0)}` : '';
     return `${job},"durationMs":${Math.round(this.times[2 * index + 1]!)}${wait}`;
   }
 

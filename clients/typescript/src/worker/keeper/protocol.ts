@@ -47,8 +47,11 @@ export interface PopRequest {
   readonly queue: string;
   readonly group?: string;
   readonly ordered: boolean;
-  /** Whether the acks have the names and times of tasks. */
+  /** Whether the acks have the names and waiting times of tasks. */
   readonly reportsTasks: boolean;
+  readonly reportsDurations: boolean;
+  /** Whether an ack may say that its job has not started, which then does not count against a rate. */
+  readonly refunds: boolean;
   readonly aliases?: ReadonlyMap<string, string>;
   readonly batch: number;
   readonly partitions: number;

@@ -1,0 +1,36 @@
+"""When acks are sent, and what they say about a job's run."""
+from typing import Any
+
+from support.proxy import Proxy
+from support.scenario import Scenario, calls, steps
+
+
+def acks_of(proxy: Proxy) -> list[dict[str, Any]]:
+    return [ack for body in proxy.bodies("ack") for ack in body["acknowledgments"]]
+
+
+class Acks(Scenario):
+    def test_a_long_job_does_not_hold_back_the_acks_of_others(self) -> None:
+        worker = self.worker(2, queues={self.queue: {"limit": {"running": 2}}})
+        worker.send([{"args": {"n": 0, "gate": "go"}}, *calls(range(1, 20))])
+        self.events.wait("end", 19)
+        worker.open("go")
+        self.assert_each_ran_once(range(20))
+
+    def test_the_ack_of_a_consumer_has_a_duration_whatever_the_outcome(self) -> None:
+        self.create_queue(retryDelay=0)
+        self.broker.push(self.queue, steps([0], failures=1) + steps([1], permanent=True))
+        proxy = self.proxy()
+        self.worker(via=proxy, tasks=[], consumers=[{"queue": self.queue}])
+        self.wait_until_finished()
+        self.assertEqual([("durationMs" in ack, "started" in ack) for ack in acks_of(proxy)],
+                         [(True, False)] * 3)
+
+    def test_a_broker_without_refunds_is_not_asked_for_one(self) -> None:
+        self.driver().send(calls([0], expiresAtMs=1))
+        proxy = self.proxy()
+        proxy.announce("workflows", "limits")
+        self.worker(via=proxy)
+        self.wait_until_finished()
+        self.assertEqual([("durationMs" in ack, "started" in ack) for ack in acks_of(proxy)],
+                         [(False, False)])
