@@ -1,0 +1,19 @@
+# queen_released_tests(<version> <step>...): see README.md.
+function(queen_released_tests version)
+  foreach(step IN ITEMS build ${ARGN})
+    set(fixture FIXTURES_REQUIRED)
+    if(step STREQUAL "build")
+      set(fixture FIXTURES_SETUP)
+    endif()
+    add_test(NAME released.${version}.${step}
+      COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/run" "${CMAKE_CURRENT_BINARY_DIR}" ${version} ${step})
+    set_tests_properties(released.${version}.${step} PROPERTIES
+      LABELS slow ${fixture} released_${version} SKIP_RETURN_CODE 77 TIMEOUT 1800
+      ENVIRONMENT "QUEEND=$<TARGET_FILE:queend>;QUEEN_BENCH=$<TARGET_FILE:queen-bench>")
+  endforeach()
+endfunction()
+
+set(steps python python_library python_latest python_tracing typescript typescript_library typescript_stack
+  packages django strategies)
+queen_released_tests(0.1.0 ${steps})
+queen_released_tests(0.2.0 ${steps} python_steps python_workflows typescript_steps typescript_workflows)
