@@ -10,3 +10,4 @@ add_dependencies(simulation_test process_mesh shipped_plugins)
 queen_suite(wakeups PROGRAM simulation_test LABELS cluster TIMEOUT 600 SOURCES wakeups_test.cpp)
 queen_suite(wakeups.slow PROGRAM simulation_test LABELS slow TIMEOUT 3600 SOURCES wakeups_test.cpp
   ENVIRONMENT QUEEN_TEST_SEED=2 QUEEN_TEST_SEEDS=10)
+queen_quick(wakeups)
