@@ -17,7 +17,8 @@ def setUpModule():
 def with_another_tag(column):
     """To the broker, an envelope with a wrong tag is one of an unknown key. A second call restores it."""
     envelope = f"convert_from({column}, 'UTF8')::jsonb"
-    return (f"{column} = convert_to(({envelope} || jsonb_build_object('authTag', reverse(left({envelope} ->> 'authTag', 20)) "
+    return (f"{column} = convert_to(({envelope} || jsonb_build_object('authTag', "
+            f"reverse(left({envelope} ->> 'authTag', 20)) "
             f"|| substr({envelope} ->> 'authTag', 21)))::text, 'UTF8')")
 
 
@@ -75,7 +76,8 @@ class Undecryptable(Case):
         broker.sql(f"update queen.log_timers set {with_another_tag('payload')} where queue = '{queue.name}'")
         queue.cancel()
         eventually(lambda: "undecryptable" in queue.reasons())
-        broker.sql(f"update queen.notices set {with_another_tag('payload')}, due_at = now() where queue_id = {queue.id}")
+        broker.sql(f"update queen.notices set {with_another_tag('payload')}, due_at = now() "
+                   f"where queue_id = {queue.id}")
         self.assertEqual(notices.take()["data"]["data"], "secret")
 
 
