@@ -5,7 +5,6 @@ from concurrent.futures import ThreadPoolExecutor
 from harness import HOUR, Broker, Case, Queue, column
 from support import eventually
 
-broker: Broker
 NEWER = {"weights": {"gold-*": 4}, "rateWindow": "sliding", "partitionRateWindow": "sliding"}
 DEFAULTS = {"weights": {}, "rateWindow": "bucket", "partitionRateWindow": "bucket"}
 
