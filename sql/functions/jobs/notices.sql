@@ -265,18 +265,32 @@ BEGIN
     RETURN 'held';
 END $$;
 
+-- Up to p_most queues that have due notices. The order is random, so that no bound starves a queue.
+CREATE OR REPLACE FUNCTION queen._queues_with_notices(p_most integer, p_now timestamptz) RETURNS uuid[]
+LANGUAGE plpgsql AS $$
+BEGIN
+    RETURN ARRAY(
+        WITH RECURSIVE heads AS (
+            (SELECT n.queue_id, n.due_at FROM queen.notices n ORDER BY 1, 2 LIMIT 1)
+            UNION ALL
+            SELECT f.* FROM heads h, LATERAL (
+                SELECT n.queue_id, n.due_at FROM queen.notices n WHERE n.queue_id > h.queue_id ORDER BY 1, 2 LIMIT 1) f)
+        SELECT h.queue_id FROM heads h WHERE h.due_at <= p_now ORDER BY random() LIMIT p_most);
+END $$;
+
 -- Reserves up to p_rows due notices for ten seconds, within a bound on their size. A row with a base_offset but neither
--- payload nor blob shares the blob of the row before it.
+-- payload nor blob shares the blob of the row before it. Each queue gets an equal share of the rows.
 --
 -- It leaves out those of frozen tenants and of cancelled jobs that a worker still holds. It drops those whose job has
 -- completed after all, or whose queue is gone.
 CREATE OR REPLACE FUNCTION queen.take_notices_v1(p_rows integer)
 RETURNS TABLE (id bigint, tenant text, queue text, ending text, facts jsonb, payload bytea, payload_zstd boolean,
                encrypted boolean, encrypts boolean, "offset" bigint, base_offset bigint, blob bytea)
-LANGUAGE plpgsql SET enable_seqscan = off SET plan_cache_mode = force_generic_plan AS $$
+LANGUAGE plpgsql SET enable_seqscan = off SET enable_sort = off SET plan_cache_mode = force_generic_plan AS $$
 #variable_conflict use_column
 DECLARE
     v_now     timestamptz := queen._clock();
+    v_qids    uuid[] := queen._queues_with_notices(p_rows, v_now);
     v_bytes   bigint := 0;
     v_dropped bigint[] := '{}';
     v_at      record;
@@ -285,8 +299,9 @@ DECLARE
     v_held    boolean;
     v_segment text;
 BEGIN
-    FOR v_at IN SELECT * FROM queen.notices n WHERE n.due_at <= v_now ORDER BY n.due_at, n.id LIMIT p_rows
-                FOR UPDATE SKIP LOCKED
+    FOR v_at IN SELECT d.* FROM unnest(v_qids) AS u (qid), LATERAL (
+                    SELECT * FROM queen.notices n WHERE n.queue_id BETWEEN u.qid AND u.qid AND n.due_at <= v_now
+                    ORDER BY n.queue_id, n.due_at, n.id LIMIT p_rows / cardinality(v_qids) FOR UPDATE SKIP LOCKED) d
     LOOP
         IF v_queue.id IS DISTINCT FROM v_at.queue_id THEN
             v_queue := (SELECT q FROM queen.queues q WHERE q.id = v_at.queue_id);
