@@ -6,7 +6,6 @@ import native
 from harness import HOUR, Broker, Case, Queue
 from support import eventually
 
-broker: Broker
 SIZES = 500, 5_000
 TENANT = "'00000000-0000-0000-0000-000000000001'"
 

@@ -83,10 +83,10 @@ END $$;
 
 -- The first p_want timers of a tenant that may be claimed, in due order, as parallel arrays. The scan
 -- widens to get past blocked partitions, and gives up after c_depth timers. It leaves out the queues in
--- p_except, as far as c_reach. Both bounds are guesses.
+-- p_except, as far as c_reach. Both bounds are guesses. o_calls has the queue of each debounced call among them.
 CREATE OR REPLACE FUNCTION queen._claimable_timers(
     p_tenant uuid, p_shards bigint, p_now timestamptz, p_want integer, p_except text[],
-    OUT o_rows tid[], OUT o_places timestamptz[], OUT o_bytes integer[])
+    OUT o_rows tid[], OUT o_places timestamptz[], OUT o_bytes integer[], OUT o_calls text[])
 LANGUAGE plpgsql STABLE SET enable_sort = off SET enable_incremental_sort = off AS $$
 DECLARE
     c_depth CONSTANT integer := 10000;
@@ -98,7 +98,8 @@ BEGIN
         WITH line AS MATERIALIZED (
             SELECT *
             FROM (SELECT t.ctid AS tid, t.queue, t."partition", t.visible_at > p_now AS held,
-                         t.resumes IS TRUE AS resumes, octet_length(t.payload) AS bytes,
+                         t.resumes IS TRUE AS resumes, t.latest_at IS NOT NULL AS debounced,
+                         octet_length(t.payload) AS bytes,
                          queen._timer_place(t.attempts, t.deliver_at, t.visible_at) AS place
                   FROM queen.log_timers t
                   WHERE t.tenant_id = p_tenant AND t.attempts >= 0 AND (p_shards >> t.shard) & 1 = 1
@@ -108,9 +109,10 @@ BEGIN
         unordered AS (
             SELECT h.queue FROM (SELECT DISTINCT queue FROM line WHERE held) h
             WHERE (queen._queue(p_tenant, h.queue COLLATE "default")).ordering = 'none')
-        SELECT array_agg(c.tid), array_agg(c.place), array_agg(c.bytes), (SELECT count(*) FROM line)
-        INTO o_rows, o_places, o_bytes, v_read
-        FROM (SELECT l.tid, l.place, l.bytes
+        SELECT array_agg(c.tid), array_agg(c.place), array_agg(c.bytes), array_agg(c.queue) FILTER (WHERE c.debounced),
+               (SELECT count(*) FROM line)
+        INTO o_rows, o_places, o_bytes, o_calls, v_read
+        FROM (SELECT l.tid, l.place, l.bytes, l.queue, l.debounced
               FROM (SELECT *, min(place) FILTER (WHERE held AND queue NOT IN (TABLE unordered)) OVER w AS first_held,
                            min(place) FILTER (WHERE resumes AND NOT held) OVER w AS first_resumed,
                            min(place) FILTER (WHERE NOT resumes AND NOT held) OVER w AS first_other
@@ -134,14 +136,12 @@ DECLARE
     v_busy   text[];
     v_others record;
 BEGIN
-    SELECT * INTO o_rows, o_places, o_bytes FROM queen._claimable_timers(p_tenant, p_shards, p_now, p_want, p_except);
-    IF p_want > 1 AND cardinality(o_rows) = p_want THEN
-        v_busy := (SELECT array_agg(DISTINCT t.queue) FROM queen.log_timers t
-                   WHERE t.ctid = ANY (o_rows) AND t.latest_at IS NOT NULL HAVING count(*) > p_want / 2);
-    END IF;
-    IF v_busy IS NULL THEN
+    SELECT * INTO o_rows, o_places, o_bytes, v_busy
+    FROM queen._claimable_timers(p_tenant, p_shards, p_now, p_want, p_except);
+    IF (p_want > 1 AND cardinality(o_rows) = p_want AND cardinality(v_busy) > p_want / 2) IS NOT TRUE THEN
         RETURN;
     END IF;
+    v_busy := ARRAY(SELECT DISTINCT unnest(v_busy));
     v_others := queen._timers_in_turn(p_tenant, p_shards, p_now, p_want / 2, p_except || v_busy);
     SELECT (v_others.o_rows || array_agg(c.tid))[:p_want], (v_others.o_places || array_agg(c.place))[:p_want],
            (v_others.o_bytes || array_agg(c.bytes))[:p_want]
