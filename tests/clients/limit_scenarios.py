@@ -1,9 +1,13 @@
-"""Limits, keys and Throttled."""
+"""Limits, weights, keys, their order and Throttled."""
 import subprocess
+import threading
 
-from support.broker import eventually
+from support.broker import TIMEOUT, eventually
 from support.programs import HOUR
 from support.scenario import Scenario
+
+SLIDING = {"rate": "3/d", "window": "sliding"}
+THROTTLES_QUEUE = {"throttle": {"delayMs": HOUR, "queue": True}, "throttleUntil": "never"}
 
 
 def call(n, account=None, task="sync", **args):
@@ -146,7 +150,107 @@ class Limits(Keyed):
             self.events.wait_for_log(reason)
 
 
+class Declarations(Keyed):
+    def test_an_invalid_weight_or_window_is_rejected_in_the_test_mode_too(self) -> None:
+        for reason, options in [
+            *(("weight of a", {"weights": {"a": each}}) for each in (0, 1001, 1.5)),
+            ("key of weights", {"weights": {"": 2}}),
+            ("weights must", {"weights": [4]}),
+            ("window must", {"limit": {"rate": "1/s", "window": "fixed"}}),
+            ("needs a rate", {"limit": {"running": 1, "window": "sliding"}}),
+            ("no burst", {"limitPerKey": {**SLIDING, "burst": 2}}),
+        ]:
+            driver = self.driver(capture=True, queues={self.queue: options}, stderr=subprocess.PIPE)
+            self.assertEqual(driver.exit_status(), 1)
+            self.assertRegex(driver.process.stderr.read(), f"Error: .*{reason}")
+
+    def test_the_test_mode_ignores_weights_and_windows(self) -> None:
+        driver = self.driver(
+            capture=True, queues={self.queue: {"limit": SLIDING, "weights": {"b": 4}}})
+        driver.send([call(n, account) for n, account in enumerate("aabb")])
+        driver.capture("run")
+        self.assertEqual(self.events.numbers("end"), [0, 1, 2, 3])
+
+    def test_a_window_does_not_become_a_bucket(self) -> None:
+        self.create_queue(rate="3/d", partitionRate="3/d")
+        older, forbidden = self.proxy(), self.proxy()
+        older.announce("workflows", "limits")
+        forbidden.inject("configure", [(403, {}, {"error": "forbidden", "code": "forbidden"})] * 9)
+        for proxy, level, text in ((older, "limit", "(rateWindow): the broker is too old"),
+                                   (forbidden, "limitPerKey", "partitionRateWindow")):
+            worker = self.worker(via=proxy, queues={self.queue: {level: SLIDING}},
+                                 stderr=subprocess.DEVNULL)
+            self.assertEqual(worker.exit_status(), 1)
+            self.events.wait_for_log(text)
+
+    def test_a_worker_warns_if_the_broker_has_no_weights(self) -> None:
+        older = self.proxy()
+        older.announce("workflows", "limits")
+        worker = self.limited_worker(via=older, weights={"a": 4},
+                                     limit={"rate": "9/s", "window": "bucket"})
+        self.events.wait_for_log(f"weights of queue {self.queue}: the broker is too old")
+        worker.send([call(0, "a")])
+        self.assert_each_ran_once([0])
+        self.assertNotRegex(str(older.bodies("configure")), "weights|Window")
+
+
+class OrderedKeys(Keyed):
+    def test_a_key_keeps_its_order_with_a_limit_retries_and_hooks(self) -> None:
+        self.settings["onFailure"] = True
+        worker = self.limited_worker(ordering="partition", limit={"running": 8})
+        worker.send([call(0, "a", failures=1, retryInMs=1), call(1, "a", permanent=True),
+                     call(2, "a")])
+        self.events.wait("hook", n=1)
+        self.events.wait("end", n=2)
+        self.assertEqual(self.events.numbers("start"), [0, 0, 1, 2])
+        self.assertTrue(self.limits()["keyed"])
+
+    def test_an_existing_queue_gets_individual_acks_which_an_older_worker_keeps(self) -> None:
+        older = {"queue": self.queue, "mode": "declare", "options": {"ordering": "partition"}}
+        self.assertEqual(self.broker.call("configure", older)["options"]["ackMode"], "cumulative")
+        self.limited_worker(ordering="partition", limit={"running": 8})
+        self.events.wait_for_log("consuming queue")
+        self.assertEqual(self.broker.call("configure", older)["options"]["ackMode"], "individual")
+
+    def test_no_job_of_another_key_starts_after_the_queue_is_throttled(self) -> None:
+        self.driver(queues={self.queue: {"ordering": "partition"}}).send(
+            [call(n, "a", gate="go") for n in range(3)])
+        worker = self.limited_worker(ordering="partition")
+        self.events.wait("start", n=0)
+        worker.send([call(3, "b", **THROTTLES_QUEUE)])
+        eventually(lambda: self.limits()["heldBy"] == "throttled")
+        worker.open("go")
+        eventually(lambda: self.broker.depth(self.queue) == (3, 0))
+        self.assertEqual(self.events.numbers("start"), [0, 3])
+        self.unthrottle()
+        self.assertEqual([each["n"] for each in self.events.wait("end", 3)], [0, 1, 2])
+
+    def test_the_test_mode_keeps_the_order_of_a_key(self) -> None:
+        driver = self.driver(capture=True, queues={self.queue: {"ordering": "partition"}})
+        driver.send([call(0, "a", postponeUntil="go"), {**call(1, "a"), "priority": 5},
+                     call(2, "b")])
+        driver.capture("run")
+        driver.open("go")
+        driver.capture("run")
+        self.assertEqual(self.events.numbers("end"), [2, 0, 1])
+
+
 class Throttling(Keyed):
+    def test_a_job_that_arrives_before_the_broker_has_the_hold_does_not_start(self) -> None:
+        proxy, forward = self.proxy(), threading.Event()
+        proxy.inject("ack", [lambda _: forward.wait(TIMEOUT) and None])
+        worker = self.worker(via=proxy)
+        worker.send([call(0, "a", gate="go", **THROTTLES_QUEUE)])
+        eventually(lambda: len(proxy.bodies("pop")) > 1)
+        worker.open("go")
+        eventually(lambda: proxy.bodies("ack"))
+        worker.send([call(1, "b")])
+        eventually(lambda: self.broker.depth(self.queue) == (0, 2))
+        worker.send([call(2, "c")])  # a round trip, in which the worker receives job 1
+        forward.set()
+        eventually(lambda: self.broker.depth(self.queue) == (3, 0))
+        self.assertEqual(self.events.numbers("start"), [0])
+
     def test_throttled_holds_its_key_and_uses_no_attempt(self):
         worker = self.worker()
         throttle = {"throttle": {"delayMs": HOUR}, "throttleUntil": "never"}
@@ -168,8 +272,8 @@ class Throttling(Keyed):
                           for each in self.events.find("start")}, {(1, 0)})
 
     def test_throttled_can_hold_the_queue_and_returns_the_prefetched_jobs(self):
-        throttle = {"throttle": {"delayMs": HOUR, "queue": True}, "throttleUntil": "never"}
-        self.driver().send([call(n, "a", **(throttle if n == 50 else {})) for n in range(100)])
+        self.driver().send([call(n, "a", **(THROTTLES_QUEUE if n == 50 else {}))
+                            for n in range(100)])
         worker = self.worker(1)
         eventually(lambda: self.limits()["heldBy"] == "throttled")
         worker.send([call(100, "b")])

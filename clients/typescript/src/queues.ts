@@ -1,11 +1,16 @@
 // Creates queues, applies their declared options, and reads the settings that a worker depends on.
+import { isDeepStrictEqual } from 'node:util';
 import { checkInteger, describe, hasStatus, isUnknownRoute, QueenError } from './errors.js';
 import { objectWith } from './http/response.js';
 import type { RequestOptions, Transport } from './http/transport.js';
 import type { Logger } from './logger.js';
 
+/** From a key, or a prefix such as `gold-*`, to an integer from 1 to 1000. */
+type Weights = Readonly<Record<string, number>>;
+
 /** The broker's queue options, with its names and units. */
 interface KnownOptions {
+  /** With `partition`, the jobs of each key run one at a time and in order. */
   ordering?: 'none' | 'partition';
   ackMode?: 'cumulative' | 'individual';
   /** Seconds. */
@@ -20,10 +25,12 @@ interface KnownOptions {
   /** The most jobs of a partition that run at once, over all workers. */
   maxInFlight?: number;
   maxPending?: number;
+  /** Each key's share of the workers' time. The default weight is 1. */
+  weights?: Weights;
 }
 
 export interface BrokerQueueOptions extends KnownOptions {
-  [option: string]: string | number | boolean | undefined;
+  [option: string]: string | number | boolean | Weights | undefined;
 }
 
 /** A limit over all workers. */
@@ -34,6 +41,8 @@ export interface Limit {
   rate?: string;
   /** How many jobs may start together under `rate`. The default is a fifth of a second's worth, and at least 1. */
   burst?: number;
+  /** With `sliding`, no period has more than the count of `rate`, and all may start together. */
+  window?: 'bucket' | 'sliding';
 }
 
 export interface QueueOptions extends KnownOptions {
@@ -42,22 +51,45 @@ export interface QueueOptions extends KnownOptions {
   limit?: Limit;
   /** The limit of each `key`. Jobs without a key share one. */
   limitPerKey?: Limit;
-  [option: string]: string | number | boolean | Limit | undefined;
+  [option: string]: string | number | boolean | Limit | Weights | undefined;
 }
 
 const LIMITS = {
-  limit: { running: 'maxRunning', rate: 'rate', burst: 'rateBurst' },
-  limitPerKey: { running: 'maxInFlight', rate: 'partitionRate', burst: 'partitionRateBurst' },
+  limit: { running: 'maxRunning', rate: 'rate', burst: 'rateBurst', window: 'rateWindow' },
+  limitPerKey: {
+    running: 'maxInFlight',
+    rate: 'partitionRate',
+    burst: 'partitionRateBurst',
+    window: 'partitionRateWindow',
+  },
 };
-/** The options that need the broker's feature `limits`. */
-const OF_LIMITS = ['keyed', 'maxRunning', 'rate', 'rateBurst', 'partitionRate', 'partitionRateBurst'];
+/** The options that need each feature of the broker. */
+const FEATURES = {
+  limits: ['keyed', 'maxRunning', 'rate', 'rateBurst', 'partitionRate', 'partitionRateBurst'],
+  slidingWindows: ['rateWindow', 'partitionRateWindow'],
+  weights: ['weights'],
+};
+/** The broker removes these from a declaration only if the next one names their defaults. */
+const NAMED_DEFAULTS: BrokerQueueOptions = { rateWindow: 'bucket', partitionRateWindow: 'bucket', weights: {} };
+const MAX_WEIGHT = 1000; // the broker's limit
+
+export function checkWeights(weights: Weights): void {
+  // A Map would be sent as an empty object.
+  if (typeof weights !== 'object' || weights === null || Symbol.iterator in weights) {
+    throw new TypeError('weights must be an object that maps keys to integers');
+  }
+  for (const [key, weight] of Object.entries(weights)) {
+    if (key === '') throw new RangeError('a key of weights must not be empty');
+    checkInteger(`the weight of ${key}`, weight, 1, MAX_WEIGHT);
+  }
+}
 
 /** Returns the broker's options for the limits of a declaration. */
 export function limitsOf(options: QueueOptions): BrokerQueueOptions {
   const result: BrokerQueueOptions = {};
   for (const level of ['limit', 'limitPerKey'] as const) {
     const limit = options[level] ?? {};
-    const { running, rate, burst, ...rest } = limit;
+    const { running, rate, burst, window = 'bucket', ...rest } = limit;
     if (typeof limit !== 'object' || Object.keys(rest).length > 0 || (burst !== undefined && rate === undefined)) {
       throw new TypeError(`${level} must be an object with running or rate; burst needs rate`);
     }
@@ -66,9 +98,15 @@ export function limitsOf(options: QueueOptions): BrokerQueueOptions {
     if (rate !== undefined && !/^[1-9]\d*\/([1-9]\d*)?[smhd]$/.test(rate)) {
       throw new RangeError(`${level}.rate must have a form such as 100/m or 5/10s, not ${rate}`);
     }
+    if (window !== 'bucket' && window !== 'sliding') {
+      throw new RangeError(`${level}.window must be bucket or sliding, not ${String(window)}`);
+    }
+    if (window === 'sliding' && (rate === undefined || burst !== undefined)) {
+      throw new TypeError(`${level}: a sliding window needs a rate, and has no burst`);
+    }
     for (const [member, name] of Object.entries(LIMITS[level])) {
       const value = limit[member as keyof Limit];
-      if (value === undefined) continue;
+      if (value === undefined || value === NAMED_DEFAULTS[name]) continue;
       if (options[name] !== undefined) throw new TypeError(`${level}.${member} and ${name} are the same option`);
       result[name] = value;
     }
@@ -153,11 +191,13 @@ export class Queues {
   }
 
   /** This is no declaration, which would erase the options that another program has declared. */
-  async setKeyed(queue: string, request: RequestOptions): Promise<void> {
-    const body = JSON.stringify({ queue, mode: 'merge', options: { keyed: true } });
+  async merge(queue: string, options: BrokerQueueOptions, request: RequestOptions): Promise<void> {
+    const body = JSON.stringify({ queue, mode: 'merge', options });
     await this.#transport.request('configure', { ...request, body, expect }).catch((error: unknown) => {
       if (!hasStatus(error, 400, 403)) throw error;
-      this.#log.warn(`cannot apply the option keyed to queue ${queue}: ${describe(error)}`);
+      this.#log.warn(
+        `cannot apply the option ${Object.keys(options).join(', ')} to queue ${queue}: ${describe(error)}`,
+      );
     });
   }
 
@@ -182,10 +222,16 @@ export class Queues {
       const names = missing.filter((name) => required.includes(name)).join(', ');
       if (names) throw new QueenError(`cannot store the limit or encryption of queue ${queue} (${names}): ${cause}`);
     };
-    if (OF_LIMITS.some((name) => name in { ...defaults, ...options }) && !(await this.supports('limits', request))) {
-      require(OF_LIMITS, 'the broker is too old');
-      defaults = withoutLimits(defaults);
-      options &&= withoutLimits(options);
+    const given = { ...defaults, ...options };
+    const isGiven = (name: string) => given[name] !== undefined;
+    if (options || Object.values(FEATURES).flat().some(isGiven)) {
+      const features = await this.features(request);
+      const unknown = Object.entries(FEATURES).flatMap(([feature, names]) => (features.includes(feature) ? [] : names));
+      require(unknown, 'the broker is too old');
+      const lost = unknown.filter((name) => isGiven(name) && name !== 'keyed').join(', ');
+      if (lost) this.#log.warn(`cannot set ${lost} of queue ${queue}: the broker is too old`);
+      defaults = without(unknown, { ...(options && NAMED_DEFAULTS), ...defaults });
+      options &&= without(unknown, options);
     }
     const configure = (body: object) =>
       this.#transport.request<{ applied?: string[] }>('configure', { ...request, body: JSON.stringify(body), expect });
@@ -198,16 +244,17 @@ export class Queues {
       if (!oldBroker && !hasStatus(error, 403)) throw error;
       const actual: object | undefined = await this.read(queue, request, oldBroker);
       if (!actual) return void (await configure({ queue, mode: 'create', options: { ...defaults, ...options } }));
-      const different = Object.keys(options ?? {}).filter((name) => Reflect.get(actual, name) !== options![name]);
+      const stored = (name: string): unknown => Reflect.get(actual, name);
+      const different = Object.keys(options ?? {}).filter((name) => !isDeepStrictEqual(stored(name), options![name]));
       if (different.length === 0) return;
       const cause = oldBroker ? 'the broker is too old' : describe(error);
       // Any other value may be an operator's.
-      require(different.filter((name) => !Reflect.get(actual, name)), cause);
+      require(different.filter((name) => !stored(name) || stored(name) === NAMED_DEFAULTS[name]), cause);
       this.#log.warn(`cannot apply the options ${different.join(', ')} to queue ${queue}: ${cause}`);
     }
   }
 }
 
-function withoutLimits(options: BrokerQueueOptions): BrokerQueueOptions {
-  return Object.fromEntries(Object.entries(options).filter(([name]) => !OF_LIMITS.includes(name)));
+function without(names: string[], options: BrokerQueueOptions): BrokerQueueOptions {
+  return Object.fromEntries(Object.entries(options).filter(([name]) => !names.includes(name)));
 }

@@ -4,7 +4,14 @@ import type { Job, Subscription } from './job.js';
 import type { OutgoingJob, Receipt } from './message.js';
 import { Chain } from './middleware.js';
 import type { Producer } from './producer.js';
-import { limitsOf, TASK_QUEUE, type BrokerQueueOptions, type Declaration, type QueueOptions } from './queues.js';
+import {
+  checkWeights,
+  limitsOf,
+  TASK_QUEUE,
+  type BrokerQueueOptions,
+  type Declaration,
+  type QueueOptions,
+} from './queues.js';
 import type { Schedule } from './schedules.js';
 import { TaskQueue, type DeclaredTask } from './task-queue.js';
 import { flushSpans, tracedEnqueue, tracedRun } from './tracing.js';
@@ -76,6 +83,7 @@ export class Registry {
     if (this.#options.has(queue)) throw new Error(`the options of queue ${queue} have been declared already`);
     if (options.concurrency !== undefined) checkInteger('concurrency', options.concurrency, 1);
     limitsOf(options);
+    if (options.weights !== undefined) checkWeights(options.weights);
     this.#options.set(queue, { ...options });
   }
 
@@ -98,12 +106,17 @@ export class Registry {
     if (!tasks && !declared) return undefined;
     const own = { ...declared, concurrency: undefined, limit: undefined, limitPerKey: undefined } as BrokerQueueOptions;
     const limits = limitsOf(declared ?? {});
+    const isOrdered = own.ordering === 'partition';
+    // Ordered tasks and limits need individual acks. As an option, an older library's declaration would undo this.
+    const isImplied = isOrdered && !own.ackMode && (tasks !== undefined || Object.keys(limits).length > 0);
+    const implied = isImplied ? ({ ackMode: 'individual' } as const) : {};
     // With cumulative acks, a key only orders the jobs.
-    const isCumulative = own.ordering === 'partition' && own.ackMode !== 'individual';
-    const keyed = (tasks?.keyed || declared?.limitPerKey) && !isCumulative ? { keyed: true } : {};
+    const isCumulative = isOrdered && !isImplied && own.ackMode !== 'individual';
+    const hasKeys = tasks?.keyed || declared?.limitPerKey || Object.keys(own.weights ?? {}).length > 0;
+    const keyed = hasKeys && !isCumulative ? { keyed: true } : {};
     const options = declared && { ...keyed, ...own, ...limits };
     const required = [...Object.keys(limits), ...(own.encryptionEnabled ? ['encryptionEnabled'] : [])];
-    return { queue, defaults: tasks ? { ...TASK_QUEUE, ...keyed } : {}, options, required };
+    return { queue, defaults: tasks ? { ...TASK_QUEUE, ...keyed, ...implied } : implied, options, required };
   }
 
   /** Runs the start hooks. Returns a function that runs the stop hooks, the last one first. */

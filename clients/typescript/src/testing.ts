@@ -74,7 +74,7 @@ class Capture {
   readonly #notices = new Map<CapturedJob, CapturedJob>();
   /** The steps of the jobs that have failed, by the `uid` of their notices. */
   readonly #failedSteps = new Map<string, CapturedSteps>();
-  /** The queues and keys that `Throttled` holds. */
+  /** The queues and keys that `Throttled` holds, or that wait for a postponed job. */
   readonly #holds = new Set<string>();
   /** The milliseconds that have been skipped. */
   #time = 0;
@@ -104,6 +104,7 @@ class Capture {
       this.#holds.has(queue) || this.#holds.has(`${queue}\n${partition}`);
     const isDue = (job: CapturedJob) =>
       job.state === 'waiting' && !isHeld(job) && (job.delayMs === 0 || earlier.has(job));
+    const priorityOf = ({ queue, priority }: CapturedJob) => (priority && !this.#keepsOrder(queue) ? priority : 0);
     this.#holds.clear();
     for (;;) {
       for (const notice of await this.#runHooks()) tried.add(notice);
@@ -111,7 +112,7 @@ class Capture {
       const waiting = this.enqueued.filter((job) => isDue(job) && !tried.has(job));
       if (waiting.length === 0) break;
       const newest = this.enqueued.at(-1);
-      for (const job of waiting.sort((a, b) => a.delayMs - b.delayMs || b.priority - a.priority)) {
+      for (const job of waiting.sort((a, b) => a.delayMs - b.delayMs || priorityOf(b) - priorityOf(a))) {
         if (!isDue(job)) continue;
         tried.add(job);
         await this.#runOnce(job);
@@ -262,6 +263,10 @@ class Capture {
     return { ...implicit, ...declaration?.defaults, ...declaration?.options };
   }
 
+  #keepsOrder(queue: string): boolean {
+    return this.#app.registry.declarationOf(queue)?.options?.ordering === 'partition';
+  }
+
   #retry(job: CapturedJob, repair?: RetryOptions): void {
     const { state } = job;
     if (state !== 'dead' && (state !== 'waiting' || repair)) throw new BrokerError(`the job is ${state}`, 409);
@@ -381,7 +386,10 @@ class Capture {
         outcome = instead;
       }
       if (outcome === RELEASED) continue;
-      if (outcome.status === 'postponed') return 'waiting';
+      if (outcome.status === 'postponed') {
+        if (this.#keepsOrder(job.queue)) this.#holds.add(`${job.queue}\n${partition}`);
+        return 'waiting';
+      }
       captured.attempts++;
       if (outcome.status === 'completed') {
         captured.result = outcome.result && JSON.parse(outcome.result);

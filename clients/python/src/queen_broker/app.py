@@ -12,7 +12,7 @@ from .brokers import Brokers, Tls, Token
 from .durations import Backoff, Duration, check_retries, limit
 from .handle import JobHandle
 from .job import DEFAULT_TIMEOUT, Errors, Handler, Job
-from .limits import Limit, to_options
+from .limits import Limit, check_weights, to_options
 from .message import Debounce, Id, NewJob, Receipt
 from .middleware import to_hook
 from .notices import FailureHook
@@ -180,13 +180,17 @@ class App:
 
     def queue(
         self, name: str, *, concurrency: int | None = None, limit: Limit | None = None,
-        limit_per_key: Limit | None = None, **options: object,
+        limit_per_key: Limit | None = None, weights: Mapping[str, int] | None = None,
+        **options: object,
     ) -> None:
         """Declares a queue's options. A starting worker applies those that have changed.
 
         concurrency: How many of the queue's jobs each worker runs at a time.
         limit, limit_per_key: For the whole queue, and for each `key` of its tasks.
-        options: The broker's queue options in snake case, with every duration in seconds.
+        weights: The share of the workers' time for a key, or for each key with a prefix such as
+            "gold-*". They range from 1, the default, to 1000.
+        options: The broker's queue options in snake case, with every duration in seconds. With
+            ordering="partition", the jobs of each key run one at a time and in order.
         """
         self._registry.require_no_worker(f"queue {name}")
         declaration = self._registry.queue(name)
@@ -197,9 +201,11 @@ class App:
         given, limits = to_broker_options(options), to_options(limit, limit_per_key)
         if both := given.keys() & limits.keys():
             raise ValueError(f"queue {name} has {min(both)} both as an option and in a Limit")
+        if weights is not None and (checked := check_weights(weights)):
+            given["weights"] = checked
         declaration.options, declaration.limits = given | limits, limits.keys()
         declaration.concurrency = concurrency
-        declaration.keyed |= limit_per_key is not None
+        declaration.keyed |= limit_per_key is not None or bool(weights)
 
     def consumer(
         self, queue: str, *, group: str | None = None, timeout: Duration = DEFAULT_TIMEOUT

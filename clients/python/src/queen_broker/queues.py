@@ -28,6 +28,16 @@ TASK_QUEUE = {
     "completedRetentionSeconds": 86_400,
 }
 _IN_MILLISECONDS = ("retryDelay", "retryDelayMax", "minPopWaitTime")
+# The feature of the broker that an option needs.
+_FEATURES = {
+    **dict.fromkeys(
+        ("maxRunning", "rate", "rateBurst", "partitionRate", "partitionRateBurst"), "limits"),
+    "rateWindow": "slidingWindows",
+    "partitionRateWindow": "slidingWindows",
+    "weights": "weights",
+}
+# The broker removes these from a declaration only if the next one names their defaults.
+_NAMED_DEFAULTS = {"rateWindow": "bucket", "partitionRateWindow": "bucket", "weights": {}}
 
 
 @dataclass
@@ -46,6 +56,14 @@ class Declaration:
     @property
     def merged(self) -> dict[str, Any]:
         return {**self.defaults, **(self.options or {})}
+
+    @property
+    def implied(self) -> dict[str, Any]:
+        """Ordered tasks and limits need individual acks. That is not declared as an option,
+        because the declaration of an older library would then undo it."""
+        is_ordered = self.merged.get("ordering") == "partition"
+        is_implied = is_ordered and (self.defaults or self.limits) and "ackMode" not in self.merged
+        return {"ackMode": "individual"} if is_implied else {}
 
 
 @dataclass(frozen=True)
@@ -92,7 +110,8 @@ async def load_settings(
     apply: An existing queue takes the declared options that have changed.
     encrypt: A missing queue is encrypted, unless its options say otherwise.
     """
-    queue, wanted, defaults = declared.queue, declared.options, declared.defaults
+    queue, wanted = declared.queue, declared.options
+    defaults = {**declared.defaults, **declared.implied}
 
     async def configure(**fields: object) -> Any:
         body = to_json(dict(fields, queue=queue))
@@ -108,18 +127,23 @@ async def load_settings(
         return _to_settings(options, is_current, found) if options else missing
     if encrypt and not options:
         defaults = {**defaults, "encryptionEnabled": True}
-    keyed = {"keyed": True} if declared.keyed else {}
-    if (keyed or declared.limits) and "limits" not in await features(transport, deadline):
-        keyed, unknown = {}, set(declared.limits) - {"maxInFlight"}
-        if unknown and apply:
-            raise QueenError(f"cannot store the limit of queue {queue}: the broker is too old")
-        wanted = wanted and {name: each for name, each in wanted.items() if name not in unknown}
+    if options and not declare:
+        return _to_settings(options, is_current, found)
+    known = await features(transport, deadline) if declared.keyed or wanted is not None else ()
+    keyed = {"keyed": True} if declared.keyed and "limits" in known else {}
+    if wanted is not None:
+        wanted = _supported(declared, known, apply)
+        defaults |= {name: each for name, each in _NAMED_DEFAULTS.items()
+                     if _FEATURES[name] in known}
     # Without App.queue, a declaration of options would erase that of another program.
     defaults, wanted = {**defaults, **keyed}, None if wanted is None else {**wanted, **keyed}
     obstacle = None if is_current else "the broker is too old"
-    if is_current and (declare or not options):
+    if is_current:
         extra = {"options": wanted} if wanted is not None and (apply or not options) else {}
         try:
+            if apply and declared.implied and options and options["ackMode"] == "cumulative":
+                await configure(mode="merge", options=declared.implied)
+                log.info("queue %s now has individual acks", queue)
             options = await configure(mode="declare", defaults=defaults, **extra)
             if apply and keyed and wanted is None and not options["keyed"]:
                 options = await configure(mode="merge", options=keyed)
@@ -130,15 +154,32 @@ async def load_settings(
     # This changes nothing if the queue has been created meanwhile.
     options = options or await configure(mode="create", options={**defaults, **(wanted or {})})
     if apply and obstacle:
-        _check_unapplied(declared, wanted or keyed, options, obstacle)
+        _check_unapplied(declared, {**declared.implied, **(wanted or keyed)}, options, obstacle)
     return _to_settings(options, is_current, found)
+
+
+def _supported(declared: Declaration, known: Collection[str], apply: bool) -> dict[str, Any]:
+    """Returns the options that the broker knows. A worker must not start without its limits."""
+    supported = {}
+    for name, value in (declared.options or {}).items():
+        # The broker itself rejects any other option that it does not know.
+        feature = _FEATURES.get(name) if name in declared.limits or name == "weights" else None
+        if feature is None or feature in known:
+            supported[name] = value
+        elif apply and name in declared.limits:
+            raise QueenError(f"cannot store the limit of queue {declared.queue} ({name}): "
+                             "the broker is too old")
+        else:
+            log.warning("cannot set %s of queue %s: the broker is too old", name, declared.queue)
+    return supported
 
 
 def _check_unapplied(declared: Declaration, wanted: Any, options: Any, obstacle: str) -> None:
     """A limit with another value is no reason to stop, because an operator may have set it."""
     differing = [name for name, value in wanted.items() if options.get(name) != value]
     for name in differing:
-        if not options.get(name) and (name in declared.limits or name == "encryptionEnabled"):
+        is_unset = not options.get(name) or options[name] == _NAMED_DEFAULTS.get(name)
+        if is_unset and (name in declared.limits or name == "encryptionEnabled"):
             kind = "limit" if name in declared.limits else "option"
             raise QueenError(
                 f"cannot store the {kind} {name} of queue {declared.queue}: {obstacle}")

@@ -261,7 +261,8 @@ class Recorder:
 
     def _settings(self, job: RecordedJob) -> QueueSettings:
         options = self._registry.queue(job.queue.removesuffix(SUFFIX)).merged
-        return QueueSettings(options.get("ordering", "none") != "none", counts_failures=True,
+        ordered = options.get("ordering") == "partition" and not job.queue.endswith(SUFFIX)
+        return QueueSettings(ordered, counts_failures=True,
                              retry_limit=options.get("retryLimit", 3), has_workflows=True,
                              has_limits=True)
 
@@ -328,6 +329,8 @@ class Recorder:
         status = outcome["status"]
         if hold := outcome.get("hold"):
             self._holds.add((job.queue, None if hold == "queue" else execution.job.partition))
+        elif status == "postponed" and not name and self._settings(job).ordered:
+            self._holds.add((job.queue, execution.job.partition))
         if status == "completed":
             job.state, job.result = "completed", json.loads(outcome.get("result", "null"))
         elif job.state == "cancelled":
@@ -356,12 +359,15 @@ class Recorder:
             if not due:
                 return
             before = len(self._jobs), self._error
-            for job in sorted(due, key=lambda each: -each.priority):
+            for job in sorted(due, key=self._rank):
                 if self._holds & {(job.queue, None), (job.queue, job.partition or "Default")}:
                     skipped.add(job)
                 while job.state in _DUE and job not in skipped and before == (
                         len(self._jobs), self._error):
                     yield job
+
+    def _rank(self, job: RecordedJob) -> int:
+        return -job.priority if job.priority and not self._settings(job).ordered else 0
 
     def _executions(self) -> Iterator[tuple[RecordedJob, Execution]]:
         self._holds = self._holds if self._only_due else set()

@@ -38,6 +38,8 @@ interface Execution {
   readonly startedAt: number;
   /** The handler has outlived its timeout and its lease. */
   stuck: boolean;
+  /** Another job has throttled the queue, so `rest` must not start. */
+  held?: true;
 }
 
 export class Pool {
@@ -59,6 +61,8 @@ export class Pool {
   /** The sequences that have a slot, and are between two jobs. */
   readonly #continuing: Sequence[] = [];
   #waitingJobs = 0;
+  /** The holds of the whole queue that the broker has not confirmed. */
+  #queueHolds = 0;
   #dispatching = false;
   #yieldedAt = 0;
   readonly #unknownTasks = new Set<string | undefined>();
@@ -75,7 +79,7 @@ export class Pool {
   /** How many jobs to pop now. The prefetched jobs are refilled when half of them have started. */
   get demand(): number {
     const target = this.limited ? 0 : this.#prefetch.target(this.concurrency);
-    if (this.isolating || this.#waitingJobs > target / 2) return 0;
+    if (this.isolating || this.#queueHolds > 0 || this.#waitingJobs > target / 2) return 0;
     return this.#freeSlots + target - this.#waitingJobs;
   }
 
@@ -88,6 +92,7 @@ export class Pool {
   }
 
   add(sequences: Sequence[]): void {
+    if (this.#queueHolds > 0) return this.#shared.keeper.release(sequences.flat());
     for (const sequence of sequences) {
       this.#waiting.push(sequence);
       this.#waitingJobs += sequence.length;
@@ -227,12 +232,14 @@ export class Pool {
     const outcome = isLate ? timedOut(policy, job.failures) : ending;
     const durationMs = now() - startedAt;
     const freesSlot = rest.length === 0 && this.#freeSlots > this.#waitingJobs;
-    const refills = this.limited && freesSlot && !this.isolating && !state.stopped;
+    const isHeld = this.#queueHolds > 0 || outcome.hold === 'queue';
+    const refills = this.limited && freesSlot && !isHeld && !this.isolating && !state.stopped;
     if (keeper.finish(delivery, outcome, rest, durationMs, refills ? this.refill : undefined)) {
       if (outcome.error !== undefined) this.#logFailure(job, outcome);
-      if (outcome.hold) this.releaseWaiting(outcome.hold === 'queue' ? undefined : job.partition);
+      if (outcome.hold === 'queue') void state.supervise(this.#holdQueue());
+      else if (outcome.hold) this.releaseWaiting(job.partition);
       if (outcome.status === 'completed' && rest.length > 0) {
-        if (this.isolating || state.stopped) keeper.release(rest);
+        if (this.isolating || state.stopped || execution.held) keeper.release(rest);
         else this.#continuing.push(rest);
       }
     } else if (!job.interruption) {
@@ -241,6 +248,17 @@ export class Pool {
     this.#prefetch.record(durationMs);
     this.dispatch();
     state.notify();
+  }
+
+  /** Starts no job until the broker enforces the hold. */
+  async #holdQueue(): Promise<void> {
+    const { queue, group } = this.subscription;
+    this.#queueHolds++;
+    this.releaseWaiting();
+    for (const execution of this.#running) execution.held = true;
+    await this.#shared.keeper.channel.call('flush', { queue, group });
+    this.#queueHolds--;
+    this.#shared.state.notify();
   }
 
   #logFailure(job: Attempt, { status, error }: Outcome): void {

@@ -181,6 +181,10 @@ export class Worker {
     const { registry, producer } = this.#app;
     const { signal } = this.#shared.state.stopping;
     const declaration = registry.declarationOf(queue);
+    const ackMode = declaration?.defaults.ackMode;
+    if (ackMode && (await producer.queues.read(queue, { signal }))?.ackMode === 'cumulative') {
+      await producer.queues.merge(queue, { ackMode }, { signal });
+    }
     if (declaration) await producer.queues.declare(declaration, { signal });
     if (registry.hasHooks(queue)) await producer.queues.subscribe(queue, { signal });
   }
@@ -210,7 +214,7 @@ export class Worker {
       log.warn(`queue ${queue} is ordered, so each of its partitions runs one job at a time`);
     }
     if (declaration?.defaults.keyed && pool.settings.keyed === false && !declaration.options) {
-      await producer.queues.setKeyed(queue, { signal });
+      await producer.queues.merge(queue, { keyed: true }, { signal });
       pool.settings = { ...pool.settings, keyed: true };
     }
     log.info(`consuming queue ${queue}`);

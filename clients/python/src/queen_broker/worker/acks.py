@@ -37,6 +37,8 @@ class Acks:
         self.pending = 0
         """The acks that the broker has not confirmed."""
         self.sending = False
+        self.queue_holds = 0
+        """How many of the pending acks hold the whole queue."""
         self.with_pop: Callable[[Send], Awaitable[object]] = lambda send: send("")
         """The fetcher replaces this, so that a pop can share the request."""
         self._state = state
@@ -66,6 +68,7 @@ class Acks:
             self._next_warning = monotonic() + _WARNING_INTERVAL
             log.warning("the broker cannot decrypt the data of %s; such jobs wait until their key "
                         "is in encryption.decryption_keys", job)
+        self.queue_holds += outcome.get("hold") == "queue"
         self._unsent.append((job, outcome))
         if not self.sending:
             self.sending = True
@@ -78,7 +81,8 @@ class Acks:
             # A pop would take the released jobs again.
             releases = all(outcome == RELEASED for _, outcome in batch)
             await (self._send(batch) if releases else self.with_pop(partial(self._send, batch)))
-            for job, _ in batch:
+            for job, outcome in batch:
+                self.queue_holds -= outcome.get("hold") == "queue"
                 job.lease.finish_one()
             self.pending -= len(batch)
             self._state.notify()

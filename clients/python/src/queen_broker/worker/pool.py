@@ -55,10 +55,12 @@ class _Slot(Execution):
         self.successor: _Slot | _Refusal | None = None
         self.taken = 0
         """How many waiting jobs the successor has taken."""
+        self.held = False
+        """Whether another job has throttled the queue, so that `rest` must not start."""
 
     def follow(self, outcome: Outcome) -> Execution | None:
         self.ended_at = monotonic()
-        if self.job.interruption or not self.pool.accepts_jobs or "hold" in outcome:
+        if self.job.interruption or self.held or not self.pool.accepts_jobs or "hold" in outcome:
             return None
         if not self.rest:
             if len(self.pool.running) > self.pool.concurrency:  # it has been lowered
@@ -130,13 +132,14 @@ class Pool:
 
     @property
     def accepts_jobs(self) -> bool:
-        return not self._isolating and not self._state.stopped
+        return not (self._isolating or self._state.stopped or self.acks.queue_holds)
 
     @property
     def demand(self) -> int:
         """How many jobs to pop now. The prefetched jobs are refilled when half have started."""
         target = 0 if self.limited else self._prefetch.target(self.concurrency)
-        if self._isolating or self._waiting_jobs > target / 2 or self.acks.pending > MAX_PREFETCH:
+        is_behind = self._waiting_jobs > target / 2 or self.acks.pending > MAX_PREFETCH
+        if is_behind or not self.accepts_jobs:
             return 0
         if self.acks.pending and self in self.turns.line:
             return 0  # the pop would miss the job that is being released, and waste the turn
@@ -239,6 +242,8 @@ class Pool:
         self.acks.release(reversed(sequence))
 
     def _release_held(self, partition_id: str | None) -> None:
+        for slot in self.running:
+            slot.held |= partition_id is None
         for sequence in list(iter(self._take, [])):
             if partition_id in (None, sequence[0].partition_id):
                 self._release(sequence)
@@ -319,6 +324,7 @@ class Pool:
         else:
             self._stuck -= 1
         if slot.successor and (successor := self._register(slot.successor)):
+            successor.held = slot.held
             if not successor.job.may_start:
                 self.on_lease_change(successor.job.lease)
         elif self._state.options.processes:
@@ -337,7 +343,7 @@ class Pool:
         self.acks.add(job, outcome)
         if hold := outcome.get("hold"):
             self._release_held(None if hold == "queue" else job.partition_id)
-        if slot.rest and outcome["status"] == "completed" and self.accepts_jobs:
+        if slot.rest and outcome["status"] == "completed" and self.accepts_jobs and not slot.held:
             self._start(slot.rest)
         elif slot.rest:
             self._release(slot.rest)

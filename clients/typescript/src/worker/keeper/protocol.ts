@@ -94,8 +94,8 @@ export interface KeeperApi {
   /** Begins to report the worker to the broker, or changes what is reported. */
   describe(description: Description): void;
   step(leaseId: string, index: number, ...request: StepRequest): Promise<StepResponse>;
-  /** Resolves when the acks so far have been confirmed or given up. */
-  flush(): Promise<void>;
+  /** Resolves when the acks so far, or those of one subscription, have been confirmed or given up. */
+  flush(only?: Pick<PopRequest, 'queue' | 'group'>): Promise<void>;
   abortPops(): void;
   setUnhealthy(): void;
   /** Sends the last acks, for a limited time. */

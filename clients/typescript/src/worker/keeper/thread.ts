@@ -172,8 +172,9 @@ class Keeper implements KeeperApi, Context {
     return lease ? this.steps.send(lease, index, ...request) : { status: 'lost' };
   }
 
-  flush(): Promise<void> {
+  flush(only?: Pick<PopRequest, 'queue' | 'group'>): Promise<void> {
     this.collect();
+    if (only) return this.state.until(() => this.#acksOf(only).pending === 0);
     return this.state.until(() => [...this.#acks.values()].every((acks) => acks.pending === 0));
   }
 
@@ -204,7 +205,7 @@ class Keeper implements KeeperApi, Context {
     return lease;
   }
 
-  #acksOf({ queue, group }: PopRequest): Acks {
+  #acksOf({ queue, group }: Pick<PopRequest, 'queue' | 'group'>): Acks {
     const key = JSON.stringify([queue, group]);
     if (!this.#acks.has(key)) this.#acks.set(key, new Acks(this, queue, group));
     return this.#acks.get(key)!;
