@@ -9,9 +9,7 @@
 
 -- Reads the queue's settings and locks the cursor, or says why an ack cannot proceed.
 CREATE OR REPLACE FUNCTION queen._lock_for_ack(
-    p_tenant uuid, p_pid uuid, p_group text, p_files boolean,
-    OUT error text, OUT queue text, OUT partition text, OUT log_start bigint, OUT last_offset bigint,
-    OUT settings queen.queues, OUT cursor queen.log_consumers)
+    p_tenant uuid, p_pid uuid, p_group text, p_files boolean, OUT o_at queen.ack_target)
 LANGUAGE plpgsql AS $$
 DECLARE
     v_found  record;
@@ -26,22 +24,22 @@ BEGIN
            (SELECT q FROM queen.queues q WHERE q.id = p.queue_id) AS settings
     INTO v_found
     FROM queen.log_partitions p WHERE p.id BETWEEN p_pid AND p_pid ORDER BY p.id DESC LIMIT 1;
-    settings := v_found.settings;
+    o_at.settings := v_found.settings;
     IF NOT FOUND THEN
-        error := 'partition not found';
-    ELSIF settings.tenant_id <> p_tenant THEN
-        error := 'partition not owned by tenant';
+        o_at.error := 'partition not found';
+    ELSIF (o_at.settings).tenant_id <> p_tenant THEN
+        o_at.error := 'partition not owned by tenant';
     ELSE
-        queue := settings.name;
-        partition := v_found.name;
-        log_start := v_found.log_start;
+        o_at.queue := (o_at.settings).name;
+        o_at.partition := v_found.name;
+        o_at.log_start := v_found.log_start;
         SELECT * INTO v_cursor FROM queen.log_consumers c
         WHERE c.partition_id = p_pid AND c.consumer_group BETWEEN p_group AND p_group
         ORDER BY c.consumer_group DESC LIMIT 1 FOR UPDATE;
-        error := CASE WHEN NOT FOUND THEN 'consumer not found' END;
-        cursor := v_cursor;
+        o_at.error := CASE WHEN NOT FOUND THEN 'consumer not found' END;
+        o_at.cursor := v_cursor;
         -- A claim may have leased newer messages while this waited for the lock.
-        last_offset := greatest(v_found.last_offset, v_cursor.batch_end, v_cursor.committed);
+        o_at.last_offset := greatest(v_found.last_offset, v_cursor.batch_end, v_cursor.committed);
     END IF;
 END $$;
 

@@ -13,14 +13,7 @@
 --   p_newest     the lease is conflated, and a newer message than the one that failed starts afresh
 CREATE OR REPLACE FUNCTION queen._plan_ack(
     p_cursor queen.log_consumers, p_queue queen.queues, p_acks queen.ack_v2[], p_offsets bigint[], p_statuses text[],
-    p_available bigint[], p_final boolean, p_newest boolean,
-    OUT target bigint,      -- the new cursor
-    OUT head bigint,        -- the lowest nack
-    OUT passed boolean,     -- a message was dead-lettered or dropped
-    OUT charge bigint,      -- the offset that uses a retry
-    OUT dropped bigint[], OUT filed bigint[], OUT filed_retries integer[],
-    OUT missing boolean,    -- the broker has to read the messages of `filed`
-    OUT rejected bigint)    -- the dead letter whose message cannot be read
+    p_available bigint[], p_final boolean, p_newest boolean, OUT o_plan queen.ack_plan)
 LANGUAGE plpgsql IMMUTABLE AS $$
 DECLARE
     c_ranks     CONSTANT text[] := '{dlq,failed,retry}';
@@ -29,15 +22,17 @@ DECLARE
                                 ELSE 0 END;
     v_completed bigint;
     v_nack      record;
+    v_stopped   boolean := false;  -- at that nack
     v_used      integer;
     v_fate      text;
+    v_dropped   bigint[] := '{}';  -- an array in a row would be copied for each addition
+    v_filed     bigint[] := '{}';
+    v_retries   integer[];
 BEGIN
-    target := p_cursor.committed;
-    passed := false;
-    missing := false;
-    dropped := '{}';
-    filed := '{}';
-    SELECT greatest(max(a.pos), target) INTO v_completed
+    o_plan.target := p_cursor.committed;
+    o_plan.passed := false;
+    o_plan.missing := false;
+    SELECT greatest(max(a.pos), o_plan.target) INTO v_completed
     FROM unnest(p_offsets, p_statuses) AS a (pos, status) WHERE a.status = 'completed';
     FOR v_nack IN
         SELECT n.pos, c_ranks[n.rank] AS status, n.own_limit, l.pos IS NOT NULL AS available
@@ -48,31 +43,38 @@ BEGIN
         LEFT JOIN unnest(p_available) AS l (pos) ON l.pos = n.pos
         ORDER BY n.pos
     LOOP
-        head := coalesce(head, v_nack.pos);
-        target := greatest(target, least(v_completed, v_nack.pos - 1));
-        v_used := CASE WHEN passed OR target >= p_cursor.retry_offset
+        v_stopped := true;
+        o_plan.head := coalesce(o_plan.head, v_nack.pos);
+        o_plan.target := greatest(o_plan.target, least(v_completed, v_nack.pos - 1));
+        v_used := CASE WHEN o_plan.passed OR o_plan.target >= p_cursor.retry_offset
                             OR p_newest AND v_nack.pos > p_cursor.retry_offset
                        THEN 0 ELSE p_cursor.batch_retry_count END;
         v_fate := queen._fate(p_queue, v_nack.status, v_used, v_attempts, v_nack.own_limit);
-        IF v_nack.status = 'retry' OR passed AND target < v_nack.pos - 1 THEN
-            RETURN;
+        IF v_nack.status = 'retry' OR o_plan.passed AND o_plan.target < v_nack.pos - 1 THEN
+            EXIT;
         ELSIF v_fate = 'retry' THEN
-            charge := v_nack.pos;
-            RETURN;
+            o_plan.charge := v_nack.pos;
+            EXIT;
         ELSIF v_fate = 'drop' THEN
-            dropped := array_append(dropped, v_nack.pos);
+            v_dropped := array_append(v_dropped, v_nack.pos);
         ELSIF p_final AND NOT v_nack.available THEN
-            rejected := v_nack.pos;
-            RETURN;
+            o_plan.rejected := v_nack.pos;
+            EXIT;
         ELSE
-            missing := missing OR NOT v_nack.available;
-            filed := array_append(filed, v_nack.pos);
-            filed_retries := array_append(filed_retries, v_used);
+            o_plan.missing := o_plan.missing OR NOT v_nack.available;
+            v_filed := array_append(v_filed, v_nack.pos);
+            v_retries := array_append(v_retries, v_used);
         END IF;
-        passed := true;
-        target := v_nack.pos;
+        v_stopped := false;
+        o_plan.passed := true;
+        o_plan.target := v_nack.pos;
     END LOOP;
-    target := greatest(target, v_completed);
+    IF NOT v_stopped THEN
+        o_plan.target := greatest(o_plan.target, v_completed);
+    END IF;
+    o_plan.dropped := v_dropped;
+    o_plan.filed := v_filed;
+    o_plan.filed_retries := v_retries;
 END $$;
 
 -- The cursor's `implied` and `implied_lease` after an ack that moves it from p_first - 1 to p_target
@@ -121,52 +123,50 @@ BEGIN
 END $$;
 
 -- Finds the messages of a set of acks, and decides which of them apply.
---
---   offsets   null for the acks that do not apply
---   statuses  as _plan_ack takes them
---   late      implied messages that get their transaction
---   repeated  the lease has ended
 CREATE OR REPLACE FUNCTION queen._screen_acks(
     p_cursor queen.log_consumers, p_log_start bigint, p_last_offset bigint, p_acks queen.ack_v2[], p_held boolean,
-    p_once boolean, OUT outcomes text[], OUT offsets bigint[], OUT statuses text[], OUT late bigint[],
-    OUT repeated boolean)
+    p_once boolean)
+RETURNS queen.screened_acks
 LANGUAGE plpgsql STABLE AS $$
 DECLARE
-    v_lease  text := (p_acks[1]).lease;
-    v_hashes bytea[];
-    v_given  bigint[];
+    v_lease    text := (p_acks[1]).lease;
+    v_repeated boolean := v_lease <> '' AND NOT (p_held AND p_cursor.worker_id = v_lease);
+    v_hashes   bytea[];
+    v_given    bigint[];
+    v_statuses text[];
+    v_offsets  bigint[];
+    v_outcomes text[];
+    v_late     bigint[] := '{}';
 BEGIN
-    SELECT array_agg(a.hash), array_agg(a."offset"), array_agg(a.status) INTO v_hashes, v_given, statuses
+    SELECT array_agg(a.hash), array_agg(a."offset"), array_agg(a.status) INTO v_hashes, v_given, v_statuses
     FROM unnest(p_acks) a;
-    offsets := queen._ack_offsets(p_cursor, p_log_start, v_lease, p_held, v_hashes, v_given);
-    outcomes := queen._ack_outcomes(p_cursor, p_last_offset, p_held, v_hashes, v_given, offsets);
-    late := '{}';
-    repeated := v_lease <> '' AND NOT (p_held AND p_cursor.worker_id = v_lease);
-    IF repeated AND NOT ('noop' = ALL (outcomes) AND 'completed' = ALL (statuses)) THEN
-        offsets := NULL;
-        RETURN;
+    v_offsets := queen._ack_offsets(p_cursor, p_log_start, v_lease, p_held, v_hashes, v_given);
+    v_outcomes := queen._ack_outcomes(p_cursor, p_last_offset, p_held, v_hashes, v_given, v_offsets);
+    IF v_repeated AND NOT ('noop' = ALL (v_outcomes) AND 'completed' = ALL (v_statuses)) THEN
+        RETURN ROW(v_outcomes, NULL, v_statuses, v_late, v_repeated)::queen.screened_acks;
     END IF;
-    FOR i IN 1..cardinality(outcomes) LOOP
-        IF queen._lacks_lease(statuses[i], v_lease) THEN
-            outcomes[i] := 'lost';
+    FOR i IN 1..cardinality(v_outcomes) LOOP
+        IF queen._lacks_lease(v_statuses[i], v_lease) THEN
+            v_outcomes[i] := 'lost';
         END IF;
-        IF statuses[i] = 'postponed' THEN
-            statuses[i] := 'retry';
+        IF v_statuses[i] = 'postponed' THEN
+            v_statuses[i] := 'retry';
         END IF;
-        IF outcomes[i] <> 'applied' THEN
-            IF p_once AND outcomes[i] = 'noop' AND statuses[i] = 'completed'
-               AND p_cursor.implied @> offsets[i] AND v_lease IN ('', p_cursor.implied_lease) THEN
-                outcomes[i] := 'applied';
-                late := array_append(late, offsets[i]);
+        IF v_outcomes[i] <> 'applied' THEN
+            IF p_once AND v_outcomes[i] = 'noop' AND v_statuses[i] = 'completed'
+               AND p_cursor.implied @> v_offsets[i] AND v_lease IN ('', p_cursor.implied_lease) THEN
+                v_outcomes[i] := 'applied';
+                v_late := array_append(v_late, v_offsets[i]);
             END IF;
-            offsets[i] := NULL;
+            v_offsets[i] := NULL;
         ELSIF p_cursor.batch_end IS NULL
-              AND (statuses[i] = 'retry' OR statuses[i] = 'failed' AND offsets[i] <= p_cursor.retry_offset) THEN
+              AND (v_statuses[i] = 'retry' OR v_statuses[i] = 'failed' AND v_offsets[i] <= p_cursor.retry_offset) THEN
             -- The message was not delivered since its last nack, so this one uses no retry.
-            statuses[i] := 'retry';
-            outcomes[i] := CASE WHEN p_once THEN 'undelivered' ELSE 'applied' END;
+            v_statuses[i] := 'retry';
+            v_outcomes[i] := CASE WHEN p_once THEN 'undelivered' ELSE 'applied' END;
         END IF;
     END LOOP;
+    RETURN ROW(v_outcomes, v_offsets, v_statuses, v_late, v_repeated)::queen.screened_acks;
 END $$;
 
 -- Adds the retry delay, the refund and the error to a settlement that ends a lease with a nack. The first nack that is
@@ -204,8 +204,8 @@ DECLARE
     v_newest  boolean := v_held AND p_cursor.lease_conflated;
     v_first   bigint := CASE WHEN v_newest THEN p_cursor.batch_end
                              ELSE greatest(p_cursor.committed + 1, p_log_start) END;
-    v_acks    record := queen._screen_acks(p_cursor, p_log_start, p_last_offset, p_acks, v_held, p_once);
-    v_plan    record;
+    v_acks    queen.screened_acks := queen._screen_acks(p_cursor, p_log_start, p_last_offset, p_acks, v_held, p_once);
+    v_plan    queen.ack_plan;
     v_implied record;
     v_acked   bigint;
     v_change  queen.settlement;

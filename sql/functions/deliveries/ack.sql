@@ -75,13 +75,12 @@ BEGIN
 END $$;
 
 -- Decides what the acks at the positions p_items do to one run, as if they came one after the other. They are
--- in the order of their offsets. p_jobs are the jobs of the acks. p_available and p_final are those of _plan_ack.
---
--- Returns their outcomes, the rows that replace the run, and how many messages are finished.
+-- in the order of their offsets. p_jobs are the jobs of the acks. p_readable has the only offsets that can become
+-- dead letters, and is null while the broker may still read more messages.
 CREATE OR REPLACE FUNCTION queen._ack_run(
     p_cursor queen.log_consumers, p_queue queen.queues, p_run queen.log_runs, p_acks queen.ack_v2[],
-    p_offsets bigint[], p_jobs queen.jobs[], p_items integer[], p_available bigint[], p_final boolean,
-    p_now timestamptz, OUT o_outcomes text[], OUT o_rows queen.log_runs[], OUT o_finished bigint)
+    p_offsets bigint[], p_jobs queen.jobs[], p_items integer[], p_readable bigint[], p_now timestamptz,
+    OUT o_done queen.acked_run)
 LANGUAGE plpgsql AS $$
 DECLARE
     v_offsets  int8multirange := p_run.offsets;
@@ -91,9 +90,9 @@ DECLARE
     v_one      int8range;
     v_n        integer;
     v_outcome  text;
+    v_outcomes text[] := '{}';
 BEGIN
-    o_outcomes := '{}';
-    o_finished := 0;
+    o_done.finished := 0;
     p_run.offsets := NULL;
     FOREACH v_n IN ARRAY p_items LOOP
         IF lower(v_one) IS DISTINCT FROM p_offsets[v_n] THEN
@@ -103,25 +102,26 @@ BEGIN
         END IF;
         v_outcome := queen._run_outcome(p_cursor, p_queue, v_message, p_acks[v_n], p_offsets[v_n],
                                         p_jobs[v_n], p_now);
-        IF v_outcome = 'filed' AND p_final AND p_offsets[v_n] <> ALL (p_available) THEN
+        IF v_outcome = 'filed' AND p_offsets[v_n] <> ALL (p_readable) THEN
             v_outcome := 'rejected';
         END IF;
-        o_outcomes := array_append(o_outcomes, v_outcome);
+        v_outcomes := array_append(v_outcomes, v_outcome);
         CONTINUE WHEN v_outcome NOT IN ('applied', 'dropped', 'rejected', 'filed', 'withdrawn');
         IF v_changed[cardinality(v_changed)] = v_one THEN
             v_parts := trim_array(v_parts, 1);
         END IF;
         v_changed := array_append(v_changed, v_one);
         IF v_outcome IN ('filed', 'dropped', 'withdrawn') OR (p_acks[v_n]).status = 'completed' THEN
-            o_finished := o_finished + 1;
+            o_done.finished := o_done.finished + 1;
             v_message := NULL;
         ELSE
             v_message := queen._after_nack(v_message, p_queue, p_acks[v_n], p_jobs[v_n], v_outcome, p_now);
             v_parts := array_append(v_parts, v_message);
         END IF;
     END LOOP;
-    o_rows := CASE WHEN v_changed = '{}' THEN '{}'
-                   ELSE queen._split_run(p_run, v_offsets - int8multirange(VARIADIC v_changed), v_parts) END;
+    o_done.outcomes := v_outcomes;
+    o_done.parts := CASE WHEN v_changed = '{}' THEN '{}'
+                         ELSE queen._split_run(p_run, v_offsets - int8multirange(VARIADIC v_changed), v_parts) END;
 END $$;
 
 -- Applies acks to one locked cursor. They may come from different consumers, each with its own lease. An ack
@@ -146,7 +146,7 @@ DECLARE
     v_dropped   bigint[] := '{}';
     v_runs      queen.log_runs[];  -- of each ack, for tracked jobs and notices
     v_at        record;
-    v_done      record;
+    v_done      queen.acked_run;
 BEGIN
     o_outcomes := array_fill('unresolved'::text, ARRAY[cardinality(p_acks)]);
     o_cursor := p_cursor;
@@ -160,27 +160,27 @@ BEGIN
            AND (p_cursor.tracks OR (v_at.run).state IS NULL) THEN
             v_jobs := ARRAY(SELECT (SELECT j FROM queen._job_at(p_cursor.partition_id, o) j) FROM unnest(v_offsets) o);
         END IF;
-        v_done := queen._ack_run(p_cursor, p_queue, v_at.run, p_acks, v_offsets, v_jobs, v_at.items, v_available,
-                                 p_final, v_now);
-        FOREACH v_row IN ARRAY v_done.o_rows LOOP
+        v_done := queen._ack_run(p_cursor, p_queue, v_at.run, p_acks, v_offsets, v_jobs, v_at.items,
+                                 CASE WHEN p_final THEN v_available END, v_now);
+        FOREACH v_row IN ARRAY v_done.parts LOOP
             v_rows := array_append(v_rows, v_row);
         END LOOP;
-        IF v_done.o_rows <> '{}' THEN
+        IF v_done.parts <> '{}' THEN
             v_replaced := array_append(v_replaced, v_at.run);
         END IF;
-        v_after := queen._finished(v_after, v_done.o_finished);
+        v_after := queen._finished(v_after, v_done.finished);
         FOR i IN 1..cardinality(v_at.items) LOOP
-            o_outcomes[v_at.items[i]] := v_done.o_outcomes[i];
+            o_outcomes[v_at.items[i]] := v_done.outcomes[i];
             IF p_cursor.tracks OR p_queue.notices_until IS NOT NULL THEN
                 v_runs[v_at.items[i]] := v_at.run;
             END IF;
-            IF v_done.o_outcomes[i] = 'filed' THEN
+            IF v_done.outcomes[i] = 'filed' THEN
                 v_filed := array_append(v_filed, v_offsets[v_at.items[i]]);
                 v_retries := array_append(v_retries, queen._failures(v_at.run, v_jobs[v_at.items[i]]));
                 v_ack := p_acks[v_at.items[i]];  -- the broker's own acks do not know the task
                 v_ack.task := coalesce(v_ack.task, (v_at.run).task);
                 p_acks[v_at.items[i]] := v_ack;
-            ELSIF v_done.o_outcomes[i] = 'dropped' THEN
+            ELSIF v_done.outcomes[i] = 'dropped' THEN
                 v_dropped := array_append(v_dropped, v_offsets[v_at.items[i]]);
             END IF;
         END LOOP;
