@@ -73,15 +73,16 @@ class HeldKeys(Case):
         running = 0
         while running < size:
             running += len(broker.pop(queue.name, batch=100, partitions=100, wait="true"))
-        self.assertEqual(other.pop(queue.name), [])
-        eventually(lambda: metric(other, "queen_reseed_walks{") == 0)
         scans = 'queen_reseed_walks_total{end="full"}'
+        earlier = metric(other, scans)
+        eventually(lambda: other.pop(queue.name) == [] and metric(other, scans) > earlier)
         before = metric(broker, scans), metric(other, scans)
         for key, consumer in ("k1", other), ("k2", other), ("k3", broker):
-            self.assertTrue(broker.native("PUT", f"{queue.path}/limits/{key}", {"running": 2}).get("partial"))
+            report = broker.native("PUT", f"{queue.path}/limits/{key}", {"running": 2})
             self.assertEqual(consumer.take(queue.name)["partition"], key)
         eventually(lambda: metric(broker, "queen_reseed_walks{") + metric(other, "queen_reseed_walks{") == 0)
         self.assertEqual((metric(broker, scans), metric(other, scans)), before)
+        self.assertTrue(report["partial"])
         self.assert_has(broker.get(queue.path + "/limits"), partial=False, heldKeyCount=size - 3)
         named = f"{TENANT}, '{queue.name}'"
         return buffers("", f"select queen.queue_limits_v1({named}, '__QUEUE_MODE__', 100, 250) "

@@ -70,8 +70,9 @@ class Weights(Case):
         for weight in 0, 1001, 1.5, "2", None:
             self.assertEqual(broker.status("PUT", queue.path + "/weights/a", weight=weight), 400, weight)
             self.assertEqual(broker.status("POST", "/configure", queue=queue.name, weights={"a": weight}), 400, weight)
-        for value in [], {"": 1}, {"\0": 1}, {"k" * 256: 1}, dict.fromkeys(range(1001), 1):
+        for value in [], {"": 1}, {"\0": 1}, dict.fromkeys(range(1001), 1):
             self.assertEqual(broker.status("POST", "/configure", queue=queue.name, weights=value), 400)
+        self.assertEqual(broker.status("POST", "/configure", queue=queue.name, weights={"k" * 256: 1}), 413)
         self.assertEqual(report(queue)["weights"], [])
 
 
