@@ -3,6 +3,7 @@
 #include "base/await.hpp"
 #include "broker/cluster/announce.hpp"
 #include "broker/pop/pop.hpp"
+#include "model/names.hpp"
 #include "store/database.hpp"
 
 #include <random>
@@ -25,6 +26,7 @@ from queen.log_hotlist_repairs_v2())sql",
 } // namespace
 
 void apply_cursor_change(Pop& pop, Announcer& announcer, const CursorChange& change) {
+    announcer.full_queues().note_room(queue_key(change.tenant, change.queue));
     // In a delayed queue, a mark would make the messages wait for a delay that has already passed.
     if (change.partition && change.partition_id.known() && !change.delayed) {
         announcer.moved(change.tenant, change.queue, change.group, *change.partition,
