@@ -68,7 +68,7 @@ private:
     const std::string conninfo_ = installed_database();
     ManualDatabase database_{conninfo_};
     TempDirectory folder_;
-    ManualClock clock_;
+    ManualClock clock_{SystemClock::instance().now()}; ///< both clocks start at the real time
     const SteadyTime start_ = clock_.now();
     ManualTicker callbacks_{clock_};
     std::vector<std::unique_ptr<Broker>> brokers_;

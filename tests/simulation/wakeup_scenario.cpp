@@ -28,8 +28,9 @@ DECLARE
                              false, 1, cardinality(v_keys));
 BEGIN
     IF v_keys <> '{}' THEN
-        SELECT (r.claim).partition INTO o_key FROM queen.log_consume_v3('{}', ARRAY[v_pop], v_keys, false, '') r
-        WHERE (r.claim).messages > 0;
+        SELECT v.partition INTO o_key
+        FROM queen.log_consume_v4('{}', ARRAY[v_pop], v_keys, NULL, false, NULL, false) r, unnest((r.result).verdicts) v
+        WHERE v.state = 'took';
         RAISE SQLSTATE 'TUNDO';
     END IF;
 EXCEPTION WHEN SQLSTATE 'TUNDO' THEN

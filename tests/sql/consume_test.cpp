@@ -90,7 +90,7 @@ TEST_F(Consume, AFirstIndividualDeliveryNeedsNoGeneralClaim) {
     fill(0, 3);
     register_group();
     consume({.pops = {{"first"}}});
-    sql.script("begin; alter function queen._visit_candidates rename to absent");
+    sql.script("begin; alter function queen._claim_among rename to absent");
     consume({.runs = {{pid(), "first", 0, 0}}, .pops = {{"second", {"p"}, 5}}});
     EXPECT_EQ(summary(), "1:released 1:individual 1-2");
     EXPECT_EQ(unfinished(), "1 2");
@@ -112,7 +112,7 @@ TEST_F(Consume, ConsumersOfAnUnorderedPartitionShareOneWrite) {
     EXPECT_EQ(unfinished(), "0 3 4");
 }
 
-TEST_F(Consume, AcksAndFirstDeliveriesUpdateAnUnorderedCursorOnce) {
+TEST_F(Consume, AllAcksAndAllFirstDeliveriesUpdateAnUnorderedCursorOnceEach) {
     configure("q", R"({"ordering":"none"})");
     fill(0, 5);
     register_group();
@@ -125,7 +125,7 @@ TEST_F(Consume, AcksAndFirstDeliveriesUpdateAnUnorderedCursorOnce) {
              .pops = {{"c"}, {"d"}},
              .shared = true,
              .whole_hint = false});
-    EXPECT_EQ(sql.integer(updates) - before, 1);
+    EXPECT_EQ(sql.integer(updates) - before, 2);
     EXPECT_EQ(unfinished(), "1 2 3");
 }
 

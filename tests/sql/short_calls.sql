@@ -78,12 +78,14 @@ BEGIN
            ELSE jsonb_build_object('dups', ARRAY(SELECT d FROM unnest(r.frames, r.offsets) d (i, off))) END;
 END $$;
 
--- The general claim, with the settings that it inherits from log_consume_v3.
+-- The general claim, with the settings that it inherits from log_consume_v4. Tests read results in the flat rows of
+-- schema 8, which have a claim with its verdict and settings.
 CREATE FUNCTION tests.claims(p_pops queen.pop[], p_candidates queen.candidate[])
 RETURNS queen.claimed_v2[] LANGUAGE sql
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off
 SET enable_hashjoin = off SET enable_mergejoin = off SET enable_memoize = off SET work_mem = '256MB' AS $$
-    SELECT queen._claim_among(p_pops, p_candidates, ARRAY(SELECT generate_subscripts(p_pops, 1)))
+    SELECT queen._claims_v8(queen._claim_among(p_pops, p_candidates, ARRAY(SELECT generate_subscripts(p_pops, 1)), NULL),
+                            false)
 $$;
 
 CREATE TYPE tests.claim_result AS (

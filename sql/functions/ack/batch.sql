@@ -95,17 +95,12 @@ LANGUAGE plpgsql AS $$
 DECLARE
     v_individual integer := 0;
     v_results    queen.ack_result[] := '{}';
-    v_runs       record;
 BEGIN
     FOR i IN 1..cardinality(p_completions) LOOP
         v_individual := v_individual + (p_completions[i]).individual::integer;
     END LOOP;
     IF v_individual > 0 THEN
-        v_runs := queen._complete_runs(p_completions, p_now);
-        v_results := v_runs.o_results;
-        IF v_runs.o_rows <> '{}' THEN
-            PERFORM queen._write_runs(v_runs.o_cursors, v_runs.o_rows, p_now);
-        END IF;
+        v_results := v_results || queen._complete_individually(p_completions, p_now);
     END IF;
     IF v_individual < cardinality(p_completions) THEN
         v_results := array_cat(v_results, queen._complete_batches(p_completions, p_once, p_now));

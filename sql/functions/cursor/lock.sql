@@ -53,16 +53,17 @@ BEGIN
     END IF;
 END $$;
 
--- Locks the cursor of a pop, which may be missing. Returns no row if that would mean waiting.
-CREATE OR REPLACE FUNCTION queen._lock_or_create_cursor(p_qid uuid, p_pid uuid, p_pop queen.pop)
-RETURNS SETOF queen.log_consumers
-LANGUAGE plpgsql ROWS 1 AS $$
+-- Creates the missing cursors of a pop among some partitions, unless that needs a wait. Those of queue mode all start
+-- at the beginning, so one statement inserts them.
+CREATE OR REPLACE FUNCTION queen._create_cursors(p_qid uuid, p_names text[], p_pop queen.pop) RETURNS void
+LANGUAGE plpgsql AS $$
 BEGIN
-    RETURN QUERY SELECT * FROM queen.log_consumers c
-                 WHERE c.partition_id = p_pid AND c.consumer_group BETWEEN p_pop.consumer_group AND p_pop.consumer_group
-                 ORDER BY c.consumer_group DESC LIMIT 1 FOR UPDATE SKIP LOCKED;
-    IF NOT FOUND THEN
-        RETURN QUERY SELECT * FROM queen._lock_new_cursor(p_qid, p_pid, p_pop)
-                     WHERE NOT EXISTS (SELECT FROM queen._cursor(p_pid, p_pop.consumer_group));
-    END IF;
+    INSERT INTO queen.log_consumers (partition_id, consumer_group)
+    SELECT p.id, p_pop.consumer_group FROM unnest(p_names) AS u (name), queen._partition_by_name(p_qid, u.name) p
+    WHERE CASE WHEN (SELECT true FROM queen._cursor(p.id, p_pop.consumer_group)) THEN false
+               WHEN p_pop.consumer_group <> '__QUEUE_MODE__'
+               THEN (SELECT false FROM queen._lock_new_cursor(p_qid, p.id, p_pop))
+               WHEN queen._try_lock_new_cursor(p_qid, p.id, p_pop.consumer_group)
+               THEN (SELECT true FROM queen.log_partitions l WHERE l.id = p.id FOR KEY SHARE SKIP LOCKED) END
+    ON CONFLICT DO NOTHING;
 END $$;

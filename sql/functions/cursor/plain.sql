@@ -1,72 +1,9 @@
--- Shortcuts for the plain case of one cursor without ordering: first deliveries, and completions of whole leases,
--- without priorities, tracked jobs or limits. They have the effect of the general functions with half of their
--- statements, which is most of the cost of a job that arrives alone. Each returns null if it has done nothing.
-
--- Applies all completions or none. The caller knows that each names every message of its lease.
-CREATE OR REPLACE FUNCTION queen._complete_plainly(p_completions queen.completion[]) RETURNS queen.ack_result[]
-LANGUAGE plpgsql AS $$
-DECLARE
-    v_first   queen.completion := p_completions[1];
-    v_at      record;
-    v_count   bigint := 0;
-    v_offsets int8multirange;
-    v_results queen.ack_result[];
-BEGIN
-    FOR i IN 2..cardinality(p_completions) LOOP
-        IF ((p_completions[i]).partition_id, (p_completions[i]).consumer_group, (p_completions[i]).tenant)
-           <> (v_first.partition_id, v_first.consumer_group, v_first.tenant) THEN
-            RETURN NULL;
-        END IF;
-    END LOOP;
-    SELECT n.name::text AS queue, p.name AS partition, n.max_running > 0 AS frees, k.* INTO v_at
-    FROM (SELECT p.queue_id, p.name FROM queen.log_partitions p
-          WHERE p.id BETWEEN v_first.partition_id AND v_first.partition_id ORDER BY p.id DESC LIMIT 1) p,
-         LATERAL (SELECT q.tenant_id, q.name, q.max_running FROM queen.queues q WHERE q.id = p.queue_id LIMIT 1) n,
-         LATERAL (SELECT k.ctid AS tid, k.unfinished FROM queen.log_consumers k
-                  WHERE n.tenant_id = v_first.tenant AND k.partition_id = v_first.partition_id
-                    AND k.consumer_group BETWEEN v_first.consumer_group AND v_first.consumer_group
-                    AND k.shared AND k.tracks IS NULL AND k.top_priority IS NULL AND k.full_until IS NULL
-                    AND queen._is_live(k.lease_expires_at, queen._clock())
-                  ORDER BY k.consumer_group DESC LIMIT 1 FOR UPDATE SKIP LOCKED) k;
-    IF NOT FOUND THEN
-        RETURN NULL;
-    END IF;
-    FOR v_offsets IN
-        DELETE FROM queen.log_runs r WHERE r.ctid = ANY (CAST((
-            SELECT CASE WHEN count(DISTINCT o.tid) = count(*) THEN array_agg(o.tid) END
-            FROM unnest(p_completions) c LEFT JOIN LATERAL (
-                SELECT o.ctid AS tid FROM queen.log_runs o
-                WHERE o.partition_id = c.partition_id AND o.consumer_group = c.consumer_group AND o.priority = 0
-                  AND o.last_offset = upper(c.offsets) - 1 AND (o.lease = c.lease AND o.offsets = c.offsets) IS TRUE
-                LIMIT 1) o ON true) AS tid[]))
-        RETURNING r.offsets
-    LOOP
-        v_count := v_count + queen._size(v_offsets);
-    END LOOP;
-    IF v_count = 0 THEN
-        RETURN NULL;
-    ELSIF v_count = v_at.unfinished THEN
-        UPDATE queen.log_consumers k SET
-            committed = k.delivered_to, delivered_to = NULL, unfinished = NULL, shared = NULL,
-            lease_expires_at = NULL, total_consumed = k.total_consumed + v_count
-        WHERE k.ctid = v_at.tid;
-    ELSE
-        UPDATE queen.log_consumers k SET
-            committed = (SELECT lower(r.offsets) - 1
-                         FROM queen._runs_from(k.partition_id, k.consumer_group, 0, k.committed + 1) r LIMIT 1),
-            unfinished = k.unfinished - v_count, total_consumed = k.total_consumed + v_count
-        WHERE k.ctid = v_at.tid;
-    END IF;
-    FOR i IN 1..cardinality(p_completions) LOOP
-        v_results[i] := queen._new_ack_result(i, v_at.queue, v_at.partition, queen._size((p_completions[i]).offsets),
-                                              p_released => true, p_covered => true, p_freed => v_at.frees);
-    END LOOP;
-    RETURN v_results;
-END $$;
+-- A shortcut for first deliveries from one cursor without ordering, priorities, tracked jobs or limits. It has the
+-- effect of functions/claim with half of the statements, which are most of the cost of a job that arrives alone.
 
 -- Serves the first pops, for as long as each can take its batch from one segment of the first pop's first candidate.
 CREATE OR REPLACE FUNCTION queen._lease_plainly(p_pops queen.pop[], p_candidates queen.candidate[])
-RETURNS queen.claimed_v2[]
+RETURNS queen.pop_result
 LANGUAGE plpgsql AS $$
 DECLARE
     v_now     timestamptz := queen._clock();
@@ -74,8 +11,12 @@ DECLARE
     v_place   queen.candidate := p_candidates[v_pop.first_candidate];
     v_at      record;
     v_segment record;
-    v_claim   queen.claimed_v2;
-    v_claims  queen.claimed_v2[];
+    v_count   integer;
+    v_seconds integer;
+    v_offsets int8multirange;
+    v_claims  queen.granted[];
+    v_limits  queen.pop_limits[];
+    v_states  queen.verdict[];
     v_next    bigint;
     v_last    bigint;
     v_due     timestamptz;
@@ -89,7 +30,8 @@ BEGIN
          LATERAL (SELECT FROM queen.consumer_groups_metadata m
                   WHERE m.queue_id = q.id AND m.consumer_group = v_pop.consumer_group AND NOT m.conflation LIMIT 1) m,
          queen._partition_by_name(q.id, v_place.partition) p,
-         LATERAL (SELECT k.ctid AS tid, k.consumer_group, coalesce(k.delivered_to, k.committed) + 1 AS first
+         LATERAL (SELECT k.ctid AS tid, k.consumer_group, k.lease_expires_at,
+                         coalesce(k.delivered_to, k.committed) + 1 AS first
                   FROM queen.log_consumers k
                   WHERE k.partition_id = p.id AND k.consumer_group BETWEEN v_pop.consumer_group AND v_pop.consumer_group
                     AND coalesce(k.delivered_to, k.committed) BETWEEN coalesce(p.jobs_to, -1) AND p.last_offset - 1
@@ -113,24 +55,23 @@ BEGIN
             ORDER BY g.base_offset DESC LIMIT 1;
             v_last := v_segment.end_offset;
         END IF;
-        v_claim := queen._new_claim(
-            v_place.queue, v_place.partition, v_at.id, 'shared',
-            queen._lease_seconds(v_pop.lease_seconds, v_at.lease_time) * 1000::bigint, v_at.last_offset, true, false,
-            v_at.min_pop_wait_time, i, v_pop.first_candidate, v_pop.conflate IS TRUE, p_batch_start => v_next,
-            p_batch_end => least(v_next + v_pop.messages - 1, v_last), p_attempt => 1,
-            -- The claim before it has brought this segment.
-            p_base_offset => v_segment.base_offset + (i > 1 AND v_next > v_segment.base_offset)::integer);
-        v_claim.messages := v_claim.batch_end - v_next + 1;
-        EXIT WHEN (v_segment.plain AND v_claim.messages > 0
-                   AND (v_claim.messages = 1 OR v_segment.bytes <= v_pop.bytes)
-                   AND (v_claim.messages = v_pop.messages OR v_last = v_at.last_offset
+        v_count := least(v_pop.messages, v_last - v_next + 1);
+        EXIT WHEN (v_segment.plain AND v_count > 0 AND (v_count = 1 OR v_segment.bytes <= v_pop.bytes)
+                   AND (v_count = v_pop.messages OR v_last = v_at.last_offset
                         AND (v_pop.partitions = 1 OR v_pop.first_candidate = v_pop.last_candidate))) IS NOT TRUE;
-        v_claim.offsets := queen._span(v_next, v_claim.batch_end);
-        v_claim.priority := 0;
-        v_claim.failures := 0;
-        v_claims[i] := v_claim;
-        v_next := v_claim.batch_end + 1;
-        v_due := least(v_due, v_now + v_claim.lease_ms * interval '1 ms');
+        v_seconds := queen._lease_seconds(v_pop.lease_seconds, v_at.lease_time);
+        v_due := least(v_due, v_at.lease_expires_at, v_now + v_seconds * interval '1 s');
+        v_offsets := int8multirange(int8range(v_next, v_next + v_count));
+        v_claims[i] := queen._run_claim(
+            i, v_pop.first_candidate, v_at.id, 'delivered', v_seconds, v_offsets, v_count,
+            v_segment.base_offset + (i > 1 AND v_next > v_segment.base_offset)::integer, NULL);
+        v_next := v_next + v_count;
+        v_states[i] := queen._new_verdict(
+            i, v_pop.first_candidate, v_place, v_at.id, 'took', p_shared => true,
+            p_wait_ms => ceil(date_part('epoch', v_due - v_now) * 1000)::bigint, p_last_offset => v_at.last_offset,
+            p_drained => v_next > v_at.last_offset);
+        v_limits[i] := ROW(i, true, false, v_pop.conflate IS TRUE, 0, 0, v_at.min_pop_wait_time, true, false, false,
+                           false, false, NULL)::queen.pop_limits;
     END LOOP;
     IF v_claims IS NOT NULL THEN
         INSERT INTO queen.log_runs (partition_id, consumer_group, priority, last_offset, offsets, state, lease,
@@ -140,8 +81,8 @@ BEGIN
         FROM unnest(v_claims) c;
         UPDATE queen.log_consumers k SET
             delivered_to = v_next - 1, unfinished = coalesce(k.unfinished, 0) + v_next - v_at.first, shared = true,
-            lease_expires_at = least(k.lease_expires_at, v_due), claims = (k.claims + 1) % 1000000
+            lease_expires_at = v_due, claims = (k.claims + 1) % 1000000
         WHERE k.ctid = v_at.tid;
     END IF;
-    RETURN v_claims;
+    RETURN ROW(v_limits, v_states, v_claims)::queen.pop_result;
 END $$;

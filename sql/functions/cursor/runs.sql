@@ -135,7 +135,28 @@ BEGIN
     RETURN array_append(v_rows, v_row);
 END $$;
 
--- Stores runs, deletes those without offsets, and updates their cursors to match. The caller has set each
+-- Stores runs, and deletes those without offsets.
+CREATE OR REPLACE FUNCTION queen._merge_runs(p_runs queen.log_runs[]) RETURNS void
+LANGUAGE plpgsql AS $$
+BEGIN
+    MERGE INTO queen.log_runs r
+    USING (SELECT n.*, (SELECT o.ctid FROM queen.log_runs o
+                        WHERE o.partition_id = n.partition_id AND o.consumer_group = n.consumer_group
+                          AND o.priority = n.priority AND o.last_offset = n.last_offset) AS tid
+           FROM unnest(p_runs) n OFFSET 0) n
+    ON r.ctid = n.tid
+    WHEN MATCHED AND isempty(n.offsets) THEN DELETE
+    WHEN MATCHED THEN UPDATE SET
+        visible_at = n.visible_at, first_at = n.first_at, attempts = n.attempts, failures = n.failures,
+        expiries = n.expiries, state = n.state, lease = n.lease, offsets = n.offsets, error = n.error,
+        excused = n.excused, task = n.task, error_type = n.error_type, charged_at = n.charged_at
+    WHEN NOT MATCHED THEN INSERT VALUES (
+        n.partition_id, n.last_offset, n.visible_at, n.first_at, n.attempts, n.failures, n.expiries,
+        n.priority, n.consumer_group, n.state, n.lease, n.offsets, n.error, n.excused, n.task, n.error_type,
+        n.charged_at);
+END $$;
+
+-- The same, and updates their cursors to match. The caller has set each
 -- cursor's delivered_to, unfinished, shared, top_priority, tracks, limits, total_consumed and claims,
 -- and has lowered its lease_expires_at to the visible_at of its new rows.
 CREATE OR REPLACE FUNCTION queen._write_runs(
@@ -144,21 +165,7 @@ RETURNS void
 LANGUAGE plpgsql SET plan_cache_mode = force_generic_plan AS $$
 BEGIN
     IF p_runs <> '{}' THEN
-        MERGE INTO queen.log_runs r
-        USING (SELECT n.*, (SELECT o.ctid FROM queen.log_runs o
-                            WHERE o.partition_id = n.partition_id AND o.consumer_group = n.consumer_group
-                              AND o.priority = n.priority AND o.last_offset = n.last_offset) AS tid
-               FROM unnest(p_runs) n OFFSET 0) n
-        ON r.ctid = n.tid
-        WHEN MATCHED AND isempty(n.offsets) THEN DELETE
-        WHEN MATCHED THEN UPDATE SET
-            visible_at = n.visible_at, first_at = n.first_at, attempts = n.attempts, failures = n.failures,
-            expiries = n.expiries, state = n.state, lease = n.lease, offsets = n.offsets, error = n.error,
-            excused = n.excused, task = n.task, error_type = n.error_type, charged_at = n.charged_at
-        WHEN NOT MATCHED THEN INSERT VALUES (
-            n.partition_id, n.last_offset, n.visible_at, n.first_at, n.attempts, n.failures, n.expiries,
-            n.priority, n.consumer_group, n.state, n.lease, n.offsets, n.error, n.excused, n.task, n.error_type,
-            n.charged_at);
+        PERFORM queen._merge_runs(p_runs);
     END IF;
     UPDATE queen.log_consumers k SET
         committed = coalesce(c.first - 1, c.delivered_to),
@@ -176,9 +183,7 @@ BEGIN
                  c.rate_at, c.charges, c.limited_until, c.tracks, c.total_consumed, s.tid, o.first,
                  CASE WHEN o.first IS NULL OR NOT c.shared THEN o.visible_at
                       WHEN queen._is_live(c.lease_expires_at, p_now) THEN c.lease_expires_at
-                      -- A busy cursor looks ahead by a second, which bounds the deleted rows that it scans.
-                      ELSE queen._next_visible(c, CASE WHEN c.claims = (s.whole).claims THEN 'infinity'
-                                                       ELSE p_now + interval '1 s' END) END AS due
+                      ELSE queen._next_visible(c, 'infinity') END AS due
           FROM unnest(p_cursors) c,
                queen._cursor(c.partition_id, c.consumer_group) s,
                LATERAL (SELECT min(lower(r.offsets)) AS first, min(r.visible_at) AS visible_at

@@ -132,12 +132,3 @@ BEGIN
     WHERE p.id = p_pid AND (q.q).tenant_id = p_tenant AND o BETWEEN p.log_start AND p.last_offset
       AND (u."offset" IS NOT NULL OR o > coalesce((k.c).delivered_to, (k.c).committed));
 END $$;
-
--- Whether a claim has leased messages whose previous lease had expired.
-CREATE OR REPLACE FUNCTION queen.follows_expiry_v1(c queen.claimed_v2, p_group text) RETURNS boolean
-LANGUAGE plpgsql SET enable_seqscan = off SET plan_cache_mode = force_generic_plan AS $$
-BEGIN
-    RETURN EXISTS (SELECT FROM (SELECT * FROM queen._runs_from(c.partition_id, p_group, c.priority, c.batch_start)
-                                LIMIT 1) r
-                   WHERE r.offsets @> c.batch_start AND r.error_type = 'LeaseExpired');
-END $$;

@@ -103,39 +103,6 @@ BEGIN
     PERFORM queen._record_withdrawn(p_cursor.partition_id, ARRAY[p_offset], true);
 END $$;
 
--- Adds its jobs to each claim, and completes those that were taken with auto-ack. It stops at o_cancelled, a message
--- that must not be delivered: its job is cancelled, or has left it before a seek.
-CREATE OR REPLACE FUNCTION queen._claims_with_jobs(
-    INOUT p_claims queen.claimed_v2[], p_pops queen.pop[], OUT o_cancelled bigint)
-LANGUAGE plpgsql AS $$
-DECLARE
-    v_claim queen.claimed_v2;
-    v_count bigint;
-    v_run   queen.log_runs;
-BEGIN
-    FOR i IN 1..cardinality(p_claims) LOOP
-        v_claim := p_claims[i];
-        SELECT array_agg(j.claimed) FILTER (WHERE (j.claimed).id IS NOT NULL),
-               min(j."offset") FILTER (WHERE j.outcome = 'cancelled'), count(*)
-        INTO v_claim.jobs, o_cancelled, v_count FROM queen._jobs_among(v_claim.partition_id, v_claim.offsets) j;
-        IF v_count < v_claim.messages THEN
-            o_cancelled := least(o_cancelled, (SELECT min(w.pos)
-                                               FROM queen._moved_among(v_claim.partition_id, v_claim.offsets) w));
-        END IF;
-        IF o_cancelled IS NOT NULL THEN
-            RETURN;
-        END IF;
-        p_claims[i] := v_claim;
-    END LOOP;
-    FOREACH v_claim IN ARRAY p_claims LOOP
-        IF v_claim.jobs IS NOT NULL AND (p_pops[v_claim.pop]).auto_ack AND v_claim.verdict <> 'exhausted' THEN
-            v_run.partition_id := v_claim.partition_id;
-            v_run.attempts := v_claim.attempt;
-            PERFORM queen._finish_jobs(v_run, v_claim.offsets, 'completed', NULL, NULL);
-        END IF;
-    END LOOP;
-END $$;
-
 CREATE OR REPLACE FUNCTION queen._count_withdrawn(p_pid uuid, p_moved boolean) RETURNS bigint
 LANGUAGE plpgsql STABLE AS $$
 BEGIN

@@ -28,6 +28,13 @@ LANGUAGE sql STABLE AS $$
     ORDER BY r.end_offset
 $$;
 
+-- A row if a partition that may have messages with priorities has any. The planner inlines this.
+CREATE OR REPLACE FUNCTION queen._any_priority(p_pid uuid, p_possible boolean) RETURNS TABLE (priority integer)
+LANGUAGE sql STABLE AS $$
+    SELECT r.priority::integer FROM queen.log_priorities r WHERE p_possible AND r.partition_id = p_pid
+    ORDER BY r.priority LIMIT 1
+$$;
+
 -- The priority of a stored message; null for 0.
 CREATE OR REPLACE FUNCTION queen._priority_at(p_pid uuid, p_offset bigint) RETURNS integer
 LANGUAGE sql STABLE AS $$
@@ -50,7 +57,7 @@ DECLARE
     v_block record;
     v_rest  int8multirange;
 BEGIN
-    PERFORM FROM queen.log_priorities r WHERE r.partition_id = v_pid ORDER BY r.priority LIMIT 1;
+    PERFORM FROM queen._any_priority(v_pid, true);
     IF NOT FOUND THEN  -- its jobs are only tracked
         RETURN p_cursor;
     END IF;
@@ -133,22 +140,4 @@ BEGIN
                   WHERE r.end_offset < v_last + queen._priority_block() OFFSET 0) r,
          queen._each(r.offsets * queen._span(p_first, v_last)) o
     WHERE v_last >= p_first;
-END $$;
-
--- How many messages of one priority a cursor could deliver, from a bounded number of rows.
-CREATE OR REPLACE FUNCTION queen._waiting_count(
-    p_pid uuid, p_cursor queen.log_consumers, p_priority integer, p_now timestamptz)
-RETURNS bigint
-LANGUAGE plpgsql STABLE AS $$
-DECLARE
-    v_after bigint := coalesce(p_cursor.delivered_to, p_cursor.committed, -1);
-BEGIN
-    RETURN (SELECT sum(queen._size(r.offsets))
-            FROM ((SELECT queen._from(r.offsets, v_after + 1) FROM queen._priorities_after(p_pid, p_priority, v_after) r
-                   LIMIT 100)
-                  UNION ALL
-                  SELECT r.offsets FROM unnest('{waiting,released,leased}'::text[]) s,
-                       LATERAL (SELECT * FROM queen._runs_visible(p_cursor, p_priority, s, p_cursor.lease_expires_at,
-                                                                  p_now)
-                                LIMIT 100) r) r (offsets));
 END $$;

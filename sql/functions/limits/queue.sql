@@ -109,7 +109,7 @@ END $$;
 -- Records the claims of a pass in a locked limit, which had p_room before them. Returns when the queue has room again,
 -- or null if it has some now.
 CREATE OR REPLACE FUNCTION queen._spend_limit(
-    q queen.queues, p_limit queen.group_limits, p_room bigint, p_until timestamptz, p_claims queen.claimed_v2[],
+    q queen.queues, p_limit queen.group_limits, p_room bigint, p_until timestamptz, p_claims queen.granted[],
     p_pops queen.pop[], p_now timestamptz)
 RETURNS timestamptz
 LANGUAGE plpgsql AS $$
@@ -118,16 +118,15 @@ DECLARE
     v_rate  queen.rate_state;
     v_spent bigint := 0;
     v_taken bigint := 0;
-    v_claim queen.claimed_v2;
+    v_claim queen.granted;
 BEGIN
     FOREACH v_claim IN ARRAY p_claims LOOP
-        CONTINUE WHEN v_claim.messages IS NULL;
         v_taken := v_taken + v_claim.messages;
-        IF v_claim.verdict <> 'exhausted' THEN
+        IF v_claim.kind <> 'exhausted' THEN
             v_spent := v_spent + v_claim.messages;
         END IF;
         CONTINUE WHEN q.max_running = 0;
-        IF v_claim.verdict = 'exhausted' OR NOT (p_pops[v_claim.pop]).auto_ack THEN
+        IF v_claim.kind = 'exhausted' OR NOT (p_pops[v_claim.pop]).auto_ack THEN
             p_limit.most_running := p_limit.most_running + v_claim.messages;
         END IF;
         IF (SELECT true FROM unnest(array_positions(p_limit.partitions, v_claim.partition_id)) i

@@ -71,7 +71,7 @@ $$;
 -- p_cached lists the broker's copies, with 40 bytes for each. A failover or a restore can put other messages
 -- at the same offsets, even with the same timestamp if the clock was set back. A copy therefore counts only
 -- until the server changes. With a null p_cached, no blob is read.
-CREATE OR REPLACE FUNCTION queen._claimed_segments(p_claims queen.claimed_v2[], p_cached bytea)
+CREATE OR REPLACE FUNCTION queen._claimed_segments(p_claims queen.granted[], p_cached bytea)
 RETURNS SETOF queen.claimed_segment
 LANGUAGE sql STABLE AS $$
     SELECT g.partition_id, g.base_offset, g.end_offset, g.created_at, pg_postmaster_start_time(),

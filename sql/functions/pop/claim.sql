@@ -1,4 +1,5 @@
--- The claim. It decides which offsets a pop receives and writes the lease.
+-- The claim of cumulative batches. It decides which offsets a pop receives and writes the lease. It works on one row of
+-- queen.claimed_v2 for each candidate, which _batch_result turns into the result.
 --
 -- Every pop ends in _claim_among, unless functions/consume has a shortcut for it. Pops differ only in who picks the
 -- candidate partitions: the client, a candidate source, or the scans of functions/pop/scan.sql.
@@ -21,7 +22,7 @@ LANGUAGE sql IMMUTABLE AS $$ SELECT q.paused OR q.frozen $$;
 -- queue is stopped or its window holds the partition back, and `due` is the newest timestamp that its
 -- delay lets through. A registered group keeps the conflation setting that it was registered with.
 --
--- `individual` partitions are claimed by functions/deliveries/claim.sql. A conflating group gets one
+-- `individual` partitions are claimed by functions/claim. A conflating group gets one
 -- message at a time anyway, so it stays cumulative. `restricted` is for functions/pop/restricted.sql.
 CREATE OR REPLACE FUNCTION queen._claim_target(
     p_tenant uuid, p_queue text, p_partition text, p_group text, p_conflate boolean,
@@ -100,7 +101,7 @@ END $$;
 -- Decides the cumulative claims of the pops at the positions p_active, and locks their cursors. Each step of
 -- the recursion visits the next candidate of every pop.
 --
---   o_individual  the pops that have reached a partition of functions/deliveries/claim.sql with nothing taken
+--   o_individual  the pops that have reached a partition of functions/claim with nothing taken
 --   o_emptied     moves the cursors whose pending messages retention has all deleted
 CREATE OR REPLACE FUNCTION queen._walk_candidates(
     p_pops queen.pop[], p_candidates queen.candidate[], p_active integer[], p_now timestamptz,
@@ -117,8 +118,7 @@ BEGIN
         SELECT w.n, w.pop, w.next + 1,
                CASE WHEN t.individual AND t.pending THEN 0 ELSE w.messages - coalesce(b.messages, 0) END,
                w.partitions - (b.messages IS NOT NULL)::integer, w.bytes - coalesce(b.bytes, 0),
-               queen._new_claim(
-                   (p_candidates[w.next]).queue, (p_candidates[w.next]).partition, t.id,
+               ROW(w.n, w.next, (p_candidates[w.next]).queue, (p_candidates[w.next]).partition, t.id,
                    CASE WHEN b.messages > 0 THEN 'took'
                         WHEN b.bytes > 0 THEN NULL  -- it does not fit, which ends the pop
                         WHEN t.individual AND t.pending THEN CASE WHEN w.bytes = (w.pop).bytes THEN 'individual' END
@@ -127,11 +127,9 @@ BEGIN
                    CASE WHEN b.messages > 0
                         THEN queen._lease_seconds((w.pop).lease_seconds, t.lease_time) * 1000::bigint
                         ELSE coalesce(ceil(extract(epoch FROM t.held_until - p_now) * 1000)::bigint, 250) END,
-                   p_pop => w.n, p_candidate => w.next, p_last_offset => t.last_offset, p_registered => t.registered,
-                   p_conflates => t.conflates, p_conflict => coalesce(t.conflates <> (w.pop).conflate, false),
-                   p_delay_s => t.delay_s, p_window_s => t.window_s, p_min_wait_ms => t.min_wait_ms,
-                   p_batch_start => h.start, p_batch_end => b.batch_end, p_base_offset => h.base_offset,
-                   p_messages => b.messages::integer, p_bytes => coalesce(b.bytes, 0)::bigint),
+                   t.last_offset, t.registered, t.conflates, coalesce(t.conflates <> (w.pop).conflate, false),
+                   t.delay_s, t.window_s, t.min_wait_ms, h.start, b.batch_end, h.base_offset, b.messages,
+                   coalesce(b.bytes, 0), NULL, NULL, NULL, NULL, NULL, NULL)::queen.claimed_v2,
                t.restricted, k.committed < t.last_offset AND h.base_offset IS NULL
         FROM walk w
         -- Read the queue, the partition and the cursor, without locks.
@@ -179,18 +177,54 @@ END $$;
 CREATE OR REPLACE FUNCTION queen._result_bytes() RETURNS bigint
 LANGUAGE sql IMMUTABLE AS $$ SELECT 16::bigint << 20 $$;
 
--- Claims messages for the pops at the positions p_active. A pop visits its candidates in order until it has
--- its messages, its partitions or its bytes. Returns a claim for each visited candidate, in no particular order:
+-- The typed result of cumulative claims.
+CREATE OR REPLACE FUNCTION queen._batch_result(p_rows queen.claimed_v2[], p_pops queen.pop[], p_offers queen.offers)
+RETURNS queen.pop_result
+LANGUAGE plpgsql AS $$
+DECLARE
+    v_limits   queen.pop_limits[];
+    v_verdicts queen.verdict[];
+    v_claims   queen.granted[];
+    v_verdict  queen.verdict;
+    v_seen     boolean[];  -- by pop
+    v_load     record;
+    c          queen.claimed_v2;
+BEGIN
+    FOREACH c IN ARRAY p_rows LOOP
+        IF v_seen[c.pop] IS NULL THEN
+            v_seen[c.pop] := true;
+            v_limits := array_append(v_limits, ROW(
+                c.pop, c.registered, c.conflates, c.conflict, c.delay_s, c.window_s, c.min_wait_ms, NULL, NULL, NULL,
+                NULL, NULL, NULL)::queen.pop_limits);
+        END IF;
+        v_verdict := queen._new_verdict(
+            c.pop, c.candidate, ROW(c.queue, c.partition), c.partition_id,
+            CASE WHEN c.attempt IS NULL THEN c.verdict ELSE 'took' END, p_shared => false, p_wait_ms => c.lease_ms,
+            p_last_offset => c.last_offset, p_drained => (c.batch_end >= c.last_offset) IS TRUE);
+        IF p_offers.want_load[c.pop] THEN
+            v_load := queen.log_backlogs_v1(ARRAY[c.partition_id], (p_pops[c.pop]).consumer_group,
+                                            coalesce(c.batch_end, -1));
+            v_verdict.backlog := v_load.messages[1];
+            v_verdict.oldest := v_load.oldest[1];
+        END IF;
+        v_verdicts := array_append(v_verdicts, v_verdict);
+        CONTINUE WHEN c.attempt IS NULL;
+        v_claims := array_append(v_claims, ROW(
+            c.pop, c.candidate, c.partition_id, CASE c.verdict WHEN 'took' THEN 'delivered' ELSE c.verdict END,
+            c.lease_ms, NULL, c.batch_start, c.batch_end, c.base_offset, c.messages, c.attempt, 0, 0, NULL, false,
+            NULL)::queen.granted);
+    END LOOP;
+    RETURN ROW(v_limits, v_verdicts, v_claims)::queen.pop_result;
+END $$;
+
+-- Claims messages for the pops at the positions p_active. A pop visits its candidates in order until it has its
+-- messages, its partitions or its bytes. functions/claim/report.sql describes the result.
 --
---   took    the pop has a lease on the batch or, with auto-ack, has consumed it
---   leased  another consumer holds the partition; a cursor that is merely locked counts for 250 ms
---   empty   nothing is pending, or the queue's delay or window holds it back
---
--- functions/deliveries/claim.sql has further verdicts. A pop that has taken a cumulative batch ends at such a
--- partition. A pop without any claim was not served and should be sent again: another pop took its
--- partition, or the result was large enough already.
-CREATE OR REPLACE FUNCTION queen._claim_among(p_pops queen.pop[], p_candidates queen.candidate[], p_active integer[])
-RETURNS queen.claimed_v2[]
+-- A pop that has taken a cumulative batch ends at a partition that delivers individually. A pop without a row of limits
+-- was not served and should be sent again: another pop took its partition, or the result was large enough already.
+CREATE OR REPLACE FUNCTION queen._claim_among(
+    p_pops queen.pop[], p_candidates queen.candidate[], p_active integer[], p_offers queen.offers)
+RETURNS queen.pop_result
 LANGUAGE plpgsql SET plan_cache_mode = force_generic_plan SET enable_bitmapscan = off SET enable_hashjoin = off
 SET enable_mergejoin = off SET enable_memoize = off SET enable_sort = off AS $$
 DECLARE
@@ -199,6 +233,7 @@ DECLARE
     v_claims queen.claimed_v2[] := v_walk.o_claims;
     v_claim  queen.claimed_v2;
     v_pop    queen.pop;
+    v_result queen.pop_result;
 BEGIN
     IF v_walk.o_emptied IS NOT NULL THEN
         PERFORM queen._settle(v_walk.o_emptied);
@@ -213,8 +248,9 @@ BEGIN
     END IF;
     v_claims := CASE WHEN v_walk.o_restricted THEN queen._apply_restricted_claims(v_claims, p_pops, v_now)
                      ELSE queen._apply_claims(v_claims, p_pops, v_now) END;
+    v_result := queen._batch_result(v_claims, p_pops, p_offers);
     IF v_walk.o_individual IS NULL THEN
-        RETURN v_claims;
+        RETURN v_result;
     END IF;
     p_active := '{}';
     FOREACH v_claim IN ARRAY v_walk.o_individual LOOP
@@ -223,6 +259,6 @@ BEGIN
         p_pops[v_claim.pop] := v_pop;
         p_active := array_append(p_active, v_claim.pop);
     END LOOP;
-    RETURN v_claims || queen._claim_individually(p_pops, p_candidates, p_active,
-                                                 queen._result_bytes() - v_walk.o_bytes, '{}', '{}');
+    RETURN queen._merged(v_result, (queen._claim_individually(
+        p_pops, p_candidates, p_active, p_offers, queen._result_bytes() - v_walk.o_bytes, false)).o_result);
 END $$;

@@ -86,10 +86,12 @@ END $$;
 -- them, and neither a pause nor the queue's delay or window holds them back. The planner inlines this.
 CREATE OR REPLACE FUNCTION queen._claimable(
     p_qid uuid, p_delay integer, p_window integer, p_group text, p_now timestamptz)
-RETURNS TABLE (id uuid, name text, last_write_at timestamptz, committed bigint, attempts integer, priority integer)
+RETURNS TABLE (id uuid, name text, last_write_at timestamptz, committed bigint, attempts integer, priority integer,
+               served_at timestamptz)
 LANGUAGE sql STABLE AS $$
     SELECT p.id, p.name, p.last_write_at, c.committed, c.attempt_count + c.claims,
-           CASE WHEN p.jobs_to > coalesce(c.committed, -1) THEN queen._waiting_priority(p.id, p_group, p_now) END
+           CASE WHEN p.jobs_to > coalesce(c.committed, -1) THEN queen._waiting_priority(p.id, p_group, p_now) END,
+           coalesce(c.served_at, p.created_at)
     FROM queen.log_partitions p
     LEFT JOIN queen.log_consumers c ON c.partition_id = p.id AND c.consumer_group = p_group
     WHERE p.queue_id = p_qid AND NOT (SELECT queen._is_stopped(q) FROM queen.queues q WHERE q.id = p_qid)
@@ -117,8 +119,8 @@ BEGIN
 END $$;
 
 -- A random sample of the partitions from which a pop can claim, which spreads consumers over them. Those
--- with the highest priority come first. The watermark keeps a consumer that has caught up from reading every
--- partition. p_scan is that of _claim_scanned.
+-- with the highest priority come first, and in a keyed queue then those whose last turn is longest ago. The watermark
+-- keeps a consumer that has caught up from reading every partition. p_scan is that of _claim_scanned.
 CREATE OR REPLACE FUNCTION queen._scan_candidates(p_qids uuid[], p_pop queen.pop, p_scan text, p_now timestamptz)
 RETURNS queen.candidate[]
 LANGUAGE plpgsql AS $$
@@ -136,21 +138,22 @@ BEGIN
     FROM (SELECT q.name AS queue, l.name, l.id, q.sorted
           FROM unnest(p_qids) AS u (qid),
                LATERAL (SELECT q.name, q.delayed_processing AS delay, q.window_buffer AS wait,
-                               queen._offers_in_order(q) AS sorted,
+                               q.keyed AND q.ack_mode = 'individual' AS turns,
+                               queen._offers_in_order(q) AND NOT q.keyed AS sorted,
                                greatest(queen._scan_floor(q.id, v_group, p_now),
                                         CASE p_scan WHEN 'recent' THEN queen._recent_floor(q.id) END)
                                    AS floor
                         FROM queen.queues q WHERE q.id = u.qid OFFSET 0) q,
-               LATERAL ((SELECT c.name, c.id, c.priority
+               LATERAL ((SELECT c.name, c.id, c.priority, c.served_at
                          FROM queen._claimable(u.qid, q.delay, q.wait, v_group, p_now) c
                          WHERE p_scan <> 'queues' AND c.last_write_at >= q.floor OFFSET 0)
                         UNION ALL
                         -- One candidate is enough, and the latest write is the likeliest.
-                        (SELECT c.name, c.id, NULL
+                        (SELECT c.name, c.id, NULL, NULL
                          FROM queen._claimable(u.qid, q.delay, q.wait, v_group, p_now) c
                          WHERE p_scan = 'queues' AND c.last_write_at >= q.floor
                          ORDER BY c.last_write_at DESC LIMIT 1)) l
-          ORDER BY l.priority DESC NULLS LAST, random()
+          ORDER BY l.priority DESC NULLS LAST, CASE WHEN q.turns THEN l.served_at END, random()
           LIMIT v_limit) s;
     IF v_sorted AND cardinality(p_qids) = 1 AND p_scan <> 'queues' THEN
         RETURN ARRAY(SELECT v_candidates[i] FROM generate_subscripts(v_ids, 1) i
@@ -159,32 +162,28 @@ BEGIN
     RETURN v_candidates;
 END $$;
 
--- Scans queues that the group is registered with, and returns the claims that took something, and the notes.
+-- Scans queues that the group is registered with. The result has p_limits, and only the verdicts that took something.
 --
 --   p_scan  full    claims among the candidates
 --           recent  the same, for recently written partitions only
 --           queues  claims nothing, and returns the verdict `pending` for each queue that has a candidate
-CREATE OR REPLACE FUNCTION queen._claim_scanned(p_qids uuid[], p_pop queen.pop, p_scan text)
-RETURNS queen.claimed_v2[]
+CREATE OR REPLACE FUNCTION queen._claim_scanned(p_qids uuid[], p_pop queen.pop, p_scan text, p_limits queen.pop_limits)
+RETURNS queen.pop_result
 LANGUAGE plpgsql AS $$
 DECLARE
     c_waits CONSTANT integer := 10;  -- of at most 100 ms each
     v_now        timestamptz := queen._clock();
     v_candidates queen.candidate[] := queen._scan_candidates(p_qids, p_pop, p_scan, v_now);
-    v_claims     queen.claimed_v2[] := '{}';
-    v_claim      queen.claimed_v2;
-    v_notes      queen.claimed_v2[] := '{}';
-    v_locked     queen.claimed_v2;
+    v_result     queen.pop_result;
+    v_verdicts   queen.verdict[];
+    v_verdict    queen.verdict;
+    v_locked     queen.verdict;
 BEGIN
     IF v_candidates IS NOT NULL AND p_scan = 'queues' THEN
-        v_claim.pop := 1;
-        v_claim.verdict := 'pending';
         FOR i IN 1..cardinality(v_candidates) LOOP
-            v_claim.candidate := i;
-            v_claim.queue := (v_candidates[i]).queue;
-            v_claims := array_append(v_claims, v_claim);
+            v_verdicts[i] := queen._new_verdict(1, i, v_candidates[i], NULL, 'pending', false, 0);
         END LOOP;
-        RETURN v_claims;
+        RETURN ROW(ARRAY[p_limits], v_verdicts, NULL)::queen.pop_result;
     END IF;
     p_pop.first_candidate := 1;
     p_pop.last_candidate := cardinality(v_candidates);
@@ -195,65 +194,52 @@ BEGIN
     FOR attempt IN 0..c_waits LOOP
         EXIT WHEN v_candidates IS NULL;
         v_locked := NULL;
-        v_notes := '{}';
-        FOREACH v_claim IN ARRAY queen._claim_among(ARRAY[p_pop], v_candidates, '{1}') LOOP
-            IF v_claim.candidate = 0 THEN
-                v_notes := array_append(v_notes, v_claim);
-            ELSIF v_claim.verdict = 'locked' THEN
-                v_locked := v_claim;
-            ELSIF v_claim.verdict NOT IN ('empty', 'leased', 'hidden') THEN
-                v_claims := array_append(v_claims, v_claim);
+        v_result := queen._claim_among(ARRAY[p_pop], v_candidates, '{1}', NULL);
+        FOREACH v_verdict IN ARRAY coalesce(v_result.verdicts, '{}') LOOP
+            IF v_verdict.state = 'locked' THEN
+                v_locked := v_verdict;
+            ELSIF v_verdict.state = 'took' THEN
+                v_verdicts := array_append(v_verdicts, v_verdict);
             END IF;
         END LOOP;
-        EXIT WHEN cardinality(v_claims) > 0 OR v_locked.verdict IS NULL OR attempt = c_waits;
+        EXIT WHEN v_verdicts IS NOT NULL OR v_locked.state IS NULL OR attempt = c_waits;
         PERFORM queen._await_limits(ARRAY[q.id], ARRAY[p_pop.consumer_group])
         FROM queen._queue(p_pop.tenant, v_locked.queue) q WHERE queen._limits_groups(q, v_now);
         PERFORM queen._await_cursors(ARRAY[v_locked.partition_id], ARRAY[p_pop.consumer_group]);
     END LOOP;
-    IF cardinality(v_claims) = 0 AND p_scan <> 'recent' THEN
+    IF v_verdicts IS NULL AND p_scan <> 'recent' THEN
         PERFORM queen._note_empty_scan(p_qids, p_pop.consumer_group, v_now);
     END IF;
-    RETURN v_claims || v_notes;
+    RETURN ROW(p_limits || v_result.limits, v_verdicts, v_result.claims)::queen.pop_result;
 END $$;
 
--- Claims and their segments, as the rows of log_consume_v3.
-CREATE OR REPLACE FUNCTION queen.log_with_segments_v2(p_claims queen.claimed_v2[])
-RETURNS TABLE (ack queen.ack_result, claim queen.claimed_v2, segment queen.claimed_segment)
+-- A result and its segments, as the rows of log_consume_v4.
+CREATE OR REPLACE FUNCTION queen.log_with_segments_v3(p_result queen.pop_result)
+RETURNS TABLE (acks queen.ack_result[], result queen.pop_result, segment queen.claimed_segment)
 LANGUAGE plpgsql SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off
 SET work_mem = '256MB' AS $$
 BEGIN
-    FOREACH claim IN ARRAY p_claims LOOP
-        RETURN NEXT;
-    END LOOP;
-    RETURN QUERY SELECT NULL::queen.ack_result, NULL::queen.claimed_v2, s
-                 FROM queen._claimed_segments(p_claims, '') s;
+    result := p_result;
+    RETURN NEXT;
+    RETURN QUERY SELECT acks, NULL::queen.pop_result, s FROM queen._claimed_segments(p_result.claims, '') s;
 END $$;
 
--- Pops across the partitions of a queue, after registering the group. Returns a header with the settings of the
--- queue and the group, and the claims of _claim_scanned. The header's verdict is `shared` for a queue without
--- ordering. Without p_create, a missing queue is empty and the group is not registered.
-CREATE OR REPLACE FUNCTION queen.log_claim_queue_v3(p_queue text, p_pop queen.pop, p_scan text, p_create boolean)
-RETURNS queen.claimed_v2[]
+-- Pops across the partitions of a queue, after registering the group. Without p_create, a missing queue is empty and
+-- the group is not registered.
+CREATE OR REPLACE FUNCTION queen.log_claim_queue_v4(p_queue text, p_pop queen.pop, p_scan text, p_create boolean)
+RETURNS queen.pop_result
 LANGUAGE plpgsql SET enable_seqscan = off AS $$
 DECLARE
     v_group  record := queen._join_queue(p_pop.tenant, p_queue, p_pop.consumer_group, p_pop.subscription_mode,
                                          p_pop.subscription_from, p_pop.conflate, p_create);
-    v_header queen.claimed_v2;
+    v_queue  queen.queues := v_group.queue;
+    v_now    timestamptz := queen._clock();
+    v_limits queen.pop_limits := queen._pop_limits(v_queue, p_pop, v_group.conflates, v_now);
 BEGIN
-    v_header.pop := 1;
-    v_header.candidate := 0;
-    v_header.registered := v_group.conflates IS NOT NULL;
-    v_header.conflates := coalesce(v_group.conflates, queen._conflates(p_pop.consumer_group, p_pop.conflate));
-    v_header.conflict := coalesce(v_header.conflates <> p_pop.conflate, false);
-    v_header.delay_s := (v_group.queue).delayed_processing;
-    v_header.window_s := (v_group.queue).window_buffer;
-    v_header.verdict := CASE WHEN (v_group.queue).ordering = 'none' THEN 'shared' END;
-    v_header.min_wait_ms := (v_group.queue).min_pop_wait_time;
-    IF v_group.conflates IS NULL THEN
-        RETURN ARRAY[v_header];
+    IF NOT v_limits.registered THEN
+        RETURN ROW(ARRAY[v_limits], NULL, NULL)::queen.pop_result;
     END IF;
-    RETURN v_header || CASE WHEN (v_group.queue).keyed THEN ARRAY[queen._note(v_header, 1, 'keyed', NULL)] END
-           || queen._claim_scanned(ARRAY[(v_group.queue).id], p_pop, p_scan);
+    RETURN queen._claim_scanned(ARRAY[v_queue.id], p_pop, p_scan, v_limits);
 END $$;
 
 -- The queues with these labels. One of them may be empty, and then matches any.
@@ -269,14 +255,14 @@ LANGUAGE sql STABLE AS $$
 $$;
 
 -- Pops across every queue with these labels; an empty label matches any. The result is that of
--- log_claim_queue_v3. The group is registered with the labels once, and from that record with each
+-- log_claim_queue_v4. The group is registered with the labels once, and from that record with each
 -- queue, so a queue that is created later is read from the subscription time on. A queue that the
 -- group joined earlier keeps its own conflation setting.
 --
 -- One call registers a limited number of queues. If more are left it returns nothing, and the caller
 -- calls again in a new transaction. That call continues where this one has stopped.
-CREATE OR REPLACE FUNCTION queen.log_claim_labels_v3(p_namespace text, p_task text, p_pop queen.pop, p_scan text)
-RETURNS queen.claimed_v2[]
+CREATE OR REPLACE FUNCTION queen.log_claim_labels_v4(p_namespace text, p_task text, p_pop queen.pop, p_scan text)
+RETURNS queen.pop_result
 LANGUAGE plpgsql SET enable_seqscan = off AS $$
 DECLARE
     v_group    text := p_pop.consumer_group;
@@ -289,12 +275,12 @@ DECLARE
     v_last     text;
     v_qids     uuid[] := '{}';
     v_queue    record;
-    v_header   queen.claimed_v2;
+    v_limits   queen.pop_limits;
     v_stored   queen.consumer_groups_metadata := (
         SELECT m FROM queen._label_subscription(p_pop.tenant, p_namespace, p_task, v_group) m);
 BEGIN
     IF (CASE WHEN v_stored.registered_to IS NOT NULL THEN queen._continue_registration(v_stored) END) THEN
-        RETURN '{}';
+        RETURN NULL;
     END IF;
     FOR v_queue IN
         SELECT q.id, q.name,
@@ -307,7 +293,7 @@ BEGIN
         IF v_queue.conflation IS NULL THEN
             IF v_joined = queen._max_advisory_locks() THEN
                 PERFORM queen._note_registration(v_stored.id, v_last);
-                RETURN '{}';
+                RETURN NULL;
             END IF;
             v_queue.conflation := queen._register_group(p_pop.tenant, v_queue.id, v_group, v_sub.mode,
                                                         v_sub.at, v_sub.conflates);
@@ -321,10 +307,9 @@ BEGIN
         v_qids := array_append(v_qids, v_queue.id);
         v_conflict := v_conflict OR v_queue.conflation <> p_pop.conflate;
     END LOOP;
-    v_header.pop := 1;
-    v_header.candidate := 0;
-    v_header.registered := v_complete;
-    v_header.conflates := v_is;
-    v_header.conflict := coalesce(v_conflict, false);
-    RETURN v_header || queen._claim_scanned(v_qids, p_pop, p_scan);
+    v_limits.pop := 1;
+    v_limits.registered := v_complete;
+    v_limits.conflates := v_is;
+    v_limits.conflict := coalesce(v_conflict, false);
+    RETURN queen._claim_scanned(v_qids, p_pop, p_scan, v_limits);
 END $$;

@@ -75,13 +75,27 @@ TEST_F(Schema, OnlyTheCursorFolderChangesACursor) {
 TEST_F(Schema, ThePlannerInlinesPredicatesAndConstructors) {
     sql.script("create temp table t (c queen.log_consumers, r queen.log_runs, q queen.queues, "
                "at timestamptz, id uuid, s text, n integer)");
-    for (const std::string call :
-         {"_is_live(at, at)", "_is_leased(c, at)", "_is_leased_by(c, s, at)", "_is_delayed(c, at)",
-          "_is_idle(c, at)", "_is_held(c, n, at)", "_may_redeliver(c, at)", "_run_is_leased(r, at)",
-          "_run_is_delayed(r, at)", "_fate(q, s, n, n, n)", "_new_ack(id, id, s, s, s)",
-          "_new_claim(s, s, id, s, n, n, true, true, n)", "_new_ack_result(n, s, s)",
-          "_new_settlement(id, s, n)", "_new_run(c, '{}')", "_group_lock(id, s)",
-          "_limit_lock(id, s)", "_selects_name(s, s)"}) {
+    for (const std::string call : {"_is_live(at, at)",
+                                   "_is_leased(c, at)",
+                                   "_is_leased_by(c, s, at)",
+                                   "_is_delayed(c, at)",
+                                   "_is_idle(c, at)",
+                                   "_is_held(c, n, at)",
+                                   "_may_redeliver(c, at)",
+                                   "_run_is_leased(r, at)",
+                                   "_run_is_delayed(r, at)",
+                                   "_fate(q, s, n, n, n)",
+                                   "_new_ack(id, id, s, s, s)",
+                                   "_run_claim(n, n, id, s, n, '{}', n, n, r)",
+                                   "_new_verdict(n, n, (s, s), id, s, true, n)",
+                                   "_locked_key(c, q, ctid, n, n, n)",
+                                   "_pop_limits(q, null, true, at)",
+                                   "_new_ack_result(n, s, s)",
+                                   "_new_settlement(id, s, n)",
+                                   "_new_run(c, '{}')",
+                                   "_group_lock(id, s)",
+                                   "_limit_lock(id, s)",
+                                   "_selects_name(s, s)"}) {
         EXPECT_EQ(sql.one("explain (verbose, format json) select queen." + call + " from t")
                       .find("queen._"),
                   std::string::npos)

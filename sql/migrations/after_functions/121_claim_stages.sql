@@ -1,0 +1,2 @@
+-- Only the claim of schema 8 used this.
+DROP TYPE queen.piece;
