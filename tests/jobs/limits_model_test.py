@@ -8,6 +8,7 @@ from harness import Case, fence, unique
 from support import MESH, eventually
 
 QUEUE_LIMIT, KEY_LIMIT, KEYS, JOBS = 5, 2, 6, 120
+LONG_JOBS = 40  # more leases than every claim would count
 ROUTES = ("candidates: {routes: [{queue: 'sqlscan-*', source: sqlscan}, {queue: 'ranked-*', source: ranked}]}\n"
           "extra_plugins: [{name: ranked, path: ranked.so, options: {order: running}}")
 WITNESS = """
@@ -50,9 +51,17 @@ class TwoBrokers(Case):
         cls.second = native.Broker(cls.config, beside=cls.first)
         cls.first.sql(WITNESS)
 
-    def limit(self, queue):
+    def limit(self, queue, **options):
         self.first.native("POST", "/configure", {"queue": queue, "mode": "merge", "options": {
-            "ordering": "none", "maxRunning": QUEUE_LIMIT, "maxInFlight": KEY_LIMIT, "keyed": True, "retryLimit": 999}})
+            "ordering": "none", "maxRunning": QUEUE_LIMIT, "maxInFlight": KEY_LIMIT, "keyed": True, "retryLimit": 999,
+            **options}})
+
+    def run_jobs(self, queue, seed):
+        done = set()
+        self.first.native("POST", "/push", {"items": [
+            {"queue": queue, "partition": f"k{n % KEYS}", "payload": n} for n in range(JOBS)]})
+        with ThreadPoolExecutor(6) as pool:
+            list(pool.map(lambda n: work((self.first, self.second)[n % 2], queue, done, seed + n), range(6)))
 
     def peaks(self, queue):
         return [int(self.first.sql(f"select max(running) from peaks where queue = '{queue}' and key is {level}"))
@@ -62,16 +71,26 @@ class TwoBrokers(Case):
         seed = int(os.environ.get("QUEEN_SEED", "1"))
         for source in "hotlist", "sqlscan", "ranked":
             with self.subTest(source):
-                queue, done = f"{source}-{unique()}", set()
+                queue = f"{source}-{unique()}"
                 self.limit(queue)
-                self.first.native("POST", "/push", {"items": [
-                    {"queue": queue, "partition": f"k{n % KEYS}", "payload": n} for n in range(JOBS)]})
-                with ThreadPoolExecutor(6) as pool:
-                    list(pool.map(lambda n: work((self.first, self.second)[n % 2], queue, done, seed + n), range(6)))
+                self.run_jobs(queue, seed)
                 running, per_key = self.peaks(queue)
                 self.assertLessEqual(running, QUEUE_LIMIT)
                 self.assertLessEqual(per_key, KEY_LIMIT)
                 self.assertEqual(self.first.native("GET", f"/resources/queues/{queue}/limits")["running"], 0)
+
+    def test_a_large_limit_is_not_exceeded_and_does_not_stay_taken(self):
+        seed, queue = int(os.environ.get("QUEEN_SEED", "1")), unique()
+        self.limit(queue, maxRunning=LONG_JOBS + QUEUE_LIMIT, maxInFlight=0, leaseTime=3600)
+        self.first.push(queue, LONG_JOBS)
+        for _ in range(LONG_JOBS):
+            self.first.take(queue)
+        self.run_jobs(queue, seed)
+        self.first.push(queue, 2 * QUEUE_LIMIT)
+        for _ in range(QUEUE_LIMIT):
+            self.first.take(queue)
+        self.assertEqual(self.first.pop(queue), [])
+        self.assertEqual(self.peaks(queue)[0], LONG_JOBS + QUEUE_LIMIT)
 
     def test_an_ack_on_one_broker_frees_a_key_on_the_other(self):
         queue = self.first.queue(ordering="none", maxInFlight=1, leaseTime=3600)

@@ -8,7 +8,8 @@ LANGUAGE plpgsql AS $$
 BEGIN
     RETURN ARRAY(
         SELECT ROW(a.ordinality, a.partition_id, a.consumer_group, a.lease, a.offsets, k.ctid, k.shared, k.unfinished,
-                   k.tracks, k.full_until IS NOT NULL, q.max_running > 0, q.name, p.name)::queen.locked_completion
+                   k.tracks, k.full_until IS NOT NULL, q.max_running > 0, q.name, p.name,
+                   CASE WHEN queen._counts_endings(q.max_running) THEN p.queue_id END)::queen.locked_completion
         FROM unnest(p_completions) WITH ORDINALITY a,
              LATERAL (SELECT p.queue_id, p.name FROM queen.log_partition_keys p
                       WHERE p.id = a.partition_id OFFSET 0) p,
@@ -37,6 +38,7 @@ DECLARE
     v_counts  integer[];           -- by cursor
     v_runs    tid[];
     v_rests   int8multirange[];    -- by run: what its lease keeps
+    v_queues  uuid[];              -- by run: the queue that gets a credit
     v_tracks  boolean;
     v_lease   tid[];               -- the runs of the current lease
     v_rest    int8multirange;
@@ -70,6 +72,9 @@ BEGIN
         v_rest := v_rest - c.offsets;
         FOR i IN cardinality(v_runs) - cardinality(c.runs) + 1..cardinality(v_runs) LOOP
             v_rests[i] := v_rest;
+            IF c.credited IS NOT NULL THEN
+                v_queues[i] := c.credited;
+            END IF;
         END LOOP;
         v_count := queen._size(c.offsets);
         v_counts[v_cursor] := coalesce(v_counts[v_cursor], 0) + v_count;
@@ -82,6 +87,9 @@ BEGIN
         FROM unnest(v_runs, v_rests) AS u (tid, rest),
              LATERAL (SELECT * FROM queen.log_runs r WHERE r.ctid = u.tid OFFSET 0) r
         WHERE r.consumer_group = '__QUEUE_MODE__';
+    END IF;
+    IF v_queues IS NOT NULL THEN
+        PERFORM queen._credit_completions(v_queues, v_runs, v_rests);
     END IF;
     IF v_results IS NOT NULL THEN
         PERFORM queen._write_completions(v_cursors, v_counts, v_runs, v_rests);

@@ -55,6 +55,7 @@ BEGIN
             v_leased.lease := (p_pops[v_claim.pop]).lease;
             v_leased.visible_at := r.at + v_claim.lease_ms * interval '1 ms';
             v_leased.first_at := coalesce(v_run.first_at, r.at);
+            v_leased.charged_at := r.at;
             v_leased.attempts := v_claim.attempt;
             v_leased.expiries := v_run.expiries + v_claim.follows_expiry::integer;
             v_leased.error_type := CASE WHEN v_claim.follows_expiry THEN 'LeaseExpired' ELSE v_run.error_type END;
@@ -95,9 +96,9 @@ BEGIN
         v_removed := queen._lease_stored(r, p_keys, p_claims, p_pops);
     END IF;
     INSERT INTO queen.log_runs (partition_id, consumer_group, priority, last_offset, offsets, state, lease, visible_at,
-                                first_at, attempts, failures, expiries)
+                                first_at, charged_at, attempts, failures, expiries)
     SELECT c.partition_id, r.consumer_group, 0, c.batch_end, c.offsets, 'leased', (p_pops[c.pop]).lease,
-           r.at + c.lease_ms * interval '1 ms', r.at, 1, 0, 0
+           r.at + c.lease_ms * interval '1 ms', r.at, r.at, 1, 0, 0
     FROM unnest(p_claims) c WHERE c.run IS NULL AND queen._is_lease(c, p_pops);
 
     UPDATE queen.log_consumers k SET

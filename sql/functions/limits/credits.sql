@@ -32,6 +32,19 @@ BEGIN
     END IF;
 END $$;
 
+-- The same for stored runs that are about to be cut down to p_rests. p_qids has the queues of those that count.
+CREATE OR REPLACE FUNCTION queen._credit_completions(p_qids uuid[], p_runs tid[], p_rests int8multirange[])
+RETURNS void
+LANGUAGE plpgsql AS $$
+DECLARE
+    v_now timestamptz := queen._clock();
+BEGIN
+    PERFORM queen._add_credit(p_qids[u.n], r.consumer_group, sum(queen._size(r.offsets - u.rest))::bigint, '{}')
+    FROM unnest(p_runs, p_rests) WITH ORDINALITY AS u (tid, rest, n),
+         LATERAL (SELECT * FROM queen.log_runs r WHERE r.ctid = u.tid AND queen._run_is_leased(r, v_now) OFFSET 0) r
+    WHERE p_qids[u.n] IS NOT NULL GROUP BY p_qids[u.n], r.consumer_group;
+END $$;
+
 CREATE OR REPLACE FUNCTION queen._leased_among(p_runs queen.log_runs[], p_now timestamptz) RETURNS bigint
 LANGUAGE plpgsql IMMUTABLE AS $$
 BEGIN
@@ -79,6 +92,14 @@ BEGIN
                                     UNION
                                     SELECT x FROM pg_current_xact_id_if_assigned() x WHERE x < p_limit.credits_from);
     END IF;
+END $$;
+
+-- Makes the charges of a locked queue final when one of its rates changes. A refund at the new rate could return more
+-- than its job has paid.
+CREATE OR REPLACE FUNCTION queen._end_refunds(p_qid uuid) RETURNS void
+LANGUAGE plpgsql AS $$
+BEGIN
+    UPDATE queen.queues q SET rates_changed_at = queen._clock() WHERE q.id = p_qid;
 END $$;
 
 -- _ack for acks among which p_unstarted say that their jobs never started. Such an ack gets a refund if it ends its

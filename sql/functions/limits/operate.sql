@@ -144,6 +144,9 @@ BEGIN
         RETURN;
     END IF;
     PERFORM queen._update_key_flags(v_queue.id);
+    IF error IS NULL AND p_action IN ('set', 'delete') THEN
+        PERFORM queen._end_refunds(v_queue.id);
+    END IF;
     groups := CASE WHEN error IS NULL AND p_action IN ('set', 'delete', 'release', 'unthrottle')
                    THEN queen._review_limits(v_queue, v_key, v_prefix, p_action = 'unthrottle') ELSE '{}' END;
     RETURN NEXT;

@@ -335,6 +335,11 @@ BEGIN
                WHERE v_is -> o <> v_opt -> o) THEN
         PERFORM queen._review_limits(v_queue, NULL, false, false);
     END IF;
+    IF EXISTS (SELECT
+               FROM unnest('{rate,rateBurst,rateWindow,partitionRate,partitionRateBurst,partitionRateWindow}'::text[]) o
+               WHERE v_is -> o <> v_opt -> o) THEN
+        PERFORM queen._end_refunds(v_queue.id);
+    END IF;
     IF v_is ->> 'ordering' = 'partition' AND v_queue.ordering = 'none' THEN
         PERFORM queen._unorder_cursors(v_queue);
     END IF;

@@ -72,6 +72,26 @@ TEST_F(Schema, OnlyTheCursorFolderChangesACursor) {
     }
 }
 
+TEST_F(Schema, NoFunctionOfAClaimOrAnAckHasOverTenParameters) {
+    std::string text;
+    for (const store::SqlFile& file : store::embedded_sql()) {
+        for (const std::string folder :
+             {"ack", "claim", "common", "consume", "cursor", "deliveries", "limits", "pop"}) {
+            text += file.name.starts_with("functions/" + folder + "/") ? file.text : "";
+        }
+    }
+    ASSERT_FALSE(text.empty());
+    // OUT parameters count. The columns of RETURNS TABLE, which have the mode t, do not.
+    EXPECT_EQ(sql.query(R"sql(
+        select proname from pg_proc
+        where pronamespace = 'queen'::regnamespace
+          and coalesce(cardinality(array_remove(proargmodes, 't')), pronargs) > 10
+          and strpos($1, 'FUNCTION queen.' || proname || '(') > 0)sql",
+                        {text})
+                  .column(0),
+              "");
+}
+
 TEST_F(Schema, ThePlannerInlinesPredicatesAndConstructors) {
     sql.script("create temp table t (c queen.log_consumers, r queen.log_runs, q queen.queues, "
                "at timestamptz, id uuid, s text, n integer)");

@@ -1,0 +1,39 @@
+"""A database session that stays open, and a database clock that only the test moves."""
+import subprocess
+import unittest
+
+from harness import Broker
+
+
+class Session:
+    """It ends with the module."""
+
+    def __init__(self, broker: Broker) -> None:
+        self.psql = subprocess.Popen(broker.psql, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+        unittest.addModuleCleanup(self.psql.communicate)
+
+    def run(self, statements: str) -> str:
+        assert self.psql.stdin and self.psql.stdout
+        print(f"{statements};\n\\echo done", file=self.psql.stdin, flush=True)
+        output = ""
+        while (line := self.psql.stdout.readline()) != "done\n":
+            assert line, f"failed: {statements}"
+            output += line
+        return output.strip()
+
+
+class Clock:
+    """Replaces queen._clock(). `now` counts milliseconds."""
+
+    def __init__(self, broker: Broker) -> None:
+        self.session, self.now = Session(broker), 1
+        start = self.session.run("select now()")
+        self.session.run(f"""
+            create sequence public.test_time;
+            select setval('public.test_time', 1);
+            create or replace function queen._clock() returns timestamptz language sql volatile
+            return timestamptz '{start}' + pg_sequence_last_value('public.test_time') * interval '1 ms'""")
+
+    def advance(self, milliseconds: int) -> None:
+        self.now += milliseconds
+        self.session.run(f"select setval('public.test_time', {self.now})")
