@@ -12,8 +12,6 @@ from support import eventually
 
 Message = dict[str, Any]
 SECOND, MINUTE = 1000, 60_000
-broker: Broker
-clock: Clock
 
 
 def setUpModule() -> None:
@@ -132,16 +130,15 @@ class QueueRate(Case):
     def test_a_refund_wakes_a_pop_on_either_broker(self) -> None:
         other = native.Broker("pop: {peer_poll_interval: 50ms}", beside=broker)
         self.addCleanup(other.stop)
-        queue = self.queue(Rate(1, 3600, burst=1))
-        message = queue.take()
-        for offset, server in enumerate((broker, other), 1):
+        for server in broker, other:
+            queue = self.queue(Rate(1, 3600, burst=1))
+            message = queue.take()
             with ThreadPoolExecutor() as pool:
                 self.assertEqual(server.pop(queue.name, wait="true", timeout=100), [])
                 parked = pool.submit(server.take, queue.name, timeout=15_000)
                 eventually(lambda: has_parked_pop(server))
                 refund(message)
-                message = parked.result()
-            self.assertEqual(message["offset"], offset)
+            self.assertEqual(parked.result()["offset"], 1)
 
     def test_a_window_lets_jobs_start_together_and_frees_each_after_its_period(self) -> None:
         queue = self.queue(Rate(5, 60))
@@ -158,7 +155,8 @@ class QueueRate(Case):
         clock.advance(59 * MINUTE)
         broker.post(queue.path + "/unthrottle", key=None)
         queue.configure(maxRunning=9)
-        broker.sql(f"select queen.log_retention_step_v1(id, 'infinity', null, 9, 'retention') from {queue.partitions} p")
+        broker.sql(f"select queen.log_retention_step_v1(id, 'infinity', null, 9, 'retention') "
+                   f"from {queue.partitions} p")
         clean_up = f"select queen._delete_unused(array{queue.partitions}, 'infinity')"
         self.assertEqual(broker.sql(clean_up), "1" if self.option == "rate" else "0")
         broker.push(queue.name, 9)
@@ -183,15 +181,18 @@ class QueueRate(Case):
         """Pops and acks at random, also jobs that were leased under earlier rates. Returns the times of real starts."""
         since, period = clock.now, rate.seconds * SECOND
         starts: list[int] = []
+        deliveries: list[int] = []
         for _ in range(200):
             clock.advance(choose.randrange(choose.choices([1, period // 30, period], [15, 30, 1])[0]))
             batch = choose.choice([1, 1, 1, 2, 8])
             messages = pop(queue, batch)
             starts += [clock.now] * len(messages)
+            deliveries += [clock.now] * len(messages)
             held += [(clock.now, message) for message in messages]
             if not rate.burst and len(messages) < batch and clock.now > since + period:
-                recent = sum(at > clock.now - 1.1 * period for at in starts)
-                self.assertGreaterEqual(recent, rate.count, "room is more than a tenth of the period late")
+                recent = sum(clock.now - at < period for at in starts)
+                late = sum(period <= clock.now - at < 1.1 * period for at in deliveries)  # their refunds may lapse
+                self.assertGreaterEqual(recent + late, rate.count, "room is more than a tenth of the period late")
             while held and choose.random() < 0.4:
                 at, message = held.pop(choose.choice([-1, choose.randrange(len(held))]))
                 if choose.random() < 0.3:

@@ -33,9 +33,6 @@ TURN = f"""
         return json_build_object('wal', plan -> 'WAL Bytes', 'buffers',
                                  (plan ->> 'Shared Hit Blocks')::int + (plan ->> 'Shared Read Blocks')::int);
     end $$"""
-broker: Broker
-clock: Clock
-session: Session
 
 
 def setUpModule() -> None:

@@ -75,9 +75,9 @@ BEGIN
     END LOOP;
     IF v_claims IS NOT NULL THEN
         INSERT INTO queen.log_runs (partition_id, consumer_group, priority, last_offset, offsets, state, lease,
-                                    visible_at, first_at, attempts, failures, expiries)
+                                    visible_at, first_at, charged_at, attempts, failures, expiries)
         SELECT c.partition_id, v_at.consumer_group, 0, c.batch_end, c.offsets, 'leased', (p_pops[c.pop]).lease,
-               v_now + c.lease_ms * interval '1 ms', v_now, 1, 0, 0
+               v_now + c.lease_ms * interval '1 ms', v_now, v_now, 1, 0, 0
         FROM unnest(v_claims) c;
         UPDATE queen.log_consumers k SET
             delivered_to = v_next - 1, unfinished = coalesce(k.unfinished, 0) + v_next - v_at.first, shared = true,
