@@ -1,6 +1,8 @@
 """When acks are sent, and what they say about a job's run."""
 from typing import Any
 
+from support.broker import eventually
+from support.programs import HOUR
 from support.proxy import Proxy
 from support.scenario import Scenario, calls, steps
 
@@ -25,6 +27,15 @@ class Acks(Scenario):
         self.wait_until_finished()
         self.assertEqual([("durationMs" in ack, "started" in ack) for ack in acks_of(proxy)],
                          [(True, False)] * 3)
+
+    def test_a_job_that_is_released_before_its_start_says_so(self) -> None:
+        self.create_queue(ordering="partition", ackMode="individual")
+        self.broker.enqueue(self.queue, steps([0, 1], postponeUntil="never", delayMs=HOUR))
+        proxy = self.proxy()
+        self.worker(via=proxy)
+        eventually(lambda: len(acks_of(proxy)) == 2)
+        self.assertEqual([("durationMs" in ack, ack.get("started")) for ack in acks_of(proxy)],
+                         [(True, None), (False, False)])
 
     def test_a_broker_without_refunds_is_not_asked_for_one(self) -> None:
         self.driver().send(calls([0], expiresAtMs=1))

@@ -52,6 +52,21 @@ class Hooks(HookScenario):
         self.broker.push(self.queue, ["not a task"])
         self.assert_hook(None, owner="app", task=None, errorType="InvalidPayload")
 
+    def test_the_notice_of_an_unknown_task_is_dropped_after_a_day(self) -> None:
+        remote = self.declare(handler=None)  # so that a worker pops only notices
+        self.send(self.driver(tasks=[], declare=remote), 0)
+        producer = self.driver()
+        producer.send([{"args": {"n": 1}, "jobId": "a"}])
+        self.call(producer, "cancel", "a")
+        popped = self.broker.call(
+            f"pop/queue/{self.escaped_queue}%24failures?wait=true&leaseSeconds=600")
+        popped["messages"][0]["createdAt"] = "2020-01-01T00:00:00.000Z"
+        proxy = self.proxy()
+        proxy.inject("pop", [(200, {}, popped)])
+        self.worker(via=proxy, tasks=[], declare=remote)
+        self.wait_for_notices()
+        self.assertEqual(self.events.find("hook"), [])
+
     def test_a_hook_gets_a_timeout_an_expiry_and_an_oversized_result(self):
         worker = self.start(retries=0, timeoutMs=300, track=True)
         self.send(worker, "slow", gate="never")

@@ -95,6 +95,28 @@ class Limits(Keyed):
         self.assertEqual(self.limits()["heldBy"], "rate")
         self.assertEqual([each["partition"] for each in self.events.wait("end", 3)], [*"aab"])
 
+    def test_a_sliding_window_lets_its_whole_count_start_and_no_more(self) -> None:
+        worker = self.limited_worker(limit={**SLIDING, "rate": "5/d"}, limitPerKey=SLIDING)
+        worker.send([call(n, "a") for n in range(4)])
+        self.events.wait("end", 3)
+        eventually(lambda: self.held_keys() == {"a": "rate"})
+        worker.send([call(n, "b") for n in range(4, 8)])
+        eventually(lambda: self.broker.depth(self.queue) == (3, 0))
+        self.assertEqual(self.limits()["heldBy"], "rate")
+        self.assertEqual([each["partition"] for each in self.events.wait("end", 5)], [*"aaabb"])
+
+    def test_expired_and_unknown_jobs_use_no_rate(self) -> None:
+        limits = {"limit": {"rate": "1/d", "burst": 2}, "limitPerKey": SLIDING}
+        producer = self.driver(queues={self.queue: limits})
+        producer.send([{**call("expired", "a"), "expiresAtMs": 1}] * 30)
+        self.broker.push(self.queue, [{"task": "unknown", "args": {}}] * 30, "a")
+        producer.send([call(n, "a") for n in range(3)])
+        self.limited_worker(**limits)
+        self.events.wait("end", 2)
+        eventually(lambda: self.broker.depth(self.queue) == (31, 0))
+        self.assertEqual(self.limits()["heldBy"], "rate")
+        self.assertCountEqual(self.events.numbers("start"), [0, 1])
+
     def test_a_worker_prefetches_nothing_and_pops_with_its_acks(self):
         queues = {self.queue: {"limit": {"running": 100}}}
         self.driver(queues=queues).send([call(n, "a", gate=n >= 30 and "go") for n in range(60)])
@@ -151,6 +173,20 @@ class Limits(Keyed):
 
 
 class Declarations(Keyed):
+    def test_weights_and_windows_are_stored_and_leave_with_their_declaration(self) -> None:
+        self.settings = {}
+        weights = {"gold-*": 4, "an_account": 2}
+        for starts, (declared, expected) in enumerate([
+            ({"weights": weights}, [weights, "bucket", "bucket", True]),
+            ({"limit": SLIDING, "limitPerKey": SLIDING}, [{}, "sliding", "sliding", True]),
+            ({"limit": {"rate": "3/d"}}, [{}, "bucket", "bucket", False]),
+        ], 1):
+            self.limited_worker(**declared)
+            self.events.wait_for_log("consuming queue", starts)
+            options = self.broker.options(self.queue)
+            names = "weights", "rateWindow", "partitionRateWindow", "keyed"
+            self.assertEqual([options[name] for name in names], expected)
+
     def test_an_invalid_weight_or_window_is_rejected_in_the_test_mode_too(self) -> None:
         for reason, options in [
             *(("weight of a", {"weights": {"a": each}}) for each in (0, 1001, 1.5)),
@@ -195,6 +231,18 @@ class Declarations(Keyed):
 
 
 class OrderedKeys(Keyed):
+    def test_seven_keys_run_at_once_under_a_limit_of_eight(self) -> None:
+        options = {"ordering": "partition", "limit": {"running": 8}}
+        self.driver(queues={self.queue: options}).send(
+            [call(n, n % 7, gate="go") for n in range(70)])
+        worker = self.limited_worker(**options)
+        self.assertCountEqual([each["n"] for each in self.events.wait("start", 7)], range(7))
+        self.assertEqual(self.broker.depth(self.queue), (63, 7))
+        worker.open("go")
+        self.assert_each_ran_once(range(70))
+        for key in range(7):
+            self.assertEqual(self.events.numbers("start", partition=str(key)), [*range(key, 70, 7)])
+
     def test_a_key_keeps_its_order_with_a_limit_retries_and_hooks(self) -> None:
         self.settings["onFailure"] = True
         worker = self.limited_worker(ordering="partition", limit={"running": 8})
