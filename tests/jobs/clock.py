@@ -23,11 +23,11 @@ class Session:
 
 
 class Clock:
-    """Replaces queen._clock(). `now` counts milliseconds."""
+    """Replaces queen._clock(). `now` counts milliseconds from a full hour."""
 
     def __init__(self, broker: Broker) -> None:
         self.session, self.now = Session(broker), 1
-        start = self.session.run("select now()")
+        start = self.session.run("select date_trunc('hour', now(), 'UTC') + interval '1 hour'")
         self.session.run(f"""
             create sequence public.test_time;
             select setval('public.test_time', 1);

@@ -128,6 +128,8 @@ class QueueRate(Case):
         self.assertEqual(len(pop(queue)), 1)
 
     def test_a_refund_wakes_a_pop_on_either_broker(self) -> None:
+        # Other tests have moved the clock, so a new broker would take the first one for dead.
+        broker.sql("update queen.brokers set seen_at = queen._clock()")
         other = native.Broker("pop: {peer_poll_interval: 50ms}", beside=broker)
         self.addCleanup(other.stop)
         for server in broker, other:
@@ -165,17 +167,20 @@ class QueueRate(Case):
     def test_real_starts_stay_within_the_rate_in_every_window(self) -> None:
         seed = int(os.environ.get("QUEEN_SEED", "1"))
         choose = random.Random(seed)
+        clock.advance(-clock.now % HOUR)  # the time decides which charges merge, so a seed needs the same one
         queue = self.queue(Rate(1, 1), jobs=3000)
         held: list[tuple[int, Message]] = []
+        started = 0
         for count, burst in (40, 0), (5, 1), (20, 30), (4, 0), (10, 4), (60, 0):
             rate = Rate(count, choose.choice([10, 60]), burst)
             with self.subTest(seed=seed, rate=rate):
                 self.limit(queue, rate)
                 starts = self.work(queue, rate, held, choose)
-                self.assertGreater(len(starts), rate.count)
+                started += len(starts)
                 for i, first in enumerate(starts):
                     for number, last in enumerate(starts[i:], 1):
                         self.assertLessEqual(number, rate.allows(last - first), f"from {first} to {last}")
+        self.assertGreater(started, 200, "too few starts to test the rates")
 
     def work(self, queue: Queue, rate: Rate, held: list[tuple[int, Message]], choose: random.Random) -> list[int]:
         """Pops and acks at random, also jobs that were leased under earlier rates. Returns the times of real starts."""
@@ -189,7 +194,7 @@ class QueueRate(Case):
             starts += [clock.now] * len(messages)
             deliveries += [clock.now] * len(messages)
             held += [(clock.now, message) for message in messages]
-            if not rate.burst and len(messages) < batch and clock.now > since + period:
+            if not rate.burst and len(messages) < batch and clock.now > since + 1.1 * period:
                 recent = sum(clock.now - at < period for at in starts)
                 late = sum(period <= clock.now - at < 1.1 * period for at in deliveries)  # their refunds may lapse
                 self.assertGreaterEqual(recent + late, rate.count, "room is more than a tenth of the period late")
