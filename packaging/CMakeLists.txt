@@ -11,9 +11,9 @@ install(FILES completion/queenctl.fish DESTINATION share/fish/vendor_completions
 install(DIRECTORY ../docs ../config DESTINATION share/doc/queen-broker)
 install(FILES ../README.md ../CHANGELOG.md ../SECURITY.md DESTINATION share/doc/queen-broker)
 install(FILES ../bench/workloads.yaml DESTINATION share/doc/queen-broker/bench) # where the manual links to
-install(DIRECTORY ../examples/plugins/ ../plugins/ranked ../plugins/limits ../plugins/sticky
+install(DIRECTORY ../examples/plugins/ ../plugins/fairshare ../plugins/ranked ../plugins/limits ../plugins/sticky
   DESTINATION share/queen-plugin/examples COMPONENT plugin-sdk
-  PATTERN CMakeLists.txt EXCLUDE REGEX "(ranked|limits|sticky)/README.md$" EXCLUDE)
+  PATTERN CMakeLists.txt EXCLUDE REGEX "(fairshare|ranked|limits|sticky)/README.md$" EXCLUDE)
 install(FILES ../LICENSE DESTINATION share/doc/queen-broker RENAME copyright)
 install(FILES ../LICENSE DESTINATION share/doc/queen-plugin-dev RENAME copyright COMPONENT plugin-sdk)
 # Only dpkg writes to /etc. A plain `cmake --install` would overwrite the operator's edits.

@@ -128,8 +128,8 @@ TEST_F(ManualExamples, YamlExamplesPassConfigCheckAndKeepTheTimerDriver) {
 }
 
 TEST_F(ManualExamples, InspectFindsShippedPluginsByFileName) {
-    for (const std::string name :
-         {"hotlist", "sqlscan", "ranked", "limits", "sticky", "timers", "mesh", "meshpg"}) {
+    for (const std::string name : {"hotlist", "sqlscan", "fairshare", "ranked", "limits", "sticky",
+                                   "timers", "mesh", "meshpg"}) {
         EXPECT_EQ(shell("queenctl plugin inspect " + name + ".so --json | jq -r .id").output,
                   "queen." + name + "\n");
     }
