@@ -16,6 +16,7 @@ endfunction()
 
 add_subdirectory(hotlist)
 add_subdirectory(sqlscan)
+add_subdirectory(fairshare)
 add_subdirectory(ranked)
 add_subdirectory(limits)
 add_subdirectory(sticky)

@@ -308,7 +308,8 @@ CREATE TYPE locked_completion AS (
     was_full boolean,
     frees boolean,
     queue text,
-    partition text
+    partition text,
+    credited uuid
 );
 
 CREATE TYPE moved_cursor AS (

@@ -102,7 +102,7 @@ Side read_side(const Arguments& arguments, const std::string& flag, const std::s
     config["plugins"] = YAML::Load("[{name: " + flag + "}, {name: timers, path: timers.so}]");
     config["plugins"][0]["path"] = side.plugin;
     config["plugins"][0]["options"] = options;
-    config["candidates"] = YAML::Load("{default: " + flag + "}");
+    config["candidates"] = YAML::Load("{default: " + flag + ", keyed: " + flag + "}");
     side.config = YAML::Dump(config);
     return side;
 }

@@ -125,6 +125,7 @@ void write_plugin(json::Writer& writer, const pluginhost::PluginStatus& status,
 void write_candidates(json::Writer& writer, const broker::Sources::Table& sources,
                       const std::vector<pluginhost::PluginStatus>& plugins) {
     writer.begin_object().key("default").string(sources.fallback->name);
+    writer.key("keyed").string(sources.keyed->name);
     writer.key("sources").begin_array();
     for (const auto& serving : sources.unsplit) {
         const auto status =

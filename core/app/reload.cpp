@@ -114,7 +114,7 @@ void BrokerApp::Parts::route_sources(const settings::Settings& wanted) {
         };
         sources = std::make_unique<broker::Sources>(entries, wanted.default_source, has_window);
     }
-    sources->replace(entries, wanted.default_source, wanted.routes);
+    sources->replace(entries, wanted.default_source, wanted.routes, wanted.keyed_source);
 }
 
 void BrokerApp::Parts::log_plugins() const {
@@ -127,6 +127,7 @@ void BrokerApp::Parts::log_plugins() const {
         reload_logger().information("candidate route " + settings::format_route(route));
     }
     reload_logger().information("default candidate source " + settings.default_source);
+    reload_logger().information("candidate source for keyed queues " + settings.keyed_source);
 }
 
 Result<std::string> BrokerApp::Parts::reload(const Configuration& loaded) {

@@ -4,6 +4,7 @@
 #include "app/part_options.hpp"
 #include "broker/ack/ack.hpp"
 #include "broker/ack/ack_registry.hpp"
+#include "broker/ack/cursor_acks.hpp"
 #include "broker/claims/consumer_batches.hpp"
 #include "broker/cluster/switches.hpp"
 #include "broker/dead_letters/exhausted.hpp"
@@ -104,7 +105,8 @@ void BrokerApp::Parts::make_pop_and_ack() {
                        .bytes = static_cast<std::size_t>(settings.ack.registry_bytes)});
     }
     consumer_batches = std::make_unique<broker::ConsumerBatches>(
-        *database, *segment_cache, *executor, clock, max_batches(session_count(settings)));
+        *database, *segment_cache, *executor, clock, max_batches(session_count(settings)),
+        std::bind_front(broker::announce_completion, std::ref(*announcer)));
     pop = std::make_unique<broker::Pop>(
         broker::Pop::Services{*database, *consumer_batches, *segments, *sources, *announcer,
                               *parking, *executor, *ticker, clock},

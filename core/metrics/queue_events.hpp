@@ -11,7 +11,16 @@ namespace queen::metrics {
 
 /// Something that happened to a queue, and that only the broker can know.
 struct QueueEvent {
-    enum class Kind { polled, throttled, rejected, undecryptable, corrupt, dropped, unknown_task };
+    enum class Kind {
+        polled,
+        throttled,
+        rejected,
+        undecryptable,
+        corrupt,
+        dropped,
+        unknown_task,
+        weights_ignored
+    };
 
     std::string tenant, queue;
     Kind kind;

@@ -29,10 +29,21 @@ public:
                     return static_cast<CheckedSink*>(self)->add(from_c(partition), token);
                 }};
     }
+    static queen_counts counts_for(const plugin::Take& take) noexcept {
+        return {
+            take.batch,
+            (take.unordered ? QUEEN_QUEUE_UNORDERED : 0U) | (take.keyed ? QUEEN_QUEUE_KEYED : 0U) |
+                (take.rated ? QUEEN_QUEUE_RATED : 0U),
+            0,
+            [](void* self, queen_str partition, std::uint64_t token, std::uint32_t count) noexcept {
+                return static_cast<CheckedSink*>(self)->add(from_c(partition), token, count);
+            }};
+    }
     std::uint64_t accepted() const noexcept { return accepted_; }
 
 private:
-    std::int32_t add(std::string_view partition, std::uint64_t token) noexcept {
+    std::int32_t add(std::string_view partition, std::uint64_t token,
+                     std::optional<std::uint32_t> count = {}) noexcept {
         if (accepted_ >= limit_) {
             guard_.count(Fault::too_many_names, "take");
             return 1;
@@ -47,7 +58,9 @@ private:
             return 0;
         }
         try {
-            full_ = !out_.add(partition, token) || full_;
+            full_ = !(count ? out_.add_counted(partition, token, *count)
+                            : out_.add(partition, token)) ||
+                    full_;
         } catch (const std::exception& e) { // from the broker's sink; must not unwind through C
             guard_.count(Fault::exception, e.what());
             return 1;
@@ -227,6 +240,11 @@ plugin::Selection CandidateAdapter::take(const plugin::Take& take, plugin::Names
     std::uint64_t max_messages = 0;
     const auto call = [&] {
         const queen_candidates& table = instance_->table();
+        if (table.take_v3 != nullptr) {
+            const queen_counts counts = CheckedSink::counts_for(take);
+            return table.take_v3(instance_->self(), &c_take, to_c(take.consumer), &c_sink, &counts,
+                                 &made, &max_messages);
+        }
         return table.take_v2 != nullptr
                    ? table.take_v2(instance_->self(), &c_take, to_c(take.consumer), &c_sink, &made,
                                    &max_messages)
@@ -239,6 +257,7 @@ plugin::Selection CandidateAdapter::take(const plugin::Take& take, plugin::Names
         held->owe(made.cookie);
     }
     plugin::Selection selection = scan();
+    selection.uses_weights = (made.flags & QUEEN_USES_WEIGHTS) != 0;
     switch (made.pick) {
     case QUEEN_PICK_NONE:
         selection.pick = Pick::none;
@@ -254,6 +273,7 @@ plugin::Selection CandidateAdapter::take(const plugin::Take& take, plugin::Names
         }
         selection.pick = Pick::names;
         selection.max_messages = max_messages;
+        selection.overrides_priorities = (made.flags & QUEEN_OVERRIDES_PRIORITIES) != 0;
         break;
     default:
         guard.count(Fault::bad_answer, "take");
@@ -347,18 +367,27 @@ void CandidateAdapter::prioritized(const plugin::Queue& queue, std::string_view 
 
 void CandidateAdapter::report_running(const plugin::Scope& scope,
                                       std::span<const plugin::Running> partitions) {
-    if (instance_->table().running == nullptr || !wants_backlog() || instance_->guard().paused()) {
+    const queen_candidates& table = instance_->table();
+    if ((table.running == nullptr && table.running_v2 == nullptr) || !wants_backlog() ||
+        instance_->guard().paused()) {
         return;
     }
     const queen_scope c_scope = to_c(scope);
     const auto call = [&] {
+        constexpr Nanoseconds kUnknown{-1};
         std::vector<queen_running> converted;
+        std::vector<queen_usage> usages;
         converted.reserve(partitions.size());
+        usages.reserve(partitions.size());
         for (const plugin::Running& one : partitions) {
             converted.push_back({to_c(one.partition_id), one.jobs, one.finished});
+            usages.push_back({one.duration.value_or(kUnknown).count(),
+                              one.leased_for.value_or(kUnknown).count(), one.weight, one.limit});
         }
-        return instance_->table().running(instance_->self(), &c_scope, converted.data(),
-                                          converted.size());
+        return table.running_v2 != nullptr
+                   ? table.running_v2(instance_->self(), &c_scope, converted.data(), usages.data(),
+                                      converted.size())
+                   : table.running(instance_->self(), &c_scope, converted.data(), converted.size());
     };
     instance_->guard().run(Call::running, call, 0, kSortingCost * partitions.size());
 }

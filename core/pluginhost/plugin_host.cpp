@@ -44,6 +44,9 @@ settings::Problems check_routes(const settings::Settings& settings,
         }
     };
     check(settings.default_source_place, "candidates.default", settings.default_source);
+    if (!settings.keyed_source.empty() && settings.keyed_source != settings.default_source) {
+        check(settings.keyed_source_place, "candidates.keyed", settings.keyed_source);
+    }
     for (const auto& route : settings.routes) {
         for (const auto& name : route.sources) {
             check(route.place, "candidates.routes", name);

@@ -436,6 +436,7 @@ void Layers::add_environment(const Environment& env) {
     } else if (!*on) {
         Value value;
         value.text = kScanSource;
+        put("candidates.keyed", value, place);
         put("candidates.default", std::move(value), place);
         put("candidates.routes", {}, place);
         warnings_.push_back(to_string(place) +

@@ -238,6 +238,7 @@ tl::expected<Loaded, Problems> finish(Layers& layers, const Environment& env) {
     resolve_spool(layers, env);
     resolve_server_id(layers, env);
     resolve_folders(layers);
+    resolve_keyed_source(layers);
     if (!layers.problems().empty()) {
         return tl::unexpected(std::move(layers.problems()));
     }
@@ -253,6 +254,7 @@ tl::expected<Loaded, Problems> finish(Layers& layers, const Environment& env) {
             "true, or put the broker behind a proxy or firewall");
     }
     loaded.settings.default_source_place = layers.held("candidates.default").place;
+    loaded.settings.keyed_source_place = layers.held("candidates.keyed").place;
     for (const Option& option : options()) {
         option.put(loaded.settings, layers.held(option.name).value);
     }

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <array>
+#include <filesystem>
 #include <utility>
 
 namespace queen::settings {
@@ -30,6 +31,12 @@ constexpr std::array kPlugins{
            .meaning =
                "Name of the plugin that selects the partitions for a pop if no route matches.",
            .put = [](Settings& s, Value v) { s.default_source = std::move(v.text); }},
+    Option{.name = "candidates.keyed",
+           .type = Type::text,
+           .fallback = "auto",
+           .meaning = "The same for keyed queues. auto loads fairshare if candidates.default is "
+                      "hotlist, and otherwise means candidates.default.",
+           .put = [](Settings& s, Value v) { s.keyed_source = std::move(v.text); }},
     Option{.name = "candidates.routes",
            .type = Type::routes,
            .fallback = "[]",
@@ -60,6 +67,27 @@ void require_plugin(Layers& layers, std::string_view option, const Place& place,
                         (names.empty() ? "the name of a plugin under plugins" : names));
 }
 
+/// Adds fairshare.so from the folder of the hot-list, unless a plugin has its name. A configuration
+/// with plugin folders of its own may lack that file, and must still start.
+/// @return whether the plugin is configured now
+bool add_fairshare(Layers& layers) {
+    auto& plugins = layers.held("plugins").value.plugins;
+    const auto hotlist = std::ranges::find(plugins, "hotlist", &PluginSettings::name);
+    if (std::ranges::count(plugins, "fairshare", &PluginSettings::name) > 0) {
+        return true;
+    }
+    const auto path = std::filesystem::path(hotlist->path).replace_filename("fairshare.so");
+    const auto has_file = [&path](const std::string& folder) {
+        std::error_code ignored;
+        return std::filesystem::exists(folder / path, ignored);
+    };
+    if (std::ranges::none_of(layers.held("plugin_folders").value.texts, has_file)) {
+        return false;
+    }
+    plugins.push_back({"fairshare", path.string(), hotlist->place, {}});
+    return true;
+}
+
 } // namespace
 
 std::span<const Option> plugin_options() {
@@ -86,6 +114,18 @@ void resolve_plugins(Layers& layers) {
             require_plugin(layers, "candidates.routes", route.place, name);
         }
     }
+}
+
+void resolve_keyed_source(Layers& layers) {
+    if (!layers.problems().empty()) {
+        return;
+    }
+    Held& keyed = layers.held("candidates.keyed");
+    const std::string& fallback = layers.held("candidates.default").value.text;
+    if (keyed.value.text == "auto") {
+        keyed.value.text = fallback == "hotlist" && add_fairshare(layers) ? "fairshare" : fallback;
+    }
+    require_plugin(layers, "candidates.keyed", keyed.place, keyed.value.text);
 }
 
 } // namespace queen::settings

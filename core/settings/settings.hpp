@@ -220,6 +220,8 @@ struct Settings {
     std::vector<PluginSettings> plugins; ///< including extra_plugins
     std::string default_source;          ///< name of a plugin
     Place default_source_place;
+    std::string keyed_source; ///< name of the plugin for keyed queues; empty: default_source
+    Place keyed_source_place;
     std::vector<RouteSettings> routes;
     std::vector<std::string> plugin_folders; ///< searched in order for relative paths
 };

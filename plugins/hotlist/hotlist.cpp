@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <array>
+#include <numeric>
 #include <utility>
 
 namespace queen::hotlist {
@@ -23,7 +24,8 @@ constexpr std::uint32_t kNamesInARow = 8;
 /// A factor of 2 instead of 8 halved the p99 delivery latency of the `saturated` workload.
 std::size_t names_for(const plugin::Take& take) {
     constexpr std::size_t kMinNames = 16;
-    const std::size_t enough = std::max(kMinNames, std::size_t{2} * take.partitions);
+    const std::size_t enough =
+        take.keyed ? take.partitions : std::max(kMinNames, std::size_t{2} * take.partitions);
     return take.round == 0 ? std::min<std::size_t>(take.limit, enough) : take.limit;
 }
 
@@ -39,6 +41,7 @@ struct CheckedOutNames final : plugin::Cookie {
     RingPtr ring;
     std::vector<CheckedOut> slots;
     SteadyTime taken_at{};
+    bool keyed = false;
     bool owns_scan = false; ///< it has set Ring::scanning
 };
 
@@ -85,6 +88,7 @@ plugin::Selection HotList::take(const plugin::Take& take, plugin::Names& out) {
     }
     auto cookie = std::make_unique<CheckedOutNames>();
     cookie->taken_at = now;
+    cookie->keyed = take.keyed;
     if (auto found = impl_->queues.find(take.scope.queue.key)) {
         cookie->ring = find_ring(*found.rings, take.scope.group);
         cookie->queue = std::move(found.queue);
@@ -190,19 +194,20 @@ void HotList::settle(const Scope& scope, std::unique_ptr<plugin::Cookie> cookie,
     // goes to the end, so that a partition that causes the failure cannot block the others.
     const bool claimed = std::ranges::any_of(
         by_slot, [](const Verdict* verdict) { return verdict->kind != VerdictKind::requeue; });
-    const auto settle_those = [&](bool evaluated) {
-        for (std::size_t i = 0; i < by_slot.size(); ++i) {
-            if ((by_slot[i]->kind != VerdictKind::requeue) != evaluated) {
-                continue;
-            }
-            if (evaluated || !claimed || !ring.put_back(held->slots[i])) {
-                ring.settle(held->slots[i], held->taken_at, *by_slot[i], now, rules);
-            }
-            impl_->report.count(by_slot[i]->kind);
+    // Those that were not evaluated stay ahead. Keys that got most have their next turn last.
+    std::vector<std::size_t> order(by_slot.size());
+    std::iota(order.begin(), order.end(), 0);
+    std::ranges::sort(order, {}, [&](std::size_t i) {
+        return std::tuple(by_slot[i]->kind != VerdictKind::requeue,
+                          held->keyed ? by_slot[i]->frames : 0, i);
+    });
+    for (const std::size_t i : order) {
+        if (by_slot[i]->kind != VerdictKind::requeue || !claimed ||
+            !ring.put_back(held->slots[i])) {
+            ring.settle(held->slots[i], held->taken_at, *by_slot[i], now, rules);
         }
-    };
-    settle_those(false); // first, so that they stay ahead of the slots that were served
-    settle_those(true);
+        impl_->report.count(by_slot[i]->kind);
+    }
     if (!found.empty()) {
         std::vector<Interner::Index> indices(found.size());
         held->queue->names.intern(

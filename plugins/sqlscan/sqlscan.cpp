@@ -61,7 +61,7 @@ void SqlScan::prioritized(const plugin::Queue& queue, std::string_view group,
 
 plugin::Selection SqlScan::take(const plugin::Take& take, plugin::Names& out) {
     const SteadyTime now = clock_.now();
-    if (auto urgent = urgent_.take(take, out, now)) {
+    if (auto urgent = take.keyed ? std::nullopt : urgent_.take(take, out, now)) {
         return std::move(*urgent);
     }
     const std::lock_guard lock(mutex_);
@@ -72,7 +72,11 @@ plugin::Selection SqlScan::take(const plugin::Take& take, plugin::Names& out) {
     Hints& hints = queue->second;
     touch(hints);
     Group& group = group_of(hints, take.scope.group);
-    if (take.round > 0 ||
+    if (take.keyed) { // only the database knows whose turn it is
+        drop_again(group);
+        group.seen = sequence_;
+    }
+    if (take.keyed || take.round > 0 ||
         (group.names_in_a_row >= kNamesInARow && now - group.last_scan >= options_.scan_every)) {
         return scan(&group, now);
     }

@@ -141,4 +141,5 @@ CREATE TYPE queen.key_grant AS (
 -- A completion whose cursor is locked.
 CREATE TYPE queen.locked_completion AS (
     n integer, partition_id uuid, consumer_group text, lease text COLLATE "C", offsets int8multirange, tid tid,
-    shared boolean, unfinished integer, tracks boolean, was_full boolean, frees boolean, queue text, partition text);
+    shared boolean, unfinished integer, tracks boolean, was_full boolean, frees boolean, queue text, partition text,
+    credited uuid);  -- its queue, if the running limit counts the jobs that end

@@ -117,6 +117,14 @@ class Limits(Keyed):
         self.assertEqual(self.limits()["heldBy"], "rate")
         self.assertCountEqual(self.events.numbers("start"), [0, 1])
 
+    def test_keys_share_the_starts_of_a_rate_by_weight(self) -> None:
+        options = {"weights": {"gold-*": 4}, "limit": {"rate": "1/d", "burst": 100}}
+        self.driver(queues={self.queue: options}).send(
+            [call(n, account) for n in range(100) for account in ("gold-a", "b")])
+        self.limited_worker(**options)
+        self.events.wait("end", 100)
+        self.assertAlmostEqual(len(self.events.find("end", partition="gold-a")), 80, delta=8)
+
     def test_a_worker_prefetches_nothing_and_pops_with_its_acks(self):
         queues = {self.queue: {"limit": {"running": 100}}}
         self.driver(queues=queues).send([call(n, "a", gate=n >= 30 and "go") for n in range(60)])

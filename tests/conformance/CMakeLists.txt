@@ -5,7 +5,7 @@ function(conformance name plugin)
   queen_label_program(${plugin} plugin)
 endfunction()
 
-foreach(plugin hotlist sqlscan ranked sticky mesh timers)
+foreach(plugin hotlist sqlscan fairshare ranked sticky mesh timers)
   conformance(${plugin} ${plugin})
 endforeach()
 conformance(ranked_backlog ranked --options "order: backlog")
@@ -13,7 +13,7 @@ conformance(ranked_fair ranked --options "order: fair, weights: [customer1=9], m
 conformance(limits limits --options "rate: ['*=20', customer1=2], in_flight: ['*=2', customer2=1]")
 conformance(mesh_secret mesh --options "secret: a secret that is long enough")
 foreach(fixture plain_c plain_c_mesh plain_c_timers released_recent released_murmur released_beat
-        released_ranking_2 released_ranking_3)
+        released_ranking_2 released_ranking_3 released_ranking_4 released_ranking_5)
   conformance(${fixture} fixture_${fixture})
 endforeach()
 

@@ -27,6 +27,8 @@ def released_functions():
                  for match in re.finditer(r"^CREATE FUNCTION queen\.(\w+)\(.*?AS (\$_?\$).*?\2;$", dump, re.M | re.S)
                  if match[1] not in ("_clock", "_new_run") and not re.search(r"queen\.step_write\b", match[0])}
     text = re.sub(r"queen\.(piece|key_limits)\b", r"oracle.\1", "\n".join([*types, *functions.values()]))
+    # This shortcut lets a later pop choose its key before an earlier one. The general path serves them in order.
+    text = text.replace("IF v_first_runs IS NOT NULL THEN", "IF v_first_runs IS NOT NULL AND p_pops[2] IS NULL THEN")
     return re.sub(r"queen\.(\w+)\(", lambda call: f"oracle.{call[1]}(" if call[1] in functions else call[0], text)
 
 
@@ -70,7 +72,8 @@ class History:
         if self.is_unordered and chance.random() < 0.4:
             self.options["maxInFlight"] = 3
         self.queue = Queue(broker, **self.options)
-        rows("select queen.log_subscribe_v1(%s, %s, '', '', '', '__QUEUE_MODE__', 'all', null)", TENANT, self.queue.name)
+        rows("select queen.log_subscribe_v1(%s, %s, '', '', '', '__QUEUE_MODE__', 'all', null)",
+             TENANT, self.queue.name)
         if "maxInFlight" in self.options and chance.random() < 0.3:
             broker.native("PUT", self.queue.path + "/limits/a", {"running": 1})
         self.jobs = []

@@ -113,7 +113,7 @@ void WakeupScenario::end_delivery() {
     } else if (is_individual() && chance(12)) {
         ack("postponed", delay + any_of({R"(,"hold":"partition")", R"(,"hold":"queue")"}));
     } else if (chance(12)) {
-        ack("postponed", delay);
+        ack("postponed", delay + any_of({"", R"(,"started":false)"}));
     } else {
         ack(chance(80) ? "completed" : any_of({"retry", "dlq"}));
     }

@@ -115,12 +115,13 @@ std::string deployment_name(const testing::TestParamInfo<Deployment>& info) {
     return std::get<0>(info.param) + "_" + name_of(std::get<1>(info.param));
 }
 
-INSTANTIATE_TEST_SUITE_P(
-    , Wakeups,
-    testing::Combine(testing::Values("hotlist", "sqlscan", "ranked", "limits", "sticky"),
-                     testing::Values(Topology::one_broker, Topology::two_brokers,
-                                     Topology::two_with_mesh)),
-    deployment_name);
+INSTANTIATE_TEST_SUITE_P(, Wakeups,
+                         testing::Combine(testing::Values("hotlist", "sqlscan", "fairshare",
+                                                          "ranked", "limits", "sticky"),
+                                          testing::Values(Topology::one_broker,
+                                                          Topology::two_brokers,
+                                                          Topology::two_with_mesh)),
+                         deployment_name);
 
 } // namespace
 } // namespace queen::test

@@ -24,6 +24,7 @@ const LABELS: Record<string, string> = {
   no_consumer: 'No consumer',
   no_worker: 'No worker',
   unknown_task: 'Unknown task',
+  weights_ignored: 'Weights ignored',
   crashing: 'Task crashing',
   jobs_unread: 'Jobs not read',
   failing: 'Jobs failing',

@@ -201,7 +201,8 @@ private:
             for (auto& effect : *effects) {
                 const CursorAcks* set = located.sets[done++];
                 if (effect) {
-                    finish(*set, std::move(*effect));
+                    announce_release(parts_.announcer, parts_.registry, set->cursor, *effect);
+                    record(*set, std::move(*effect));
                 } else {
                     parts_.registry->refused();
                     others_.push_back(set);
@@ -286,8 +287,15 @@ private:
         }
     }
 
-    /// A row without outcomes applies every ack.
     void finish(const CursorAcks& set, const Result<AckEffect>& row) {
+        if (row) {
+            announce_effect(parts_.announcer, parts_.registry, set.cursor, *row, &set);
+        }
+        record(set, row);
+    }
+
+    /// A row without outcomes applies every ack.
+    void record(const CursorAcks& set, const Result<AckEffect>& row) {
         AckTally tally;
         for (std::size_t i = 0; i < set.items.size(); ++i) {
             AckItemResult& result = results_[set.positions[i]];
@@ -308,7 +316,6 @@ private:
             tally.dropped += result.dropped ? 1U : 0U;
         }
         if (row) {
-            announce_effect(parts_.announcer, parts_.registry, set.cursor, *row);
             tally.add(*row);
         }
         tally.requests.acks = set.positions.front() == 0 ? 1U : 0U;

@@ -149,6 +149,7 @@ void AckRegistry::remember(const Key& key, std::string_view worker, std::vector<
                      .origin = origin,
                      .hashes = std::move(hashes),
                      .by_hash = std::move(by_hash),
+                     .delivered_at = now,
                      .expiry = by_expiry_.emplace(expires, &place->first)};
     stats_.bytes += bytes;
 }
@@ -170,8 +171,8 @@ std::optional<AckRegistry::Found> AckRegistry::take(const Key& key, std::string_
     ++stats_.hits;
     const Entry& entry = found->second;
     Found result{std::move(ranges), entry.origin, entry.expiry->first - kGrace <= now};
-    result.whole = size_of(result.ranges) == entry.hashes.size();
-    if (entry.origin.individual ? result.whole
+    result.leased_for = now - entry.delivered_at;
+    if (entry.origin.individual ? size_of(result.ranges) == entry.hashes.size()
                                 : result.ranges.back().last == entry.offsets.back().last) {
         drop(found);
     }
@@ -194,6 +195,13 @@ AckRegistry::Entries::iterator AckRegistry::find(std::string key, std::string_vi
     }
     add_lease(key, worker);
     return entries_.find(key);
+}
+
+std::optional<Nanoseconds> AckRegistry::leased_for(const Key& key, std::string_view worker) {
+    const auto now = clock_.now();
+    const std::lock_guard lock(mutex_);
+    const auto found = find(text_of(key), worker);
+    return found != entries_.end() ? std::optional(now - found->second.delivered_at) : std::nullopt;
 }
 
 void AckRegistry::refused() {

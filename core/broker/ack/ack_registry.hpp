@@ -57,8 +57,8 @@ public:
     struct Found {
         std::vector<Span> ranges; ///< ascending; only one for a cumulative batch
         Origin origin;
-        bool late;          ///< the lease has run for as long as it was granted
-        bool whole = false; ///< the ranges are the entire batch
+        bool late; ///< the lease has run for as long as it was granted
+        Nanoseconds leased_for{0};
     };
 
     AckRegistry(const Clock& clock, Options options) : clock_(clock), options_(options) {}
@@ -82,6 +82,8 @@ public:
     void forget(const Key& key, std::string_view worker);
     /// Counts a span that the database rejected.
     void refused();
+    /// The time since a remembered lease was delivered.
+    std::optional<Nanoseconds> leased_for(const Key& key, std::string_view worker);
 
     Stats stats() const;
 
@@ -92,6 +94,7 @@ private:
         Origin origin;
         std::vector<TxnHash> hashes;        ///< in the order of `offsets`
         std::vector<std::uint32_t> by_hash; ///< the indexes of `hashes`, in their sort order
+        SteadyTime delivered_at;
         std::multimap<SteadyTime, const std::string*>::iterator expiry;
 
         std::optional<std::size_t> index_of(const TxnHash& hash, const Offset* offset) const;

@@ -46,9 +46,22 @@ std::optional<LocatedCompletion> CursorAcks::locate(AckRegistry* registry) const
                               cursor.lease,
                               {std::move(found->ranges)},
                               found->origin.individual,
-                              found->whole && found->origin.shared_queue},
+                              duration(),
+                              found->leased_for},
                              found->origin,
                              found->late};
+}
+
+std::optional<Nanoseconds> CursorAcks::duration() const {
+    constexpr std::chrono::milliseconds kLongest = std::chrono::days(7); // keeps the sum in range
+    std::chrono::milliseconds sum{0};
+    for (const AckItem* item : items) {
+        if (!item->duration) {
+            return std::nullopt;
+        }
+        sum = std::min(sum + std::min(*item->duration, kLongest), kLongest);
+    }
+    return sum;
 }
 
 void AckGrouper::add(const LeasedCursor& cursor, std::size_t position, const AckItem& item) {
@@ -61,17 +74,42 @@ void AckGrouper::add(const LeasedCursor& cursor, std::size_t position, const Ack
     set.hashes.push_back(item.hash());
 }
 
+void announce_completion(Announcer& announcer, const Completion& completion,
+                         const AckEffect& effect) {
+    announcer.finished(completion.tenant.text, effect.queue, completion.consumer_group,
+                       {.partition_id = completion.partition_id,
+                        .finished = static_cast<std::uint64_t>(effect.completed),
+                        .duration = completion.duration,
+                        .leased_for = completion.leased_for});
+}
+
 void announce_effect(Announcer& announcer, AckRegistry* registry, const LeasedCursor& cursor,
-                     const AckEffect& effect) {
+                     const AckEffect& effect, const CursorAcks* acks) {
+    std::int64_t ended = 0;
+    for (std::size_t i = 0; i < effect.outcomes.size(); ++i) {
+        const std::string& outcome = effect.outcomes[i];
+        const bool extends = acks != nullptr && acks->items.at(i)->status == AckStatus::extend;
+        ended += !extends && (outcome == "applied" || outcome == "filed" || outcome == "dropped")
+                     ? 1
+                     : 0;
+    }
+    ended = std::max<std::int64_t>({effect.completed, ended, effect.released ? 1 : 0});
+    announcer.finished(
+        cursor.tenant.text, effect.queue, cursor.group,
+        {.partition_id = cursor.partition_id,
+         .finished = static_cast<std::uint64_t>(ended),
+         .duration =
+             acks != nullptr && ended == std::ssize(acks->items) ? acks->duration() : std::nullopt,
+         .leased_for = registry != nullptr ? registry->leased_for(cursor.key(), cursor.lease)
+                                           : std::nullopt});
+    announce_release(announcer, registry, cursor, effect);
+}
+
+void announce_release(Announcer& announcer, AckRegistry* registry, const LeasedCursor& cursor,
+                      const AckEffect& effect) {
     if (effect.released && registry != nullptr) {
         registry->forget(cursor.key(), cursor.lease);
     }
-    const auto ended = std::ranges::count_if(effect.outcomes, [](const std::string& outcome) {
-        return outcome == "applied" || outcome == "filed" || outcome == "dropped";
-    });
-    announcer.finished(cursor.tenant.text, effect.queue, cursor.partition_id, cursor.group,
-                       static_cast<std::uint64_t>(std::max<std::int64_t>(
-                           {effect.completed, ended, effect.released ? 1 : 0})));
     if (effect.freed) {
         announcer.freed(cursor.tenant.text, effect.queue, effect.partition, cursor.partition_id,
                         cursor.group, effect.covered);

@@ -58,6 +58,8 @@ struct CursorAcks {
 
     /// The messages that the acks complete, if the registry knows them. @param registry may be null
     std::optional<LocatedCompletion> locate(AckRegistry* registry) const;
+    /// The sum of the durations that the acks state, if all do.
+    std::optional<Nanoseconds> duration() const;
 };
 inline std::string_view tenant_of(const CursorAcks* acks) {
     return acks->cursor.tenant.text;
@@ -78,7 +80,12 @@ private:
 /// Reports committed acks to the candidate sources, the parked pops and the registry.
 /// @param registry may be null
 void announce_effect(Announcer& announcer, AckRegistry* registry, const LeasedCursor& cursor,
-                     const AckEffect& effect);
+                     const AckEffect& effect, const CursorAcks* acks = nullptr);
+/// The two halves of announce_effect() for a completion; see ConsumerBatches::OnCompleted.
+void announce_completion(Announcer& announcer, const Completion& completion,
+                         const AckEffect& effect);
+void announce_release(Announcer& announcer, AckRegistry* registry, const LeasedCursor& cursor,
+                      const AckEffect& effect);
 
 /// Counts the acks of one queue.
 struct AckTally {

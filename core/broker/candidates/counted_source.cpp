@@ -26,6 +26,11 @@ public:
         ++count_;
         return names_.add(partition, token);
     }
+    bool add_counted(std::string_view partition, std::uint64_t token,
+                     std::uint32_t count) override {
+        ++count_;
+        return names_.add_counted(partition, token, count);
+    }
     std::uint64_t count() const noexcept { return count_; }
 
 private:

@@ -1,5 +1,6 @@
 #include "broker/candidates/selection.hpp"
 
+#include <algorithm>
 #include <unordered_set>
 #include <utility>
 
@@ -20,6 +21,15 @@ public:
         }
         return held_.names_.size() < limit_;
     }
+    bool add_counted(std::string_view partition, std::uint64_t token,
+                     std::uint32_t count) override {
+        held_.counts_.resize(held_.names_.size());
+        held_.counts_.push_back(
+            static_cast<std::int32_t>(std::min<std::uint32_t>(count, INT32_MAX)));
+        const bool has_room = add(partition, token);
+        held_.counts_.resize(held_.names_.size()); // the name may have been ignored
+        return has_room;
+    }
 
 private:
     HeldSelection& held_;
@@ -32,6 +42,7 @@ HeldSelection::HeldSelection(SourcePtr source, const plugin::Take& take)
       queue_(take.scope.queue.name), group_(take.scope.group) {
     Collector collector(*this, take.limit);
     selection_ = source_->take(take, collector);
+    counts_.resize(take.unordered && !counts_.empty() ? names_.size() : 0);
 }
 
 HeldSelection::~HeldSelection() {
@@ -48,6 +59,9 @@ HeldSelection::~HeldSelection() {
 void HeldSelection::settle(const ClaimResult& result, bool auto_ack, SteadyTime asked) {
     std::unordered_map<std::string_view, plugin::Verdict> known;
     for (const auto& state : result.states) {
+        if (state.locked && !counts_.empty()) {
+            continue; // it keeps its turn
+        }
         plugin::Verdict verdict{.partition = state.partition, .partition_id = state.partition_id};
         verdict.kind = state.kind == CandidateState::Kind::leased ? plugin::VerdictKind::leased
                                                                   : plugin::VerdictKind::empty;
@@ -97,7 +111,7 @@ void HeldSelection::settle(const ClaimResult& result, bool auto_ack, SteadyTime 
     std::vector<plugin::Running> running;
     for (const auto& state : result.states) {
         if (state.running) {
-            running.push_back({state.partition_id, *state.running});
+            running.push_back(*state.running);
         }
     }
     if (!running.empty()) {

@@ -27,6 +27,12 @@ public:
     /// The source's limit on the messages of the claim; 0 for none.
     std::uint64_t max_messages() const noexcept { return selection_.max_messages; }
     const std::vector<std::string>& names() const noexcept { return names_; }
+    /// One for each name; empty if the source gave none.
+    const std::vector<std::int32_t>& counts() const noexcept { return counts_; }
+    bool overrides_priorities() const noexcept {
+        return selection_.overrides_priorities && !counts_.empty();
+    }
+    bool uses_weights() const noexcept { return selection_.uses_weights; }
     /// The windowBuffer that every name has waited for in memory; nullopt: the store has to.
     std::optional<Nanoseconds> window_held() const noexcept {
         return selection_.holds_window ? std::optional(selection_.window) : std::nullopt;
@@ -44,6 +50,7 @@ private:
     std::string key_, tenant_, queue_, group_;
     std::vector<std::string> names_;
     std::vector<std::uint64_t> tokens_;
+    std::vector<std::int32_t> counts_;
     plugin::Selection selection_;
     bool settled_ = false;
 };

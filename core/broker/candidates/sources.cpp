@@ -123,7 +123,8 @@ Sources::Sources(const std::vector<Entry>& entries, std::string_view default_nam
 }
 
 void Sources::replace(const std::vector<Entry>& entries, std::string_view default_name,
-                      const std::vector<settings::RouteSettings>& routes) {
+                      const std::vector<settings::RouteSettings>& routes,
+                      std::string_view keyed_name) {
     const auto old = table(); // outlives the lock, because releasing it may destroy a plugin
     auto next = std::make_shared<Table>();
     for (const Entry& entry : entries) {
@@ -131,6 +132,7 @@ void Sources::replace(const std::vector<Entry>& entries, std::string_view defaul
         next->entries.push_back({entry.name, next->unsplit.back()->source});
     }
     next->fallback = named(*next, default_name);
+    next->keyed = keyed_name.empty() ? next->fallback : named(*next, keyed_name);
     for (const auto& route : routes) {
         next->routes.push_back(make_route(route, *next, *old));
     }
@@ -143,20 +145,21 @@ std::shared_ptr<const Sources::Table> Sources::table() const {
     return table_;
 }
 
-ServingPtr Sources::serving(const plugin::Scope& scope) const {
-    ServingPtr chosen = choose(*table(), scope.queue);
+ServingPtr Sources::serving(const plugin::Scope& scope, bool keyed) const {
+    ServingPtr chosen = choose(*table(), scope.queue, keyed);
     chosen->cost.polls.add();
     chosen->counted.cost().polls.add();
     return chosen;
 }
 
-const ServingPtr& Sources::choose(const Table& table, const plugin::Queue& queue) const {
+const ServingPtr& Sources::choose(const Table& table, const plugin::Queue& queue,
+                                  bool keyed) const {
     const auto route = std::ranges::find_if(table.routes, [&](const Route& candidate) {
         return (candidate.tenant.empty() || candidate.tenant == queue.tenant) &&
                settings::matches_pattern(candidate.queue, queue.name);
     });
     if (route == table.routes.end()) {
-        return table.fallback;
+        return keyed ? table.keyed : table.fallback;
     }
     if (!route->b) {
         return route->a;

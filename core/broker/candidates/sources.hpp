@@ -79,6 +79,7 @@ public:
         std::vector<ServingPtr> unsplit; ///< one per entry
         std::vector<Route> routes;
         ServingPtr fallback;
+        ServingPtr keyed; ///< the fallback of keyed queues
     };
     /// A range of entries that stays valid across replace().
     struct Snapshot {
@@ -95,15 +96,16 @@ public:
     /// Every name must be among `entries`. Unchanged sources and splits keep their counters and
     /// results.
     void replace(const std::vector<Entry>& entries, std::string_view default_name,
-                 const std::vector<settings::RouteSettings>& routes);
+                 const std::vector<settings::RouteSettings>& routes,
+                 std::string_view keyed_name = {});
 
     /// Chooses the source for one attempt of a pop, and counts the attempt. Never null.
-    ServingPtr serving(const plugin::Scope& scope) const;
+    ServingPtr serving(const plugin::Scope& scope, bool keyed = false) const;
     Snapshot all() const { return {table()}; }
     std::shared_ptr<const Table> table() const;
 
 private:
-    const ServingPtr& choose(const Table& table, const plugin::Queue& queue) const;
+    const ServingPtr& choose(const Table& table, const plugin::Queue& queue, bool keyed) const;
 
     const HasWindow has_window_;
     mutable std::atomic<std::uint64_t> draws_{0};

@@ -12,6 +12,8 @@ namespace queen::broker {
 struct ClockPair {
     SteadyTime steady = SystemClock::instance().now();
     WallTime wall = SystemClock::wall();
+
+    SteadyTime steady_time(WallTime time) const { return steady - (wall - time); }
 };
 
 /// The columns of log_backlogs_v1: an element for each partition, or none if none was requested.
@@ -20,17 +22,11 @@ struct Backlogs {
         if (index >= messages.size()) {
             return std::nullopt;
         }
-        return plugin::Backlog{messages[index], now.steady - (now.wall - oldest.at(index))};
+        return plugin::Backlog{messages[index], now.steady_time(oldest.at(index))};
     }
 
     std::vector<std::uint64_t> messages;
     std::vector<WallTime> oldest;
-};
-
-/// What a claim has read about one partition, for a source that wants backlogs.
-struct Load {
-    std::optional<plugin::Backlog> backlog{};
-    std::optional<std::uint64_t> running{};
 };
 
 } // namespace queen::broker

@@ -1,5 +1,6 @@
 #pragma once
 #include "base/clock.hpp"
+#include "broker/claims/queue_traits.hpp"
 #include "broker/segment_cache.hpp"
 #include "model/offset_range.hpp"
 #include "model/segment.hpp"
@@ -85,9 +86,9 @@ struct CandidateState {
     bool shared = false;
     std::chrono::milliseconds left{0};        ///< leased or shared: until a message may be visible
     std::optional<plugin::Backlog> backlog{}; ///< without the batch that was taken
-    bool locked = false;                      ///< shared, and another transaction had its cursor
-    std::int32_t waiting_priority = 0;        ///< the highest among the messages that are left
-    std::optional<std::uint64_t> running{};   ///< its leased messages; read with the backlog
+    bool locked = false;               ///< another transaction had its cursor or the queue's limit
+    std::int32_t waiting_priority = 0; ///< the highest among the messages that are left
+    std::optional<plugin::Running> running{}; ///< read with the backlog
 };
 
 struct ClaimResult {
@@ -104,11 +105,8 @@ struct ClaimResult {
     bool conflation_conflict = false; ///< and the pop asked for the opposite
     std::vector<std::string> pending_queues{}; ///< with claimable messages, in random order
     bool has_queue = true;                     ///< false also for a discovery
-    bool keyed = false;                        ///< the queue spreads a pop over its partitions
-    bool limited = false;                      ///< the queue or its keys have limits
+    std::optional<QueueTraits> traits{};
     std::optional<std::chrono::milliseconds> full_for{}; ///< the queue's limit has no room left
-    /// The partitions that have delivered up to a limit, and for how long it holds them.
-    std::map<Uuid, std::chrono::milliseconds> held{};
 };
 
 } // namespace queen::broker

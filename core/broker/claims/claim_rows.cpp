@@ -1,122 +1,145 @@
 #include "broker/claims/claim_rows.hpp"
 
+#include "broker/claims/backlog.hpp"
+
+#include <algorithm>
+
 namespace queen::broker {
 namespace {
 
 using std::chrono::milliseconds;
 using std::chrono::seconds;
 
-bool is_shared(const ClaimRow& row) {
-    return row.verdict == "shared" || row.verdict == "last_shared" || row.verdict == "hidden" ||
-           row.verdict == "locked";
+/// A pop has several rows if it has passed through a scan, or through partitions of both ack modes.
+void add_limits(std::optional<ClaimResult>& result, const LimitsRow& row) {
+    if (!result) {
+        result = {.registered = row.registered,
+                  .delay = row.delay_s.value_or(seconds{0}),
+                  .window = row.window_s.value_or(seconds{0}),
+                  .min_pop_wait = row.min_wait_ms.value_or(milliseconds{0}),
+                  .conflates = row.conflates,
+                  .conflation_conflict = row.conflict,
+                  .has_queue = row.delay_s.has_value()};
+    }
+    if (row.unordered) {
+        result->unordered = *row.unordered && !row.conflates;
+        result->traits = {*row.unordered, row.keyed.value(), row.limited.value(), row.rated.value(),
+                          row.weighted.value()};
+        result->full_for = row.full_ms;
+    }
 }
 
-/// Appends a row's messages to the batch of its partition. Individual delivery has a row for each
-/// run.
-void add_run(std::vector<ClaimedPartition>& batches, const ClaimRow& row, ClaimedSegments& segments,
-             bool auto_ack) {
+/// Sources forget a partition that cannot deliver, and SharedPartitions offers it again. They would
+/// forget its priority too, so they keep one that has any.
+bool is_forgotten(const VerdictRow& row) {
+    return row.waiting_priority.value_or(0) == 0;
+}
+
+/// Appends a claim's messages to the batch of its partition.
+void add_claim(ClaimResult& result, const VerdictRow& verdict, ClaimRow& row, bool auto_ack,
+               ClaimedSegments& segments) {
     using Mode = ClaimedPartition::Mode;
+    const auto& ranges = row.offsets.ranges;
+    const bool exhausted = row.kind == "exhausted";
+    auto& batches = exhausted ? result.exhausted : result.partitions;
     if (batches.empty() || batches.back().partition_id != row.partition_id) {
-        batches.push_back({.queue = row.queue.value(),
-                           .partition = row.partition.value(),
-                           .partition_id = row.partition_id,
-                           .mode = row.verdict == "took" ? Mode::cumulative
-                                   : is_shared(row)      ? Mode::shared
-                                                         : Mode::individual,
-                           .lease_left = auto_ack ? std::nullopt : row.lease_ms});
+        batches.push_back(
+            {.queue = verdict.queue,
+             .partition = verdict.partition,
+             .partition_id = row.partition_id,
+             .mode = ranges.empty()   ? Mode::cumulative
+                     : verdict.shared ? Mode::shared
+                                      : Mode::individual,
+             .lease_left = auto_ack && !exhausted ? std::nullopt : std::optional(row.lease_ms),
+             .drained = verdict.drained == true && is_forgotten(verdict)});
     }
     ClaimedPartition& batch = batches.back();
-    const OffsetRange whole{Offset{row.batch_start.value()}, Offset{row.batch_end.value()}};
-    batch.last_delivery = row.verdict == "last" || row.verdict == "last_shared";
-    batch.drained =
-        !row.waiting_priority && (batch.drained || whole.last.value() >= row.last_offset.value());
-    for (const ClaimedJob& job : row.jobs) {
-        batch.jobs.emplace(job.offset, job);
+    batch.last_delivery = row.kind == "last";
+    for (ClaimedJob& job : row.jobs) {
+        batch.jobs.emplace(Offset(job.offset), std::move(job));
     }
-    const auto& ranges = row.offsets.ranges;
+    const OffsetRange whole{Offset{row.batch_start}, Offset{row.batch_end}};
     for (const auto& range : ranges.empty() ? std::span(&whole, 1) : std::span(ranges)) {
-        segments.cut(batch, range, row.attempt.value(), row.priority.value_or(0),
-                     row.failures.value_or(0));
+        segments.cut(batch, range, row.attempt, row.priority, row.failures);
+    }
+    if (row.follows_expiry) {
+        batch.expired.insert(batch.expired.end(), ranges.begin(), ranges.end());
+    }
+    if (ranges.empty() && !result.conflates && !result.traits) {
+        result.traits.emplace();
     }
 }
 
-ClaimResult settings_of(const ClaimRow& row) {
-    return {.registered = row.registered.value(),
-            .delay = row.delay_s.value_or(seconds{0}),
-            .window = row.window_s.value_or(seconds{0}),
-            .min_pop_wait = row.min_wait_ms.value_or(milliseconds{0}),
-            .conflates = row.conflates.value(),
-            .conflation_conflict = row.conflict.value(),
-            .has_queue = row.delay_s.has_value()};
-}
-
-void add_note(ClaimResult& result, const ClaimRow& row) {
-    if (row.verdict == "keyed") {
-        result.keyed = true;
-    } else if (row.verdict == "limited") {
-        result.limited = true;
-        result.full_for = row.lease_ms;
-    } else if (row.verdict == "held") {
-        result.held[row.partition_id] = row.lease_ms.value();
+CandidateState state_of(VerdictRow& row, bool with_load, const ClockPair& now) {
+    using Kind = CandidateState::Kind;
+    const bool locked = row.state == "locked";
+    CandidateState state{.kind = row.state == "took"                                ? Kind::took
+                                 : row.state == "leased" || (locked && !row.shared) ? Kind::leased
+                                                                                    : Kind::empty,
+                         .partition = std::move(row.partition),
+                         .partition_id = row.partition_id,
+                         .shared = row.shared,
+                         .left = row.wait_ms,
+                         .locked = locked,
+                         .waiting_priority = row.waiting_priority.value_or(0)};
+    if (with_load && row.backlog) {
+        const bool hidden =
+            row.shared && !locked && (state.kind == Kind::empty || row.drained == true);
+        state.backlog = {hidden && is_forgotten(row) ? 0 : *row.backlog,
+                         now.steady_time(row.oldest.value())};
     }
+    if (with_load && row.running) {
+        state.running = {.partition_id = row.partition_id,
+                         .jobs = *row.running,
+                         .weight = static_cast<std::uint32_t>(row.weight.value_or(1)),
+                         .limit = static_cast<std::uint32_t>(row.running_limit.value_or(0))};
+    }
+    return state;
 }
 
 } // namespace
 
-void add_row(std::optional<ClaimResult>& result, const ConsumedRow& consumed,
-             ClaimedSegments& segments, bool auto_ack, const Load& load) {
-    const ClaimRow& row = consumed.claim.value();
-    if (!result) {
-        result = settings_of(row);
+std::vector<std::optional<ClaimResult>> read_claims(std::span<ConsumedRow> rows,
+                                                    std::span<const ClaimTerms> pops,
+                                                    ClaimedSegments& segments) {
+    std::vector<std::optional<ClaimResult>> results(pops.size());
+    if (rows.empty() || !rows.front().result) {
+        return results;
     }
-    const bool shared = is_shared(row);
-    result->unordered = result->unordered || shared;
-    if (row.candidate == 0) {
-        add_note(*result, row);
-        return;
+    for (ConsumedRow& row : rows.subspan(1)) {
+        segments.add(std::move(row.segment).value());
     }
-    if (result->full_for && row.verdict == "leased" && !row.partition_id.known()) {
-        return; // the candidate was not visited, and keeps its place
+    auto& [limits, verdicts, claims] = *rows.front().result;
+    for (const LimitsRow& row : limits) {
+        add_limits(results.at(row.pop - 1), row);
     }
-    if (row.verdict == "exhausted") {
-        add_run(result->exhausted, row, segments, false);
-        return;
-    }
-    CandidateState state{.partition = row.partition.value(),
-                         .partition_id = row.partition_id,
-                         .shared = shared,
-                         .left = row.lease_ms.value(),
-                         .backlog = load.backlog,
-                         .locked = row.verdict == "locked",
-                         .waiting_priority = row.waiting_priority.value_or(0),
-                         .running = load.running};
-    // Sources forget a partition that cannot deliver, and SharedPartitions offers it again.
-    // They would forget its priority too, so they keep one that has any.
-    const bool forgotten = state.waiting_priority == 0;
-    const auto held = result->held.find(row.partition_id);
-    if (held != result->held.end()) {
-        state.left = held->second;
-    } else if (shared && row.attempt) { // other messages may be visible before this lease ends
-        state.left = std::min<milliseconds>(state.left, seconds{1});
-    }
-    if (forgotten && state.backlog && (held != result->held.end() || row.verdict == "hidden")) {
-        state.backlog->messages = 0;
-    }
-    if (row.verdict == "leased") {
-        state.kind = CandidateState::Kind::leased;
-    } else if (row.attempt) {
-        state.kind = CandidateState::Kind::took;
-        if (!result->states.empty() && result->states.back().partition_id == row.partition_id) {
-            result->states.pop_back();
+    std::ranges::sort(verdicts, {}, &VerdictRow::candidate);
+    std::ranges::sort(claims, {}, [](const ClaimRow& row) {
+        return std::tuple(row.candidate, -row.priority, row.batch_start);
+    });
+    const ClockPair now;
+    auto claim = claims.begin();
+    for (VerdictRow& verdict : verdicts) {
+        ClaimResult& result = results.at(verdict.pop - 1).value();
+        const ClaimTerms& pop = pops[verdict.pop - 1];
+        const std::size_t batches = result.partitions.size();
+        for (; claim != claims.end() && claim->candidate == verdict.candidate; ++claim) {
+            add_claim(result, verdict, *claim, pop.auto_ack, segments);
         }
-        add_run(result->partitions, row, segments, auto_ack);
-        result->partitions.back().drained |= forgotten && held != result->held.end();
-        if (consumed.follows_expiry) {
-            auto& expired = result->partitions.back().expired;
-            expired.insert(expired.end(), row.offsets.ranges.begin(), row.offsets.ranges.end());
+        result.unordered =
+            result.unordered || verdict.shared; // a cursor may still have the former mode
+        if (verdict.state == "pending") {
+            result.pending_queues.push_back(std::move(verdict.queue));
+        } else if (verdict.state != "took" || result.partitions.size() > batches) {
+            result.states.push_back(state_of(verdict, pop.wants_load, now));
         }
     }
-    result->states.push_back(std::move(state));
+    for (std::size_t i = 0; i < pops.size(); ++i) {
+        if (results[i]) {
+            segments.fill(pops[i].tenant.text, *results[i]);
+        }
+    }
+    return results;
 }
 
 } // namespace queen::broker

@@ -13,13 +13,11 @@ constexpr QueryOptions kRegisters{.lane = Lane::pop, .limit = StatementClass::se
 
 const Query<std::vector<ConsumedRow>(Text queue, ClaimTerms, Text extent, bool create)> kScanQueue{
     "pop_wildcard",
-    "select " QUEEN_CONSUMED_ROW(
-        "$2") " from queen.log_with_segments_v2(queen.log_claim_queue_v3($1, $2, $3, $4)) r",
+    "select * from queen.log_with_segments_v3(queen.log_claim_queue_v4($1, $2, $3, $4))",
     kRegisters};
 const Query<std::vector<ConsumedRow>(Text ns, Text task, ClaimTerms, Text extent)> kScanLabels{
     "pop_discover",
-    "select " QUEEN_CONSUMED_ROW(
-        "$3") " from queen.log_with_segments_v2(queen.log_claim_labels_v3($1, $2, $3, $4)) r",
+    "select * from queen.log_with_segments_v3(queen.log_claim_labels_v4($1, $2, $3, $4))",
     kRegisters};
 
 const Query<void(Tenant, Text queue, Text partition, Text ns, Text task, Text group, Text mode,
@@ -43,17 +41,7 @@ Task<Result<ClaimResult>> claim_by_scan(Database& database, const PopRequest& re
         QUEEN_TRY(auto rows,
                   database.run(statement().until(deadline).accepting_unreplicated(terms.auto_ack)));
         ClaimedSegments segments(nullptr);
-        for (const ConsumedRow* row : read_claims(rows, segments)) {
-            const ClaimRow& claim = *row->claim;
-            if (extent != Scan::queues || claim.candidate == 0) {
-                add_row(result, *row, segments, terms.auto_ack);
-            } else {
-                result.value().pending_queues.push_back(claim.queue.value());
-            }
-        }
-        if (result) {
-            segments.fill(terms.tenant.text, *result);
-        }
+        result = std::move(read_claims(rows, {&terms, 1}, segments).front());
     }
     co_return std::move(*result);
 }

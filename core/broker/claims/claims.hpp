@@ -24,6 +24,7 @@ struct ClaimTerms {
     std::optional<bool> conflate;
     bool skip_window = false; ///< the source has already waited for windowBuffer
     std::int32_t first_candidate = 0, last_candidate = 0; ///< set by ConsumerBatches
+    bool wants_load = false; ///< also read CandidateState::backlog and CandidateState::running
     QUEEN_SQL_ROW(pop, tenant, consumer_group, lease, messages, partitions, bytes, lease_seconds,
                   auto_ack, subscription_mode, subscription_from, conflate, skip_window,
                   first_candidate, last_candidate)
@@ -34,7 +35,8 @@ struct ListClaim {
     ClaimTerms terms;
     std::string_view queue;
     std::span<const std::string> partitions; ///< distinct; at least one
-    bool backlog = false;                    ///< also read CandidateState::backlog
+    std::span<const std::int32_t> counts{};  ///< one for each partition, or none
+    bool ignores_priorities = false;         ///< when it grants the counts
     bool pinned = false;                     ///< the client named the partition; for metrics
     bool shared = false;                     ///< the queue probably has no ordering
 };

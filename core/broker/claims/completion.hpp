@@ -11,7 +11,8 @@ struct Completion {
     store::Text consumer_group, lease;
     store::OffsetRanges offsets;
     bool individual = false; ///< they were delivered in a per-message mode
-    bool whole = false;      ///< they are all messages of a lease in a queue without ordering
+    std::optional<std::chrono::nanoseconds> duration{}; ///< see plugin::Running
+    std::optional<std::chrono::nanoseconds> leased_for{};
     QUEEN_SQL_ROW(completion, tenant, partition_id, consumer_group, lease, offsets, individual)
 };
 

@@ -1,7 +1,6 @@
 #include "broker/claims/consumer_batches.hpp"
 
 #include "base/assert.hpp"
-#include "broker/claims/backlog.hpp"
 #include "broker/claims/claim_rows.hpp"
 #include "model/names.hpp"
 #include "store/database.hpp"
@@ -13,6 +12,7 @@ using namespace store;
 using Kind = ConsumerBatches::Kind;
 using Completions = ConsumerBatches::Completions;
 using Effects = ConsumerBatches::Effects;
+using OnCompleted = ConsumerBatches::OnCompleted;
 using Request = ConsumerBatches::Request;
 using Outcomes = std::vector<std::optional<ConsumerBatches::Outcome>>;
 
@@ -30,32 +30,24 @@ struct Candidate {
     Text queue, partition;
     QUEEN_SQL_ROW(candidate, queue, partition)
 };
-struct BacklogRow {
-    ConsumedRow row;
-    Backlogs backlogs;
-    std::vector<std::uint64_t> running; ///< one element, or none
+struct SourceOffers {
+    std::vector<std::optional<std::int32_t>> counts;
+    std::vector<bool> ignore_priority, want_load;
+    QUEEN_SQL_ROW(offers, counts, ignore_priority, want_load)
 };
 
-template <class R, class... More>
-using Consume = Query<std::vector<R>(Completions, std::vector<ClaimTerms>, std::vector<Candidate>,
-                                     bool wait, Bytea cached, bool shared, bool whole, More...)>;
+using Consume = Query<std::vector<ConsumedRow>(Completions, std::vector<ClaimTerms>,
+                                               std::vector<Candidate>, std::optional<SourceOffers>,
+                                               bool wait, Bytea cached, bool shared)>;
 
-// The first four differ only in their metrics and priority.
-constexpr const char* kConsumeText = "select " QUEEN_CONSUMED_ROW(
-    "$2[(r.claim).pop]") " from queen.log_consume_v3($1, $2, $3, $4, $5, $6, $7) r";
-const Consume<ConsumedRow> kPopList{"pop_list", kConsumeText, {.lane = Lane::pop}};
-const Consume<ConsumedRow> kPinned{"pop_specific", kConsumeText, {.lane = Lane::pop}};
-const Consume<ConsumedRow> kComplete{"ack_multi", kConsumeText, {.lane = Lane::ack}};
-const Consume<ConsumedRow> kBoth{"ack_and_pop", kConsumeText, {.lane = Lane::ack}};
-const Consume<BacklogRow, std::vector<bool>> kListWithBacklogs{
-    "pop_list_backlog",
-    "select " QUEEN_CONSUMED_ROW("$2[(r.claim).pop]") R"sql(, b.*, case
-    when (r.claim).verdict in ('shared', 'last_shared', 'hidden') then queen.log_running_v1(w.ids, w.grp) end
-from queen.log_consume_v3($1, $2, $3, $4, $5, $6, $7) r,
-     lateral (select case when $8[(r.claim).pop] and (r.claim).candidate > 0 then array[(r.claim).partition_id] end,
-                     ($2[(r.claim).pop]).consumer_group) w (ids, grp),
-     queen.log_backlogs_v1(w.ids, w.grp, coalesce((r.claim).batch_end, -1)) b)sql",
-    {.lane = Lane::pop}};
+// These differ only in their metrics and priority.
+constexpr const char* kConsumeText =
+    "select * from queen.log_consume_v4($1, $2, $3, $4, $5, $6, $7)";
+const Consume kPopList{"pop_list", kConsumeText, {.lane = Lane::pop}};
+const Consume kListWithBacklogs{"pop_list_backlog", kConsumeText, {.lane = Lane::pop}};
+const Consume kPinned{"pop_specific", kConsumeText, {.lane = Lane::pop}};
+const Consume kComplete{"ack_multi", kConsumeText, {.lane = Lane::ack}};
+const Consume kBoth{"ack_and_pop", kConsumeText, {.lane = Lane::ack}};
 
 /// One statement.
 class Batch {
@@ -66,45 +58,31 @@ public:
             std::visit([this](const auto& part) { add(part); }, request);
         }
         effects_.resize(completions_.size());
-        results_.resize(pops_.size());
     }
 
-    Task<Result<Outcomes>> run(Database& database, bool wait, SteadyTime deadline) {
+    Task<Result<Outcomes>> run(Database& database, const OnCompleted& on_completed, bool wait,
+                               SteadyTime deadline) {
         const std::string cached = segments_.listing();
-        if (std::ranges::find(backlogs_, true) != backlogs_.end()) {
-            QUEEN_TRY(auto rows,
-                      database.run(kListWithBacklogs(completions_, pops_, candidates_, wait, cached,
-                                                     shared_, whole_, backlogs_)
-                                       .until(deadline)
-                                       .accepting_unreplicated(auto_ack_)));
-            for (const BacklogRow* row : read_claims(rows, segments_, &BacklogRow::row)) {
-                read(row->row,
-                     {row->backlogs.at(0, ClockPair()),
-                      row->running.empty() ? std::nullopt : std::optional(row->running.front())});
-            }
-            co_return outcomes();
-        }
         const auto& query = pops_.empty()           ? kComplete
                             : !completions_.empty() ? kBoth
                             : pinned_               ? kPinned
+                            : offers_               ? kListWithBacklogs
                                                     : kPopList;
-        QUEEN_TRY(auto rows, database.run(query(completions_, pops_, candidates_, wait, cached,
-                                                shared_, whole_)
+        QUEEN_TRY(auto rows, database.run(query(completions_, pops_, candidates_, offers_, wait,
+                                                cached, shared_)
                                               .until(deadline)
                                               .accepting_unreplicated(auto_ack_)));
-        for (const ConsumedRow* row : read_claims(rows, segments_)) {
-            read(*row, {});
-        }
-        for (ConsumedRow& row : rows) {
-            if (row.ack) {
-                const std::size_t index = row.ack->n - 1;
-                // An ack that covers its lease has freed room only in the queue's own limit.
-                if (row.ack->freed && row.ack->covered &&
-                    is_full(completions_.at(index), *row.ack)) {
-                    row.ack->freed = false;
-                }
-                effects_.at(index) = std::move(row.ack);
+        results_ = read_claims(rows, pops_, segments_);
+        for (AckEffect& effect : rows.at(0).acks) {
+            const std::size_t index = effect.n - 1;
+            // An ack that covers its lease has freed room only in the queue's own limit.
+            if (effect.freed && effect.covered && is_full(completions_.at(index), effect)) {
+                effect.freed = false;
             }
+            if (on_completed) {
+                on_completed(completions_.at(index), effect);
+            }
+            effects_.at(index) = std::move(effect);
         }
         co_return outcomes();
     }
@@ -112,10 +90,12 @@ public:
 private:
     void add(Completions more) {
         completions_.insert(completions_.end(), more.begin(), more.end());
-        whole_ = whole_ && std::ranges::all_of(more, &Completion::whole);
     }
 
     void add(const ListClaim& claim) {
+        if (claim.terms.wants_load || !claim.counts.empty()) {
+            add_offer(claim);
+        }
         ClaimTerms& pop = pops_.emplace_back(claim.terms);
         pop.first_candidate = static_cast<std::int32_t>(candidates_.size() + 1);
         std::int32_t likely = std::min(pop.partitions, pop.messages);
@@ -126,15 +106,19 @@ private:
             }
         }
         pop.last_candidate = static_cast<std::int32_t>(candidates_.size());
-        backlogs_.push_back(claim.backlog);
         auto_ack_ = auto_ack_ || pop.auto_ack;
         pinned_ = pinned_ && claim.pinned;
         shared_ = shared_ && claim.shared;
     }
 
-    void read(const ConsumedRow& row, const Load& load) {
-        const std::size_t index = row.claim.value().pop - 1;
-        add_row(results_.at(index), row, segments_, pops_.at(index).auto_ack, load);
+    void add_offer(const ListClaim& claim) {
+        auto& [counts, ignore_priority, want_load] = offers_ ? *offers_ : offers_.emplace();
+        counts.resize(candidates_.size());
+        counts.insert(counts.end(), claim.counts.begin(), claim.counts.end());
+        ignore_priority.resize(pops_.size());
+        ignore_priority.push_back(claim.ignores_priorities);
+        want_load.resize(pops_.size());
+        want_load.push_back(claim.terms.wants_load);
     }
 
     /// Whether a pop of this statement, which came after the acks, has left their queue at its
@@ -163,7 +147,6 @@ private:
                 outcome = Effects(effect, effect + std::ssize(*completions));
                 effect += std::ssize(*completions);
             } else if (auto& claimed = *result++) { // otherwise it joins the next batch
-                segments_.fill(std::get<ListClaim>(request).terms.tenant.text, *claimed);
                 outcome = std::move(*claimed);
             }
         }
@@ -175,24 +158,24 @@ private:
     std::vector<Completion> completions_;
     std::vector<Candidate> candidates_;
     std::vector<ClaimTerms> pops_;
-    std::vector<bool> backlogs_; ///< by pop
-    bool auto_ack_ = false;      ///< of any pop
-    bool pinned_ = true;         ///< all pops
-    bool shared_ = true;         ///< all pops
-    bool whole_ = true;          ///< all completions
+    std::optional<SourceOffers> offers_;
+    bool auto_ack_ = false; ///< of any pop
+    bool pinned_ = true;    ///< all pops
+    bool shared_ = true;    ///< all pops
     Effects effects_;
     std::vector<std::optional<ClaimResult>> results_;
 };
 
-Task<Result<Outcomes>> run_batch(Database& database, SegmentCache& cache, bool wait,
+Task<Result<Outcomes>> run_batch(Database& database, SegmentCache& cache,
+                                 const OnCompleted& on_completed, bool wait,
                                  std::span<const Request> requests, SteadyTime deadline) {
     Batch batch(cache, requests);
-    QUEEN_RETURN(batch.run(database, wait, deadline));
+    QUEEN_RETURN(batch.run(database, on_completed, wait, deadline));
 }
 
 /// An auto-ack pop returns its messages even if the standby has not confirmed the commit.
 bool is_separate(const ListClaim& claim) {
-    return claim.terms.auto_ack || claim.backlog;
+    return claim.terms.auto_ack;
 }
 
 Kind kind_of(const ListClaim& claim) {
@@ -220,9 +203,12 @@ std::string_view owner_of(const Request& request) {
     return completions.empty() ? std::string_view() : completions.front().tenant.text;
 }
 
-Batcher<Request, ConsumerBatches::Outcome>::Options
-batching(Database& database, SegmentCache& cache, bool wait, std::size_t max_batches) {
-    return {.run = std::bind_front(run_batch, std::ref(database), std::ref(cache), wait),
+Batcher<Request, ConsumerBatches::Outcome>::Options batching(Database& database,
+                                                             SegmentCache& cache,
+                                                             const OnCompleted& on_completed,
+                                                             bool wait, std::size_t max_batches) {
+    return {.run = std::bind_front(run_batch, std::ref(database), std::ref(cache),
+                                   std::cref(on_completed), wait),
             .weight = weight_of,
             .max_weight = ConsumerBatches::kMaxCompletions,
             .max_batches = max_batches,
@@ -244,13 +230,16 @@ std::size_t shared_queue_id(std::string_view tenant, std::string_view queue) {
 }
 
 ConsumerBatches::ConsumerBatches(Database& database, SegmentCache& cache, Workers& workers,
-                                 const Clock& clock, std::size_t max_batches)
-    : batchers_{Batcher(workers, clock, batching(database, cache, false, max_batches)),
-                Batcher(workers, clock, batching(database, cache, false, max_batches)),
-                Batcher(workers, clock, batching(database, cache, false, max_batches))},
+                                 const Clock& clock, std::size_t max_batches,
+                                 OnCompleted on_completed)
+    : on_completed_(std::move(on_completed)),
+      batchers_{
+          Batcher(workers, clock, batching(database, cache, on_completed_, false, max_batches)),
+          Batcher(workers, clock, batching(database, cache, on_completed_, false, max_batches)),
+          Batcher(workers, clock, batching(database, cache, on_completed_, false, max_batches))},
       waiting_(clock, [&] {
-          return std::make_unique<Batcher>(workers, clock,
-                                           batching(database, cache, true, Permits::kMinLimit));
+          return std::make_unique<Batcher>(
+              workers, clock, batching(database, cache, on_completed_, true, Permits::kMinLimit));
       }) {}
 
 Task<Result<Effects>> ConsumerBatches::complete(Completions completions,
@@ -299,6 +288,7 @@ Task<Result<ClaimResult>> ConsumerBatches::claim(ListClaim claim, SteadyTime dea
     };
     auto waiting = claim.shared ? waiting_.find(queue()) : decltype(waiting_)::Loan();
     std::vector<std::string> reordered;
+    std::vector<std::int32_t> counts;
     for (int waits = 0;; ++waits) {
         auto statement =
             waiting ? waiting->submit(claim, deadline) : batcher_of(kind).submit(claim, deadline);
@@ -311,10 +301,14 @@ Task<Result<ClaimResult>> ConsumerBatches::claim(ListClaim claim, SteadyTime dea
         if (reordered.empty()) {
             reordered.assign(claim.partitions.begin(), claim.partitions.end());
             claim.partitions = reordered;
+            counts.assign(claim.counts.begin(), claim.counts.end());
+            claim.counts = counts;
         }
         // The statement waits for the first candidate.
-        std::rotate(reordered.begin(), std::ranges::find(reordered, locked->partition),
-                    reordered.end());
+        const auto first = std::ranges::find(reordered, locked->partition) - reordered.begin();
+        std::rotate(reordered.begin(), reordered.begin() + first, reordered.end());
+        std::rotate(counts.begin(), counts.begin() + std::min(first, std::ssize(counts)),
+                    counts.end());
         waiting = waiting_.contend(queue());
     }
 }

@@ -30,12 +30,17 @@ public:
     /// One for each completion; nullopt if the statement skipped it.
     using Effects = std::vector<std::optional<AckEffect>>;
 
+    /// Runs before any request of the statement continues, so a source learns of an ack before it
+    /// learns of the claim that followed it.
+    using OnCompleted = std::function<void(const Completion&, const AckEffect&)>;
+
     /// Bounds how long the cursors of one statement stay locked. A guess.
     static constexpr std::size_t kMaxCompletions = 512;
 
     /// @param max_batches upper bound of the concurrent statements of each kind
     ConsumerBatches(store::Database& database, SegmentCache& cache, Workers& workers,
-                    const Clock& clock, std::size_t max_batches = Permits::kMinLimit);
+                    const Clock& clock, std::size_t max_batches = Permits::kMinLimit,
+                    OnCompleted on_completed = {});
 
     /// @param completions at most kMaxCompletions
     /// @param shared_queue see AckRegistry::Origin
@@ -57,6 +62,7 @@ private:
     Task<Result<Effects>> complete_skipped(Completions completions, Effects effects,
                                            std::size_t queue, SteadyTime deadline);
 
+    const OnCompleted on_completed_;
     std::array<Batcher, 3> batchers_;         ///< by Kind
     store::WaitingBatchers<Batcher> waiting_; ///< by queue
 };

@@ -112,11 +112,10 @@ Announcer::Unannounced Announcer::take_unannounced() {
     return std::exchange(unannounced_, {});
 }
 
-void Announcer::finished(std::string_view tenant, std::string_view queue, const Uuid& partition_id,
-                         std::string_view group, std::uint64_t messages) {
-    const plugin::Running change{.partition_id = partition_id, .finished = messages};
+void Announcer::finished(std::string_view tenant, std::string_view queue, std::string_view group,
+                         const plugin::Running& change) {
     for (const auto& entry : sources_.all()) {
-        if (messages > 0 && entry.source->wants_backlog()) {
+        if (change.finished > 0 && entry.source->wants_backlog()) {
             const auto key = queue_key(tenant, queue);
             entry.source->report_running({{key, tenant, queue}, group}, {&change, 1});
         }
@@ -140,6 +139,7 @@ void Announcer::forget(std::string_view tenant, std::string_view queue, std::str
         entry.source->forget(tenant, queue, group);
     }
     const auto key = queue_key(tenant, queue);
+    full_queues_.note_room(key);
     parking_.wake(key, group, {}, 1, Parking::Urgency::at_once);
     parking_.wake(discovery_gate(tenant), group, {}, 1, Parking::Urgency::at_once);
 }

@@ -48,8 +48,8 @@ public:
     void freed(std::string_view tenant, std::string_view queue, std::string_view partition,
                const Uuid& partition_id, std::string_view group, bool covered);
     /// Some leased messages of a partition are no longer running.
-    void finished(std::string_view tenant, std::string_view queue, const Uuid& partition_id,
-                  std::string_view group, std::uint64_t messages);
+    void finished(std::string_view tenant, std::string_view queue, std::string_view group,
+                  const plugin::Running& change);
     /// The tenant, queue and name of the partitions that freed() had no mesh for.
     using Unannounced = std::set<std::array<std::string, 3>>;
     Unannounced take_unannounced();

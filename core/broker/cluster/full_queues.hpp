@@ -19,8 +19,8 @@ namespace queen::broker {
 /// @thread any
 class FullQueues {
 public:
-    /// Room that another broker frees may go unannounced, so a group asks again after this long.
-    static constexpr std::chrono::seconds kLongest{1};
+    /// A hint may be lost, so a group that waits for a rate or a hold asks again after this long.
+    static constexpr std::chrono::seconds kLongest{30};
 
     /// Read it before a claim, and pass it to note_full().
     std::uint64_t version() const { return version_; }
@@ -32,8 +32,10 @@ public:
         const std::lock_guard lock(mutex_);
         in_use_ = true;
         pruner_.prune(queues_, [now](const Queue& old) { return old.noted_at + kUnused < now; });
+        // note_room() has skipped an unknown queue, so its first wait is short.
+        const auto longest = queues_.contains(queue_key) ? kLongest : std::chrono::seconds{1};
         Queue& queue = queues_[queue_key];
-        const SteadyTime until = now + std::min<Nanoseconds>(left, kLongest);
+        const SteadyTime until = now + std::min<Nanoseconds>(left, longest);
         queue.noted_at = now;
         if (queue.freed_at <= version) {
             queue.until[group] = until;

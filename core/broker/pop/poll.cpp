@@ -99,7 +99,7 @@ Task<Result<ClaimResult>> Poll::claim(Task<Result<ClaimResult>> statement) {
     // means. A discovery spans queues and has no settings.
     if (request.shape != PopRequest::Shape::discovery) {
         const plugin::QueueConfig config{result->delay, result->window, claimed_at};
-        context.configs.learn(pop.key, {config, result->min_pop_wait});
+        context.configs.learn(pop.key, {config, result->min_pop_wait, result->traits});
         const auto priorities = priorities_left(*result);
         for (const auto& entry : context.sources.all()) {
             entry.source->configured(scope().queue, config);
@@ -119,18 +119,19 @@ Task<Result<ClaimResult>> Poll::claim(Task<Result<ClaimResult>> statement) {
     }
     pop.info.conflates = result->conflates;
     pop.info.conflict = result->conflation_conflict;
-    pop.info.limited = pop.info.limited || result->limited;
+    pop.info.limited = pop.info.limited || (result->traits && result->traits->limited);
     pop.conflation_known = true;
     co_return result;
 }
 
 Task<Result<ClaimResult>> Poll::claim_among(std::span<const std::string> partitions,
-                                            ClaimTerms wanted, bool skip_window, bool backlog) {
-    wanted.skip_window = skip_window;
+                                            ClaimTerms wanted, std::span<const std::int32_t> counts,
+                                            bool ignores_priorities) {
     return claim(context.batches.claim({.terms = std::move(wanted),
                                         .queue = request.queue,
                                         .partitions = partitions,
-                                        .backlog = backlog,
+                                        .counts = counts,
+                                        .ignores_priorities = ignores_priorities,
                                         .pinned = request.shape == PopRequest::Shape::pinned,
                                         .shared = context.shared.knows(scope())},
                                        deadline()));

@@ -45,8 +45,9 @@ public:
     ClaimTerms terms() const;
     /// Claims among partitions of the request's queue. See ListClaim for the arguments.
     Task<Result<ClaimResult>> claim_among(std::span<const std::string> partitions,
-                                          ClaimTerms wanted, bool skip_window = false,
-                                          bool backlog = false);
+                                          ClaimTerms wanted,
+                                          std::span<const std::int32_t> counts = {},
+                                          bool ignores_priorities = false);
     Task<Result<ClaimResult>> claim_by_scan(ClaimTerms wanted, Scan extent);
 
     /// Adds a partition to the pop's batch, and subtracts it from the limits of later claims.

@@ -10,16 +10,17 @@ void QueueConfigs::learn(const std::string& queue_key, const QueueSettings& sett
     if (const auto known = settings_.find(queue_key); known != settings_.end()) {
         // Answers may overtake each other.
         if (known->second.visible.read_at <= settings.visible.read_at) {
-            known->second = settings;
+            known->second = {settings.visible, settings.min_pop_wait,
+                             settings.traits ? settings.traits : known->second.traits};
         }
         return;
     }
-    // Pops need a window or a minimum wait before they claim, so those entries do not expire.
+    // Pops need a window, a minimum wait or keys before they claim, so those entries do not expire.
     constexpr std::chrono::minutes kMaxAge{1};
     pruner_.prune(settings_, [&](const QueueSettings& other) {
         return settings.visible.read_at - other.visible.read_at > kMaxAge &&
                other.visible.window == Nanoseconds::zero() &&
-               other.min_pop_wait == Nanoseconds::zero();
+               other.min_pop_wait == Nanoseconds::zero() && !(other.traits && other.traits->keyed);
     });
     settings_.emplace(queue_key, settings);
 }
@@ -41,6 +42,12 @@ Nanoseconds QueueConfigs::min_pop_wait(const std::string& queue_key) const {
     const std::lock_guard lock(mutex_);
     const auto found = settings_.find(queue_key);
     return found == settings_.end() ? Nanoseconds::zero() : found->second.min_pop_wait;
+}
+
+QueueTraits QueueConfigs::traits(const std::string& queue_key) const {
+    const std::lock_guard lock(mutex_);
+    const auto found = settings_.find(queue_key);
+    return found == settings_.end() ? QueueTraits() : found->second.traits.value_or(QueueTraits());
 }
 
 void QueueConfigs::forget(const std::string& queue_key) {

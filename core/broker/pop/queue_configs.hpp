@@ -1,5 +1,6 @@
 #pragma once
 #include "broker/cache_pruner.hpp"
+#include "broker/claims/queue_traits.hpp"
 #include "broker/cluster/queue_holders.hpp"
 
 #include <queen/plugin/candidates.hpp>
@@ -14,8 +15,9 @@ namespace queen::broker {
 
 /// Settings of a queue that its pops go by.
 struct QueueSettings {
-    plugin::QueueConfig visible; ///< delay and window, and when the store was asked
-    Nanoseconds min_pop_wait{0}; ///< minPopWaitTime
+    plugin::QueueConfig visible;         ///< delay and window, and when the store was asked
+    Nanoseconds min_pop_wait{0};         ///< minPopWaitTime
+    std::optional<QueueTraits> traits{}; ///< nullopt: keep those that are known
 };
 
 /// Settings of queues as the store last told them, for decisions that may rest on a value a few
@@ -31,6 +33,8 @@ public:
     /// The queue's last known minPopWaitTime, however old, or zero if none is known. Until some
     /// queue sets that option, a call costs one atomic load.
     Nanoseconds min_pop_wait(const std::string& queue_key) const;
+    /// The last known ones, however old.
+    QueueTraits traits(const std::string& queue_key) const;
     void forget(const std::string& queue_key);
     /// Adds the tenants of whose queues something is known. Locks for a part at a time.
     void add_holders(QueueHolders& holders) const;

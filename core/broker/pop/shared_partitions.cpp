@@ -67,23 +67,16 @@ bool SharedPartitions::knows(const plugin::Scope& scope) {
     return find(scope) != nullptr;
 }
 
-bool SharedPartitions::spreads(const plugin::Scope& scope) {
-    if (!in_use_) {
-        return false;
-    }
-    const std::lock_guard lock(mutex_);
-    const Group* group = find(scope);
-    return group != nullptr && group->keyed;
-}
-
-void SharedPartitions::offered(const plugin::Scope& scope,
-                               std::span<const std::string> partitions) {
+void SharedPartitions::offered(const plugin::Scope& scope, std::span<const std::string> partitions,
+                               bool counted) {
     if (!in_use_) {
         return;
     }
     const std::lock_guard lock(mutex_);
     if (Group* group = find(scope)) {
-        for (const auto& partition : partitions.first(std::min(partitions.size(), kMaxOpen))) {
+        group->counted = counted;
+        for (const auto& partition :
+             partitions.first(counted ? 0 : std::min(partitions.size(), kMaxOpen))) {
             add_open(group->open, partition);
         }
     }
@@ -95,7 +88,7 @@ std::vector<std::string> SharedPartitions::open(const plugin::Scope& scope) {
     }
     const std::lock_guard lock(mutex_);
     const Group* group = find(scope);
-    return group != nullptr ? group->open : std::vector<std::string>();
+    return group != nullptr && !group->counted ? group->open : std::vector<std::string>();
 }
 
 void SharedPartitions::claimed(const plugin::Scope& scope, const ClaimResult& result) {
@@ -118,15 +111,16 @@ void SharedPartitions::claimed(const plugin::Scope& scope, const ClaimResult& re
         return;
     }
     group->used_at = now;
-    group->keyed = result.unordered ? result.keyed : group->keyed;
     for (const CandidateState& state : result.states) {
         std::erase(group->open, state.partition);
-        if (state.shared) {
+        // Sources keep a partition that can go on delivering.
+        if (state.shared &&
+            (state.kind != CandidateState::Kind::took || state.left > milliseconds{0})) {
             add_hidden(*group, state.partition_id, state.partition, state.left);
         }
     }
     for (const ClaimedPartition& batch : result.partitions) {
-        if (!batch.drained) {
+        if (!batch.drained && !group->counted) {
             add_open(group->open, batch.partition);
         }
     }

@@ -21,11 +21,11 @@ class Announcer;
 /// Adapts the candidate sources to queues without ordering, whose partitions serve many pops at
 /// once.
 ///
-/// A source offers a partition to one pop at a time. This class remembers what was offered, so that
-/// other pops can join the claim. A source also holds a leased partition back, even after a push. A
-/// partition whose messages are hidden is therefore reported as empty, and this class offers it to
-/// the source again when a message may be visible. Until then it costs nothing: whoever ends the
-/// wait early announces that.
+/// A source without counts offers a partition to one pop at a time. This class remembers what was
+/// offered, so that other pops can join the claim. A source also holds a leased partition back,
+/// even after a push. A partition whose messages are hidden is therefore reported as empty, and
+/// this class offers it to the source again when a message may be visible. Until then it costs
+/// nothing: whoever ends the wait early announces that.
 ///
 /// Losing this state only delays a delivery until the next reseed.
 /// Locks: `mutex_` is taken before that of the ticker.
@@ -39,12 +39,10 @@ public:
 
     /// Whether a recent claim has shown that the queue has no ordering.
     bool knows(const plugin::Scope& scope);
-    /// Whether it has also shown that the queue spreads a pop over its partitions.
-    bool spreads(const plugin::Scope& scope);
     /// Notes the candidates that a pop has taken from its source.
-    void offered(const plugin::Scope& scope, std::span<const std::string> partitions);
+    void offered(const plugin::Scope& scope, std::span<const std::string> partitions, bool counted);
     /// The partitions that other pops are claiming, or that had more messages at their last claim.
-    /// Empty unless the queue is known to have no ordering.
+    /// Empty unless the queue is known to have no ordering, and its source gives no counts.
     std::vector<std::string> open(const plugin::Scope& scope);
     void claimed(const plugin::Scope& scope, const ClaimResult& result);
     /// For a partition that a scan has found hidden.
@@ -58,7 +56,7 @@ private:
     };
     struct Group {
         std::string tenant, queue, name;
-        bool keyed = false;
+        bool counted = false;            ///< its source shares partitions by itself
         std::vector<std::string> open{}; ///< the latest last
         std::unordered_map<Uuid, Hidden> hidden{};
         std::set<std::pair<SteadyTime, Uuid>> deadlines{}; ///< of `hidden`

@@ -25,7 +25,9 @@ constexpr std::chrono::seconds kMaxSettingsAge{30};
 
 class SourcePoll final : Poll {
 public:
-    SourcePoll(PopState& state, bool known_pending) : Poll(state), known_pending_(known_pending) {}
+    SourcePoll(PopState& state, bool known_pending) : Poll(state), known_pending_(known_pending) {
+        choose_source();
+    }
 
     Polled run() {
         if (const auto parked = wait_for_room()) {
@@ -35,6 +37,10 @@ public:
         conflates_ = registered.value_or(request.conflation.value_or(false));
         if (!registered && !known_pending_) {
             QUEEN_TRY(const ClaimResult joined, register_group());
+            if (joined.traits &&
+                std::exchange(traits_, *joined.traits).keyed != joined.traits->keyed) {
+                choose_source();
+            }
             known_pending_ = !joined.pending_queues.empty();
             if (!known_pending_) {
                 const auto hold =
@@ -47,12 +53,14 @@ public:
         for (std::uint32_t round = 0; round < kMaxRounds && pop.watch; ++round) {
             const bool idle =
                 ready.state == ReadyState::nothing || pop.watch->source_found_nothing();
-            const auto overdue = take_overdue(idle);
+            auto overdue = take_overdue(idle);
             if (overdue.empty()) {
                 break;
             }
-            QUEEN_TRY(auto result, claim_among(overdue, terms()));
-            record(result, Pick::names);
+            QUEEN_TRY(auto result, claim_overdue(std::move(overdue), idle));
+            if (result.partitions.empty() && result.full_for) {
+                co_return nothing_taken();
+            }
             if (!result.partitions.empty()) {
                 serving_->counted.count_starved(result.partitions.size());
                 context.guard.served(*pop.watch, serving_->name, idle);
@@ -82,6 +90,14 @@ public:
     }
 
 private:
+    using Turn = GroupWatch::Turn;
+
+    void choose_source() {
+        serving_ = context.sources.serving(scope(), traits_.keyed);
+        source_ = serving_->source.get();
+        withholds_ = source_->withholds_partitions();
+    }
+
     /// The group's cursors must exist before the source reads its backlog.
     Task<Result<ClaimResult>> register_group() {
         context.activity->pop.first_contacts.add();
@@ -95,7 +111,7 @@ private:
     /// Asks the source for candidates and claims among them, until a claim takes something.
     Polled claim_candidates() {
         for (; round_ < kMaxRounds; ++round_) {
-            selection_.emplace(source_, take());
+            selection_.emplace(serving_->source, take());
             if (selection_->pick() == Pick::scan) {
                 QUEEN_RETURN(scan(Scan::full));
             }
@@ -108,10 +124,10 @@ private:
                 note_selection(false);
                 QUEEN_RETURN(without_candidates(source_->peek(scope())));
             }
-            context.shared.offered(scope(), selection_->names());
+            context.shared.offered(scope(), selection_->names(), !selection_->counts().empty());
             QUEEN_TRY(auto result,
-                      claim_among(selection_->names(), selected_terms(), source_waited_for_window(),
-                                  source_->wants_backlog()));
+                      claim_among(selection_->names(), selected_terms(), selection_->counts(),
+                                  selection_->overrides_priorities()));
             record(result, Pick::names);
             if (result.full_for) {
                 co_return result.partitions.empty() ? nothing_taken() : deliver(result, true);
@@ -207,17 +223,39 @@ private:
         QUEEN_RETURN(scan(suspect ? Scan::full : Scan::recent));
     }
 
-    std::vector<std::string> take_overdue(bool source_idle) const {
-        return pop.watch->take_overdue(static_cast<std::size_t>(size.partitions), source_idle,
-                                       context.clock.now(), [this](std::string_view partition) {
-                                           return withholds_
-                                                      ? source_->withheld_until(scope(), partition)
-                                                      : SteadyTime::min();
-                                       });
+    Turn overdue_turn(bool source_idle) const {
+        return source_idle                        ? Turn::every_pop
+               : traits_.keyed || traits_.limited ? Turn::one_start_in_eight
+                                                  : Turn::every_other_pop;
+    }
+
+    Task<Result<ClaimResult>> claim_overdue(std::vector<GroupWatch::Overdue> overdue,
+                                            bool source_idle) {
+        std::vector<std::string> names;
+        std::ranges::transform(overdue, std::back_inserter(names), &GroupWatch::Overdue::name);
+        ClaimTerms wanted = terms();
+        std::vector<std::int32_t> counts;
+        if (overdue_turn(source_idle) == Turn::one_start_in_eight) {
+            wanted.messages = std::min(wanted.messages, static_cast<std::int32_t>(names.size()));
+            counts.assign(names.size(), 1);
+        }
+        QUEEN_TRY(auto result, claim_among(names, std::move(wanted), counts, !counts.empty()));
+        record(result, Pick::names, std::move(overdue));
+        co_return result;
+    }
+
+    std::vector<GroupWatch::Overdue> take_overdue(bool source_idle) const {
+        return pop.watch->take_overdue(
+            static_cast<std::size_t>(size.partitions), overdue_turn(source_idle),
+            context.clock.now(), [this](std::string_view partition) {
+                return withholds_ ? source_->withheld_until(scope(), partition) : SteadyTime::min();
+            });
     }
 
     ClaimTerms selected_terms() const {
         ClaimTerms selected = terms();
+        selected.skip_window = source_waited_for_window();
+        selected.wants_load = source_->wants_backlog();
         if (const auto limit = selection_->max_messages();
             limit > 0 && std::cmp_less(limit, selected.messages)) {
             selected.messages = static_cast<std::int32_t>(limit);
@@ -233,7 +271,7 @@ private:
     plugin::Readiness peek() {
         const auto ready = source_->peek(scope());
         source_is_new_ |= ready.state == ReadyState::cold;
-        choose_size(ready, conflates_ || context.shared.spreads(scope()));
+        choose_size(ready, conflates_ || traits_.keyed);
         return ready;
     }
 
@@ -244,11 +282,11 @@ private:
     }
 
     plugin::Take take() const {
-        const bool spreads = context.shared.spreads(scope());
+        const bool spreads = traits_.keyed;
         const auto partitions = static_cast<std::uint32_t>(
             spreads ? std::min(size.partitions, size.batch) : size.partitions);
         const std::uint64_t usual =
-            spreads ? partitions : std::max(std::uint64_t{8} * partitions, kMinCandidates);
+            std::max(std::uint64_t{spreads ? 2U : 8U} * partitions, kMinCandidates);
         return {.scope = scope(),
                 .round = round_,
                 .partitions = partitions,
@@ -258,7 +296,11 @@ private:
                                                   : static_cast<std::uint64_t>(size.batch),
                 // Later rounds ask for more, so that many stale candidates do not hide a good one.
                 .limit = round_ > 0 ? kMaxCandidates : std::min(usual, kMaxCandidates),
-                .consumer = request.consumer_id};
+                .consumer = request.consumer_id,
+                .batch = static_cast<std::uint64_t>(size.batch),
+                .unordered = traits_.unordered && !conflates_,
+                .keyed = traits_.keyed,
+                .rated = traits_.rated};
     }
 
     PollOutcome nothing_taken() const {
@@ -271,8 +313,17 @@ private:
     }
 
     /// Reports the verdicts to the source, and notes whether the group is registered.
-    void record(const ClaimResult& result, Pick pick) {
+    void record(const ClaimResult& result, Pick pick,
+                std::vector<GroupWatch::Overdue> overdue = {}) {
         serving_->count_claim(scope(), pick, result, context.clock.now() - claimed_at);
+        if (pop.watch) {
+            pop.watch->note_claim(result, std::move(overdue));
+        }
+        if (selection_ && result.traits && result.traits->weighted &&
+            result.traits->keyed == traits_.keyed && !selection_->uses_weights()) {
+            context.activity->events.add(
+                {request.tenant, request.queue, metrics::QueueEvent::Kind::weights_ignored});
+        }
         if (selection_) {
             note_selection(!result.partitions.empty() || result.full_for ||
                            round_ + 1 < kMaxRounds);
@@ -331,9 +382,10 @@ private:
                selection_->window_held() == config->visible.window;
     }
 
-    const ServingPtr serving_ = context.sources.serving(scope());
-    const SourcePtr& source_ = serving_->source;
-    const bool withholds_ = source_->withholds_partitions();
+    QueueTraits traits_ = context.configs.traits(pop.key);
+    ServingPtr serving_;
+    plugin::CandidateSource* source_ = nullptr;
+    bool withholds_ = false;
     std::optional<HeldSelection> selection_; ///< requeues its candidates if the claim fails
     std::uint32_t round_ = 0;
     bool conflates_ = false;

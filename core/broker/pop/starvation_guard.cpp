@@ -24,7 +24,7 @@ struct AuditArguments {
 };
 
 const store::Query<std::vector<AuditPage>(std::vector<AuditArguments>)> kAudit{
-    "audit", "select * from queen.log_audit_v1($1, $2, $3, $4)", store::kRead};
+    "audit", "select * from queen.log_audit_v1($1, $2, $3, $4, p_limited => true)", store::kRead};
 
 template <class Item>
 std::vector<Item> take_last(std::vector<Item>& items, std::size_t count) {
@@ -36,24 +36,46 @@ std::vector<Item> take_last(std::vector<Item>& items, std::size_t count) {
 
 } // namespace
 
-std::vector<std::string> GroupWatch::take_overdue(std::size_t count, bool source_idle,
-                                                  SteadyTime now, const WithheldUntil& withheld) {
+std::vector<GroupWatch::Overdue> GroupWatch::take_overdue(std::size_t count, Turn turn,
+                                                          SteadyTime now,
+                                                          const WithheldUntil& withheld) {
     std::unique_lock lock(mutex_);
-    if (overdue_.empty() || (!source_idle && std::exchange(sources_turn_, !sources_turn_))) {
+    if (overdue_.empty() || (turn == Turn::one_start_in_eight && owed_starts_ > 0) ||
+        (turn == Turn::every_other_pop && std::exchange(sources_turn_, !sources_turn_))) {
         return {};
     }
-    std::vector<std::string> taken;
+    std::vector<Overdue> taken;
     while (taken.size() < count && !overdue_.empty()) {
         Overdue next = std::move(overdue_.back());
         overdue_.pop_back();
         lock.unlock();
         const SteadyTime until = withheld(next.name);
         lock.lock();
-        if (!excused(next, until, now)) {
-            taken.push_back(std::move(next.name));
+        if (!served_.contains(next.name) && !excused(next, until, now)) {
+            taken.push_back(std::move(next));
         }
     }
     return taken;
+}
+
+void GroupWatch::note_claim(const ClaimResult& result, std::vector<Overdue> overdue) {
+    constexpr std::size_t kSourceStartsPerOverdue = 7;
+    const std::lock_guard lock(mutex_);
+    for (const ClaimedPartition& batch : result.partitions) {
+        if (!overdue.empty()) {
+            owed_starts_ += kSourceStartsPerOverdue;
+            continue;
+        }
+        owed_starts_ -= std::min(owed_starts_, batch.messages());
+        if (!overdue_.empty()) {
+            served_.insert(batch.partition);
+        }
+    }
+    for (auto taken = overdue.rbegin(); taken != overdue.rend(); ++taken) {
+        if (std::ranges::count(result.states, taken->name, &CandidateState::partition) == 0) {
+            overdue_.push_back(std::move(*taken));
+        }
+    }
 }
 
 bool GroupWatch::excused(const Overdue& partition, SteadyTime until, SteadyTime now) {
@@ -104,6 +126,7 @@ bool GroupWatch::record(AuditPage page) {
         }
     }
     overdue_ = std::move(overdue);
+    served_.clear();
     return !overdue_.empty();
 }
 

@@ -6,6 +6,7 @@
 #pragma once
 #include "base/task.hpp"
 #include "base/workers.hpp"
+#include "broker/claims/claim_result.hpp"
 #include "broker/cluster/parking.hpp"
 
 #include <atomic>
@@ -15,6 +16,7 @@
 #include <mutex>
 #include <string>
 #include <unordered_map>
+#include <unordered_set>
 #include <vector>
 
 namespace queen::store {
@@ -43,18 +45,30 @@ public:
     /// CandidateSource::withheld_until() for this group.
     using WithheldUntil = std::function<SteadyTime(std::string_view partition)>;
 
+    struct Overdue {
+        std::string name;
+        std::int64_t fingerprint;
+    };
+    /// What overdue partitions get.
+    enum class Turn {
+        every_pop, ///< while the source has no candidates
+        every_other_pop,
+        one_start_in_eight ///< in a queue with keys or limits, whose starts the source divides
+    };
+
     /// @param interval between two audits
     GroupWatch(AuditQuery query, Nanoseconds interval, Nanoseconds withhold_limit)
         : interval_(interval), withhold_limit_(withhold_limit), query_(std::move(query)) {}
 
-    /// Removes and returns up to `count` overdue partitions. While the source has candidates of its
-    /// own, every second call returns none, so the source keeps half of the pops.
+    /// Removes and returns up to `count` overdue partitions, if it is their turn.
     ///
     /// A withheld partition is overdue only one interval after the time that the source states, or
     /// once it has waited for the withhold limit while the source delivered nothing. `withheld` is
     /// called with no lock held.
-    std::vector<std::string> take_overdue(std::size_t count, bool source_idle, SteadyTime now,
-                                          const WithheldUntil& withheld);
+    std::vector<Overdue> take_overdue(std::size_t count, Turn turn, SteadyTime now,
+                                      const WithheldUntil& withheld);
+    /// Reports a claim of the group. Those of `overdue` that it has not reached keep their turn.
+    void note_claim(const ClaimResult& result, std::vector<Overdue> overdue);
     /// Whether the source has recently reported nothing while a partition was overdue. Pops then
     /// check its reports against the database.
     bool source_distrusted() const noexcept { return distrusted_audits_.load() > 0; }
@@ -73,10 +87,6 @@ public:
 
 private:
     friend class StarvationGuard;
-    struct Overdue {
-        std::string name;
-        std::int64_t fingerprint;
-    };
     struct Withheld {
         SteadyTime since;
         bool seen = true; ///< during the current pass over the pages
@@ -105,6 +115,8 @@ private:
     std::mutex mutex_;
     std::vector<Overdue> overdue_;                        ///< the longest wait last
     std::unordered_map<std::int64_t, Withheld> withheld_; ///< by fingerprint
+    std::unordered_set<std::string> served_;              ///< by the source, since the last audit
+    std::size_t owed_starts_ = 0; ///< to the source, before the next overdue partition
     bool sources_turn_ = false;
 };
 

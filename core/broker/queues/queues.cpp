@@ -51,9 +51,12 @@ std::optional<QueueSettings> pop_settings(std::string_view configuration) {
     if (!delay || !window) {
         return std::nullopt;
     }
-    return QueueSettings{
-        {std::chrono::seconds(*delay), std::chrono::seconds(*window), {}},
-        std::chrono::milliseconds(options["minPopWaitTime"].integer().value_or(0))};
+    return QueueSettings{{std::chrono::seconds(*delay), std::chrono::seconds(*window), {}},
+                         std::chrono::milliseconds(options["minPopWaitTime"].integer().value_or(0)),
+                         QueueTraits{.unordered = options["ordering"].string() == "none",
+                                     .keyed = options["keyed"].boolean() == true &&
+                                              options["ackMode"].string() == "individual",
+                                     .rated = !options["rate"].string().empty()}};
 }
 
 std::string announce(Engine& engine, std::string_view tenant, std::string_view queue,

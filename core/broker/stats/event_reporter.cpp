@@ -18,7 +18,7 @@ struct EventText {
     std::string_view kind, warning{};
 };
 /// By QueueEvent::Kind.
-constexpr std::array<EventText, 7> kEventTexts{{
+constexpr std::array<EventText, 8> kEventTexts{{
     {"polled"},
     {"throttled"},
     {"rejected", "pushes were rejected because the queue has reached maxPending"},
@@ -26,6 +26,7 @@ constexpr std::array<EventText, 7> kEventTexts{{
     {"corrupt", "a pop found a damaged segment"},
     {"dropped", "messages were given up without a dead letter"},
     {"unknown_task"},
+    {"weights_ignored"},
 }};
 
 struct EventArgument {

@@ -1,4 +1,5 @@
 #pragma once
+#include "base/clock.hpp"
 #include "store/pool/session.hpp"
 
 #include <algorithm>
@@ -22,6 +23,7 @@ public:
         bool live = false; ///< open, or about to connect
         bool ever_open = false;
         bool retired = false; ///< closes at its check-in
+        SteadyTime used_at{};
     };
 
     ConnectionPool(std::size_t size, const std::function<std::unique_ptr<Session>()>& make)
@@ -60,6 +62,14 @@ public:
         connection.in_use = false;
         connection.live = connection.open = connection.session->open();
         idle_.insert(connection.open ? idle_.end() : idle_.begin(), &connection);
+    }
+
+    /// Closes the connection that has been idle for longest, if that was since before `time`.
+    void close_one_unused_since(SteadyTime time) {
+        const auto oldest = std::ranges::find(idle_, true, &Connection::open);
+        if (oldest != idle_.end() && (*oldest)->used_at < time) {
+            close(**oldest);
+        }
     }
 
     /// Closes the idle connections now, and the others when they are checked in.

@@ -249,7 +249,9 @@ void Executor::end_attempt(ConnectBackoff::Attempt attempt, Connection& connecti
 }
 
 void Executor::check_in(Connection& connection) {
+    connection.used_at = clock_.now();
     pool_.check_in(connection);
+    pool_.close_one_unused_since(connection.used_at - options_.idle_timeout);
     if (pool_.in_use() == 0) {
         all_idle_.notify_all();
     }

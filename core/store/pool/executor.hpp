@@ -35,6 +35,8 @@ public:
         std::chrono::milliseconds backoff_longest{2'000};
         /// How long queued work may stand still before one more thread is woken (guess).
         std::chrono::milliseconds stall{2};
+        /// A session keeps its cached plans, which take tens of megabytes, until it is closed.
+        std::chrono::seconds idle_timeout{45};
     };
     using SessionFactory = std::function<std::unique_ptr<Session>()>;
 

@@ -18,7 +18,8 @@ $$;
 -- With o_void, the first message of a run is missing, because retention has removed its segment
 -- or it is meant for another group.
 CREATE OR REPLACE FUNCTION queen._read_parts(
-    q queen.queues, r queen.claim_round, p_runs queen.planned_run[], OUT o_parts queen.segment_part[], OUT o_void boolean)
+    q queen.queues, r queen.claim_round, p_runs queen.planned_run[],
+    OUT o_parts queen.segment_part[], OUT o_void boolean)
 LANGUAGE plpgsql STABLE AS $$
 DECLARE
     v_due       timestamptz := queen._older(r.at, q.delayed_processing);

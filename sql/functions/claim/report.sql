@@ -67,8 +67,8 @@ BEGIN
             NULL, NULL, q.name, r.names[v_at.key], v_at.id, 'took', v_at.shared,
             CASE WHEN v_at.shared THEN v_cursor.committed >= v_at.last_offset
                                        OR queen._is_held(v_cursor, v_at.last_offset, r.at)
-                 ELSE v_at.backlog <= 0 AND coalesce(v_cursor.unfinished, 0) <= p_taken[array_position(r.keys, v_at.key)]
-                 END,
+                 ELSE v_at.backlog <= 0
+                      AND coalesce(v_cursor.unfinished, 0) <= p_taken[array_position(r.keys, v_at.key)] END,
             queen._is_limited(v_cursor, r.at), queen._held_ms(v_cursor, r.at), v_at.last_offset, NULL,
             greatest(v_at.backlog, 0), coalesce(v_at.oldest, r.at), v_at.running, v_at.running_limit,
             CASE WHEN q.has_weights AND r.want_load THEN queen._key_weight(q, r.names[v_at.key]) END)::queen.verdict;
@@ -76,8 +76,9 @@ BEGIN
         THEN
             v_verdict.waiting_priority := queen._waiting_priority(v_at.id, r.consumer_group, r.at);
         END IF;
-        IF r.want_load AND v_at.running IS NULL AND v_cursor.shared THEN
-            v_verdict.running := queen._running_in(v_cursor, r.at);
+        IF r.want_load AND v_at.running IS NULL THEN
+            v_verdict.running := CASE WHEN v_at.available = 0 AND v_cursor.unfinished > 0
+                                      THEN queen._running_in(v_cursor, r.at) ELSE 0 END;
         END IF;
         FOREACH v_visit IN ARRAY array_positions(r.keys, v_at.key) LOOP
             v_verdict.pop := r.visitors[v_visit];

@@ -51,7 +51,8 @@ BEGIN
         FROM (SELECT * FROM unnest(v_locked) a ORDER BY a.tid, a.lease, a.n) a,
              LATERAL (SELECT array_agg(r.ctid) AS runs, range_agg(r.offsets) AS held, min(r.visible_at) AS until
                       FROM (SELECT r.ctid, r.offsets, r.visible_at, r.consumer_group FROM queen.log_runs r
-                            WHERE (r.lease, r.partition_id) BETWEEN (a.lease, a.partition_id) AND (a.lease, a.partition_id)
+                            WHERE (r.lease, r.partition_id)
+                                  BETWEEN (a.lease, a.partition_id) AND (a.lease, a.partition_id)
                               AND r.lease = a.lease OFFSET 0) r  -- as in _runs_of
                       WHERE r.consumer_group = a.consumer_group) l
     LOOP

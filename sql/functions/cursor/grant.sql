@@ -64,7 +64,8 @@ BEGIN
         v_next := p_claims[i + 1];
         CONTINUE WHEN (v_next.partition_id, v_next.priority, v_next.run)
                       = (v_claim.partition_id, v_claim.priority, v_claim.run);
-        v_removed[v_key] := coalesce(v_removed[v_key], 0) + queen._size(v_run.offsets * queen._span(0, v_claim.batch_end));
+        v_removed[v_key] := coalesce(v_removed[v_key], 0)
+                            + queen._size(v_run.offsets * queen._span(0, v_claim.batch_end));
         IF v_run.last_offset IS DISTINCT FROM v_leased.last_offset THEN
             v_run.offsets := queen._from(v_run.offsets, v_claim.batch_end + 1);
             v_rows := array_append(v_rows, v_run);
@@ -110,7 +111,8 @@ BEGIN
                                 WHEN k.shared AND queen._is_live(k.lease_expires_at, r.at)
                                 THEN least(k.lease_expires_at, g.until) ELSE queen._deadline_after_claim(k, r.at) END,
         -- An ack clears it. Otherwise room comes when a lease ends, which is not before the cursor's deadline.
-        full_until = CASE WHEN (g.running >= g.running_limit AND (g.delivered_to < g.last_offset OR g.unfinished > g.running)) IS NOT TRUE
+        full_until = CASE WHEN (g.running >= g.running_limit
+                                AND (g.delivered_to < g.last_offset OR g.unfinished > g.running)) IS NOT TRUE
                           THEN NULL WHEN k.unfinished IS NULL THEN g.until
                           ELSE (queen._leased_in(k, r.at)).o_until END,
         unfinished = nullif(g.unfinished, 0), delivered_to = CASE WHEN g.unfinished > 0 THEN g.delivered_to END,

@@ -21,8 +21,8 @@ DECLARE
     v_last    bigint;
     v_due     timestamptz;
 BEGIN
-    SELECT p.id, p.last_offset, q.lease_time, q.min_pop_wait_time, k.* INTO v_at
-    FROM (SELECT q.id, q.lease_time, q.min_pop_wait_time FROM queen.queues q
+    SELECT p.id, p.last_offset, q.lease_time, q.min_pop_wait_time, q.has_weights, k.* INTO v_at
+    FROM (SELECT q.id, q.lease_time, q.min_pop_wait_time, q.has_weights FROM queen.queues q
           WHERE q.tenant_id = v_pop.tenant AND q.name = v_place.queue AND q.ordering = 'none'
             AND queen._is_unlimited(q, v_now) AND NOT queen._is_stopped(q) AND q.delayed_processing = 0
             AND q.window_buffer = 0
@@ -71,7 +71,7 @@ BEGIN
             p_wait_ms => ceil(date_part('epoch', v_due - v_now) * 1000)::bigint, p_last_offset => v_at.last_offset,
             p_drained => v_next > v_at.last_offset);
         v_limits[i] := ROW(i, true, false, v_pop.conflate IS TRUE, 0, 0, v_at.min_pop_wait_time, true, false, false,
-                           false, false, NULL)::queen.pop_limits;
+                           false, v_at.has_weights, NULL)::queen.pop_limits;
     END LOOP;
     IF v_claims IS NOT NULL THEN
         INSERT INTO queen.log_runs (partition_id, consumer_group, priority, last_offset, offsets, state, lease,

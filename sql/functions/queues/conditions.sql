@@ -69,15 +69,17 @@ LANGUAGE sql IMMUTABLE AS $$
      'Add consumers, or keep messages for longer.'),
     (17, 'dead_letters', true, NULL, 'Messages are dead-lettered. They stay there until they are replayed.',
      'Read their errors, and replay or delete them.'),
-    (18, 'leased', false, NULL, 'Consumers are working on messages. With ordering, the rest of their partitions '
+    (18, 'weights_ignored', true, '2 minutes', 'The queue has weights, and its candidate source ignores them.',
+     'Give its tasks a key and let fairshare serve it, or remove the weights.'),
+    (19, 'leased', false, NULL, 'Consumers are working on messages. With ordering, the rest of their partitions '
                                 'waits for them.', NULL),
-    (19, 'backing_off', false, NULL, 'Messages are waiting for a retry.', NULL),
-    (20, 'in_flight_limit', false, NULL, 'Partitions have reached maxInFlight.', NULL),
-    (21, 'limited', false, NULL, 'Messages are waiting for a limit of the queue or of their keys.', NULL),
-    (22, 'throttled', false, '1 minute', 'The candidate source is holding messages back, for example to keep a '
+    (20, 'backing_off', false, NULL, 'Messages are waiting for a retry.', NULL),
+    (21, 'in_flight_limit', false, NULL, 'Partitions have reached maxInFlight.', NULL),
+    (22, 'limited', false, NULL, 'Messages are waiting for a limit of the queue or of their keys.', NULL),
+    (23, 'throttled', false, '1 minute', 'The candidate source is holding messages back, for example to keep a '
                                          'rate limit.', NULL),
-    (23, 'delayed', false, NULL, 'delayedProcessing or windowBuffer is holding recent messages back.', NULL),
-    (24, 'scheduled', false, NULL, 'Timers or delayed messages have not fired yet.', NULL)
+    (24, 'delayed', false, NULL, 'delayedProcessing or windowBuffer is holding recent messages back.', NULL),
+    (25, 'scheduled', false, NULL, 'Timers or delayed messages have not fired yet.', NULL)
 $$;
 
 -- The queues in which a slow or idle transaction has locked a partition or a cursor. Without such a

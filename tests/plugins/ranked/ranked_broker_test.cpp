@@ -114,8 +114,9 @@ TEST_F(RankedBroker, TheStoreReadsBacklogsOnlyOnRequest) {
     broker::ConsumerBatches claims(database, cache, workers, clock);
     const std::vector<std::string> names{"absent", "a"};
     const auto claim = [&](std::string_view group, bool backlog) {
-        const broker::ClaimTerms terms{kDefaultTenant, group, "w", 2, 1, 1 << 20, 0, false, "all"};
-        return finish(claims.claim({terms, "q", names, backlog}, SteadyTime::max())).states;
+        broker::ClaimTerms terms{kDefaultTenant, group, "w", 2, 1, 1 << 20, 0, false, "all"};
+        terms.wants_load = backlog;
+        return finish(claims.claim({terms, "q", names}, SteadyTime::max())).states;
     };
     const auto took = claim("g", true);
     EXPECT_EQ(took.at(0).backlog.value().messages, 0U);

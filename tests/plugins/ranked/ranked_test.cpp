@@ -25,6 +25,8 @@ protected:
         Strings names;
     };
 
+    bool unordered_ = false;
+
     static Uuid id_of(std::string_view name) {
         Uuid id;
         std::copy(name.begin(), name.end(), id.bytes.begin());
@@ -50,7 +52,9 @@ protected:
     }
     Taken take(std::uint32_t partitions = 1, std::uint64_t messages = 1) {
         NameList names(16);
-        return {source_->take({kScope, 0, partitions, messages, 16}, names), names.partitions()};
+        return {
+            source_->take({kScope, 0, partitions, messages, 16, {}, messages, unordered_}, names),
+            names.partitions()};
     }
     /// Claims one message from the first candidate and returns its partition.
     std::string pop(VerdictKind kind = VerdictKind::took_acked) {
@@ -122,11 +126,12 @@ TEST_F(RankedTest, OverlappingPopsShareThePartitionWithTheFewestRunningJobs) {
         const std::array running{Running{id_of("slow"), slow}, Running{id_of("fast"), fast}};
         source_->report_running(kScope, running);
     };
+    unordered_ = true;
     set_running(4, 2);
     const Taken first = take();
     Taken second = take();
-    EXPECT_EQ(first.names, Strings{"fast"});
-    EXPECT_EQ(second.names, Strings{"fast"});
+    EXPECT_EQ(first.names, (Strings{"fast", "slow"}));
+    EXPECT_EQ(second.names, (Strings{"fast", "slow"}));
     EXPECT_EQ(second.selection.pick, Pick::names);
     source_->settle(kScope, std::move(second.selection.cookie), {});
 

@@ -32,7 +32,7 @@
 
 #define QUEEN_ABI_MAGIC 0x4E455551u /* the bytes "QUEN" on a little-endian machine */
 #define QUEEN_ABI_MAJOR 1u
-#define QUEEN_ABI_MINOR 5u
+#define QUEEN_ABI_MINOR 6u
 
 /* The lowest ABI minor version that supports each plugin kind. A plugin declares this version
  * unless it uses newer features. */
@@ -195,6 +195,9 @@ enum queen_pick {
 /* ABI 1.2, with QUEEN_PICK_NONE: the source is loading the scope and will call wake(). Even a
  * non-waiting pop waits for that, for up to 2 s, before the database selects the partitions. */
 #define QUEEN_LOADING 0x2u
+/* ABI 1.6, with counts: a higher priority in one partition does not displace another's count. */
+#define QUEEN_OVERRIDES_PRIORITIES 0x4u
+#define QUEEN_USES_WEIGHTS 0x8u /* ABI 1.6: the source follows the weights of the keys */
 
 typedef struct queen_selection {
     int32_t pick; /* queen_pick */
@@ -265,6 +268,30 @@ typedef struct queen_running {
     uint64_t jobs;
     uint64_t finished; /* unless 0, the number has fallen by this much, and `jobs` is not set */
 } queen_running;
+
+/* ABI 1.6. What else the broker knows with a queen_running. A time is -1 if it is not known. */
+typedef struct queen_usage {
+    int64_t duration;   /* with `finished`: the sum of the durations that their acks state, in ns */
+    int64_t leased_for; /* with `finished`: the time since this broker delivered them, in ns */
+    uint32_t weight;    /* of the key; 0 if not known */
+    uint32_t limit;     /* with a weight: of the key's running jobs; 0 for none */
+} queen_usage;
+
+/* ABI 1.6. The queue of a take, as far as its claims have shown. */
+#define QUEEN_QUEUE_UNORDERED 0x1u /* counts apply, and pops may share a partition */
+#define QUEEN_QUEUE_KEYED 0x2u
+#define QUEEN_QUEUE_RATED 0x4u /* a rate limits the starts of the whole queue */
+
+/* ABI 1.6. Valid only during take_v3(). */
+typedef struct queen_counts {
+    uint64_t batch;       /* the messages that the pop asks for */
+    uint32_t queue_flags; /* QUEEN_QUEUE_... */
+    uint32_t reserved;
+    /* Like the sink's add(), whose `self` it takes, with the number of messages to take from the
+     * partition. 0 offers a spare one. PostgreSQL grants the counts as far as messages and limits
+     * allow, and deals the remainder in the offered order. */
+    int32_t (*add)(void* self, queen_str partition, uint64_t token, uint32_t count);
+} queen_counts;
 
 #define QUEEN_RESEED_ENOUGH 2 /* returned by reseed_page() to stop the scan */
 #define QUEEN_MISSED_FORGET 2 /* returned by missed() to request a state reset */
@@ -390,6 +417,15 @@ typedef struct queen_candidates {
      * they have named, and each ack that this broker has applied. */
     int32_t (*running)(void* self, const queen_scope* scope, const queen_running* partitions,
                        size_t count);
+
+    /* ABI 1.6. [worker] Called in place of take_v2(). A source that gives counts may offer an
+     * unordered partition to several pops at once, and no pop then shares it without the source. */
+    int32_t (*take_v3)(void* self, const queen_take* take, queen_str consumer,
+                       const queen_name_sink* sink, const queen_counts* counts,
+                       queen_selection* out, uint64_t* max_messages);
+    /* [worker] Called in place of running(). usages[i] belongs to partitions[i]. */
+    int32_t (*running_v2)(void* self, const queen_scope* scope, const queen_running* partitions,
+                          const queen_usage* usages, size_t count);
 } queen_candidates;
 
 /* ---- Mesh: carries hints between brokers that share a database ---- */

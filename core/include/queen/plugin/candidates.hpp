@@ -49,6 +49,12 @@ struct Take {
     std::uint64_t messages = 1;   ///< maximum number of messages to deliver
     std::uint64_t limit = 16;     ///< maximum number of names to offer
     std::string_view consumer{};  ///< the pop's consumerId, or empty; needs ABI 1.3
+
+    // The rest needs ABI 1.6, and describes the queue as far as its claims have shown.
+    std::uint64_t batch = 0; ///< what the pop asks for; in a keyed queue, `messages` has no bound
+    bool unordered = false;  ///< counts apply, and pops may share a partition
+    bool keyed = false;
+    bool rated = false; ///< a rate limits the starts of the whole queue
 };
 
 /// Receives the partition names that take() offers.
@@ -58,6 +64,14 @@ public:
     /// A duplicate name or a name over the limit is ignored and counted as a contract violation.
     /// @return false if there is no room for another name
     virtual bool add(std::string_view partition, std::uint64_t token) = 0;
+    /// The same with the number of messages to take from the partition; 0 offers a spare one.
+    /// PostgreSQL grants the counts as far as messages and limits allow, and deals the remainder in
+    /// the offered order. A source that gives counts may offer a partition to several pops at once.
+    /// The count is ignored unless Take::unordered is set.
+    virtual bool add_counted(std::string_view partition, std::uint64_t token,
+                             std::uint32_t /*count*/) {
+        return add(partition, token);
+    }
 };
 
 enum class Pick { none, names, scan };
@@ -77,6 +91,10 @@ struct Selection {
     bool loading = false;
     /// With Pick::names: unless 0, the claim delivers at most this many messages. Needs ABI 1.3.
     std::uint64_t max_messages = 0;
+    /// With counts: a higher priority in one partition does not displace another's count.
+    bool overrides_priorities = false;
+    /// The source follows Running::weight. Otherwise a queue with weights gets a condition.
+    bool uses_weights = false;
 };
 
 inline constexpr std::chrono::seconds kMaxLoadingWait{2};
@@ -137,6 +155,12 @@ struct Running {
     Uuid partition_id;
     std::uint64_t jobs = 0;
     std::uint64_t finished = 0; ///< unless 0, the number has fallen by this much; `jobs` is not set
+
+    // The rest needs ABI 1.6.
+    std::optional<Nanoseconds> duration{};   ///< of the finished jobs together, by their acks
+    std::optional<Nanoseconds> leased_for{}; ///< since this broker delivered the finished jobs
+    std::uint32_t weight = 0;                ///< of the key, after a claim; otherwise 0
+    std::uint32_t limit = 0;                 ///< with a weight: of its running jobs; 0 for none
 };
 
 using Ticket = std::uint64_t;
@@ -246,8 +270,9 @@ private:
     bool ignored_priorities_ = false;
 };
 
-// Five structs have gained members since ABI 1.1. A structured binding must name every member, so
-// these declarations limit it to the original ones and keep older plugin source compiling.
+// Some structs have gained members since their first ABI. A structured binding must name every
+// member, so these declarations limit it to the original ones and keep older plugin source
+// compiling.
 namespace detail {
 
 template <class T>
@@ -268,6 +293,9 @@ inline constexpr std::tuple kBoundMembers<QueueConfig>{&QueueConfig::delay, &Que
 template <>
 inline constexpr std::tuple kBoundMembers<ReseedRow>{&ReseedRow::partition,
                                                      &ReseedRow::partition_id};
+template <>
+inline constexpr std::tuple kBoundMembers<Running>{&Running::partition_id, &Running::jobs,
+                                                   &Running::finished};
 
 template <class T>
 inline constexpr std::size_t kBoundCount = std::tuple_size_v<decltype(kBoundMembers<T>)>;

@@ -61,13 +61,21 @@ namespace source {
 
 class SinkNames final : public Names {
 public:
-    explicit SinkNames(const queen_name_sink* sink) noexcept : sink_(sink) {}
+    SinkNames(const queen_name_sink* sink, const queen_counts* counts) noexcept
+        : sink_(sink), counts_(counts) {}
     bool add(std::string_view partition, std::uint64_t token) override {
         return sink_->add(sink_->self, to_c(partition), token) == 0;
+    }
+    bool add_counted(std::string_view partition, std::uint64_t token,
+                     std::uint32_t count) override {
+        return counts_->add == nullptr
+                   ? add(partition, token)
+                   : counts_->add(sink_->self, to_c(partition), token, count) == 0;
     }
 
 private:
     const queen_name_sink* sink_;
+    const queen_counts* counts_;
 };
 
 inline void stats(void* self, void* sink, queen_stat_fn add) noexcept {
@@ -85,21 +93,33 @@ inline std::int32_t peek(void* self, const queen_scope* scope, queen_readiness* 
     });
 }
 
-inline std::int32_t take_v2(void* self, const queen_take* take, queen_str consumer,
-                            const queen_name_sink* sink, queen_selection* out,
-                            std::uint64_t* max_messages) noexcept {
+inline std::int32_t take_v3(void* self, const queen_take* take, queen_str consumer,
+                            const queen_name_sink* sink, const queen_counts* counts,
+                            queen_selection* out, std::uint64_t* max_messages) noexcept {
     return SourceInstance::guarded(self, [&] {
-        SinkNames names(sink);
-        Selection made =
-            SourceInstance::of(self).take({from_c(take->scope), take->round, take->partitions,
-                                           take->messages, take->limit, from_c(consumer)},
-                                          names);
+        SinkNames names(sink, counts);
+        const auto is = [counts](std::uint32_t flag) { return (counts->queue_flags & flag) != 0; };
+        Selection made = SourceInstance::of(self).take(
+            {from_c(take->scope), take->round, take->partitions, take->messages, take->limit,
+             from_c(consumer), counts->batch, is(QUEEN_QUEUE_UNORDERED), is(QUEEN_QUEUE_KEYED),
+             is(QUEEN_QUEUE_RATED)},
+            names);
         // Nothing may throw after this point, so that the cookie always has exactly one owner.
         *out = {static_cast<std::int32_t>(made.pick),
-                (made.holds_window ? QUEEN_HOLDS_WINDOW : 0u) | (made.loading ? QUEEN_LOADING : 0u),
+                (made.holds_window ? QUEEN_HOLDS_WINDOW : 0u) |
+                    (made.loading ? QUEEN_LOADING : 0u) |
+                    (made.overrides_priorities ? QUEEN_OVERRIDES_PRIORITIES : 0u) |
+                    (made.uses_weights ? QUEEN_USES_WEIGHTS : 0u),
                 made.window.count(), made.cookie.release()};
         *max_messages = made.max_messages;
     });
+}
+
+inline std::int32_t take_v2(void* self, const queen_take* take, queen_str consumer,
+                            const queen_name_sink* sink, queen_selection* out,
+                            std::uint64_t* max_messages) noexcept {
+    const queen_counts none{};
+    return take_v3(self, take, consumer, sink, &none, out, max_messages);
 }
 
 inline std::int32_t take(void* self, const queen_take* take, const queen_name_sink* sink,
@@ -239,16 +259,29 @@ inline std::int32_t prioritized(void* self, const queen_queue* queue, const quee
     });
 }
 
-inline std::int32_t running(void* self, const queen_scope* scope, const queen_running* partitions,
-                            std::size_t count) noexcept {
+inline std::int32_t running_v2(void* self, const queen_scope* scope,
+                               const queen_running* partitions, const queen_usage* usages,
+                               std::size_t count) noexcept {
     return SourceInstance::guarded(self, [&] {
+        const auto time = [](std::int64_t ns) {
+            return ns < 0 ? std::nullopt : std::optional(Nanoseconds(ns));
+        };
         std::vector<Running> converted;
         converted.reserve(count);
-        for (const queen_running& one : std::span(partitions, count)) {
-            converted.push_back({from_c(one.partition_id), one.jobs, one.finished});
+        for (std::size_t i = 0; i < count; ++i) {
+            const queen_running& one = partitions[i];
+            const queen_usage usage = usages != nullptr ? usages[i] : queen_usage{-1, -1, 0, 0};
+            converted.push_back({from_c(one.partition_id), one.jobs, one.finished,
+                                 time(usage.duration), time(usage.leased_for), usage.weight,
+                                 usage.limit});
         }
         SourceInstance::of(self).report_running(from_c(*scope), converted);
     });
+}
+
+inline std::int32_t running(void* self, const queen_scope* scope, const queen_running* partitions,
+                            std::size_t count) noexcept {
+    return running_v2(self, scope, partitions, nullptr, count);
 }
 
 } // namespace source
@@ -284,6 +317,8 @@ inline constexpr queen_candidates candidates{
     detail::source::withheld_until,
     detail::source::prioritized,
     detail::source::running,
+    detail::source::take_v3,
+    detail::source::running_v2,
 };
 
 } // namespace queen::plugin

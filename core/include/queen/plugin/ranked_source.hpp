@@ -69,17 +69,19 @@ public:
         auto claim = std::make_unique<Claim>();
         claim->tracked = track(take.scope);
         Tracked& tracked = *claim->tracked;
-        reseed_if_due(tracked);
+        reseed_if_due(tracked, take);
 
         std::unique_lock lock(tracked.mutex);
         const SteadyTime now = clock_.now();
         Selection selection;
+        selection.overrides_priorities = !priorities_span_shares();
+        selection.uses_weights = uses_key_weights();
         if (tracked.reseeds.loading(now)) {
             selection.loading = true;
             return selection;
         }
         claim->offers = tracked.partitions.take(take, out, now);
-        if (!claim->offers.list.empty() || claim->offers.joins) {
+        if (!claim->offers.list.empty()) {
             selection.pick = Pick::names;
             selection.max_messages = claim->offers.max_messages;
             selection.cookie = std::move(claim);
@@ -112,7 +114,7 @@ public:
                      std::span<const WaitingPriority> partitions) final {
         visit({queue, group}, [&](Tracked& tracked, SteadyTime now) {
             for (const WaitingPriority& waiting : partitions) {
-                tracked.partitions.prioritize(waiting, now);
+                tracked.partitions.prioritize(waiting, !group.empty(), now);
             }
         });
     }
@@ -322,8 +324,9 @@ private:
         return scopes_.emplace(key_of(added->scope()), added).first->second;
     }
 
-    void reseed_if_due(Tracked& tracked) {
+    void reseed_if_due(Tracked& tracked, const Take& take) {
         std::unique_lock lock(tracked.mutex);
+        tracked.partitions.describe(take); // before the first rows arrive
         if (const SteadyTime now = clock_.now(); tracked.reseeds.due(missed_at_) <= now) {
             const Ticket ticket = ++last_ticket_;
             const Nanoseconds window = tracked.reseeds.start(ticket, now);

@@ -35,6 +35,7 @@ class Ranking {
 public:
     virtual ~Ranking() = default;
     /// Within a share, the lowest rank is served first, and equal ranks are served oldest first.
+    /// In a keyed queue, equal ranks within a named share take turns instead.
     /// The result is cached until the argument changes, so do not base it on the current time.
     virtual double rank(const PendingPartition& partition) const = 0;
     /// Assigns a partition to a share. By default, all partitions are in the same one.
@@ -42,10 +43,15 @@ public:
     /// Whether a share with a higher waiting priority goes before the others. If not, priorities
     /// only order the partitions within a share. The result must not change.
     virtual bool priorities_span_shares() const noexcept { return true; }
-    /// Whether a pop leaves out a partition that has so many more jobs running than its first one
-    /// that the whole pop would not close the gap. It then also prefers a partition that another
-    /// pop is claiming. The result must not change.
+    /// Whether the rank depends on the running jobs. Equal ranks then take turns, and each job of a
+    /// pop is chosen separately also in a queue without keys. The result must not change.
     virtual bool evens_running_jobs() const noexcept { return false; }
+    /// Whether the shares divide the workers' time and not the messages. Under a queue's rate they
+    /// divide its starts. The result must not change. Needs ABI 1.6.
+    virtual bool shares_time() const noexcept { return false; }
+    /// Whether a share has the weight that the queue stores for its key, in place of Share::weight.
+    /// The result must not change. Needs ABI 1.6.
+    virtual bool uses_key_weights() const noexcept { return false; }
 };
 
 } // namespace queen::plugin

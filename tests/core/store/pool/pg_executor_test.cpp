@@ -81,6 +81,23 @@ protected:
     }
 };
 
+TEST_F(PgExecutor, ALightLoadKeepsOneConnection) {
+    const auto pool = executor();
+    open_all(*pool);
+    const auto open_after = [&](std::chrono::seconds time) {
+        clock.advance(time);
+        for (std::size_t i = 0; i < kSessions; ++i) {
+            EXPECT_TRUE(ping(*pool));
+        }
+        return pool->statistics().open;
+    };
+    EXPECT_EQ(open_after(30s), kSessions);
+    EXPECT_EQ(open_after(30s), 1U);
+    open_all(*pool);
+    EXPECT_EQ(pool->statistics().open, kSessions);
+    EXPECT_EQ(pool->statistics().broken, 0U);
+}
+
 /// PL-9: every idle link is dead after a restart, and not one request fails for it.
 TEST_F(PgExecutor, RetiringTheConnectionsFailsNoJob) {
     const auto pool = executor();

@@ -1,5 +1,6 @@
 // Part of RankedSource, and not a stable interface.
 #pragma once
+#include <queen/plugin/detail/job_ledger.hpp>
 #include <queen/plugin/detail/throttle.hpp>
 
 #include <algorithm>
@@ -35,15 +36,18 @@ public:
     struct Account {
         std::string_view name{};
         double weight = 1;
-        ByLevel service{}; ///< messages divided by weight
+        ByLevel service{}; ///< messages or seconds, divided by weight
         int level = 0;     ///< of its first item
         std::size_t members = 0;
         bool retired = false; ///< listed in `retired_`
         std::set<Item*, ByKey> queued{};
         Throttle throttle{};
         std::optional<SteadyTime> resumes_at{}; ///< max() while it is at its limit of partitions
+        UsualDuration duration{};
+        std::uint64_t arrival = 0;              ///< orders the shares that have equal service
+        std::optional<std::uint64_t> left_at{}; ///< `turns_` when it was last in `active_`
 
-        auto key() const { return std::tuple(-level, service[level], name); }
+        auto key() const { return std::tuple(-level, service[level], arrival, name); }
     };
 
     /// The account stays valid until the matching leave().
@@ -55,7 +59,6 @@ public:
             account.name = at->first;
             account.throttle = Throttle(limits(), now);
         }
-        account.weight = std::max(share.weight, 1U);
         ++account.members;
         return account;
     }
@@ -102,16 +105,33 @@ public:
         const Account& first = **active_.begin();
         virtual_time_[first.level] =
             std::max(virtual_time_[first.level], first.service[first.level]);
+        ++turns_;
+    }
+    /// The same for each job of a keyed queue, where a job costs about `unit`. The time passes that
+    /// cost within one round of the shares, so that a stream of new keys cannot keep the others
+    /// waiting. It also goes back after a refund.
+    void advance_by_job(double unit) {
+        const Account& first = **active_.begin();
+        const double least = first.service[first.level];
+        double& time = virtual_time_[first.level];
+        time = std::clamp(time + unit / static_cast<double>(active_.size()), least, least + unit);
+        ++turns_;
+    }
+    /// Whether shares with equal service go in the order of their arrival, and not of their names.
+    void order_by_arrival(bool wanted) { by_arrival_ = wanted; }
+
+    /// @param service negative for a refund
+    void serve(Account& account, int level, double service) {
+        auto node = active_.extract(&account);
+        account.service[level] += service;
+        active_.insert(std::move(node));
     }
 
+    /// Counts against the limits of a share.
     /// @param messages a negative count refunds an estimate
     /// @param partitions the change in the number of partitions in flight
     /// @return whether the share has just reached a limit
-    bool charge(Account& account, int level, double messages, int partitions, SteadyTime now) {
-        auto node = active_.extract(&account);
-        account.service[level] += messages / account.weight;
-        active_.insert(std::move(node));
-
+    bool charge(Account& account, double messages, int partitions, SteadyTime now) {
         Throttle& throttle = account.throttle;
         if (!throttle.limited()) {
             return false;
@@ -131,7 +151,7 @@ public:
         for (auto& [name, account] : accounts_) {
             if (Throttle& throttle = account.throttle; throttle.limits_rate()) {
                 throttle.set_part(part_of(name, throttle.take_demand(now)), now);
-                charge(account, 0, 0, 0, now);
+                charge(account, 0, 0, now);
             }
         }
         return next_resume() != before;
@@ -157,18 +177,34 @@ private:
 
     /// Moves an account to the place for its first item and `resumes_at`.
     void relist(Account& account, std::optional<SteadyTime> resumes_at) {
-        account.resumes_at ? suspended_.erase(&account) : active_.erase(&account);
+        if (account.resumes_at) {
+            suspended_.erase(&account);
+        } else if (active_.erase(&account) > 0) {
+            account.left_at = turns_;
+        }
         account.resumes_at = resumes_at;
         if (account.queued.empty()) {
             return;
         }
-        const int level = account.level = (*account.queued.begin())->level;
+        const int level = (*account.queued.begin())->level;
+        const bool was_away =
+            std::exchange(account.level, level) != level || account.left_at != turns_;
         if (resumes_at) {
             suspended_.insert(&account);
             return;
         }
-        account.service[level] = std::max(account.service[level], virtual_time_[level]);
+        if (was_away) {
+            account.service[level] = std::max(account.service[level], start_for(account));
+            account.arrival = by_arrival_ ? ++arrivals_ : 0;
+        }
         active_.insert(&account);
+    }
+    /// Only a new share may start behind the one that is in front.
+    double start_for(const Account& account) const {
+        const double time = virtual_time_[account.level];
+        return account.left_at && !empty() && (*active_.begin())->level == account.level
+                   ? std::min(time, (*active_.begin())->service[account.level])
+                   : time;
     }
     /// @param until nullopt resumes the account
     void suspend(Account& account, std::optional<SteadyTime> until) {
@@ -182,6 +218,8 @@ private:
     std::set<Account*, ByResumeTime> suspended_;
     std::deque<Account*> retired_;
     ByLevel virtual_time_{};
+    std::uint64_t turns_ = 0, arrivals_ = 0;
+    bool by_arrival_ = false;
 };
 
 } // namespace queen::plugin::detail

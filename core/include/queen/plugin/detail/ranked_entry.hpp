@@ -12,7 +12,7 @@ namespace queen::plugin::detail {
 
 /// What RankedPartitions knows about one partition.
 struct RankedEntry {
-    enum class State { added, ready, claiming, blocked };
+    enum class State { added, ready, detached, blocked, resting };
     using Account = FairQueue<RankedEntry>::Account;
 
     std::string name;
@@ -20,13 +20,26 @@ struct RankedEntry {
     Account* account = nullptr;
     Reservations<RankedEntry>::Consumer* consumer = nullptr; ///< while it is in `reserved_`
     State state = State::added;
-    Backlog backlog; ///< without `batch`; while claiming, only the marks since take()
+    Backlog backlog; ///< without `batch`
     Backlog batch;   ///< leased through this source
     std::uint64_t running = 0;
+    std::uint32_t running_limit = 0; ///< 0: none is known
+    JobLedger ledger;                ///< if the source shares time
+    int ledger_level = 0;            ///< at which those jobs were charged
+
+    int claims = 0;             ///< the pops that have it on offer
+    bool shareable = false;     ///< with further pops
+    std::uint64_t reserved = 0; ///< the messages that those pops are expected to take
+    std::uint64_t marked = 0;   ///< all messages that marks have reported
+    std::uint64_t priority_reports = 0;
+
+    std::uint64_t last_turn = 0; ///< rises with every delivery of the scope
+    std::pair<std::uint64_t, std::uint64_t>
+        turn{}; ///< among equal ranks; zero if they take no turns
     double rank = 0;
-    std::int32_t waiting_priority = 0; ///< while claiming, only what was reported since take()
-    int level = 0;                     ///< in `order_`; kept while it is claimed
-    SteadyTime ready_at;               ///< when it became claimable, or will
+    std::int32_t waiting_priority = 0;
+    int level = 0;       ///< in `order_`; kept while it is claimed
+    SteadyTime ready_at; ///< when it became claimable, or will
     SteadyTime not_before = SteadyTime::min();
     std::uint64_t sequence = 0; ///< orders entries with the same due()
     SteadyTime marked_at = SteadyTime::min();
@@ -38,7 +51,11 @@ struct RankedEntry {
     bool in_flight = false;  ///< counted by its account
 
     auto key() const {
-        return std::tuple(-waiting_priority, rank, backlog.oldest, std::string_view(name));
+        return std::tuple(-waiting_priority, rank, turn, backlog.oldest, std::string_view(name));
+    }
+    bool can_be_offered() const {
+        return claims == 0 || (shareable && backlog.messages > reserved &&
+                               (running_limit == 0 || running + reserved < running_limit));
     }
     SteadyTime due() const { return std::max(ready_at, not_before); }
     const Account* metered() const { return account->throttle.limits_rate() ? account : nullptr; }

@@ -1,0 +1,1 @@
+queen_shipped_plugin(fairshare SOURCES fairshare.cpp)
