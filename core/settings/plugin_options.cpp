@@ -76,7 +76,8 @@ bool add_fairshare(Layers& layers) {
     if (std::ranges::count(plugins, "fairshare", &PluginSettings::name) > 0) {
         return true;
     }
-    const auto path = std::filesystem::path(hotlist->path).replace_filename("fairshare.so");
+    const auto path = std::filesystem::path(hotlist != plugins.end() ? hotlist->path : "")
+                          .replace_filename("fairshare.so");
     const auto has_file = [&path](const std::string& folder) {
         std::error_code ignored;
         return std::filesystem::exists(folder / path, ignored);
@@ -84,7 +85,7 @@ bool add_fairshare(Layers& layers) {
     if (std::ranges::none_of(layers.held("plugin_folders").value.texts, has_file)) {
         return false;
     }
-    plugins.push_back({"fairshare", path.string(), hotlist->place, {}});
+    plugins.push_back({"fairshare", path.string(), layers.held("candidates.keyed").place, {}});
     return true;
 }
 
@@ -124,6 +125,8 @@ void resolve_keyed_source(Layers& layers) {
     const std::string& fallback = layers.held("candidates.default").value.text;
     if (keyed.value.text == "auto") {
         keyed.value.text = fallback == "hotlist" && add_fairshare(layers) ? "fairshare" : fallback;
+    } else if (keyed.value.text == "fairshare") {
+        add_fairshare(layers);
     }
     require_plugin(layers, "candidates.keyed", keyed.place, keyed.value.text);
 }

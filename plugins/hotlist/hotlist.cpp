@@ -192,8 +192,9 @@ void HotList::settle(const Scope& scope, std::unique_ptr<plugin::Cookie> cookie,
     held->queue->names.not_found(not_found);
     // A candidate that a successful claim did not reach keeps its place. After a failed claim it
     // goes to the end, so that a partition that causes the failure cannot block the others.
-    const bool claimed = std::ranges::any_of(
-        by_slot, [](const Verdict* verdict) { return verdict->kind != VerdictKind::requeue; });
+    const bool claimed = std::ranges::any_of(by_slot, [](const Verdict* verdict) {
+        return verdict->kind != VerdictKind::requeue || verdict->until != SteadyTime{};
+    });
     // Those that were not evaluated stay ahead. Keys that got most have their next turn last.
     std::vector<std::size_t> order(by_slot.size());
     std::iota(order.begin(), order.end(), 0);

@@ -30,7 +30,7 @@ endif()
 set(compilers "-DCMAKE_C_COMPILER=${CMAKE_C_COMPILER} -DCMAKE_CXX_COMPILER=${CMAKE_CXX_COMPILER}")
 target_compile_definitions(plugin_kit_test PRIVATE
   "QUEEN_VENDOR_FLAGS=\"${compilers} '-DCMAKE_C_FLAGS=${flags}' '-DCMAKE_CXX_FLAGS=${flags}'\"")
-add_dependencies(plugin_kit_test queenctl queend fixture_faulty hotlist sqlscan timers meshpg ranked)
+add_dependencies(plugin_kit_test queenctl queend fixture_faulty hotlist fairshare sqlscan timers meshpg ranked)
 
 # The suites over the vendor's mesh and driver of tests/abi, whole and broken: a suite that nothing
 # fails says nothing.

@@ -46,7 +46,7 @@ class Counts(Case):
     def test_no_count_exceeds_a_limit_or_the_batch(self):
         backlogs, counts = {"a": 20, "b": 20}, {"a": 8, "b": 2}
         self.assertEqual(granted(filled(backlogs, maxInFlight=3), 10, counts), [3, 3])
-        self.assertEqual(granted(filled(backlogs, maxRunning=9), 10, counts), [8, 1])
+        self.assertEqual(granted(filled(backlogs, maxRunning=5), 10, counts), [4, 1])
         self.assertEqual(granted(filled(backlogs), 10, {"a": 2_000_000_000, "b": 2}), [10, 0])
 
     def test_priorities_go_first_unless_the_source_opts_out(self):
@@ -69,6 +69,10 @@ class KeyedSource(Case):
             other.stop()
             self.assertEqual(report["keyed"], expected)
             self.assertNotIn("fairshare", column(report["sources"], "name"))
+
+    def test_fairshare_can_be_named_without_listing_it(self):
+        other = Broker("candidates: {default: sqlscan, keyed: fairshare}")
+        self.assert_has(other.get("/system/candidates"), default="sqlscan", keyed="fairshare")
 
     def test_weights_that_the_source_ignores_raise_a_condition(self):
         served, routed = Queue(broker), Queue(broker, "routed-" + unique())

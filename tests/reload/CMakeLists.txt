@@ -5,7 +5,7 @@ queen_test(routing_test WHOLE LABELS unit
 queen_test(reload_test WHOLE PATHS LABELS plugin
   SOURCES reload_test.cpp
   DEPENDS queen_test_support queen::model)
-add_dependencies(reload_test queend queenctl hotlist sqlscan ranked timers mesh meshpg
+add_dependencies(reload_test queend queenctl hotlist fairshare sqlscan ranked timers mesh meshpg
   fixture_plain_c fixture_bad_create fixture_mesh_bad_start)
 
 add_test(NAME reload_test.hundred_swaps COMMAND reload_test --gtest_filter=*UnderLoad*)

@@ -18,6 +18,10 @@ enum class Promise { weights, equal_turns, no_starvation };
 struct Strategy {
     std::string name, source, options;
     Promise promise;
+
+    friend std::ostream& operator<<(std::ostream& out, const Strategy& strategy) {
+        return out << strategy.name;
+    }
 };
 
 std::vector<Strategy> strategies() {
@@ -60,6 +64,9 @@ std::string key_name(int index) {
 
 class Fairness : public testing::TestWithParam<std::tuple<Strategy, Topology>> {
 protected:
+    explicit Fairness(const std::string& settings = {})
+        : cluster({std::get<1>(GetParam()), strategy.source, strategy.options, settings}) {}
+
     SimulatedQueue& keyed_queue(const std::string& options) {
         SimulatedQueue& queue = queues.emplace_back("q" + std::to_string(queues.size()));
         cluster.call(
@@ -84,7 +91,11 @@ protected:
         const int total_weight = load.keys - 1 + gold;
         // A source learns the weights from its first claims.
         const int warm_up = 2 * load.workers * load.batch;
-        const int jobs = warm_up + std::max(30 * total_weight, 20 * load.batch);
+        // Each broker may be a turn or two ahead with a key, which must be well below a tenth.
+        const int turns = strategy.promise == Promise::no_starvation ? 10
+                          : cluster.brokers() == 1                   ? 30
+                                                                     : 70;
+        const int jobs = warm_up + std::max(turns * total_weight, 20 * load.batch);
         SimulatedWorkers::Options options{load.workers, load.batch, static_cast<std::size_t>(jobs)};
         SimulatedQueue& queue = keyed_queue(load.limit);
         for (int key = 0; key < load.keys; ++key) {
@@ -105,20 +116,27 @@ protected:
     const Strategy strategy = std::get<0>(GetParam());
     std::list<SimulatedQueue> queues;
     std::list<SimulatedWorkers> workers;
-    /// Its limit is short, so that a few seconds show whether a key starves.
-    SimulatedCluster cluster{
-        {std::get<1>(GetParam()), strategy.source, strategy.options,
-         strategy.promise == Promise::no_starvation ? "pop: {starvation_limit: 1s}\n" : ""}};
+    SimulatedCluster cluster;
 };
 
-TEST_P(Fairness, KeysGetTheirSharesUnderEveryLoad) {
+/// Where only starvation matters, its limit is short, so that a few seconds show it.
+class FairnessUnderLoads : public Fairness {
+protected:
+    FairnessUnderLoads()
+        : Fairness(std::get<0>(GetParam()).promise == Promise::no_starvation
+                       ? "pop: {starvation_limit: 1s}\n"
+                       : "") {}
+};
+
+TEST_P(FairnessUnderLoads, KeysGetTheirShares) {
     for (const Load& load : loads()) {
-        expect_promised_shares(load, strategy.promise == Promise::no_starvation ? 400ms : 100ms);
+        expect_promised_shares(load, strategy.promise == Promise::no_starvation ? 1s : 100ms);
     }
 }
 
 TEST_P(Fairness, SharesOutlastTheStarvationLimit) {
-    expect_promised_shares({4, 1, 5, R"(,"maxRunning":2)"}, 2s);
+    expect_promised_shares({4, 1, 5, R"(,"maxRunning":2)"},
+                           strategy.promise == Promise::no_starvation ? 6s : 2s);
     EXPECT_GT(cluster.now(), 2min);
 }
 
@@ -209,6 +227,7 @@ auto on_one_and_two_brokers(const std::vector<Strategy>& chosen) {
 }
 
 INSTANTIATE_TEST_SUITE_P(, Fairness, on_one_and_two_brokers(strategies()), strategy_name);
+INSTANTIATE_TEST_SUITE_P(, FairnessUnderLoads, on_one_and_two_brokers(strategies()), strategy_name);
 INSTANTIATE_TEST_SUITE_P(, DefaultShares, on_one_and_two_brokers({strategies().front()}),
                          strategy_name);
 

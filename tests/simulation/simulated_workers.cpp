@@ -7,8 +7,11 @@ namespace queen::test {
 SimulatedWorkers::SimulatedWorkers(SimulatedCluster& cluster, const SimulatedQueue& queue,
                                    Options options)
     : cluster_(cluster), queue_(queue), options_(std::move(options)) {
+    // They start apart. Their claims would otherwise all have the same time, which no real clock
+    // allows.
     for (int worker = 0; worker < options_.workers; ++worker) {
-        pop(static_cast<std::size_t>(worker));
+        cluster_.after(std::chrono::milliseconds(worker),
+                       [this, worker] { pop(static_cast<std::size_t>(worker)); });
     }
 }
 

@@ -172,4 +172,4 @@ queen_test(upgrade_test WHOLE PATHS LABELS sql TIMEOUT 900
     upgrade/schema_8_test.cpp upgrade/upgrade_test.cpp
   DEPENDS queen_sql_test_support queen::store queen::model)
 target_compile_definitions(upgrade_test PRIVATE QUEEN_DUMP_DIR="${dumps}")
-add_dependencies(upgrade_test queend hotlist timers sqlscan)
+add_dependencies(upgrade_test queend hotlist fairshare timers sqlscan)

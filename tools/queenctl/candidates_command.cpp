@@ -124,6 +124,10 @@ void print_routes(std::ostream& out, json::Value root) {
         table.add({to_plain(route["queue"]), tenant.empty() ? "any" : tenant,
                    route["split"].size() == 2 ? describe_split(route) : to_plain(route["source"])});
     }
+    if (const auto keyed = root["keyed"].string();
+        !keyed.empty() && keyed != root["default"].string()) {
+        table.add({"(keyed)", "any", std::string(keyed)});
+    }
     table.add({"(default)", "any", to_plain(root["default"])});
     table.print(out);
 }
@@ -251,8 +255,10 @@ void print(std::ostream& out, json::Value root, const std::optional<Look>& befor
     std::vector<TextTable::Column> columns{{"SOURCE"}};
     for (std::size_t i = 0; i < sources.size(); ++i) {
         const std::string name = to_plain(sources.at(i)["name"]);
-        columns.push_back(
-            {printable(name) + (name == to_plain(root["default"]) ? " (default)" : ""), true});
+        const char* role = name == to_plain(root["default"]) ? " (default)"
+                           : name == to_plain(root["keyed"]) ? " (keyed)"
+                                                             : "";
+        columns.push_back({printable(name) + role, true});
         if (rates) {
             columns.push_back({"/s", true});
         }

@@ -38,14 +38,14 @@ function matches(pattern: string, name: string) {
 }
 
 /** Looks up the candidate source that serves a queue on this broker. Only an admin may read the routes. */
-export function useStrategies(): ((name: string) => string) | undefined {
+export function useStrategies(): ((name: string, keyed: boolean) => string) | undefined {
   const url = useRole('admin') ? v1`system/candidates` : null;
-  const { data } = usePoll<{ default: string; routes: Route[] }>(url, { atLeast: 15_000 });
+  const { data } = usePoll<{ default: string; keyed: string; routes: Route[] }>(url, { atLeast: 15_000 });
   if (!data) return undefined;
-  return (name) => {
+  return (name, keyed) => {
     // The console does not know its tenant, so it lists every route that may be the first match.
     const sources = new Set<string | undefined>();
-    for (const route of [...data.routes, { queue: '*', source: data.default }]) {
+    for (const route of [...data.routes, { queue: '*', source: keyed ? data.keyed : data.default }]) {
       if (!matches(route.queue, name)) continue;
       sources.add(route.source ?? route.split?.map(({ source }) => source).join(' / '));
       if (!route.tenant) break;

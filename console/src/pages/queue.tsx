@@ -26,7 +26,7 @@ interface Detail {
   unsetOptions: string[];
 }
 
-function Activity({ queue }: { queue: string }) {
+function Activity({ queue, keyed }: { queue: string; keyed: boolean }) {
   const rates = useRates(queue)(queue);
   const strategyOf = useStrategies();
   const held = usePoll<{ delayed: number }>(v1`resources/queues/${queue}/depth?limit=1`, { atLeast: 10_000 });
@@ -40,7 +40,7 @@ function Activity({ queue }: { queue: string }) {
         'Delayed pushes': (
           <a href={href('timers', { queue, order: 'key', start: 'delay:' })}>{count(pushes.data?.count)}</a>
         ),
-        ...(strategyOf && { Strategy: <a href={href('strategies')}>{strategyOf(queue)}</a> }),
+        ...(strategyOf && { Strategy: <a href={href('strategies')}>{strategyOf(queue, keyed)}</a> }),
       }}
     />
   );
@@ -93,7 +93,7 @@ export function Queue() {
                 Size: bytes(retainedBytes),
               }}
             />
-            <Activity queue={queue} />
+            <Activity queue={queue} keyed={options.keyed === true} />
             {options.ackMode === 'individual' && <Limits queue={queue} />}
             <Traffic queue={queue} backlog={totals.pending + totals.processing} />
             <Retrying key={queue} queue={queue} />

@@ -8,7 +8,7 @@ import { CreateQueue } from './queue-actions';
 
 type Count = 'partitions' | 'pending' | 'processing' | 'deadLetter' | 'total' | 'retainedBytes' | 'lagSeconds';
 
-type Row = { name: string; paused: boolean } & Record<Count, number>;
+type Row = { name: string; paused: boolean; keyed: boolean } & Record<Count, number>;
 
 const counts: Column<Row>[] = [
   numeric('Partitions', 'partitions'),
@@ -42,7 +42,9 @@ export function Queues() {
     { title: 'Delivered', kind: 'number', cell: ({ name }) => perSecond(ratesOf(name).popPerSecond) },
     ...counts,
   ];
-  if (strategyOf) columns.push({ title: 'Strategy', kind: 'name', cell: ({ name }) => strategyOf(name) });
+  if (strategyOf) {
+    columns.push({ title: 'Strategy', kind: 'name', cell: ({ name, keyed }) => strategyOf(name, keyed) });
+  }
   return (
     <Page
       title="Queues"

@@ -58,8 +58,10 @@ HeldSelection::~HeldSelection() {
 
 void HeldSelection::settle(const ClaimResult& result, bool auto_ack, SteadyTime asked) {
     std::unordered_map<std::string_view, plugin::Verdict> known;
+    const bool takes_turns =
+        !counts_.empty() || (result.unordered && result.traits && result.traits->keyed);
     for (const auto& state : result.states) {
-        if (state.locked && !counts_.empty()) {
+        if (state.locked && takes_turns) {
             continue; // it keeps its turn
         }
         plugin::Verdict verdict{.partition = state.partition, .partition_id = state.partition_id};
@@ -91,6 +93,7 @@ void HeldSelection::settle(const ClaimResult& result, bool auto_ack, SteadyTime 
     std::vector<plugin::Verdict> verdicts;
     for (std::size_t i = 0; i < names_.size(); ++i) {
         plugin::Verdict verdict{.partition = names_[i]}; // not evaluated: requeue
+        verdict.until = takes_turns || result.full_for ? asked : SteadyTime{};
         if (const auto found = known.find(names_[i]); found != known.end()) {
             verdict = found->second;
             known.erase(found);

@@ -195,6 +195,7 @@ DECLARE
     v_keys        integer[];
     v_names       text[];
     v_counts      integer[];
+    v_total       bigint := 0;
 BEGIN
     IF v_counted AND v_by_priority AND cardinality(p_places) > 1 THEN
         p_places := queen._urgent_first(q, r, p_candidates, p_places);
@@ -203,11 +204,35 @@ BEGIN
         v_keys[i] := i;
         v_names[i] := (p_candidates[p_places[i]]).partition;
         v_counts[i] := p_offers.counts[p_places[i]];
+        v_total := v_total + v_counts[i];
     END LOOP;
+    IF v_total > r.allowed THEN
+        v_counts := queen._scaled_counts(v_counts, v_total, r.allowed);
+    END IF;
     r := ROW(r.consumer_group, r.at, r.individual, r.want_load, array_fill(p_n, ARRAY[cardinality(p_places)]),
              p_places, v_keys, v_names, NULL, CASE WHEN v_counted THEN v_counts END,
              (q.keyed OR v_counted) AND cardinality(p_places) > 1, v_by_priority, r.allowed, r.room,
              r.started)::queen.claim_round;
+END $$;
+
+-- Cuts counts whose sum is p_total down to about p_allowed, in proportion. The largest give up what rounding adds.
+CREATE OR REPLACE FUNCTION queen._scaled_counts(INOUT p_counts integer[], p_total bigint, p_allowed bigint)
+LANGUAGE plpgsql IMMUTABLE AS $$
+DECLARE
+    v_excess  bigint := -p_allowed;
+    v_largest integer;
+BEGIN
+    FOR i IN 1..cardinality(p_counts) LOOP
+        p_counts[i] := (p_counts[i] * p_allowed + p_total - 1) / p_total;
+        v_excess := v_excess + p_counts[i];
+        v_largest := greatest(v_largest, p_counts[i]);
+    END LOOP;
+    FOR i IN REVERSE cardinality(p_counts)..1 LOOP
+        EXIT WHEN v_excess = 0 OR v_largest = 1;
+        CONTINUE WHEN p_counts[i] < v_largest;
+        p_counts[i] := v_largest - 1;
+        v_excess := v_excess - 1;
+    END LOOP;
 END $$;
 
 -- Moves the candidates with higher priorities to the front. A pop with counts would otherwise not reach a spare one.

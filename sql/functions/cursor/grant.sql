@@ -120,11 +120,13 @@ BEGIN
         top_priority = CASE WHEN g.unfinished > 0 THEN k.top_priority END,
         tracks = CASE WHEN g.unfinished > 0 AND (k.tracks OR g.tracks) THEN true END,
         total_consumed = k.total_consumed + g.consumed, claims = (k.claims + 1) % 1000000,
-        served_at = CASE WHEN q.keyed THEN r.at END,
+        -- The keys that got most have their next turn last.
+        served_at = CASE WHEN q.keyed THEN r.at + interval '1 microsecond'
+                                                  * ((g.added + g.consumed) * cardinality(p_keys) + g.ordinality) END,
         -- What a cumulative lease may have left behind.
         batch_end = NULL, worker_id = NULL, lease_acquired_at = NULL, attempt_offset = NULL, attempt_count = 0,
         batch_retry_count = 0, retry_offset = NULL, expired_to = NULL, last_error = NULL
-    FROM unnest(queen._grants(r, p_keys, p_claims, p_pops, v_removed)) g WHERE k.ctid = g.tid;
+    FROM unnest(queen._grants(r, p_keys, p_claims, p_pops, v_removed)) WITH ORDINALITY g WHERE k.ctid = g.tid;
 END $$;
 
 -- Sums up the claims of each key, which are neighbours. p_removed is the result of _lease_stored.

@@ -29,7 +29,7 @@ CREATE OR REPLACE FUNCTION queen.search_queues_v1(
 RETURNS jsonb
 LANGUAGE sql STABLE SET enable_seqscan = off AS $$
     WITH matches AS MATERIALIZED (
-        SELECT q.id, q.name, q.paused, CASE WHEN p_sort <> 'name' THEN coalesce((
+        SELECT q.id, q.name, q.paused, q.keyed, CASE WHEN p_sort <> 'name' THEN coalesce((
                    SELECT CASE p_sort
                        WHEN 'partitions' THEN s.partitions
                        WHEN 'pending' THEN s.backlog - s.processing
@@ -46,7 +46,7 @@ LANGUAGE sql STABLE SET enable_seqscan = off AS $$
         'total', (SELECT count(*) FROM matches),
         'statsAge', queen._stats_age(queen._clock(), p_tenant),
         'rows', coalesce(jsonb_agg(jsonb_build_object(
-            'name', m.name, 'paused', m.paused, 'partitions', coalesce(s.partitions, 0),
+            'name', m.name, 'paused', m.paused, 'keyed', m.keyed, 'partitions', coalesce(s.partitions, 0),
             'pending', coalesce(s.backlog - s.processing, 0),
             'processing', coalesce(s.processing, 0), 'deadLetter', coalesce(s.dead, 0),
             'total', coalesce(s.total, 0), 'retainedBytes', coalesce(s.bytes, 0),

@@ -11,7 +11,7 @@ queen_test(queenctl_unit_test
     text_table_test.cpp
   DEPENDS queen::ctl queen_test_support)
 
-add_dependencies(queenctl_unit_test hotlist timers sqlscan)
+add_dependencies(queenctl_unit_test hotlist fairshare timers sqlscan)
 
 # Against a server of its own that answers as the test says.
 queen_test(queenctl_http_test

@@ -59,13 +59,14 @@ public:
     }
 
     /// Applies the database's count of the partition's running jobs. Those that it lacks have ended
-    /// through another broker or an expiry. The others are charged at least their time so far.
-    Correction confirm(std::uint64_t running, SteadyTime now) {
+    /// through another broker or an expiry, and cost the `usual` duration. The others are charged
+    /// at least their time so far.
+    Correction confirm(std::uint64_t running, const UsualDuration& usual, SteadyTime now) {
         Correction correction;
         while (open_ > running) {
             const auto oldest = batches_.begin();
-            correction.took =
-                std::max(std::min(oldest->charged, in_seconds(now - oldest->at)), kShortestJob);
+            correction.took = usual.value_or(
+                std::max(std::min(oldest->charged, in_seconds(now - oldest->at)), kShortestJob));
             close(oldest, open_ - running, *correction.took, correction);
         }
         for (Batch& batch : batches_) {

@@ -26,6 +26,9 @@ struct RankedEntry {
     std::uint32_t running_limit = 0; ///< 0: none is known
     JobLedger ledger;                ///< if the source shares time
     int ledger_level = 0;            ///< at which those jobs were charged
+    Nanoseconds last_duration{0};    ///< of a job, as of `acked_at`; 0: none is known
+    SteadyTime acked_at;
+    SteadyTime running_trusted_until;
 
     int claims = 0;             ///< the pops that have it on offer
     bool shareable = false;     ///< with further pops
@@ -33,9 +36,8 @@ struct RankedEntry {
     std::uint64_t marked = 0;   ///< all messages that marks have reported
     std::uint64_t priority_reports = 0;
 
-    std::uint64_t last_turn = 0; ///< rises with every delivery of the scope
-    std::pair<std::uint64_t, std::uint64_t>
-        turn{}; ///< among equal ranks; zero if they take no turns
+    std::uint64_t next_turn = 0; ///< rises with each delivered message
+    std::uint64_t turn = 0;      ///< among equal ranks; zero if they take no turns
     double rank = 0;
     std::int32_t waiting_priority = 0;
     int level = 0;       ///< in `order_`; kept while it is claimed

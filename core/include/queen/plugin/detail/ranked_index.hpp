@@ -100,7 +100,8 @@ public:
         Entry& entry = *found->second;
         const bool acked = running.finished > 0;
         const auto correction =
-            acked ? entry.ledger.finish(running, now) : entry.ledger.confirm(running.jobs, now);
+            acked ? entry.ledger.finish(running, now)
+                  : entry.ledger.confirm(running.jobs, entry.account->duration, now);
         serve(entry, entry.ledger_level, correction.seconds);
         if (correction.took) {
             duration_.observe(*correction.took);
@@ -116,6 +117,13 @@ public:
         }
         const std::uint64_t jobs =
             acked ? entry.running - std::min(entry.running, running.finished) : running.jobs;
+        if (acked) {
+            entry.acked_at = now;
+            entry.last_duration =
+                running.leased_for.value_or(running.duration.value_or(Nanoseconds{0}) /
+                                            static_cast<Nanoseconds::rep>(running.finished));
+        }
+        trust_running(entry, jobs, now);
         if (std::exchange(entry.running, jobs) != jobs || entry.state == State::resting) {
             detach(entry);
             attach_or_remove(entry, now); // which ranks it again
@@ -206,7 +214,8 @@ protected:
             auto entry = std::make_unique<Entry>();
             entry->name = name;
             entry->ready_at = now;
-            entry->sequence = entry->last_turn = ++turns_;
+            entry->sequence = ++added_;
+            entry->next_turn = current_turn_ + 1;
             const Share share = ranking_.share(scope_, name);
             const auto limits = [&] {
                 return ask(ShareLimits{},
@@ -246,6 +255,14 @@ protected:
         }
     }
 
+    /// A partition makes up for a few turns that it has missed.
+    void count_turns(Entry& entry, std::uint64_t messages) {
+        constexpr std::uint64_t kMaxOwed = 8; // a guess
+        current_turn_ = std::max(current_turn_, entry.next_turn);
+        entry.next_turn =
+            current_turn_ - std::min(current_turn_ - entry.next_turn, kMaxOwed) + messages;
+    }
+
     void charge(Entry& entry, double messages, bool in_flight, SteadyTime now) {
         const int change = int{in_flight} - int{std::exchange(entry.in_flight, in_flight)};
         if ((messages != 0 || change != 0) &&
@@ -254,7 +271,30 @@ protected:
         }
     }
 
+    /// Jobs also end through other brokers, and only a claim would show that. A count that keeps
+    /// its partition from being claimed therefore falls by one after the time of a job, and ever
+    /// more slowly while no ack arrives.
+    void trust_running(Entry& entry, std::uint64_t jobs, SteadyTime now) {
+        trusted_.erase({entry.running_trusted_until, &entry});
+        if (jobs > 0 && entry.last_duration.count() > 0 && ranking_.evens_running_jobs()) {
+            entry.running_trusted_until =
+                now + std::max<Nanoseconds>(entry.last_duration, now - entry.acked_at);
+            trusted_.emplace(entry.running_trusted_until, &entry);
+        }
+    }
+
+    void lower_old_counts(SteadyTime now) {
+        for (int i = 0; i < kMaxUnblocked && !trusted_.empty() && trusted_.begin()->first < now;
+             ++i) {
+            Entry& entry = *trusted_.begin()->second;
+            detach(entry);
+            trust_running(entry, --entry.running, now);
+            attach_or_remove(entry, now);
+        }
+    }
+
     void unblock(SteadyTime now) {
+        lower_old_counts(now);
         order_.resume_due(now, kMaxUnblocked);
         for (int i = 0; i < kMaxUnblocked; ++i) {
             const bool due = !blocked_.empty() && (*blocked_.begin())->due() <= now;
@@ -317,7 +357,7 @@ protected:
         entry.rank = rank_of(entry);
         const bool takes_turns =
             ranking_.evens_running_jobs() || (keyed_ && !entry.account->name.empty());
-        entry.turn = {takes_turns ? entry.reserved : 0, takes_turns ? entry.last_turn : 0};
+        entry.turn = takes_turns ? entry.next_turn + entry.reserved : 0;
         entry.level = ranking_.priorities_span_shares()
                           ? std::clamp(entry.waiting_priority, 0, FairQueue<Entry>::kTopLevel)
                           : 0;
@@ -366,6 +406,7 @@ protected:
     }
 
     void remove(Entry& entry, SteadyTime now) {
+        trust_running(entry, 0, now);
         order_.leave(*entry.account, now);
         by_id_.erase(entry.id);
         entries_.erase(entries_.find(entry.name));
@@ -427,9 +468,11 @@ protected:
     std::set<Entry*, ByReadyTime> rechecks_; ///< leased entries that count against a limit
     std::set<Entry*, ByReadyTime> blocked_;
     std::set<Entry*, ByReadyTime> resting_;
+    std::set<std::pair<SteadyTime, Entry*>> trusted_; ///< by running_trusted_until
     std::uint64_t ready_partitions_ = 0;
     std::uint64_t ready_messages_ = 0;
-    std::uint64_t turns_ = 0;
+    std::uint64_t added_ = 0;
+    std::uint64_t current_turn_ = 0;
     UsualDuration duration_;
     bool keyed_ = false;
     bool charges_time_ = false;

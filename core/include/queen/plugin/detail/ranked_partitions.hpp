@@ -2,8 +2,6 @@
 #pragma once
 #include <queen/plugin/detail/ranked_index.hpp>
 
-#include <numeric>
-
 namespace queen::plugin::detail {
 
 /// Offers the partitions of a RankedIndex to pops. take() reserves and charges what a pop should
@@ -82,12 +80,8 @@ public:
                 by_offer[verdict.token - 1] = verdict;
             }
         }
-        // Of the partitions of one pop, those that got most have their next turn last.
-        std::vector<std::size_t> order(by_offer.size());
-        std::iota(order.begin(), order.end(), 0);
-        std::ranges::stable_sort(order, {}, [&](std::size_t i) { return by_offer[i].frames; });
         bool delivered = false;
-        for (const std::size_t i : order) {
+        for (std::size_t i = 0; i < by_offer.size(); ++i) {
             const VerdictKind kind = by_offer[i].kind;
             if (kind == VerdictKind::took_leased || kind == VerdictKind::took_acked) {
                 delivered = true;
@@ -245,7 +239,7 @@ private:
             return order_.front();
         }
         Entry& longest = **unlimited_.begin();
-        if (charges_time_ && longest.running > 0) { // it has its share of the workers
+        if (ranking_.shares_time() && longest.running > 0) { // it has its share of the workers
             auto node = unlimited_.extract(unlimited_.begin());
             longest.ready_at = now;
             unlimited_.insert(std::move(node));
@@ -274,7 +268,7 @@ private:
         serve(entry, offer.level, more * offer.job_cost);
         charge(entry, more, entry.leased || entry.claims > 0, now);
         if (verdict.frames > 0) {
-            entry.last_turn = ++turns_;
+            count_turns(entry, verdict.frames);
             entry.running += verdict.shared() ? verdict.frames : 0;
             if (charges_time_ && (entry.leased || verdict.shared())) {
                 entry.ledger.open(verdict.frames, offer.job_cost, now);
