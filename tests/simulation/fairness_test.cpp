@@ -169,6 +169,22 @@ TEST_P(DefaultShares, LongJobsGetNoMoreOfTheTime) {
     }
 }
 
+TEST_P(DefaultShares, ManyKeysWithVeryShortJobsGetSeveralInATurn) {
+    constexpr int kKeys = 20;
+    SimulatedQueue& queue = keyed_queue(R"(,"maxInFlight":4)");
+    SimulatedWorkers::Options options{1, 8, 2'000};
+    for (int key = 1; key <= kKeys; ++key) {
+        cluster.call(queue.push(0, key_name(key), 200));
+        options.durations[key_name(key)] = 1ms;
+    }
+    const auto& done = work(queue, options);
+    for (int key = 1; key <= kKeys; ++key) {
+        EXPECT_NEAR(done.share_of(key_name(key)), 1.0 / kKeys, 0.1 / kKeys) << key_name(key);
+    }
+    auto turns = done.starts();
+    EXPECT_LT(std::unique(turns.begin(), turns.end()) - turns.begin(), 1'000);
+}
+
 TEST_P(DefaultShares, ARateIsSharedByStarts) {
     SimulatedQueue& queue = keyed_queue(R"(,"rate":"10/s")");
     cluster.call(queue.push(0, "quick", 100));

@@ -27,7 +27,7 @@ struct RankedEntry {
     JobLedger ledger;                ///< if the source shares time
     int ledger_level = 0;            ///< at which those jobs were charged
     Nanoseconds last_duration{0};    ///< of a job, as of `acked_at`; 0: none is known
-    SteadyTime acked_at;
+    SteadyTime acked_at;             ///< or when it was added
     SteadyTime running_trusted_until;
 
     int claims = 0;             ///< the pops that have it on offer
@@ -55,10 +55,14 @@ struct RankedEntry {
     auto key() const {
         return std::tuple(-waiting_priority, rank, turn, backlog.oldest, std::string_view(name));
     }
-    bool can_be_offered() const {
-        return claims == 0 || (shareable && backlog.messages > reserved &&
-                               (running_limit == 0 || running + reserved < running_limit));
+    /// The messages that further pops could take, within the key's limit.
+    std::uint64_t unreserved() const {
+        const std::uint64_t room =
+            running_limit == 0 ? UINT64_MAX
+                               : running_limit - std::min<std::uint64_t>(running_limit, running);
+        return std::max(std::min(backlog.messages, room), reserved) - reserved;
     }
+    bool can_be_offered() const { return claims == 0 || (shareable && unreserved() > 0); }
     SteadyTime due() const { return std::max(ready_at, not_before); }
     const Account* metered() const { return account->throttle.limits_rate() ? account : nullptr; }
 };

@@ -119,7 +119,7 @@ public:
             acked ? entry.running - std::min(entry.running, running.finished) : running.jobs;
         if (acked) {
             entry.acked_at = now;
-            entry.last_duration =
+            entry.last_duration = last_duration_ =
                 running.leased_for.value_or(running.duration.value_or(Nanoseconds{0}) /
                                             static_cast<Nanoseconds::rep>(running.finished));
         }
@@ -213,7 +213,7 @@ protected:
         if (found == entries_.end()) {
             auto entry = std::make_unique<Entry>();
             entry->name = name;
-            entry->ready_at = now;
+            entry->ready_at = entry->acked_at = now;
             entry->sequence = ++added_;
             entry->next_turn = current_turn_ + 1;
             const Share share = ranking_.share(scope_, name);
@@ -276,9 +276,11 @@ protected:
     /// more slowly while no ack arrives.
     void trust_running(Entry& entry, std::uint64_t jobs, SteadyTime now) {
         trusted_.erase({entry.running_trusted_until, &entry});
-        if (jobs > 0 && entry.last_duration.count() > 0 && ranking_.evens_running_jobs()) {
+        const auto duration =
+            entry.last_duration.count() > 0 ? entry.last_duration : last_duration_;
+        if (jobs > 0 && ranking_.evens_running_jobs()) {
             entry.running_trusted_until =
-                now + std::max<Nanoseconds>(entry.last_duration, now - entry.acked_at);
+                now + std::max<Nanoseconds>(duration, now - entry.acked_at);
             trusted_.emplace(entry.running_trusted_until, &entry);
         }
     }
@@ -474,6 +476,7 @@ protected:
     std::uint64_t added_ = 0;
     std::uint64_t current_turn_ = 0;
     UsualDuration duration_;
+    Nanoseconds last_duration_ = std::chrono::seconds(1); ///< of any job; a guess before the first
     bool keyed_ = false;
     bool charges_time_ = false;
 };

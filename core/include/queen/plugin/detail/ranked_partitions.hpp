@@ -144,7 +144,9 @@ private:
                 continue; // a recheck usually finds the lease still held
             }
             const std::uint64_t count = std::clamp<std::uint64_t>(
-                offers.counted || keyed_ ? step : entry->backlog.messages, 1, messages);
+                offers.counted || keyed_ ? std::max(step, jobs_in_slice(offer, take))
+                                         : entry->backlog.messages,
+                1, messages);
             offer.count += count;
             entry->reserved += count;
             messages -= count;
@@ -153,6 +155,20 @@ private:
             charge(*entry, static_cast<double>(count), true, now);
             attach(*entry, now);
         }
+    }
+
+    /// A claim costs PostgreSQL about the same for each key, however many jobs it takes. While
+    /// there are more keys than a pop can serve, a key with very short jobs therefore gets several
+    /// in a turn.
+    std::uint64_t jobs_in_slice(const Offer& offer, const Take& take) const {
+        constexpr double kSlice = 0.005; // seconds
+        const Entry& entry = *offer.entry;
+        const bool limit_is_known = entry.settled_at != SteadyTime::min();
+        if (!charges_time_ || !entry.shareable || !limit_is_known || offer.level > 0 ||
+            ready_partitions_ <= take.batch) {
+            return 1;
+        }
+        return std::min(static_cast<std::uint64_t>(kSlice / offer.job_cost), entry.unreserved());
     }
 
     /// Spares get a pop past stale entries and limits. Without counts, concurrent pops cannot see
