@@ -273,7 +273,7 @@ CREATE TYPE key_grant AS (
     running_limit integer
 );
 
-CREATE TYPE key_limits AS (
+CREATE TYPE key_rules AS (
     running integer,
     gap interval,
     burst integer,
@@ -406,7 +406,7 @@ CREATE TYPE reached_key AS (
     first_new bigint,
     unfinished integer,
     running bigint,
-    limits key_limits,
+    limits key_rules,
     room integer,
     available integer,
     priority integer,

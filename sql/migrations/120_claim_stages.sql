@@ -86,6 +86,9 @@ CREATE TYPE queen.claim_round AS (
     room           bigint,     -- the bytes that the statement may still return
     started        integer[]); -- the pops that have messages
 
+-- The limits of a key. `period` is that of a sliding window, and null for a token bucket.
+CREATE TYPE queen.key_rules AS (running integer, gap interval, burst integer, period interval);
+
 -- A key after the lock stage.
 CREATE TYPE queen.reached_key AS (
     id          uuid,
@@ -98,7 +101,7 @@ CREATE TYPE queen.reached_key AS (
     first_new   bigint,
     unfinished  integer,
     running     bigint,            -- null if nothing needs it
-    limits      queen.key_limits,
+    limits      queen.key_rules,
     room        integer,           -- what it may deliver in this round
     available   integer,           -- what it can deliver, within that
     priority    integer,           -- the highest among those messages

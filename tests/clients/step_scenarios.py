@@ -224,8 +224,8 @@ class Waits(FlowScenario):
             self.assertEqual(flow.result(), ["ask#1", "late", "ship#1"])
 
     def test_a_signal_after_the_deadline_ends_a_wait_unless_its_timeout_is_recorded(self) -> None:
-        if not self.captured:
-            self.skipTest("only the test mode can skip time")
+        if not self.captured or self.plain:
+            self.skipTest("only the test mode can skip time, and only async handlers have branches")
         suspended = self.submit(attempt([wait("a", HOUR)]))
         dead = self.submit(together([wait("a", HOUR)], [nap(), bug("once", fatal=True)]))
         suspended.suspended()

@@ -302,7 +302,8 @@ TEST_F(QueendTest, APluginInheritsTheBrokersSettingsAndIsSeenInTheStatus) {
     const auto document = json::Document::parse(Api(broker.port()).http.get("/status").body);
     ASSERT_TRUE(document.has_value());
     const auto plugins = document->root()["plugins"];
-    ASSERT_EQ(plugins.size(), 2u);
+    ASSERT_EQ(plugins.size(), 3u);
+    EXPECT_EQ(plugins.at(2)["name"].string(), "fairshare");
     EXPECT_EQ(plugins.at(0)["name"].string(), "hotlist");
     const auto mine = plugins.at(1);
     EXPECT_EQ(mine["name"].string(), "mine");

@@ -89,7 +89,7 @@ TEST(ExtraPlugins, AddToTheListOrReplaceTheEntryOfTheSameName) {
     for (const auto& plugin : loaded.value().settings.plugins) {
         paths.push_back(plugin.path);
     }
-    EXPECT_THAT(paths, ElementsAre("hotlist.so", "y.so", "timers.so", "x.so"));
+    EXPECT_THAT(paths, ElementsAre("hotlist.so", "y.so", "timers.so", "x.so", "fairshare.so"));
 }
 
 TEST(Changes, IncludeSecretsMaskedButNotAGeneratedServerIdOrAnotherSpelling) {

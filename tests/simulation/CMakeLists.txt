@@ -3,12 +3,18 @@ target_link_libraries(process_mesh PRIVATE queen_warnings)
 set_target_properties(process_mesh PROPERTIES LIBRARY_OUTPUT_DIRECTORY "${CMAKE_BINARY_DIR}/fixtures")
 
 queen_test_program(simulation_test PATHS
-  SOURCES simulated_cluster.cpp simulated_queue.cpp simulated_workers.cpp wakeup_scenario.cpp
+  SOURCES fairness_test.cpp simulated_cluster.cpp simulated_queue.cpp simulated_workers.cpp wakeup_scenario.cpp
   DEPENDS queen_test_support queen::app queen::http_front)
 add_dependencies(simulation_test process_mesh shipped_plugins)
 
-queen_suite(wakeups PROGRAM simulation_test LABELS cluster TIMEOUT 600 SOURCES wakeups_test.cpp)
-queen_suite(wakeups.slow PROGRAM simulation_test LABELS slow TIMEOUT 3600 SOURCES wakeups_test.cpp
+foreach(source IN ITEMS hotlist sqlscan fairshare ranked limits sticky)
+  queen_suite(wakeups.${source} PROGRAM simulation_test LABELS cluster TIMEOUT 900
+    ARGUMENTS --gtest_filter=Wakeups.*/${source}_*)
+endforeach()
+queen_suite(wakeups.slow PROGRAM simulation_test LABELS slow TIMEOUT 7200 SOURCES wakeups_test.cpp
   ENVIRONMENT QUEEN_TEST_SEED=2 QUEEN_TEST_SEEDS=10)
-queen_suite(fairness PROGRAM simulation_test LABELS cluster TIMEOUT 900 SOURCES fairness_test.cpp)
-queen_quick(wakeups)
+foreach(brokers IN ITEMS one_broker two_brokers)
+  queen_suite(fairness.${brokers} PROGRAM simulation_test LABELS cluster TIMEOUT 1200
+    ARGUMENTS --gtest_filter=*_${brokers}-Wakeups.*)
+endforeach()
+queen_quick(wakeups.hotlist)

@@ -17,6 +17,10 @@ constexpr std::size_t kGroupsPerStatement = 64;
 /// For how many audits an idle source is checked after it has missed a partition.
 constexpr int kDistrustedAudits = 10;
 
+/// Workers with long jobs pop less often than audits run. Their partitions' waits are kept for this
+/// long.
+constexpr std::chrono::hours kLongestPause{1};
+
 struct AuditArguments {
     store::Tenant tenant;
     store::Text queue, group;
@@ -185,14 +189,18 @@ Task<> StarvationGuard::audit_while_watched() {
 
 StarvationGuard::Watches StarvationGuard::polling_groups() {
     const std::lock_guard lock(mutex_);
-    std::erase_if(watches_, [](const auto& entry) {
-        return !entry.second->polled_ && entry.second.use_count() == 1;
-    });
+    const SteadyTime now = clock_.now();
     Watches polling;
     for (const auto& [key, watch] : watches_) {
-        watch->polled_ = false;
-        polling.push_back(watch);
+        if (std::exchange(watch->polled_, false) || watch.use_count() > 1) {
+            watch->audited_at_ = now;
+            polling.push_back(watch);
+        }
     }
+    std::erase_if(watches_, [now](const auto& entry) {
+        const GroupWatch& watch = *entry.second;
+        return watch.audited_at_ < (watch.waited_.empty() ? now : now - kLongestPause);
+    });
     auditing_ = !polling.empty();
     return polling;
 }

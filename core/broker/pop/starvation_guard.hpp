@@ -107,6 +107,7 @@ private:
     bool page_seen_ = false;                       ///< each page is audited twice
 
     bool polled_ = true; ///< since the previous audit; guarded by StarvationGuard::mutex_
+    SteadyTime audited_at_{};
     std::atomic<int> distrusted_audits_{0};
     std::atomic<bool> found_nothing_{false};
     std::atomic<int> quiet_audits_{kQuiet};

@@ -45,7 +45,7 @@ DECLARE
     v_missing    integer := CASE WHEN r.demands IS NULL THEN p_wanted END;
     v_partitions integer := CASE WHEN r.demands IS NULL AND p_pop.partitions > 0 THEN p_pop.partitions END;
     v_created_to integer := 0;
-    v_limits     queen.key_limits;
+    v_limits     queen.key_rules;
     v_keys       queen.reached_key[];
     v_key        queen.reached_key;
     v_cursor     queen.log_consumers;
@@ -76,7 +76,7 @@ BEGIN
         v_key := queen._locked_key(v_cursor, q, v_at.tid, v_at.last_offset, v_at.jobs_to,
                                    least(coalesce(r.demands[i], p_wanted), v_most));
         IF v_limited AND (v_limits IS NULL OR q.has_overrides OR q.has_holds) THEN
-            v_limits := queen._key_limits(q, r.names[i]);
+            v_limits := queen._key_rules(q, r.names[i]);
         END IF;
         IF v_key.running IS NULL AND v_key.shared
            AND (r.want_load OR v_cursor.unfinished + v_key.room >= v_limits.running) THEN

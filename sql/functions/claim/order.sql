@@ -96,10 +96,20 @@ CREATE OR REPLACE FUNCTION queen._next_runs(
 RETURNS queen.log_runs[]
 LANGUAGE plpgsql STABLE AS $$
 DECLARE
-    v_new queen.log_runs[] := CASE
-        WHEN p_cursor.delivered_to < p_last AND queen._takes_new(p_cursor, p_queue)
-        THEN ARRAY[queen._new_run(p_cursor, queen._span(p_cursor.delivered_to + 1, p_last))] ELSE '{}' END;
+    v_new queen.log_runs[] := '{}';
 BEGIN
+    -- New messages that are not due must not take a redelivery's place.
+    IF p_queue.delayed_processing > 0 AND p_cursor.delivered_to < p_last THEN
+        SELECT coalesce(min(g.base_offset) - 1, p_last) INTO p_last
+        FROM (SELECT g.base_offset, g.created_at
+              FROM queen._segments_of(p_cursor.partition_id, p_cursor.consumer_group,
+                                      queen._span(p_cursor.delivered_to + 1, p_last)) g
+              LIMIT p_wanted) g
+        WHERE g.created_at > queen._older(p_now, p_queue.delayed_processing);
+    END IF;
+    IF p_cursor.delivered_to < p_last AND queen._takes_new(p_cursor, p_queue) THEN
+        v_new := ARRAY[queen._new_run(p_cursor, queen._span(p_cursor.delivered_to + 1, p_last))];
+    END IF;
     RETURN CASE WHEN p_cursor.shared THEN queen._shared_runs(p_cursor, v_new, p_wanted, p_now)
                 ELSE queen._ordered_runs(p_cursor, v_new, p_wanted, p_now) END;
 END $$;

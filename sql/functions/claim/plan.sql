@@ -93,7 +93,7 @@ BEGIN
                 int8range(v_key.first_new, v_key.first_new + v_quota)), NULL)::queen.planned_run);
             CONTINUE;
         END IF;
-        o_stale := o_stale OR v_key.runs IS NOT NULL AND (v_key.runs = '{}' OR q.delayed_processing > 0);
+        o_stale := o_stale OR v_key.runs = '{}';
         v_left := v_quota;
         FOREACH v_run IN ARRAY coalesce(
             v_key.runs, ARRAY[queen._new_run(NULL, queen._span(v_key.first_new, v_key.last_offset))])

@@ -3,7 +3,7 @@
 -- An open cursor after it has delivered p_count messages under the limits l. p_full_until is when a lease ends, if it
 -- has no room for another running message and has one that waits.
 CREATE OR REPLACE FUNCTION queen._charged(
-    INOUT p_cursor queen.log_consumers, l queen.key_limits, p_count bigint, p_full_until timestamptz, p_now timestamptz)
+    INOUT p_cursor queen.log_consumers, l queen.key_rules, p_count bigint, p_full_until timestamptz, p_now timestamptz)
 LANGUAGE plpgsql STABLE AS $$
 DECLARE
     v_rate queen.rate_state;
@@ -21,7 +21,7 @@ END $$;
 
 -- Applies _rate_refunded to a locked cursor, and shortens its wait for the rate.
 CREATE OR REPLACE FUNCTION queen._refund_key(
-    p_cursor queen.log_consumers, l queen.key_limits, p_refunds queen.charge[], p_changed_at timestamptz,
+    p_cursor queen.log_consumers, l queen.key_rules, p_refunds queen.charge[], p_changed_at timestamptz,
     p_now timestamptz)
 RETURNS void
 LANGUAGE plpgsql AS $$

@@ -112,7 +112,7 @@ DECLARE
     v_at      record := queen._lock_for_ack((p_acks[1]).tenant, (p_acks[1]).partition_id, (p_acks[1]).consumer_group,
                                             cardinality(p_messages) > 0);
     v_queue   queen.queues := v_at.settings;
-    v_limits  queen.key_limits := queen._key_limits(v_queue, v_at.partition);
+    v_limits  queen.key_rules := queen._key_rules(v_queue, v_at.partition);
     v_now     timestamptz := queen._clock();
     v_offsets bigint[];
     v_times   timestamptz[];  -- of their charges

@@ -54,7 +54,7 @@ CREATE OR REPLACE FUNCTION queen._queue_room(
     OUT o_running bigint, OUT o_room bigint, OUT o_held_by text, OUT o_until timestamptz)
 LANGUAGE plpgsql AS $$
 DECLARE
-    v_limits  queen.key_limits := queen._queue_limits(q);
+    v_limits  queen.key_rules := queen._queue_limits(q);
     v_credits record := queen._credited(q, p_limit, p_now);
     v_stores  boolean := p_exact AND v_credits.o_applied IS NOT NULL;
     v_count   record;
@@ -114,7 +114,7 @@ CREATE OR REPLACE FUNCTION queen._spend_limit(
 RETURNS timestamptz
 LANGUAGE plpgsql AS $$
 DECLARE
-    v_rules queen.key_limits := queen._queue_limits(q);
+    v_rules queen.key_rules := queen._queue_limits(q);
     v_rate  queen.rate_state;
     v_spent bigint := 0;
     v_taken bigint := 0;

@@ -46,21 +46,21 @@ LANGUAGE sql STABLE AS $$ SELECT p_full_at - (p_burst - 1) * p_gap $$;
 -- Limits as they are configured. The burst of a sliding window is the count of its rate.
 CREATE OR REPLACE FUNCTION queen._new_limits(
     p_running integer, p_rate text, p_gap interval, p_burst integer, p_sliding boolean)
-RETURNS queen.key_limits
+RETURNS queen.key_rules
 LANGUAGE sql IMMUTABLE AS $$
     SELECT CASE WHEN p_sliding AND p_gap IS NOT NULL
                 THEN ROW(nullif(p_running, 0), p_gap, split_part(p_rate, '/', 1)::integer,
-                         queen._rate_seconds(p_rate) * interval '1 s')::queen.key_limits
-                ELSE ROW(nullif(p_running, 0), p_gap, queen._burst(p_gap, p_burst), NULL)::queen.key_limits END
+                         queen._rate_seconds(p_rate) * interval '1 s')::queen.key_rules
+                ELSE ROW(nullif(p_running, 0), p_gap, queen._burst(p_gap, p_burst), NULL)::queen.key_rules END
 $$;
 
 -- For how long a charge can take room.
-CREATE OR REPLACE FUNCTION queen._rate_memory(l queen.key_limits) RETURNS interval
+CREATE OR REPLACE FUNCTION queen._rate_memory(l queen.key_rules) RETURNS interval
 LANGUAGE sql IMMUTABLE AS $$ SELECT coalesce(l.period, l.burst * l.gap) $$;
 
 -- The room in a sliding window and, if it has none, when it has some again.
 CREATE OR REPLACE FUNCTION queen._window(
-    p_charges queen.charge[], l queen.key_limits, p_now timestamptz, OUT o_room bigint, OUT o_until timestamptz)
+    p_charges queen.charge[], l queen.key_rules, p_now timestamptz, OUT o_room bigint, OUT o_until timestamptz)
 LANGUAGE plpgsql STABLE AS $$
 BEGIN
     o_room := l.burst;
@@ -75,14 +75,14 @@ BEGIN
 END $$;
 
 -- How many starts a rate allows now; null without a rate.
-CREATE OR REPLACE FUNCTION queen._rate_room(r queen.rate_state, l queen.key_limits, p_now timestamptz) RETURNS bigint
+CREATE OR REPLACE FUNCTION queen._rate_room(r queen.rate_state, l queen.key_rules, p_now timestamptz) RETURNS bigint
 LANGUAGE sql STABLE AS $$
     SELECT CASE WHEN l.period IS NULL THEN queen._tokens(r.full_at, l.gap, l.burst, p_now)
                 ELSE (queen._window(r.charges, l, p_now)).o_room END
 $$;
 
 -- When a rate allows the next start; null if it does now.
-CREATE OR REPLACE FUNCTION queen._next_start(r queen.rate_state, l queen.key_limits, p_now timestamptz)
+CREATE OR REPLACE FUNCTION queen._next_start(r queen.rate_state, l queen.key_rules, p_now timestamptz)
 RETURNS timestamptz
 LANGUAGE sql STABLE AS $$
     SELECT CASE WHEN l.period IS NOT NULL THEN (queen._window(r.charges, l, p_now)).o_until
@@ -118,7 +118,7 @@ END $$;
 
 -- A rate after p_starts more starts, which may be none.
 CREATE OR REPLACE FUNCTION queen._rate_charged(
-    INOUT r queen.rate_state, l queen.key_limits, p_starts bigint, p_now timestamptz)
+    INOUT r queen.rate_state, l queen.key_rules, p_starts bigint, p_now timestamptz)
 LANGUAGE plpgsql STABLE AS $$
 BEGIN
     r.charges := CASE WHEN l.gap IS NULL THEN NULL WHEN p_starts = 0 THEN r.charges
@@ -132,7 +132,7 @@ END $$;
 -- Time replaces a bucket's tokens in the order in which they were taken. The tokens of later starts therefore stay
 -- missing, and a refund returns only what is missing beyond them.
 CREATE OR REPLACE FUNCTION queen._rate_refunded(
-    INOUT r queen.rate_state, l queen.key_limits, p_refunds queen.charge[], p_changed_at timestamptz, p_now timestamptz)
+    INOUT r queen.rate_state, l queen.key_rules, p_refunds queen.charge[], p_changed_at timestamptz, p_now timestamptz)
 LANGUAGE plpgsql STABLE AS $$
 DECLARE
     v_refund queen.charge;

@@ -15,7 +15,7 @@ $$;
 CREATE OR REPLACE FUNCTION queen._is_unlimited(q queen.queues, p_now timestamptz) RETURNS boolean
 LANGUAGE sql IMMUTABLE AS $$ SELECT NOT (queen._limits_keys(q) OR queen._limits_groups(q, p_now) OR q.keyed) $$;
 
-CREATE OR REPLACE FUNCTION queen._overridden_limits(q queen.queues, p_key text) RETURNS queen.key_limits
+CREATE OR REPLACE FUNCTION queen._overridden_rules(q queen.queues, p_key text) RETURNS queen.key_rules
 LANGUAGE plpgsql STABLE AS $$
 DECLARE
     v_row queen.limit_overrides := (
@@ -33,26 +33,26 @@ BEGIN
 END $$;
 
 -- The limits of one key. A field is null if it has no such limit. A key that an operator holds has a burst of 0.
-CREATE OR REPLACE FUNCTION queen._key_limits(q queen.queues, p_key text) RETURNS queen.key_limits
+CREATE OR REPLACE FUNCTION queen._key_rules(q queen.queues, p_key text) RETURNS queen.key_rules
 LANGUAGE sql STABLE AS $$
-    SELECT CASE WHEN q.has_holds AND queen._has_hold(q.id, p_key) THEN ROW(NULL, NULL, 0, NULL)::queen.key_limits
-                WHEN q.has_overrides THEN queen._overridden_limits(q, p_key)
+    SELECT CASE WHEN q.has_holds AND queen._has_hold(q.id, p_key) THEN ROW(NULL, NULL, 0, NULL)::queen.key_rules
+                WHEN q.has_overrides THEN queen._overridden_rules(q, p_key)
                 ELSE queen._new_limits(q.max_in_flight, q.partition_rate, q.partition_rate_gap, q.partition_rate_burst,
                                        q.partition_rate_sliding) END
 $$;
 
 -- The limits of a whole queue, in the same form.
-CREATE OR REPLACE FUNCTION queen._queue_limits(q queen.queues) RETURNS queen.key_limits
+CREATE OR REPLACE FUNCTION queen._queue_limits(q queen.queues) RETURNS queen.key_rules
 LANGUAGE sql IMMUTABLE AS $$
     SELECT queen._new_limits(q.max_running, q.rate, q.rate_gap, q.rate_burst, q.rate_sliding)
 $$;
 
-CREATE OR REPLACE FUNCTION queen._is_on_hold(l queen.key_limits) RETURNS boolean
+CREATE OR REPLACE FUNCTION queen._is_on_hold(l queen.key_rules) RETURNS boolean
 LANGUAGE sql IMMUTABLE AS $$ SELECT (l.burst = 0) IS TRUE $$;
 
 -- How many more messages a key's limits let it deliver while p_running are leased; null if there is no bound.
 CREATE OR REPLACE FUNCTION queen._key_room(
-    c queen.log_consumers, l queen.key_limits, p_running bigint, p_now timestamptz)
+    c queen.log_consumers, l queen.key_rules, p_running bigint, p_now timestamptz)
 RETURNS bigint
 LANGUAGE sql STABLE AS $$
     SELECT CASE WHEN queen._is_live(c.limited_until, p_now) OR p_running >= l.running OR queen._is_on_hold(l) THEN 0

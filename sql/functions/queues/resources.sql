@@ -215,7 +215,7 @@ BEGIN
         SELECT f.name, f.pending, f.processing, f.delayed, f.ready AS visible,
                least(f.ready, v_room, CASE WHEN f.ready > 0 AND (v_queue.whole).ack_mode = 'individual' THEN (
                    SELECT queen._key_room(c.whole, l, CASE WHEN v_queue.unordered THEN f.processing END, v_now)
-                   FROM queen._key_limits(v_queue.whole, f.name) l LEFT JOIN queen._cursor(f.pid, v_group) c ON true)
+                   FROM queen._key_rules(v_queue.whole, f.name) l LEFT JOIN queen._cursor(f.pid, v_group) c ON true)
                END) AS ready
         FROM unlimited f),
     page AS (

@@ -1,2 +1,2 @@
--- Only the claim of schema 8 used this.
-DROP TYPE queen.piece;
+-- Only the claim of schema 8 used these.
+DROP TYPE queen.piece, queen.key_limits;

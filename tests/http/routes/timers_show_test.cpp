@@ -69,7 +69,7 @@ TEST_F(TimerRoutes, APeekShowsATimerAsItWaits) {
                   R"(","payload":"MQ==","payloadZstd":false,"encrypted":true,"producerSub":null,)"
                   R"("attempts":2,"lastError":"why","claimed":true,)"
                   R"("createdAt":"1970-01-01T00:00:02.000000Z",)"
-                  R"("updatedAt":"1970-01-01T00:00:03.000000Z"})");
+                  R"("updatedAt":"1970-01-01T00:00:03.000000Z","undecryptable":true})");
     reply = api.ask("GET", "/api/v1/timers/q/other");
     EXPECT_EQ(reply.status, 200);
     EXPECT_EQ(reply.body, R"({"found":false,"queue":"q","timerKey":"other"})");

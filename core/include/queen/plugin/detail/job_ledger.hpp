@@ -33,7 +33,7 @@ public:
 
     struct Correction {
         double seconds = 0;           ///< to charge; negative for a refund
-        std::optional<double> took{}; ///< the duration of a job that has ended
+        std::optional<double> took{}; ///< the duration of a job that an ack has ended
     };
 
     bool empty() const { return batches_.empty(); }
@@ -61,13 +61,10 @@ public:
     /// Applies the database's count of the partition's running jobs. Those that it lacks have ended
     /// through another broker or an expiry, and cost the `usual` duration. The others are charged
     /// at least their time so far.
-    Correction confirm(std::uint64_t running, const UsualDuration& usual, SteadyTime now) {
+    Correction confirm(std::uint64_t running, double usual, SteadyTime now) {
         Correction correction;
         while (open_ > running) {
-            const auto oldest = batches_.begin();
-            correction.took = usual.value_or(
-                std::max(std::min(oldest->charged, in_seconds(now - oldest->at)), kShortestJob));
-            close(oldest, open_ - running, *correction.took, correction);
+            close(batches_.begin(), open_ - running, usual, correction);
         }
         for (Batch& batch : batches_) {
             const double more = std::max(in_seconds(now - batch.at) - batch.charged, 0.0);

@@ -101,13 +101,11 @@ public:
         const bool acked = running.finished > 0;
         const auto correction =
             acked ? entry.ledger.finish(running, now)
-                  : entry.ledger.confirm(running.jobs, entry.account->duration, now);
+                  : entry.ledger.confirm(running.jobs, job_cost(entry.account), now);
         serve(entry, entry.ledger_level, correction.seconds);
         if (correction.took) {
             duration_.observe(*correction.took);
-            if (acked) { // otherwise it depends on how often the key is claimed
-                entry.account->duration.observe(*correction.took);
-            }
+            entry.account->duration.observe(*correction.took);
         }
         if (running.weight > 0) {
             entry.running_limit = running.limit;
@@ -244,7 +242,9 @@ protected:
 
     /// What a job of a share, or with null of any share, is expected to cost.
     double job_cost(const Account* account) const {
-        constexpr double kFirstGuess = 0.1; // seconds
+        // In seconds. A high guess would keep a key waiting if its first ack went to another
+        // broker.
+        constexpr double kFirstGuess = 0.005;
         const double usual = duration_.value_or(kFirstGuess);
         return !charges_time_ ? 1 : account != nullptr ? account->duration.value_or(usual) : usual;
     }
