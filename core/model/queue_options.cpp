@@ -93,6 +93,7 @@ constexpr auto kOptions = std::to_array<QueueOption>({
     {.name = "rateWindow", .type = text, .choices = kRateWindows, .kept_by_replace = true},
     {.name = "partitionRateWindow", .type = text, .choices = kRateWindows, .kept_by_replace = true},
     {.name = "weights", .type = weights, .max = 1'000, .kept_by_replace = true},
+    {.name = "toleratedWaitSeconds", .unit = "s", .kept_by_replace = true},
 });
 // clang-format on
 

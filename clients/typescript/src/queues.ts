@@ -25,6 +25,8 @@ interface KnownOptions {
   /** The most jobs of a partition that run at once, over all workers. */
   maxInFlight?: number;
   maxPending?: number;
+  /** How long a due job may wait before the queue needs action. By default, the broker estimates it. */
+  toleratedWaitSeconds?: number;
   /** Each key's share of the workers' time. The default weight is 1. */
   weights?: Weights;
 }

@@ -50,7 +50,8 @@ LANGUAGE sql IMMUTABLE ROWS 40 AS $$
     ('keyed', 'boolean', 'false', NULL, NULL, false, 37),
     ('rateWindow', 'text', '"bucket"', 0, 255, false, 38),
     ('partitionRateWindow', 'text', '"bucket"', 0, 255, false, 39),
-    ('weights', 'weights', '{}', 0, 1000, false, 40)
+    ('weights', 'weights', '{}', 0, 1000, false, 40),
+    ('toleratedWaitSeconds', 'integer', '0', 0, 2147483647, false, 41)
 $$;
 
 -- Released clients know the options up to this position. A call that does not name a later one keeps
@@ -91,7 +92,8 @@ LANGUAGE sql STABLE AS $$
         'partitionRate', p_queue.partition_rate, 'partitionRateBurst', p_queue.partition_rate_burst,
         'keyed', p_queue.keyed, 'rateWindow', queen._window_name(p_queue.rate_sliding),
         'partitionRateWindow', queen._window_name(p_queue.partition_rate_sliding),
-        'weights', CASE WHEN p_queue.has_weights THEN queen._declared_weights(p_queue.id) ELSE '{}' END)
+        'weights', CASE WHEN p_queue.has_weights THEN queen._declared_weights(p_queue.id) ELSE '{}' END,
+        'toleratedWaitSeconds', p_queue.tolerated_wait_seconds)
 $$;
 
 -- The options whose reported default does not apply, because nobody has set them.
@@ -326,7 +328,8 @@ BEGIN
         partition_rate_burst = (v_opt ->> 'partitionRateBurst')::numeric,
         keyed = (v_opt ->> 'keyed')::boolean,
         rate_sliding = v_opt ->> 'rateWindow' = 'sliding',
-        partition_rate_sliding = v_opt ->> 'partitionRateWindow' = 'sliding'
+        partition_rate_sliding = v_opt ->> 'partitionRateWindow' = 'sliding',
+        tolerated_wait_seconds = (v_opt ->> 'toleratedWaitSeconds')::numeric
     WHERE q.id = v_queue.id
     RETURNING * INTO v_queue;
     v_opt := queen._options_of(v_queue);
