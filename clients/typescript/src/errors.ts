@@ -183,11 +183,6 @@ export function hasStatus(error: unknown, ...statuses: number[]): error is Broke
   return error instanceof BrokerError && statuses.includes(error.status);
 }
 
-/** Whether the broker is older than the route that was called. */
-export function isUnknownRoute(error: unknown): boolean {
-  return hasStatus(error, 405) || (hasStatus(error, 404) && error.code === 'no_such_route');
-}
-
 export function checkRange(name: string, value: number, min: number, max: number): void {
   if (!(value >= min && value <= max)) throw new RangeError(`${name} must be from ${min} to ${max}, not ${value}`);
 }

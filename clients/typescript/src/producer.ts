@@ -1,6 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
-import { BufferFullError, describe, hasStatus, isUnknownRoute, QueenError } from './errors.js';
+import { featuresOf, isUnknownRoute, lacksRoute, requireFeature } from './compat.js';
+import { BufferFullError, describe, hasStatus, QueenError } from './errors.js';
 import type { JobAction, JobReport, JobRequest } from './handle.js';
 import { objectWith } from './http/response.js';
 import { MAX_CONNECTIONS, type Request, type RequestOptions, type Transport } from './http/transport.js';
@@ -139,8 +140,7 @@ export class Producer {
     if (this.interceptor) return this.interceptor.job(queue, jobId, action, options);
     const body = options.repair && JSON.stringify(options.repair);
     // An older broker would ignore the body, and retry the job as it is.
-    if (body && !(await this.queues.supports('workflows', options)))
-      throw new QueenError('the broker is too old for the options of retry');
+    if (body) requireFeature(await featuresOf(this.transport, options), 'workflows', 'the options of retry');
     let { waitMs = 0 } = options;
     if (++this.#waits > MAX_CONNECTIONS / 2) waitMs = Math.min(waitMs, CROWDED_WAIT_MS);
     const method = ({ read: 'GET', cancel: 'DELETE', retry: 'POST' } as const)[action];
@@ -171,7 +171,7 @@ export class Producer {
       if (this.#registry.hasHooks(queue)) await this.queues.subscribe(queue, request);
     } catch (error) {
       // A write-only token may push, but may not read or create a queue.
-      if (!hasStatus(error, 403) && !isUnknownRoute(error)) throw error;
+      if (!lacksRoute(error)) throw error;
       this.#log.info(`cannot check that queue ${queue} exists: ${describe(error)}`);
     }
     this.#checked.add(queue);

@@ -1,6 +1,7 @@
 // Creates queues, applies their declared options, and reads the settings that a worker depends on.
 import { isDeepStrictEqual } from 'node:util';
-import { checkInteger, describe, hasStatus, isUnknownRoute, QueenError } from './errors.js';
+import { featuresOf, lacksDeclarations, readQueue, TOO_OLD, unknownOptions } from './compat.js';
+import { checkInteger, describe, hasStatus, QueenError } from './errors.js';
 import { objectWith } from './http/response.js';
 import type { RequestOptions, Transport } from './http/transport.js';
 import type { Logger } from './logger.js';
@@ -64,12 +65,6 @@ const LIMITS = {
     burst: 'partitionRateBurst',
     window: 'partitionRateWindow',
   },
-};
-/** The options that need each feature of the broker. */
-const FEATURES = {
-  limits: ['keyed', 'maxRunning', 'rate', 'rateBurst', 'partitionRate', 'partitionRateBurst'],
-  slidingWindows: ['rateWindow', 'partitionRateWindow'],
-  weights: ['weights'],
 };
 /** The broker removes these from a declaration only if the next one names their defaults. */
 const NAMED_DEFAULTS: BrokerQueueOptions = { rateWindow: 'bucket', partitionRateWindow: 'bucket', weights: {} };
@@ -171,21 +166,6 @@ export class Queues {
     this.#log = log;
   }
 
-  /** A broker that cannot be asked has no features. */
-  async features(options: RequestOptions): Promise<readonly string[]> {
-    try {
-      const request = { ...options, expect: objectWith('features') };
-      return (await this.#transport.request<{ features: string[] }>('capabilities', request)).features;
-    } catch (error) {
-      if (isUnknownRoute(error) || hasStatus(error, 403)) return [];
-      throw error;
-    }
-  }
-
-  async supports(feature: string, options: RequestOptions): Promise<boolean> {
-    return (await this.features(options)).includes(feature);
-  }
-
   /** Has the broker record a notice for each job of the queue that fails, for the next 30 days. */
   async subscribe(queue: string, options: RequestOptions): Promise<void> {
     const request = { ...options, method: 'POST', expect: objectWith('queue') } as const;
@@ -204,16 +184,8 @@ export class Queues {
   }
 
   /** Returns `undefined` if the queue does not exist. */
-  async read(queue: string, request: RequestOptions, oldBroker = false): Promise<QueueSettings | undefined> {
-    const path = queuePath(queue) + (oldBroker ? '?limit=1' : '/options');
-    try {
-      const { options } = await this.#transport.request<{ options: QueueSettings }>(path, { ...request, expect });
-      return { ...options, oldBroker };
-    } catch (error) {
-      if (isUnknownRoute(error) && !oldBroker) return this.read(queue, request, true);
-      if (hasStatus(error, 404)) return undefined;
-      throw error;
-    }
+  read(queue: string, request: RequestOptions, oldBroker = false): Promise<QueueSettings | undefined> {
+    return readQueue(this.#transport, queuePath(queue), request, oldBroker);
   }
 
   /** Creates the queue if it is missing. The broker remembers the declaration, and applies what has changed in it. */
@@ -226,12 +198,11 @@ export class Queues {
     };
     const given = { ...defaults, ...options };
     const isGiven = (name: string) => given[name] !== undefined;
-    if (options || Object.values(FEATURES).flat().some(isGiven)) {
-      const features = await this.features(request);
-      const unknown = Object.entries(FEATURES).flatMap(([feature, names]) => (features.includes(feature) ? [] : names));
-      require(unknown, 'the broker is too old');
+    if (options || unknownOptions([]).some(isGiven)) {
+      const unknown = unknownOptions(await featuresOf(this.#transport, request));
+      require(unknown, TOO_OLD);
       const lost = unknown.filter((name) => isGiven(name) && name !== 'keyed').join(', ');
-      if (lost) this.#log.warn(`cannot set ${lost} of queue ${queue}: the broker is too old`);
+      if (lost) this.#log.warn(`cannot set ${lost} of queue ${queue}: ${TOO_OLD}`);
       defaults = without(unknown, { ...(options && NAMED_DEFAULTS), ...defaults });
       options &&= without(unknown, options);
     }
@@ -242,14 +213,14 @@ export class Queues {
       if (applied?.length) this.#log.info(`applied the options ${applied.join(', ')} to queue ${queue}`);
     } catch (error) {
       // Neither a worker's usual role nor an older broker allows this mode.
-      const oldBroker = hasStatus(error, 400) && error.message.startsWith('unknown key "defaults"');
+      const oldBroker = lacksDeclarations(error);
       if (!oldBroker && !hasStatus(error, 403)) throw error;
       const actual: object | undefined = await this.read(queue, request, oldBroker);
       if (!actual) return void (await configure({ queue, mode: 'create', options: { ...defaults, ...options } }));
       const stored = (name: string): unknown => Reflect.get(actual, name);
       const different = Object.keys(options ?? {}).filter((name) => !isDeepStrictEqual(stored(name), options![name]));
       if (different.length === 0) return;
-      const cause = oldBroker ? 'the broker is too old' : describe(error);
+      const cause = oldBroker ? TOO_OLD : describe(error);
       // Any other value may be an operator's.
       require(different.filter((name) => !stored(name) || stored(name) === NAMED_DEFAULTS[name]), cause);
       this.#log.warn(`cannot apply the options ${different.join(', ')} to queue ${queue}: ${cause}`);

@@ -1,5 +1,6 @@
 // Keeps the broker's recurring timers in step with the schedules of the code.
-import { describe, hasStatus, isUnknownRoute } from './errors.js';
+import { featuresOf, lacksRoute } from './compat.js';
+import { describe } from './errors.js';
 import { objectWith } from './http/response.js';
 import type { RequestOptions } from './http/transport.js';
 import type { Logger } from './logger.js';
@@ -78,7 +79,7 @@ export class Scheduler {
       }
       return owner !== undefined;
     } catch (error) {
-      if (!isUnknownRoute(error) && !hasStatus(error, 403)) throw error;
+      if (!lacksRoute(error)) throw error;
       if (owner !== undefined) this.#log.warn(`schedules that leave the code will not be removed: ${describe(error)}`);
       return false;
     }
@@ -130,7 +131,9 @@ export class Scheduler {
     await schedule.checked;
     await this.#producer.createQueue(queue, { signal });
     const track =
-      schedule.track && jobId === undefined && (await this.#producer.queues.supports('workflows', { signal }));
+      schedule.track &&
+      jobId === undefined &&
+      (await featuresOf(this.#producer.transport, { signal })).includes('workflows');
     const timer = {
       op: 'schedule',
       queue,

@@ -1,17 +1,11 @@
+import { DEFAULT_TENANT, tenantOf, type Identity } from './compat.js';
 import { QueenError } from './errors.js';
 import { objectWith } from './http/response.js';
 import type { Transport } from './http/transport.js';
 import { now } from './time.js';
 
-const DEFAULT_TENANT = '00000000-0000-0000-0000-000000000001';
 /** How long a tenant that no broker has confirmed is used before the next attempt. A guess. */
 const RECHECK_MS = 30_000;
-
-interface Identity {
-  /** The tenant as which the request acts. An older broker reports only that of the token. */
-  tenant?: string;
-  clusters: { tenant_id?: string }[];
-}
 
 /** Finds the tenant of the application's HTTP requests, so that a job in a transaction gets the same. */
 export class Tenant {
@@ -44,8 +38,7 @@ export class Tenant {
       if (!(error instanceof QueenError)) throw error;
       this.#recheckAt = now() + RECHECK_MS;
     }
-    const bound = identity ? identity.clusters[0]?.tenant_id : claimOf(await this.#transport.tokens.get());
-    const actual = identity?.tenant ?? (bound === DEFAULT_TENANT ? undefined : bound);
+    const actual = tenantOf(identity ?? { clusters: [{ tenant_id: claimOf(await this.#transport.tokens.get()) }] });
     if (actual && this.#option && actual !== this.#option) {
       throw new QueenError(
         `the App names tenant ${this.#option}, but its requests act as tenant ${actual}: ` +

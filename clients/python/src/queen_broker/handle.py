@@ -10,12 +10,12 @@ from time import monotonic
 from typing import Any, Generic, Literal, NamedTuple, TypeVar, overload
 from urllib.parse import quote
 
+from . import compat
 from .arguments import to_json, to_stored
 from .durations import Duration, limit, parse_time
 from .errors import BrokerError, JobFailedError, JobNotFoundError, QueenError, WaitTimeoutError
 from .message import Receipt, check_name, job_path
 from .producer import Producer
-from .queues import features
 from .transport import Transport
 
 R = TypeVar("R", covariant=True)
@@ -192,8 +192,9 @@ class JobHandle(Generic[R]):
 
     def _change(self, method: str, suffix: str = "", repair: Any = None) -> Future[JobStatus]:
         async def send(transport: Transport, deadline: float) -> JobStatus:
-            if repair and "workflows" not in await features(transport, deadline):
-                raise QueenError("the broker is too old to forget steps or to retry children")
+            if repair:
+                compat.require(await compat.features(transport, deadline), "workflows",
+                               "the options of retry")
             return await self._request(transport, suffix, method=method, deadline=deadline,
                                        body=repair and to_json(repair))
 

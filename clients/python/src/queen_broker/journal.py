@@ -24,7 +24,7 @@ class Journal:
     """An entry is a finished step as the broker lists it."""
 
     def __init__(self, job: Any, link: Link, handler: Any) -> None:
-        self.is_current: bool = job._settings.has_workflows
+        self.is_current: bool = "workflows" in job._settings.features
         """Whether the broker has the feature `workflows`."""
         self.is_undecryptable = False
         """Whether the broker lacks a key. The job then waits, whatever its handler does."""

@@ -8,6 +8,7 @@ from datetime import timedelta
 from typing import Any
 from urllib.parse import quote
 
+from . import compat
 from .arguments import to_json
 from .durations import seconds
 from .errors import BrokerError, QueenError
@@ -28,14 +29,6 @@ TASK_QUEUE = {
     "completedRetentionSeconds": 86_400,
 }
 _IN_MILLISECONDS = ("retryDelay", "retryDelayMax", "minPopWaitTime")
-# The feature of the broker that an option needs.
-_FEATURES = {
-    **dict.fromkeys(
-        ("maxRunning", "rate", "rateBurst", "partitionRate", "partitionRateBurst"), "limits"),
-    "rateWindow": "slidingWindows",
-    "partitionRateWindow": "slidingWindows",
-    "weights": "weights",
-}
 # The broker removes these from a declaration only if the next one names their defaults.
 _NAMED_DEFAULTS = {"rateWindow": "bucket", "partitionRateWindow": "bucket", "weights": {}}
 
@@ -79,10 +72,8 @@ class QueueSettings:
     is_current: bool = True
     """Whether the broker knows task names, and can report the settings without statistics."""
     encrypted: bool = False
-    has_workflows: bool = False
-    """Whether the broker has this feature. Only a worker asks."""
-    has_limits: bool = False
-    has_refunds: bool = False
+    features: compat.Features = frozenset()
+    """The broker's. Only a worker asks for them."""
     keyed: bool = False
     has_notices: bool = False
     """Whether the queue is subscribed to failure notices."""
@@ -120,7 +111,7 @@ async def load_settings(
             log.info("queue %s has new values for %s", queue, ", ".join(applied))
         return response["options"]
 
-    found, is_current = await _read(transport, queue, deadline)
+    found, is_current = await compat.read_queue(transport, queue_path(queue), deadline)
     options = found.get("options")
     if not defaults and wanted is None:
         missing = QueueSettings(is_current=is_current)
@@ -129,15 +120,16 @@ async def load_settings(
         defaults = {**defaults, "encryptionEnabled": True}
     if options and not declare:
         return _to_settings(options, is_current, found)
-    known = await features(transport, deadline) if declared.keyed or wanted is not None else ()
+    needs_features = declared.keyed or wanted is not None
+    known = await compat.features(transport, deadline) if needs_features else frozenset()
     keyed = {"keyed": True} if declared.keyed and "limits" in known else {}
     if wanted is not None:
-        wanted = _supported(declared, known, apply)
+        wanted = compat.supported_options(known, queue, wanted, declared.limits, apply)
         defaults |= {name: each for name, each in _NAMED_DEFAULTS.items()
-                     if _FEATURES[name] in known}
+                     if compat.has_option(known, name)}
     # Without App.queue, a declaration of options would erase that of another program.
     defaults, wanted = {**defaults, **keyed}, None if wanted is None else {**wanted, **keyed}
-    obstacle = None if is_current else "the broker is too old"
+    obstacle = None if is_current else compat.TOO_OLD
     if is_current:
         extra = {"options": wanted} if wanted is not None and (apply or not options) else {}
         try:
@@ -158,22 +150,6 @@ async def load_settings(
     return _to_settings(options, is_current, found)
 
 
-def _supported(declared: Declaration, known: Collection[str], apply: bool) -> dict[str, Any]:
-    """Returns the options that the broker knows. A worker must not start without its limits."""
-    supported = {}
-    for name, value in (declared.options or {}).items():
-        # The broker itself rejects any other option that it does not know.
-        feature = _FEATURES.get(name) if name in declared.limits or name == "weights" else None
-        if feature is None or feature in known:
-            supported[name] = value
-        elif apply and name in declared.limits:
-            raise QueenError(f"cannot store the limit of queue {declared.queue} ({name}): "
-                             "the broker is too old")
-        else:
-            log.warning("cannot set %s of queue %s: the broker is too old", name, declared.queue)
-    return supported
-
-
 def _check_unapplied(declared: Declaration, wanted: Any, options: Any, obstacle: str) -> None:
     """A limit with another value is no reason to stop, because an operator may have set it."""
     differing = [name for name, value in wanted.items() if options.get(name) != value]
@@ -187,19 +163,9 @@ def _check_unapplied(declared: Declaration, wanted: Any, options: Any, obstacle:
         log.warning("cannot set %s of queue %s: %s", ", ".join(differing), declared.queue, obstacle)
 
 
-async def features(transport: Transport, deadline: float = math.inf) -> Collection[str]:
-    try:
-        response = await transport.request("capabilities", expect="features", deadline=deadline)
-    except BrokerError as error:
-        if not error.unknown_route and error.status != 403:
-            raise
-        return ()
-    return tuple(response["features"])
-
-
 async def subscribe(transport: Transport, queue: str, deadline: float = math.inf) -> bool:
     """Asks for the queue's failure notices. Returns False if the broker has none."""
-    if has_notices := "notices" in await features(transport, deadline):
+    if has_notices := "notices" in await compat.features(transport, deadline):
         await transport.request(f"{queue_path(queue)}/notices", "", expect="queue",
                                 deadline=deadline)
     return has_notices
@@ -207,27 +173,6 @@ async def subscribe(transport: Transport, queue: str, deadline: float = math.inf
 
 def queue_path(queue: str) -> str:
     return f"resources/queues/{quote(queue, safe='')}"
-
-
-async def _read(transport: Transport, queue: str, deadline: float) -> tuple[Any, bool]:
-    """Returns the response, or nothing, and whether the broker can report only the options."""
-
-    async def read(suffix: str) -> Any:
-        try:
-            return await transport.request(queue_path(queue) + suffix, expect="options",
-                                           deadline=deadline)
-        except BrokerError as error:
-            if error.status != 404 or error.unknown_route:
-                raise
-            return {}
-
-    try:
-        return await read("/options"), True
-    except BrokerError as error:
-        # A token that is limited to some queues gets 403 for an unknown route.
-        if not error.unknown_route and error.status != 403:
-            raise
-    return await read("?limit=1"), False
 
 
 def _to_settings(options: Mapping[str, Any], is_current: bool, found: Any) -> QueueSettings:

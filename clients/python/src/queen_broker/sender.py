@@ -11,6 +11,7 @@ from typing import Any, TypeVar
 
 from .background import new_loop, result_of, start_loop
 from .brokers import Brokers, tenant_claim
+from .compat import DEFAULT_TENANT, tenant_of
 from .errors import BrokerError, BufferFullError, QueenError, UnavailableError
 from .message import Message, Receipt
 from .outbox import Entry, Outbox
@@ -22,7 +23,6 @@ log = logging.getLogger(__name__)
 
 T = TypeVar("T")
 
-_DEFAULT_TENANT = "00000000-0000-0000-0000-000000000001"
 _OUTAGE_PAUSE = 30  # seconds for which transactions do not ask a broker that was down; a guess
 
 
@@ -134,7 +134,7 @@ class Sender:
         if not self._tenant:
             await self._attempt("read the App's tenant", self._read_tenant)
         tenant = self._tenant or self._brokers.tenant or tenant_claim(await self._transport.token())
-        return None if tenant == _DEFAULT_TENANT else tenant
+        return None if tenant == DEFAULT_TENANT else tenant
 
     async def _attempt(self, action: str, request: Callable[[], Awaitable[None]]) -> None:
         """A transaction needs neither a broker nor a token."""
@@ -150,9 +150,7 @@ class Sender:
     async def _read_tenant(self) -> None:
         me = await self._transport.request("/auth/me", expect="clusters", deadline=monotonic())
         wanted = self._brokers.tenant and str(uuid.UUID(self._brokers.tenant))
-        # An older broker reports only the tenant of the token.
-        of_token = me["clusters"][0]["tenant_id"]
-        actual = str(me.get("tenant") or (of_token == _DEFAULT_TENANT and wanted) or of_token)
+        actual = tenant_of(me, wanted)
         if wanted and wanted != actual:
             raise QueenError(f"the App names tenant {wanted}, but the broker gives its requests to "
                              f"tenant {actual}; check the token and the option tenancy.header")

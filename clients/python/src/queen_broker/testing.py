@@ -17,6 +17,7 @@ from urllib.parse import parse_qs
 from .app import App
 from .arguments import to_json
 from .children import COUNTS
+from .compat import ALL_FEATURES
 from .durations import MAX_WAIT, Duration, milliseconds
 from .errors import (
     BrokerError,
@@ -263,8 +264,7 @@ class Recorder:
         options = self._registry.queue(job.queue.removesuffix(SUFFIX)).merged
         ordered = options.get("ordering") == "partition" and not job.queue.endswith(SUFFIX)
         return QueueSettings(ordered, counts_failures=True,
-                             retry_limit=options.get("retryLimit", 3), has_workflows=True,
-                             has_limits=True)
+                             retry_limit=options.get("retryLimit", 3), features=ALL_FEATURES)
 
     def _link(self, job: RecordedJob, _: Job, kind: str, text: str) -> Future[Any]:
         try:

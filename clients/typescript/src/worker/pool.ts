@@ -4,6 +4,7 @@
 // a single job. A sequence ends at the first job that does not complete, and its other jobs are released.
 // No ack can therefore complete a job that did not run, even in a cumulative queue.
 import { setImmediate } from 'node:timers/promises';
+import type { Features } from '../compat.js';
 import { QueenError } from '../errors.js';
 import { failedTaskOf } from '../failures.js';
 import type { Interruption, Policy, Subscription } from '../job.js';
@@ -45,7 +46,7 @@ interface Execution {
 export class Pool {
   settings = IMPLICIT_QUEUE;
   /** The broker's features. */
-  features: readonly string[] = [];
+  features: Features = [];
   /** Whether the pool takes no jobs, because one of them is to run alone. */
   isolating = false;
   /** Whether the queue has a limit. A prefetched job would count as running, so there are none. */

@@ -1,11 +1,12 @@
 // Starts and stops a worker: the keeper's thread, a runner, and one fetcher and one pool for each subscription.
 import { hostname } from 'node:os';
-import { checkInteger, checkRange, QueenError } from '../errors.js';
+import { featuresOf, requireFeature, watchUpgrade, type Features } from '../compat.js';
+import { checkInteger, checkRange } from '../errors.js';
 import type { Internals } from '../internals.js';
 import type { Subscription } from '../job.js';
 import { IMPLICIT_QUEUE } from '../queues.js';
 import { Scheduler } from '../schedules.js';
-import { MAX_TIMER_MS, pause, within } from '../time.js';
+import { MAX_TIMER_MS, within } from '../time.js';
 import { INTERRUPT_MS } from './attempt.js';
 import { Drain } from './drain.js';
 import { localRunner } from './execution.js';
@@ -19,10 +20,6 @@ import { Supervisor } from './supervisor.js';
 
 /** The jobs in the response to an aborted pop stay leased, so a pop that is not waiting gets time to end. A guess. */
 const POP_LINGER_MS = 500;
-/** How often a worker asks whether an old broker has been upgraded. A guess. */
-const UPGRADE_CHECK_MS = 30_000;
-/** A worker checks for an upgrade of the broker until that has this feature. */
-const NEWEST_FEATURE = 'refunds';
 
 /** The workers that this process has created. */
 let created = 0;
@@ -50,7 +47,7 @@ export class Worker {
   readonly #shared: Shared;
   readonly #pools: Pool[];
   readonly #fetching: Promise<void>[] = [];
-  #features: readonly string[] = [];
+  #features: Features = [];
 
   constructor(app: Internals, options: WorkOptions) {
     const { processes, maxMemoryMb, concurrency = processes ?? 10, graceMs = 20_000 } = options;
@@ -152,29 +149,22 @@ export class Worker {
   }
 
   async #checkBroker(): Promise<void> {
-    const { state } = this.#shared;
-    const { signal } = state.stopping;
-    const ask = async () => {
-      this.#features = await this.#app.producer.queues.features({ signal });
-      for (const pool of this.#pools) pool.features = this.#features;
+    const { transport } = this.#app.producer;
+    const { signal } = this.#shared.state.stopping;
+    const use = (features: Features) => {
+      this.#features = features;
+      for (const pool of this.#pools) pool.features = features;
     };
-    await ask();
-    const hooked = this.#pools.find(({ subscription }) => subscription.noticesOf)?.subscription.noticesOf;
-    if (hooked !== undefined && !this.#features.includes('notices')) {
-      throw new QueenError(`queue ${hooked} has a failure hook, and the broker is too old for failure hooks`);
+    use(await featuresOf(transport, { signal }));
+    for (const { subscription } of this.#pools) {
+      const { queue, noticesOf, hasWorkflows } = subscription;
+      if (noticesOf) requireFeature(this.#features, 'notices', `failure hooks, which queue ${noticesOf} has`);
+      if (hasWorkflows) requireFeature(this.#features, 'workflows', `workflows, which queue ${queue} has`);
     }
-    const queue = this.#pools.find(({ subscription }) => subscription.hasWorkflows)?.subscription.queue;
-    if (queue !== undefined && !this.#features.includes('workflows'))
-      throw new QueenError(`queue ${queue} has a workflow, and the broker is too old for workflows`);
-    const awaitUpgrade = async () => {
-      while (!signal.aborted && !this.#features.includes(NEWEST_FEATURE)) {
-        const known = this.#features.length;
-        await pause(UPGRADE_CHECK_MS, signal);
-        await ask().catch(() => undefined);
-        if (this.#features.length > known) this.#describe();
-      }
-    };
-    void awaitUpgrade();
+    void watchUpgrade(transport, this.#features, signal, (features) => {
+      use(features);
+      this.#describe();
+    });
   }
 
   async #declare(queue: string): Promise<void> {

@@ -28,7 +28,7 @@ class Delivery(Job):
         self.last_delivery: bool = message.get("lastDelivery", False)
         self.undecryptable: bool = message.get("undecryptable", False)
         self.lease = lease
-        self.run_fields = ',"started":false' if settings.has_refunds else ""
+        self.run_fields = ',"started":false' if "refunds" in settings.features else ""
         """The fields of the ack that say whether and how long the job ran, each after a comma."""
 
     @property

@@ -9,9 +9,10 @@ from time import monotonic
 from typing import Any
 from urllib.parse import quote, urlencode
 
+from .. import compat
 from ..arguments import to_json
 from ..errors import QueenError
-from ..queues import Declaration, QueueSettings, features, load_settings, subscribe
+from ..queues import Declaration, QueueSettings, load_settings, subscribe
 from ..registry import Registry
 from .acks import Send
 from .delivery import Delivery
@@ -55,8 +56,8 @@ class Fetcher:
         state, pool, drain = self._state, self._pool, self._state.options.drain
         self._settings = await self._load_settings(is_first=True)
         for name, handler in pool.subscription.handlers.items():
-            if handler.is_workflow and not self._settings.has_workflows:
-                raise QueenError(f"the broker is too old for workflows, such as {name}")
+            if handler.is_workflow:
+                compat.require(self._settings.features, "workflows", f"workflows, such as {name}")
         if self._settings.ordered and self._declared.merged.get("ordering") == "none":
             log.warning("queue %s is ordered, so each of its partitions runs one job at a time",
                         self._queue)
@@ -153,13 +154,11 @@ class Fetcher:
         is_due = monotonic() - self._subscribed_at > _SUBSCRIPTION_INTERVAL
         if self._has_hooks and (is_due or not settings.has_notices):
             if not await subscribe(transport, self._declared.queue):
-                raise QueenError("the broker is too old for failure hooks")
+                raise QueenError(compat.too_old_for("failure hooks"))
             self._subscribed_at = monotonic()
         if source:
             settings = await load_settings(transport, Declaration(self._queue))
-        known = await features(transport)
-        return replace(settings, has_workflows="workflows" in known, has_limits="limits" in known,
-                       has_refunds="refunds" in known)
+        return replace(settings, features=await compat.features(transport))
 
     async def _watch_settings(self) -> None:
         """Notices above all when the queue becomes ordered, which a pop does not report.

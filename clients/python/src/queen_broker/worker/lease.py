@@ -7,7 +7,8 @@ from time import monotonic
 from typing import Any
 
 from ..arguments import to_json
-from ..errors import BrokerError, QueenError
+from ..compat import lacks_route
+from ..errors import QueenError
 from .state import LEASE_PAUSE, WorkerState
 
 log = logging.getLogger(__name__)
@@ -85,7 +86,7 @@ async def watch_cancellations(state: WorkerState) -> None:
                 response = await state.transport.request(
                     "lease/check", body, expect="cancelled", deadline=monotonic())
             except QueenError as error:
-                if isinstance(error, BrokerError) and (error.unknown_route or error.status == 403):
+                if lacks_route(error):
                     log.info("cancellations are noticed only when leases are renewed: %s", error)
                     return
                 break

@@ -52,7 +52,7 @@ def raised(job: Job, handler: Handler, error: BaseException) -> Outcome:
     cause = decisive(error)
     if isinstance(cause, Postpone):
         outcome: Outcome = {"status": "postponed", "delayMs": math.ceil(cause.delay * 1000)}
-        if isinstance(cause, Throttled) and job._settings.has_limits:
+        if isinstance(cause, Throttled) and "limits" in job._settings.features:
             outcome["hold"] = "queue" if cause.queue else "partition"
         return outcome
     is_final = job._steps is not None and job._steps.is_final

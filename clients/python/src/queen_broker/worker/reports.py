@@ -11,8 +11,8 @@ from time import monotonic, time
 from typing import Any
 
 from ..arguments import to_json
+from ..compat import features
 from ..errors import BrokerError, QueenError
-from ..queues import features
 from ..version import __version__
 from .pool import Pool
 from .state import WorkerState

@@ -8,8 +8,9 @@ from time import monotonic
 from typing import Any
 
 from ..arguments import to_json
+from ..compat import features, lacks_route
 from ..errors import BrokerError, QueenError
-from ..queues import features, load_settings
+from ..queues import load_settings
 from ..registry import Registry, Schedule
 from ..transport import Transport
 
@@ -70,7 +71,7 @@ class Timers:
                 since = math.inf
                 if self._registry.name:
                     log.warning("cannot declare the schedules, so old ones stay: %s", error)
-                if isinstance(error, BrokerError) and (error.unknown_route or error.status == 403):
+                if lacks_route(error):
                     return
             await asyncio.sleep(interval)
 

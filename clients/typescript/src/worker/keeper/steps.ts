@@ -2,7 +2,8 @@
 // request share the next one.
 import { setImmediate } from 'node:timers/promises';
 import { sendHalves, takeBatch } from '../../batch.js';
-import { BrokerError, describe, hasStatus, isUnknownRoute, lacksKey, UnavailableError } from '../../errors.js';
+import { isUnknownRoute } from '../../compat.js';
+import { BrokerError, describe, hasStatus, lacksKey, UnavailableError } from '../../errors.js';
 import { objectWith } from '../../http/response.js';
 import { jobPath } from '../../message.js';
 import type { StepRequest, StepResponse } from '../../steps/protocol.js';

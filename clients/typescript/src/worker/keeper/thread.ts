@@ -1,7 +1,8 @@
 // The program of the keeper's thread. It runs no code of the application. An uncaught error here fails the worker.
 import { writeSync } from 'node:fs';
 import { parentPort, workerData } from 'node:worker_threads';
-import { describe, isUnknownRoute } from '../../errors.js';
+import { isUnknownRoute } from '../../compat.js';
+import { describe } from '../../errors.js';
 import { objectWith } from '../../http/response.js';
 import { Tokens } from '../../http/tokens.js';
 import { Transport } from '../../http/transport.js';

@@ -1,0 +1,110 @@
+// Finds out what an older broker lacks, and adapts requests and responses to it.
+// Other modules only ask whether a broker has a feature, by its name in the capabilities route.
+import { hasStatus, QueenError } from './errors.js';
+import { objectWith } from './http/response.js';
+import type { RequestOptions, Transport } from './http/transport.js';
+import type { QueueSettings } from './queues.js';
+import { pause } from './time.js';
+
+/** The features that this library uses, each with the queue options that need it. */
+const FEATURES = {
+  limits: ['keyed', 'maxRunning', 'rate', 'rateBurst', 'partitionRate', 'partitionRateBurst'],
+  notices: [],
+  refunds: [],
+  slidingWindows: ['rateWindow', 'partitionRateWindow'],
+  weights: ['weights'],
+  workers: [],
+  workflows: [],
+};
+/** How often a worker asks whether an old broker has been upgraded. A guess. */
+const UPGRADE_CHECK_MS = 30_000;
+
+export type Feature = keyof typeof FEATURES;
+export type Features = readonly Feature[];
+
+export const ALL_FEATURES = Object.keys(FEATURES) as Features;
+export const DEFAULT_TENANT = '00000000-0000-0000-0000-000000000001';
+export const TOO_OLD = 'the broker is too old';
+
+/** A broker that cannot be asked has no features. */
+export async function featuresOf(transport: Transport, options: RequestOptions): Promise<Features> {
+  try {
+    const request = { ...options, expect: objectWith('features') };
+    return (await transport.request<{ features: Features }>('capabilities', request)).features;
+  } catch (error) {
+    if (lacksRoute(error)) return [];
+    throw error;
+  }
+}
+
+/** Reports each change of a broker's features, until it has them all. It never rejects. */
+export async function watchUpgrade(
+  transport: Transport,
+  known: Features,
+  signal: AbortSignal,
+  onChange: (features: Features) => void,
+): Promise<void> {
+  while (!signal.aborted && !ALL_FEATURES.every((feature) => known.includes(feature))) {
+    await pause(UPGRADE_CHECK_MS, signal);
+    const features = await featuresOf(transport, { signal }).catch(() => known);
+    if (features.length !== known.length) onChange(features);
+    known = features;
+  }
+}
+
+export function requireFeature(known: Features, feature: Feature, purpose: string): void {
+  if (!known.includes(feature)) throw new QueenError(tooOldFor(purpose));
+}
+
+export function tooOldFor(purpose: string): string {
+  return `${TOO_OLD} for ${purpose}`;
+}
+
+/** Returns the queue options that a broker with these features would reject. */
+export function unknownOptions(known: Features): string[] {
+  return ALL_FEATURES.flatMap((feature) => (known.includes(feature) ? [] : FEATURES[feature]));
+}
+
+/** Whether the broker is older than the route that was called. */
+export function isUnknownRoute(error: unknown): boolean {
+  return hasStatus(error, 405) || (hasStatus(error, 404) && error.code === 'no_such_route');
+}
+
+/** A token that is limited to some queues gets 403 for a route that the broker does not have. */
+export function lacksRoute(error: unknown): boolean {
+  return isUnknownRoute(error) || hasStatus(error, 403);
+}
+
+/** Whether the broker is older than the mode `declare` of the route `configure`. */
+export function lacksDeclarations(error: unknown): boolean {
+  return hasStatus(error, 400) && error.message.startsWith('unknown key "defaults"');
+}
+
+/** Returns `undefined` if the queue does not exist. An old broker reports the options only with the statistics. */
+export async function readQueue(
+  transport: Transport,
+  path: string,
+  options: RequestOptions,
+  oldBroker: boolean,
+): Promise<QueueSettings | undefined> {
+  const request = { ...options, expect: objectWith('options') };
+  try {
+    const suffix = oldBroker ? '?limit=1' : '/options';
+    return { ...(await transport.request<{ options: QueueSettings }>(path + suffix, request)).options, oldBroker };
+  } catch (error) {
+    if (isUnknownRoute(error) && !oldBroker) return readQueue(transport, path, options, true);
+    if (hasStatus(error, 404)) return undefined;
+    throw error;
+  }
+}
+
+/** The response of `/auth/me`. */
+export interface Identity {
+  tenant?: string;
+  clusters: { tenant_id?: string }[];
+}
+
+/** An older broker names only the token's tenant, which a header replaces if it is the default. */
+export function tenantOf({ tenant, clusters: [ofToken] }: Identity): string | undefined {
+  return tenant ?? (ofToken?.tenant_id === DEFAULT_TENANT ? undefined : ofToken?.tenant_id);
+}
