@@ -24,12 +24,18 @@ const Table& exported(const Table& table) {
     return table;
 }
 
-/// A plugin may copy `candidates<make>` and replace `take`. The host prefers take_v2, which would
-/// bypass the replacement, so take_v2 is removed from such a table.
+/// A plugin may copy `candidates<make>` and replace a function. The host prefers that function's
+/// later versions, which would bypass the replacement, so they are removed from such a table.
 inline queen_candidates exported(const queen_candidates& table) {
     queen_candidates result = table;
     if (table.take_v2 == source::take_v2 && table.take != source::take) {
         result.take_v2 = nullptr;
+    }
+    if (table.take_v3 == source::take_v3 && result.take_v2 != source::take_v2) {
+        result.take_v3 = nullptr;
+    }
+    if (table.running_v2 == source::running_v2 && table.running != source::running) {
+        result.running_v2 = nullptr;
     }
     return result;
 }
