@@ -13,7 +13,7 @@ install(TARGETS queen_plugin_api EXPORT queen-plugin-targets COMPONENT plugin-sd
 install(EXPORT queen-plugin-targets NAMESPACE queen:: DESTINATION ${_package} COMPONENT plugin-sdk)
 install(DIRECTORY queen DESTINATION include COMPONENT plugin-sdk FILES_MATCHING PATTERN "*.h" PATTERN "*.hpp")
 # The package's version is the ABI's, QUEEN_ABI_MAJOR.QUEEN_ABI_MINOR of abi.h, not the broker's.
-file(STRINGS queen/plugin/abi.h _abi REGEX "^#define QUEEN_ABI_M(AJOR|INOR) ")
+file(STRINGS queen/plugin/abi/common.h _abi REGEX "^#define QUEEN_ABI_M(AJOR|INOR) ")
 string(REGEX REPLACE ".*MAJOR ([0-9]+)u.*MINOR ([0-9]+)u.*" "\\1.\\2" _abi_version "${_abi}")
 write_basic_package_version_file("${CMAKE_CURRENT_BINARY_DIR}/queen-plugin-config-version.cmake"
   VERSION ${_abi_version} COMPATIBILITY SameMajorVersion)

@@ -114,7 +114,9 @@ struct Verdict {
     VerdictKind kind = VerdictKind::requeue;
     bool drained = false; ///< the claim reached the partition's end
     std::uint64_t frames = 0;
-    SteadyTime until{}; ///< end of the lease for took_leased and leased; see also shared()
+    /// The end of the lease for took_leased and leased; see also shared(). With requeue, a time
+    /// says that the claim did not fail, so the partition should keep its turn.
+    SteadyTime until{};
     /// Excludes the batch that the pop took. Not set for requeue or after Pick::scan.
     std::optional<Backlog> backlog{};
 
