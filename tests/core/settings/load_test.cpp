@@ -43,11 +43,13 @@ TEST(Load, AnEmptyFileMeansTheDefaults) {
         EXPECT_EQ(s.dedup.cache_bytes, 512 << 20);
         EXPECT_FALSE(s.configure_merges);
         EXPECT_EQ(s.log_level, "information");
-        ASSERT_EQ(s.plugins.size(), 3u);
+        ASSERT_EQ(s.plugins.size(), 4u);
         EXPECT_EQ(s.plugins[0].name, "hotlist");
         EXPECT_EQ(s.plugins[0].path, "hotlist.so");
         EXPECT_EQ(s.plugins[1].name, "sqlscan");
         EXPECT_EQ(s.plugins[2].name, "timers");
+        EXPECT_EQ(s.plugins[3].name, "fairshare");
+        EXPECT_EQ(s.keyed_source, "fairshare");
         EXPECT_EQ(s.default_source, "hotlist");
         EXPECT_THAT(loaded.warnings, IsEmpty());
     }
@@ -108,7 +110,7 @@ q.yaml:22:5: plugins: an entry is a single value; allowed: {name: NAME, path: FI
 q.yaml:23:27: plugins.path: is repeated, first at line 23; allowed: once
 q.yaml:23:48: plugins.options: is a single value; allowed: a map of the plugin's options
 q.yaml:23:12: plugins: the name "x" is repeated, first at line 20; give each plugin a unique name
-q.yaml:27:3: candidates.split: is unknown; allowed here: default, routes
+q.yaml:27:3: candidates.split: is unknown; allowed here: default, keyed, routes
 q.yaml:28:6: log: is a single value; allowed: a map of level, json
 q.yaml:29:1: data: has no value; allowed: a string without control characters
 )");

@@ -46,7 +46,7 @@ TEST(PluginCommands, ListChecksEachEntryAndItsOptions) {
     };
     const Outcome plain = list("");
     EXPECT_EQ(plain.exit, Exit::ok) << plain.out << plain.err;
-    EXPECT_THAT(plain.out, HasSubstr(kPlugin + "  is compatible with this broker\n"));
+    EXPECT_THAT(plain.out, HasSubstr(kPlugin + "    is compatible with this broker\n"));
 
     const Outcome option =
         list("plugins:\n  - {name: sqlscan, path: sqlscan.so, options: {hints: 0, hitns: 1}}\n"
