@@ -440,6 +440,7 @@ cases:
   - request: POST /api/v1/timers/declare {"owner":"shop","timers":[{"queue":"main","timerKey":"timer"}],"queues":["main"],"removeAfterMs":300000}
   - {request: GET /api/v1/resources/conditions, linear: *tenant}
   - {request: GET /api/v1/resources/queues/main/limits, linear: [partitions]}
+  - {request: GET /api/v1/resources/queues/main/top-keys, linear: [partitions]}  # up to 2,000 of them
   - {request: &override 'PUT /api/v1/resources/queues/small/limits/a {"running":1}', before: [*jobs], after: [*drop]}
   - {request: DELETE /api/v1/resources/queues/small/limits/a, before: [*jobs, *override], after: [*drop]}
   - {request: &weight 'PUT /api/v1/resources/queues/small/weights/a {"weight":2}', before: [*jobs], after: [*drop]}

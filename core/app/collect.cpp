@@ -88,6 +88,8 @@ void collect_activity(Page& page, m::Activity& activity) {
         page.add(m::kTaskRunSeconds, labels, static_cast<double>(figures.duration_ms) / 1000);
         page.add(m::kTaskStarts, labels, static_cast<double>(figures.started));
         page.add(m::kTaskWaitSeconds, labels, static_cast<double>(figures.wait_ms) / 1000);
+        page.add(m::kTaskDurations, labels, figures.durations, figures.duration_ms);
+        page.add(m::kTaskWaits, labels, figures.waits, figures.wait_ms);
     }
     page.add(m::kQueuesTracked, number(activity.queues.size()));
     if (minute.age) {

@@ -44,6 +44,8 @@ constexpr std::array kAll{
     &kTaskRunSeconds,
     &kTaskStarts,
     &kTaskWaitSeconds,
+    &kTaskDurations,
+    &kTaskWaits,
     &kQueueParked,
     &kQueueMetricsAge,
     &kQueuesTracked,

@@ -98,6 +98,10 @@ inline constexpr Family kTaskStarts{"queen_task_starts_total", Kind::counter, "q
     "First attempts of a task that reported how long the job had waited."};
 inline constexpr Family kTaskWaitSeconds{"queen_task_wait_seconds_total", Kind::counter, "queue task",
     "Total time that those jobs waited in their queue."};
+inline constexpr Family kTaskDurations{"queen_task_run_duration_seconds", Kind::histogram, "queue task",
+    "How long the attempts of a task ran."};
+inline constexpr Family kTaskWaits{"queen_task_wait_duration_seconds", Kind::histogram, "queue task",
+    "How long the jobs of a task waited for their first attempt."};
 inline constexpr Family kQueueParked{"queen_queue_parked_consumers", Kind::gauge, "queue",
     "Pops parked on the queue at the end of the last full minute."};
 inline constexpr Family kQueueMetricsAge{"queen_queue_metrics_age_seconds", Kind::gauge, "",

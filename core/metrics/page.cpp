@@ -4,6 +4,7 @@
 #include <prometheus/text_serializer.h>
 
 #include <algorithm>
+#include <array>
 #include <cmath>
 #include <sstream>
 #include <unordered_map>
@@ -130,6 +131,27 @@ bool Page::add(const Family& family, const LabelValues& labels,
     }
     metric->histogram.sample_count = count;
     metric->histogram.sample_sum = histogram.sum.count();
+    return true;
+}
+
+bool Page::add(const Family& family, const LabelValues& labels, const TimeHistogram& histogram,
+               std::int64_t sum_ms) {
+    // Only some of the histogram's bounds, because each is a series for every task.
+    constexpr std::array<std::int64_t, 13> kBoundsMs{
+        10,     30,     100,     300,       1'000,     3'000,     10'000,
+        30'000, 60'000, 300'000, 1'200'000, 6'000'000, 30'000'000};
+    auto* metric = family.kind == Kind::histogram ? model_->series_of(family, labels) : nullptr;
+    if (metric == nullptr) {
+        return false;
+    }
+    auto& out = metric->histogram;
+    for (const std::int64_t bound : kBoundsMs) {
+        out.bucket.push_back({static_cast<std::uint64_t>(histogram.count_up_to(bound)),
+                              static_cast<double>(bound) / 1000});
+    }
+    out.sample_count = static_cast<std::uint64_t>(histogram.count_up_to(INT64_MAX));
+    out.sample_sum = static_cast<double>(sum_ms) / 1000;
+    out.bucket.push_back({out.sample_count, INFINITY});
     return true;
 }
 

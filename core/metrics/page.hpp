@@ -1,6 +1,7 @@
 #pragma once
 #include "base/histogram.hpp"
 #include "metrics/families.hpp"
+#include "metrics/time_histogram.hpp"
 
 #include <queen/plugin/common.hpp>
 
@@ -47,6 +48,8 @@ public:
     /// Of a histogram, in seconds; the same.
     bool add(const Family& family, const LabelValues& labels,
              const LatencyHistogram::Snapshot& histogram);
+    bool add(const Family& family, const LabelValues& labels, const TimeHistogram& histogram,
+             std::int64_t sum_ms);
 
     /// Adds a metric that a plugin defines. It is a counter if the name ends in _total, and
     /// otherwise a gauge.

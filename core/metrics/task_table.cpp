@@ -14,7 +14,7 @@ auto& entry_named(Map& map, std::string_view name) {
 
 } // namespace
 
-void TaskFigures::add(const TaskFigures& other) noexcept {
+void TaskFigures::add(const TaskFigures& other) {
     completed += other.completed;
     failed += other.failed;
     dead += other.dead;
@@ -23,6 +23,21 @@ void TaskFigures::add(const TaskFigures& other) noexcept {
     longest_ms = std::max(longest_ms, other.longest_ms);
     started += other.started;
     wait_ms += other.wait_ms;
+    durations.add(other.durations);
+    waits.add(other.waits);
+}
+
+void TaskFigures::add_duration(std::chrono::milliseconds duration) {
+    ++timed;
+    duration_ms += duration.count();
+    longest_ms = std::max<std::int64_t>(longest_ms, duration.count());
+    durations.observe(duration.count());
+}
+
+void TaskFigures::add_wait(std::chrono::milliseconds wait) {
+    ++started;
+    wait_ms += wait.count();
+    waits.observe(wait.count());
 }
 
 TaskTable::Task& TaskTable::task_in(Tasks& tasks, std::string_view name) {

@@ -1,5 +1,7 @@
 // What the tasks of each queue did, as the acks of their attempts say.
 #pragma once
+#include "metrics/time_histogram.hpp"
+
 #include <queen/plugin/types.hpp>
 
 #include <chrono>
@@ -18,8 +20,11 @@ struct TaskFigures {
     std::int64_t dead = 0;
     std::int64_t timed = 0, duration_ms = 0, longest_ms = 0; ///< attempts with a duration
     std::int64_t started = 0, wait_ms = 0;                   ///< first attempts with a wait
+    TimeHistogram durations{}, waits{};
 
-    void add(const TaskFigures& other) noexcept;
+    void add(const TaskFigures& other);
+    void add_duration(std::chrono::milliseconds duration);
+    void add_wait(std::chrono::milliseconds wait);
 };
 
 /// By task and error type.

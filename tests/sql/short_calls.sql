@@ -339,21 +339,21 @@ LANGUAGE sql AS $$
 $$;
 
 -- A selection from the names of its fields.
-CREATE FUNCTION tests.selection(p_fields jsonb = '{}') RETURNS queen.selection
-LANGUAGE sql STABLE AS $$ SELECT jsonb_populate_record(NULL::queen.selection, p_fields) $$;
+CREATE FUNCTION tests.selection(p_fields jsonb = '{}') RETURNS queen.selection_v2
+LANGUAGE sql STABLE AS $$ SELECT jsonb_populate_record(NULL::queen.selection_v2, p_fields) $$;
 
 -- Deletes the dead letters of a queue page by page, and returns their number.
 CREATE FUNCTION tests.purge_dead_letters(p_tenant uuid, p_queue text, p_group text = NULL) RETURNS bigint
 LANGUAGE plpgsql AS $$
 DECLARE
-    v_only    queen.selection := tests.selection(jsonb_build_object('consumer_group', p_group));
-    v_page    record := queen.log_dlq_oldest_v2(p_tenant, p_queue, v_only, '{}', 1000, 'infinity', NULL, NULL, NULL);
+    v_only    queen.selection_v2 := tests.selection(jsonb_build_object('consumer_group', p_group));
+    v_page    record := queen.log_dlq_oldest_v3(p_tenant, p_queue, v_only, '{}', 1000, 'infinity', NULL, NULL, NULL);
     v_deleted bigint := 0;
 BEGIN
     LOOP
         v_deleted := v_deleted + queen.delete_dead_letters_v1(p_tenant, v_page.ids);
         EXIT WHEN v_page.id IS NULL;
-        v_page := queen.log_dlq_oldest_v2(p_tenant, p_queue, v_only, '{}', 1000, v_page.until, v_page.failed_at,
+        v_page := queen.log_dlq_oldest_v3(p_tenant, p_queue, v_only, '{}', 1000, v_page.until, v_page.failed_at,
                                           v_page."offset", v_page.id);
     END LOOP;
     RETURN v_deleted;

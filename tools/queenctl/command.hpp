@@ -102,6 +102,7 @@ Result<Exit> limits_hold(Session& session);
 Result<Exit> limits_release(Session& session);
 Result<Exit> limits_purge(Session& session);
 Result<Exit> limits_unthrottle(Session& session);
+Result<Exit> top_keys(Session& session);
 Result<Exit> configure(Session& session);
 Result<Exit> delete_queue(Session& session);
 Result<Exit> health(Session& session);

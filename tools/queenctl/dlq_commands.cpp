@@ -18,25 +18,31 @@ constexpr Flag kFailedTo{"to", "TIME", "Latest failure time, rounded up to the e
 constexpr Flag kToGroup{"to-group", "", "Deliver only to the consumer group that failed."};
 
 constexpr std::array kDlqListOptions{
-    kGroupFilter, kPartitionFilter,
-    kTaskFilter,  kErrorTypeFilter,
-    kErrorFilter, kFailedFrom,
-    kFailedTo,    Flag{"limit", "N", "Page size, 1 to 1000 (default: 100)."},
-    kAfterPage,   Flag{"full", "", "Do not truncate error messages."},
+    kGroupFilter,
+    kPartitionFilter,
+    kTaskFilter,
+    kErrorTypeFilter,
+    kErrorPlaceFilter,
+    kErrorFilter,
+    kFailedFrom,
+    kFailedTo,
+    Flag{"limit", "N", "Page size, 1 to 1000 (default: 100)."},
+    kAfterPage,
+    Flag{"full", "", "Do not truncate error messages."},
 };
 constexpr std::array kReplay{
     Flag{"queue", "NAME", "Replay into this queue instead, creating it if necessary."},
     Flag{"partition", "NAME", "Replay into this partition instead."},
     kToGroup,
 };
-constexpr std::array kReplayAll{kGroupFilter,     kPartitionFilter, kTaskFilter,
-                                kErrorTypeFilter, kErrorFilter,     kFailedFrom,
-                                kFailedTo,        kToGroup,         kYes};
+constexpr std::array kReplayAll{
+    kGroupFilter, kPartitionFilter, kTaskFilter, kErrorTypeFilter, kErrorPlaceFilter,
+    kErrorFilter, kFailedFrom,      kFailedTo,   kToGroup,         kYes};
 constexpr std::array kDlqDeleteOptions{
     Flag{"offset", "N", "Offset of the message, if several have the transaction id."},
 };
-constexpr std::array kPurge{kGroupFilter, kPartitionFilter, kTaskFilter, kErrorTypeFilter,
-                            kErrorFilter, kFailedFrom,      kFailedTo};
+constexpr std::array kPurge{kGroupFilter,      kPartitionFilter, kTaskFilter, kErrorTypeFilter,
+                            kErrorPlaceFilter, kErrorFilter,     kFailedFrom, kFailedTo};
 
 std::string replay_body(const Arguments& arguments) {
     std::string body;

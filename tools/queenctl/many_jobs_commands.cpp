@@ -16,6 +16,7 @@ constexpr std::array kJobsOptions{
     Flag{"waits-for", "NAME", "Filter by a wait or signal of a suspended job."},
     kTaskFilter,
     kErrorTypeFilter,
+    kErrorPlaceFilter,
     kErrorFilter,
     kPartitionFilter,
     Flag{"id-prefix", "TEXT", "Filter by the start of the job id."},
@@ -30,15 +31,11 @@ constexpr std::array kJobsOptions{
     kYes,
 };
 constexpr std::array kRetryingOptions{
-    kTaskFilter,
-    kErrorTypeFilter,
-    kErrorFilter,
-    kPartitionFilter,
-    kGroupFilter,
-    kPageSize,
-    kAfterPage,
-    kCountOnly,
-    Flag{"run", "", "End their retry delays instead of listing them."}};
+    kTaskFilter,       kErrorTypeFilter,
+    kErrorPlaceFilter, kErrorFilter,
+    kPartitionFilter,  kGroupFilter,
+    kPageSize,         kAfterPage,
+    kCountOnly,        Flag{"run", "", "End their retry delays instead of listing them."}};
 constexpr std::array kTaskStatsOptions{
     Flag{"minutes", "N", "How far to look back, 1 to 1440 (default: 60)."}};
 
@@ -96,14 +93,19 @@ void print_retrying(Session& session, json::Value page) {
 }
 
 void print_failures(Session& session, json::Value report) {
-    print_rows(
-        session, report["groups"],
-        {{"TASK"}, {"ERROR TYPE"}, {"RETRYING", true}, {"DEAD LETTERS", true}, {"EXAMPLE"}},
-        "nothing is retrying or dead-lettered", [&](json::Value group) {
-            auto cells = cells_of(group, {"taskName", "errorType", "retrying", "deadLetters"});
-            cells.push_back(error_cell(session, group["example"]));
-            return cells;
-        });
+    print_rows(session, report["groups"],
+               {{"TASK"},
+                {"ERROR TYPE"},
+                TextTable::if_used("PLACE"),
+                {"RETRYING", true},
+                {"DEAD LETTERS", true},
+                {"EXAMPLE"}},
+               "nothing is retrying or dead-lettered", [&](json::Value group) {
+                   auto cells = cells_of(
+                       group, {"taskName", "errorType", "errorPlace", "retrying", "deadLetters"});
+                   cells.push_back(error_cell(session, group["example"]));
+                   return cells;
+               });
     if (report["atLeast"].boolean() == true) {
         session.terminal.err << "there are more than were counted\n";
     }
@@ -119,14 +121,29 @@ void print_task_stats(Session& session, json::Value report) {
                 {"MEAN MS", true},
                 {"LONGEST MS", true},
                 {"WAIT MS", true},
+                {"P50 MS", true},
+                {"P95 MS", true},
+                {"WAIT P50 MS", true},
+                {"WAIT P95 MS", true},
                 TextTable::if_used("COMMON ERROR")},
                "no task has run in this time", [](json::Value task) {
                    auto cells =
                        cells_of(task, {"queue", "taskName", "completed", "failed", "deadLettered",
-                                       "durationMs", "longestMs", "waitMs"});
+                                       "durationMs", "longestMs", "waitMs", "durationP50Ms",
+                                       "durationP95Ms", "waitP50Ms", "waitP95Ms"});
                    cells.push_back(to_plain(task["errorTypes"].at(0)["errorType"]));
                    return cells;
                });
+    // A workflow that has only waited so far is not among those.
+    if (report["suspended"].size() > 0) {
+        session.terminal.out << "\n";
+        print_rows(session, report["suspended"],
+                   {{"QUEUE"}, {"TASK"}, {"SUSPENDED", true}, {"KIND"}, {"WAITS FOR"}, {"OLDEST"}},
+                   "", [](json::Value wait) {
+                       return cells_of(
+                           wait, {"queue", "taskName", "jobs", "kind", "waitsFor", "oldestAt"});
+                   });
+    }
 }
 
 Result<Exit> show_report(Session& session, const std::string& path, const Query& query,
@@ -139,19 +156,29 @@ Result<Exit> show_report(Session& session, const std::string& path, const Query&
     });
 }
 
+/// Warns if the selection has jobs that are not due yet.
+Result<void> confirm_early_runs(Session& session, const std::string& path) {
+    Query query = selection_of(session.arguments);
+    query.emplace_back("count", "true");
+    const auto counts = ask_quietly(session, "GET", path, query);
+    std::string jobs = "any scheduled jobs"; // counting a huge queue can time out
+    if (counts) {
+        const auto early = counts->document.root()["states"]["scheduled"].integer().value_or(0);
+        if (early == 0) {
+            return {};
+        }
+        jobs = "scheduled jobs (" + std::to_string(early) + ")";
+    }
+    return warn_and_confirm(
+        session, "without --state, this also runs " + jobs +
+                     " before their time; --state dead or --state retrying leaves them alone");
+}
+
 Result<void> confirm_retry(Session& session, const std::string& path) {
     const std::string state = session.arguments.text("state");
-    Query query = selection_of(session.arguments);
-    query.insert(query.end(), {{"state", "scheduled"}, {"limit", "1"}});
-    if (state.empty() &&
-        ask_quietly(session, "GET", path, query)
-            .map([](const Reply& page) { return page.document.root()["jobs"].size() > 0; })
-            .value_or(false)) {
-        if (auto confirmed = warn_and_confirm(
-                session, "without --state, this also runs scheduled jobs before their time");
-            !confirmed) {
-            return confirmed;
-        }
+    if (auto confirmed = state.empty() ? confirm_early_runs(session, path) : Result<void>();
+        !confirmed) {
+        return confirmed;
     }
     return state.empty() || state == "dead"
                ? confirm_despite_hooks(session, session.arguments.words()[0])

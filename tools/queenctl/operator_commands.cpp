@@ -105,6 +105,36 @@ void print_limits(std::ostream& out, json::Value root) {
     }
 }
 
+void print_top_keys(Terminal& terminal, json::Value root) {
+    if (root["busiest"].size() == 0) {
+        terminal.out << "no key has a backlog\n";
+    }
+    const char* separator = "";
+    for (const auto& [list, title] :
+         {std::pair{"busiest", "BUSIEST"}, {"longestWaiting", "LONGEST WAITING"}}) {
+        TextTable table(
+            {{title}, {"BACKLOG", true}, {"RUNNING", true}, {"WEIGHT", true}, {"WAIT S", true}});
+        for (std::size_t i = 0; i < root[list].size(); ++i) {
+            table.add(
+                cells_of(root[list].at(i), {"key", "backlog", "running", "weight", "waitSeconds"}));
+        }
+        if (!table.empty()) {
+            table.print(terminal.out << separator);
+            separator = "\n";
+        }
+    }
+    if (root["partial"].boolean() == true) {
+        terminal.err << "the queue has more keys than were examined\n";
+    }
+}
+
+/// Older libraries report no slots for a queue.
+std::string queue_with_slots(json::Value queue) {
+    const std::string slots = to_plain(queue["slots"]);
+    return to_plain(queue["name"]) +
+           (queue["slots"].integer() ? " (" + to_plain(queue["running"]) + "/" + slots + ")" : "");
+}
+
 std::string limited_queue_path(const Session& session) {
     return "/api/v1/resources/queues" + segment(session.arguments.words()[0]);
 }
@@ -171,7 +201,7 @@ Result<Exit> workers(Session& session) {
                 worker, {"state", "app", "host", "pid", "library", "running", "slots", "seenAt"});
             std::string& queues = cells.emplace_back();
             for (std::size_t i = 0; i < worker["queues"].size(); ++i) {
-                queues += (i == 0 ? "" : ", ") + to_plain(worker["queues"].at(i)["name"]);
+                queues += (i == 0 ? "" : ", ") + queue_with_slots(worker["queues"].at(i));
             }
             const json::Value job = worker["jobs"].at(0);
             cells.push_back(worker["jobs"].size() == 0 ? ""
@@ -219,6 +249,17 @@ Result<Exit> limits(Session& session) {
     return session.arguments.expect(1, 1, "QUEUE").and_then([&] {
         return call_limits(session, "GET", "/limits");
     });
+}
+
+Result<Exit> top_keys(Session& session) {
+    return session.arguments.expect(1, 1, "QUEUE")
+        .and_then([&] { return ask(session, "GET", limited_queue_path(session) + "/top-keys"); })
+        .map([&](const Reply& reply) {
+            if (!session.json()) {
+                print_top_keys(session.terminal, reply.document.root());
+            }
+            return Exit::ok;
+        });
 }
 
 Result<Exit> limits_set(Session& session) {

@@ -45,10 +45,11 @@ void print_total(Session& session, const BulkCommand& command, std::int64_t chan
 
 Query selection_of(const Arguments& arguments) {
     static constexpr std::pair<const char*, const char*> kNames[] = {
-        {"group", "consumerGroup"},  {"partition", "partition"}, {"task", "taskName"},
-        {"error-type", "errorType"}, {"error", "error"},         {"state", "state"},
-        {"id-prefix", "idPrefix"},   {"from", "from"},           {"to", "to"},
-        {"after", "after"},          {"parent", "parent"},       {"waits-for", "waitsFor"}};
+        {"group", "consumerGroup"},   {"partition", "partition"}, {"task", "taskName"},
+        {"error-type", "errorType"},  {"error", "error"},         {"state", "state"},
+        {"id-prefix", "idPrefix"},    {"from", "from"},           {"to", "to"},
+        {"after", "after"},           {"parent", "parent"},       {"waits-for", "waitsFor"},
+        {"error-place", "errorPlace"}};
     Query query;
     for (const auto& [flag, name] : kNames) {
         if (arguments.has(flag)) {

@@ -8,6 +8,8 @@ inline constexpr Flag kGroupFilter{"group", "NAME", "Filter by consumer group."}
 inline constexpr Flag kPartitionFilter{"partition", "NAME", "Filter by partition."};
 inline constexpr Flag kTaskFilter{"task", "NAME", "Filter by task name."};
 inline constexpr Flag kErrorTypeFilter{"error-type", "NAME", "Filter by the last error's type."};
+inline constexpr Flag kErrorPlaceFilter{"error-place", "PLACE",
+                                        "Filter by a place that queenctl failures shows."};
 inline constexpr Flag kErrorFilter{"error", "TEXT", "Filter by a part of the last error."};
 inline constexpr Flag kAfterPage{"after", "CURSOR",
                                  "Continue from the cursor printed after the previous page."};

@@ -144,16 +144,15 @@ void AckTally::add_attempt(const AckItem& item, bool dead_letter) {
     if (item.task.empty() || (!failed && item.status != AckStatus::completed)) {
         return;
     }
-    const auto duration = item.duration.value_or(std::chrono::milliseconds(0)).count();
-    tasks[{item.task, failed ? item.error_type : std::string_view()}].add(
-        {.completed = failed ? 0 : 1,
-         .failed = failed ? 1 : 0,
-         .dead = dead_letter || item.redriven ? 1 : 0,
-         .timed = item.duration ? 1 : 0,
-         .duration_ms = duration,
-         .longest_ms = duration,
-         .started = item.wait ? 1 : 0,
-         .wait_ms = item.wait.value_or(std::chrono::milliseconds(0)).count()});
+    metrics::TaskFigures& task = tasks[{item.task, failed ? item.error_type : std::string_view()}];
+    ++(failed ? task.failed : task.completed);
+    task.dead += dead_letter || item.redriven ? 1 : 0;
+    if (item.duration) {
+        task.add_duration(*item.duration);
+    }
+    if (item.wait) {
+        task.add_wait(*item.wait);
+    }
 }
 
 void AckTally::record(metrics::Activity& activity, std::string_view tenant,

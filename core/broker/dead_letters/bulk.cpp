@@ -17,7 +17,7 @@ const Query<OldestLetters(Tenant, DeadLetterFilter, std::vector<Uuid> ids, std::
                           std::optional<Offset> after_offset, std::optional<Uuid> after_id)>
     kOldest{"dlq_oldest",
             R"sql(select ids, until, coalesce(failed_at, until), coalesce("offset", -1), id
-from queen.log_dlq_oldest_v2($1, $2, $3, $4, $5, $6, $7, $8, $9))sql",
+from queen.log_dlq_oldest_v3($1, $2, $3, $4, $5, $6, $7, $8, $9))sql",
             kRead};
 const Query<std::int64_t(Tenant, std::vector<Uuid>)> kDeleteLetters{
     "dlq_purge", "select queen.delete_dead_letters_v1($1, $2)" QUEEN_REPLICATED};

@@ -32,14 +32,14 @@ using PageQuery =
     Query<R(Tenant, Text queue, JobSelection, OptionalText after, std::int32_t limit, More...)>;
 
 const PageQuery<OptionalText, bool, OwnedJsonb> kListJobs{
-    "list_jobs", "select queen.list_jobs_v1($1, $2, $3, $4, $5, $6, $7)", kRead};
+    "list_jobs", "select queen.list_jobs_v2($1, $2, $3, $4, $5, $6, $7)", kRead};
 const PageQuery<OptionalText, bool> kSearchRetrying{
-    "search_retrying", "select queen.search_retrying_v1($1, $2, $3, $4, $5, $6)", kRead};
+    "search_retrying", "select queen.search_retrying_v2($1, $2, $3, $4, $5, $6)", kRead};
 const PageQuery<std::optional<ChangedJobs>, Text, OwnedJsonb> kChangeJobs{
     "change_jobs",
-    "select * from queen.change_jobs_v1($1, $2, $6, $3, $4, $5, $7)" QUEEN_REPLICATED};
+    "select * from queen.change_jobs_v2($1, $2, $6, $3, $4, $5, $7)" QUEEN_REPLICATED};
 const PageQuery<std::optional<ReleasedRetries>> kRunRetries{
-    "run_retries", "select * from queen.run_retries_v2($1, $2, $3, $4, $5)" QUEEN_REPLICATED};
+    "run_retries", "select * from queen.run_retries_v3($1, $2, $3, $4, $5)" QUEEN_REPLICATED};
 const Query<OptionalText(Tenant, Text queue, std::int32_t limit)> kListRetrying{
     "list_retrying", "select queen.list_retrying_v1($1, $2, $3)", kRead};
 const Query<OptionalText(Tenant, OptionalText queue, std::int32_t minutes)> kReportTasks{
@@ -55,7 +55,7 @@ Task<Result<R>> run_page(Engine& engine, const PageQuery<R, More...>& query, con
             .owned_by(page.tenant));
 }
 
-/// The filters that JobSelection lacks, because released brokers send that type too.
+/// The filters that JobSelection lacks.
 OwnedJsonb more_filters(const JobPage& page) {
     const auto value = [](const OptionalText& text) { return text ? json::quoted(*text) : "null"; };
     return {R"({"parentQueue":)" + value(page.parent_queue) + R"(,"parentId":)" +

@@ -30,7 +30,7 @@ Task<Result<BulkResult>> run_retries(Engine& engine, const JobPage& page);
 /// What each task has done in the last minutes. @param queue nullopt for all
 Task<Report> report_tasks(Engine& engine, std::string_view tenant, std::optional<std::string> queue,
                           std::int32_t minutes);
-/// The retrying messages and dead letters of a queue, by task and error type.
+/// The retrying messages and dead letters of a queue, by task, error type and place.
 Task<Report> report_failures(Engine& engine, std::string_view tenant, std::string_view queue);
 
 } // namespace queen::broker

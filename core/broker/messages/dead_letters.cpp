@@ -30,7 +30,7 @@ using ListQuery = Query<std::vector<ListRow>(
     std::int32_t limit, std::int32_t skip, std::int64_t max_bytes)>;
 const ListQuery kDlqList{"dlq_list",
                          "select total, at_least, resume_at, resume_id, " QUEEN_DEAD_LETTER_COLUMNS
-                         " from queen.log_dlq_page_v1($1, $2, $3, $4, $5, $6, $7, $8) p,"
+                         " from queen.log_dlq_page_v2($1, $2, $3, $4, $5, $6, $7, $8) p,"
                          " lateral (select (p.letter).*) l",
                          kRead};
 const Query<std::vector<DeadLetter>(Tenant, std::span<const Uuid>, std::int64_t bytes)> kDlqFind{
@@ -48,10 +48,11 @@ Task<Report> DeadLetterBrowser::list(std::string_view tenant, const DeadLetterFi
                                      PageRequest<DeadLetterKey> request) {
     const JobSelection& selected = filter.selection;
     const auto page = pager_.locate(
-        SharedReads::key(
-            {"dead letters", tenant, key_part(filter.queue), key_part(selected.consumer_group),
-             key_part(selected.partition), key_part(selected.from_at), key_part(selected.to_at),
-             key_part(selected.task), key_part(selected.error_type), key_part(selected.error)}),
+        SharedReads::key({"dead letters", tenant, key_part(filter.queue),
+                          key_part(selected.consumer_group), key_part(selected.partition),
+                          key_part(selected.from_at), key_part(selected.to_at),
+                          key_part(selected.task), key_part(selected.error_type),
+                          key_part(selected.error), key_part(selected.error_place)}),
         request);
     QUEEN_RETURN(reads_.share(page.key(), read_page(tenant, filter, page)));
 }

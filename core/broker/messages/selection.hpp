@@ -14,10 +14,11 @@ struct JobSelection {
     std::optional<std::string> error{};              ///< a part of the last error
     std::optional<std::string> state{}, id_prefix{}; ///< of a job
     std::optional<WallTime> from_at{}, to_at{};      ///< `to_at` is exclusive
-    QUEEN_SQL_ROW(selection, consumer_group, partition, task, error_type, error, state, id_prefix,
-                  from_at, to_at)
+    std::optional<std::string> error_place{};        ///< empty: those that have none
+    QUEEN_SQL_ROW(selection_v2, consumer_group, partition, task, error_type, error, state,
+                  id_prefix, from_at, to_at, error_place)
 
-    bool names_failure() const noexcept { return task || error_type || error; }
+    bool names_failure() const noexcept { return task || error_type || error_place || error; }
 };
 
 } // namespace queen::broker

@@ -20,6 +20,8 @@ const Query<std::optional<ChangedLimits>(Tenant, Text queue, Text action,
 const Query<std::optional<std::string>(Tenant, Text queue, Text group, std::int32_t keys,
                                        std::optional<std::int32_t> scanned)>
     kReadLimits{"queue_limits", "select queen.queue_limits_v1($1, $2, $3, $4, $5)", kRead};
+const Query<std::optional<std::string>(Tenant, Text queue)> kTopKeys{
+    "top_keys", "select queen.top_keys_v1($1, $2)", kRead};
 
 const char* not_found_message(std::string_view action) {
     return action == "delete"          ? "Queue or override not found"
@@ -49,6 +51,10 @@ Task<Report> read_limits(Engine& engine, std::string_view tenant, std::string_vi
                          std::string_view group, std::int32_t keys,
                          std::optional<std::int32_t> scanned) {
     return engine.database.run(kReadLimits(tenant, queue, group, keys, scanned));
+}
+
+Task<Report> read_top_keys(Engine& engine, std::string_view tenant, std::string_view queue) {
+    return engine.database.run(kTopKeys(tenant, queue));
 }
 
 } // namespace queen::broker

@@ -25,4 +25,7 @@ Task<Report> read_limits(Engine& engine, std::string_view tenant, std::string_vi
                          std::string_view group, std::int32_t keys,
                          std::optional<std::int32_t> scanned);
 
+/// The busiest and the longest-waiting keys.
+Task<Report> read_top_keys(Engine& engine, std::string_view tenant, std::string_view queue);
+
 } // namespace queen::broker

@@ -43,8 +43,14 @@ struct TaskCounts {
                   duration_ms, longest_ms, started, wait_ms)
 };
 
-const Query<void(std::vector<TaskCounts>)> kRecordTasks{"record_tasks",
-                                                        "select queen.record_tasks_v1($1)"};
+struct TaskBucket {
+    std::int32_t line, bucket;
+    std::int64_t durations, waits;
+    QUEEN_SQL_ROW(task_bucket, line, bucket, durations, waits)
+};
+
+const Query<void(std::vector<TaskCounts>, std::vector<TaskBucket>)> kRecordTasks{
+    "record_tasks", "select queen.record_tasks_v1($1, $2)"};
 const Query<void(std::vector<EventArgument>)> kNoteEvents{
     "note_events", "select queen.note_events_v1($1)", {.repeat = Repeat::once}};
 const Query<std::optional<std::string>(Tenant, Text queue)> kQueueConditions{
@@ -92,14 +98,22 @@ Task<Result<void>> EventReporter::report_tasks() {
         co_return {};
     }
     std::vector<TaskCounts> counts;
+    std::vector<TaskBucket> buckets;
     counts.reserve(lines.size());
     for (const auto& line : lines) {
         const metrics::TaskFigures& sum = line.figures;
         counts.push_back({line.tenant, line.queue, line.task, line.error_type, sum.completed,
                           sum.failed, sum.dead, sum.timed, sum.duration_ms, sum.longest_ms,
                           sum.started, sum.wait_ms});
+        const auto number = static_cast<std::int32_t>(counts.size());
+        for (const auto& bucket : sum.durations.buckets()) {
+            buckets.push_back({number, bucket.index, bucket.count, 0});
+        }
+        for (const auto& bucket : sum.waits.buckets()) {
+            buckets.push_back({number, bucket.index, 0, bucket.count});
+        }
     }
-    QUEEN_RETURN(with_.database.run(kRecordTasks(counts)));
+    QUEEN_RETURN(with_.database.run(kRecordTasks(counts, buckets)));
 }
 
 Task<Result<void>> EventReporter::report() {

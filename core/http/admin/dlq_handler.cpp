@@ -20,8 +20,8 @@ Response get_list(Call& call) {
     QUEEN_TRY(filter.queue, read_filter(call.query(), "queue"));
     QUEEN_TRY(filter.selection, read_selection(call.query(), Selected::dead_letters));
     if (filter.selection.names_failure() && (!filter.queue || page.offset > 0)) {
-        co_return fail(Errc::invalid_argument, "taskName, errorType and error need queue, and "
-                                               "after in place of offset");
+        co_return fail(Errc::invalid_argument, "taskName, errorType, errorPlace and error need "
+                                               "queue, and after in place of offset");
     }
     QUEEN_TRY(const auto request, read_page_request(page, broker::read_dead_letter_cursor));
     QUEEN_AWAIT(auto list, call.engine().dead_letters.list(call.tenant(), filter, request));

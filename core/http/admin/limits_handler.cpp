@@ -57,6 +57,12 @@ Response get_limits(Call& call) {
     return report_limits(call, std::nullopt);
 }
 
+Response get_top_keys(Call& call) {
+    QUEEN_AWAIT(auto keys,
+                broker::read_top_keys(call.engine(), call.tenant(), call.parameter("queue")));
+    co_return report_reply(std::move(keys));
+}
+
 Response change_and_report(Call& call, broker::LimitChange change) {
     constexpr std::int32_t kScannedKeys = 250; // bounds the cost of changing one key; a guess
     std::optional<std::int32_t> scanned;
@@ -105,6 +111,7 @@ Response post_unthrottle(Call& call) {
 
 constexpr Route kLimitRoutes[] = {
     {"GET", "/api/v1/resources/queues/:queue/limits", Level::read_only, get_limits},
+    {"GET", "/api/v1/resources/queues/:queue/top-keys", Level::read_only, get_top_keys},
     {"PUT", "/api/v1/resources/queues/:queue/limits/*key", Level::read_write, put_override},
     {"DELETE", "/api/v1/resources/queues/:queue/limits/*key", Level::read_write, delete_override},
     {"PUT", "/api/v1/resources/queues/:queue/weights/*key", Level::read_write, put_weight},

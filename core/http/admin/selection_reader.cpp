@@ -13,7 +13,8 @@ namespace {
 using broker::JobSelection;
 
 std::vector<std::string_view> filters_of(Selected subject) {
-    std::vector<std::string_view> names{"partition", "taskName", "errorType", "error"};
+    std::vector<std::string_view> names{"partition", "taskName", "errorType", "errorPlace",
+                                        "error"};
     if (subject == Selected::jobs) {
         names.insert(names.end(), {"state", "idPrefix"});
     } else {
@@ -33,6 +34,11 @@ std::string either_of(std::span<const std::string_view> names) {
     return text;
 }
 
+/// Whether an empty value of a filter selects the entries that have no such field.
+bool may_select_none(std::string_view name) {
+    return name == "taskName" || name == "errorType" || name == "errorPlace";
+}
+
 Result<void> set_filter(JobSelection& selection, std::string_view name, std::string_view text) {
     static constexpr std::array<std::string_view, 9> kStates{"scheduled", "suspended", "waiting",
                                                              "running",   "retrying",  "completed",
@@ -49,11 +55,12 @@ Result<void> set_filter(JobSelection& selection, std::string_view name, std::str
                    : name == "consumerGroup" ? selection.consumer_group
                    : name == "taskName"      ? selection.task
                    : name == "errorType"     ? selection.error_type
+                   : name == "errorPlace"    ? selection.error_place
                    : name == "error"         ? selection.error
                    : name == "state"         ? selection.state
                                              : selection.id_prefix;
     filter = text;
-    const bool selects_none = text.empty() && (name == "taskName" || name == "errorType");
+    const bool selects_none = text.empty() && may_select_none(name);
     return selects_none ? Result<void>() : check_name(name, text);
 }
 
@@ -63,8 +70,7 @@ Result<JobSelection> read_selection(const Query& query, Selected subject) {
     JobSelection selection;
     for (const std::string_view name : filters_of(subject)) {
         const auto read = query.text(name).and_then([&](std::optional<std::string_view> text) {
-            const bool absent =
-                !text || (text->empty() && name != "taskName" && name != "errorType");
+            const bool absent = !text || (text->empty() && !may_select_none(name));
             return absent ? Result<void>() : set_filter(selection, name, *text);
         });
         if (!read) {

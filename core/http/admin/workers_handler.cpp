@@ -32,7 +32,7 @@ void copy_counts(BodyObject& from, json::Writer& out, BodyObject::Names names) {
 }
 
 Result<void> copy_queue(BodyValue value, json::Writer& out, std::vector<std::string>& names) {
-    BodyObject queue(value, {"name", "tasks", "moreTasks"});
+    BodyObject queue(value, {"name", "tasks", "moreTasks", "slots", "running"});
     const std::string& name = names.emplace_back(queue.required("name"));
     queue.check(check_name("name", name));
     out.begin_object().key("name").string(name).key("tasks").begin_array();
@@ -40,7 +40,9 @@ Result<void> copy_queue(BodyValue value, json::Writer& out, std::vector<std::str
         out.string(as_label(task.text()));
         return Result<void>();
     });
-    out.end_array().key("moreTasks").boolean(queue.boolean("moreTasks", false)).end_object();
+    out.end_array().key("moreTasks").boolean(queue.boolean("moreTasks", false));
+    copy_counts(queue, out, {"slots", "running"});
+    out.end_object();
     return queue.finish();
 }
 

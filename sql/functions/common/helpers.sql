@@ -93,13 +93,14 @@ CREATE OR REPLACE FUNCTION queen._selects_name(p_wanted text, p_name text) RETUR
 LANGUAGE sql IMMUTABLE AS $$ SELECT p_wanted IS NULL OR p_wanted = coalesce(p_name, '') $$;
 
 -- Whether the last failure of a message is among those selected.
-CREATE OR REPLACE FUNCTION queen._selects_failure(s queen.selection, p_task text, p_error_type text, p_error text)
+CREATE OR REPLACE FUNCTION queen._selects_failure(s queen.selection_v2, p_task text, p_error_type text, p_error text)
 RETURNS boolean
 LANGUAGE sql IMMUTABLE AS $$
     SELECT queen._selects_name(s.task, p_task) AND queen._selects_name(s.error_type, p_error_type)
            AND (s.error IS NULL OR strpos(coalesce(p_error, ''), s.error) > 0)
+           AND (s.error_place IS NULL OR s.error_place = coalesce(queen._error_place(p_error), ''))
 $$;
 
 -- How many rows one page of a selection examines. Searching the errors costs several times as much.
-CREATE OR REPLACE FUNCTION queen._page_budget(s queen.selection) RETURNS integer
-LANGUAGE sql IMMUTABLE AS $$ SELECT CASE WHEN s.error IS NULL THEN 10000 ELSE 2000 END $$;
+CREATE OR REPLACE FUNCTION queen._page_budget(s queen.selection_v2) RETURNS integer
+LANGUAGE sql IMMUTABLE AS $$ SELECT CASE WHEN s.error IS NULL AND s.error_place IS NULL THEN 10000 ELSE 2000 END $$;

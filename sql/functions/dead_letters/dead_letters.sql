@@ -151,7 +151,7 @@ BEGIN
 END $$;
 
 -- Whether a dead letter is selected, apart from its time.
-CREATE OR REPLACE FUNCTION queen._selects_letter(s queen.selection, l queen.log_dlq, p_partition_id uuid)
+CREATE OR REPLACE FUNCTION queen._selects_letter(s queen.selection_v2, l queen.log_dlq, p_partition_id uuid)
 RETURNS boolean
 LANGUAGE sql IMMUTABLE AS $$
     SELECT l.consumer_group = coalesce(s.consumer_group, l.consumer_group)
@@ -162,9 +162,9 @@ $$;
 -- log_dlq_list_v2 for any selection. One by task or error needs a queue and takes no offset. It examines a bounded
 -- number of dead letters, and `total` counts the selected ones among those. If more follow the page, resume_at and
 -- resume_id say where to continue.
-CREATE OR REPLACE FUNCTION queen.log_dlq_page_v1(
-    p_tenant uuid, p_queue text, p_selection queen.selection, p_after_at timestamptz, p_after_id uuid, p_limit integer,
-    p_offset integer, p_bytes bigint)
+CREATE OR REPLACE FUNCTION queen.log_dlq_page_v2(
+    p_tenant uuid, p_queue text, p_selection queen.selection_v2, p_after_at timestamptz, p_after_id uuid,
+    p_limit integer, p_offset integer, p_bytes bigint)
 RETURNS TABLE (total bigint, at_least boolean, resume_at timestamptz, resume_id uuid, letter queen.dead_letter)
 LANGUAGE plpgsql STABLE SET enable_seqscan = off SET enable_bitmapscan = off AS $$
 DECLARE
@@ -173,7 +173,7 @@ DECLARE
     v_budget integer := queen._page_budget(p_selection);
     v_ids    uuid[];
 BEGIN
-    IF num_nonnulls(p_selection.task, p_selection.error_type, p_selection.error) = 0 THEN
+    IF num_nonnulls(p_selection.task, p_selection.error_type, p_selection.error, p_selection.error_place) = 0 THEN
         RETURN QUERY SELECT l.total, false, resume_at, resume_id, l.letter
                      FROM queen.log_dlq_list_v2(p_tenant, p_queue, p_selection.consumer_group, p_selection.partition,
                                                 p_selection.from_at, p_selection.to_at, p_after_at, p_after_id,
@@ -250,8 +250,8 @@ $$;
 --
 -- The page ends after p_limit of them, or when it has examined enough. Unless it is the last, it returns the keys
 -- that the next call passes as its last four arguments. `until` keeps later failures out, so the command ends.
-CREATE OR REPLACE FUNCTION queen.log_dlq_oldest_v2(
-    p_tenant uuid, p_queue text, p_selection queen.selection, p_ids uuid[], p_limit integer,
+CREATE OR REPLACE FUNCTION queen.log_dlq_oldest_v3(
+    p_tenant uuid, p_queue text, p_selection queen.selection_v2, p_ids uuid[], p_limit integer,
     p_until timestamptz, p_after_at timestamptz, p_after_offset bigint, p_after_id uuid,
     OUT ids uuid[], OUT until timestamptz, OUT failed_at timestamptz, OUT "offset" bigint, OUT id uuid)
 LANGUAGE plpgsql STABLE  -- without statistics, the planner would sort the whole queue for each page

@@ -62,16 +62,16 @@ $$;
 
 -- Since when a cursor has had a message that waits for a consumer; null if it has none. p_done is its last finished
 -- offset. A message does not wait while it is leased, backs off or is held by a limit of its key. With ordering, those
--- behind a retry delay do not wait either.
+-- behind a retry delay do not wait either. With p_with_limited, the time under a limit counts as waiting.
 CREATE OR REPLACE FUNCTION queen._runnable_since(
-    p_pid uuid, p_cursor queen.log_consumers, p_done bigint, p_now timestamptz)
+    p_pid uuid, p_cursor queen.log_consumers, p_done bigint, p_now timestamptz, p_with_limited boolean DEFAULT false)
 RETURNS timestamptz
 LANGUAGE plpgsql STABLE SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
     v_head  queen.log_runs;
     v_since timestamptz;
 BEGIN
-    IF queen._is_limited(p_cursor, p_now) OR queen._is_delayed(p_cursor, p_now) THEN
+    IF queen._is_limited(p_cursor, p_now) AND NOT p_with_limited OR queen._is_delayed(p_cursor, p_now) THEN
         RETURN NULL;
     ELSIF p_cursor.shared THEN
         p_done := p_cursor.delivered_to;
@@ -92,7 +92,7 @@ BEGIN
         p_done := greatest(p_done, p_cursor.batch_end);
     END IF;
     v_since := least(v_since, (SELECT s.created_at FROM queen._next_segment(p_pid, p_done + 1) s));
-    RETURN CASE WHEN v_since IS NOT NULL THEN greatest(v_since, p_cursor.limited_until) END;
+    RETURN CASE WHEN v_since IS NULL OR p_with_limited THEN v_since ELSE greatest(v_since, p_cursor.limited_until) END;
 END $$;
 
 -- For each cursor, in how many milliseconds it can deliver: 0 if it can now, and null if it has nothing left.

@@ -1,7 +1,7 @@
 -- Lists and counts the tracked jobs of a queue. A count is exact. A page does a bounded amount of work, so one of a
 -- very sparse selection may have few jobs or none, and still a cursor.
 --
--- p_more has the filters that the type `selection` lacks: parentQueue with parentId, and waitsFor.
+-- p_more has the filters that the type `selection_v2` lacks: parentQueue with parentId, and waitsFor.
 
 -- The state by which lists select a job. The `state` of the API says `scheduled` for a suspended one.
 CREATE OR REPLACE FUNCTION queen._listed_state(j queen.jobs, p_state text) RETURNS text
@@ -40,7 +40,7 @@ END $$;
 -- The jobs among p_rows, or with null of the whole queue, that are selected apart from their state, each with that
 -- state. The planner inlines this, and callers let it remove the unused filters.
 CREATE OR REPLACE FUNCTION queen._matching_jobs(
-    q queen.queues, s queen.selection, p_more jsonb, p_rows tid[], p_live queen.live_offsets[], p_now timestamptz)
+    q queen.queues, s queen.selection_v2, p_more jsonb, p_rows tid[], p_live queen.live_offsets[], p_now timestamptz)
 RETURNS TABLE (job_id text, created_at timestamptz, state text)
 LANGUAGE sql STABLE AS $$
     SELECT j.job_id, j.created_at, CASE
@@ -75,7 +75,7 @@ BEGIN
 END $$;
 
 -- The rows of some jobs that include all selected ones, if an index shows that these are few. Otherwise null.
-CREATE OR REPLACE FUNCTION queen._rare_jobs(q queen.queues, s queen.selection, p_more jsonb) RETURNS tid[]
+CREATE OR REPLACE FUNCTION queen._rare_jobs(q queen.queues, s queen.selection_v2, p_more jsonb) RETURNS tid[]
 LANGUAGE plpgsql STABLE SET enable_seqscan = off SET enable_bitmapscan = off SET enable_sort = off
 SET enable_nestloop = on SET enable_hashjoin = off SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
@@ -115,7 +115,7 @@ END $$;
 -- Reads the next p_limit jobs of a queue, newest first, or all of p_rare. Returns those that their own columns do not
 -- rule out, with their states, and the keys of the last one read. o_last_at is null if no job follows that.
 CREATE OR REPLACE FUNCTION queen._next_jobs(
-    p_qid uuid, s queen.selection, p_rare tid[], p_before_at timestamptz, p_before_id text, p_limit integer,
+    p_qid uuid, s queen.selection_v2, p_rare tid[], p_before_at timestamptz, p_before_id text, p_limit integer,
     OUT o_rows tid[], OUT o_live queen.live_offsets[], OUT o_last_at timestamptz, OUT o_last_id text)
 LANGUAGE plpgsql STABLE SET enable_seqscan = off SET enable_bitmapscan = off SET enable_sort = off
 SET enable_incremental_sort = off SET enable_nestloop = on SET plan_cache_mode = force_generic_plan AS $$
@@ -153,7 +153,8 @@ END $$;
 
 -- The ids of up to p_limit selected jobs after the cursor p_after. o_next is null after the last page.
 CREATE OR REPLACE FUNCTION queen._page_of_jobs(
-    q queen.queues, s queen.selection, p_more jsonb, p_after text, p_limit integer, OUT o_ids text[], OUT o_next text)
+    q queen.queues, s queen.selection_v2, p_more jsonb, p_after text, p_limit integer,
+    OUT o_ids text[], OUT o_next text)
 LANGUAGE plpgsql STABLE SET enable_seqscan = off SET enable_nestloop = off SET enable_mergejoin = off
 SET enable_hashjoin = on SET plan_cache_mode = force_custom_plan AS $$
 DECLARE
@@ -194,7 +195,7 @@ BEGIN
 END $$;
 
 -- The number of the selected jobs in each state that has any.
-CREATE OR REPLACE FUNCTION queen._count_jobs(q queen.queues, s queen.selection, p_more jsonb) RETURNS jsonb
+CREATE OR REPLACE FUNCTION queen._count_jobs(q queen.queues, s queen.selection_v2, p_more jsonb) RETURNS jsonb
 LANGUAGE plpgsql STABLE SET enable_seqscan = on SET enable_bitmapscan = on SET enable_nestloop = off
 SET enable_mergejoin = off SET plan_cache_mode = force_custom_plan SET work_mem = '64MB' AS $$
 DECLARE
@@ -207,8 +208,8 @@ BEGIN
 END $$;
 
 -- {jobs, next}, or with p_count {count, atLeast, states}. Null for an unknown queue.
-CREATE OR REPLACE FUNCTION queen.list_jobs_v1(
-    p_tenant uuid, p_queue text, p_selection queen.selection, p_after text, p_limit integer, p_count boolean,
+CREATE OR REPLACE FUNCTION queen.list_jobs_v2(
+    p_tenant uuid, p_queue text, p_selection queen.selection_v2, p_after text, p_limit integer, p_count boolean,
     p_more jsonb DEFAULT NULL)
 RETURNS jsonb
 LANGUAGE plpgsql STABLE SET enable_seqscan = off SET enable_bitmapscan = off

@@ -208,8 +208,8 @@ END $$;
 -- Applies an action to one page of the selected jobs: cancel, retry, or delete, which forgets finished jobs with
 -- their dead letters. There is no row for an unknown queue. The broker replays `dead_letters`, and offers the
 -- partitions again.
-CREATE OR REPLACE FUNCTION queen.change_jobs_v1(
-    p_tenant uuid, p_queue text, p_action text, p_selection queen.selection, p_after text, p_limit integer,
+CREATE OR REPLACE FUNCTION queen.change_jobs_v2(
+    p_tenant uuid, p_queue text, p_action text, p_selection queen.selection_v2, p_after text, p_limit integer,
     p_more jsonb DEFAULT NULL)
 RETURNS TABLE (changed bigint, next text, partitions text[], partition_ids uuid[], dead_letters uuid[])
 LANGUAGE plpgsql SET enable_seqscan = off SET lock_timeout = '5s' AS $$

@@ -58,7 +58,7 @@ $$;
 -- those four keys of the last message that the caller has dealt with. A partition or a cursor without runs takes a
 -- row too, so the cost is bounded. The planner inlines this.
 CREATE OR REPLACE FUNCTION queen._scan_retrying(
-    p_qid uuid, s queen.selection, p_after text[], p_budget integer, p_now timestamptz)
+    p_qid uuid, s queen.selection_v2, p_after text[], p_budget integer, p_now timestamptz)
 RETURNS TABLE (n bigint, partition text, run queen.log_runs, offsets int8multirange, selected boolean, place text[])
 LANGUAGE sql STABLE AS $$
     SELECT row_number() OVER (), p.name, r.run, r.offsets,
@@ -98,8 +98,8 @@ LANGUAGE sql STABLE AS $$ SELECT queen._page_keys(p_after, 'uuid', 'text', 'smal
 
 -- One page of the selected messages in the order of _scan_retrying: {messages, truncated, next}, or with p_count
 -- {count, atLeast}. Null for an unknown queue.
-CREATE OR REPLACE FUNCTION queen.search_retrying_v1(
-    p_tenant uuid, p_queue text, p_selection queen.selection, p_after text, p_limit integer, p_count boolean)
+CREATE OR REPLACE FUNCTION queen.search_retrying_v2(
+    p_tenant uuid, p_queue text, p_selection queen.selection_v2, p_after text, p_limit integer, p_count boolean)
 RETURNS jsonb
 LANGUAGE plpgsql STABLE SET enable_seqscan = off SET enable_bitmapscan = off SET enable_sort = off
 SET enable_incremental_sort = off SET plan_cache_mode = force_generic_plan AS $$
@@ -138,8 +138,8 @@ END $$;
 
 -- Ends the retry delays of the selected messages in one page of p_budget runs. Returns how many had one, and their
 -- groups; no row if there is no such queue. Other brokers learn of the groups from hotlist_repairs.
-CREATE OR REPLACE FUNCTION queen.run_retries_v2(
-    p_tenant uuid, p_queue text, p_selection queen.selection, p_after text, p_budget integer)
+CREATE OR REPLACE FUNCTION queen.run_retries_v3(
+    p_tenant uuid, p_queue text, p_selection queen.selection_v2, p_after text, p_budget integer)
 RETURNS TABLE (messages bigint, groups text[], next text)
 LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off SET enable_sort = off
 SET enable_incremental_sort = off SET plan_cache_mode = force_generic_plan AS $$

@@ -1,14 +1,21 @@
--- What the tasks of a queue have done lately, and how they fail.
+-- What the tasks of a queue have done lately.
 
 -- Adds a broker's counts to the current minute. Lock order: queues, skipping those that are being deleted, then rows
 -- by key.
-CREATE OR REPLACE FUNCTION queen.record_tasks_v1(p_counts queen.task_counts[]) RETURNS void
+CREATE OR REPLACE FUNCTION queen.record_tasks_v1(
+    p_counts queen.task_counts[], p_buckets queen.task_bucket[] DEFAULT '{}')
+RETURNS void
 LANGUAGE plpgsql SET enable_seqscan = off AS $$
 BEGIN
     INSERT INTO queen.task_minutes AS m
+        (queue_id, minute, completed, failed, dead, timed, duration_ms, longest_ms, started, wait_ms, task, error_type,
+         durations, waits)
     SELECT q.id, date_trunc('minute', now.at), c.completed, c.failed, c.dead, c.timed, c.duration_ms, c.longest_ms,
-           c.started, c.wait_ms, c.task, c.error_type
-    FROM queen._clock() AS now (at), unnest(p_counts) c,
+           c.started, c.wait_ms, c.task, c.error_type, coalesce(h.durations, 0), coalesce(h.waits, 0)
+    FROM queen._clock() AS now (at), unnest(p_counts) WITH ORDINALITY c
+    LEFT JOIN (SELECT b.line, sum(queen._histogram(b.bucket, b.durations)) AS durations,
+                      sum(queen._histogram(b.bucket, b.waits)) AS waits
+               FROM unnest(p_buckets) b GROUP BY b.line) h ON h.line = c.ordinality,
          LATERAL (SELECT q.id FROM queen.queues q WHERE q.tenant_id = c.tenant AND q.name = c.queue
                   FOR KEY SHARE SKIP LOCKED) q
     ORDER BY q.id, c.task, c.error_type
@@ -17,7 +24,8 @@ BEGIN
         dead = m.dead + excluded.dead,
         timed = m.timed + excluded.timed, duration_ms = m.duration_ms + excluded.duration_ms,
         longest_ms = greatest(m.longest_ms, excluded.longest_ms), started = m.started + excluded.started,
-        wait_ms = m.wait_ms + excluded.wait_ms;
+        wait_ms = m.wait_ms + excluded.wait_ms, durations = m.durations + excluded.durations,
+        waits = m.waits + excluded.waits;
 END $$;
 
 -- The task of a queue that keeps failing most, with its most common error type; no row if none does. A task keeps
@@ -38,6 +46,15 @@ LANGUAGE sql STABLE AS $$
     ORDER BY 3 DESC LIMIT 1
 $$;
 
+CREATE OR REPLACE FUNCTION queen._task_percentiles(p_durations numeric, p_longest_ms bigint, p_waits numeric)
+RETURNS jsonb
+LANGUAGE sql STABLE AS $$
+    SELECT jsonb_build_object(
+        'durationP50Ms', CASE WHEN p_durations > 0 THEN least(queen._percentile(p_durations, 0.5), p_longest_ms) END,
+        'durationP95Ms', CASE WHEN p_durations > 0 THEN least(queen._percentile(p_durations, 0.95), p_longest_ms) END,
+        'waitP50Ms', queen._percentile(p_waits, 0.5), 'waitP95Ms', queen._percentile(p_waits, 0.95))
+$$;
+
 -- {from, stepMinutes, tasks, truncated} for the last p_minutes of one queue or, with null, of all. The tasks with the
 -- most failures come first. Each has its totals, its error types, and a series of at most 60 steps.
 CREATE OR REPLACE FUNCTION queen.report_tasks_v1(p_tenant uuid, p_queue text, p_minutes integer) RETURNS jsonb
@@ -54,7 +71,8 @@ BEGIN
                        'completed', sum(m.completed), 'failed', sum(m.failed), 'deadLettered', sum(m.dead),
                        'durationMs', round(sum(m.duration_ms) / nullif(sum(m.timed), 0)),
                        'longestMs', max(m.longest_ms) FILTER (WHERE m.timed > 0),
-                       'waitMs', round(sum(m.wait_ms) / nullif(sum(m.started), 0))) AS figures
+                       'waitMs', round(sum(m.wait_ms) / nullif(sum(m.started), 0))) AS figures,
+                   sum(m.durations) AS durations, sum(m.waits) AS waits, max(m.longest_ms) AS longest_ms
             FROM unnest(queen._queue_ids(p_tenant, p_queue)) AS q (id),
                  LATERAL (SELECT * FROM queen.task_minutes m WHERE m.queue_id = q.id AND m.minute >= v_from OFFSET 0) m
             GROUP BY m.queue_id, m.task, GROUPING SETS ((), (3), (4))),
@@ -66,53 +84,13 @@ BEGIN
                            jsonb_build_object('errorType', nullif(s.error_type, ''), 'failed', s.failed)
                            ORDER BY s.failed DESC) FILTER (WHERE s.error_type IS NOT NULL AND s.failed > 0), '[]'),
                        'series', jsonb_agg(s.figures || jsonb_build_object('at', queen._iso_ms(s.at)) ORDER BY s.at)
-                                 FILTER (WHERE s.at IS NOT NULL)) AS task
+                                 FILTER (WHERE s.at IS NOT NULL)) AS task,
+                   -- The totals are the largest of the sums.
+                   max(s.durations) AS durations, max(s.waits) AS waits, max(s.longest_ms) AS longest_ms
             FROM sums s GROUP BY s.queue_id, s.task)
         SELECT jsonb_build_object(
             'from', queen._iso_ms(v_from), 'stepMinutes', (p_minutes + 59) / 60, 'truncated', count(*) > c_tasks,
-            'tasks', coalesce(jsonb_agg(t.task ORDER BY t.n) FILTER (WHERE t.n <= c_tasks), '[]'))
+            'tasks', coalesce(jsonb_agg(t.task || queen._task_percentiles(t.durations, t.longest_ms, t.waits)
+                                        ORDER BY t.n) FILTER (WHERE t.n <= c_tasks), '[]'))
         FROM tasks t);
-END $$;
-
--- The retrying messages and dead letters of a queue by task and error type, largest group first: {groups, atLeast}.
--- It examines a bounded number of each, and `atLeast` says that there are more. Null for an unknown queue.
-CREATE OR REPLACE FUNCTION queen.report_failures_v1(p_tenant uuid, p_queue text) RETURNS jsonb
-LANGUAGE plpgsql STABLE SET enable_seqscan = off SET enable_bitmapscan = off SET enable_sort = off
-SET enable_incremental_sort = off SET plan_cache_mode = force_generic_plan AS $$
-DECLARE
-    c_budget CONSTANT integer := 5000;
-    v_qid    uuid := (queen._queue(p_tenant, p_queue)).id;
-    v_now    timestamptz := queen._clock();
-    v_all    queen.selection;
-BEGIN
-    RETURN (
-        WITH retrying AS (
-            SELECT r.selected, (r.run).task, (r.run).error_type, sum(queen._size(r.offsets)) AS messages,
-                   count(*) AS examined, min(r.place) AS place
-            FROM queen._scan_retrying(v_qid, v_all, NULL, c_budget, v_now) r GROUP BY 1, 2, 3),
-        dead AS (
-            SELECT l.task, l.error_type, count(*) AS messages, (array_agg(l.id))[1] AS id
-            FROM (SELECT l.id, l.task, l.error_type FROM queen.log_dlq l WHERE l.queue_id = v_qid
-                  ORDER BY l.failed_at DESC, l.id DESC LIMIT c_budget) l GROUP BY 1, 2),
-        groups AS (
-            SELECT f.task, f.error_type, sum(f.retrying) AS retrying, sum(f.dead) AS dead, max(f.example) AS example
-            FROM (SELECT r.task, r.error_type, r.messages AS retrying, 0 AS dead,
-                         (queen.log_last_errors_v1(r.place[1]::uuid, r.place[2], ARRAY[coalesce(
-                             (SELECT lower(e.offsets) FROM queen._runs_from(r.place[1]::uuid, r.place[2],
-                                                                            r.place[3]::integer, r.place[4]::bigint) e
-                              LIMIT 1), r.place[4]::bigint)]))[1] AS example
-                  FROM retrying r WHERE r.selected
-                  UNION ALL
-                  SELECT d.task, d.error_type, 0, d.messages,
-                         (SELECT left(l.error, 4096) FROM queen.log_dlq l WHERE l.id = d.id)
-                  FROM dead d) f
-            GROUP BY 1, 2 ORDER BY sum(f.retrying + f.dead) DESC, 1, 2 LIMIT 100)
-        SELECT jsonb_build_object(
-            'atLeast', c_budget IN ((SELECT sum(r.examined) FROM retrying r),
-                                    (SELECT sum(d.messages) FROM dead d)) IS TRUE,
-            'groups', ARRAY(SELECT jsonb_build_object('taskName', g.task, 'errorType', g.error_type,
-                                                      'retrying', g.retrying, 'deadLetters', g.dead,
-                                                      'example', nullif(g.example, ''))
-                            FROM groups g))
-        WHERE v_qid IS NOT NULL);
 END $$;

@@ -26,6 +26,7 @@ DECLARE
     v_active uuid[];  -- of a large queue: the partitions to compute; null for other queues
     v_groups text[];
     v_rows bigint;
+    v_top integer;  -- of a large keyed queue: how many keys of each ranking to store
 BEGIN
     -- A large queue is a page of its own.
     SELECT k.id, k.partitions, p_force OR NOT EXISTS (
@@ -78,6 +79,8 @@ BEGIN
         -- A fingerprint stands for the whole queue, so it needs a full scan.
         SELECT * INTO v_active, v_groups
         FROM queen._scan_large_queue(v_large.id, v_large.partitions, v_now, p_force OR v_fingerprints[1] IS NOT NULL);
+        -- Some of them will have drained by the time of a report.
+        v_top := (SELECT 5 * queen._top_key_count() FROM queen.queues q WHERE q.id = v_large.id AND q.keyed);
     ELSE
         DELETE FROM queen.large_queue_stats l WHERE l.queue_id = ANY (v_qids);
     END IF;
@@ -100,6 +103,9 @@ BEGIN
                min(f.waits) AS waits_oldest, max(f.waits) AS waits_newest,
                to_timestamp(avg(extract(epoch FROM f.waits))) AS waits_mean,
                percentile_disc(0.5) WITHIN GROUP (ORDER BY f.waits) AS waits_median,
+               (array_agg(f.pid ORDER BY f.backlog DESC) FILTER (WHERE v_top > 0 AND f.backlog > 0))[:v_top]
+               || (array_agg(f.pid ORDER BY f.waits)
+                   FILTER (WHERE v_top > 0 AND f.backlog > f.processing + f.delayed))[:v_top] AS top_keys,
                sum(f.last_offset + 1)::bigint AS pushed, sum(f.consumed)::bigint AS consumed
         FROM (SELECT w.*, CASE WHEN w.backlog > 0 THEN (
                          SELECT s.created_at FROM queen.log_segments s
@@ -108,6 +114,10 @@ BEGIN
               FROM queen._queue_figures(v_qids, v_now, v_active) w
               OFFSET 0) f  -- else each aggregate looks the time up again
         GROUP BY f.queue_id),
+    ranked AS (
+        UPDATE queen.large_queue_stats l
+        SET top_keys = CASE WHEN v_top > 0 THEN coalesce((SELECT f.top_keys FROM figures f), '{}') END
+        WHERE l.queue_id = v_large.id AND v_active IS NOT NULL AND (v_top > 0 OR l.top_keys IS NOT NULL)),
     waits AS (
         INSERT INTO queen.queue_waits
         SELECT n.* FROM (SELECT q.id, coalesce(f.backing_off, 0) AS backing_off,

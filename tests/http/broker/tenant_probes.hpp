@@ -62,6 +62,7 @@ inline const std::map<std::string, Probe>& probes() {
         {"GET /api/v1/workers", {.query = "queue=$queue", .after = "POST /api/v1/workers"}},
         {"POST /api/v1/resources/queues/:queue/notices", {.ack_mode = "individual"}},
         {"GET /api/v1/resources/queues/:queue/limits", {}},
+        {"GET /api/v1/resources/queues/:queue/top-keys", {}},
         {"PUT /api/v1/resources/queues/:queue/limits/*key",
          {.body = R"({"running":1})", .ack_mode = "individual"}},
         {"DELETE /api/v1/resources/queues/:queue/limits/*key",
