@@ -448,6 +448,12 @@ cases:
   - {request: &hold_key PUT /api/v1/resources/queues/small/holds/a, before: [*jobs], after: [*drop]}
   - {request: DELETE /api/v1/resources/queues/small/holds/a, before: [*jobs, *hold_key], after: [*drop]}
   - {request: 'POST /api/v1/resources/queues/small/purge-key {"key":"Default"}', before: [*small], after: [*drop]}
+  - {request: POST /api/v1/resources/queues/small/remove-waiting, before: [*jobs, *job], after: [*drop]}
+  - {request: GET /api/v1/resources/queues/main/counts, linear: *queue}
+  - request: &declaration POST /api/v1/declarations {"queue":"small","owner":"shop","options":{"retryLimit":3}}
+    before: [*jobs]
+    after: [*drop, *jobs, *drop]  # creating the queue with configure forgets its declaration
+  - {request: DELETE /api/v1/declarations/small/shop, before: [*jobs, *declaration], after: [*drop, *jobs, *drop]}
   - {request: POST /api/v1/resources/queues/small/unthrottle, before: [*jobs], after: [*drop]}
   - {request: POST /api/v1/resources/queues/small/notices, before: [*jobs], after: [*drop]}
   - request: POST /api/v1/workers {"id":"w","queues":[{"name":"work","tasks":["t"]}]}

@@ -89,6 +89,7 @@ queen_library(broker
     dead_letters/replay.cpp
     groups/cursor_changes.cpp
     groups/groups.cpp
+    jobs/backlog.cpp
     jobs/checks.cpp
     jobs/children.cpp
     jobs/many_jobs.cpp

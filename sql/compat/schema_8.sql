@@ -100,3 +100,9 @@ BEGIN
                                 LIMIT 1) r
                    WHERE r.offsets @> c.batch_start AND r.error_type = 'LeaseExpired');
 END $$;
+
+CREATE OR REPLACE FUNCTION queen.has_owned_timer_v1(p_tenant uuid, p_timers queen.timer_name[]) RETURNS boolean
+LANGUAGE sql STABLE AS $$
+    SELECT queen.changes_owned_timer_v1(p_tenant, ARRAY(
+        SELECT ROW(n.queue, n.key, NULL, NULL, NULL)::queen.timer_write FROM unnest(p_timers) n))
+$$;

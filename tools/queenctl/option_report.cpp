@@ -23,6 +23,21 @@ std::string default_of(const QueueOption& option) {
     return option.only_if_set || text.empty() ? kNotSet : text;
 }
 
+std::string reset_value(json::Value layer) {
+    const json::Value value = layer["resetsTo"];
+    const bool unset =
+        value.is(json::Kind::null) || (value.is(json::Kind::string) && value.string().empty());
+    return unset ? kNotSet : printable(to_plain(value));
+}
+
+/// @param layer an entry of optionSources, which only a declared queue has
+std::string source_note(json::Value layer) {
+    if (layer["source"].string() == "operator") {
+        return "(set by an operator; resets to " + reset_value(layer) + ")";
+    }
+    return layer["source"].string() == "declaration" ? "(declared)" : "";
+}
+
 const QueueOption* find_reported_option(std::string_view name) {
     for (const QueueOption& option : queue_options()) {
         if (option.name == name || (!option.alias.empty() && option.alias == name)) {
@@ -44,28 +59,34 @@ void add_option_rows(TextTable& table, json::Value queue) {
             !reason.empty()) {
             value.append(value.empty() ? "" : " ").append("(no effect: ").append(reason) += ")";
         }
+        if (const std::string note = source_note(queue["optionSources"][name]); !note.empty()) {
+            value.append(value.empty() ? "" : " ").append(note);
+        }
         table.add({name, value});
     }
 }
 
 std::vector<std::string> resets_of(json::Value queue, const std::set<std::string>& given) {
     std::vector<std::string> resets;
-    const auto add = [&](const std::string& name, json::Value value, const std::string& to) {
-        if (!given.contains(name)) {
+    const auto add = [&](const std::string& name, json::Value value, bool changes, std::string to) {
+        if (const json::Value layer = queue["optionSources"][name]; layer.is(json::Kind::object)) {
+            to = reset_value(layer);
+            changes = layer["source"].string() == "operator" &&
+                      to_plain(layer["resetsTo"]) != to_plain(value);
+        }
+        if (changes && !given.contains(name)) {
             resets.push_back(name + ": " + printable(to_plain(value)) + " -> " + to);
         }
     };
     for (const std::string_view label : kQueueLabels) {
-        if (!queue[label].string().empty()) {
-            add(std::string(label), queue[label], kNotSet);
-        }
+        add(std::string(label), queue[label], !queue[label].string().empty(), kNotSet);
     }
     for (const QueueOption& option : queue_options()) {
         const json::Value value = queue["options"][option.name];
         const bool changes = option.only_if_set ? value.integer() && !is_unset(queue, option.name)
                                                 : !is_default(option, value);
-        if (changes && !option.kept_by_replace) {
-            add(std::string(option.name), value, default_of(option));
+        if (!option.kept_by_replace) {
+            add(std::string(option.name), value, changes, default_of(option));
         }
     }
     return resets;

@@ -9,7 +9,7 @@
 
 namespace queen::ctl {
 
-/// Adds one row per option, and marks the values that have no effect.
+/// Adds one row per option, and marks the values that have no effect, and their sources.
 /// @param queue the response of the queue details or of configure
 void add_option_rows(TextTable& table, json::Value queue);
 

@@ -17,6 +17,8 @@ namespace {
 
 constexpr std::array kQueueFlags{
     Flag{"merge", "", "Keep the current values of omitted options."},
+    Flag{"reset", "OPTION",
+         "Return this option to its declared value or default. Implies --merge."},
     Flag{"yes", "", "Reset omitted options without asking."},
 };
 
@@ -26,6 +28,10 @@ std::string option_json(const QueueOption* option, const std::string& text) {
     return !text_option && is_json(text) ? text : json::quoted(text);
 }
 
+bool keeps_omitted(const Arguments& arguments) {
+    return arguments.has("merge") || arguments.has("reset");
+}
+
 /// @param given receives the names of the options and labels
 Result<std::string> configure_body(const Arguments& arguments, std::set<std::string>& given) {
     std::string top;
@@ -33,7 +39,7 @@ Result<std::string> configure_body(const Arguments& arguments, std::set<std::str
     json::Writer body(top);
     json::Writer inner(options);
     body.begin_object().key("queue").string(arguments.words()[0]);
-    body.key("mode").string(arguments.has("merge") ? "merge" : "replace");
+    body.key("mode").string(keeps_omitted(arguments) ? "merge" : "replace");
     inner.begin_object();
     for (std::size_t i = 1; i < arguments.words().size(); ++i) {
         const std::string& word = arguments.words()[i];
@@ -63,6 +69,13 @@ Result<std::string> configure_body(const Arguments& arguments, std::set<std::str
                                            : "; did you mean " + meant + "?"));
         }
         inner.key(name).raw(option_json(option, value));
+    }
+    if (arguments.has("reset")) {
+        const std::string name = arguments.text("reset");
+        if (!given.insert(name).second) {
+            return fail(Errc::invalid_argument, name + " is given twice");
+        }
+        inner.key(name).null();
     }
     inner.end_object();
     body.key("options").raw(options).end_object();
@@ -199,7 +212,7 @@ Result<Exit> configure(Session& session) {
     if (!body) {
         return fail(body.error());
     }
-    if (!session.arguments.has("merge")) {
+    if (!keeps_omitted(session.arguments)) {
         if (const auto confirmed = confirm_resets(session, given); !confirmed) {
             return fail(confirmed.error());
         }

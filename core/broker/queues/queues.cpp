@@ -25,6 +25,15 @@ const Query<Configured(Text queue, Jsonb options, Tenant)> kConfigure{
 const Query<Configured(Tenant, Text queue, Jsonb defaults, std::optional<Jsonb> options)>
     kDeclareQueue{"declare_queue", "select queen.declare_queue_v1($1, $2, $3, $4), "
                                    "queen.resumed_groups_v1($1, $2)" QUEEN_REPLICATED};
+const Query<Configured(Tenant, Text queue, Text owner, std::chrono::milliseconds retention,
+                       Jsonb defaults, std::optional<Jsonb> options, bool may_change,
+                       std::optional<std::string> error)>
+    kRepeatDeclaration{"repeat_declaration",
+                       "select queen.repeat_declaration_v1($1, $2, $3, $4, $5, $6, $7, $8), "
+                       "queen.resumed_groups_v1($1, $2)" QUEEN_REPLICATED};
+const Query<Configured(Tenant, Text queue, Text owner)> kWithdrawDeclaration{
+    "withdraw_declaration", "select queen.withdraw_declaration_v1($1, $2, $3), "
+                            "queen.resumed_groups_v1($1, $2)" QUEEN_REPLICATED};
 const Query<Json(Tenant, Text queue)> kQueueOptions{"queue_options",
                                                     "select queen.queue_options_v1($1, $2)", kRead};
 const Query<bool(Tenant, Text queue)> kDeleteQueue{
@@ -69,6 +78,15 @@ std::string announce(Engine& engine, std::string_view tenant, std::string_view q
     return std::move(configured.configuration);
 }
 
+/// Most repetitions change nothing, and their results have no options.
+DeclarationResult announce_if_changed(Engine& engine, std::string_view tenant,
+                                      std::string_view queue, Configured configured) {
+    if (!pop_settings(configured.configuration)) {
+        return {std::move(configured.configuration), false};
+    }
+    return {announce(engine, tenant, queue, std::move(configured)), true};
+}
+
 } // namespace
 
 void announce_configuration(Engine& engine, std::string_view tenant, std::string_view queue,
@@ -97,6 +115,25 @@ Task<Result<std::string>> declare_queue(Engine& engine, std::string_view tenant,
     QUEEN_TRY(auto configured,
               engine.database.run(kDeclareQueue(tenant, queue, defaults, declared)));
     co_return announce(engine, tenant, queue, std::move(configured));
+}
+
+Task<Result<DeclarationResult>> repeat_declaration(Engine& engine, std::string_view tenant,
+                                                   const WorkerDeclaration& declaration,
+                                                   bool may_change) {
+    const auto options =
+        declaration.options ? std::optional<Jsonb>(*declaration.options) : std::nullopt;
+    QUEEN_TRY(auto configured,
+              engine.database.run(kRepeatDeclaration(tenant, declaration.queue, declaration.owner,
+                                                     declaration.retention, declaration.defaults,
+                                                     options, may_change, declaration.error)));
+    co_return announce_if_changed(engine, tenant, declaration.queue, std::move(configured));
+}
+
+Task<Result<DeclarationResult>> withdraw_declaration(Engine& engine, std::string_view tenant,
+                                                     std::string_view queue,
+                                                     std::string_view owner) {
+    QUEEN_TRY(auto configured, engine.database.run(kWithdrawDeclaration(tenant, queue, owner)));
+    co_return announce_if_changed(engine, tenant, queue, std::move(configured));
 }
 
 Task<Result<bool>> delete_queue(Engine& engine, std::string_view tenant, std::string_view queue) {

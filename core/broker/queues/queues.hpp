@@ -5,6 +5,7 @@
 #include "broker/engine.hpp"
 #include "broker/shared_reads.hpp"
 
+#include <chrono>
 #include <optional>
 #include <string>
 
@@ -31,6 +32,30 @@ Task<Result<std::string>> configure_queue(Engine& engine, std::string_view tenan
 Task<Result<std::string>> declare_queue(Engine& engine, std::string_view tenant,
                                         std::string_view queue, std::string_view defaults,
                                         const std::optional<std::string>& options);
+
+/// What a worker's code says about a queue.
+struct WorkerDeclaration {
+    std::string queue;
+    std::string owner; ///< the application's name; may be empty
+    std::chrono::milliseconds retention{};
+    std::string defaults = "{}";
+    std::optional<std::string> options; ///< nullopt if the code has none for this queue
+    std::optional<std::string> error;   ///< why the options are not valid
+};
+struct DeclarationResult {
+    std::string json;
+    bool changed; ///< whether the queue has new values
+};
+/// Records that a worker declares this version, and applies it if it is the one that counts.
+/// @param may_change whether the caller may change the options of a queue that is in use
+Task<Result<DeclarationResult>> repeat_declaration(Engine& engine, std::string_view tenant,
+                                                   const WorkerDeclaration& declaration,
+                                                   bool may_change);
+/// Removes the options that an application has declared, apart from the structural ones.
+Task<Result<DeclarationResult>> withdraw_declaration(Engine& engine, std::string_view tenant,
+                                                     std::string_view queue,
+                                                     std::string_view owner);
+
 /// Makes pops, candidate sources and other brokers use a configuration that has been committed.
 void announce_configuration(Engine& engine, std::string_view tenant, std::string_view queue,
                             std::string_view configuration);

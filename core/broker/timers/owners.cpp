@@ -12,7 +12,7 @@ struct DeclaredRow {
 
 const store::Query<std::vector<DeclaredRow>(store::Tenant, TimerDeclaration)> kDeclareTimers{
     "timers_declare",
-    "select * from queen.declare_timers_v1($1, $2, $3, $4, $5)",
+    "select * from queen.declare_timers_v2($1, $2, $3, $4, $5, $6, $7)",
     {.repeat = store::Repeat::once}};
 
 struct ChangedSchedule {
@@ -20,9 +20,16 @@ struct ChangedSchedule {
     bool busy;
 };
 
-const store::Query<bool(store::Tenant, std::vector<TimerName>)> kHasOwnedTimer{
+struct TimerWrite {
+    std::string queue, key;
+    std::optional<std::chrono::milliseconds> every_ms;
+    std::optional<std::string> cron, timezone;
+    QUEEN_SQL_ROW(timer_write, queue, key, every_ms, cron, timezone)
+};
+
+const store::Query<bool(store::Tenant, std::vector<TimerWrite>)> kChangesOwnedTimer{
     "timers_owned",
-    "select queen.has_owned_timer_v1($1, $2)",
+    "select queen.changes_owned_timer_v1($1, $2)",
     {.lane = store::Lane::push, .repeat = store::Repeat::once}};
 const store::Query<std::optional<std::string>(store::Tenant, std::optional<std::string> queue,
                                               std::int32_t limit, std::int32_t offset)>
@@ -42,9 +49,20 @@ Task<Result<DeclaredTimers>> declare_timers(Engine& engine, std::string_view ten
     DeclaredTimers declared;
     std::vector<TimerOp> cancellations;
     for (const auto& [kind, queue, key] : rows) {
-        if (kind != "stale") {
-            (kind == "missing" ? declared.missing : declared.unowned).push_back({queue, key});
-        } else if (may_change(queue)) {
+        if (kind == "foreign") {
+            co_return fail(
+                Errc::forbidden,
+                "Insufficient permissions: this role cannot change the owner of a schedule");
+        }
+        if (kind == "missing") {
+            declared.missing.push_back({queue, key});
+        } else if (kind == "unowned") {
+            declared.unowned.push_back({queue, key});
+        } else if (kind == "waiting") {
+            declared.waiting.push_back({queue, key});
+        } else if (kind == "staleQueue" && may_change(queue)) {
+            declared.stale_queues.push_back(queue);
+        } else if (kind == "stale" && may_change(queue)) {
             declared.removed.push_back({queue, key});
             TimerOp& op = cancellations.emplace_back();
             op.kind = TimerOp::Kind::cancel;
@@ -58,9 +76,20 @@ Task<Result<DeclaredTimers>> declare_timers(Engine& engine, std::string_view ten
     co_return declared;
 }
 
-Task<Result<bool>> has_owned_timer(Engine& engine, std::string_view tenant,
-                                   const std::vector<TimerName>& timers) {
-    return engine.database.run(kHasOwnedTimer(tenant, timers));
+Task<Result<bool>> changes_owned_timer(Engine& engine, std::string_view tenant,
+                                       std::span<const TimerOp> ops) {
+    std::vector<TimerWrite> writes;
+    for (const TimerOp& op : ops) {
+        TimerWrite& write = writes.emplace_back();
+        write.queue = op.queue;
+        write.key = op.key;
+        if (op.sets() && !op.delay && !op.at) { // a start moves the next occurrence
+            write.every_ms = op.every;
+            write.cron = op.cron ? std::optional(op.cron->expression) : std::nullopt;
+            write.timezone = op.timezone;
+        }
+    }
+    return engine.database.run(kChangesOwnedTimer(tenant, writes));
 }
 
 Task<Report> list_schedules(Engine& engine, std::string_view tenant,

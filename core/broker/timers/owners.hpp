@@ -4,10 +4,12 @@
 #include "base/task.hpp"
 #include "broker/engine.hpp"
 #include "broker/shared_reads.hpp"
+#include "broker/timers/timer_op.hpp"
 
 #include <chrono>
 #include <functional>
 #include <optional>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -15,29 +17,40 @@ namespace queen::broker {
 
 struct TimerName {
     std::string queue, key;
-    QUEEN_SQL_ROW(timer_name, queue, key)
+};
+
+struct TimerVersion {
+    std::string queue, key;
+    std::string version;            ///< the worker's digest of the schedule
+    std::optional<Uuid> message_id; ///< of the operation with which the worker has just set it
+    QUEEN_SQL_ROW(timer_version, queue, key, version, message_id)
 };
 
 struct TimerDeclaration {
     std::string owner;
-    std::vector<TimerName> timers;
+    std::vector<TimerVersion> timers;
     /// The owner's other timers are cancelled if nobody has declared them for this long.
     std::optional<std::chrono::milliseconds> remove_after;
     std::vector<std::string> queues; ///< whose schedules without an owner are listed
+    /// How long an older version waits; nullopt if the timers have no versions.
+    std::optional<std::chrono::milliseconds> retention;
+    bool may_take = false; ///< whether the caller may declare the timers of another owner
 };
 
 struct DeclaredTimers {
-    std::vector<TimerName> missing, removed, unowned;
+    std::vector<TimerName> missing, removed, unowned, waiting;
+    std::vector<std::string> stale_queues; ///< whose options the owner no longer declares
 };
 
 /// @param may_change whether the caller may cancel the timers of a queue
+/// @errors forbidden: see TimerDeclaration::may_take
 Task<Result<DeclaredTimers>> declare_timers(Engine& engine, std::string_view tenant,
                                             const TimerDeclaration& declaration,
                                             std::function<bool(std::string_view)> may_change);
 
-/// Whether any of these timers is a schedule that an application declares.
-Task<Result<bool>> has_owned_timer(Engine& engine, std::string_view tenant,
-                                   const std::vector<TimerName>& timers);
+/// Whether an operation would remove a schedule that an application declares, or change its times.
+Task<Result<bool>> changes_owned_timer(Engine& engine, std::string_view tenant,
+                                       std::span<const TimerOp> ops);
 
 Task<Report> list_schedules(Engine& engine, std::string_view tenant,
                             const std::optional<std::string>& queue, std::int32_t limit,

@@ -1,6 +1,6 @@
 #include "http/admin/configure_reader.hpp"
 
-#include "http/parsing/body_object.hpp"
+#include "http/messaging/job_reader.hpp"
 #include "http/parsing/query.hpp"
 #include "http/parsing/request_names.hpp"
 #include "model/names.hpp"
@@ -182,15 +182,14 @@ Checked write_options(json::Writer& writer, BodyValue options, bool merge, bool 
 }
 
 /// Writes the members of `options` or `defaults` of a declaration as an object.
-Checked write_declared(std::string& out, BodyValue root, std::string_view name, bool has_key) {
-    const BodyValue options = root[name];
+Checked write_declared(std::string& out, BodyValue options, std::string_view name, bool has_key) {
     if (options.given() && !options.is(Kind::object)) {
         return configuration_error(std::string(name) + " must be an object, got " + shown(options),
                                    name);
     }
     json::Writer writer(out);
     writer.begin_object();
-    return check_names(root, options.given() ? options : BodyValue::parse("{}").value())
+    return check_names({}, options)
         .and_then([&] { return write_labels(writer, {}, options, true); })
         .and_then([&] { return write_options(writer, options, true, has_key); })
         .map([&] { writer.end_object(); });
@@ -249,10 +248,15 @@ read_configuration(std::string_view tenant, std::string_view body, bool merges, 
                              : merges               ? "merge"
                                                     : "replace";
     if (mode == "declare") {
-        return write_declared(read.defaults_json.emplace(), *root, "defaults", has_key)
+        return check_names(*root, BodyValue::parse("{}").value()) // no options at the top level
             .and_then([&] {
-                return nested.given() ? write_declared(read.options_json, *root, "options", has_key)
-                                      : Checked();
+                return write_declared(read.defaults_json.emplace(), (*root)["defaults"], "defaults",
+                                      has_key);
+            })
+            .and_then([&] {
+                return nested.given()
+                           ? write_declared(read.options_json, nested, "options", has_key)
+                           : Checked();
             })
             .map([&] { return std::move(read); });
     }
@@ -270,6 +274,49 @@ read_configuration(std::string_view tenant, std::string_view body, bool merges, 
             writer.end_object();
             return std::move(read);
         });
+}
+
+std::optional<std::chrono::milliseconds> read_period(BodyObject& fields, std::string_view name,
+                                                     std::int64_t min) {
+    constexpr std::int64_t kLongestMs = 365 * 86'400'000LL;
+    if (!fields[name].given()) {
+        return std::nullopt;
+    }
+    const std::int64_t time = fields[name].integer().value_or(-1);
+    if (time < min || time > kLongestMs) {
+        fields.reject(std::string(name) + " must be a whole number from " + std::to_string(min) +
+                      " to " + std::to_string(kLongestMs));
+    }
+    return std::chrono::milliseconds(time);
+}
+
+Result<broker::WorkerDeclaration> read_worker_declaration(std::string_view tenant,
+                                                          std::string_view body, bool has_key) {
+    if (body.size() > kMaxConfigureBodyBytes) {
+        return fail(Errc::too_large, "the body is larger than 1 MiB");
+    }
+    BodyObject fields(body, {"queue", "owner", "retentionMs", "defaults", "options"});
+    broker::WorkerDeclaration read;
+    read.queue = fields.check(read_label("queue", fields.required("queue")));
+    fields.check(check_fit(tenant, read.queue, {}, {}));
+    if (fields["owner"].given()) {
+        read.owner = fields.required("owner");
+        fields.check(check_name("owner", read.owner));
+    }
+    read.retention = read_period(fields, "retentionMs", 1).value_or(std::chrono::minutes(5));
+    std::string defaults;
+    std::string options;
+    const auto valid =
+        write_declared(defaults, fields["defaults"], "defaults", has_key).and_then([&] {
+            return write_declared(options, fields["options"], "options", has_key);
+        });
+    if (valid) {
+        read.defaults = defaults;
+        read.options = fields["options"].given() ? std::optional(options) : std::nullopt;
+    } else {
+        read.error = as_label(valid.error().error.message);
+    }
+    return fields.finish(std::move(read));
 }
 
 } // namespace queen::http

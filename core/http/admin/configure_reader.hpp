@@ -1,5 +1,6 @@
 #pragma once
-#include "http/parsing/body_value.hpp"
+#include "broker/queues/queues.hpp"
+#include "http/parsing/body_object.hpp"
 #include "model/queue_options.hpp"
 
 #include <string>
@@ -35,5 +36,13 @@ Result<std::string> read_queue_option(const QueueOption& option, BodyValue value
 /// @param has_key whether the broker can encrypt
 tl::expected<Configuration, ConfigurationError>
 read_configuration(std::string_view tenant, std::string_view body, bool merges, bool has_key);
+
+/// Reads an optional number of milliseconds, from `min` to a year.
+std::optional<std::chrono::milliseconds> read_period(BodyObject& fields, std::string_view name,
+                                                     std::int64_t min);
+
+/// Invalid options do not fail this. They set the result's `error`, which becomes a condition.
+Result<broker::WorkerDeclaration> read_worker_declaration(std::string_view tenant,
+                                                          std::string_view body, bool has_key);
 
 } // namespace queen::http

@@ -1,5 +1,6 @@
 // Queues as resources.
 #include "base/json/json.hpp"
+#include "broker/jobs/backlog.hpp"
 #include "broker/queues/operations.hpp"
 #include "broker/queues/queue_records.hpp"
 #include "broker/queues/queues.hpp"
@@ -9,6 +10,7 @@
 #include "http/parsing/body_object.hpp"
 #include "http/parsing/page_reader.hpp"
 #include "http/parsing/request_names.hpp"
+#include "http/routing/audit_log.hpp"
 #include "http/routing/call.hpp"
 #include "http/routing/error_map.hpp"
 #include "model/queue_options.hpp"
@@ -70,17 +72,23 @@ Result<void> check_labels(const auth::QueueLimit& limit, std::string_view queue,
                                  "and this namespace and task belong to others");
 }
 
+Result<void> check_option_reach(const Call& call, std::string_view queue,
+                                std::string_view options_json) {
+    const BodyValue options = BodyValue::parse(options_json).value_or(BodyValue());
+    const auth::QueueLimit& limit = call.queues();
+    const std::string redrive = options["redriveQueue"].text(); // it receives messages too
+    return limit.check(queue)
+        .and_then([&] { return redrive.empty() ? Result<void>() : limit.check(redrive); })
+        .and_then([&] { return check_labels(limit, queue, options); });
+}
+
 Result<void> check_access(const Call& call, std::string_view queue, std::string_view options_json) {
     const BodyValue options = BodyValue::parse(options_json).value_or(BodyValue());
     if (!call.may(Level::read_write) && options["mode"].text() != "create") {
         return fail(Errc::forbidden, "Insufficient permissions: this role can only create queues, "
                                      "with \"mode\": \"create\"");
     }
-    const auth::QueueLimit& limit = call.queues();
-    const std::string redrive = options["redriveQueue"].text(); // it receives messages too
-    return limit.check(queue)
-        .and_then([&] { return redrive.empty() ? Result<void>() : limit.check(redrive); })
-        .and_then([&] { return check_labels(limit, queue, options); });
+    return check_option_reach(call, queue, options_json);
 }
 
 Response configure(Call& call) {
@@ -110,6 +118,30 @@ Response configure(Call& call) {
     }
     warn_of_ineffective_options(configuration, call.check());
     co_return procedure_reply(std::move(configuration));
+}
+
+Response post_declaration(Call& call) {
+    QUEEN_TRY(const auto declaration,
+              bad_body(read_worker_declaration(call.tenant(), call.request().body,
+                                               call.services().can_encrypt)));
+    QUEEN_CHECK(check_option_reach(call, declaration.queue, declaration.defaults));
+    QUEEN_CHECK(check_option_reach(call, declaration.queue, declaration.options.value_or("{}")));
+    QUEEN_TRY(auto result, broker::repeat_declaration(call.engine(), call.tenant(), declaration,
+                                                      call.may(Level::read_write)));
+    if (result.changed) { // a line for each repetition would flood the audit log
+        audit({"POST /api/v1/declarations", call.subject(), call.tenant(), call.request().path,
+               call.request().body, 200});
+        warn_of_ineffective_options(result.json, call.check());
+    }
+    co_return procedure_reply(std::move(result.json));
+}
+
+Response delete_declaration(Call& call) {
+    const std::string_view owner = call.parameter("name");
+    QUEEN_CHECK(check_name("name", owner));
+    QUEEN_TRY(auto result, broker::withdraw_declaration(call.engine(), call.tenant(),
+                                                        call.parameter("queue"), owner));
+    co_return procedure_reply(std::move(result.json));
 }
 
 /// The status is 200 even if the queue does not exist, because clients delete before they create.
@@ -174,6 +206,20 @@ Result<std::string> read_purged_key(std::string_view body) {
 Response post_purge_key(Call& call) {
     QUEEN_TRY(auto key, bad_body(read_purged_key(call.request().body)));
     QUEEN_RETURN(purge_and_report(call, std::move(key)));
+}
+
+Response post_remove_waiting(Call& call) {
+    QUEEN_TRY(const auto queue, read_queue(call.parameter("queue")));
+    QUEEN_TRY(const auto removed, broker::remove_waiting_jobs(call.engine(), call.tenant(), queue));
+    std::string body;
+    json::Writer out(body);
+    out.begin_object().key("queue").string(queue).key("removed").integer(removed).end_object();
+    co_return json_reply(std::move(body));
+}
+
+Response get_job_counts(Call& call) {
+    return call.report(
+        broker::count_queue_jobs(call.engine(), call.tenant(), call.parameter("queue")));
 }
 
 /// Whether the client asks for the statistics of the last refresh instead of a live count.
@@ -265,6 +311,8 @@ Response get_depth(Call& call) {
 
 constexpr Route kResourceRoutes[] = {
     {"POST", "/api/v1/configure", Level::consume, configure, "configure failed"},
+    {"POST", "/api/v1/declarations", Level::consume, post_declaration},
+    {"DELETE", "/api/v1/declarations/:queue/:name", Level::read_write, delete_declaration},
     {"GET", "/api/v1/resources/queues", Level::read_only, get_queues, "list failed"},
     {"GET", "/api/v1/resources/queues/:queue", Level::follow, get_detail, "queue detail failed"},
     {"DELETE", "/api/v1/resources/queues/:queue", Level::admin, delete_queue, "delete failed"},
@@ -275,6 +323,9 @@ constexpr Route kResourceRoutes[] = {
     {"POST", "/api/v1/resources/queues/:queue/purge", Level::admin, post_purge, "purge failed"},
     {"POST", "/api/v1/resources/queues/:queue/purge-key", Level::admin, post_purge_key,
      "purge failed"},
+    {"POST", "/api/v1/resources/queues/:queue/remove-waiting", Level::read_write,
+     post_remove_waiting},
+    {"GET", "/api/v1/resources/queues/:queue/counts", Level::read_only, get_job_counts},
     {"GET", "/api/v1/resources/queues/:queue/options", Level::follow, get_options},
     {"GET", "/api/v1/resources/queues/:queue/depth", Level::read_only, get_depth, "depth failed"},
     {"GET", "/api/v1/resources/queues/:queue/conditions", Level::read_only, get_conditions},

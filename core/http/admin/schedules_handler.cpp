@@ -1,5 +1,6 @@
 // Schedules: the recurring timers that applications declare and operators control.
 #include "broker/timers/owners.hpp"
+#include "http/admin/configure_reader.hpp"
 #include "http/messaging/timer_reader.hpp"
 #include "http/parsing/body_object.hpp"
 #include "http/parsing/page_reader.hpp"
@@ -14,13 +15,22 @@ using broker::TimerName;
 
 Result<broker::TimerDeclaration> read_timer_declaration(std::string_view body) {
     constexpr std::size_t kMaxNames = 1'000;
-    constexpr std::int64_t kLongestMs = 365 * 86'400'000LL;
-    BodyObject root(body, {"owner", "timers", "queues", "removeAfterMs"});
+    BodyObject root(body, {"owner", "timers", "queues", "removeAfterMs", "retentionMs"});
     broker::TimerDeclaration read;
+    read.remove_after = read_period(root, "removeAfterMs", 0);
+    read.retention = read_period(root, "retentionMs", 1);
     root.each("timers", kMaxNames, [&](BodyValue value) {
-        BodyObject fields(value, {"queue", "timerKey"});
-        const TimerName& timer = read.timers.emplace_back(
-            TimerName{fields.required("queue"), fields.required("timerKey")});
+        BodyObject fields(value, {"queue", "timerKey", "version", "messageId"});
+        broker::TimerVersion& timer = read.timers.emplace_back();
+        timer.queue = fields.required("queue");
+        timer.key = fields.required("timerKey");
+        if (read.retention) {
+            timer.version = fields.required("version");
+            fields.check(check_name("version", timer.version));
+        }
+        if (read.retention && fields["messageId"].given()) {
+            timer.message_id = fields.uuid("messageId");
+        }
         fields.check(check_name("queue", timer.queue));
         fields.check(check_name("timerKey", timer.key));
         return fields.finish();
@@ -28,15 +38,7 @@ Result<broker::TimerDeclaration> read_timer_declaration(std::string_view body) {
     root.each("queues", kMaxNames, [&](BodyValue name) {
         return check_name("queue", read.queues.emplace_back(name.text()));
     });
-    if (root["removeAfterMs"].given()) {
-        const std::int64_t time = root["removeAfterMs"].integer().value_or(-1);
-        if (time < 0 || time > kLongestMs) {
-            root.reject("removeAfterMs must be a whole number from 0 to " +
-                        std::to_string(kLongestMs));
-        }
-        read.remove_after.emplace(time);
-    }
-    if (root["owner"].given() || !read.timers.empty() || read.remove_after) {
+    if (root["owner"].given() || (!read.timers.empty() && !read.retention) || read.remove_after) {
         read.owner = root.required("owner");
         root.check(check_name("owner", read.owner));
     }
@@ -53,8 +55,13 @@ void write_timer_names(json::Writer& out, std::span<const TimerName> timers) {
 }
 
 Response post_declare_timers(Call& call) {
-    QUEEN_TRY(const auto declaration, bad_body(read_timer_declaration(call.request().body)));
-    QUEEN_CHECK(check_queues(call, declaration.timers, &TimerName::queue));
+    QUEEN_TRY(auto declaration, bad_body(read_timer_declaration(call.request().body)));
+    declaration.may_take = call.may(Level::consume);
+    if (declaration.retention && !declaration.may_take) {
+        co_return fail(Errc::forbidden,
+                       "Insufficient permissions: versions need the role produce-consume");
+    }
+    QUEEN_CHECK(check_queues(call, declaration.timers, &broker::TimerVersion::queue));
     QUEEN_CHECK(check_queues(call, declaration.queues));
     const auto may_change = [&call](std::string_view queue) {
         return call.may(Level::consume) && call.queues().allows(queue);
@@ -66,6 +73,14 @@ Response post_declare_timers(Call& call) {
     write_timer_names(out.begin_object().key("missing"), declared.missing);
     write_timer_names(out.key("removed"), declared.removed);
     write_timer_names(out.key("unowned"), declared.unowned);
+    if (declaration.retention) {
+        write_timer_names(out.key("waiting"), declared.waiting);
+        out.key("staleQueues").begin_array();
+        for (const std::string& queue : declared.stale_queues) {
+            out.string(queue);
+        }
+        out.end_array();
+    }
     out.end_object();
     co_return reply;
 }

@@ -1,6 +1,7 @@
 #include "http/messaging/job_reader.hpp"
 
 #include "base/text/text.hpp"
+#include "broker/jobs/backlog.hpp"
 #include "broker/jobs/queue_modes.hpp"
 #include "broker/produce/delayed_push.hpp"
 #include "http/routing/call.hpp"
@@ -37,10 +38,11 @@ std::string cut_between_characters(std::string text, std::size_t max_bytes) {
     return text;
 }
 
-Result<broker::JobName> job_in_path(const Call& call) {
-    return check_name("jobId", call.parameter("jobId")).map([&] {
-        return broker::JobName{call.tenant(), call.parameter("queue"), call.parameter("jobId")};
-    });
+Task<Result<broker::JobName>> job_in_path(const Call& call) {
+    const broker::JobName job{call.tenant(), call.parameter("queue"), call.parameter("jobId")};
+    QUEEN_CHECK(check_name("jobId", job.id));
+    QUEEN_CHECK(broker::await_staged_job(call.engine(), job));
+    co_return job;
 }
 
 Result<void> check_delays(std::span<const broker::PushItem> items,

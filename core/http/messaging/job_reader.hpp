@@ -20,7 +20,8 @@ class Call;
 std::string as_label(std::string_view text);
 std::string cut_between_characters(std::string text, std::size_t max_bytes);
 
-Result<broker::JobName> job_in_path(const Call& call);
+/// It waits briefly for a job that is staged.
+Task<Result<broker::JobName>> job_in_path(const Call& call);
 
 /// A delayed message waits as a timer, so it has a timer's limits.
 Result<void> check_delays(std::span<const broker::PushItem> items,

@@ -58,21 +58,15 @@ std::optional<Reply> reject_key(std::string_view key) {
     return std::nullopt;
 }
 
-/// A caller that may not DELETE a timer cannot end an application's schedule in another way either.
-Check check_removals(const Call& call, std::span<const TimerOp> ops) {
-    std::vector<broker::TimerName> removed;
-    for (const TimerOp& op : ops) {
-        if (!op.recurs() && !call.may(Level::consume)) {
-            removed.push_back({op.queue, op.key});
-        }
-    }
-    if (removed.empty()) {
+/// A caller that may not DELETE a timer cannot end or move an application's schedule either.
+Check check_owned_timers(const Call& call, std::span<const TimerOp> ops) {
+    if (call.may(Level::consume)) {
         co_return {};
     }
-    QUEEN_TRY(const bool owned, broker::has_owned_timer(call.engine(), call.tenant(), removed));
+    QUEEN_TRY(const bool owned, broker::changes_owned_timer(call.engine(), call.tenant(), ops));
     if (owned) {
-        co_return fail(Errc::forbidden, "Insufficient permissions: this role cannot remove a "
-                                        "schedule that an application declares");
+        co_return fail(Errc::forbidden, "Insufficient permissions: this role cannot remove or "
+                                        "move a schedule that an application declares");
     }
     co_return {};
 }
@@ -87,7 +81,7 @@ Response change_timers(Call& call) {
         co_return json_reply(R"({"results":[]})");
     }
     QUEEN_CHECK(check_queues(call, *ops, &TimerOp::queue));
-    QUEEN_CHECK(check_removals(call, *ops));
+    QUEEN_CHECK(check_owned_timers(call, *ops));
     broker::Timers& timers = call.engine().timers;
     if (!timers.accepts(*ops)) {
         co_return reject_as_disabled(call, *ops);

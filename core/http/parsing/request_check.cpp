@@ -135,6 +135,10 @@ void RequestCheck::unknown_field(const Shape& shape) {
     reported_.emplace_back(&shape, *unknown_);
     std::vector<std::string_view> names;
     for (const Shape::Field& field : shape.fields) {
+        if (std::ranges::count(field.confused, *unknown_) > 0) {
+            ignore("unknown field " + path_of(*unknown_), field.name, false);
+            return;
+        }
         names.push_back(field.name);
     }
     const std::string meant = settings::nearest(*unknown_, names);

@@ -84,6 +84,9 @@ private:
         for (std::size_t i = 0; i < schema["x-ops"].size(); ++i) {
             field.ops.emplace_back(schema["x-ops"].at(i).string());
         }
+        for (std::size_t i = 0; i < schema["x-confused-with"].size(); ++i) {
+            field.confused.emplace_back(schema["x-confused-with"].at(i).string());
+        }
         merge_child(schema, field.shape);
     }
 

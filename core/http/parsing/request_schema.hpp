@@ -11,10 +11,11 @@ namespace queen::http {
 struct Shape {
     struct Field {
         std::string name;
-        std::unique_ptr<Shape> shape; ///< null: the value is not inspected
-        std::vector<std::string> ops; ///< `x-ops`: the operations that read it; empty: all
-        std::string unless;           ///< `x-unless`: a field that takes precedence
-        bool guard = false;           ///< `x-guard`: a misspelling of it is rejected
+        std::unique_ptr<Shape> shape;      ///< null: the value is not inspected
+        std::vector<std::string> ops;      ///< `x-ops`: the operations that read it; empty: all
+        std::string unless;                ///< `x-unless`: a field that takes precedence
+        bool guard = false;                ///< `x-guard`: a misspelling of it is rejected
+        std::vector<std::string> confused; ///< `x-confused-with`: its names elsewhere
     };
     bool closed = false; ///< `fields` lists every field that is read
     std::vector<Field> fields;

@@ -70,12 +70,16 @@ constexpr RoutePolicy kPolicies[] = {
 
     // Queues and tenants
     {"POST", "/api/v1/configure", checked, Audit::yes},
+    {"POST", "/api/v1/declarations", checked},
+    {"DELETE", "/api/v1/declarations/:queue/:name", path_queue, Audit::yes},
     {"GET", "/api/v1/resources/queues", tenant},
     {"GET", "/api/v1/resources/queues/:queue", path_queue},
     {"DELETE", "/api/v1/resources/queues/:queue", path_queue, Audit::yes},
     {"POST", "/api/v1/resources/queues/:queue/pause", path_queue, Audit::yes},
     {"POST", "/api/v1/resources/queues/:queue/resume", path_queue, Audit::yes},
     {"POST", "/api/v1/resources/queues/:queue/purge", path_queue, Audit::yes},
+    {"POST", "/api/v1/resources/queues/:queue/remove-waiting", path_queue, Audit::yes},
+    {"GET", "/api/v1/resources/queues/:queue/counts", path_queue},
     {"GET", "/api/v1/resources/queues/:queue/options", path_queue},
     {"GET", "/api/v1/resources/queues/:queue/depth", path_queue},
     {"GET", "/api/v1/resources/queues/:queue/conditions", path_queue},

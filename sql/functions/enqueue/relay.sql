@@ -90,3 +90,12 @@ LANGUAGE sql SET enable_seqscan = off AS $$
     SELECT count(*), coalesce(greatest(extract(epoch FROM queen._clock() - min(s.created_at)), 0) * 1000, 0)::bigint
     FROM (SELECT l.created_at FROM queen.log_staged l ORDER BY l.id LIMIT p_limit) s
 $$;
+
+-- Whether a job with this id waits for the relay, and will not be dropped as the duplicate of an unfinished one.
+CREATE OR REPLACE FUNCTION queen.is_job_staged_v1(p_tenant uuid, p_queue text, p_id text) RETURNS boolean
+LANGUAGE plpgsql STABLE SET enable_seqscan = off SET plan_cache_mode = force_generic_plan AS $$
+BEGIN
+    RETURN EXISTS (SELECT FROM queen.log_staged s WHERE s.job_id = p_id AND s.tenant_id = p_tenant AND s.queue = p_queue)
+           AND NOT EXISTS (SELECT FROM queen._find_job(p_tenant, p_queue, p_id) j
+                           WHERE queen._is_unfinished((queen._job_status(j)).state));
+END $$;

@@ -39,8 +39,14 @@ BEGIN
     GET DIAGNOSTICS v_keys = ROW_COUNT;
     DELETE FROM queen.deleted_queues d WHERE d.ctid = ANY (ARRAY(
         SELECT e.ctid FROM queen.deleted_queues e WHERE e.until < v_now FOR UPDATE SKIP LOCKED));
-    DELETE FROM queen.queue_declarations d WHERE d.ctid = ANY (ARRAY(
-        SELECT e.ctid FROM queen.queue_declarations e WHERE e.forget_at < v_now FOR UPDATE SKIP LOCKED));
+    WITH forgotten AS (
+        DELETE FROM queen.queue_declarations d WHERE d.ctid = ANY (ARRAY(
+            SELECT e.ctid FROM queen.queue_declarations e WHERE e.forget_at < v_now FOR UPDATE SKIP LOCKED))
+        RETURNING d.tenant_id, d.name)
+    DELETE FROM queen.declared_versions v WHERE v.ctid = ANY (ARRAY(
+        SELECT e.ctid FROM forgotten f, LATERAL (
+            SELECT e.ctid FROM queen.declared_versions e
+            WHERE e.tenant_id = f.tenant_id AND e.queue = f.name FOR UPDATE SKIP LOCKED) e));
     DELETE FROM queen.log_dlq d WHERE d.ctid = ANY (ARRAY(
         SELECT l.ctid FROM queen.queues q,
              LATERAL (SELECT l.ctid FROM queen.log_dlq l

@@ -73,8 +73,8 @@ BEGIN
         END IF;
         v_names := ARRAY(SELECT unnest(v_names) EXCEPT SELECT queen._kept_deleted(v_new.tenant, v_names));
         WITH created AS (
-            INSERT INTO queen.queues (tenant_id, name, namespace, task)
-            SELECT v_new.tenant, w.queue, l.namespace, l.task
+            INSERT INTO queen.queues (tenant_id, name, namespace, task, implicit)
+            SELECT v_new.tenant, w.queue, l.namespace, l.task, true
             FROM unnest(v_names) AS w (queue), queen._labels(w.queue) l
             WHERE NOT EXISTS (SELECT 1 FROM queen.queues q
                               WHERE q.tenant_id = v_new.tenant AND q.name = w.queue OFFSET 0)

@@ -173,22 +173,27 @@ BEGIN
     PERFORM queen._note_repair(q.tenant_id, q.name, g, NULL, 'resumed') FROM unnest(v_groups) g;
 END $$;
 
+-- The options that a request sets or resets.
+CREATE OR REPLACE FUNCTION queen._assigned_options(p_given jsonb, p_mode text) RETURNS text[]
+LANGUAGE sql IMMUTABLE AS $$
+    SELECT ARRAY(SELECT o.option FROM queen._queue_options() o
+                 WHERE p_given ? o.option OR p_mode = 'replace' AND o.ord <= queen._last_replaced_option())
+$$;
+
 -- Creates a queue or sets its options, including its labels. It creates no partition. An omitted
 -- option returns to its default, or keeps its value with "mode": "merge". Null selects the default
 -- in either mode. With "create", an existing queue stays as it is.
--- An unknown option is rejected, and the error names it.
+-- An unknown option is rejected, and the error names it. The values in p_below take the place of the defaults.
 --
 -- Returns {configured, queueId, partitionId: null, queue, namespace, task, storage, options,
 -- storedOnly}. options also reports maxSize as maxQueueSize. storedOnly lists the given options that
 -- have no effect, and `reset` has the earlier values of those that changed because they were omitted.
 -- Both are present only if there are any.
-CREATE OR REPLACE FUNCTION queen.configure_queue_v1(
-    p_name text, p_options jsonb,
-    p_tenant uuid DEFAULT '00000000-0000-0000-0000-000000000001')
+CREATE OR REPLACE FUNCTION queen._set_options(p_tenant uuid, p_name text, p_options jsonb, p_below jsonb DEFAULT NULL)
 RETURNS jsonb
-LANGUAGE plpgsql SET enable_seqscan = off AS $$
+LANGUAGE plpgsql AS $$
 DECLARE
-    v_given  jsonb := coalesce(nullif(p_options, 'null'), '{}');
+    v_given  jsonb := p_options;
     v_mode   text;
     v_faults record;
     v_queue  queen.queues;
@@ -208,7 +213,8 @@ BEGIN
             'error', format('mode must be "merge", "replace" or "create", got "%s"', v_mode),
             'invalid', '["mode"]'::jsonb);
     END IF;
-    v_given := v_given - 'mode';
+    v_given := v_given - 'mode' || queen._only_options(p_below - queen._option_names(jsonb_strip_nulls(v_given)),
+                                                       queen._assigned_options(v_given, v_mode));
     SELECT string_agg(f.fault, '; ' ORDER BY f.option) AS error,
            jsonb_agg(f.option ORDER BY f.option) AS invalid
     INTO v_faults
@@ -244,7 +250,6 @@ BEGIN
     ON CONFLICT (tenant_id, name) DO NOTHING;
     v_new := FOUND;
     DELETE FROM queen.deleted_queues d WHERE v_new AND d.tenant_id = p_tenant AND d.name = p_name;
-    DELETE FROM queen.queue_declarations d WHERE v_new AND d.tenant_id = p_tenant AND d.name = p_name;
     SELECT * INTO v_queue FROM queen.queues q
     WHERE q.tenant_id = p_tenant AND q.name = p_name
     FOR NO KEY UPDATE;
@@ -283,6 +288,7 @@ BEGIN
         PERFORM queen._declare_weights(v_queue.id, v_opt -> 'weights');
     END IF;
     UPDATE queen.queues q SET
+        implicit = q.implicit AND v_mode = 'merge' AND v_given = '{}',
         namespace = v_opt ->> 'namespace',
         task = v_opt ->> 'task',
         priority = (v_opt ->> 'priority')::numeric,
@@ -360,7 +366,7 @@ BEGIN
                      WHERE v_given -> s.option <> 'null'
                      HAVING count(*) > 0), '{}')
         || coalesce((SELECT jsonb_build_object('reset', jsonb_object_agg(o.key, o.value)) FROM jsonb_each(v_is) o
-                     WHERE NOT v_given ? o.key AND o.value <> v_opt -> o.key AND o.key <> 'ackMode'
+                     WHERE NOT p_options ? o.key AND o.value <> v_opt -> o.key AND o.key <> 'ackMode'
                      HAVING count(*) > 0), '{}');
 END $$;
 
@@ -398,4 +404,13 @@ BEGIN
     ON CONFLICT (tenant_id, name) DO NOTHING;
     PERFORM queen._restore_declared(p_tenant, ARRAY[v_source.redrive_queue]) WHERE FOUND;
     RETURN v_source.redrive_queue;
+END $$;
+
+-- The groups of a queue whose cursors this transaction has let deliver again.
+CREATE OR REPLACE FUNCTION queen.resumed_groups_v1(p_tenant uuid, p_name text) RETURNS text[]
+LANGUAGE plpgsql SET enable_seqscan = off AS $$
+BEGIN
+    RETURN ARRAY(SELECT r.consumer_group FROM queen.hotlist_repairs r
+                 WHERE r.tenant_id = p_tenant AND r.queue_name = p_name
+                   AND r.xmin = xid(pg_current_xact_id_if_assigned()));
 END $$;

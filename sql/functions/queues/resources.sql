@@ -149,7 +149,7 @@ BEGIN
         'segments', jsonb_build_object('segments', v_is.segments,
                                        'messages', coalesce(v_is.total, 0)),
         'unsetOptions', queen._unset_options(v_queue),
-        'options', queen._options_of(v_queue) - 'namespace' - 'task');
+        'options', queen._options_of(v_queue) - 'namespace' - 'task') || queen._option_sources(v_queue);
 END $$;
 
 -- How much waits in a queue for one group, or, with p_group null, in the queue as a whole: {queue,

@@ -65,7 +65,8 @@ BEGIN
     DELETE FROM queen.log_dropped d WHERE d.queue_id = v_qid;
     DELETE FROM queen.jobs j WHERE j.queue_id = v_qid;
     DELETE FROM queen.queues q WHERE q.id = v_qid;
-    UPDATE queen.queue_declarations d SET forget_at = queen._clock() + interval '1 day'
+    UPDATE queen.queue_declarations d
+    SET forget_at = queen._clock() + interval '1 day', overrides = d.overrides - queen._option_names(d.overrides)
     WHERE d.tenant_id = p_tenant AND d.name = p_name;
     RETURN true;
 END $$;

@@ -52,14 +52,6 @@ BEGIN
     RETURN NEXT;
 END $$;
 
--- Whether any of these timers is a schedule that an application declares.
-CREATE OR REPLACE FUNCTION queen.has_owned_timer_v1(p_tenant uuid, p_timers queen.timer_name[]) RETURNS boolean
-LANGUAGE sql STABLE SET enable_seqscan = off AS $$
-    SELECT EXISTS (SELECT FROM unnest(p_timers) n, LATERAL (
-        SELECT FROM queen.log_timers t
-        WHERE t.tenant_id = p_tenant AND t.queue = n.queue AND t.timer_key = n.key AND t.owner IS NOT NULL OFFSET 0) t)
-$$;
-
 -- The job or schedule that a timer stands for. Always returns one row.
 CREATE OR REPLACE FUNCTION queen.timer_job_v1(p_tenant uuid, p_queue text, p_key text)
 RETURNS TABLE (job_id text, task text, suspended boolean, owner text, paused boolean)

@@ -1,0 +1,22 @@
+// The jobs of a queue as its workers see them: tracked or not, and in queue mode.
+#pragma once
+#include "broker/jobs/jobs.hpp"
+#include "broker/shared_reads.hpp"
+
+namespace queen::broker {
+
+Task<Report> count_queue_jobs(Engine& engine, std::string_view tenant, std::string_view queue);
+
+/// Removes the jobs that are due and have never started. It takes as many transactions as it needs,
+/// so an error may leave some.
+/// @return their number
+/// @errors not_found; conflict: the queue has cumulative acks
+Task<Result<std::int64_t>> remove_waiting_jobs(Engine& engine, std::string_view tenant,
+                                               std::string_view queue);
+
+/// Waits briefly for a job that queen.enqueue has staged. Until the relay has moved it, its id is
+/// unknown or names an earlier job.
+/// @errors not_found: it is still staged
+Task<Result<void>> await_staged_job(Engine& engine, JobName job);
+
+} // namespace queen::broker

@@ -1,0 +1,112 @@
+-- The layers of a declared queue's options: an operator's value, else the declared one, else the default.
+--
+-- The row of `queues` always has the resulting values, so nothing else reads the layers. A JSON null stands for an
+-- option that is not set. Locks: whoever changes a layer holds the queue's creation key.
+
+CREATE OR REPLACE FUNCTION queen._declaration(p_tenant uuid, p_name text) RETURNS queen.queue_declarations
+LANGUAGE sql STABLE AS $$
+    SELECT * FROM queen.queue_declarations d WHERE d.tenant_id = p_tenant AND d.name = p_name
+$$;
+
+-- The options that decide how stored jobs are delivered or protected. Only a deliberate change alters them.
+CREATE OR REPLACE FUNCTION queen._structural_options() RETURNS text[]
+LANGUAGE sql IMMUTABLE AS $$ SELECT ARRAY['ordering', 'ackMode', 'keyed', 'encryptionEnabled'] $$;
+
+CREATE OR REPLACE FUNCTION queen._option_names(p_options jsonb) RETURNS text[]
+LANGUAGE sql IMMUTABLE AS $$ SELECT ARRAY(SELECT jsonb_object_keys(p_options) ORDER BY 1) $$;
+
+CREATE OR REPLACE FUNCTION queen._only_options(p_options jsonb, p_names text[]) RETURNS jsonb
+LANGUAGE sql STABLE AS $$
+    SELECT coalesce(jsonb_object_agg(o.key, o.value), '{}') FROM jsonb_each(p_options) o WHERE o.key = ANY (p_names)
+$$;
+
+-- The names of those of p_options that p_others lacks, or has with another value.
+CREATE OR REPLACE FUNCTION queen._differing_options(p_options jsonb, p_others jsonb) RETURNS text[]
+LANGUAGE sql IMMUTABLE AS $$
+    SELECT ARRAY(SELECT o.key FROM jsonb_each(p_options) o WHERE o.value IS DISTINCT FROM p_others -> o.key ORDER BY 1)
+$$;
+
+-- The values of all options of a queue; none for a missing queue.
+CREATE OR REPLACE FUNCTION queen._stored_values(q queen.queues) RETURNS jsonb
+LANGUAGE sql STABLE AS $$
+    SELECT CASE WHEN q.id IS NULL THEN '{}'
+                ELSE queen._options_of(q) || jsonb_build_object('retryDelay', q.retry_delay, 'ttl', q.ttl) END
+$$;
+
+-- The values that all options would have if only p_given were set.
+CREATE OR REPLACE FUNCTION queen._resulting_values(p_given jsonb) RETURNS jsonb
+LANGUAGE sql STABLE AS $$
+    SELECT jsonb_object_agg(o.option, o.fallback) || '{"retryDelay": null, "ttl": null}' || jsonb_strip_nulls(p_given)
+           || CASE WHEN p_given ->> 'ordering' = 'none' THEN '{"ackMode": "individual"}'::jsonb ELSE '{}' END
+    FROM queen._queue_options() o
+$$;
+
+-- The operator's layer. It includes each value that the lower layers do not explain, such as one that is older than
+-- the declaration.
+CREATE OR REPLACE FUNCTION queen._operator_layer(q queen.queues, d queen.queue_declarations) RETURNS jsonb
+LANGUAGE sql STABLE AS $$
+    SELECT coalesce(jsonb_object_agg(s.key, s.value), '{}')
+    FROM jsonb_each(queen._stored_values(q)) s, queen._resulting_values(d.defaults || d.options) AS b (below)
+    WHERE s.value = d.overrides -> s.key
+       OR s.value <> b.below -> s.key AND NOT (s.key = 'ackMode' AND q.ordering = 'none')
+$$;
+
+-- {optionSources: {option: {source, resetsTo}}} for a declared queue, and otherwise {}.
+CREATE OR REPLACE FUNCTION queen._option_sources(q queen.queues) RETURNS jsonb
+LANGUAGE plpgsql STABLE AS $$
+DECLARE
+    v_declared queen.queue_declarations := queen._declaration(q.tenant_id, q.name);
+    v_operator jsonb;
+BEGIN
+    IF v_declared.name IS NULL THEN
+        RETURN '{}';
+    END IF;
+    v_operator := queen._operator_layer(q, v_declared);
+    RETURN (SELECT jsonb_build_object('optionSources', jsonb_object_agg(b.key, CASE
+                       WHEN v_operator ? b.key THEN jsonb_build_object('source', 'operator', 'resetsTo', b.value)
+                       WHEN v_declared.options ? b.key THEN '{"source": "declaration"}'
+                       ELSE '{"source": "default"}' END))
+            FROM jsonb_each(queen._resulting_values(v_declared.defaults || v_declared.options)) b);
+END $$;
+
+-- An operator's change; see _set_options. On a declared queue, it changes only the operator's layer.
+CREATE OR REPLACE FUNCTION queen.configure_queue_v1(
+    p_name text, p_options jsonb,
+    p_tenant uuid DEFAULT '00000000-0000-0000-0000-000000000001')
+RETURNS jsonb
+LANGUAGE plpgsql SET enable_seqscan = off AS $$
+DECLARE
+    v_mode     text := coalesce(p_options ->> 'mode', 'replace');
+    v_given    jsonb := coalesce(nullif(p_options, 'null'), '{}');
+    v_queue    queen.queues;
+    v_declared queen.queue_declarations;
+    v_result   jsonb;
+BEGIN
+    PERFORM pg_advisory_xact_lock(queen._queue_lock(p_tenant, p_name));
+    v_queue := queen._queue(p_tenant, p_name);
+    v_declared := queen._declaration(p_tenant, v_queue.name);
+    v_result := queen._set_options(p_tenant, p_name, v_given, v_declared.defaults || v_declared.options);
+    IF v_result ? 'error' THEN
+        RETURN v_result;
+    ELSIF v_queue.id IS NULL THEN
+        DELETE FROM queen.queue_declarations d WHERE d.tenant_id = p_tenant AND d.name = p_name;
+        RETURN v_result;
+    END IF;
+    v_queue := queen._queue(p_tenant, p_name);
+    UPDATE queen.queue_declarations d
+    SET overrides = d.overrides - queen._assigned_options(v_given, v_mode) || queen._only_options(
+            queen._stored_values(v_queue), queen._option_names(jsonb_strip_nulls(v_given)))
+    WHERE d.tenant_id = p_tenant AND d.name = p_name AND d.overrides IS NOT NULL AND v_mode <> 'create';
+    RETURN v_result || queen._option_sources(v_queue);
+END $$;
+
+-- {queue, options, unsetOptions, paused, failureHooks, optionSources}, without any statistics. Null for an unknown queue.
+CREATE OR REPLACE FUNCTION queen.queue_options_v1(p_tenant uuid, p_name text) RETURNS jsonb
+LANGUAGE plpgsql STABLE SET enable_seqscan = off AS $$
+BEGIN
+    RETURN (SELECT jsonb_build_object('queue', q.name, 'options', queen._options_of(q) - 'namespace' - 'task',
+                                      'unsetOptions', queen._unset_options(q), 'paused', q.paused,
+                                      'failureHooks', queen._has_notices(q, queen._clock()))
+                   || queen._option_sources(q)
+            FROM queen.queues q WHERE q.tenant_id = p_tenant AND q.name = p_name);
+END $$;

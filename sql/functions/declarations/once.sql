@@ -1,0 +1,62 @@
+-- Declarations that a program sends once: those of producers, and of the workers of 0.2.0. Only a change of the
+-- declaration changes the queue, so a restart does not undo what an operator has set.
+
+-- Gives queues that were just created the options that they were declared with before their deletion.
+CREATE OR REPLACE FUNCTION queen._restore_declared(p_tenant uuid, p_names text[]) RETURNS void
+LANGUAGE plpgsql STRICT AS $$
+DECLARE
+    v_declared queen.queue_declarations;
+BEGIN
+    FOR v_declared IN UPDATE queen.queue_declarations d SET forget_at = NULL
+                      WHERE d.tenant_id = p_tenant AND d.name = ANY (p_names) RETURNING d.*
+    LOOP
+        PERFORM queen._set_options(p_tenant, v_declared.name,
+                                   v_declared.defaults || v_declared.options || '{"mode": "merge"}');
+    END LOOP;
+END $$;
+
+-- A missing queue is created with p_defaults and p_options. Otherwise, the options whose declaration has changed are
+-- applied, and one that has left it returns to its default. A null p_options keeps the declaration.
+--
+-- The libraries of 0.2.0 cannot name the options in c_newer, so one of those leaves only if p_defaults names it.
+-- Once workers repeat their declarations, their defaults stay, and so does a structural option that p_options omits.
+-- Their next repetition undoes the other changes.
+--
+-- Returns what _set_options does, and in `applied` the names of the options that it has set.
+CREATE OR REPLACE FUNCTION queen.declare_queue_v1(p_tenant uuid, p_name text, p_defaults jsonb, p_options jsonb)
+RETURNS jsonb
+LANGUAGE plpgsql SET enable_seqscan = off AS $$
+DECLARE
+    c_newer    CONSTANT text[] := '{weights,rateWindow,partitionRateWindow}';
+    v_declared queen.queue_declarations;
+    v_before   jsonb;
+    v_changes  jsonb;
+    v_result   jsonb;
+BEGIN
+    PERFORM pg_advisory_xact_lock(queen._queue_lock(p_tenant, p_name));
+    v_declared := queen._declaration(p_tenant, p_name);
+    v_before := coalesce(v_declared.options, '{}');
+    p_options := queen._only_options(v_before, c_newer) - queen._option_names(p_defaults)
+                 || queen._only_options(v_declared.live, queen._structural_options())
+                 || coalesce(p_options, v_before);
+    IF v_declared.overrides IS NOT NULL AND v_declared.defaults <> '{}' THEN
+        p_defaults := v_declared.defaults || CASE WHEN v_declared.forget_at IS NULL THEN '{}'
+                                                  ELSE queen._only_options(p_defaults, '{encryptionEnabled}') END;
+    END IF;
+    IF (queen._queue(p_tenant, p_name)).id IS NULL THEN
+        v_changes := p_defaults || p_options;
+    ELSE
+        SELECT coalesce(jsonb_object_agg(k, coalesce(p_options -> k, p_defaults -> k, 'null')), '{}') INTO v_changes
+        FROM jsonb_object_keys(v_before || p_options) k WHERE p_options -> k IS DISTINCT FROM v_before -> k;
+    END IF;
+    v_result := queen._set_options(p_tenant, p_name, v_changes || '{"mode": "merge"}');
+    IF v_result ? 'error' THEN
+        RETURN v_result;
+    END IF;
+    INSERT INTO queen.queue_declarations AS d VALUES (p_tenant, p_name, p_defaults, p_options)
+    ON CONFLICT (tenant_id, name) DO UPDATE SET defaults = excluded.defaults, options = excluded.options,
+        overrides = CASE WHEN d.live IS NULL THEN d.overrides - queen._option_names(v_changes) ELSE d.overrides END,
+        forget_at = NULL
+    WHERE (d.defaults, d.options) <> (excluded.defaults, excluded.options) OR d.forget_at IS NOT NULL;
+    RETURN v_result || jsonb_build_object('applied', queen._option_names(v_changes));
+END $$;

@@ -1,0 +1,273 @@
+-- Queue options that follow the live workers. Each application has a current version (versions.sql), and together
+-- these make up the declared layer (layers.sql).
+--
+-- Lock order: the queue's creation key, its versions, its row, its declaration.
+-- Errors: QDECL, if the options cannot be applied. The entry functions catch it.
+
+-- The options that the current versions of a queue declare.
+CREATE OR REPLACE FUNCTION queen._owned_options(p_tenant uuid, p_queue text)
+RETURNS TABLE (owner text, option text, value jsonb)
+LANGUAGE sql STABLE ROWS 10 AS $$
+    SELECT v.subject, o.key, o.value FROM queen.declared_versions v, jsonb_each(v.owns) o
+    WHERE v.tenant_id = p_tenant AND v.queue = p_queue AND v.kind = 'options'
+$$;
+
+-- The declared layer that the current versions ask for. An option keeps its value if they disagree, or if it has no
+-- owner and is not in p_dropped. A structural option changes the queue only if it is in p_deliberate.
+CREATE OR REPLACE FUNCTION queen._agreed_layer(
+    q queen.queues, d queen.queue_declarations, p_dropped text[], p_deliberate text[])
+RETURNS jsonb
+LANGUAGE sql STABLE AS $$
+    SELECT jsonb_strip_nulls(coalesce(jsonb_object_agg(key, CASE
+               WHEN key = ANY (queen._structural_options()) AND key <> ALL (p_deliberate)
+                    AND (o.wanted[1] = queen._stored_values(q) -> key) IS NOT TRUE THEN b.value
+               WHEN cardinality(o.wanted) = 1 THEN o.wanted[1]
+               WHEN o.wanted IS NOT NULL OR key <> ALL (p_dropped) THEN b.value END), '{}'))
+    FROM jsonb_each(coalesce(d.live, d.options)) b
+    FULL JOIN (SELECT o.option AS key, array_agg(DISTINCT o.value) AS wanted
+               FROM queen._owned_options(d.tenant_id, d.name) o GROUP BY 1) o USING (key)
+$$;
+
+-- Whether a queue has only been pushed to.
+CREATE OR REPLACE FUNCTION queen._is_adoptable(q queen.queues) RETURNS boolean
+LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    RETURN q.implicit IS TRUE
+           AND NOT EXISTS (SELECT FROM queen.consumer_groups_metadata m WHERE m.queue_id = q.id)
+           AND NOT EXISTS (SELECT FROM queen.queue_events e WHERE e.queue_id = q.id AND e.kind = 'polled')
+           AND NOT EXISTS (SELECT FROM queen.log_partitions p,
+                                LATERAL (SELECT FROM queen.log_consumers c WHERE c.partition_id = p.id LIMIT 1) c
+                           WHERE p.queue_id = q.id);
+END $$;
+
+-- The defaults that a queue takes when it is created or adopted. Whoever has named partitions may rely on their order.
+CREATE OR REPLACE FUNCTION queen._first_defaults(q queen.queues, p_defaults jsonb) RETURNS jsonb
+LANGUAGE sql STABLE AS $$
+    SELECT p_defaults || CASE
+        WHEN p_defaults ->> 'ordering' = 'none'
+             AND EXISTS (SELECT FROM queen.log_partitions p WHERE p.queue_id = q.id AND p.name <> 'Default')
+        THEN '{"ordering": "partition", "ackMode": "individual"}'::jsonb ELSE '{}' END
+$$;
+
+-- The defaults of an existing queue after a worker has declared p_defaults. They change no value, but decide what a
+-- reset does. So a caller without the right to change options only adds those that the queue has anyway.
+CREATE OR REPLACE FUNCTION queen._later_defaults(q queen.queues, d queen.queue_declarations, p_defaults jsonb,
+                                                 p_may_change boolean)
+RETURNS jsonb
+LANGUAGE sql STABLE AS $$
+    SELECT CASE WHEN p_defaults = '{}' OR NOT p_may_change
+                THEN p_defaults - queen._differing_options(p_defaults, s.stored) || d.defaults
+                ELSE p_defaults || queen._only_options(d.defaults - queen._differing_options(d.defaults, s.stored),
+                                                       queen._structural_options()) END
+    FROM queen._stored_values(q) AS s (stored)
+$$;
+
+-- Makes p_layer the declared layer, and gives the queue the resulting values. That also undoes what a worker of 0.2.0
+-- has declared meanwhile. p_needed has defaults that apply too, unless a higher layer names them.
+--
+-- Returns {applied: []}, or what _set_options does, with the names of the changed options in `applied`.
+CREATE OR REPLACE FUNCTION queen._apply_layer(
+    q queen.queues, d queen.queue_declarations, p_layer jsonb, p_needed jsonb, p_may_change boolean)
+RETURNS jsonb
+LANGUAGE plpgsql AS $$
+DECLARE
+    v_stored  jsonb := queen._stored_values(q);
+    v_before  jsonb := coalesce(d.live, d.options);
+    v_new     text[] := queen._differing_options(p_layer, v_before);
+    v_wanted  jsonb;
+    v_changed text[];
+    v_result  jsonb := '{}';
+BEGIN
+    d.overrides := coalesce(d.overrides, queen._operator_layer(q, d) - queen._option_names(p_needed)) - v_new;
+    v_wanted := queen._resulting_values(d.defaults || p_needed || p_layer || d.overrides)
+                || queen._only_options(p_layer, v_new);
+    v_changed := queen._differing_options(queen._only_options(
+        v_wanted, queen._option_names(p_needed || d.options || v_before || p_layer || d.overrides)), v_stored);
+    IF v_changed <> '{}' AND NOT p_may_change THEN
+        PERFORM queen._reject_for_role(v_changed);
+    ELSIF v_changed <> '{}' OR q.id IS NULL THEN
+        v_result := queen._set_options(d.tenant_id, d.name,
+                                       queen._only_options(v_wanted, v_changed) || '{"mode": "merge"}');
+    END IF;
+    IF v_result ? 'error' THEN
+        RAISE SQLSTATE 'QDECL' USING MESSAGE = v_result ->> 'error', DETAIL = v_result ->> 'invalid';
+    END IF;
+    INSERT INTO queen.queue_declarations AS o (tenant_id, name, defaults, options, live, overrides)
+    VALUES (d.tenant_id, d.name, d.defaults, p_layer, CASE WHEN d.live IS NOT NULL THEN p_layer END, d.overrides)
+    ON CONFLICT (tenant_id, name) DO UPDATE SET defaults = excluded.defaults, options = excluded.options,
+        live = excluded.live, overrides = excluded.overrides, forget_at = NULL
+    WHERE o IS DISTINCT FROM excluded;
+    RETURN v_result || jsonb_build_object('applied', v_changed);
+END $$;
+
+CREATE OR REPLACE FUNCTION queen._reject_for_role(p_names text[]) RETURNS void
+LANGUAGE plpgsql AS $$
+BEGIN
+    RAISE SQLSTATE 'QDECL' USING MESSAGE = format(
+        'changing %s needs the role read-write, and the worker has produce-consume', array_to_string(p_names, ', '));
+END $$;
+
+-- Makes v current. An application that has fallen silent, for example after a rename, loses the options that v
+-- declares. One without a name loses all.
+CREATE OR REPLACE FUNCTION queen._take_options(v queen.declared_versions, p_options jsonb) RETURNS void
+LANGUAGE plpgsql AS $$
+DECLARE
+    v_names text[] := queen._option_names(p_options);
+BEGIN
+    PERFORM queen._make_current(v, coalesce(p_options, '{}'));
+    UPDATE queen.declared_versions o SET owns = CASE WHEN o.subject = '' THEN '{}' ELSE o.owns - v_names END
+    WHERE (o.tenant_id, o.queue, o.kind) = (v.tenant_id, v.queue, v.kind) AND o.subject <> v.subject
+      AND (o.owns ?| v_names OR o.subject = '' AND o.owns <> '{}' AND p_options IS NOT NULL) AND queen._outlives(v, o);
+END $$;
+
+-- Applies a version that may be current. v is null for a caller that only brings defaults.
+CREATE OR REPLACE FUNCTION queen._apply_version(
+    p_tenant uuid, p_name text, v queen.declared_versions, p_defaults jsonb, p_options jsonb, p_may_change boolean)
+RETURNS jsonb
+LANGUAGE plpgsql AS $$
+DECLARE
+    v_queue      queen.queues := queen._queue(p_tenant, p_name);
+    v_declared   queen.queue_declarations := queen._declaration(p_tenant, p_name);
+    v_unused     boolean := v_queue.id IS NULL OR queen._is_adoptable(v_queue);
+    v_rollback   boolean := EXISTS (SELECT FROM queen._versions_like(v) o WHERE o.accepted AND o.rank > v.rank);
+    v_dropped    text[] := queen._option_names((SELECT o.owns FROM queen._versions_like(v) o WHERE o.owns IS NOT NULL));
+    v_deliberate text[] := '{}';
+    v_needed     jsonb := '{}';
+    v_unmet      text[];
+BEGIN
+    IF v_declared.name IS NULL THEN
+        v_declared := ROW(p_tenant, p_name, '{}', '{}', NULL, NULL, NULL);
+    END IF;
+    v_unmet := queen._differing_options(
+        queen._only_options(p_options, queen._differing_options(p_options, v_declared.options)),
+        queen._stored_values(v_queue));
+    IF v_unmet <> '{}' AND NOT (p_may_change OR v_unused) THEN  -- another application's worker could apply them later
+        PERFORM queen._reject_for_role(v_unmet);
+    END IF;
+
+    IF v_declared.live IS NULL THEN
+        v_deliberate := queen._structural_options();
+    ELSIF p_options IS NOT NULL AND v.owns IS NULL AND NOT v_rollback THEN
+        v_deliberate := v_dropped || queen._option_names(p_options);
+    END IF;
+    IF p_options IS NOT NULL THEN
+        v_declared.live := coalesce(v_declared.live, v_declared.options);
+        v_dropped := queen._option_names(v_declared.live);
+    END IF;
+
+    IF v_unused THEN
+        v_needed := queen._first_defaults(v_queue, p_defaults);
+        v_declared.defaults := v_needed;
+    ELSE
+        IF p_may_change AND p_options IS NOT NULL AND p_defaults <> '{}' THEN
+            -- A producer may have copied these from the declaration, which would keep them from leaving it.
+            v_declared.defaults := v_declared.defaults - ARRAY(SELECT unnest(v_dropped)
+                                                               INTERSECT SELECT unnest(v_deliberate));
+        END IF;
+        v_declared.defaults := queen._later_defaults(v_queue, v_declared, p_defaults, p_may_change);
+        IF NOT v_rollback THEN  -- the tasks' keys, order or limits need these
+            v_needed := queen._only_options(p_defaults, '{keyed,ackMode}');
+        END IF;
+    END IF;
+
+    PERFORM queen._take_options(v, p_options) WHERE v.rank IS NOT NULL;
+    RETURN queen._apply_layer(v_queue, v_declared, queen._agreed_layer(v_queue, v_declared, v_dropped, v_deliberate),
+                              v_needed, p_may_change OR v_unused);
+END $$;
+
+-- {status, detail} for a current version: whether all its options are in the declared layer, and if not, why.
+CREATE OR REPLACE FUNCTION queen._version_status(v queen.declared_versions, p_options jsonb) RETURNS jsonb
+LANGUAGE plpgsql STABLE AS $$
+DECLARE
+    v_kept   text[] := queen._differing_options(p_options, (queen._declaration(v.tenant_id, v.queue)).options);
+    v_rivals text;
+BEGIN
+    SELECT string_agg(format('it declares %s as %s, and %s as %s', o.option, left((p_options -> o.option)::text, 80),
+                             coalesce('App ' || nullif(o.owner, ''), 'an App without a name'), left(o.value::text, 80)),
+                      '; ' ORDER BY o.option, o.owner)
+    INTO v_rivals FROM queen._owned_options(v.tenant_id, v.queue) o WHERE o.value <> p_options -> o.option;
+    RETURN CASE
+        WHEN v_rivals IS NOT NULL THEN jsonb_build_object('status', 'conflict', 'detail', v_rivals)
+        WHEN v_kept <> '{}' THEN jsonb_build_object('status', 'partial', 'detail', format(
+            'only a new version or an operator changes %s', array_to_string(v_kept, ', ')))
+        ELSE '{"status": "current"}' END;
+END $$;
+
+-- Records a worker's declaration, and applies it if it counts. p_owner is empty for an application without a name, and
+-- p_options is null if its code has no options for the queue. p_error says why the broker has found them invalid.
+--
+-- Returns {queue, status, detail, applied}, also with the result of _set_options if the queue has changed. The
+-- status is current, waiting, conflict, partial or forbidden. Invalid options return {error, invalid}.
+CREATE OR REPLACE FUNCTION queen.repeat_declaration_v1(
+    p_tenant uuid, p_name text, p_owner text, p_retention_ms bigint, p_defaults jsonb, p_options jsonb,
+    p_may_change boolean, p_error text)
+RETURNS jsonb
+LANGUAGE plpgsql SET enable_seqscan = off AS $$
+DECLARE
+    v_version queen.declared_versions;
+    v_result  jsonb := '{}';
+    v_invalid text;
+BEGIN
+    PERFORM pg_advisory_xact_lock(queen._queue_lock(p_tenant, p_name));
+    IF jsonb_strip_nulls(p_options) <> p_options THEN  -- a null asks for the broker's default
+        p_options := jsonb_strip_nulls(queen._only_options(queen._resulting_values(p_options),
+                                                           queen._option_names(p_options)));
+    END IF;
+    v_version := queen._see_version(p_tenant, p_name, 'options', p_owner, encode(sha256(convert_to(
+        coalesce(p_error, p_options::text, ''), 'UTF8')), 'base64'), p_retention_ms);
+    BEGIN
+        IF p_error IS NOT NULL THEN
+            RAISE SQLSTATE 'QDECL' USING MESSAGE = p_error, DETAIL = '[]';
+        ELSIF p_owner = '' AND p_options IS NULL THEN  -- the options may be those of another program without a name
+            v_result := queen._apply_version(p_tenant, p_name, NULL, p_defaults, NULL, p_may_change);
+        ELSIF queen._may_be_current(v_version) THEN
+            v_result := queen._apply_version(p_tenant, p_name, v_version, p_defaults, p_options, p_may_change);
+            v_result := v_result || queen._version_status(v_version, p_options);
+        ELSE
+            IF (queen._queue(p_tenant, p_name)).id IS NULL THEN
+                v_result := queen._apply_version(p_tenant, p_name, NULL, p_defaults, NULL, p_may_change);
+            END IF;
+            v_result := v_result || jsonb_build_object('status', 'waiting', 'detail', queen._waiting_detail(v_version));
+        END IF;
+    EXCEPTION WHEN SQLSTATE 'QDECL' THEN
+        GET STACKED DIAGNOSTICS v_invalid = PG_EXCEPTION_DETAIL;
+        IF v_invalid <> '' THEN
+            PERFORM queen._set_version_condition(v_version, 'declaration_failed', SQLERRM);
+            RETURN jsonb_build_object('error', SQLERRM, 'invalid', v_invalid::jsonb);
+        END IF;
+        v_result := jsonb_build_object('status', 'forbidden', 'detail', SQLERRM);
+    END;
+    PERFORM queen._set_version_condition(v_version, CASE v_result ->> 'status'
+        WHEN 'waiting' THEN 'declaration_waiting' WHEN 'conflict' THEN 'declaration_conflict'
+        ELSE 'declaration_failed' END, v_result ->> 'detail')
+    WHERE v_result ? 'detail';
+    RETURN jsonb_build_object('queue', p_name, 'status', 'current', 'applied', '[]'::jsonb) || v_result;
+END $$;
+
+-- Takes an application's options out of the declared layer, until one of its workers declares them again. Returns
+-- {queue, applied} as repeat_declaration_v1 does.
+CREATE OR REPLACE FUNCTION queen.withdraw_declaration_v1(p_tenant uuid, p_name text, p_owner text) RETURNS jsonb
+LANGUAGE plpgsql SET enable_seqscan = off AS $$
+DECLARE
+    v_result   jsonb := jsonb_build_object('queue', p_name, 'applied', '[]'::jsonb);
+    v_queue    queen.queues;
+    v_declared queen.queue_declarations;
+    v_dropped  text[];
+BEGIN
+    PERFORM pg_advisory_xact_lock(queen._queue_lock(p_tenant, p_name));
+    v_queue := queen._queue(p_tenant, p_name);
+    v_declared := queen._declaration(p_tenant, p_name);
+    IF v_queue.id IS NULL THEN
+        RETURN '{"error": "Queue not found"}';
+    END IF;
+    v_dropped := ARRAY(SELECT o.option FROM queen._owned_options(p_tenant, p_name) o WHERE o.owner = p_owner);
+    UPDATE queen.declared_versions v SET owns = '{}', reason = NULL
+    WHERE (v.tenant_id, v.queue, v.kind, v.subject) = (p_tenant, p_name, 'options', p_owner) AND v.owns <> '{}';
+    IF NOT FOUND OR v_declared.name IS NULL THEN
+        RETURN v_result;
+    END IF;
+    RETURN v_result || queen._apply_layer(v_queue, v_declared,
+                                          queen._agreed_layer(v_queue, v_declared, v_dropped, '{}'), '{}', true);
+EXCEPTION WHEN SQLSTATE 'QDECL' THEN
+    RETURN jsonb_build_object('error', SQLERRM, 'invalid', '[]'::jsonb);
+END $$;
